@@ -252,8 +252,10 @@ func (p Plan) Seeds(n Node) []string {
 	}
 	at := slices.Index(peers, n)
 	var out []string
-	for i := 1; i < len(peers) && len(out) < maxSeeds; i++ {
-		out = append(out, peers[(at+i)%len(peers)].Gossip)
+	for i := 1; i <= len(peers) && len(out) < maxSeeds; i++ { // a guest is not among the peers, and may need all
+		if peer := peers[(at+i)%len(peers)]; peer != n {
+			out = append(out, peer.Gossip)
+		}
 	}
 	return out
 }
