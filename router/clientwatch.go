@@ -39,9 +39,10 @@ func (s *service) Watch(stream routerv1.RouterService_WatchServer) error {
 		return status.Error(codes.InvalidArgument, "the first request must be a hello")
 	}
 	w := &clientWatch{
-		service: s, core: watch.NewSession(), stream: stream, notifier: newNotifier(),
+		service: s, core: watch.NewSession(), stream: stream, notifier: newNotifier(hello.GetAllApps()),
 		subscribers: map[fleet.Region]watch.Subscriber{}, toldStates: map[fleet.Region]coverage.State{},
 		resumeFrom: s.positions(hello.GetPosition()), denied: map[fleet.App]bool{},
+		unnamed: map[fleet.App]bool{}, leftOut: map[fleet.Region]bool{},
 	}
 	s.notifiers.add(w.notifier)
 	s.metrics.watches.Inc()
@@ -84,6 +85,8 @@ type clientWatch struct {
 	toldStates  map[fleet.Region]coverage.State   // each region's state for apps that it is not known to run, as last sent
 	resumeFrom  map[fleet.App][]position.Position // positions from which the client resumes, until the app is announced
 	denied      map[fleet.App]bool                // apps that the client watches but the control file denies
+	unnamed     map[fleet.App]bool                // apps that are watched only because the client watches all apps
+	leftOut     map[fleet.Region]bool             // regions with apps that a limit keeps from being watched that way
 }
 
 // positions decodes the positions that a client sent, by app.
@@ -102,6 +105,7 @@ func (w *clientWatch) run(ctx context.Context, requests <-chan *routerv1.WatchRe
 	t := time.NewTicker(watchTick)
 	defer t.Stop()
 	w.sendRegionStates()
+	w.updateAllApps()
 	more := false
 	for {
 		if !more {
@@ -118,6 +122,7 @@ func (w *clientWatch) run(ctx context.Context, requests <-chan *routerv1.WatchRe
 					return err
 				}
 				w.sendRegionStates()
+				w.updateAllApps()
 			}
 		}
 		for _, p := range w.notifier.takeChanges() {
@@ -126,7 +131,9 @@ func (w *clientWatch) run(ctx context.Context, requests <-chan *routerv1.WatchRe
 		more = w.drainRegions()
 		for _, app := range w.core.Announce(w.directory.names(), w.listAge(), w.appStatus, w.directory.now()) {
 			delete(w.resumeFrom, app) // positions of regions that were not subscribed are of no use any more
+			w.dropIfLeft(app)
 		}
+		w.core.AnnounceAllApps()
 		for _, resp := range w.core.TakeResponses() {
 			if err := w.stream.Send(resp); err != nil {
 				return err
@@ -145,26 +152,39 @@ func (w *clientWatch) handleRequest(req *routerv1.WatchRequest) error {
 		if err := app.Check(); err != nil {
 			return status.Error(codes.InvalidArgument, err.Error())
 		}
-		if w.core.AppCount() >= maxWatchApps {
+		if w.core.AppCount()-len(w.unnamed) >= maxWatchApps {
 			return status.Errorf(codes.ResourceExhausted, "more than %d apps on one watch", maxWatchApps)
 		}
-		if w.control.DenyApp(app) {
-			w.denied[app] = true
-			return nil
-		}
-		w.core.AddApp(app, w.directory.now())
-		w.notifier.addApp(app)
-		for _, st := range w.directory.appStatuses(app) {
-			w.updateSubscription(app, st)
-		}
+		delete(w.unnamed, app)
+		w.add(app)
 	case *routerv1.WatchRequest_RemoveApp:
-		delete(w.denied, fleet.App(part.RemoveApp))
-		w.remove(fleet.App(part.RemoveApp))
+		app := fleet.App(part.RemoveApp)
+		if w.notifier.allApps {
+			return w.unname(app)
+		}
+		delete(w.denied, app)
+		w.remove(app)
+	case *routerv1.WatchRequest_Report:
+		w.notifier.report.Store(boundedReport(w.stream.Context(), part.Report))
 	}
 	return nil // the router ignores acknowledgements
 }
 
+// add starts to watch an app, unless the control file denies it.
+func (w *clientWatch) add(app fleet.App) {
+	if w.control.DenyApp(app) {
+		w.denied[app] = true
+		return
+	}
+	w.core.AddApp(app, w.directory.now())
+	w.notifier.addApp(app)
+	for _, st := range w.directory.appStatuses(app) {
+		w.updateSubscription(app, st)
+	}
+}
+
 func (w *clientWatch) remove(app fleet.App) {
+	delete(w.unnamed, app)
 	w.notifier.removeApp(app)
 	delete(w.resumeFrom, app)
 	for _, region := range w.core.RemoveApp(app) {
@@ -174,6 +194,7 @@ func (w *clientWatch) remove(app fleet.App) {
 
 // recheck updates the subscriptions that a change of the directory concerns.
 func (w *clientWatch) recheck(p directoryChange) {
+	w.addNewApps(p)
 	if p.app != "" {
 		w.updateSubscription(p.app, w.appStatus(p.region, p.app))
 		return
@@ -203,6 +224,7 @@ func (w *clientWatch) updateSubscription(app fleet.App, st directory.AppStatus) 
 	case watch.Unsubscribe:
 		w.unsubscribe(st.Region, app)
 	}
+	w.dropIfLeft(app)
 }
 
 func (w *clientWatch) unsubscribe(region fleet.Region, app fleet.App) {

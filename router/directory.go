@@ -295,6 +295,14 @@ func (c *directoryCopy) eachApp(fn func(region fleet.Region, app fleet.App, clas
 	}
 }
 
+// apps returns the apps of a region, sorted.
+func (c *directoryCopy) apps(name fleet.Region) (out []fleet.App) {
+	if h, ok := c.get(name); ok {
+		h.with(func(r *directory.Region) { out = r.Apps() })
+	}
+	return out
+}
+
 // missingApps returns the number of apps that the last snapshot lacked and whose region has
 // not confirmed that they are gone.
 func (c *directoryCopy) missingApps() int {

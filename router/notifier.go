@@ -4,8 +4,10 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // directoryChange says that a region's status for an app may have changed; an empty app
@@ -18,15 +20,18 @@ type directoryChange struct {
 // notifier collects changes of the directory for one client watch and wakes it. The changes
 // are a set, so their number is bounded. Safe for concurrent use.
 type notifier struct {
-	wakeup chan struct{} // of size 1: a wake-up that is pending covers later ones
+	wakeup  chan struct{} // of size 1: a wake-up that is pending covers later ones
+	allApps bool          // the client watches every app
+
+	report atomic.Pointer[routerv1.EdgeReport] // what the client last said of itself; nil if nothing
 
 	mu      sync.Mutex // guards the fields below
 	apps    map[fleet.App]struct{}
 	changes map[directoryChange]struct{}
 }
 
-func newNotifier() *notifier {
-	return &notifier{wakeup: make(chan struct{}, 1), apps: map[fleet.App]struct{}{}, changes: map[directoryChange]struct{}{}}
+func newNotifier(allApps bool) *notifier {
+	return &notifier{wakeup: make(chan struct{}, 1), allApps: allApps, apps: map[fleet.App]struct{}{}, changes: map[directoryChange]struct{}{}}
 }
 
 // wake wakes the watch without blocking.
@@ -49,10 +54,26 @@ func (n *notifier) removeApp(app fleet.App) {
 	delete(n.apps, app)
 }
 
+func (n *notifier) appCount() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return len(n.apps)
+}
+
+// maxNewApps is the number of waiting changes from which on new apps are noted as a change
+// of their whole region. It bounds the changes of a client that watches all apps and reads
+// nothing.
+const maxNewApps = 1000
+
 // add adds a change if it concerns a watched app.
 func (n *notifier) add(p directoryChange) {
 	n.mu.Lock()
 	_, wanted := n.apps[p.app]
+	if !wanted && n.allApps {
+		if wanted = true; len(n.changes) >= maxNewApps {
+			p.app = ""
+		}
+	}
 	if wanted || p.app == "" {
 		n.changes[p] = struct{}{}
 	}
@@ -95,12 +116,15 @@ func (w *notifiers) remove(n *notifier) {
 
 // notify passes a change on to every watch.
 func (w *notifiers) notify(region fleet.Region, app fleet.App) {
-	w.mu.RLock()
-	all := slices.Collect(maps.Keys(w.all))
-	w.mu.RUnlock()
-	for _, n := range all {
+	for _, n := range w.list() {
 		n.add(directoryChange{region, app})
 	}
+}
+
+func (w *notifiers) list() []*notifier {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	return slices.Collect(maps.Keys(w.all))
 }
 
 func (w *notifiers) count() int {

@@ -24,7 +24,6 @@
 // The rules are in pure subpackages: directory (the copy), plan (which regions to
 // ask, and whether the answer is complete) and watch (one watch over many regions).
 // This package does their I/O.
-// itself drives them.
 package router
 
 import (

@@ -66,13 +66,14 @@ func (s *service) Status(context.Context, *routerv1.StatusRequest) (*routerv1.St
 		Fleet: s.cfg.Fleet, Node: string(s.cfg.Node), Version: s.cfg.Version, Ready: s.notReady() == nil,
 		GlobalNode: s.directory.following(), DirectoryAgeMs: milliseconds(here), FromLastGood: here < 0 && ever >= 0,
 		Regions: s.regionInfos(), Watches: uint64(s.notifiers.count()),
-		CertificateEndsUnixMs: s.cfg.Identity.NotAfter().UnixMilli(),
+		CertificateEndsUnixMs: s.cfg.Identity.NotAfter().UnixMilli(), EdgeReports: s.edgeReports(),
 	}
 	for _, r := range resp.Regions {
 		resp.Edges += r.GetApps()
 	}
 	alarms.Add(trouble.RegionUnreported, s.directoryAlarms()...)
 	alarms.Add(trouble.Contested, s.contests.alarms(s.regions)...)
+	alarms.Add(trouble.TooManyApps, s.tooManyAppsAlarm())
 	if err := s.notReady(); err != nil {
 		alarms.Add(trouble.NodeUnready, err.Error())
 	}

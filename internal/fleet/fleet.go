@@ -25,6 +25,9 @@ type Worker string
 // [a-z0-9]([a-z0-9_-]*[a-z0-9])?. No dots: DNS separates by them.
 type App string
 
+// AllApps stands for every app of the fleet. It is no valid name of an app.
+const AllApps = "*"
+
 // MachineID names a machine within its worker: 1 to 128 bytes of UTF-8
 // without control characters.
 type MachineID string
@@ -36,6 +39,7 @@ const (
 	MaxNodeName   = 63
 	MaxAppName    = 63
 	MaxMachineID  = 128
+	MaxDomain     = 100 // leaves room for machine, region and app in a name of DNS
 	MaxMetadata   = 16 << 10
 )
 
@@ -44,6 +48,20 @@ func CheckFleet(s string) error { return checkName("fleet", s, MaxFleetName, "-"
 
 // CheckLocality returns an error if s is not a valid locality name.
 func CheckLocality(s string) error { return checkName("locality", s, MaxRegionName, "-") }
+
+// CheckDomain returns an error if an edge cannot serve the names of apps below the DNS domain
+// s. Letter case and a dot at the end do not matter.
+func CheckDomain(s string) error {
+	if len(s) > MaxDomain {
+		return fmt.Errorf("domain of %d bytes is over the limit of %d", len(s), MaxDomain)
+	}
+	for label := range strings.SplitSeq(strings.TrimSuffix(s, "."), ".") {
+		if checkName("", strings.ToLower(label), MaxNodeName, "-") != nil || strings.ContainsFunc(label, func(r rune) bool { return r > unicode.MaxASCII }) {
+			return fmt.Errorf("%q: want names of letters, digits and inner hyphens with dots between them, such as firebreak.internal", s)
+		}
+	}
+	return nil
+}
 
 // Check returns an error if r is not a valid region name.
 func (r Region) Check() error {

@@ -26,7 +26,8 @@
 // is sure to answer.
 //
 // An app must be watched before it can be looked up. Its regions answer one after the
-// other; Wait returns once all have. If no router answers, Err returns the reason.
+// other; Wait returns once all have. If no router answers, Err returns the reason. Get does
+// the same for names that users choose, and Config.AllApps watches the whole fleet.
 //
 // Transport does all this for a proxy: it sends a request to a machine, and to the next one
 // if the first cannot be reached.
@@ -42,19 +43,18 @@
 package catalog
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
@@ -71,6 +71,8 @@ type Config struct {
 	Locality string                // endpoints in regions of this locality come first
 	Dir      string                // directory of the last-good file; empty for none
 	Fleet    string                // empty means the fleet in the certificate
+	AllApps  bool                  // watch every app of the fleet, and each one that comes later: see AllApps
+	Metadata bool                  // keep the machines' metadata, for Endpoint.Metadata
 	Logger   *slog.Logger          // nil discards
 	Metrics  prometheus.Registerer // nil leaves metrics unregistered
 }
@@ -107,11 +109,12 @@ func (c Config) withDefaults() Config {
 //		Locality                     string
 //		Addresses                    []string // IP addresses, without those of earlier endpoints of the app
 //		Services                     []Service
-//		Warning                      bool // its health checks give a warning
-//		Suspect                      bool // its node is dead or restarting, or its worker is being drained; listed after the others
-//		Contested                    bool // another worker claims this machine too
-//		Moving                       bool // it is being handed over, so it may run in two places
-//		Failing                      bool // its health checks fail; listed last, and only while no healthy endpoint is sure to answer
+//		Warning                      bool   // its health checks give a warning
+//		Suspect                      bool   // its node is dead or restarting, or its worker is being drained; listed after the others
+//		Contested                    bool   // another worker claims this machine too
+//		Moving                       bool   // it is being handed over, so it may run in two places
+//		Failing                      bool   // its health checks fail; listed last, and only while no healthy endpoint is sure to answer
+//		Metadata                     string // a JSON object or empty; always empty unless the catalog keeps metadata
 //	}
 type Endpoint = core.Endpoint
 
@@ -130,22 +133,31 @@ type View struct {
 	Complete  bool          // every region is accounted for; if there are no endpoints, the app has no machine
 	Whole     bool          // every region has answered once, or did not answer in time: see Wait
 	Idle      uint32        // number of current machines that get no traffic: they are starting or stopping, fail their checks or have no address
+
+	Covered    bool       // every region is accounted for; unlike Complete, also if all machines are idle
+	WasCovered bool       // Covered was true once, or the answer is from the last-good file
+	Unhealthy  []Endpoint // the idle machines that only their checks keep from getting traffic; shared, must not be modified
 }
+
+// AllApps is the name under which a catalog with Config.AllApps describes its list of apps.
+// The View has no endpoints. It is Whole once the apps of the fleet have their first
+// answers, and Covered while no app can be missing.
+const AllApps = fleet.AllApps
 
 // Client is a catalog. Safe for concurrent use.
 type Client struct {
 	// Set by New, then constant.
-	cfg           Config
-	metrics       *metrics
-	table         *table
-	identity      *identity.Source // nil if Config.TLS was given
-	wantedChanged chan struct{}    // of size 1: wanted has changed
+	cfg      Config
+	metrics  *metrics
+	table    *table
+	identity *identity.Source // nil if Config.TLS was given
+	wanted   *wanted
+	reported chan struct{} // of size 1: report has changed
 
-	mu     sync.Mutex // guards wanted
-	wanted map[string]struct{}
-
+	changes changeLog
 	changed atomic.Pointer[chan struct{}] // closed at the next change
 	err     atomic.Pointer[error]         // why no router is connected; nil if one is
+	report  atomic.Pointer[Report]        // nil before the first
 
 	// Used by Run, and by New before it.
 	core       *core.Core
@@ -171,9 +183,10 @@ func New(cfg Config) (*Client, error) {
 	cfg.TLS = verifyRouters(cfg.TLS)
 	cfg = cfg.withDefaults()
 	c := &Client{
-		cfg: cfg, metrics: newMetrics(cfg.Metrics), table: newTable(), identity: source, wantedChanged: make(chan struct{}, 1),
-		wanted: map[string]struct{}{}, core: core.New(cfg.Locality), staleSince: time.Now(),
+		cfg: cfg, metrics: newMetrics(cfg.Metrics), table: newTable(), identity: source,
+		wanted: newWanted(), reported: make(chan struct{}, 1), core: core.New(cfg.Locality), staleSince: time.Now(),
 	}
+	c.core.KeepMetadata = cfg.Metadata
 	first := make(chan struct{})
 	c.changed.Store(&first)
 	c.err.Store(&errNoRouter)
@@ -182,78 +195,35 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Watch adds an app to the catalog. Apps in the last-good file can be looked up before
-// that, with the machines they had.
-func (c *Client) Watch(app string) {
-	c.updateWanted(func() { c.wanted[app] = struct{}{} })
-}
-
-// Unwatch removes an app from the catalog.
-func (c *Client) Unwatch(app string) {
-	c.updateWanted(func() { delete(c.wanted, app) })
-}
-
-func (c *Client) updateWanted(change func()) {
-	c.mu.Lock()
-	change()
-	c.mu.Unlock()
-	select {
-	case c.wantedChanged <- struct{}{}:
-	default:
-	}
-}
-
-func (c *Client) watches(app string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	_, ok := c.wanted[app]
-	return ok
-}
-
-func (c *Client) wants() []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Sorted(maps.Keys(c.wanted))
-}
-
 // Lookup returns what is known of an app. The second result is false if nothing is known, as before Watch. It
 // takes no lock and allocates nothing.
-func (c *Client) Lookup(app string) (View, bool) {
+func (c *Client) Lookup(app string) (view View, known bool) {
 	e, stale := c.table.get(app), c.table.stale.Load()
 	switch {
 	case e == nil && stale == 0:
 		return View{}, false
 	case e == nil:
 		return View{Age: age(stale)}, false
-	case stale != 0 || e.stale != 0:
-		view := e.view
-		view.Complete, view.Age = view.Complete && stale == 0, oldest(stale, e.stale)
-		return view, true
 	}
-	return e.view, true
+	view = View{Endpoints: e.endpoints, Complete: e.complete, Whole: e.whole, Idle: e.idle, Covered: e.covered, WasCovered: e.wasCovered}
+	if e.unhealthy != nil {
+		view.Unhealthy = *e.unhealthy
+	}
+	if stale != 0 || e.stale != 0 {
+		view.Complete, view.Covered, view.Age = e.complete && stale == 0, e.covered && stale == 0, oldest(stale, e.stale)
+	}
+	return view, true
 }
 
-// Wait watches an app and returns the first answer to which every region has contributed:
-// it has sent its machines, or it did not answer in time. For apps that have such an
-// answer, also from the last-good file, it returns at once. If ctx ends earlier, it returns
-// what is known, and an error with the reason.
-func (c *Client) Wait(ctx context.Context, app string) (View, error) {
-	if !c.watches(app) {
-		c.Watch(app)
-	}
-	for {
-		changed := c.Changed()
-		view, _ := c.Lookup(app)
-		if view.Whole {
-			return view, nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return view, fmt.Errorf("wait for the machines of app %q: %w", app, errors.Join(ctx.Err(), c.Err()))
-		}
-	}
+// Apps returns the names of all apps of which something is known, sorted.
+func (c *Client) Apps() []string {
+	names := slices.DeleteFunc(c.table.names(), func(name string) bool { return name == AllApps })
+	slices.Sort(names)
+	return names
 }
+
+// Locality returns Config.Locality.
+func (c *Client) Locality() string { return c.cfg.Locality }
 
 // oldest returns the greater of two ages. Lookup calls it only for outdated answers, so
 // that the others read no clock.
@@ -298,6 +268,7 @@ func (c *Client) install() {
 		return
 	}
 	c.table.replace(ready)
+	c.changes.add(maps.Keys(ready))
 	c.metrics.installs.Inc()
 	c.metrics.apps.Set(float64(c.table.len()))
 	c.notify()

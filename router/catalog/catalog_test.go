@@ -20,6 +20,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -469,5 +470,66 @@ func TestComesBackWithWhatItHas(t *testing.T) {
 	until(t, c, "complete", func(v catalog.View) bool { return v.Complete && v.Age == 0 })
 	if diff := cmp.Diff([]string{"p1"}, second.begun()); diff != "" {
 		t.Errorf("where it went on: %s", diff)
+	}
+}
+
+// The fake router knows no "all apps", like one of an older release.
+func TestWithAnOlderRouterAllAppsAreThoseFromBefore(t *testing.T) {
+	e := newEdge(t)
+	r := e.router("r1", machine("1"), live, synced(true))
+	cfg := catalog.Config{Routers: []string{r.addr}, TLS: e.tls(), Dir: t.TempDir()}
+	c, stop := start(t, cfg)
+	until(t, c, "complete", func(v catalog.View) bool { return v.Complete })
+	stop()
+	r.say(machine("2"))
+	cfg.AllApps = true
+	c, err := catalog.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	routertest.Run(t, c.Run)
+	until(t, c, "news of an app that nobody named", func(v catalog.View) bool { return len(v.Endpoints) == 2 })
+	if all, _ := c.Lookup(catalog.AllApps); all.Whole {
+		t.Errorf("the list of all apps: %+v", all)
+	}
+}
+
+func TestAnInvalidNameCostsNoOtherApp(t *testing.T) {
+	r := routertest.Start(t)
+	c, _ := r.Catalog(catalog.Config{})
+	c.Watch("No App")
+	_, getErr := c.Get(t.Context(), "No App")
+	_, waitErr := c.Wait(t.Context(), catalog.AllApps)
+	if view, err := c.Get(t.Context(), "web"); err != nil || !view.Complete || getErr == nil || waitErr == nil || len(c.Apps()) != 1 {
+		t.Errorf("%+v, %v; %v; %v; apps %q", view, err, getErr, waitErr, c.Apps())
+	}
+}
+
+func TestMetadataIsKeptOnlyIfWantedAndAlsoInTheLastGoodFile(t *testing.T) {
+	r := routertest.Start(t)
+	r.Set("web", routertest.Healthy("iad", "a", "10.0.0.1", func(m *regionv1.Machine) { m.Metadata = `{"a":1}` }))
+	for wanted, want := range map[bool]string{false: "", true: `{"a":1}`} {
+		cfg := catalog.Config{Dir: t.TempDir(), Metadata: wanted}
+		c, stop := r.Catalog(cfg)
+		_, err := c.Get(t.Context(), "web")
+		stop()
+		c, _ = r.Catalog(cfg)
+		if view, _ := c.Lookup("web"); err != nil || view.Endpoints[0].Metadata != want || view.Endpoints[0].Services[0].Port != 80 {
+			t.Errorf("%+v, %v", view, err)
+		}
+	}
+}
+
+func TestAnAppOfWhichNothingIsKnownIsNotSavedAsEmpty(t *testing.T) {
+	r := routertest.Start(t)
+	r.Silence("ams")
+	cfg := catalog.Config{Dir: t.TempDir()}
+	c, stop := r.Catalog(cfg)
+	if view, err := c.Get(t.Context(), "web"); err != nil || view.WasCovered {
+		t.Fatalf("%+v, %v", view, err)
+	}
+	stop()
+	if c, _ = r.Catalog(cfg); len(c.Apps()) > 0 {
+		t.Errorf("it starts with %q", c.Apps())
 	}
 }

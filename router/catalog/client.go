@@ -57,6 +57,7 @@ func (c *Client) follow(ctx context.Context, files chan []byte) error {
 			c.setStale(time.Now())
 		}
 		c.core.Lost(time.Now())
+		c.install()
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -148,25 +149,25 @@ type watchStream = grpc.BidiStreamingClient[routerv1.WatchRequest, routerv1.Watc
 
 // drive passes messages to the core and makes the results visible to Lookup.
 func (c *Client) drive(ctx context.Context, stream watchStream, messages <-chan *routerv1.WatchResponse, localities <-chan map[string]string, files chan []byte) error {
-	hello := &routerv1.WatchHello{Client: c.cfg.Client, Ring: c.cfg.Ring, Position: c.core.Position(c.wants(), maxPositions)}
-	if err := stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: hello}}); err != nil {
-		return fmt.Errorf("send: %w", err)
-	}
-	c.core.Connected()
-	asked := map[string]struct{}{}
-	if err := c.sendWanted(stream, asked); err != nil {
+	requests := &requester{stream: stream, catalog: c}
+	if err := requests.begin(); err != nil {
 		return err
 	}
+	expire := time.NewTicker(expireEvery)
+	defer expire.Stop()
 	save := time.NewTimer(saveEvery)
 	defer save.Stop()
 	for {
+		var err error
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-c.wantedChanged:
-			if err := c.sendWanted(stream, asked); err != nil {
-				return err
-			}
+		case <-c.wanted.changed:
+			err = requests.update(c.wanted.takeChanged())
+		case <-c.reported:
+			err = requests.sendReport()
+		case <-expire.C:
+			c.wanted.expire(time.Now(), c.hasMachines)
 		case m := <-localities:
 			c.core.Localities(m)
 		case msg := <-messages:
@@ -176,52 +177,28 @@ func (c *Client) drive(ctx context.Context, stream watchStream, messages <-chan 
 				c.answered = true
 				c.cfg.Logger.Info("following a router", "client", c.cfg.Client)
 			}
-			c.step(msg, messages)
+			if c.step(msg, messages) {
+				err = requests.allAppsAnnounced()
+			}
 		case <-save.C:
 			save.Reset(c.save(files))
 		}
-		c.install()
+		if c.install(); err != nil {
+			return err
+		}
 	}
 }
 
 // step processes a message and those that wait behind it, so that a burst becomes visible
-// at once.
-func (c *Client) step(msg *routerv1.WatchResponse, more <-chan *routerv1.WatchResponse) {
-	for range queueLength {
+// at once. It reports whether one of them was about the list of all apps.
+func (c *Client) step(msg *routerv1.WatchResponse, more <-chan *routerv1.WatchResponse) (allApps bool) {
+	for left := queueLength; ; left-- {
 		c.core.Step(msg, time.Now())
 		c.metrics.messages.Inc()
-		select {
-		case msg = <-more:
-		default:
-			return
+		allApps = allApps || msg.GetApp() == AllApps
+		if left == 0 || len(more) == 0 {
+			return allApps
 		}
+		msg = <-more
 	}
-	c.core.Step(msg, time.Now())
-}
-
-// sendWanted sends requests for apps that were added to or removed from the wanted ones since the
-// last call.
-func (c *Client) sendWanted(stream watchStream, asked map[string]struct{}) error {
-	wanted := map[string]struct{}{}
-	for _, app := range c.wants() {
-		wanted[app] = struct{}{}
-		if _, ok := asked[app]; ok {
-			continue
-		}
-		asked[app] = struct{}{}
-		if err := stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: app}}); err != nil {
-			return fmt.Errorf("send: %w", err)
-		}
-	}
-	for app := range asked {
-		if _, ok := wanted[app]; ok {
-			continue
-		}
-		delete(asked, app)
-		c.core.Forget(app)
-		if err := stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_RemoveApp{RemoveApp: app}}); err != nil {
-			return fmt.Errorf("send: %w", err)
-		}
-	}
-	return nil
 }

@@ -4,7 +4,7 @@ import "github.com/firebreak-dev/firebreak/router/catalog/core"
 
 // Holding returns a Client with the given apps that is current and has no router.
 func Holding(apps map[string]*core.App) *Client {
-	c := &Client{table: newTable()}
+	c := &Client{table: newTable(), wanted: newWanted()}
 	c.table.replace(apps)
 	return c
 }

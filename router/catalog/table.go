@@ -35,11 +35,15 @@ type page struct {
 	apps     [pageSize]entry
 }
 
-// entry is the data of one app.
+// entry is the data of one app: its View, packed into one cache line.
 type entry struct {
-	name  string
-	view  View  // without Age
-	stale int64 // since when the oldest part is outdated, in Unix nanoseconds; zero if all are current
+	name      string
+	endpoints []Endpoint
+	unhealthy *[]Endpoint // nil for none
+	stale     int64       // since when the oldest part is outdated, in Unix nanoseconds; zero if all are current
+	idle      uint32
+
+	complete, whole, covered, wasCovered bool
 }
 
 func newTable() *table {
@@ -145,9 +149,27 @@ func (p *page) all() iter.Seq[*entry] {
 }
 
 func show(name string, app *core.App) entry {
-	out := entry{name: name, view: View{Endpoints: app.Endpoints, Complete: app.Complete, Whole: app.Whole, Idle: app.Idle}}
+	out := entry{
+		name: name, endpoints: app.Endpoints, idle: app.Idle,
+		complete: app.Complete, whole: app.Whole, covered: app.Covered, wasCovered: app.WasCovered,
+	}
+	if len(app.Unhealthy) > 0 {
+		out.unhealthy = &app.Unhealthy
+	}
 	if !app.StaleSince.IsZero() {
 		out.stale = app.StaleSince.UnixNano()
+	}
+	return out
+}
+
+// names returns the names of all apps, in no order.
+func (t *table) names() []string {
+	out := make([]string, 0, t.len())
+	pages := *t.pages.Load()
+	for i := range pages {
+		for e := range pages[i].Load().all() {
+			out = append(out, e.name)
+		}
 	}
 	return out
 }

@@ -33,7 +33,7 @@ func TestTableIsAMap(t *testing.T) {
 		for i := range names {
 			name := fmt.Sprint("app-", i)
 			got, app := table.get(name), want[name]
-			if (got != nil) != (app != nil) || app != nil && (got.view.Complete != app.Complete || len(got.view.Endpoints) != len(app.Endpoints)) {
+			if (got != nil) != (app != nil) || app != nil && (got.complete != app.Complete || len(got.endpoints) != len(app.Endpoints)) {
 				t.Fatalf("seed %d: %s: %+v, want %+v", seed, name, got, app)
 			}
 		}
@@ -69,7 +69,7 @@ func TestLookupsWhileTheTableGrows(t *testing.T) {
 					return
 				default:
 				}
-				if e := table.get("stays"); e == nil || !e.view.Complete {
+				if e := table.get("stays"); e == nil || !e.complete {
 					t.Error("it was gone")
 					return
 				}

@@ -154,7 +154,7 @@ func (t *Transport) machines(ctx context.Context, app string) ([]*Endpoint, erro
 	view, known := t.catalog.Lookup(app)
 	if !view.Whole && t.catalog.watches(app) {
 		ctx, cancel := context.WithTimeout(ctx, firstAnswerTimeout)
-		view, _ = t.catalog.Wait(ctx, app) // if it times out, use what is known
+		view, _ = t.catalog.Get(ctx, app) // if it times out, use what is known
 		cancel()
 		_, known = t.catalog.Lookup(app)
 	}

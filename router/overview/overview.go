@@ -156,7 +156,9 @@ func Summarize(router *routerv1.StatusResponse, said map[fleet.Region]RegionRepo
 	for _, r := range peers {
 		n, p := r.node(now)
 		f.Nodes, all = append(f.Nodes, n), append(all, p)
+		all = append(all, edgeProcesses(r.Status)...)
 	}
+	all = append(all, edgeProcesses(router)...)
 	f.Nodes = append(f.Nodes, Node{
 		Role: "router", Name: router.GetNode(), State: "alive", Ready: router.GetReady(), Alarms: len(self.Alarms),
 		Version: router.GetVersion(), CertificateEnds: router.GetCertificateEndsUnixMs(), Status: router,
@@ -372,6 +374,17 @@ func routerProcess(s *routerv1.StatusResponse) trouble.Process {
 		Role: "router", Name: s.GetNode(), Answers: true, Ready: s.GetReady(),
 		Alarms: trouble.ParseAlarms(s.GetAlarms(), s.GetAlarmKinds()), CertificateEnds: s.GetCertificateEndsUnixMs(),
 	}
+}
+
+// edgeProcesses returns the edges that watch at a router.
+func edgeProcesses(s *routerv1.StatusResponse) (out []trouble.Process) {
+	for _, e := range s.GetEdgeReports() {
+		out = append(out, trouble.Process{
+			Role: "edge", Name: e.GetName(), Answers: true, Ready: true,
+			Alarms: trouble.ParseAlarms(e.GetAlarms(), e.GetAlarmKinds()), CertificateEnds: e.GetCertificateEndsUnixMs(),
+		})
+	}
+	return out
 }
 
 // silent completes the data of a process that did not answer.

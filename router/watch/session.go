@@ -27,6 +27,7 @@ type Session struct {
 	unproven    *Unproven
 	listCurrent bool        // whether the list of regions is current, as the client was told
 	reannounce  []fleet.App // apps that get AppSynced again once the list is current
+	all         allApps
 	out         []*routerv1.WatchResponse
 }
 
@@ -37,6 +38,8 @@ type watchedApp struct {
 	added    directory.Instant
 	lastNews directory.Instant // when a region without Synced last sent an event
 	hasNews  bool              // such an event came since lastNews was set
+
+	announced bool // the client got AppSynced
 }
 
 // regionShare is one region's share of an app.
@@ -269,6 +272,7 @@ func (s *Session) Announce(known []fleet.Region, listAge time.Duration, status f
 		s.send(app, "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_AppSynced{AppSynced: &routerv1.AppSynced{
 			Complete: coverage.Complete(parts, listAge), Coverage: coverage.Protos(parts),
 		}}})
+		j.announced = true
 		announced = append(announced, app)
 	}
 	if !coverage.Complete(nil, listAge) {

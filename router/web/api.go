@@ -85,7 +85,7 @@ func (h *handler) routes() []httpapi.Route {
 		{Method: "GET", Path: "/api/v1/machines/{id}", Summary: "Every claim of one machine", Serve: h.cached(h.machine)},
 		{Method: "POST", Path: "/api/v1/query", Summary: "Run one SELECT in every region, or in some", SQL: true, Query: []string{"region", "app", "max_rows"},
 			Stream: `{"columns": […]}, {"region": …, "row": […]} …, {"end": {"rows", "complete", "coverage"}}`, Serve: h.query},
-		{Method: "GET", Path: "/api/v1/watch", Summary: "Follow an app's machines in every region", Query: []string{"app"},
+		{Method: "GET", Path: "/api/v1/watch", Summary: "Follow an app's machines in every region; app=* follows all apps", Query: []string{"app"},
 			Stream: `{"region": …, "machine": …}, …` + live + "; settled ends a batch of changes", Event: watched{}, Serve: h.watch},
 	}
 }

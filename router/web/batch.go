@@ -11,14 +11,16 @@ import (
 // watched documents the events of a watch. Each has the region and one of the other fields.
 type watched struct {
 	Region    string                `json:"region"`
-	Machine   *regionv1.Machine     `json:"machine"`    // added or changed
-	Gone      *regionv1.MachineGone `json:"gone"`       // ended, or no longer part of the app
-	Reset     *routerv1.RegionReset `json:"reset"`      // the region's machines follow; forget those that do not
-	Synced    *struct{}             `json:"synced"`     // all machines of the region were sent
-	Status    *covered              `json:"status"`     // the region's coverage from now on
-	AppSynced *covered              `json:"app_synced"` // all regions have answered; their coverage
-	List      *routerv1.ListStatus  `json:"list"`       // whether the list of regions is current
-	Settled   *struct{}             `json:"settled"`    // the end of a batch of changes
+	App       string                `json:"app,omitempty"` // only in a watch of all apps
+	Machine   *regionv1.Machine     `json:"machine"`       // added or changed
+	Gone      *regionv1.MachineGone `json:"gone"`          // ended, or no longer part of the app
+	Reset     *routerv1.RegionReset `json:"reset"`         // the region's machines follow; forget those that do not
+	Synced    *struct{}             `json:"synced"`        // all machines of the region were sent
+	Status    *covered              `json:"status"`        // the region's coverage from now on
+	AppSynced *covered              `json:"app_synced"`    // all regions have answered; their coverage
+	List      *routerv1.ListStatus  `json:"list"`          // whether the list of regions is current
+	Left      *struct{}             `json:"left"`          // only in a watch of all apps: no region runs the app
+	Settled   *struct{}             `json:"settled"`       // the end of a batch of changes
 }
 
 const (

@@ -22,15 +22,17 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// follow watches an app and calls tell for each message, until ctx ends or tell returns an
+// follow watches an app, or fleet.AllApps, and calls tell for each message, until ctx ends or tell returns an
 // error. It returns that error.
 func (h *handler) follow(ctx context.Context, app, client string, tell func(*routerv1.WatchResponse) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s := &localWatch{ServerStream: httpapi.ServerStream{Ctx: ctx}, requests: []*routerv1.WatchRequest{
-		{Part: &routerv1.WatchRequest_Hello{Hello: &routerv1.WatchHello{Client: client}}},
-		{Part: &routerv1.WatchRequest_AddApp{AddApp: app}},
+		{Part: &routerv1.WatchRequest_Hello{Hello: &routerv1.WatchHello{Client: client, AllApps: app == fleet.AllApps}}},
 	}}
+	if app != fleet.AllApps {
+		s.requests = append(s.requests, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: app}})
+	}
 	s.send = func(resp *routerv1.WatchResponse) error {
 		err := tell(resp)
 		if err != nil {
@@ -45,8 +47,7 @@ func (h *handler) follow(ctx context.Context, app, client string, tell func(*rou
 	return err
 }
 
-// localWatch implements the server side of a watch stream, for a client in this process
-// that watches one app.
+// localWatch implements the server side of a watch stream, for a client in this process.
 type localWatch struct {
 	httpapi.ServerStream
 	requests []*routerv1.WatchRequest
@@ -77,7 +78,7 @@ func (h *handler) lookupApp(ctx context.Context, name string) (*routerv1.LookupR
 // watch streams an app's machines and each region's coverage.
 func (h *handler) watch(w http.ResponseWriter, r *http.Request) {
 	app := r.URL.Query().Get("app")
-	if _, err := h.lookupApp(r.Context(), app); err != nil {
+	if _, err := h.lookupApp(r.Context(), app); err != nil && app != fleet.AllApps {
 		httpapi.Fail(w, err)
 		return
 	}
@@ -86,7 +87,7 @@ func (h *handler) watch(w http.ResponseWriter, r *http.Request) {
 	defer stop()
 	b := eventBatch{sendEvent: func(name string, data []byte) error { return out.Send("", name, data) }}
 	err := h.follow(r.Context(), app, "http "+r.RemoteAddr, func(resp *routerv1.WatchResponse) error {
-		name, data, err := event(resp)
+		name, data, err := event(resp, app == fleet.AllApps)
 		if err != nil || name == "bookmark" {
 			return err
 		}
@@ -98,13 +99,16 @@ func (h *handler) watch(w http.ResponseWriter, r *http.Request) {
 }
 
 // event encodes one message of a watch, and returns the name of its event.
-func event(resp *routerv1.WatchResponse) (name string, b []byte, err error) {
+func event(resp *routerv1.WatchResponse, withApp bool) (name string, b []byte, err error) {
 	f := resp.ProtoReflect().WhichOneof(resp.ProtoReflect().Descriptor().Oneofs().ByName("event"))
 	if f == nil {
 		return "bookmark", nil, nil
 	}
 	name = string(f.Name())
 	out := map[string]any{"region": resp.GetRegion()}
+	if withApp {
+		out["app"] = resp.GetApp()
+	}
 	switch e := resp.GetEvent().(type) {
 	case *routerv1.WatchResponse_Status:
 		out[name] = map[string]any{"coverage": coverage.ByRegion{coverage.FromProto(e.Status.GetCoverage())}}

@@ -37,6 +37,9 @@ const (
 	Machines         Kind = "machines"          // an operator has to decide about a machine
 	Reseed           Kind = "reseed"            // a region was restored from another database
 	Reports          Kind = "reports"           // reports of a region are held or refused by the global nodes
+	TooManyApps      Kind = "too-many-apps"     // clients that watch all apps do not get all
+	Template         Kind = "template"          // an edge cannot write a template's file, or the proxy does not take it
+	XDS              Kind = "xds"               // a proxy refuses what an edge sends by xDS, or gets no clusters
 	Other            Kind = "alarm"             // any alarm without a kind of its own, and all alarms of older nodes
 )
 
@@ -45,7 +48,7 @@ const (
 var knownKinds = []Kind{
 	RegionSilent, RegionUnknown, RegionUnreported, RegionRemoved, GlobalSilent, GlobalUnlisted, NodeSilent, NodeDenied, NodeUnready,
 	NodeMissed, Alone, Certificate, BadCertificate, Disk, Copies, Clock, Schema, Withheld,
-	Switches, Apps, List, Ended, Contested, Machines, Reseed, Reports, Other,
+	Switches, Apps, List, Ended, Contested, Machines, Reseed, Reports, TooManyApps, Template, XDS, Other,
 }
 
 // Alarm is one trouble that a process reports about itself.

@@ -4,7 +4,7 @@ import "slices"
 
 // Process is the status of one process of the fleet, as far as it is known.
 type Process struct {
-	Role   string // region, global or router
+	Role   string // region, global, router or edge
 	Region string // empty for global nodes and routers
 	Name   string // or the address, if the name is unknown
 

@@ -308,6 +308,9 @@ func (f *finder) addAlarms(ended map[string]bool) {
 				i = len(f.out)
 				place[a.Text] = i
 				f.out = append(f.out, Trouble{Kind: a.Kind, What: a.Text})
+				if p.Role == "edge" { // any client can report, so its text is never offered as a command
+					f.out[i].Commands = []string{}
+				}
 			}
 			if at := NodePath(p.Region, p.Name); !slices.Contains(f.out[i].Where, at) {
 				f.out[i].Where = append(f.out[i].Where, at)

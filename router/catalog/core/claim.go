@@ -15,7 +15,7 @@ import (
 // is stored as one string, in the format of the last-good file. The strings of an endpoint
 // are substrings of it.
 type claim struct {
-	data       string // worker, id, flags, addresses and services
+	data       string // worker, id, flags, addresses, metadata if a flag says so, and services
 	listNumber uint32 // number of the last list that contained it
 }
 
@@ -26,16 +26,17 @@ const (
 	flagSuspect
 	flagContested
 	flagMoving
-	flagFailing // only its failing health checks keep it from getting traffic
-	flagIdle    // it cannot take traffic: it is starting or stopping, or has no address
+	flagFailing  // only its failing health checks keep it from getting traffic
+	flagIdle     // it cannot take traffic: it is starting or stopping, or has no address
+	flagMetadata // older releases refuse a file with such a claim, so only catalogs that keep metadata set it
 )
 
-func claimOf(m *regionv1.Machine) string {
+func claimOf(m *regionv1.Machine, withMetadata bool) string {
 	flags, failing := uint64(0), fleetclaim.OnlyChecksFail(m)
 	for i, set := range []bool{
 		m.GetRoutable(), m.GetHealth() == regionv1.HealthStatus_HEALTH_STATUS_WARNING, m.GetSuspect(), m.GetContested(),
 		m.GetMovedTo() != "" || m.GetState() == regionv1.MachineState_MACHINE_STATE_MOVED, // sent by older regions
-		failing, m.GetCurrent() && !m.GetRoutable() && !failing,
+		failing, m.GetCurrent() && !m.GetRoutable() && !failing, withMetadata && m.GetMetadata() != "",
 	} {
 		if set {
 			flags |= 1 << i
@@ -45,6 +46,9 @@ func claimOf(m *regionv1.Machine) string {
 	b = binary.AppendUvarint(b, uint64(len(m.GetAddresses())))
 	for _, a := range m.GetAddresses() {
 		b = varint.AppendString(b, a)
+	}
+	if flags&flagMetadata != 0 {
+		b = varint.AppendString(b, m.GetMetadata())
 	}
 	b = binary.AppendUvarint(b, uint64(len(m.GetServices())))
 	for _, s := range m.GetServices() {
@@ -68,8 +72,11 @@ func readClaim(d *varint.Reader) (key, data string) {
 	read := func() string { return string(begin[:len(begin)-len(d.Rest)]) }
 	_, _ = d.String(), d.String()
 	key = read()
-	_ = d.Uvarint()
+	flags := d.Uvarint()
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
+		_ = d.String()
+	}
+	if flags&flagMetadata != 0 {
 		_ = d.String()
 	}
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
@@ -144,6 +151,9 @@ func (p *part) endpoints(out []Endpoint, app, region, locality string) (_ []Endp
 			for i := range e.Addresses {
 				e.Addresses[i] = f.string()
 			}
+		}
+		if flags&flagMetadata != 0 {
+			e.Metadata = f.string()
 		}
 		if f != said {
 			said, services = f, nil

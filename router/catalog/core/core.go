@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -30,24 +31,30 @@ type Endpoint struct {
 	Locality                     string
 	Addresses                    []string // IP addresses, without those of earlier endpoints of the app
 	Services                     []Service
-	Warning                      bool // its health checks give a warning
-	Suspect                      bool // its node is dead or restarting, or its worker is being drained; listed after the others
-	Contested                    bool // another worker claims this machine too
-	Moving                       bool // it is being handed over, so it may run in two places
-	Failing                      bool // its health checks fail; listed last, and only while no healthy endpoint is sure to answer
+	Warning                      bool   // its health checks give a warning
+	Suspect                      bool   // its node is dead or restarting, or its worker is being drained; listed after the others
+	Contested                    bool   // another worker claims this machine too
+	Moving                       bool   // it is being handed over, so it may run in two places
+	Failing                      bool   // its health checks fail; listed last, and only while no healthy endpoint is sure to answer
+	Metadata                     string // a JSON object or empty; always empty unless the catalog keeps metadata
 }
 
 // App is the result for one app. It is never modified.
 type App struct {
 	Endpoints  []Endpoint
-	Idle       uint32    // current machines that are not among them
-	Complete   bool      // every region is accounted for; if there are no endpoints, the app has no machine
-	Whole      bool      // every region has answered once, or did not answer in time
-	StaleSince time.Time // since when the data of some region is outdated; zero if none is
+	Unhealthy  []Endpoint // machines that are not among them because their checks fail
+	Idle       uint32     // current machines that are not among them
+	Complete   bool       // every region is accounted for; if there are no endpoints, the app has no machine
+	Covered    bool       // every region is accounted for
+	WasCovered bool       // Covered was true once, or the app is from the last-good file
+	Whole      bool       // every region has answered once, or did not answer in time
+	StaleSince time.Time  // since when the data of some region is outdated; zero if none is
 }
 
 // Core stores what the router sent. Not safe for concurrent use.
 type Core struct {
+	KeepMetadata bool // endpoints have their metadata; set it before the first Step
+
 	locality     string
 	localities   map[string]string // region → locality
 	apps         map[string]*app
@@ -60,6 +67,7 @@ type app struct {
 	parts             map[string]*part
 	announced         bool     // the router sent AppSynced on this stream
 	everAnnounced     bool     // the router sent AppSynced on any stream
+	wasCovered        bool     // see App.WasCovered
 	announcedComplete bool     // Complete of the last AppSynced
 	regions           []string // regions in the last AppSynced
 }
@@ -93,7 +101,9 @@ func (c *Core) Connected() {
 func (c *Core) Lost(now time.Time) {
 	for _, name := range slices.Sorted(maps.Keys(c.apps)) {
 		a := c.apps[name]
-		a.announced = false
+		if a.announced {
+			a.announced, c.dirty[name] = false, struct{}{}
+		}
 		for _, region := range slices.Sorted(maps.Keys(a.parts)) {
 			p := a.parts[region]
 			p.listed = false
@@ -121,6 +131,11 @@ func (c *Core) Forget(name string) {
 	c.dirty[name] = struct{}{}
 }
 
+// Apps returns the names of all apps, sorted.
+func (c *Core) Apps() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.apps)), func(name string) bool { return name == fleet.AllApps })
+}
+
 // Step processes one message of the stream.
 func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 	if resp.GetApp() == "" {
@@ -130,6 +145,10 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 		if l := resp.GetList(); l != nil {
 			c.setListCurrent(l.GetCurrent())
 		}
+		return
+	}
+	if resp.GetLeft() != nil {
+		c.Forget(resp.GetApp())
 		return
 	}
 	a := c.apps[resp.GetApp()]
@@ -157,7 +176,7 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 	case *routerv1.WatchResponse_Reset_:
 		p.listNumber, p.listed = p.listNumber+1, true
 	case *routerv1.WatchResponse_Machine:
-		p.put(keyOf(e.Machine), claim{claimOf(e.Machine), p.listNumber})
+		p.put(keyOf(e.Machine), claim{claimOf(e.Machine, c.KeepMetadata), p.listNumber})
 	case *routerv1.WatchResponse_Gone:
 		p.remove(keyOf(e.Gone))
 	case *routerv1.WatchResponse_Synced:
@@ -292,7 +311,23 @@ func (c *Core) Ready() map[string]*App {
 		out[name] = c.build(name)
 	}
 	clear(c.dirty)
+	if all := c.apps[fleet.AllApps]; all != nil && !all.wasCovered && all.announced && all.announcedComplete && c.everyAppWasCovered() {
+		all.wasCovered = true
+		out[fleet.AllApps] = c.build(fleet.AllApps)
+	}
 	return out
+}
+
+// everyAppWasCovered reports whether every announced app has had an answer of all regions.
+// The list of all apps counts as covered only from then on: a region may report its apps to
+// the global nodes, and yet not answer the router.
+func (c *Core) everyAppWasCovered() bool {
+	for name, a := range c.apps { // in any order
+		if name != fleet.AllApps && a.everAnnounced && !a.wasCovered {
+			return false
+		}
+	}
+	return true
 }
 
 func (c *Core) build(name string) *App {
@@ -317,14 +352,16 @@ func (c *Core) build(name string) *App {
 		out.Idle += idle
 	}
 	c.order(out.Endpoints)
-	out.Endpoints = eachAddressOnce(out.Endpoints)
+	out.Endpoints = shrink(eachAddressOnce(out.Endpoints))
 	if slices.ContainsFunc(out.Endpoints, a.sureToAnswer) {
-		all := len(out.Endpoints)
-		out.Endpoints = slices.DeleteFunc(out.Endpoints, func(e Endpoint) bool { return e.Failing })
-		out.Idle += uint32(all - len(out.Endpoints))
+		if i := slices.IndexFunc(out.Endpoints, func(e Endpoint) bool { return e.Failing }); i >= 0 { // they are last
+			out.Endpoints, out.Unhealthy = out.Endpoints[:i:i], out.Endpoints[i:]
+			out.Idle += uint32(len(out.Unhealthy))
+		}
 	}
-	out.Endpoints = shrink(out.Endpoints)
-	out.Complete = c.complete(a) && (len(out.Endpoints) > 0 || out.Idle == 0)
+	out.Covered = c.complete(a) || name == fleet.AllApps && a.wasCovered && a.announced && a.announcedComplete
+	a.wasCovered = a.wasCovered || out.Covered
+	out.WasCovered, out.Complete = a.wasCovered, out.Covered && (len(out.Endpoints) > 0 || out.Idle == 0)
 	return out
 }
 
@@ -353,25 +390,19 @@ func (c *Core) order(list []Endpoint) {
 	})
 }
 
-// Compare orders two endpoints by the order in which a proxy in locality tries them; 0
-// means that they are equally good. Healthy checks count most, then a living node, then
-// checks without a warning, then the same locality.
-func Compare(a, b *Endpoint, locality string) int {
-	far := func(e *Endpoint) bool { return locality != "" && e.Locality != locality }
-	return cmp.Or(
-		compareBool(a.Failing, b.Failing), compareBool(a.Suspect, b.Suspect),
-		compareBool(a.Warning, b.Warning), compareBool(far(a), far(b)),
-	)
-}
+// Compare orders two endpoints by their Rank.
+func Compare(a, b *Endpoint, locality string) int { return Rank(a, locality) - Rank(b, locality) }
 
-func compareBool(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case b:
-		return -1
+// Rank returns how early a proxy in locality tries an endpoint: from 0, the best, to 15.
+// Healthy checks count most, then a living node, then checks without a warning, then the
+// same locality.
+func Rank(e *Endpoint, locality string) (rank int) {
+	for _, worse := range [...]bool{e.Failing, e.Suspect, e.Warning, locality != "" && e.Locality != locality} {
+		if rank *= 2; worse {
+			rank++
+		}
 	}
-	return 1
+	return rank
 }
 
 // eachAddressOnce keeps each address only at the first endpoint that has it, and removes

@@ -21,13 +21,15 @@ const magic = "firebreak catalog 1\n"
 var ErrFile = errors.New("last-good file refused")
 
 // Append appends the content as a last-good file. It leaves out apps that some regions have
-// not answered for yet: their machines would look like all of them.
+// not answered for yet: their machines would look like all of them. It also leaves out apps
+// of which no machine is known while a region is silent: they would look like apps without
+// machines.
 func (c *Core) Append(b []byte, fleet string, current time.Time) []byte {
 	begin := len(b)
 	b = append(b, magic...)
 	b = varint.AppendString(b, fleet)
 	b = binary.AppendVarint(b, current.UnixMilli())
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(c.apps)), func(name string) bool { return !c.apps[name].everAnnounced })
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(c.apps)), func(name string) bool { return !c.apps[name].worthSaving() })
 	b = binary.AppendUvarint(b, uint64(len(names)))
 	for _, name := range names {
 		a := c.apps[name]
@@ -38,6 +40,11 @@ func (c *Core) Append(b []byte, fleet string, current time.Time) []byte {
 		}
 	}
 	return binary.BigEndian.AppendUint64(b, xxh3.Hash(b[begin:]))
+}
+
+func (a *app) worthSaving() bool {
+	hasClaims := slices.ContainsFunc(slices.Collect(maps.Values(a.parts)), func(p *part) bool { return len(p.claims) > 0 })
+	return a.everAnnounced && (a.wasCovered || hasClaims)
 }
 
 func appendPart(b []byte, region, locality string, p *part) []byte {
@@ -72,7 +79,7 @@ func (c *Core) Load(data []byte, fleet string, now time.Time) (current time.Time
 	apps, localities := map[string]*app{}, map[string]string{}
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
 		name := d.String()
-		a := &app{parts: map[string]*part{}, everAnnounced: true}
+		a := &app{parts: map[string]*part{}, everAnnounced: true, wasCovered: true}
 		for m := d.Uvarint(); m > 0 && d.Err == nil; m-- {
 			region, locality := d.String(), d.String()
 			localities[region] = locality

@@ -620,6 +620,7 @@ type WatchRequest struct {
 	//	*WatchRequest_AddApp
 	//	*WatchRequest_RemoveApp
 	//	*WatchRequest_Ack
+	//	*WatchRequest_Report
 	Part          isWatchRequest_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -698,6 +699,15 @@ func (x *WatchRequest) GetAck() *WatchAck {
 	return nil
 }
 
+func (x *WatchRequest) GetReport() *EdgeReport {
+	if x != nil {
+		if x, ok := x.Part.(*WatchRequest_Report); ok {
+			return x.Report
+		}
+	}
+	return nil
+}
+
 type isWatchRequest_Part interface {
 	isWatchRequest_Part()
 }
@@ -711,11 +721,15 @@ type WatchRequest_AddApp struct {
 }
 
 type WatchRequest_RemoveApp struct {
-	RemoveApp string `protobuf:"bytes,3,opt,name=remove_app,json=removeApp,proto3,oneof"`
+	RemoveApp string `protobuf:"bytes,3,opt,name=remove_app,json=removeApp,proto3,oneof"` // with all_apps, the app stays until it has left the fleet
 }
 
 type WatchRequest_Ack struct {
 	Ack *WatchAck `protobuf:"bytes,4,opt,name=ack,proto3,oneof"`
+}
+
+type WatchRequest_Report struct {
+	Report *EdgeReport `protobuf:"bytes,5,opt,name=report,proto3,oneof"` // replaces the one before
 }
 
 func (*WatchRequest_Hello) isWatchRequest_Part() {}
@@ -726,6 +740,8 @@ func (*WatchRequest_RemoveApp) isWatchRequest_Part() {}
 
 func (*WatchRequest_Ack) isWatchRequest_Part() {}
 
+func (*WatchRequest_Report) isWatchRequest_Part() {}
+
 type WatchHello struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Client string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
@@ -733,7 +749,12 @@ type WatchHello struct {
 	// Where to go on: the latest position of each app in each region, opaque,
 	// one after the other in any order, at most 3 MiB. An app in a region without
 	// one that holds begins with a reset.
-	Position      []byte `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
+	Position []byte `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
+	// Also watch every app of the fleet, and each one that comes later. Once the
+	// present ones have their app_synced, the app "*" gets one, and another whenever
+	// its "complete" changes: it says whether an app may be missing. Older routers
+	// ignore this field.
+	AllApps       bool `protobuf:"varint,4,opt,name=all_apps,json=allApps,proto3" json:"all_apps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -789,6 +810,90 @@ func (x *WatchHello) GetPosition() []byte {
 	return nil
 }
 
+func (x *WatchHello) GetAllApps() bool {
+	if x != nil {
+		return x.AllApps
+	}
+	return false
+}
+
+// EdgeReport is what a client says of itself, for operators.
+type EdgeReport struct {
+	state                 protoimpl.MessageState `protogen:"open.v1"`
+	Name                  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // the router puts the name of the client's certificate here
+	Version               string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Alarms                []string               `protobuf:"bytes,3,rep,name=alarms,proto3" json:"alarms,omitempty"`                           // the router keeps 16, and 1 KiB of each
+	AlarmKinds            []string               `protobuf:"bytes,4,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"` // of each alarm, in their order
+	CertificateEndsUnixMs int64                  `protobuf:"varint,5,opt,name=certificate_ends_unix_ms,json=certificateEndsUnixMs,proto3" json:"certificate_ends_unix_ms,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
+}
+
+func (x *EdgeReport) Reset() {
+	*x = EdgeReport{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EdgeReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EdgeReport) ProtoMessage() {}
+
+func (x *EdgeReport) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EdgeReport.ProtoReflect.Descriptor instead.
+func (*EdgeReport) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *EdgeReport) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *EdgeReport) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *EdgeReport) GetAlarms() []string {
+	if x != nil {
+		return x.Alarms
+	}
+	return nil
+}
+
+func (x *EdgeReport) GetAlarmKinds() []string {
+	if x != nil {
+		return x.AlarmKinds
+	}
+	return nil
+}
+
+func (x *EdgeReport) GetCertificateEndsUnixMs() int64 {
+	if x != nil {
+		return x.CertificateEndsUnixMs
+	}
+	return 0
+}
+
 type WatchAck struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Position      []byte                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
@@ -798,7 +903,7 @@ type WatchAck struct {
 
 func (x *WatchAck) Reset() {
 	*x = WatchAck{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -810,7 +915,7 @@ func (x *WatchAck) String() string {
 func (*WatchAck) ProtoMessage() {}
 
 func (x *WatchAck) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -823,7 +928,7 @@ func (x *WatchAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAck.ProtoReflect.Descriptor instead.
 func (*WatchAck) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{9}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *WatchAck) GetPosition() []byte {
@@ -847,6 +952,7 @@ type WatchResponse struct {
 	//	*WatchResponse_AppSynced
 	//	*WatchResponse_Bookmark
 	//	*WatchResponse_List
+	//	*WatchResponse_Left
 	Event isWatchResponse_Event `protobuf_oneof:"event"`
 	// Where a client goes on, at any router, if this is the last that it took of
 	// this app in this region. It takes the place of the one before; a reset, a
@@ -858,7 +964,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -870,7 +976,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -883,7 +989,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{10}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WatchResponse) GetApp() string {
@@ -979,6 +1085,15 @@ func (x *WatchResponse) GetList() *ListStatus {
 	return nil
 }
 
+func (x *WatchResponse) GetLeft() *AppLeft {
+	if x != nil {
+		if x, ok := x.Event.(*WatchResponse_Left); ok {
+			return x.Left
+		}
+	}
+	return nil
+}
+
 func (x *WatchResponse) GetPosition() []byte {
 	if x != nil {
 		return x.Position
@@ -1022,6 +1137,10 @@ type WatchResponse_List struct {
 	List *ListStatus `protobuf:"bytes,11,opt,name=list,proto3,oneof"` // of all apps
 }
 
+type WatchResponse_Left struct {
+	Left *AppLeft `protobuf:"bytes,12,opt,name=left,proto3,oneof"` // only with all_apps
+}
+
 func (*WatchResponse_Machine) isWatchResponse_Event() {}
 
 func (*WatchResponse_Gone) isWatchResponse_Event() {}
@@ -1038,6 +1157,8 @@ func (*WatchResponse_Bookmark) isWatchResponse_Event() {}
 
 func (*WatchResponse_List) isWatchResponse_Event() {}
 
+func (*WatchResponse_Left) isWatchResponse_Event() {}
+
 type RegionReset struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1046,7 +1167,7 @@ type RegionReset struct {
 
 func (x *RegionReset) Reset() {
 	*x = RegionReset{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1058,7 +1179,7 @@ func (x *RegionReset) String() string {
 func (*RegionReset) ProtoMessage() {}
 
 func (x *RegionReset) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1071,7 +1192,7 @@ func (x *RegionReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionReset.ProtoReflect.Descriptor instead.
 func (*RegionReset) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{11}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{12}
 }
 
 type Bookmark struct {
@@ -1082,7 +1203,7 @@ type Bookmark struct {
 
 func (x *Bookmark) Reset() {
 	*x = Bookmark{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1215,7 @@ func (x *Bookmark) String() string {
 func (*Bookmark) ProtoMessage() {}
 
 func (x *Bookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1228,45 @@ func (x *Bookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bookmark.ProtoReflect.Descriptor instead.
 func (*Bookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{12}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{13}
+}
+
+// AppLeft ends the watch of an app that the client has not added by name: no region
+// runs it. If it comes back, it begins like a new app.
+type AppLeft struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppLeft) Reset() {
+	*x = AppLeft{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppLeft) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppLeft) ProtoMessage() {}
+
+func (x *AppLeft) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppLeft.ProtoReflect.Descriptor instead.
+func (*AppLeft) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{14}
 }
 
 // ListStatus says whether the list of regions is current. Sent when that
@@ -1122,7 +1281,7 @@ type ListStatus struct {
 
 func (x *ListStatus) Reset() {
 	*x = ListStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1293,7 @@ func (x *ListStatus) String() string {
 func (*ListStatus) ProtoMessage() {}
 
 func (x *ListStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1306,7 @@ func (x *ListStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStatus.ProtoReflect.Descriptor instead.
 func (*ListStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{13}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListStatus) GetCurrent() bool {
@@ -1172,7 +1331,7 @@ type RegionSynced struct {
 
 func (x *RegionSynced) Reset() {
 	*x = RegionSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1184,7 +1343,7 @@ func (x *RegionSynced) String() string {
 func (*RegionSynced) ProtoMessage() {}
 
 func (x *RegionSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1197,7 +1356,7 @@ func (x *RegionSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionSynced.ProtoReflect.Descriptor instead.
 func (*RegionSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{14}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{16}
 }
 
 type AppSynced struct {
@@ -1210,7 +1369,7 @@ type AppSynced struct {
 
 func (x *AppSynced) Reset() {
 	*x = AppSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1222,7 +1381,7 @@ func (x *AppSynced) String() string {
 func (*AppSynced) ProtoMessage() {}
 
 func (x *AppSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1235,7 +1394,7 @@ func (x *AppSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSynced.ProtoReflect.Descriptor instead.
 func (*AppSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{15}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AppSynced) GetComplete() bool {
@@ -1262,7 +1421,7 @@ type RegionStatus struct {
 
 func (x *RegionStatus) Reset() {
 	*x = RegionStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1433,7 @@ func (x *RegionStatus) String() string {
 func (*RegionStatus) ProtoMessage() {}
 
 func (x *RegionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1446,7 @@ func (x *RegionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionStatus.ProtoReflect.Descriptor instead.
 func (*RegionStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{16}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RegionStatus) GetCoverage() *v1.Coverage {
@@ -1305,7 +1464,7 @@ type ListRegionsRequest struct {
 
 func (x *ListRegionsRequest) Reset() {
 	*x = ListRegionsRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1317,7 +1476,7 @@ func (x *ListRegionsRequest) String() string {
 func (*ListRegionsRequest) ProtoMessage() {}
 
 func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1330,7 +1489,7 @@ func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{17}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{19}
 }
 
 type ListRegionsResponse struct {
@@ -1342,7 +1501,7 @@ type ListRegionsResponse struct {
 
 func (x *ListRegionsResponse) Reset() {
 	*x = ListRegionsResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1354,7 +1513,7 @@ func (x *ListRegionsResponse) String() string {
 func (*ListRegionsResponse) ProtoMessage() {}
 
 func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1367,7 +1526,7 @@ func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{18}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListRegionsResponse) GetRegions() []*RegionInfo {
@@ -1392,7 +1551,7 @@ type RegionInfo struct {
 
 func (x *RegionInfo) Reset() {
 	*x = RegionInfo{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1563,7 @@ func (x *RegionInfo) String() string {
 func (*RegionInfo) ProtoMessage() {}
 
 func (x *RegionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1576,7 @@ func (x *RegionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionInfo.ProtoReflect.Descriptor instead.
 func (*RegionInfo) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{19}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RegionInfo) GetRegion() string {
@@ -1477,7 +1636,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1489,7 +1648,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1502,7 +1661,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
 }
 
 type StatusResponse struct {
@@ -1519,14 +1678,15 @@ type StatusResponse struct {
 	Alarms                []string               `protobuf:"bytes,10,rep,name=alarms,proto3" json:"alarms,omitempty"`
 	Watches               uint64                 `protobuf:"varint,11,opt,name=watches,proto3" json:"watches,omitempty"`
 	CertificateEndsUnixMs int64                  `protobuf:"varint,12,opt,name=certificate_ends_unix_ms,json=certificateEndsUnixMs,proto3" json:"certificate_ends_unix_ms,omitempty"`
-	AlarmKinds            []string               `protobuf:"bytes,13,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"` // of each alarm, in their order; empty from older routers
+	AlarmKinds            []string               `protobuf:"bytes,13,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"`    // of each alarm, in their order; empty from older routers
+	EdgeReports           []*EdgeReport          `protobuf:"bytes,14,rep,name=edge_reports,json=edgeReports,proto3" json:"edge_reports,omitempty"` // of the clients that watch here and send one; those with alarms first
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1538,7 +1698,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1551,7 +1711,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -1645,6 +1805,13 @@ func (x *StatusResponse) GetAlarmKinds() []string {
 	return nil
 }
 
+func (x *StatusResponse) GetEdgeReports() []*EdgeReport {
+	if x != nil {
+		return x.EdgeReports
+	}
+	return nil
+}
+
 type FleetRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1653,7 +1820,7 @@ type FleetRequest struct {
 
 func (x *FleetRequest) Reset() {
 	*x = FleetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1665,7 +1832,7 @@ func (x *FleetRequest) String() string {
 func (*FleetRequest) ProtoMessage() {}
 
 func (x *FleetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1678,7 +1845,7 @@ func (x *FleetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetRequest.ProtoReflect.Descriptor instead.
 func (*FleetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
 }
 
 type FleetResponse struct {
@@ -1692,7 +1859,7 @@ type FleetResponse struct {
 
 func (x *FleetResponse) Reset() {
 	*x = FleetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1704,7 +1871,7 @@ func (x *FleetResponse) String() string {
 func (*FleetResponse) ProtoMessage() {}
 
 func (x *FleetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1717,7 +1884,7 @@ func (x *FleetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetResponse.ProtoReflect.Descriptor instead.
 func (*FleetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FleetResponse) GetComplete() bool {
@@ -1761,7 +1928,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1773,7 +1940,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1786,7 +1953,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Process) GetRole() string {
@@ -1874,7 +2041,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1886,7 +2053,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1899,7 +2066,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Trouble) GetKind() string {
@@ -1988,21 +2155,31 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12\x1c\n" +
 	"\tsatisfied\x18\x02 \x01(\bR\tsatisfied\x12:\n" +
 	"\bcoverage\x18\x03 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12\x12\n" +
-	"\x04rows\x18\x04 \x01(\x04R\x04rows\"\xbe\x01\n" +
+	"\x04rows\x18\x04 \x01(\x04R\x04rows\"\xf9\x01\n" +
 	"\fWatchRequest\x127\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1f.firebreak.router.v1.WatchHelloH\x00R\x05hello\x12\x19\n" +
 	"\aadd_app\x18\x02 \x01(\tH\x00R\x06addApp\x12\x1f\n" +
 	"\n" +
 	"remove_app\x18\x03 \x01(\tH\x00R\tremoveApp\x121\n" +
-	"\x03ack\x18\x04 \x01(\v2\x1d.firebreak.router.v1.WatchAckH\x00R\x03ackB\x06\n" +
-	"\x04part\"T\n" +
+	"\x03ack\x18\x04 \x01(\v2\x1d.firebreak.router.v1.WatchAckH\x00R\x03ack\x129\n" +
+	"\x06report\x18\x05 \x01(\v2\x1f.firebreak.router.v1.EdgeReportH\x00R\x06reportB\x06\n" +
+	"\x04part\"o\n" +
 	"\n" +
 	"WatchHello\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
 	"\x04ring\x18\x02 \x01(\tR\x04ring\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\fR\bposition\"&\n" +
+	"\bposition\x18\x03 \x01(\fR\bposition\x12\x19\n" +
+	"\ball_apps\x18\x04 \x01(\bR\aallApps\"\xac\x01\n" +
+	"\n" +
+	"EdgeReport\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
+	"\x06alarms\x18\x03 \x03(\tR\x06alarms\x12\x1f\n" +
+	"\valarm_kinds\x18\x04 \x03(\tR\n" +
+	"alarmKinds\x127\n" +
+	"\x18certificate_ends_unix_ms\x18\x05 \x01(\x03R\x15certificateEndsUnixMs\"&\n" +
 	"\bWatchAck\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\fR\bposition\"\xb9\x04\n" +
+	"\bposition\x18\x01 \x01(\fR\bposition\"\xed\x04\n" +
 	"\rWatchResponse\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x128\n" +
@@ -2015,12 +2192,14 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"app_synced\x18\b \x01(\v2\x1e.firebreak.router.v1.AppSyncedH\x00R\tappSynced\x12;\n" +
 	"\bbookmark\x18\n" +
 	" \x01(\v2\x1d.firebreak.router.v1.BookmarkH\x00R\bbookmark\x125\n" +
-	"\x04list\x18\v \x01(\v2\x1f.firebreak.router.v1.ListStatusH\x00R\x04list\x12\x1a\n" +
+	"\x04list\x18\v \x01(\v2\x1f.firebreak.router.v1.ListStatusH\x00R\x04list\x122\n" +
+	"\x04left\x18\f \x01(\v2\x1c.firebreak.router.v1.AppLeftH\x00R\x04left\x12\x1a\n" +
 	"\bposition\x18\t \x01(\fR\bpositionB\a\n" +
 	"\x05event\"\r\n" +
 	"\vRegionReset\"\n" +
 	"\n" +
-	"\bBookmark\"=\n" +
+	"\bBookmark\"\t\n" +
+	"\aAppLeft\"=\n" +
 	"\n" +
 	"ListStatus\x12\x18\n" +
 	"\acurrent\x18\x01 \x01(\bR\acurrent\x12\x15\n" +
@@ -2043,7 +2222,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\bgateways\x18\x05 \x03(\tR\bgateways\x12\x12\n" +
 	"\x04held\x18\x06 \x01(\x04R\x04held\x12\x1a\n" +
 	"\bdraining\x18\a \x01(\bR\bdraining\"\x0f\n" +
-	"\rStatusRequest\"\xb8\x03\n" +
+	"\rStatusRequest\"\xfc\x03\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05fleet\x18\x01 \x01(\tR\x05fleet\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
@@ -2060,7 +2239,8 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\awatches\x18\v \x01(\x04R\awatches\x127\n" +
 	"\x18certificate_ends_unix_ms\x18\f \x01(\x03R\x15certificateEndsUnixMs\x12\x1f\n" +
 	"\valarm_kinds\x18\r \x03(\tR\n" +
-	"alarmKinds\"\x0e\n" +
+	"alarmKinds\x12B\n" +
+	"\fedge_reports\x18\x0e \x03(\v2\x1f.firebreak.router.v1.EdgeReportR\vedgeReports\"\x0e\n" +
 	"\fFleetRequest\"\xa1\x01\n" +
 	"\rFleetResponse\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12:\n" +
@@ -2116,7 +2296,7 @@ func file_firebreak_router_v1_router_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_router_v1_router_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(Policy)(0),                 // 0: firebreak.router.v1.Policy
 	(*LookupRequest)(nil),       // 1: firebreak.router.v1.LookupRequest
@@ -2128,77 +2308,82 @@ var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(*QueryEnd)(nil),            // 7: firebreak.router.v1.QueryEnd
 	(*WatchRequest)(nil),        // 8: firebreak.router.v1.WatchRequest
 	(*WatchHello)(nil),          // 9: firebreak.router.v1.WatchHello
-	(*WatchAck)(nil),            // 10: firebreak.router.v1.WatchAck
-	(*WatchResponse)(nil),       // 11: firebreak.router.v1.WatchResponse
-	(*RegionReset)(nil),         // 12: firebreak.router.v1.RegionReset
-	(*Bookmark)(nil),            // 13: firebreak.router.v1.Bookmark
-	(*ListStatus)(nil),          // 14: firebreak.router.v1.ListStatus
-	(*RegionSynced)(nil),        // 15: firebreak.router.v1.RegionSynced
-	(*AppSynced)(nil),           // 16: firebreak.router.v1.AppSynced
-	(*RegionStatus)(nil),        // 17: firebreak.router.v1.RegionStatus
-	(*ListRegionsRequest)(nil),  // 18: firebreak.router.v1.ListRegionsRequest
-	(*ListRegionsResponse)(nil), // 19: firebreak.router.v1.ListRegionsResponse
-	(*RegionInfo)(nil),          // 20: firebreak.router.v1.RegionInfo
-	(*StatusRequest)(nil),       // 21: firebreak.router.v1.StatusRequest
-	(*StatusResponse)(nil),      // 22: firebreak.router.v1.StatusResponse
-	(*FleetRequest)(nil),        // 23: firebreak.router.v1.FleetRequest
-	(*FleetResponse)(nil),       // 24: firebreak.router.v1.FleetResponse
-	(*Process)(nil),             // 25: firebreak.router.v1.Process
-	(*Trouble)(nil),             // 26: firebreak.router.v1.Trouble
-	(*v1.Coverage)(nil),         // 27: firebreak.cluster.v1.Coverage
-	(*v1.Value)(nil),            // 28: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),              // 29: firebreak.cluster.v1.Row
-	(*v11.Machine)(nil),         // 30: firebreak.region.v1.Machine
-	(*v11.MachineGone)(nil),     // 31: firebreak.region.v1.MachineGone
-	(*v11.StatusResponse)(nil),  // 32: firebreak.region.v1.StatusResponse
-	(*v12.StatusResponse)(nil),  // 33: firebreak.global.v1.StatusResponse
+	(*EdgeReport)(nil),          // 10: firebreak.router.v1.EdgeReport
+	(*WatchAck)(nil),            // 11: firebreak.router.v1.WatchAck
+	(*WatchResponse)(nil),       // 12: firebreak.router.v1.WatchResponse
+	(*RegionReset)(nil),         // 13: firebreak.router.v1.RegionReset
+	(*Bookmark)(nil),            // 14: firebreak.router.v1.Bookmark
+	(*AppLeft)(nil),             // 15: firebreak.router.v1.AppLeft
+	(*ListStatus)(nil),          // 16: firebreak.router.v1.ListStatus
+	(*RegionSynced)(nil),        // 17: firebreak.router.v1.RegionSynced
+	(*AppSynced)(nil),           // 18: firebreak.router.v1.AppSynced
+	(*RegionStatus)(nil),        // 19: firebreak.router.v1.RegionStatus
+	(*ListRegionsRequest)(nil),  // 20: firebreak.router.v1.ListRegionsRequest
+	(*ListRegionsResponse)(nil), // 21: firebreak.router.v1.ListRegionsResponse
+	(*RegionInfo)(nil),          // 22: firebreak.router.v1.RegionInfo
+	(*StatusRequest)(nil),       // 23: firebreak.router.v1.StatusRequest
+	(*StatusResponse)(nil),      // 24: firebreak.router.v1.StatusResponse
+	(*FleetRequest)(nil),        // 25: firebreak.router.v1.FleetRequest
+	(*FleetResponse)(nil),       // 26: firebreak.router.v1.FleetResponse
+	(*Process)(nil),             // 27: firebreak.router.v1.Process
+	(*Trouble)(nil),             // 28: firebreak.router.v1.Trouble
+	(*v1.Coverage)(nil),         // 29: firebreak.cluster.v1.Coverage
+	(*v1.Value)(nil),            // 30: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),              // 31: firebreak.cluster.v1.Row
+	(*v11.Machine)(nil),         // 32: firebreak.region.v1.Machine
+	(*v11.MachineGone)(nil),     // 33: firebreak.region.v1.MachineGone
+	(*v11.StatusResponse)(nil),  // 34: firebreak.region.v1.StatusResponse
+	(*v12.StatusResponse)(nil),  // 35: firebreak.global.v1.StatusResponse
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	3,  // 0: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	27, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	28, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	29, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	30, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	5,  // 3: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
 	0,  // 4: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	29, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	31, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	7,  // 6: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	27, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	29, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
 	9,  // 8: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
-	10, // 9: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
-	30, // 10: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	31, // 11: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	12, // 12: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
-	15, // 13: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
-	17, // 14: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
-	16, // 15: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
-	13, // 16: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
-	14, // 17: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
-	27, // 18: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	27, // 19: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	20, // 20: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	27, // 21: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
-	20, // 22: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	25, // 23: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	26, // 24: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	32, // 25: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	33, // 26: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	22, // 27: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	1,  // 28: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,  // 29: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,  // 30: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	18, // 31: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	21, // 32: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	23, // 33: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	2,  // 34: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,  // 35: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	11, // 36: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	19, // 37: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	22, // 38: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	24, // 39: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	34, // [34:40] is the sub-list for method output_type
-	28, // [28:34] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	11, // 9: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
+	10, // 10: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
+	32, // 11: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	33, // 12: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	13, // 13: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
+	17, // 14: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
+	19, // 15: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
+	18, // 16: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
+	14, // 17: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
+	16, // 18: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
+	15, // 19: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
+	29, // 20: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	29, // 21: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	22, // 22: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	29, // 23: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	22, // 24: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	10, // 25: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
+	27, // 26: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	28, // 27: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	34, // 28: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	35, // 29: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	24, // 30: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	1,  // 31: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,  // 32: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,  // 33: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	20, // 34: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	23, // 35: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	25, // 36: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	2,  // 37: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,  // 38: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	12, // 39: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	21, // 40: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	24, // 41: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	26, // 42: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	37, // [37:43] is the sub-list for method output_type
+	31, // [31:37] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
@@ -2216,8 +2401,9 @@ func file_firebreak_router_v1_router_proto_init() {
 		(*WatchRequest_AddApp)(nil),
 		(*WatchRequest_RemoveApp)(nil),
 		(*WatchRequest_Ack)(nil),
+		(*WatchRequest_Report)(nil),
 	}
-	file_firebreak_router_v1_router_proto_msgTypes[10].OneofWrappers = []any{
+	file_firebreak_router_v1_router_proto_msgTypes[11].OneofWrappers = []any{
 		(*WatchResponse_Machine)(nil),
 		(*WatchResponse_Gone)(nil),
 		(*WatchResponse_Reset_)(nil),
@@ -2226,6 +2412,7 @@ func file_firebreak_router_v1_router_proto_init() {
 		(*WatchResponse_AppSynced)(nil),
 		(*WatchResponse_Bookmark)(nil),
 		(*WatchResponse_List)(nil),
+		(*WatchResponse_Left)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2233,7 +2420,7 @@ func file_firebreak_router_v1_router_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_router_v1_router_proto_rawDesc), len(file_firebreak_router_v1_router_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

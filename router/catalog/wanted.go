@@ -1,0 +1,178 @@
+package catalog
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	maxAsked     = 10_000 // apps that only Get has added
+	maxWanted    = 50_000 // apps from which on Get and Hold add none; a router allows twice as many
+	keepFor      = time.Hour
+	keepEmptyFor = time.Minute
+	expireEvery  = 10 * time.Second
+	evictEvery   = time.Second // at most, because it looks at every app
+)
+
+// wanted is the set of apps that a catalog watches by name. Safe for concurrent use.
+type wanted struct {
+	changed chan struct{} // of size 1: takeChanged has something
+
+	mu        sync.Mutex // guards the fields below
+	apps      map[string]*interest
+	dirty     map[string]struct{} // apps that came or went since takeChanged
+	asked     int                 // interests with byGet
+	evictedAt time.Time
+}
+
+// interest says why an app is watched.
+type interest struct {
+	watched bool // by Watch
+	holds   int
+	byGet   bool      // Get has added it, so it counts for maxAsked
+	usedAt  time.Time // of the last Get or release
+}
+
+func newWanted() *wanted {
+	return &wanted{changed: make(chan struct{}, 1), apps: map[string]*interest{}, dirty: map[string]struct{}{}}
+}
+
+func (w *wanted) watch(app string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.add(app).watched = true
+}
+
+func (w *wanted) unwatch(app string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if it := w.apps[app]; it != nil {
+		if it.watched = false; it.holds == 0 {
+			w.remove(app)
+		}
+	}
+}
+
+func (w *wanted) hold(app string) (release func(), err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.apps[app] == nil && len(w.apps) >= maxWanted {
+		return nil, ErrTooManyApps
+	}
+	it := w.add(app)
+	it.holds++
+	return sync.OnceFunc(func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		it.holds, it.usedAt = it.holds-1, time.Now()
+	}), nil
+}
+
+// ask notes a call of Get. At the limit it first drops the apps without machines, so that
+// invented names do not keep real ones out. hasMachines must not block.
+func (w *wanted) ask(app string, now time.Time, hasMachines func(string) bool) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	it := w.apps[app]
+	if it == nil {
+		full := func() bool { return w.asked >= maxAsked || len(w.apps) >= maxWanted }
+		if full() && now.Sub(w.evictedAt) >= evictEvery {
+			w.evictedAt = now
+			w.removeIf(func(app string, it *interest) bool { return now.Sub(it.usedAt) >= evictEvery && !hasMachines(app) })
+		}
+		if full() {
+			return ErrTooManyApps
+		}
+		it = w.add(app)
+		it.byGet = true
+		w.asked++
+	}
+	it.usedAt = now
+	return nil
+}
+
+// expire drops the apps that nobody has used for long. hasMachines must not block.
+func (w *wanted) expire(now time.Time, hasMachines func(string) bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.removeIf(func(app string, it *interest) bool {
+		unused := now.Sub(it.usedAt)
+		return unused >= keepFor || unused >= keepEmptyFor && !hasMachines(app)
+	})
+}
+
+// removeIf removes the apps that nobody watches or holds, and for which unused returns true.
+// Called with mu held.
+func (w *wanted) removeIf(unused func(string, *interest) bool) {
+	for app, it := range w.apps {
+		if !it.watched && it.holds == 0 && unused(app, it) {
+			w.remove(app)
+		}
+	}
+}
+
+// add returns the interest in an app, and adds it if there is none. Called with mu held.
+func (w *wanted) add(app string) *interest {
+	if w.apps[app] == nil {
+		app = strings.Clone(app) // it may be part of a large request
+		w.apps[app] = &interest{}
+		w.markDirty(app)
+	}
+	return w.apps[app]
+}
+
+// remove is called with mu held.
+func (w *wanted) remove(app string) {
+	if w.apps[app].byGet {
+		w.asked--
+	}
+	delete(w.apps, app)
+	w.markDirty(app)
+}
+
+// markDirty is called with mu held. An app comes and goes in turn, so its second change
+// undoes the first; that bounds dirty while no router takes the changes.
+func (w *wanted) markDirty(app string) {
+	if _, ok := w.dirty[app]; ok {
+		delete(w.dirty, app)
+		return
+	}
+	w.dirty[app] = struct{}{}
+	select {
+	case w.changed <- struct{}{}:
+	default:
+	}
+}
+
+func (w *wanted) has(app string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.apps[app] != nil
+}
+
+// takeChanged returns the apps that came and went since the last call, or since takeAll.
+func (w *wanted) takeChanged() (came, went []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, app := range slices.Sorted(maps.Keys(w.dirty)) {
+		if w.apps[app] != nil {
+			came = append(came, app)
+		} else {
+			went = append(went, app)
+		}
+	}
+	clear(w.dirty)
+	return came, went
+}
+
+// takeAll is takeChanged for a new stream: it returns all apps, and those that went.
+func (w *wanted) takeAll() (all, went []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	went = slices.DeleteFunc(slices.Sorted(maps.Keys(w.dirty)), func(app string) bool { return w.apps[app] != nil })
+	clear(w.dirty)
+	return slices.Sorted(maps.Keys(w.apps)), went
+}

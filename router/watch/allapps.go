@@ -1,0 +1,50 @@
+package watch
+
+import (
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/directory"
+)
+
+// allApps is the state of the list of all apps, for a client that watches them.
+type allApps struct {
+	known    bool              // UpdateAllApps was called
+	complete bool              // no app can be missing
+	since    directory.Instant // when complete got its value
+	due      bool              // the client has not been told that value
+}
+
+// UpdateAllApps sets whether the watched apps include all apps of the fleet.
+func (s *Session) UpdateAllApps(complete bool, now directory.Instant) {
+	if !s.all.known || s.all.complete != complete {
+		s.all = allApps{known: true, complete: complete, since: now, due: true}
+	}
+}
+
+// AnnounceAllApps sends AppSynced for fleet.AllApps if UpdateAllApps has changed its state,
+// and the apps that were added until then are announced. Later apps do not delay it, so it
+// is sent also while new apps come all the time.
+func (s *Session) AnnounceAllApps() {
+	earlier := func(app fleet.App) bool { return s.apps[app].added.Mono <= s.all.since.Mono }
+	if !s.all.due || slices.ContainsFunc(s.waiting, earlier) {
+		return
+	}
+	s.all.due = false
+	s.send(fleet.AllApps, "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_AppSynced{AppSynced: &routerv1.AppSynced{Complete: s.all.complete}}})
+}
+
+// Watches reports whether an app is watched.
+func (s *Session) Watches(app fleet.App) bool { return s.apps[app] != nil }
+
+// HasLeft reports whether the client knows that an app provably runs in no region.
+func (s *Session) HasLeft(app fleet.App) bool {
+	j := s.apps[app]
+	return j != nil && j.announced && len(j.regions) == 0 && !s.unproven.has(app)
+}
+
+// SendLeft tells the client that an app is not watched any more.
+func (s *Session) SendLeft(app fleet.App) {
+	s.send(app, "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Left{Left: &routerv1.AppLeft{}}})
+}
