@@ -1,0 +1,234 @@
+// Package edge is the process that runs beside a proxy. It embeds a catalog, and tells the
+// proxy the same map in the proxy's own language: files from templates, DNS or xDS. It has no
+// map of its own, so it inherits the catalog's guarantees: every endpoint stays while routers,
+// global nodes and regions are down, and over its own restart.
+//
+// An update of a machine takes this path through an edge:
+//
+//	catalog.Client.Run    takes it from a router, and replaces the app's endpoints
+//	backend.Select        gives each endpoint an address, a port and a rank
+//	template, nameserver, xds
+//
+// The edge reports its alarms to the router that it follows, for `firebreak status`.
+package edge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/nameserver"
+	"github.com/firebreak-dev/firebreak/router/edge/template"
+	"github.com/firebreak-dev/firebreak/router/edge/xds"
+)
+
+// Config configures an Edge.
+type Config struct {
+	Identity *identity.Source // with the role client; required
+	Routers  []string         // host:port of the routers' gRPC; required
+	Locality string           // machines in regions of this locality come first
+	Data     string           // directory of the last-good file; empty for none
+	Apps     backend.Apps     // watched from the start; others are watched from the first question for them
+	Partial  bool             // the first files and clusters do not wait until every region is covered
+
+	Templates []template.Spec
+	Socket    string // of the region node on this host, for SQL in templates; empty for none
+
+	DNS       netip.AddrPort // the zero value for none
+	DNSDomain string
+	DNSTTL    uint32 // in seconds
+	DNSRate   int    // questions a second of one address
+
+	XDS   string // host:port; empty for none
+	Admin string // host:port on loopback; empty for none
+
+	Version  string
+	Logger   *slog.Logger         // nil discards
+	Registry *prometheus.Registry // nil means a new one
+}
+
+// Addresses are host:port of an edge's listeners; empty for those that it does not have.
+type Addresses struct{ DNS, XDS, Admin string }
+
+// Edge is one edge process. Safe for concurrent use.
+type Edge struct {
+	// Set by New, then constant.
+	cfg       Config
+	catalog   *catalog.Client
+	templates *template.Renderer
+	dns       *nameserver.Server // nil for none, as are the next two
+	xds       *xds.Server
+	admin     *admin.Server
+	node      io.Closer // the connection to the region node; nil for none
+}
+
+// New opens the listeners and reads the last-good file. Run starts the work and closes the
+// listeners at its end; if New fails, it closes them itself.
+func New(cfg Config) (*Edge, error) {
+	if cfg.Identity == nil {
+		return nil, errors.New("edge config: no identity")
+	}
+	cfg.Logger, cfg.Registry = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.Registry, prometheus.NewRegistry())
+	e := &Edge{cfg: cfg}
+	if err := errors.Join(e.openCatalog(), cfg.Registry.Register(gauges{e})); err != nil {
+		return nil, err
+	}
+	var opened []io.Closer
+	for _, open := range []func() (io.Closer, error){e.openTemplates, e.openDNS, e.openXDS, e.openAdmin} {
+		c, err := open()
+		if err != nil {
+			for _, c := range slices.Backward(opened) {
+				_ = c.Close()
+			}
+			return nil, err
+		}
+		if c != nil {
+			opened = append(opened, c)
+		}
+	}
+	return e, nil
+}
+
+func (e *Edge) openCatalog() (err error) {
+	cfg, id := e.cfg, e.cfg.Identity.ID()
+	e.catalog, err = catalog.New(catalog.Config{
+		Routers: cfg.Routers, TLS: cfg.Identity.Client(identity.HasRole(id.Fleet, identity.Router)), Fleet: id.Fleet, Client: id.Name,
+		Locality: cfg.Locality, Dir: cfg.Data, AllApps: cfg.Apps.All(), Metadata: len(cfg.Templates) > 0, Logger: cfg.Logger, Metrics: cfg.Registry,
+	})
+	if err != nil {
+		return err
+	}
+	cfg.Apps.Watch(e.catalog)
+	if cfg.Apps.All() {
+		return nil
+	}
+	for _, app := range e.catalog.Apps() { // those of the last-good file are watched as if they were asked for just now
+		if release, err := e.catalog.Hold(app); err == nil {
+			release()
+		}
+	}
+	return nil
+}
+
+func (e *Edge) openTemplates() (_ io.Closer, err error) {
+	cfg := template.Config{Templates: e.cfg.Templates, Apps: e.cfg.Apps, Partial: e.cfg.Partial, Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry}
+	if e.cfg.Socket != "" {
+		conn, err := rpc.DialSocket(e.cfg.Socket) // it connects at the first call
+		if err != nil {
+			return nil, err
+		}
+		cfg.Node, e.node = regionv1.NewRegionServiceClient(conn), conn
+	}
+	if e.templates, err = template.New(cfg); err != nil && e.node != nil {
+		_ = e.node.Close()
+	}
+	return e.node, err
+}
+
+func (e *Edge) openDNS() (_ io.Closer, err error) {
+	if !e.cfg.DNS.IsValid() {
+		return nil, nil
+	}
+	e.dns, err = nameserver.Open(nameserver.Config{
+		Listen: e.cfg.DNS, Domain: e.cfg.DNSDomain, TTL: e.cfg.DNSTTL, Rate: e.cfg.DNSRate, Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry,
+	})
+	return e.dns, err
+}
+
+func (e *Edge) openXDS() (_ io.Closer, err error) {
+	if e.cfg.XDS == "" {
+		return nil, nil
+	}
+	e.xds, err = xds.Open(xds.Config{Listen: e.cfg.XDS, Apps: e.cfg.Apps, Partial: e.cfg.Partial, Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry})
+	return e.xds, err
+}
+
+func (e *Edge) openAdmin() (_ io.Closer, err error) {
+	if e.cfg.Admin == "" {
+		return nil, nil
+	}
+	e.admin, err = admin.New(admin.Config{
+		Listen: e.cfg.Admin, Ready: e.Ready, Alarms: func() []string { return e.alarms().Texts() }, Registry: e.cfg.Registry, Logger: e.cfg.Logger,
+	})
+	return e.admin, err
+}
+
+// Addresses returns the addresses that the edge listens on.
+func (e *Edge) Addresses() (a Addresses) {
+	if e.dns != nil {
+		a.DNS = e.dns.Addr()
+	}
+	if e.xds != nil {
+		a.XDS = e.xds.Addr()
+	}
+	if e.admin != nil {
+		a.Admin = e.admin.Addr()
+	}
+	return a
+}
+
+// Run serves until ctx ends, and then writes the last-good file. It returns nil when ctx
+// ends.
+func (e *Edge) Run(ctx context.Context) error {
+	if e.node != nil {
+		defer e.node.Close()
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	start := func(run func(context.Context) error) { g.Go(func() error { return run(ctx) }) }
+	start(e.cfg.Identity.Run)
+	start(e.catalog.Run)
+	start(e.report)
+	if e.admin != nil {
+		start(e.admin.Run)
+	}
+	e.catchUp(ctx)
+	start(e.templates.Run)
+	if e.dns != nil {
+		start(e.dns.Run)
+	}
+	if e.xds != nil {
+		start(e.xds.Run)
+	}
+	if err := g.Wait(); err != nil {
+		return fmt.Errorf("edge: %w", err)
+	}
+	return nil
+}
+
+// catchUpWithin is how long the proxy waits at the start for newer answers than those of the
+// last-good file. Its questions wait in the sockets meanwhile.
+const catchUpWithin = time.Second
+
+// catchUp returns once the apps of the last-good file are current, or after catchUpWithin. The
+// file may be old, and its addresses may belong to other machines by now.
+func (e *Edge) catchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, catchUpWithin)
+	defer cancel()
+	for _, app := range e.catalog.Apps() {
+		for ctx.Err() == nil {
+			changed := e.catalog.Changed()
+			if view, known := e.catalog.Lookup(app); view.Age == 0 || !known {
+				break
+			}
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+	}
+}

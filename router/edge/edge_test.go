@@ -1,0 +1,101 @@
+package edge_test
+
+import (
+	"errors"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
+	"github.com/firebreak-dev/firebreak/router/edge"
+	"github.com/firebreak-dev/firebreak/router/edge/template"
+)
+
+func config(t *testing.T, r *routertest.Router) edge.Config {
+	return edge.Config{
+		Identity: r.Client, Routers: []string{r.Addr}, Data: t.TempDir(),
+		DNS: netip.MustParseAddrPort("127.0.0.1:0"), DNSDomain: "test", DNSRate: 1 << 30,
+	}
+}
+
+func run(t *testing.T, cfg edge.Config) (_ *edge.Edge, stop func()) {
+	t.Helper()
+	e, err := edge.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e, routertest.Run(t, e.Run)
+}
+
+// resolver returns a function that asks an edge for the address of the app web.
+func resolver(e *edge.Edge) func() string {
+	return func() string {
+		reply, _, err := (&dns.Client{Timeout: time.Minute}).Exchange(new(dns.Msg).SetQuestion("web.test.", dns.TypeA), e.Addresses().DNS)
+		if err != nil || len(reply.Answer) != 1 {
+			return "none"
+		}
+		return reply.Answer[0].(*dns.A).A.String()
+	}
+}
+
+func TestAnAppThatWasAskedForIsKeptOverRestarts(t *testing.T) {
+	r := routertest.Start(t)
+	cfg := config(t, r)
+	r.Set("web", routertest.Healthy("iad", "a", "10.0.0.1"))
+	e, stop := run(t, cfg)
+	routertest.Eventually(t, "10.0.0.1", resolver(e))
+	stop()
+
+	r.Set("web", routertest.Healthy("iad", "b", "10.0.0.2"))
+	_, stop = run(t, cfg) // nobody asks this one, and it follows the app all the same
+	routertest.Eventually(t, true, func() bool {
+		saved, _ := os.ReadFile(filepath.Join(cfg.Data, "catalog.last-good"))
+		return strings.Contains(string(saved), "10.0.0.2")
+	})
+	stop()
+
+	r.Stop()
+	e, _ = run(t, cfg)
+	if got := resolver(e)(); got != "10.0.0.2" || e.Ready() != nil {
+		t.Errorf("without a router: %s, %v", got, e.Ready())
+	}
+}
+
+func TestAnEdgeThatKnowsNothingIsNotReadyAndLeavesTheFileAlone(t *testing.T) {
+	r := routertest.Start(t)
+	r.Stop()
+	cfg := config(t, r)
+	from, to := filepath.Join(cfg.Data, "from"), filepath.Join(cfg.Data, "to")
+	if err := errors.Join(os.WriteFile(from, []byte("{{apps}}"), 0o600), os.WriteFile(to, []byte("old"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	cfg.Apps, cfg.Templates = []string{"*"}, []template.Spec{{From: from, To: to}}
+	e, _ := run(t, cfg)
+	if got := resolver(e)(); got != "none" { // it waits for a router for longer than a template is quiet
+		t.Errorf("answer %s", got)
+	}
+	if text, _ := os.ReadFile(to); string(text) != "old" || e.Ready() == nil || !strings.Contains(e.Ready().Error(), r.Addr) {
+		t.Errorf("file %q; ready: %v", text, e.Ready())
+	}
+}
+
+func TestAFailedStartLeavesNoListener(t *testing.T) {
+	r := routertest.Start(t)
+	cfg := config(t, r)
+	free, err := loopback.Free()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.DNS, cfg.XDS = netip.MustParseAddrPort(free), r.Addr
+	if _, err := edge.New(cfg); err == nil || !strings.Contains(err.Error(), "xDS") {
+		t.Fatal(err)
+	}
+	cfg.XDS = ""
+	run(t, cfg)
+}

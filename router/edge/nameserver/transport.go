@@ -1,0 +1,186 @@
+package nameserver
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/net/ipv4"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+)
+
+const (
+	maxQuestion = 4096    // bytes; a question has one name of at most 255
+	readBuffer  = 1 << 20 // bytes of datagrams that wait in the kernel
+	maxWaiting  = 1024    // datagrams that wait for the first answer about their app; further ones get SERVFAIL
+	batchSize   = 32      // datagrams of one system call
+	tcpTimeout  = 10 * time.Second
+	acceptPause = 100 * time.Millisecond // after an error, such as too many open files
+
+	// firstAnswerTimeout is how long a question waits for the first answer about its app. A
+	// router waits 2 s for a silent region, and resolvers give up after 5.
+	firstAnswerTimeout = 3 * time.Second
+)
+
+// serveUDP answers datagrams in one goroutine, as many with one system call as have come. Only
+// questions that have to wait get another goroutine.
+func (s *Server) serveUDP(ctx context.Context) error {
+	var waiting errgroup.Group
+	waiting.SetLimit(maxWaiting)
+	defer func() { _ = waiting.Wait() }() // they return no errors
+	noWait, cancel := context.WithCancel(ctx)
+	cancel()
+	conn := ipv4.NewPacketConn(s.udp) // its batches work for IPv6 too
+	in, out := newBatch(maxQuestion+1), newBatch(dns.MinMsgSize)
+	x, buffer := &exchange{}, make([]byte, dns.MaxMsgSize)
+	for {
+		n, err := conn.ReadBatch(in, 0)
+		if ctx.Err() != nil {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("read DNS questions: %w", err)
+		}
+		replies := 0
+		for _, m := range in[:n] {
+			from, _ := m.Addr.(*net.UDPAddr)
+			if from == nil || !s.begin(x, m.Buffers[0][:m.N], source{from.AddrPort().Addr(), false}) {
+				continue
+			}
+			if x.waits(s.zone) && s.answerLater(ctx, &waiting, x, from) {
+				x = &exchange{}
+				continue
+			}
+			s.zone.answer(noWait, x)
+			out[replies].Addr, out[replies].Buffers[0] = from, append(out[replies].Buffers[0][:0], s.finish(x, buffer)...)
+			replies++
+		}
+		for rest := out[:replies]; len(rest) > 0; {
+			sent, _ := conn.WriteBatch(rest, 0)
+			rest = rest[max(1, sent):] // a reply that cannot be sent is dropped: its client asks again
+		}
+	}
+}
+
+func newBatch(bytes int) []ipv4.Message {
+	batch := make([]ipv4.Message, batchSize)
+	for i := range batch {
+		batch[i].Buffers = [][]byte{make([]byte, bytes)}
+	}
+	return batch
+}
+
+// answerLater hands an exchange over to a goroutine. If too many wait, it fails the exchange
+// and returns false.
+func (s *Server) answerLater(ctx context.Context, waiting *errgroup.Group, x *exchange, to *net.UDPAddr) bool {
+	started := waiting.TryGo(func() error {
+		s.awaitAnswer(ctx, x)
+		_, _ = s.udp.WriteToUDP(s.finish(x, nil), to) // the client asks again
+		return nil
+	})
+	if !started {
+		s.metrics.limited.Inc()
+		x.fail(dns.RcodeServerFailure)
+	}
+	return started
+}
+
+func (s *Server) serveTCP(ctx context.Context) error {
+	var conns errgroup.Group
+	defer func() { _ = conns.Wait() }() // they return no errors
+	for {
+		conn, err := s.tcp.AcceptTCP()
+		if err != nil {
+			if errors.Is(err, net.ErrClosed) || backoff.Wait(ctx, acceptPause) != nil {
+				return nil
+			}
+			continue
+		}
+		from := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr()
+		if !s.limits.connect(from) {
+			s.metrics.limited.Inc()
+			_ = conn.Close()
+			continue
+		}
+		conns.Go(func() error {
+			defer s.limits.disconnect(from)
+			defer conn.Close()
+			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+			for s.exchangeTCP(ctx, conn, from) == nil {
+			}
+			return nil
+		})
+	}
+}
+
+// exchangeTCP answers one question of a connection. An error ends the connection.
+func (s *Server) exchangeTCP(ctx context.Context, conn net.Conn, from netip.Addr) error {
+	if err := conn.SetDeadline(time.Now().Add(tcpTimeout)); err != nil {
+		return err
+	}
+	var length uint16
+	if err := binary.Read(conn, binary.BigEndian, &length); err != nil {
+		return err
+	}
+	in := make([]byte, min(length, maxQuestion+1))
+	if _, err := io.ReadFull(conn, in); err != nil {
+		return err
+	}
+	if _, err := io.CopyN(io.Discard, conn, int64(length)-int64(len(in))); err != nil {
+		return err
+	}
+	x := &exchange{}
+	if !s.begin(x, in, source{from, true}) {
+		return errors.New("no question")
+	}
+	s.awaitAnswer(ctx, x)
+	out := s.finish(x, nil)
+	if err := conn.SetDeadline(time.Now().Add(tcpTimeout)); err != nil {
+		return err
+	}
+	_, err := conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(out))), out...))
+	return err
+}
+
+func (s *Server) awaitAnswer(ctx context.Context, x *exchange) {
+	ctx, cancel := context.WithTimeout(ctx, firstAnswerTimeout)
+	defer cancel()
+	s.zone.answer(ctx, x)
+}
+
+// begin reads a question into x. It returns false if the message gets no reply.
+func (s *Server) begin(x *exchange, message []byte, from source) bool {
+	switch {
+	case !x.read(message, from):
+		s.metrics.ignored.Inc()
+		return false
+	case s.limits.allow(from, time.Now()):
+	case from.tcp:
+		s.metrics.limited.Inc()
+		x.fail(dns.RcodeRefused)
+	default: // the address may be forged, so its real owner is sent to TCP
+		s.metrics.limited.Inc()
+		x.fail(dns.RcodeSuccess)
+		x.reply.Truncated = true
+	}
+	return true
+}
+
+// finish returns the encoded reply, in buffer if that is large enough.
+func (s *Server) finish(x *exchange, buffer []byte) []byte {
+	out, err := x.pack(buffer)
+	if err != nil {
+		s.log.Error("DNS answer cannot be encoded", "question", x.reply.Question, "err", err)
+		x.reply = dns.Msg{MsgHdr: dns.MsgHdr{Id: x.reply.Id, Response: true, Rcode: dns.RcodeServerFailure}}
+		out, _ = x.reply.PackBuffer(buffer) // a header alone always fits
+	}
+	s.metrics.answered(x.reply.Rcode)
+	return out
+}

@@ -1,0 +1,178 @@
+package nameserver
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
+)
+
+// zone answers questions from a catalog. Safe for concurrent use.
+type zone struct {
+	domain  string // in lower case, with a dot at its end
+	ttl     uint32
+	catalog *catalog.Client
+}
+
+func newZone(domain string, ttl uint32, c *catalog.Client) (*zone, error) {
+	if err := fleet.CheckDomain(domain); err != nil {
+		return nil, err
+	}
+	domain = dns.CanonicalName(domain)
+	return &zone{domain, ttl, c}, nil
+}
+
+// name is a parsed name in the zone. An empty part does not restrict the machines.
+type name struct {
+	app, region string
+	machine     string // its backend.Label
+	protocol    string // _tcp or _udp
+	service     string // with its underscore
+}
+
+// place says how a name relates to the zone.
+type place uint8
+
+const (
+	outside    place = iota
+	apex             // the domain itself
+	impossible       // below the domain, and no app could ever have it
+	inApp
+)
+
+func (z *zone) parse(question string) (n name, _ place) {
+	question = strings.ToLower(question) // it has only ASCII: other bytes are escaped
+	below, inside := strings.CutSuffix(question, z.domain)
+	switch {
+	case !inside:
+		return name{}, outside
+	case below == "":
+		return name{}, apex
+	case !strings.HasSuffix(below, "."):
+		return name{}, outside
+	case strings.Contains(below, `\`): // no name of the zone needs an escape; an escaped dot ends no label
+		if dns.IsSubDomain(z.domain, question) {
+			return name{}, impossible
+		}
+		return name{}, outside
+	}
+	next := func(fits func(string) bool) string { // takes the last label if it fits
+		rest := strings.TrimSuffix(below, ".")
+		begin := strings.LastIndexByte(rest, '.') + 1
+		if label := rest[begin:]; label != "" && fits(label) {
+			below = rest[:begin]
+			return label
+		}
+		return ""
+	}
+	n.app = next(func(l string) bool { return fleet.App(l).Check() == nil })
+	n.region = next(func(l string) bool { return l[0] != '_' && fleet.Region(l).Check() == nil })
+	if n.protocol = next(func(l string) bool { return l == "_tcp" || l == "_udp" }); n.protocol != "" {
+		n.service = next(func(l string) bool { return len(l) > 1 && l[0] == '_' })
+	} else if n.region != "" {
+		n.machine = next(func(l string) bool { return l[0] != '_' })
+	}
+	if n.app == "" || below != "" {
+		return name{}, impossible
+	}
+	return n, inApp
+}
+
+// selector returns the service of the name's SRV records.
+func (n name) selector() backend.Selector {
+	s := backend.Named(strings.TrimPrefix(n.service, "_"), backend.HTTP)
+	s.UDP = n.protocol == "_udp"
+	return s
+}
+
+// has reports whether a machine belongs to the name.
+func (n name) has(e *catalog.Endpoint) bool {
+	switch {
+	case n.region != "" && e.Region != n.region:
+		return false
+	case n.machine != "":
+		return backend.Label(e) == n.machine
+	case n.service != "":
+		_, ok := n.selector().Of(e)
+		return ok
+	}
+	return true
+}
+
+// answer fills in the reply, unless it is done. It waits for the first answer about an app
+// until ctx ends.
+func (z *zone) answer(ctx context.Context, x *exchange) {
+	if x.done {
+		return
+	}
+	q := x.reply.Question[0]
+	x.reply.Authoritative = true
+	switch n, at := z.parse(q.Name); {
+	case at == outside:
+		x.fail(dns.RcodeRefused)
+	case at == inApp:
+		z.answerApp(ctx, x, n)
+	case at == impossible:
+		z.deny(x, dns.RcodeNameError)
+	case q.Qtype == dns.TypeSOA || q.Qtype == dns.TypeANY:
+		x.reply.Answer = []dns.RR{z.soa(q.Name)}
+	case q.Qtype == dns.TypeNS:
+		x.reply.Answer = []dns.RR{&dns.NS{Hdr: z.header(q.Name, dns.TypeNS), Ns: serverName}}
+	default:
+		z.deny(x, dns.RcodeSuccess)
+	}
+}
+
+func (z *zone) answerApp(ctx context.Context, x *exchange, n name) {
+	view, _ := z.catalog.Get(ctx, n.app) // after an error it has what is known, which is not covered
+	endpoints := z.endpoints(x, view, n)
+	if z.addRecords(x, n, endpoints); len(x.reply.Answer) > 0 {
+		return
+	}
+	switch {
+	case len(endpoints) > 0 && view.WasCovered: // the last good answer has no record of this type
+		z.deny(x, dns.RcodeSuccess)
+	case !view.Covered:
+		x.fail(dns.RcodeServerFailure)
+		if x.opt != nil {
+			x.opt.Option = []dns.EDNS0{&dns.EDNS0_EDE{InfoCode: dns.ExtendedErrorCodeNoReachableAuthority, ExtraText: "not every region is covered"}}
+		}
+	case n == name{app: n.app} && view.Idle > 0:
+		z.deny(x, dns.RcodeSuccess)
+	default:
+		z.deny(x, dns.RcodeNameError)
+	}
+}
+
+// endpoints returns the machines of a name, the best first. Equally good ones are shuffled.
+// Machines whose checks fail count only for a name that has no other.
+func (z *zone) endpoints(x *exchange, view catalog.View, n name) []*catalog.Endpoint {
+	out := x.room.endpoints[:0]
+	for _, list := range [][]catalog.Endpoint{view.Endpoints, view.Unhealthy} {
+		for i := range list {
+			if n.has(&list[i]) {
+				out = append(out, &list[i])
+			}
+		}
+		if len(out) > 0 {
+			break
+		}
+	}
+	for rest := out; len(rest) > 1; {
+		equal := slices.IndexFunc(rest, func(e *catalog.Endpoint) bool { return z.rank(e) != z.rank(rest[0]) })
+		if equal < 0 {
+			equal = len(rest)
+		}
+		rand.Shuffle(equal, func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
+		rest = rest[equal:]
+	}
+	return out
+}
+
+func (z *zone) rank(e *catalog.Endpoint) int { return backend.Rank(e, z.catalog.Locality()) }

@@ -1,0 +1,185 @@
+package template
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"text/template"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
+)
+
+// pass is one rendering of a template. It notes what the template uses.
+type pass struct {
+	inputs  *inputs
+	apps    map[string]bool
+	listed  []Text // result of the function apps; nil if it was not called
+	queries map[string]bool
+	missing error // the first answer that it lacked
+}
+
+func newPass(in *inputs) *pass {
+	return &pass{inputs: in, apps: map[string]bool{}, queries: map[string]bool{}}
+}
+
+// functions returns the functions of templates. docs/reference/edge.md describes them.
+func (p *pass) functions(ctx context.Context) template.FuncMap {
+	return template.FuncMap{
+		"apps":      p.appNames,
+		"endpoints": p.endpoints,
+		"services":  p.services,
+		"sql":       func(statement string, args ...any) ([]Row, error) { return p.sql(ctx, statement, args) },
+		"json":      toJSON,
+		"raw":       raw,
+		"split":     split,
+		"env":       os.Getenv,
+		"hostname":  os.Hostname,
+	}
+}
+
+var errNoCatalog = errors.New("no router is asked, because no template needed one at the start: start the command again")
+
+// await notes apps as used, and as missing unless they have an answer.
+func (p *pass) await(apps ...string) {
+	for _, app := range apps {
+		p.apps[app] = true
+	}
+	in := p.inputs
+	p.missing = cmp.Or(p.missing, backend.Ready(in.cfg.Catalog, !in.complete && !in.cfg.Partial, apps...))
+}
+
+func (p *pass) appNames() ([]Text, error) {
+	cfg := p.inputs.cfg
+	switch {
+	case cfg.Catalog == nil:
+		return nil, errNoCatalog
+	case len(cfg.Apps) == 0:
+		return nil, errors.New(`no apps are configured: name some, or "*" for all, in the key apps or with --apps`)
+	case p.listed == nil:
+		p.await(cfg.Apps...)
+		p.listed = []Text{}
+		for _, app := range cfg.Apps.List(cfg.Catalog) {
+			p.apps[app], p.listed = true, append(p.listed, Text(app))
+		}
+	}
+	return p.listed, nil
+}
+
+// view returns the answer about an app, and watches the app from now on.
+func (p *pass) view(name any) (catalog.View, error) {
+	in, app := p.inputs, raw(name)
+	if in.cfg.Catalog == nil {
+		return catalog.View{}, errNoCatalog
+	}
+	if err := fleet.App(app).Check(); err != nil {
+		if _, fromFleet := name.(Text); fromFleet { // one bad row must not stop the file
+			err = nil
+		}
+		return catalog.View{}, err
+	}
+	if _, listed := slices.BinarySearch(p.listed, Text(app)); !listed {
+		if in.held[app] == nil {
+			release, err := in.cfg.Catalog.Hold(app)
+			if err != nil {
+				return catalog.View{}, err
+			}
+			in.held[app] = release
+		}
+		p.await(app)
+	}
+	view, _ := in.cfg.Catalog.Lookup(app)
+	return view, nil
+}
+
+// Endpoint is one port of a machine, as templates see it.
+type Endpoint struct {
+	Name    string // of letters, digits and hyphens; no other machine has it
+	Address string // IP:PORT, with brackets around IPv6
+	IP      string
+	Port    uint16
+	Backup  bool // a better machine exists: this one is farther away, suspect or failing, or has a warning
+
+	App, Region, Locality, Worker, Machine, Protocol Text
+	Suspect, Warning, Failing                        bool
+
+	metadata string
+}
+
+// Meta returns a value of the machine's metadata. A missing one, null and false are empty;
+// other values that are no strings are JSON.
+func (e Endpoint) Meta(key any) Text {
+	var object map[string]json.RawMessage
+	var text string
+	_ = json.Unmarshal([]byte(e.metadata), &object) // no object has no values
+	value := object[raw(key)]
+	if json.Unmarshal(value, &text) == nil || string(value) == "false" {
+		return Text(text)
+	}
+	return Text(value)
+}
+
+func (p *pass) endpoints(app any, service ...any) ([]Endpoint, error) {
+	selector := backend.HTTP
+	if len(service) > 1 {
+		return nil, errors.New("want an app, and at most one service")
+	} else if len(service) == 1 {
+		name, udp := strings.CutSuffix(raw(service[0]), "/udp")
+		selector = backend.Named(name, backend.HTTP)
+		selector.UDP = udp
+	}
+	view, err := p.view(app)
+	backends := backend.Select(view.Endpoints, selector)
+	rank := func(b backend.Backend) int { return backend.Rank(b.Endpoint, p.inputs.cfg.Catalog.Locality()) }
+	out := make([]Endpoint, len(backends))
+	for i, b := range backends {
+		out[i] = Endpoint{
+			Name: backend.Label(b.Endpoint), Address: b.Addr.String(), IP: b.Addr.Addr().String(), Port: b.Addr.Port(), Backup: rank(b) > rank(backends[0]),
+			App: Text(b.App), Region: Text(b.Region), Locality: Text(b.Locality), Worker: Text(b.Worker), Machine: Text(b.Machine), Protocol: Text(b.Service.Protocol),
+			Suspect: b.Suspect, Warning: b.Warning, Failing: b.Failing, metadata: b.Metadata,
+		}
+	}
+	return out, err
+}
+
+func (p *pass) services(app any) ([]Text, error) {
+	view, err := p.view(app)
+	return texts(backend.Services(view.Endpoints)), err
+}
+
+func toJSON(v any) (string, error) {
+	if s, ok := v.(string); ok {
+		v = Text(s)
+	}
+	b, err := json.Marshal(v)
+	if err != nil {
+		return "", fmt.Errorf("no JSON: %w", err)
+	}
+	return string(b), nil
+}
+
+// split returns the parts of a text between separators, without spaces around them and
+// without empty ones.
+func split(separator string, text any) []Text {
+	var parts []string
+	for part := range strings.SplitSeq(raw(text), separator) {
+		if part = strings.TrimSpace(part); part != "" {
+			parts = append(parts, part)
+		}
+	}
+	return texts(parts)
+}
+
+func texts(list []string) []Text {
+	out := make([]Text, len(list))
+	for i, s := range list {
+		out[i] = Text(s)
+	}
+	return out
+}

@@ -1,0 +1,148 @@
+package template
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"text/template"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/textfile"
+)
+
+// maxText bounds a rendered file, in bytes.
+const maxText = 256 << 20
+
+// inputs are the apps and rows that a template uses. They are known only by running it, so a
+// template is rendered until it asks for nothing that is missing. Not safe for concurrent use.
+type inputs struct {
+	cfg         Config
+	rowsChanged chan struct{} // of size 1: a query has news
+
+	held     map[string]func() // releases of the apps that the template names
+	queries  map[string]*query // by statement and arguments
+	last     *pass             // what the last rendering used
+	complete bool              // a rendering has had complete answers
+}
+
+func newInputs(cfg Config) *inputs {
+	return &inputs{cfg: cfg, rowsChanged: make(chan struct{}, 1), held: map[string]func(){}, queries: map[string]*query{}, last: &pass{}}
+}
+
+// render returns the text of a template. If an answer is missing, the error is a
+// *backend.WaitError or a *RowsError. New queries run until ctx ends.
+func (in *inputs) render(ctx context.Context, from string) ([]byte, error) {
+	p := newPass(in)
+	t, err := load(from, p.functions(ctx))
+	if err != nil {
+		return nil, err
+	}
+	in.last = p
+	var out limitedBuffer
+	err = t.Execute(&out, nil)
+	in.release(p)
+	if p.missing != nil { // err may only follow from it
+		return nil, p.missing
+	} else if err != nil {
+		return nil, errors.New(strings.TrimPrefix(err.Error(), "template: "))
+	}
+	in.complete = true
+	return out.buffer.Bytes(), nil
+}
+
+// load reads and parses a template.
+func load(from string, functions template.FuncMap) (*template.Template, error) {
+	text, err := textfile.Read(from)
+	if err != nil {
+		return nil, err
+	}
+	if strings.TrimSpace(text) == "" { // an editor may be writing it
+		return nil, fmt.Errorf("%s is empty", from)
+	}
+	t, err := template.New(from).Option("missingkey=error").Funcs(functions).Parse(text)
+	if err != nil {
+		return nil, errors.New(strings.TrimPrefix(err.Error(), "template: "))
+	}
+	return t, nil
+}
+
+// Needs says what a template needs.
+type Needs struct {
+	Catalog bool // it calls apps, endpoints or services
+	Apps    bool // it calls apps
+	Node    bool // it calls sql
+}
+
+// Inspect parses a template, and returns what it needs.
+func Inspect(from string) (Needs, error) {
+	all := (&pass{}).functions(context.Background())
+	if _, err := load(from, all); err != nil {
+		return Needs{}, err
+	}
+	calls := func(names ...string) bool { // the parser refuses a function that it does not know
+		others := maps.Clone(all)
+		for _, name := range names {
+			delete(others, name)
+		}
+		_, err := load(from, others)
+		return err != nil
+	}
+	return Needs{Catalog: calls("apps", "endpoints", "services"), Apps: calls("apps"), Node: calls("sql")}, nil
+}
+
+// concerns reports whether a change of an app may change the text.
+func (in *inputs) concerns(app string) bool {
+	if in.last.apps[app] {
+		return true
+	}
+	view, _ := in.cfg.Catalog.Lookup(app)
+	return in.last.listed != nil && in.cfg.Apps.Has(app, view)
+}
+
+// oldRows returns why a query has had no current rows since before a time, or nil.
+func (in *inputs) oldRows(before time.Time) error {
+	var first *result
+	for _, q := range in.queries {
+		if r := q.result.Load(); r.has && r.err != nil && r.errSince.Before(before) && (first == nil || r.errSince.Before(first.errSince)) {
+			first = r
+		}
+	}
+	if first == nil {
+		return nil
+	}
+	return first.err
+}
+
+// release gives up the apps and queries that a pass has not used. A pass that lacked an answer
+// may have skipped some, so they stay.
+func (in *inputs) release(p *pass) {
+	if p.missing != nil && len(in.queries) < maxQueries {
+		return
+	}
+	for app, release := range in.held {
+		if !p.apps[app] {
+			release()
+			delete(in.held, app)
+		}
+	}
+	for key, q := range in.queries {
+		if !p.queries[key] {
+			q.close()
+			delete(in.queries, key)
+		}
+	}
+}
+
+func (in *inputs) close() { in.release(&pass{}) }
+
+type limitedBuffer struct{ buffer bytes.Buffer }
+
+func (b *limitedBuffer) Write(p []byte) (int, error) {
+	if b.buffer.Len()+len(p) > maxText {
+		return 0, fmt.Errorf("the text is over the limit of %d MiB", maxText>>20)
+	}
+	return b.buffer.Write(p)
+}

@@ -1,0 +1,39 @@
+package template
+
+import (
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+type metrics struct {
+	renders *prometheus.CounterVec
+	failing *prometheus.GaugeVec
+}
+
+func newMetrics(reg prometheus.Registerer) *metrics {
+	m := &metrics{
+		renders: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "firebreak_edge_template_renders_total", Help: "Renderings of templates, by file and result: written, unchanged or failed.",
+		}, []string{"file", "result"}),
+		failing: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "firebreak_edge_template_failing", Help: "1 while a file is not kept up to date: firebreak status and the log say why.",
+		}, []string{"file"}),
+	}
+	if reg != nil {
+		reg.MustRegister(m.renders, m.failing)
+	}
+	return m
+}
+
+// fileMetrics are the metrics of one file.
+type fileMetrics struct {
+	written, unchanged, failed prometheus.Counter
+	failing                    prometheus.Gauge
+}
+
+func (m *metrics) of(file string) fileMetrics {
+	file = strings.ToValidUTF8(file, "?")
+	count := func(result string) prometheus.Counter { return m.renders.WithLabelValues(file, result) }
+	return fileMetrics{count("written"), count("unchanged"), count("failed"), m.failing.WithLabelValues(file)}
+}

@@ -1,0 +1,369 @@
+package template
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"github.com/pelletier/go-toml/v2"
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
+)
+
+var healthy = routertest.Healthy
+
+const addresses = `{{range apps}}{{.}}:{{range endpoints .}} {{.Address}}{{end}};{{end}}`
+
+type fixture struct {
+	*routertest.Router
+	t       *testing.T
+	dir     string
+	catalog *catalog.Client
+}
+
+func start(t *testing.T) *fixture {
+	f := &fixture{Router: routertest.Start(t), t: t, dir: t.TempDir()}
+	f.catalog, _ = f.Catalog(catalog.Config{Locality: "near", AllApps: true, Metadata: true})
+	return f
+}
+
+func write(t *testing.T, path, text string) string {
+	t.Helper()
+	if err := errors.Join(os.WriteFile(path+".new", []byte(text), 0o640), os.Rename(path+".new", path)); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// read returns the text of a file, or "absent".
+func read(path string) string {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return "absent"
+	}
+	return string(text)
+}
+
+func (f *fixture) path(name string) string { return filepath.Join(f.dir, name) }
+
+func (f *fixture) renderer(cfg Config, text string, spec Spec) *Renderer {
+	f.t.Helper()
+	spec.From = write(f.t, f.path("from"), text)
+	cfg.Templates, cfg.Catalog, cfg.Apps = append(cfg.Templates, spec), f.catalog, []string{"*"}
+	r, err := New(cfg)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return r
+}
+
+// render returns the text of a template, or its error.
+func (f *fixture) render(text string) string {
+	var out bytes.Buffer
+	if err := f.renderer(Config{Stdout: &out}, text, Spec{To: Stdout}).Once(f.t.Context(), time.Minute); err != nil {
+		return err.Error()
+	}
+	return out.String()
+}
+
+func (f *fixture) await(name, want string) {
+	f.t.Helper()
+	routertest.Eventually(f.t, want, func() string { return read(f.path(name)) })
+}
+
+func TestFunctionsGiveAppsEndpointsAndMetadata(t *testing.T) {
+	f := start(t)
+	f.Set("web", healthy("ams", "far", "fd00::2"), healthy("iad", "failing", "10.0.0.3", routertest.Failing), healthy("iad", "near", "10.0.0.1", func(m *regionv1.Machine) {
+		m.Metadata = `{"hosts": "a.example, b.example", "weight": 5, "off": false}`
+		m.Services = append(m.Services, &regionv1.Service{Name: "admin", Port: 81}, &regionv1.Service{Name: "dns", Port: 53, Protocol: "udp"})
+	}))
+	f.Set("starts", healthy("iad", "a", "10.0.1.1", routertest.Starting))
+	f.Set("ended")
+	routertest.Located(t, f.catalog, "web")
+	t.Setenv("WORD", "a b")
+	for text, want := range map[string]string{
+		addresses: "starts:;web: 10.0.0.1:80 [fd00::2]:80;",
+		`{{range endpoints "web"}}{{.Machine}} {{.Region}} {{.Locality}} {{.IP}} {{.Port}} {{.Backup}};{{end}}`:                                            "near iad near 10.0.0.1 80 false;far ams far fd00::2 80 true;",
+		`{{services "web"}} {{range endpoints "web" "admin"}}{{.Port}}{{end}} {{range endpoints "web" "dns/udp"}}{{.Port}}{{end}}`:                         "[admin http] 81 53",
+		`{{with index (endpoints "web") 0}}{{.Meta "hosts" | split ","}} {{.Meta "weight"}} [{{.Meta "off"}}{{.Meta "none"}}] {{eq .Region "iad"}}{{end}}`: "[a.example b.example] 5 [] true",
+		`{{len (endpoints "absent")}} {{env "WORD"}} {{apps | json}}`:                                                                                      `0 a b ["starts","web"]`,
+	} {
+		if got := f.render(text); got != want {
+			t.Errorf("%s:\ngot  %s\nwant %s", text, got, want)
+		}
+	}
+	for text, want := range map[string]string{
+		"line one\n{{range apps}}":                    "from:2",
+		`{{endpionts "web"}}`:                         `"endpionts" not defined`,
+		`{{range endpoints "web"}}{{.Adress}}{{end}}`: "Adress",
+		`{{endpoints "Web"}}`:                         "lower-case",
+		`{{sql "SELECT 1"}}`:                          "--socket",
+		" \n":                                         "is empty",
+	} {
+		if got := f.render(text); !strings.Contains(got, want) || !strings.Contains(got, f.path("from")) {
+			t.Errorf("%s: %s; want an error with %q", text, got, want)
+		}
+	}
+}
+
+func TestATemplateMayBeSavedOnWindows(t *testing.T) {
+	f := start(t)
+	text := "\ufeffü {{len apps}}\r\nb\r\n"
+	var wide []byte
+	for _, unit := range utf16.Encode([]rune(text)) {
+		wide = append(wide, byte(unit), byte(unit>>8))
+	}
+	for _, saved := range []string{text, string(wide)} {
+		if got := f.render(saved); got != "ü 0\nb\n" {
+			t.Errorf("%q", got)
+		}
+	}
+}
+
+var oneWord = regexp.MustCompile(`^[A-Za-z0-9._:/%-]*$`)
+
+func TestTextOfTheFleetStaysOneWordHoweverItIsPrinted(t *testing.T) {
+	const evil = "x\";\n} server { $a `b` #'"
+	f := start(t)
+	f.Set("web", healthy("iad", strings.ReplaceAll(evil, "\n", " "), "10.0.0.1", func(m *regionv1.Machine) {
+		meta, _ := json.Marshal(map[string]any{"text": evil, "object": map[string]string{evil: evil}})
+		m.Metadata, m.Services = string(meta), []*regionv1.Service{{Name: "http", Port: 80, Protocol: evil}, {Name: evil, Port: 81}}
+	}), healthy("iad", "b", "10.0.0.2; evil"))
+	f.Set(evil, healthy("iad", "a", "10.0.1.1"))
+	for _, action := range []string{
+		`.Machine`, `.Name`, `.Address`, `.Protocol`, `.Meta "text"`, `.Meta "object"`, `index (services "web") 1`, `index (split "#" .Protocol) 0`,
+		`printf "%s-%v" .Machine .Protocol`, `print .Machine`, `slice .Protocol 0 4`, `or .Protocol "tcp"`, `len (endpoints .Protocol)`, `index apps 0`,
+	} {
+		if got := f.render(`{{range endpoints "web"}}{{` + action + `}}{{end}}`); got == "" || !oneWord.MatchString(got) {
+			t.Errorf("%s: %s", action, got)
+		}
+	}
+	if got := f.render(`{{len apps}}{{range endpoints "web"}}{{raw (.Meta "text")}}{{end}}`); got != "1"+evil {
+		t.Errorf("raw: %s", got)
+	}
+}
+
+func FuzzText(f *testing.F) {
+	f.Add("a\";\n{{ $b }}\u0085\u2028\x7f😀%41")
+	f.Add("\xff\x00")
+	f.Fuzz(func(t *testing.T, text string) {
+		if got := fmt.Sprint(Text(text)); !oneWord.MatchString(got) {
+			t.Errorf("printed as %q", got)
+		}
+		quoted, err := toJSON(Text(text))
+		var byJSON string
+		var byTOML struct{ V string }
+		err = errors.Join(err, json.Unmarshal([]byte(quoted), &byJSON), toml.Unmarshal([]byte("V = "+quoted), &byTOML))
+		if err != nil || byJSON != byTOML.V || utf8.ValidString(text) && byJSON != text || strings.ContainsAny(quoted, "{}$;#'\n\u0085") {
+			t.Errorf("quoted as %s: %v", quoted, err)
+		}
+	})
+}
+
+func TestABatchEndsWhenItIsQuietOrOld(t *testing.T) {
+	var b batch
+	begin := time.Unix(100, 0)
+	for _, c := range []struct{ at, wait time.Duration }{{0, 200}, {150, 200}, {1800, 200}, {1950, 50}, {2000, 0}} {
+		if got := b.add(begin.Add(c.at * time.Millisecond)); got != c.wait*time.Millisecond {
+			t.Errorf("a change after %d ms waits %v", c.at, got)
+		}
+	}
+}
+
+func TestOnlyAnotherTextIsWrittenAndReloaded(t *testing.T) {
+	f := start(t)
+	var machines []routertest.Machine
+	for i := range 48 {
+		machines = append(machines, healthy("iad", fmt.Sprint("m", i), fmt.Sprint("10.0.0.", i+1)))
+	}
+	f.Set("web", machines...)
+	r := f.renderer(Config{}, `{{len (endpoints "web")}} `, Spec{To: f.path("to"), Reload: "cat " + f.path("to") + " >>" + f.path("reloads")})
+	routertest.Run(t, r.Run)
+	f.await("reloads", "48 ")
+	f.Set("web", append(machines[1:48:48], healthy("iad", "m0", "10.0.9.9"))...)
+	routertest.Eventually(t, true, func() bool { return testutil.ToFloat64(r.jobs[0].metrics.unchanged) > 0 })
+	f.Set("web")
+	f.await("reloads", "48 0 ")
+	write(t, f.path("from"), "edited")
+	f.await("reloads", "48 0 edited")
+}
+
+func TestTheFirstFileWaitsForEveryRegion(t *testing.T) {
+	f := start(t)
+	f.Silence("ams")
+	f.Set("web", healthy("iad", "a", "10.0.0.1"))
+	if _, err := f.catalog.Wait(t.Context(), catalog.AllApps); err != nil {
+		t.Fatal(err)
+	}
+	routertest.Located(t, f.catalog, "web")
+	for _, text := range []string{addresses, `{{endpoints "web" | len}}`} {
+		err := f.renderer(Config{}, text, Spec{To: f.path("to")}).Once(t.Context(), time.Millisecond)
+		if wait, ok := errors.AsType[*backend.WaitError](err); !ok || !wait.Partial || !strings.Contains(err.Error(), "--partial") || read(f.path("to")) != "absent" {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	if err := f.renderer(Config{Partial: true}, addresses, Spec{To: f.path("partial")}).Once(t.Context(), time.Minute); err != nil || read(f.path("partial")) != "web: 10.0.0.1:80;" {
+		t.Errorf("with Partial: %q, %v", read(f.path("partial")), err)
+	}
+	routertest.Run(t, f.renderer(Config{}, addresses, Spec{To: f.path("to")}).Run)
+	f.Set("db", healthy("ams", "a", "10.0.1.1"))
+	f.Silence("")
+	f.await("to", "db: 10.0.1.1:80;web: 10.0.0.1:80;")
+	f.Silence("ams") // from now on a silent region holds nothing back
+	f.Set("db")
+	f.Set("new", healthy("iad", "a", "10.0.2.1"))
+	f.await("to", "db: 10.0.1.1:80;new: 10.0.2.1:80;web: 10.0.0.1:80;")
+}
+
+func TestWaitingIsAnAlarmOnlyIfItLasts(t *testing.T) {
+	f := start(t)
+	r := f.renderer(Config{}, addresses, Spec{To: f.path("to")})
+	j, now := r.jobs[0], time.Unix(100, 0)
+	if j.setErr(&backend.WaitError{App: "web"}, now); r.Alarms() != nil || r.Ready() == nil {
+		t.Errorf("at first: %q", r.Alarms())
+	}
+	if j.updateAlarm(now.Add(waitAlarmAfter)); len(r.Alarms()) != 1 || !strings.Contains(r.Alarms()[0], "app web") {
+		t.Errorf("later: %q", r.Alarms())
+	}
+}
+
+func TestAFailureIsAnAlarmUntilItIsMendedAndStopsNoOtherFile(t *testing.T) {
+	f := start(t)
+	f.Set("web", healthy("iad", "a", "10.0.0.1"))
+	write(t, f.path("to"), "old")
+	hangs := Spec{From: write(t, f.path("other"), "text"), To: f.path("hangs"), Reload: "exec tail -f /dev/null", Timeout: time.Hour}
+	r := f.renderer(Config{Templates: []Spec{hangs}}, addresses, Spec{To: f.path("to"), Check: "test -s {} && cat " + f.path("permit")})
+	routertest.Run(t, r.Run)
+	routertest.Eventually(t, 1, func() int { return len(r.Alarms()) })
+	if alarm := r.Alarms()[0]; !strings.Contains(alarm, f.path("to")) || !strings.Contains(alarm, "permit: No such file") || read(f.path("to")) != "old" ||
+		testutil.ToFloat64(r.jobs[1].metrics.failing) != 1 {
+		t.Errorf("%s; the file has %q", alarm, read(f.path("to")))
+	}
+	write(t, f.path("permit"), "")
+	f.await("to", "web: 10.0.0.1:80;")
+	routertest.Eventually(t, 0, func() int { return len(r.Alarms()) + int(testutil.ToFloat64(r.jobs[1].metrics.failing)) })
+}
+
+func TestBadPathsAreRefusedAtTheStart(t *testing.T) {
+	for want, specs := range map[string][]Spec{
+		"overwrite itself": {{From: "a", To: "./a"}},
+		"two templates":    {{From: "a", To: "c"}, {From: "b", To: "./c"}},
+		"want a file":      {{From: "a", To: Stdout}},
+	} {
+		if _, err := New(Config{Templates: specs}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: %v", specs, err)
+		}
+	}
+}
+
+// installer returns a file with commands in which TO is its path.
+func installer(to, check, reload string) *file {
+	at := strings.NewReplacer("TO", "'"+to+"'")
+	return &file{Spec: Spec{To: to, Check: at.Replace(check), Reload: at.Replace(reload), Timeout: time.Minute}, turn: make(chan struct{}, 1)}
+}
+
+func TestTheOldFileStaysUnlessTheProxyTakesTheNewOne(t *testing.T) {
+	for name, c := range map[string]struct {
+		old, check, reload string
+		file, told, err    string
+	}{
+		"check aside":               {"old", "grep -q new {} && grep -q old TO", "cat TO >TO.told", "new", "new", ""},
+		"check in place":            {"old", "grep -q new TO", "cat TO >TO.told", "new", "new", ""},
+		"quoted placeholder":        {"old", `grep -q new '{}' && grep -q new "{}"`, "", "new", "absent", ""},
+		"the same text":             {"new", "false", "cat TO >TO.told", "new", "absent", ""},
+		"check aside fails":         {"old", "echo bad {}; false", "cat TO >TO.told", "old", "absent", "bad a $b.conf"},
+		"check in place fails":      {"old", "echo line 3 >&2; exit 7", "cat TO >TO.told", "old", "absent", "exit status 7: line 3"},
+		"check of the first fails":  {"absent", "false", "cat TO >TO.told", "absent", "absent", "check"},
+		"reload fails":              {"old", "", "no-such-program", "old", "absent", "not found"},
+		"reload of the first fails": {"absent", "true", "false", "new", "absent", "reload"},
+		"reload starts a daemon":    {"old", "", "(timeout 5 tail -f /dev/null &); cat TO >TO.told", "new", "new", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			to := filepath.Join(t.TempDir(), "a $b.conf")
+			if c.old != "absent" {
+				write(t, to, c.old)
+			}
+			_, err := installer(to, c.check, c.reload).install(t.Context(), []byte("new"), nil)
+			if (err == nil) != (c.err == "") || !strings.Contains(fmt.Sprint(err), c.err) || read(to) != c.file || read(to+".told") != c.told {
+				t.Errorf("error %v, file %q, the proxy was told %q", err, read(to), read(to+".told"))
+			}
+			if hidden, _ := filepath.Glob(filepath.Join(filepath.Dir(to), ".*")); len(hidden) > 0 && !strings.Contains(name, "reload") {
+				t.Errorf("left over: %q", hidden)
+			}
+		})
+	}
+}
+
+func TestACommandThatHangsIsKilledWithItsChildren(t *testing.T) {
+	to := write(t, filepath.Join(t.TempDir(), "to"), "old")
+	f := installer(to, "", "tail -f /dev/null & echo $! >TO.pid; wait")
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { _, err := f.install(ctx, []byte("new"), nil); ended <- err }()
+	routertest.Eventually(t, true, func() bool { return strings.HasSuffix(read(to+".pid"), "\n") })
+	cancel()
+	if err := <-ended; err == nil || read(to) != "old" {
+		t.Errorf("error %v, file %q", err, read(to))
+	}
+	routertest.Eventually(t, false, func() bool {
+		return strings.HasPrefix(read("/proc/"+strings.TrimSpace(read(to+".pid"))+"/cmdline"), "tail")
+	})
+	f.Timeout = time.Millisecond
+	if _, err := f.install(t.Context(), []byte("new"), nil); err == nil || !strings.Contains(err.Error(), "killed after 1ms") || read(to) != "old" {
+		t.Errorf("error %v, file %q", err, read(to))
+	}
+}
+
+// A reload that fails may have loaded the new text all the same.
+func TestAfterAFailedReloadEvenTheOldTextIsReloaded(t *testing.T) {
+	to := write(t, filepath.Join(t.TempDir(), "to"), "old")
+	if _, err := installer(to, "", "cat TO >TO.told; false").install(t.Context(), []byte("new"), nil); err == nil {
+		t.Fatal("no error")
+	}
+	restarted := installer(to, "", "cat TO >TO.told")
+	for _, want := range []bool{true, false} {
+		if written, err := restarted.install(t.Context(), []byte("old"), nil); written != want || err != nil || read(to+".told") != "old" {
+			t.Errorf("written %v, %v; the proxy has %q", written, err, read(to+".told"))
+		}
+	}
+}
+
+func TestAnUncheckedFileIsUndoneAfterACrash(t *testing.T) {
+	dir, crashed := t.TempDir(), t.TempDir()
+	to := write(t, filepath.Join(dir, "to"), "old")
+	_, _ = installer(to, "cp -a "+dir+"/. "+crashed, "").install(t.Context(), []byte("bad"), nil) // the disk as it is during the check
+	after := filepath.Join(crashed, "to")
+	if before, err := read(after), installer(after, "", "").recover(); before != "bad" || err != nil || read(after) != "old" {
+		t.Errorf("%q became %q: %v", before, read(after), err)
+	}
+}
+
+func TestTheFileKeepsItsModeAndItsLink(t *testing.T) {
+	dir := t.TempDir()
+	target, link := write(t, filepath.Join(dir, "target"), "old"), filepath.Join(dir, "link")
+	err := os.Symlink("target", link)
+	_, installErr := installer(link, "true", "true").install(t.Context(), []byte("new"), nil)
+	info, statErr := os.Stat(target)
+	if err = errors.Join(err, installErr, statErr); err != nil || read(target) != "new" || info.Mode() != 0o640 {
+		t.Errorf("%q, %v: %v", read(target), info, err)
+	}
+	for to, want := range map[string]string{filepath.Join(dir, "absent", "to"): "cannot write in directory " + dir + "/absent", dir: "no regular file"} {
+		if _, err := installer(to, "", "").install(t.Context(), []byte("new"), nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", to, err)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package template
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"unicode/utf16"
+)
+
+// Text is text that others wrote: a machine's id, a service's name, metadata, a value of SQL.
+// However a template prints it, it is one word without syntax in any configuration file: each
+// byte other than letters, digits and . _ - : / is written as %XX. Comparisons see the text
+// itself. The function json quotes it, and only the function raw gives it unchanged.
+type Text string
+
+func plain(r rune) bool {
+	return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("._-:/", r)
+}
+
+// String returns the escaped text.
+func (t Text) String() string {
+	if !strings.ContainsFunc(string(t), func(r rune) bool { return !plain(r) }) {
+		return string(t)
+	}
+	var b []byte
+	for _, c := range []byte(t) {
+		if plain(rune(c)) {
+			b = append(b, c)
+		} else {
+			b = fmt.Appendf(b, "%%%02X", c)
+		}
+	}
+	return string(b)
+}
+
+// Format makes every verb of printf use the escaped text.
+func (t Text) Format(f fmt.State, verb rune) { fmt.Fprintf(f, fmt.FormatString(f, verb), t.String()) }
+
+// MarshalJSON returns a string that JSON, YAML and TOML read alike. It escapes more than JSON
+// needs: YAML has further line ends, and Traefik runs its files as templates.
+func (t Text) MarshalJSON() ([]byte, error) {
+	b := []byte{'"'}
+	for _, r := range string(t) { // bytes that are no UTF-8 become U+FFFD
+		if plain(r) || r == ' ' || utf16.RuneLen(r) == 2 { // YAML and TOML have no surrogate pairs
+			b = append(b, string(r)...)
+		} else {
+			b = fmt.Appendf(b, `\u%04x`, r)
+		}
+	}
+	return append(b, '"'), nil
+}
+
+// null is NULL of SQL. It prints as nothing, and is false in a condition.
+type null string
+
+func (null) MarshalJSON() ([]byte, error) { return []byte("null"), nil }
+
+// raw returns a value as text, without escapes.
+func raw(v any) string {
+	if r := reflect.ValueOf(v); r.Kind() == reflect.String {
+		return r.String()
+	}
+	return fmt.Sprint(v)
+}

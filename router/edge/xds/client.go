@@ -1,0 +1,218 @@
+package xds
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
+)
+
+const (
+	waitAlarmAfter = 10 * time.Second // without the first list of clusters
+	maxClientText  = 300              // bytes of a client's name or reason that are told
+
+	// pausePerName is the time between two responses with endpoints, for each cluster that a
+	// client follows. It repeats all their names in each acknowledgement, so with 1,000 clusters
+	// a response for every change would keep both sides busy. A change after a pause goes out
+	// at once.
+	pausePerName = 50 * time.Microsecond
+)
+
+type stream = grpc.BidiStreamingServer[discoveryv3.DiscoveryRequest, discoveryv3.DiscoveryResponse]
+
+// client is one stream.
+type client struct {
+	// Set by serve, then constant.
+	server       *Server
+	stream       stream
+	standardType string
+
+	alarms atomic.Pointer[[]string]
+
+	// Owned by run.
+	name          string // the id of its node
+	grpc          bool   // it is a gRPC library, not a proxy
+	subscriptions map[string]*subscription
+	waitsFor      error            // why it has no list of clusters; nil if it has one or wants none
+	overdue       bool             // waitAlarmAfter is over
+	paused        <-chan time.Time // no endpoints are sent until it fires; nil if they may be
+}
+
+func (c *client) run(ctx context.Context) error {
+	defer func() {
+		for _, sub := range c.subscriptions {
+			sub.setNames(nil, c.server.cfg.Catalog)
+		}
+	}()
+	requests, failed := make(chan *discoveryv3.DiscoveryRequest), make(chan error, 1)
+	go func() { failed <- c.receive(ctx, requests) }() // only the return of run can end a Recv
+	overdue := time.NewTimer(waitAlarmAfter)
+	defer overdue.Stop()
+	var cursor catalog.Cursor
+	for {
+		changed := c.server.cfg.Catalog.Changed()
+		cursor = c.markChanges(cursor)
+		if err := c.respond(); err != nil {
+			return err
+		}
+		c.updateAlarms()
+		select {
+		case req := <-requests:
+			if err := c.handle(req); err != nil {
+				return err
+			}
+		case <-changed:
+		case <-c.paused:
+			c.paused = nil
+		case <-overdue.C:
+			if c.overdue = true; c.waitsFor != nil {
+				c.server.cfg.Logger.Warn("xDS client gets no list of clusters yet", "client", c.name, "err", c.waitsFor)
+			}
+		case err := <-failed:
+			return err
+		}
+	}
+}
+
+func (c *client) receive(ctx context.Context, requests chan<- *discoveryv3.DiscoveryRequest) error {
+	for {
+		req, err := c.stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		select {
+		case requests <- req:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// markChanges tells the subscriptions which apps have changed since a cursor.
+func (c *client) markChanges(since catalog.Cursor) catalog.Cursor {
+	apps, all, next := c.server.cfg.Catalog.ChangedApps(since)
+	for _, sub := range c.subscriptions {
+		if all {
+			sub.markAll(c.server.cfg)
+		}
+		for _, app := range apps {
+			sub.mark(app, c.server.cfg)
+		}
+	}
+	return next
+}
+
+func (c *client) handle(req *discoveryv3.DiscoveryRequest) error {
+	if node := req.GetNode(); node != nil && len(c.subscriptions) == 0 {
+		c.name, c.grpc = shorten(node.GetId()), strings.HasPrefix(strings.ToLower(node.GetUserAgentName()), "grpc")
+	}
+	url := cmp.Or(req.GetTypeUrl(), c.standardType)
+	i := slices.IndexFunc(types, func(t resourceType) bool { return t.url == url })
+	if i < 0 {
+		return nil // the protocol has no refusal of a type: it stays without a response
+	}
+	sub := c.subscriptions[url]
+	if sub == nil {
+		sub = newSubscription(types[i], req.GetVersionInfo() != "")
+		c.subscriptions[url] = sub
+	}
+	if err := sub.request(req.GetResourceNames(), c.server.cfg); err != nil {
+		return status.Error(codes.ResourceExhausted, err.Error())
+	}
+	switch {
+	case sub.nonce == "" || req.GetResponseNonce() != sub.nonce: // no reply to the response in hand
+	case req.GetErrorDetail() == nil:
+		sub.ack()
+	default:
+		c.server.metrics.nacks.WithLabelValues(sub.plural).Inc()
+		first := len(sub.refused) == 0
+		if sub.nack(shorten(req.GetErrorDetail().GetMessage())); first {
+			c.server.cfg.Logger.Error("xDS client refuses a response", "client", c.name, "type", sub.plural, "names", sub.refusedNames(), "err", sub.reason)
+		}
+	}
+	return nil
+}
+
+// respond sends what the client lacks, for each type that has no response in hand.
+func (c *client) respond() error {
+	for _, t := range types {
+		sub := c.subscriptions[t.url]
+		if sub == nil || sub.nonce != "" || t.url == endpointType && c.paused != nil {
+			continue
+		}
+		if err := sub.update(c.resources); err != nil {
+			return status.Errorf(codes.Internal, "encode %s: %v", t.plural, err)
+		}
+		if t.url == clusterType && c.withholds(sub) {
+			continue
+		}
+		resp := sub.response()
+		if resp == nil {
+			continue
+		}
+		c.server.metrics.responses.WithLabelValues(t.plural).Inc()
+		if err := c.stream.Send(resp); err != nil {
+			return err
+		}
+		if t.url == endpointType && len(sub.oneByOne) == 0 {
+			c.paused = time.After(time.Duration(len(sub.wanted)) * pausePerName)
+		}
+		if endpoints := c.subscriptions[endpointType]; t.url == clusterType && endpoints != nil {
+			endpoints.resend(sub.inHand) // Envoy uses a changed cluster only once its endpoints come again
+		}
+	}
+	return nil
+}
+
+// withholds reports whether the first list of all clusters has to wait. A proxy without
+// clusters has nothing to lose, and gets the known ones at once.
+func (c *client) withholds(clusters *subscription) bool {
+	cfg := c.server.cfg
+	c.waitsFor = nil
+	if clusters.wildcard && clusters.responses == 0 && (clusters.hadVersion || len(clusters.resources) == 0) {
+		c.waitsFor = backend.Ready(cfg.Catalog, clusters.hadVersion && !cfg.Partial, cfg.Apps...)
+	}
+	return c.waitsFor != nil
+}
+
+func (c *client) updateAlarms() {
+	var alarms []string
+	for _, t := range types {
+		if sub := c.subscriptions[t.url]; sub != nil && len(sub.refused) > 0 {
+			alarms = append(alarms, fmt.Sprintf("xDS client %q refuses the %s of %s, and keeps its old ones: %s", c.name, t.plural, sub.refusedNames(), sub.reason))
+		}
+	}
+	if wait, ok := errors.AsType[*backend.WaitError](c.waitsFor); ok && c.overdue {
+		remedy := ""
+		if wait.Partial {
+			remedy = "; to go on without the silent region, set partial = true"
+		}
+		alarms = append(alarms, fmt.Sprintf("xDS client %q gets no list of clusters, and keeps its old one: %v%s", c.name, wait, remedy))
+	}
+	c.alarms.Store(&alarms)
+}
+
+func (s *subscription) refusedNames() string {
+	return trouble.JoinNames(slices.Sorted(maps.Keys(s.refused)))
+}
+
+func shorten(text string) string {
+	return strings.Join(strings.Fields(strings.ToValidUTF8(text[:min(len(text), maxClientText)], "")), " ")
+}

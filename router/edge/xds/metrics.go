@@ -1,0 +1,28 @@
+package xds
+
+import "github.com/prometheus/client_golang/prometheus"
+
+type metrics struct {
+	streams   prometheus.Gauge
+	responses *prometheus.CounterVec
+	nacks     *prometheus.CounterVec
+}
+
+func newMetrics(reg prometheus.Registerer) *metrics {
+	byType := func(name, help string) *prometheus.CounterVec {
+		v := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{"type"})
+		for _, t := range types {
+			v.WithLabelValues(t.plural)
+		}
+		return v
+	}
+	m := &metrics{
+		streams:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "firebreak_edge_xds_streams", Help: "Open xDS streams."}),
+		responses: byType("firebreak_edge_xds_responses_total", "xDS responses, by type of resource."),
+		nacks:     byType("firebreak_edge_xds_nacks_total", "xDS responses that a client refused, by type of resource: the log names the client and its reason."),
+	}
+	if reg != nil {
+		reg.MustRegister(m.streams, m.responses, m.nacks)
+	}
+	return m
+}

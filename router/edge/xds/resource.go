@@ -1,0 +1,197 @@
+package xds
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	routerv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/router/v3"
+	managerv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	upstreamv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
+)
+
+const (
+	clusterType  = "type.googleapis.com/envoy.config.cluster.v3.Cluster"
+	endpointType = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment"
+	listenerType = "type.googleapis.com/envoy.config.listener.v3.Listener"
+)
+
+type resourceType struct {
+	url    string
+	plural string
+	whole  bool // every response has all resources, and the client drops the others
+}
+
+// types are in the order in which a client must get changes.
+var types = []resourceType{{clusterType, "clusters", true}, {endpointType, "endpoints", false}, {listenerType, "listeners", true}}
+
+// maxServices is how many services of one app are in the list of all clusters.
+const maxServices = 16
+
+// resources returns the resources of an app that a subscription wants, by name.
+func (c *client) resources(sub *subscription, app string) map[string]proto.Message {
+	cfg := c.server.cfg
+	view, _ := cfg.Catalog.Lookup(app)
+	known := backend.Known(view) || view.Whole && sub.resources[app] != nil // the end of its last machine is news
+	var names []string
+	if w := sub.wanted[app]; w != nil {
+		names = slices.Clone(w.names)
+	}
+	if sub.wildcard && sub.url == clusterType && known && cfg.Apps.Has(app, view) {
+		names = append(names, clusterNames(app, view)...)
+	}
+	out := map[string]proto.Message{}
+	for _, name := range names {
+		switch {
+		case sub.url == listenerType:
+			out[name] = listener(name)
+		case sub.url == clusterType:
+			out[name] = c.cluster(name, view)
+		case known:
+			out[name] = c.endpoints(name, view)
+		}
+	}
+	return out
+}
+
+// clusterNames returns APP for the service http, and APP/SERVICE for the others whose names
+// are plain.
+func clusterNames(app string, view catalog.View) []string {
+	names := []string{app}
+	for _, service := range backend.Services(view.Endpoints) {
+		if service != "http" && fleet.App(service).Check() == nil && len(names) <= maxServices {
+			names = append(names, app+"/"+service)
+		}
+	}
+	return names
+}
+
+// selector returns the service of a resource.
+func (c *client) selector(name string) backend.Selector {
+	_, service := splitName(name)
+	if c.grpc {
+		return backend.Named(service, backend.GRPC)
+	}
+	return backend.Named(service, backend.HTTP)
+}
+
+// listener returns the listener with which a gRPC client finds the cluster of the same name.
+func listener(name string) *listenerv3.Listener {
+	route := &routev3.Route{
+		Match:  &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{}},
+		Action: &routev3.Route_Route{Route: &routev3.RouteAction{ClusterSpecifier: &routev3.RouteAction_Cluster{Cluster: name}}},
+	}
+	return &listenerv3.Listener{Name: name, ApiListener: &listenerv3.ApiListener{ApiListener: packed(&managerv3.HttpConnectionManager{
+		StatPrefix: name,
+		RouteSpecifier: &managerv3.HttpConnectionManager_RouteConfig{RouteConfig: &routev3.RouteConfiguration{
+			Name: name, VirtualHosts: []*routev3.VirtualHost{{Name: name, Domains: []string{"*"}, Routes: []*routev3.Route{route}}},
+		}},
+		HttpFilters: []*managerv3.HttpFilter{{Name: "router", ConfigType: &managerv3.HttpFilter_TypedConfig{TypedConfig: packed(&routerv3.Router{})}}},
+	})}}
+}
+
+// cluster returns a cluster whose endpoints come on the same stream.
+func (c *client) cluster(name string, view catalog.View) *clusterv3.Cluster {
+	out := &clusterv3.Cluster{
+		Name: name, ClusterDiscoveryType: &clusterv3.Cluster_Type{Type: clusterv3.Cluster_EDS}, ConnectTimeout: durationpb.New(time.Second),
+		EdsClusterConfig: &clusterv3.Cluster_EdsClusterConfig{EdsConfig: &corev3.ConfigSource{
+			ResourceApiVersion: corev3.ApiVersion_V3, ConfigSourceSpecifier: &corev3.ConfigSource_Ads{Ads: &corev3.AggregatedConfigSource{}},
+		}},
+	}
+	if c.grpc {
+		return out
+	}
+	// The machines of a silent region stay in the list. Envoy avoids those that do not take
+	// connections; the status of a response counts for nothing.
+	out.OutlierDetection = &clusterv3.OutlierDetection{
+		SplitExternalLocalOriginErrors: true, ConsecutiveLocalOriginFailure: wrapperspb.UInt32(2), MaxEjectionPercent: wrapperspb.UInt32(100),
+		Interval: durationpb.New(time.Second), BaseEjectionTime: durationpb.New(5 * time.Second), MaxEjectionTime: durationpb.New(30 * time.Second),
+		EnforcingConsecutive_5Xx: wrapperspb.UInt32(0), EnforcingSuccessRate: wrapperspb.UInt32(0),
+	}
+	if usesHTTP2(view, c.selector(name)) {
+		out.TypedExtensionProtocolOptions = map[string]*anypb.Any{"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": packed(&upstreamv3.HttpProtocolOptions{
+			UpstreamProtocolOptions: &upstreamv3.HttpProtocolOptions_ExplicitHttpConfig_{ExplicitHttpConfig: &upstreamv3.HttpProtocolOptions_ExplicitHttpConfig{
+				ProtocolConfig: &upstreamv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{Http2ProtocolOptions: &corev3.Http2ProtocolOptions{}},
+			}},
+		})}
+	}
+	return out
+}
+
+// usesHTTP2 reports whether every machine that has a service says that it speaks HTTP/2.
+func usesHTTP2(view catalog.View, selector backend.Selector) (uses bool) {
+	for i := range view.Endpoints {
+		if s, ok := selector.Of(&view.Endpoints[i]); ok {
+			if !strings.EqualFold(s.Name, "grpc") && !slices.Contains([]string{"grpc", "h2c", "http2"}, strings.ToLower(s.Protocol)) {
+				return false
+			}
+			uses = true
+		}
+	}
+	return uses
+}
+
+// endpoints returns the machines of a cluster. Each rank is a priority, and each region a
+// locality.
+//
+// A proxy gets machines whose checks fail as unhealthy ones, in the priority that they would
+// have otherwise; its own threshold decides whether they get traffic. gRPC has no such
+// threshold, so it gets those that the catalog offers, in the last priority.
+func (c *client) endpoints(name string, view catalog.View) *endpointv3.ClusterLoadAssignment {
+	backends := backend.Select(view.Endpoints, c.selector(name))
+	if !c.grpc {
+		backends = append(backends, backend.Select(view.Unhealthy, c.selector(name))...)
+	}
+	rank := func(b backend.Backend) int {
+		e := *b.Endpoint
+		e.Failing = e.Failing && c.grpc
+		return backend.Rank(&e, c.server.cfg.Catalog.Locality())
+	}
+	slices.SortStableFunc(backends, func(a, b backend.Backend) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Region, b.Region)) })
+	out := &endpointv3.ClusterLoadAssignment{ClusterName: name}
+	var group *endpointv3.LocalityLbEndpoints
+	priority := uint32(0) // gRPC refuses a gap between priorities
+	for i, b := range backends {
+		worse := i > 0 && rank(b) != rank(backends[i-1])
+		if worse {
+			priority++
+		}
+		if i == 0 || worse || b.Region != backends[i-1].Region {
+			group = &endpointv3.LocalityLbEndpoints{Locality: &corev3.Locality{Region: b.Region}, Priority: priority, LoadBalancingWeight: wrapperspb.UInt32(0)}
+			out.Endpoints = append(out.Endpoints, group)
+		}
+		health := corev3.HealthStatus_HEALTHY
+		if b.Failing && !c.grpc {
+			health = corev3.HealthStatus_UNHEALTHY
+		}
+		group.LoadBalancingWeight.Value++
+		group.LbEndpoints = append(group.LbEndpoints, &endpointv3.LbEndpoint{
+			HealthStatus: health,
+			HostIdentifier: &endpointv3.LbEndpoint_Endpoint{Endpoint: &endpointv3.Endpoint{Address: &corev3.Address{Address: &corev3.Address_SocketAddress{
+				SocketAddress: &corev3.SocketAddress{Address: b.Addr.Addr().String(), PortSpecifier: &corev3.SocketAddress_PortValue{PortValue: uint32(b.Addr.Port())}},
+			}}}},
+		})
+	}
+	return out
+}
+
+// packed returns a message as an Any. Only text that is no UTF-8 cannot be encoded, and gRPC
+// has checked the names in requests.
+func packed(m proto.Message) *anypb.Any {
+	out, _ := anypb.New(m)
+	return out
+}

@@ -1,0 +1,159 @@
+// Package xds serves the apps of a catalog to Envoy and to proxyless gRPC, by the
+// state-of-the-world variant of the xDS protocol, version 3.
+//
+// A resource has the name APP or APP/SERVICE. There are three types: clusters (CDS), their
+// endpoints (EDS), and the listeners (LDS) with which a gRPC client begins.
+//
+// It guarantees:
+//
+//   - An app that is not known yet is left out, never sent empty.
+//   - A proxy that has clusters from before gets a new list of them only once that is
+//     complete, because it would drop the missing ones.
+//   - A change of one app sends only the endpoints of that app.
+//   - A client has one response of each type in hand at a time. A slow one gets the latest
+//     state, and delays no other.
+//   - A response that a client refuses is logged once and raises an alarm. Its resources are
+//     sent again one by one, so that one bad app keeps no other from the client.
+package xds
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	endpointservice "github.com/envoyproxy/go-control-plane/envoy/service/endpoint/v3"
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/net/netutil"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
+)
+
+// maxStreams bounds the streams of all clients, and their connections. Envoy opens a stream
+// for each cluster unless it uses ADS.
+const maxStreams = 4096
+
+// Config configures a Server.
+type Config struct {
+	Listen  string                // host:port; the server has no TLS and authenticates nobody
+	Apps    backend.Apps          // that a client gets if it asks for all clusters
+	Partial bool                  // the first list of clusters does not wait until every region is covered
+	Catalog *catalog.Client       // run by the caller; required
+	Logger  *slog.Logger          // nil discards
+	Metrics prometheus.Registerer // nil leaves metrics unregistered
+}
+
+// Server is an xDS server. Safe for concurrent use.
+type Server struct {
+	// Set by Open, then constant.
+	cfg      Config
+	listener net.Listener
+	metrics  *metrics
+
+	mu      sync.Mutex // guards clients
+	clients map[*client]struct{}
+}
+
+// Open opens the listener. Run serves and closes it; Close closes one that is not run.
+func Open(cfg Config) (*Server, error) {
+	lis, err := net.Listen("tcp", cfg.Listen)
+	if err != nil {
+		return nil, fmt.Errorf("listen for xDS: %w", err)
+	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	return &Server{cfg: cfg, listener: netutil.LimitListener(lis, maxStreams), metrics: newMetrics(cfg.Metrics), clients: map[*client]struct{}{}}, nil
+}
+
+// Addr returns host:port of the listener.
+func (s *Server) Addr() string { return s.listener.Addr().String() }
+
+// Close closes the listener.
+func (s *Server) Close() error { return s.listener.Close() }
+
+// Run serves until ctx ends. It returns nil then; the clients keep what they have.
+func (s *Server) Run(ctx context.Context) error {
+	srv := grpc.NewServer(
+		grpc.WaitForHandlers(true),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
+	)
+	discoveryv3.RegisterAggregatedDiscoveryServiceServer(srv, service{Server: s})
+	endpointservice.RegisterEndpointDiscoveryServiceServer(srv, service{Server: s})
+	defer srv.Stop()
+	defer context.AfterFunc(ctx, srv.Stop)()
+	if err := srv.Serve(s.listener); err != nil && ctx.Err() == nil {
+		return fmt.Errorf("serve xDS: %w", err)
+	}
+	return nil
+}
+
+// Alarms returns what needs a person, sorted.
+func (s *Server) Alarms() (out []string) {
+	s.mu.Lock()
+	clients := slices.Collect(maps.Keys(s.clients))
+	s.mu.Unlock()
+	for _, c := range clients {
+		if alarms := c.alarms.Load(); alarms != nil {
+			out = append(out, *alarms...)
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// service implements the gRPC services.
+type service struct {
+	discoveryv3.UnimplementedAggregatedDiscoveryServiceServer
+	endpointservice.UnimplementedEndpointDiscoveryServiceServer
+	*Server
+}
+
+var errDelta = status.Error(codes.Unimplemented, "Firebreak does not serve delta xDS: set api_type to GRPC")
+
+func (s service) StreamAggregatedResources(stream discoveryv3.AggregatedDiscoveryService_StreamAggregatedResourcesServer) error {
+	return s.serve(stream, "")
+}
+
+func (s service) StreamEndpoints(stream endpointservice.EndpointDiscoveryService_StreamEndpointsServer) error {
+	return s.serve(stream, endpointType)
+}
+
+func (service) DeltaAggregatedResources(discoveryv3.AggregatedDiscoveryService_DeltaAggregatedResourcesServer) error {
+	return errDelta
+}
+
+func (service) DeltaEndpoints(endpointservice.EndpointDiscoveryService_DeltaEndpointsServer) error {
+	return errDelta
+}
+
+// serve serves one stream. standardType is the type of requests that name none.
+func (s *Server) serve(stream stream, standardType string) error {
+	c := &client{server: s, stream: stream, standardType: standardType, subscriptions: map[string]*subscription{}}
+	s.mu.Lock()
+	full := len(s.clients) >= maxStreams
+	if !full {
+		s.clients[c] = struct{}{}
+	}
+	s.mu.Unlock()
+	if full {
+		return status.Errorf(codes.ResourceExhausted, "more than %d xDS streams: use ADS, which needs one for each proxy", maxStreams)
+	}
+	s.metrics.streams.Inc()
+	defer func() {
+		s.metrics.streams.Dec()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.clients, c)
+	}()
+	return c.run(stream.Context())
+}

@@ -1,0 +1,142 @@
+// Package resolver lets a grpc-go client call an app by its name:
+//
+//	conn, err := grpc.NewClient("firebreak:///orders", grpc.WithResolvers(resolver.New(c)), credentials)
+//
+// c is a running catalog. The client gets the catalog's guarantees: it keeps every endpoint
+// while routers and regions are down. The package needs neither SQLite nor cgo.
+//
+// The target firebreak:///APP uses each machine's service "grpc", else its port without a
+// name, else its service "http". firebreak:///APP/SERVICE names another one.
+//
+// Calls are spread over the best machines to which a connection is open: healthy ones before
+// suspect ones, near ones before far ones. The resolver selects this policy by a service
+// config. To use another one, or a service config of your own, add
+// grpc.WithDisableServiceConfig; a service config can name the policy as Policy.
+package resolver
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/attributes"
+	"google.golang.org/grpc/resolver"
+
+	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
+)
+
+// Scheme is the scheme of targets.
+const Scheme = "firebreak"
+
+// firstAnswerTimeout is how long calls wait for the first answer about their app. Then they
+// fail with the reason, unless they wait for ready.
+const firstAnswerTimeout = 5 * time.Second
+
+// New returns a resolver of the apps in a catalog, for grpc.WithResolvers or
+// resolver.Register of grpc-go. The caller runs the catalog.
+func New(c *catalog.Client) resolver.Builder { return builder{c} }
+
+type builder struct{ catalog *catalog.Client }
+
+func (builder) Scheme() string { return Scheme }
+
+// OverrideAuthority makes the app the authority of calls, without the service.
+func (builder) OverrideAuthority(t resolver.Target) string {
+	app, _, _ := strings.Cut(t.Endpoint(), "/")
+	return app
+}
+
+func (b builder) Build(t resolver.Target, conn resolver.ClientConn, _ resolver.BuildOptions) (resolver.Resolver, error) {
+	if t.URL.Host != "" {
+		return nil, fmt.Errorf("target %s: want three slashes, as in %s:///%s", t.URL.String(), Scheme, t.URL.Host)
+	}
+	app, service, _ := strings.Cut(t.Endpoint(), "/")
+	release, err := b.catalog.Hold(app)
+	if err != nil {
+		return nil, fmt.Errorf("target %s: %w", t.URL.String(), err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	r := &appResolver{catalog: b.catalog, conn: conn, app: app, service: backend.Named(service, backend.GRPC), stop: cancel, ended: make(chan struct{})}
+	go func() {
+		defer close(r.ended)
+		defer release()
+		r.run(ctx)
+	}()
+	return r, nil
+}
+
+// appResolver follows one app for one client.
+type appResolver struct {
+	// Set by Build, then constant.
+	catalog *catalog.Client
+	conn    resolver.ClientConn
+	app     string
+	service backend.Selector
+	stop    context.CancelFunc
+	ended   chan struct{}
+}
+
+// ResolveNow does nothing: every change is sent at once.
+func (*appResolver) ResolveNow(resolver.ResolveNowOptions) {}
+
+func (r *appResolver) Close() {
+	r.stop()
+	<-r.ended
+}
+
+func (r *appResolver) run(ctx context.Context) {
+	late := time.NewTimer(firstAnswerTimeout)
+	defer late.Stop()
+	var cursor catalog.Cursor
+	for told := false; ; {
+		changed := r.catalog.Changed()
+		apps, all, next := r.catalog.ChangedApps(cursor)
+		cursor = next
+		if view, _ := r.catalog.Lookup(r.app); view.Whole && (!told || all || slices.Contains(apps, r.app)) {
+			told = true
+			late.Stop()
+			r.tell(view)
+		}
+		select {
+		case <-changed:
+		case <-late.C:
+			if err := backend.Ready(r.catalog, false, r.app); err != nil {
+				r.conn.ReportError(err)
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// tell gives the client the endpoints of an answer, or the reason why there are none.
+func (r *appResolver) tell(view catalog.View) {
+	state := resolver.State{ServiceConfig: r.conn.ParseServiceConfig(`{"loadBalancingConfig": [{"` + Policy + `": {}}]}`)}
+	for _, b := range backend.Select(view.Endpoints, r.service) {
+		e := resolver.Endpoint{Attributes: attributes.New(rankKey{}, backend.Rank(b.Endpoint, r.catalog.Locality()))}
+		for addr := range backend.Addresses(b.Endpoint) {
+			e.Addresses = append(e.Addresses, resolver.Address{Addr: netip.AddrPortFrom(addr, b.Addr.Port()).String()})
+		}
+		state.Endpoints, state.Addresses = append(state.Endpoints, e), append(state.Addresses, e.Addresses...)
+	}
+	_ = r.conn.UpdateState(state) // an error asks for a new answer, and the catalog has no other
+	if len(state.Endpoints) == 0 {
+		r.conn.ReportError(fmt.Errorf("app %s: %s", r.app, r.whyNone(view)))
+	}
+}
+
+func (r *appResolver) whyNone(view catalog.View) string {
+	switch {
+	case len(view.Endpoints) > 0:
+		return fmt.Sprintf("no machine has an address and the service %q", r.service.Names[0])
+	case view.Idle > 0:
+		return fmt.Sprintf("all %d machines start, stop or lack an address", view.Idle)
+	case !view.Complete:
+		return "no machine is known, and a region that may have one is silent"
+	}
+	return catalog.ErrNoMachine.Error()
+}
