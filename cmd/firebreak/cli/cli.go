@@ -106,7 +106,7 @@ partial (some region is not covered), 5 no router or node answered, 6 denied.`,
 		e.withheldCommand(), e.nodeCommand(), e.workerCommand(), e.clockCommand(),
 		e.sqlCommand(), e.execCommand(), e.importCommand(), e.manualCommand(),
 	)
-	root.AddCommand(e.contextCommand(), e.appCommand())
+	root.AddCommand(e.contextCommand(), e.appCommand(), e.templateCommand())
 	root.AddCommand(extra...)
 	root.SetFlagErrorFunc(explainUnknownFlag)
 	root.SetVersionTemplate("{{.Version}}\n")

@@ -26,6 +26,9 @@ var examples = map[string]string{
 	"firebreak dev ctl":     `  firebreak dev ctl status`,
 	"firebreak events": `  firebreak events --since 10m
   firebreak events --follow --region iad`,
+	"firebreak template": `  firebreak template --example nginx > nginx.conf.tmpl
+  firebreak template nginx.conf.tmpl:- --once
+  firebreak template "nginx.conf.tmpl:/etc/nginx/conf.d/firebreak.conf:nginx -s reload" --check "nginx -t"`,
 	"firebreak exec": `  firebreak exec --node iad/iad-1 "UPDATE parts SET stock = stock - 1 WHERE id = ?" a-12
   firebreak exec --node iad/iad-1 --file changes.sql`,
 	"firebreak explain":           `  firebreak explain web`,

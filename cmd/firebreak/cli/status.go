@@ -70,6 +70,7 @@ type nodeStatus struct {
 	Edges          uint64         `json:"edges,omitempty"`
 	Watches        uint64         `json:"watches,omitempty"`
 	Regions        []regionStatus `json:"regions,omitempty"` // routers and global nodes report them
+	edges          []nodeStatus   // the edges that watch at this router
 }
 
 // copies describes the checkpoints of a node. Times are Unix milliseconds.
@@ -203,7 +204,7 @@ func (e *env) status(ctx context.Context, endpoints []endpoint, d *dialer) error
 	}
 	nameSilent(out)
 	out = slices.DeleteFunc(slices.Clone(out), func(s nodeStatus) bool { return evicted(out, s) })
-	out, hidden := withoutUnreachable(out)
+	out, hidden := withoutUnreachable(withEdges(out))
 	found := append(trouble.Find(processes(out), time.Now()), hidden...)
 	if err := e.printStatus(out, append(found, d.ownCertificate()...)); err != nil {
 		return err
@@ -212,6 +213,14 @@ func (e *env) status(ctx context.Context, endpoints []endpoint, d *dialer) error
 		return exit.With(max(worst, exit.Unanswered), errors.New("nobody answered"))
 	}
 	return statusError(out, found)
+}
+
+// withEdges appends the edges that the routers have named.
+func withEdges(all []nodeStatus) []nodeStatus {
+	for _, s := range all {
+		all = append(all, s.edges...)
+	}
+	return all
 }
 
 // statusError returns an error that names what is missing or not ready, or nil.
@@ -367,6 +376,12 @@ func (s *nodeStatus) fillRouter(r *routerpb.StatusResponse) {
 	s.GlobalNode, s.DirectoryAgeMS, s.FromLastGood = r.GetGlobalNode(), r.GetDirectoryAgeMs(), r.GetFromLastGood()
 	s.Edges, s.Watches = r.GetEdges(), r.GetWatches()
 	s.Alarms, s.kinds, s.CertificateEnds = append(s.Alarms, r.GetAlarms()...), r.GetAlarmKinds(), r.GetCertificateEndsUnixMs()
+	for _, e := range r.GetEdgeReports() {
+		s.edges = append(s.edges, nodeStatus{
+			Role: "edge", Name: e.GetName(), Answers: true, Ready: true, Version: e.GetVersion(),
+			Alarms: append([]string{}, e.GetAlarms()...), kinds: e.GetAlarmKinds(), CertificateEnds: e.GetCertificateEndsUnixMs(),
+		})
+	}
 	for _, i := range r.GetRegions() {
 		s.Regions = append(s.Regions, regionStatus{i.GetRegion(), i.GetLocality(), i.GetApps(), i.GetGateways(), oneCoverage(i.GetCoverage())})
 	}

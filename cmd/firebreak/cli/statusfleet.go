@@ -42,7 +42,7 @@ func (e *env) statusOfFleet(ctx context.Context) (said error, done bool) {
 		more = slices.DeleteFunc(more, func(s nodeStatus) bool {
 			return slices.ContainsFunc(all, func(o nodeStatus) bool { return o.Role == "router" && o.Name == s.Name })
 		})
-		for _, p := range processes(more) {
+		for _, p := range processes(withEdges(more)) {
 			p.Regions = nil // the first router has reported them
 			found = append(found, trouble.Find([]trouble.Process{p}, time.Now())...)
 		}
@@ -54,7 +54,7 @@ func (e *env) statusOfFleet(ctx context.Context) (said error, done bool) {
 	if e.format != formatTable {
 		e.addSwitches(ctx, all, d)
 	}
-	if err := e.printStatus(all, append(found, d.ownCertificate()...)); err != nil {
+	if err := e.printStatus(withEdges(all), append(found, d.ownCertificate()...)); err != nil {
 		return err, true
 	}
 	return statusError(all, found), true

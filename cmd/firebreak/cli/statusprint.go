@@ -129,7 +129,7 @@ func (s nodeStatus) row() []string {
 		state += ", certificate ends " + ends.UTC().Format(time.DateOnly)
 	}
 	n := func(v uint64) string { return strconv.FormatUint(v, 10) }
-	if !s.Answers {
+	if !s.Answers || s.Role == "edge" {
 		return []string{s.Role, s.Region, s.Name, s.Address, state, "", "", "", "", ""}
 	}
 	machines := "" // machines that would be lost with this host; older nodes do not report them

@@ -70,7 +70,7 @@ func Require(c *cobra.Command, flags ...string) {
 
 // Role adds the required flag --role to a command.
 func Role(c *cobra.Command, into *string) {
-	c.Flags().StringVar(into, "role", "", "region, global or router")
+	c.Flags().StringVar(into, "role", "", "region, global, router or edge")
 	words := make([]string, 0, len(config.Roles()))
 	for _, r := range config.Roles() {
 		words = append(words, string(r))

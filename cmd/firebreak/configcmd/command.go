@@ -29,7 +29,7 @@ func checkCommand() *cobra.Command {
 		Use: "check FILE", Short: "Check a configuration file",
 		Long: `Check a configuration file, and report all errors at once. On the node's own host,
 the command also reads the certificate, key, authorities, token and control file,
-and compares the names in them.`,
+and compares the names in them. It also parses the templates of an edge.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			r, err := config.ParseRole(role)
@@ -40,21 +40,35 @@ and compares the names in them.`,
 			if errors.Is(err, fs.ErrNotExist) {
 				return exit.With(exit.Usage, err)
 			} else if err != nil {
-				return exit.With(exit.Usage, fmt.Errorf("this file is no configuration of a %s:\n%w", r, err))
+				return exit.With(exit.Usage, fmt.Errorf("this file is no configuration of %s:\n%w", withArticle(r), err))
 			}
 			notes, err := config.CheckOnHost(f)
 			if err != nil {
-				return exit.With(exit.Usage, fmt.Errorf("this file is well-formed, and a %s would not start with it on this host:\n%w", r, err))
+				return exit.With(exit.Usage, fmt.Errorf("this file is well-formed, and %s would not start with it on this host:\n%w", withArticle(r), err))
+			}
+			if edge, ok := f.(*config.Edge); ok {
+				more, err := checkTemplates(edge)
+				if err != nil {
+					return exit.With(exit.Usage, fmt.Errorf("this file is well-formed, and its templates would not work:\n%w", err))
+				}
+				notes = append(notes, more...)
 			}
 			for _, n := range notes {
 				fmt.Fprintln(c.ErrOrStderr(), cell.OneLine(n))
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s is a good configuration of a %s\n", args[0], r)
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s is a good configuration of %s\n", args[0], withArticle(r))
 			return err
 		},
 	}
 	cmdflag.Role(c, &role)
 	return c
+}
+
+func withArticle(r config.Role) string {
+	if r == config.RoleEdge {
+		return "an edge"
+	}
+	return "a " + string(r)
 }
 
 func exampleCommand() *cobra.Command {

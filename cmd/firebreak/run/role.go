@@ -3,18 +3,22 @@ package run
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"os"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/checkpointcmd"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/configcmd"
 	"github.com/firebreak-dev/firebreak/global"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab/poison"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/router"
+	"github.com/firebreak-dev/firebreak/router/edge"
 )
 
 // open opens the role that a configuration file describes.
@@ -26,6 +30,8 @@ func open(ctx context.Context, f config.File, s process) (role, error) {
 		return openGlobal(ctx, f, s)
 	case *config.Router:
 		return openRouter(ctx, f, s)
+	case *config.Edge:
+		return openEdge(f, s)
 	}
 	return nil, fmt.Errorf("no role has a file of %T", f)
 }
@@ -88,6 +94,20 @@ func openRouter(ctx context.Context, f *config.Router, s process) (role, error) 
 		HTTP: f.HTTP.Listen, HTTPS: f.HTTP.TLS, HTTPToken: s.token,
 		Globals: f.Globals, Routers: f.Routers, Control: f.Control,
 		Logger: s.log, Registry: s.registry, Version: s.version, Network: s.network, Report: s.supportFiles(f),
+	})
+}
+
+func openEdge(f *config.Edge, s process) (role, error) {
+	templates, err := configcmd.Templates(f)
+	if err != nil {
+		return nil, exit.With(exit.Config, err)
+	}
+	dns, _ := netip.ParseAddrPort(f.DNS.Listen) // the zero value if the key is empty
+	return edge.New(edge.Config{
+		Identity: s.identity, Routers: f.Routers, Locality: f.Locality, Data: f.Data, Apps: f.Apps, Partial: f.Partial,
+		Templates: templates, Socket: f.Socket, XDS: f.XDS.Listen, Admin: f.Admin,
+		DNS: dns, DNSDomain: f.DNS.Domain, DNSTTL: uint32(f.DNS.TTL), DNSRate: f.DNS.Rate,
+		Logger: s.log, Registry: s.registry, Version: s.version,
 	})
 }
 

@@ -1,7 +1,7 @@
 // Package run implements `firebreak run`, which runs one role from its
-// configuration file until it is told to stop. Packages region, global and
-// router implement the roles. This package handles what belongs to the process:
-// its data directory, certificate, log and systemd notifications.
+// configuration file until it is told to stop. Packages region, global, router
+// and router/edge implement the roles. This package handles what belongs to the
+// process: its data directory, certificate, log and systemd notifications.
 package run
 
 import (
@@ -34,12 +34,12 @@ func Command(version string) *cobra.Command {
 	var links int
 	c := &cobra.Command{
 		Use:   "run --role ROLE -c FILE",
-		Short: "Run a region node, a global node or a router",
-		Long: `Run a region node, a global node or a router until SIGTERM or SIGINT; then finish
-running requests and exit with 0. After SIGHUP, the process rereads its certificate
-and schema files at once, which it otherwise does regularly, and checks its
-configuration file. Its log has the results, and lists the keys whose changes need a
-restart.
+		Short: "Run a region node, a global node, a router or an edge",
+		Long: `Run a region node, a global node, a router or an edge until SIGTERM or SIGINT; then
+finish running requests and exit with 0. After SIGHUP, the process rereads its
+certificate and schema files at once, which it otherwise does regularly, and checks
+its configuration file. Its log has the results, and lists the keys whose changes
+need a restart.
 
 While the certificate, key, authorities, token or control file are missing or
 invalid, the process waits. Its log, systemd and /readyz say for what.

@@ -46,7 +46,7 @@ func TestUnitsStartTheirRoleFromItsFile(t *testing.T) {
 				t.Errorf("%s: %s is %q, want %q", role, key, got, want)
 			}
 		}
-		if role != config.RoleRouter && !slices.Contains(setting(string(data), "SystemCallFilter"), "setpriority") {
+		if role != config.RoleRouter && role != config.RoleEdge && !slices.Contains(setting(string(data), "SystemCallFilter"), "setpriority") {
 			t.Errorf("%s: a drill competes with its node", role)
 		}
 		state := strings.Fields(strings.Join(setting(string(data), "StateDirectory"), " "))

@@ -11,9 +11,26 @@ import (
 // Field is one key of a configuration struct.
 type Field struct {
 	Key     string // dotted
-	Kind    string // "string", "integer", "number", "boolean", "list of strings"
+	Kind    string // "string", "integer", "number", "boolean", "list of strings", "list of tables"
 	Comment string // from the tag doc
 	Value   reflect.Value
+}
+
+// Table returns the keys of the tables in a list of tables, with zero values. For other
+// fields it returns nil.
+func (f Field) Table() []Field {
+	if f.Value.Kind() != reflect.Slice {
+		return nil
+	}
+	return appendFields(nil, f.Key+".", reflect.Zero(f.Value.Type().Elem()))
+}
+
+// withTables returns fields, and after each list of tables the keys of its tables.
+func withTables(fields []Field) (out []Field) {
+	for _, f := range fields {
+		out = append(append(out, f), f.Table()...)
+	}
+	return out
 }
 
 // Fields lists the keys of the struct v, or of the struct that v points at, in
@@ -56,6 +73,8 @@ func kindOf(t reflect.Type) string {
 		return "string"
 	case reflect.Float32, reflect.Float64:
 		return "number"
+	case reflect.Struct:
+		return "table"
 	case reflect.Slice:
 		return "list of " + kindOf(t.Elem()) + "s"
 	}
@@ -65,7 +84,7 @@ func kindOf(t reflect.Type) string {
 // keysOf lists the keys of v and the names of its tables.
 func keysOf(v any) []string {
 	var out []string
-	for _, f := range Fields(v) {
+	for _, f := range withTables(Fields(v)) {
 		if table, _, ok := strings.Cut(f.Key, "."); ok && !slices.Contains(out, table) {
 			out = append(out, table)
 		}
@@ -78,9 +97,12 @@ func keysOf(v any) []string {
 // "" for an unknown key.
 func expectedKind(key []string, into any) string {
 	dotted := strings.Join(key, ".")
-	for _, f := range Fields(into) {
+	for _, f := range withTables(Fields(into)) {
 		if f.Key != dotted {
 			continue
+		}
+		if f.Table() != nil {
+			return "tables that each begin with [[" + f.Key + "]]"
 		}
 		if strings.ContainsRune("aeiou", rune(f.Kind[0])) {
 			return "an " + f.Kind

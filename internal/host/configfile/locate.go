@@ -3,6 +3,7 @@ package configfile
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2/unstable"
@@ -10,7 +11,7 @@ import (
 
 // Locate adds the line and column of its key to each problem, and sorts the
 // problems by position. A problem whose key is not in data has no position and
-// comes first.
+// comes first. The second table of a list has the key LIST[2].
 func Locate(file string, data []byte, problems []Problem) Problems {
 	at := positions(data)
 	out := make(Problems, len(problems))
@@ -48,7 +49,7 @@ func offset(data, part []byte) int { return max(0, min(len(data), cap(data)-cap(
 func scan(data []byte, at map[string]unstable.Position) *unstable.ParserError {
 	var p unstable.Parser
 	p.Reset(data)
-	table := ""
+	table, counts := "", map[string]int{}
 	for p.NextExpression() {
 		e := p.Expression()
 		var parts []string
@@ -61,7 +62,11 @@ func scan(data []byte, at map[string]unstable.Position) *unstable.ParserError {
 		}
 		key := strings.Join(parts, ".")
 		switch e.Kind {
-		case unstable.Table, unstable.ArrayTable:
+		case unstable.ArrayTable:
+			counts[key]++
+			key = fmt.Sprintf("%s[%d]", key, counts[key])
+			fallthrough
+		case unstable.Table:
 			table = key + "."
 			at[key] = first
 		case unstable.KeyValue:

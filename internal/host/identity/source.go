@@ -56,6 +56,9 @@ type reloadResult struct {
 // Load opens a Source with the default settings.
 func Load(f Files) (*Source, error) { return Open(Config{Files: f}) }
 
+// Files returns the paths of the files.
+func (s *Source) Files() Files { return s.files }
+
 // Open reads the files once. Its error lists every problem of the files. Until
 // Run is called, the Source does not change.
 func Open(cfg Config) (*Source, error) {

@@ -40,11 +40,17 @@ func (f *findings) oneOf(key, value string, words ...string) {
 // the process would create a directory named ~ or $HOME.
 func shellPaths(file File) (out findings) {
 	for _, x := range configfile.Fields(file) {
-		if text, ok := x.Value.Interface().(string); ok && (strings.HasPrefix(text, "~") || strings.HasPrefix(text, "$")) {
-			out.add(x.Key, fmt.Errorf("%q: ~ and variables mean nothing here: write the whole path", text))
+		if text, ok := x.Value.Interface().(string); ok {
+			out.shellPath(x.Key, text)
 		}
 	}
 	return out
+}
+
+func (f *findings) shellPath(key, text string) {
+	if strings.HasPrefix(text, "~") || strings.HasPrefix(text, "$") {
+		f.add(key, fmt.Errorf("%q: ~ and variables mean nothing here: write the whole path", text))
+	}
 }
 
 // dialable checks a host:port to which others connect.

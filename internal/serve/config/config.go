@@ -21,17 +21,18 @@ const (
 	RoleRegion Role = "region"
 	RoleGlobal Role = "global"
 	RoleRouter Role = "router"
+	RoleEdge   Role = "edge"
 )
 
 // Roles returns all roles.
-func Roles() []Role { return []Role{RoleRegion, RoleGlobal, RoleRouter} }
+func Roles() []Role { return []Role{RoleRegion, RoleGlobal, RoleRouter, RoleEdge} }
 
 // ParseRole parses the name of a role.
 func ParseRole(s string) (Role, error) {
 	if r := Role(s); slices.Contains(Roles(), r) {
 		return r, nil
 	}
-	return "", fmt.Errorf("role %q: want region, global or router", s)
+	return "", fmt.Errorf("role %q: want region, global, router or edge", s)
 }
 
 // Common holds the keys that every role has.
@@ -161,6 +162,8 @@ func defaults(role Role) File {
 		return &Region{Common: common, Durability: "fsync"}
 	case RoleGlobal:
 		return &Global{Common: common, Durability: "fsync", Brake: "enforce"}
+	case RoleEdge:
+		return &Edge{Common: common, DNS: DNS{Domain: "firebreak.internal", TTL: 1, Rate: 20_000}}
 	}
 	return &Router{Common: common}
 }
@@ -202,7 +205,7 @@ func Changed(a, b File) []string {
 
 // Keys lists the keys of a role with their defaults, top-level keys first.
 func Keys(role Role) []configfile.Field {
-	fields := configfile.Fields(defaults(role))
+	fields := slices.DeleteFunc(configfile.Fields(defaults(role)), func(f configfile.Field) bool { return role == RoleEdge && f.Key == "control" })
 	slices.SortStableFunc(fields, func(a, b configfile.Field) int {
 		return strings.Compare(tableOf(a.Key), tableOf(b.Key))
 	})

@@ -96,6 +96,15 @@ func TestBadValuesAreRefusedWithTheirPlace(t *testing.T) {
 		{"global", "brake", `brake = "off"`, "enforce or observe"},
 		{"region", "globals", `globals = []`, "a gateway reports"},
 		{"router", "globals", `globals = []`, "follows a global node"},
+		{"edge", "routers", `routers = []`, "follows a router"},
+		{"edge", "apps", `apps = ["Web"]`, "lower-case"},
+		{"edge", "apps", `apps = ["web-*"]`, "lower-case"},
+		{"edge", "dns.listen", `listen = "0.0.0.0:53"`, "one address"},
+		{"edge", "dns.listen", `listen = "localhost:53"`, "IP address"},
+		{"edge", "dns.domain", `domain = "a..b"`, "dots between"},
+		{"edge", "dns.ttl", `ttl = -1`, "0 to 3600"},
+		{"edge", "dns.rate", `rate = 0`, "at least 1"},
+		{"edge", "xds.listen", `listen = "0.0.0.0:7701"`, "loopback"},
 	} {
 		text := change(t, c.role, c.key, c.line)
 		_, err := config.Parse(c.role, "f.toml", []byte(text))
@@ -160,6 +169,36 @@ func TestUnknownKeyIsRefusedWithTheNearest(t *testing.T) {
 	}
 }
 
+func TestAProblemOfATemplateHasTheLineOfItsOwnTable(t *testing.T) {
+	const good = "[[template]]\nfrom = \"a\"\nto = \"b\"\n"
+	head := config.Example(config.RoleEdge) + good
+	first := strings.Count(head, "\n") + 1
+	for _, c := range []struct {
+		text string
+		line int // in text, from 0
+		want string
+	}{
+		{"[[template]]\nfrom = \"c\"\n" + good, 0, "template[2]: to is missing"},
+		{"[[template]]\nfrom = \"c\"\nto = \"d\"\ntimeout = \"soon\"\n" + good, 3, "template[2].timeout"},
+		{"[[template]]\nfrom = \"~/c\"\nto = \"d\"\n", 1, "write the whole path"},
+		{"relaod = \"true\"\n", 0, `did you mean "template.reload"?`},
+		{"check = [\"nginx\", \"-t\"]\n", 0, "want a string"},
+	} {
+		_, err := config.Parse(config.RoleEdge, "f.toml", []byte(head+c.text))
+		if err == nil || !strings.HasPrefix(err.Error(), fmt.Sprintf("f.toml:%d:", first+c.line)) || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n") {
+			t.Errorf("%q: %v; want line %d and %q", c.text, err, first+c.line, c.want)
+		}
+	}
+}
+
+func TestTheTemplateOfTheExampleWorksWithoutItsCommentSigns(t *testing.T) {
+	head, table, _ := strings.Cut(config.Example(config.RoleEdge), "# [[template]]")
+	f, err := config.Parse(config.RoleEdge, "f.toml", []byte(head+"[[template]]"+strings.ReplaceAll(table, "\n#", "\n")))
+	if err != nil || len(f.(*config.Edge).Templates) != 1 || f.(*config.Edge).Templates[0].Check != "nginx -t" {
+		t.Errorf("%+v, %v", f, err)
+	}
+}
+
 func TestEveryKeyIsDescribed(t *testing.T) {
 	for _, role := range config.Roles() {
 		for _, f := range config.Keys(role) {
@@ -215,7 +254,7 @@ key; ` + "`firebreak config check FILE`" + ` says everything that is wrong with 
 Certificates, schema files and the control file are read again when they change. ` + "`SIGHUP`" + ` (` + "`systemctl reload`" + `) does that at once, and the log
 says which changed keys wait for a restart. Values are strings, and empty by default, unless the table says otherwise.
 `)
-	titles := []string{"All roles", "region and global", "region and router", "region", "global", "router"}
+	titles := []string{"All roles", "region and global and router", "region and global", "region and router", "region", "global", "router", "edge"}
 	rows := map[string]string{}
 	for _, role := range config.Roles() {
 		for _, f := range config.Keys(role) {
@@ -240,10 +279,13 @@ says which changed keys wait for a restart. Values are strings, and empty by def
 				text += " (" + strings.TrimSuffix(f.Kind, " of strings") + ")"
 			}
 			rows[title] += fmt.Sprintf("| `%s` | %s |\n", f.Key, text)
+			for _, inner := range f.Table() {
+				rows[title] += fmt.Sprintf("| `%s` | %s |\n", inner.Key, inner.Comment)
+			}
 		}
 	}
 	for _, title := range titles {
-		fmt.Fprintf(&b, "\n## %s\n\n| key | meaning (default or type) |\n|---|---|\n%s", title, rows[title])
+		fmt.Fprintf(&b, "\n## %s\n\n| key | meaning (default or type) |\n|---|---|\n%s", strings.Replace(title, " and global and", ", global and", 1), rows[title])
 	}
 	b.WriteString(`
 ## The control file

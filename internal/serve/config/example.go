@@ -36,6 +36,13 @@ func sample(role Role) File {
 		f.Globals = globals
 		f.GRPC = GRPC{Listen: "0.0.0.0:7601", Advertise: "203.0.113.1:7601"}
 		f.HTTP = Page{Listen: "127.0.0.1:7603"}
+	case *Edge:
+		c.Node, c.Admin, c.Locality, c.Control = "e1", "127.0.0.1:7702", "us-east", ""
+		f.Routers, f.Apps = []string{"203.0.113.1:7601", "203.0.113.2:7601"}, []string{"*"}
+		f.DNS.Listen, f.XDS.Listen = "127.0.0.1:7753", "127.0.0.1:7701"
+		f.Templates = []Template{{
+			From: "/etc/firebreak/nginx.conf.tmpl", To: "/etc/nginx/conf.d/firebreak.conf", Check: "nginx -t", Reload: "nginx -s reload", Timeout: "30s",
+		}}
 	}
 	return f
 }
@@ -51,19 +58,28 @@ var edited = []string{"fleet", "node", "locality", "region", "generation", "glob
 func Example(role Role) string {
 	var b strings.Builder
 	host, _, _ := strings.Cut(grpcOf(sample(role)).Advertise, ":")
+	what := "A " + string(role) + " node"
 	as := map[Role]string{RoleRegion: "node --region iad --name w1", RoleGlobal: "global --name g1", RoleRouter: "router --name r1"}[role] + " --host " + host
-	fmt.Fprintf(&b, `# A %s node of Firebreak: firebreak run --role %s -c FILE
+	if role == RoleEdge {
+		what, as = "An edge", "client --name e1"
+	}
+	fmt.Fprintf(&b, `# %s of Firebreak: firebreak run --role %s -c FILE
 #
 # Change the values that are marked EDIT; the others work as they are. This writes
 # the certificate, where AUTHORITY is the directory that 'firebreak tls init' made:
 #   firebreak tls issue --dir AUTHORITY --role %s --file %s --out %s
-`, role, role, as, role, exampleTLS)
+`, what, role, as, role, exampleTLS)
 	table := ""
 	values := map[string]reflect.Value{}
 	for _, f := range configfile.Fields(sample(role)) {
 		values[f.Key] = f.Value
 	}
+	var lists strings.Builder // of tables: last, because every key after them belongs to them
 	for _, f := range Keys(role) {
+		if f.Table() != nil {
+			writeTable(&lists, f, values[f.Key].Index(0))
+			continue
+		}
 		if t := tableOf(f.Key); t != table {
 			table = t
 			fmt.Fprintf(&b, "\n[%s]\n", table)
@@ -71,12 +87,20 @@ func Example(role Role) string {
 			b.WriteByte('\n')
 		}
 		mark := ""
-		if slices.Contains(edited, f.Key) {
+		if slices.Contains(edited, f.Key) || role == RoleEdge && f.Key == "routers" {
 			mark = "EDIT: "
 		}
 		fmt.Fprintf(&b, "# %s%s\n%s = %s\n", mark, f.Comment, strings.TrimPrefix(f.Key, table+"."), Render(values[f.Key]))
 	}
-	return b.String()
+	return b.String() + lists.String()
+}
+
+// writeTable writes one table of a list as a comment.
+func writeTable(b *strings.Builder, list configfile.Field, table reflect.Value) {
+	fmt.Fprintf(b, "\n## %s\n# [[%s]]\n", list.Comment, list.Key)
+	for _, f := range configfile.Fields(table.Interface()) {
+		fmt.Fprintf(b, "## %s\n# %s = %s\n", f.Comment, f.Key, Render(f.Value))
+	}
 }
 
 // Render formats a value as TOML.
@@ -89,6 +113,12 @@ func Render(v reflect.Value) string {
 		return Render(v.Elem())
 	case reflect.String:
 		return strconv.Quote(v.String())
+	case reflect.Struct:
+		var items []string
+		for _, f := range configfile.Fields(v.Interface()) {
+			items = append(items, f.Key+" = "+Render(f.Value))
+		}
+		return "{" + strings.Join(items, ", ") + "}"
 	case reflect.Slice:
 		items := make([]string, v.Len())
 		for i := range items {

@@ -41,6 +41,8 @@ func Match(id identity.ID, f File) error {
 		}
 	case *Global:
 		want = []identity.Role{identity.Global}
+	case *Edge:
+		want = []identity.Role{identity.Client}
 	}
 	if err := identity.HasRole(id.Fleet, want...)(id); err != nil {
 		errs = append(errs, fmt.Errorf("the certificate: %w", err))

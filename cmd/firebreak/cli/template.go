@@ -1,0 +1,192 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/template"
+)
+
+// templateFlags are the flags of `firebreak template`.
+type templateFlags struct {
+	apps                     []string
+	check, locality, example string
+	once, partial            bool
+	commandTimeout, wait     time.Duration
+}
+
+func (e *env) templateCommand() *cobra.Command {
+	var f templateFlags
+	c := &cobra.Command{
+		Use:   "template FROM:TO[:RELOAD]...",
+		Short: "Keep a proxy's configuration file up to date",
+		Long: `Render the template FROM into the file TO whenever machines or rows change, and run
+the shell command RELOAD after each change of the file, until you interrupt it. A TO
+of - prints the text. After any failure the old file stays. The role edge does the
+same from a configuration file, and also keeps its answers over a restart.
+
+With --once the exit code is 4 if a region is not covered, and 5 if nobody answers.`,
+		RunE: func(c *cobra.Command, args []string) error {
+			if f.example != "" {
+				return e.printExample(f.example, args)
+			}
+			cfg, needs, err := f.config(args)
+			if err != nil {
+				return exit.With(exit.Usage, err)
+			}
+			return e.runTemplates(c.Context(), f, cfg, needs)
+		},
+	}
+	e.target.registerOf(c, aRouter|aNode)
+	flags := c.Flags()
+	flags.StringSliceVar(&f.apps, "apps", []string{catalog.AllApps}, "apps that the function apps lists")
+	flags.StringVar(&f.check, "check", "", "shell command that fails for a bad file; {} stands for the new file, and without {} that is already in its place")
+	flags.StringVar(&f.locality, "locality", "", "machines in regions of this locality come first")
+	flags.BoolVar(&f.once, "once", false, "render one time, and exit")
+	flags.BoolVar(&f.partial, "partial", false, "render although a region is silent; the file may lack its machines")
+	flags.StringVar(&f.example, "example", "", "print a template or configuration to begin with: "+strings.Join(example.Names(), ", "))
+	cmdflag.Offer(c, "example", example.Names()...)
+	cmdflag.Positive(flags, &f.wait, "timeout", defaultTimeout, "with --once: how long to wait for answers")
+	cmdflag.Positive(flags, &f.commandTimeout, "command-timeout", template.DefaultTimeout, "time after which the check or the reload is killed")
+	return c
+}
+
+func (e *env) printExample(name string, args []string) error {
+	text, ok := example.Text(name)
+	if !ok || len(args) > 0 {
+		return exit.With(exit.Usage, fmt.Errorf("--example wants one of %s, and no other argument", strings.Join(example.Names(), ", ")))
+	}
+	_, err := fmt.Fprint(e.out, text)
+	return err
+}
+
+// config parses the arguments and their templates, and returns what these need together.
+func (f templateFlags) config(args []string) (cfg template.Config, all template.Needs, err error) {
+	if len(args) == 0 {
+		return cfg, all, errors.New("want FROM:TO or FROM:TO:RELOAD; --example nginx prints a template to begin with")
+	}
+	cfg = template.Config{Apps: f.apps, Partial: f.partial}
+	var errs []error
+	for _, app := range f.apps {
+		if app != catalog.AllApps {
+			errs = append(errs, fleet.App(app).Check())
+		}
+	}
+	if f.locality != "" {
+		errs = append(errs, fleet.CheckLocality(f.locality))
+	}
+	for _, arg := range args {
+		parts := append(strings.SplitN(arg, ":", 3), "", "")
+		if parts[0] == "" || parts[1] == "" {
+			errs = append(errs, fmt.Errorf("%q: want FROM:TO or FROM:TO:RELOAD; a TO of - prints the text", arg))
+			continue
+		}
+		cfg.Templates = append(cfg.Templates, template.Spec{From: parts[0], To: parts[1], Reload: parts[2], Check: f.check, Timeout: f.commandTimeout})
+		needs, err := template.Inspect(parts[0])
+		all, errs = template.Needs{Catalog: all.Catalog || needs.Catalog, Apps: all.Apps || needs.Apps, Node: all.Node || needs.Node}, append(errs, err)
+	}
+	if !all.Apps { // machines leave their region only while somebody uses them
+		cfg.Apps = nil
+	}
+	return cfg, all, errors.Join(errs...)
+}
+
+func (e *env) runTemplates(ctx context.Context, f templateFlags, cfg template.Config, needs template.Needs) (err error) {
+	e.target.givenFlags = nil // a template may need a router and a node
+	if cfg.Stdout = e.out; !f.once {
+		cfg.Logger = slog.New(slog.NewTextHandler(e.err, nil))
+	}
+	if needs.Catalog {
+		if cfg.Catalog, err = e.templateCatalog(f, cfg); err != nil {
+			return err
+		}
+	}
+	if needs.Node {
+		conn, err := e.templateNode()
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		cfg.Node = regionpb.NewRegionServiceClient(conn)
+	}
+	r, err := template.New(cfg)
+	if err != nil {
+		return exit.With(exit.Usage, err)
+	}
+	ctx, stop := context.WithCancel(ctx)
+	var background errgroup.Group
+	defer func() { stop(); err = errors.Join(err, background.Wait()) }()
+	if cfg.Catalog != nil {
+		background.Go(func() error { return cfg.Catalog.Run(ctx) })
+	}
+	if f.once {
+		return withTemplateCode(r.Once(ctx, f.wait))
+	}
+	return r.Run(ctx)
+}
+
+// withTemplateCode adds the exit code to an error that says that an answer is missing.
+func withTemplateCode(err error) error {
+	apps, _ := errors.AsType[*backend.WaitError](err)
+	rows, _ := errors.AsType[*template.RowsError](err)
+	switch {
+	case apps != nil && apps.Partial, rows != nil && rows.Partial:
+		return exit.With(exit.Partial, err)
+	case apps != nil, rows != nil:
+		return exit.With(exit.Unanswered, err)
+	}
+	return err
+}
+
+func (e *env) templateCatalog(f templateFlags, cfg template.Config) (*catalog.Client, error) {
+	t := e.target
+	t.node, t.socket = "", "" // they are for SQL
+	routers, d, err := t.routersToAsk()
+	if err != nil {
+		return nil, err
+	}
+	files := d.identity.Files()
+	own := catalog.Config{
+		Cert: files.Cert, Key: files.Key, CA: files.CA, Client: "firebreak template", Locality: f.locality,
+		AllApps: cfg.Apps.All(), Metadata: true, Logger: cfg.Logger,
+	}
+	for _, r := range routers {
+		own.Routers = append(own.Routers, r.address)
+	}
+	c, err := catalog.New(own)
+	if err != nil {
+		return nil, exit.With(exit.Usage, err)
+	}
+	cfg.Apps.Watch(c)
+	return c, nil
+}
+
+// templateNode returns a connection to the region node. It does not wait for the node, which
+// may start later.
+func (e *env) templateNode() (*grpc.ClientConn, error) {
+	nodes, d, err := e.target.oneNode("region")
+	if err != nil {
+		return nil, fmt.Errorf("a template calls sql: %w", err)
+	}
+	if nodes[0].local {
+		return rpc.DialSocket(nodes[0].address)
+	}
+	return rpc.Dial(nodes[0].address, d.identity, identity.HasRole(d.identity.ID().Fleet, identity.Node, identity.Gateway))
+}

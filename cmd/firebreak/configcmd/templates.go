@@ -1,0 +1,41 @@
+package configcmd
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/router/edge/template"
+)
+
+// Templates returns the templates of an edge's configuration. It reads no file.
+func Templates(f *config.Edge) (specs []template.Spec, err error) {
+	for _, t := range f.Templates {
+		timeout, err := t.ParseTimeout()
+		if err != nil {
+			return nil, err
+		}
+		specs = append(specs, template.Spec{From: t.From, To: t.To, Check: t.Check, Reload: t.Reload, Timeout: timeout})
+	}
+	return specs, template.Config{Templates: specs}.Validate()
+}
+
+// checkTemplates parses the templates of an edge. One that is not on this host is a note.
+func checkTemplates(f *config.Edge) (notes []string, err error) {
+	specs, err := Templates(f)
+	errs := []error{err}
+	for _, t := range specs {
+		switch needs, err := template.Inspect(t.From); {
+		case errors.Is(err, fs.ErrNotExist):
+			notes = append(notes, "template "+t.From+" is not on this host")
+		case err != nil:
+			errs = append(errs, err)
+		case needs.Apps && len(f.Apps) == 0:
+			errs = append(errs, fmt.Errorf(`%s calls apps, and the key apps is empty: name some, or "*" for all`, t.From))
+		case needs.Node && f.Socket == "":
+			errs = append(errs, fmt.Errorf("%s calls sql, and the key socket is empty: name the socket of this host's region node", t.From))
+		}
+	}
+	return notes, errors.Join(errs...)
+}

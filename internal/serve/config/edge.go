@@ -1,0 +1,108 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/configfile"
+)
+
+// Edge is the configuration of an edge.
+type Edge struct {
+	Common
+	Routers   []string   `toml:"routers" doc:"host:port of the routers' gRPC"`
+	Apps      []string   `toml:"apps" doc:"apps that templates and Envoy list, or \"*\" for all of the fleet; any other app is watched from the first question for it"`
+	Partial   bool       `toml:"partial" doc:"write the first files and clusters although a region is silent; they may lack its machines"`
+	Socket    string     `toml:"socket" doc:"unix socket of this host's region node, for SQL in templates; empty for none"`
+	DNS       DNS        `toml:"dns"`
+	XDS       XDS        `toml:"xds"`
+	Templates []Template `toml:"template" doc:"a file that is kept up to date; one [[template]] for each"`
+}
+
+// DNS configures the name server of an edge.
+type DNS struct {
+	Listen string `toml:"listen" doc:"IP:port of the name server, for UDP and TCP; empty for none"`
+	Domain string `toml:"domain" doc:"the app web has the name web.DOMAIN"`
+	TTL    int    `toml:"ttl" doc:"seconds for which clients may keep an answer"`
+	Rate   int    `toml:"rate" doc:"questions a second that one address may ask"`
+}
+
+// XDS configures the xDS server of an edge.
+type XDS struct {
+	Listen string `toml:"listen" doc:"host:port of loopback for Envoy and proxyless gRPC; empty for none"`
+}
+
+// Template configures one file of an edge.
+type Template struct {
+	From    string `toml:"from" doc:"the template; it is read again when it changes"`
+	To      string `toml:"to" doc:"the file to write"`
+	Check   string `toml:"check" doc:"shell command that fails for a bad file; {} stands for the new file, and without {} that is already in its place; empty for none"`
+	Reload  string `toml:"reload" doc:"shell command that makes the proxy read the file; empty for none"`
+	Timeout string `toml:"timeout" doc:"time after which a command is killed; empty means 30s"`
+}
+
+// ParseTimeout parses timeout. It returns zero if the key is empty.
+func (t Template) ParseTimeout() (time.Duration, error) {
+	if t.Timeout == "" {
+		return 0, nil
+	}
+	d, err := time.ParseDuration(t.Timeout)
+	if err != nil || d <= 0 {
+		return 0, fmt.Errorf("%q: want a time above 0, such as 30s", t.Timeout)
+	}
+	return d, nil
+}
+
+func (e *Edge) check() []configfile.Problem {
+	f := e.findings()
+	if e.Control != "" {
+		f.add("control", errors.New("an edge has no kill switches: leave the key out"))
+	}
+	if len(e.Routers) == 0 {
+		f.add("routers", errors.New("is missing: an edge follows a router"))
+	}
+	f.addresses("routers", e.Routers)
+	for _, app := range e.Apps {
+		if app != fleet.AllApps {
+			f.add("apps", fleet.App(app).Check())
+		}
+	}
+	e.DNS.check(&f)
+	f.loopback("xds.listen", e.XDS.Listen)
+	for i, t := range e.Templates {
+		t.check(&f, fmt.Sprintf("template[%d]", i+1))
+	}
+	if e.DNS.Listen == "" && e.XDS.Listen == "" && len(e.Templates) == 0 {
+		f.add("template", errors.New("is missing: an edge needs a [[template]], dns.listen or xds.listen"))
+	}
+	return f
+}
+
+func (d DNS) check(f *findings) {
+	if at, err := netip.ParseAddrPort(d.Listen); d.Listen != "" && err != nil {
+		f.add("dns.listen", fmt.Errorf("%q: want an IP address and a port, such as 127.0.0.1:7753", d.Listen))
+	} else if at.Addr().IsUnspecified() {
+		f.add("dns.listen", fmt.Errorf("%q: name one address of this host, so that answers come from the address that was asked", d.Listen))
+	}
+	f.add("dns.domain", fleet.CheckDomain(d.Domain))
+	if d.TTL < 0 || d.TTL > 3600 {
+		f.add("dns.ttl", fmt.Errorf("%d: want 0 to 3600 seconds", d.TTL))
+	}
+	if d.Rate < 1 {
+		f.add("dns.rate", fmt.Errorf("%d: want at least 1", d.Rate))
+	}
+}
+
+func (t Template) check(f *findings, table string) {
+	for _, path := range [][2]string{{"from", t.From}, {"to", t.To}} {
+		if path[1] == "" {
+			f.add(table, errors.New(path[0]+" is missing"))
+		}
+		f.shellPath(table+"."+path[0], path[1])
+	}
+	_, err := t.ParseTimeout()
+	f.add(table+".timeout", err)
+}
