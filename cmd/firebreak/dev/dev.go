@@ -20,6 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/trace"
 	"github.com/firebreak-dev/firebreak/internal/lab/traffic"
@@ -92,6 +93,11 @@ func (p *progress) sayf(format string, args ...any) { p.say(fmt.Sprintf(format, 
 func (s *session) run(ctx context.Context) (err error) {
 	if err := s.readTrace(); err != nil {
 		return exit.With(exit.Usage, err)
+	}
+	if s.proxy != "" {
+		if _, err := proxy.Kind(s.proxy).Program(); err != nil {
+			return exit.With(exit.Usage, fmt.Errorf("--edge: %w", err))
+		}
 	}
 	dir, err := devfile.Take(s.data)
 	if err != nil {

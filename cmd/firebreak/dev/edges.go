@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/edge"
+	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -79,6 +80,9 @@ func (s *session) checkEdges(l *lab.Look) []lab.Check {
 	checks := []lab.Check{edge.CheckCatalog(l, "catalog", s.catalog)}
 	for _, e := range s.edges {
 		checks = append(checks, edge.CheckCatalog(l, "edge "+string(e.Region())+" catalog", e.sees))
+	}
+	if s.proxyHost != nil {
+		checks = append(checks, s.proxyHost.Check(proxy.Kind(s.proxy), l.Truth))
 	}
 	return append(checks, s.tally.Check(s.faults.Count() > 0))
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/trace"
 )
 
@@ -36,6 +38,7 @@ type flags struct {
 	upgrades                        time.Duration
 	flat                            bool
 	schema, checkpoints             string
+	proxy                           string
 }
 
 func (f *flags) register(set *pflag.FlagSet) {
@@ -61,6 +64,7 @@ func (f *flags) register(set *pflag.FlagSet) {
 	set.StringVar(&f.schema, "schema", "", "schema files for every region node: a directory of *.sql, or one file; followed while it runs")
 	set.StringVar(&f.checkpoints, "checkpoints", "", "directory for copies of the databases, from which 'firebreak region reseed' restores a region")
 	set.StringVar(&f.latency, "latency", "none", "of the network between the nodes: none, wan, or a file")
+	set.StringVar(&f.proxy, "edge", "", "run the role edge with this proxy, which must be installed: "+proxy.Names())
 	set.BoolVar(&f.flat, "flat", false, "put the workers of all regions into one, to see the difference")
 	set.StringVar(&f.report, "report", "", "write a JSON report to this file after the check")
 }
@@ -112,6 +116,9 @@ func (f flags) parse(given map[string]bool) (options, error) {
 	}
 	if f.brakes != "observe" && f.brakes != "enforce" {
 		problem("--brakes %q: want observe or enforce", f.brakes)
+	}
+	if f.proxy != "" && !slices.Contains(proxy.Kinds(), proxy.Kind(f.proxy)) {
+		problem("--edge %q: want one of %s", f.proxy, proxy.Names())
 	}
 	if strings.Contains(f.checkpoints, "://") {
 		problem("--checkpoints %q: want a directory", f.checkpoints)

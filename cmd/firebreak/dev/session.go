@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/edge"
 	"github.com/firebreak-dev/firebreak/internal/lab/poison"
 	"github.com/firebreak-dev/firebreak/internal/lab/propagation"
+	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/trace"
 	"github.com/firebreak-dev/firebreak/internal/lab/traffic"
@@ -60,8 +61,9 @@ type session struct {
 	meter   *lab.Meter
 	faults  *lab.Faults
 
-	reached trace.Time // where the replay is at its end
-	result  report     // made by judge
+	proxyHost *proxy.Host // made by live; nil without --edge
+	reached   trace.Time  // where the replay is at its end
+	result    report      // made by judge
 }
 
 // prepare makes everything that connects to the federation, which is ready. It starts nothing.
@@ -145,6 +147,12 @@ func (s *session) live(ctx context.Context) error {
 		}
 		return err
 	}
+	if s.proxy != "" {
+		if err := s.startProxy(ctx); err != nil {
+			return err
+		}
+		defer s.proxyHost.Close()
+	}
 	s.sayReady()
 	if err := s.feed(ctx); err != nil {
 		return err
@@ -194,6 +202,9 @@ func (s *session) sayReady() {
 		app = s.events[0].App
 	}
 	s.say.say("see all of it in a browser: http://" + plan.Of(lab.Router)[0].HTTP)
+	if s.proxyHost != nil {
+		s.sayProxy(app)
+	}
 	s.say.sayf("ready: %d regions with %d workers each, %d global nodes, %d routers", len(plan.Spec.Regions), plan.Spec.Workers, plan.Spec.Globals, plan.Spec.Routers)
 	s.say.say("try, in another terminal" + hint + ":")
 	for _, line := range []string{

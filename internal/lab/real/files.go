@@ -122,6 +122,10 @@ func (p paths) identity(id identity.ID) identity.Files {
 		dir = filepath.Join(p.dir, id.Region, id.Name)
 	case identity.Global, identity.Router:
 		dir = filepath.Join(p.dir, id.Role.String(), id.Name)
+	case identity.Client:
+		if id != clientID {
+			dir = filepath.Join(dir, id.Name)
+		}
 	}
 	return identity.Files{
 		Cert: filepath.Join(dir, "cert.pem"),

@@ -97,6 +97,14 @@ func (p *ports) hold(network, addr string) (err error) {
 	return err
 }
 
+// FreeAddress returns host:port on 127.0.0.1 where nobody listens for TCP: preferred if that
+// is free.
+func FreeAddress(preferred string) (string, error) {
+	p := newPorts()
+	defer p.releaseAll()
+	return p.take("tcp", preferred)
+}
+
 // release frees a node's ports, just before the node opens them.
 func (p *ports) release(n lab.Node) {
 	p.mu.Lock()

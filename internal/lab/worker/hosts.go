@@ -5,15 +5,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"net/http"
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"google.golang.org/grpc/codes"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
@@ -43,6 +47,7 @@ type Hosts struct {
 	addresses uint32                  // given so far
 	stopped   []machine               // as they were when they stopped, the oldest first
 	lost      map[lab.Place]bool      // hosts that do not answer
+	hangUp    bool                    // see HangUpStopped
 }
 
 // copyID names a machine on one worker. Another worker may have a copy of the machine.
@@ -191,6 +196,17 @@ func (h *Hosts) SetLost(at lab.Place, lost bool) {
 	h.lost[at] = lost
 }
 
+// HangUpStopped makes stopped machines close the connection, unless the request has AppHeader.
+// An ordinary proxy then tries another machine, as it does when a real one has stopped.
+func (h *Hosts) HangUpStopped() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.hangUp = true
+}
+
+// Port returns the port of every machine.
+func (h *Hosts) Port() uint16 { return h.port }
+
 // Running returns the machines that run on a worker, sorted.
 func (h *Hosts) Running(at lab.Place) []lab.Machine {
 	h.mu.Lock()
@@ -267,7 +283,7 @@ func (h *Hosts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if known != nil {
 		m = *known
 	}
-	lost := h.lost[m.Place]
+	lost := h.lost[m.Place] || h.hangUp && !m.running && r.Header.Get(AppHeader) == ""
 	h.mu.Unlock()
 	if lost {
 		panic(http.ErrAbortHandler) // closes the connection
@@ -286,9 +302,26 @@ func (h *Hosts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if known != nil {
 		w.Header().Set(MachineHeader, m.Place.String()+"/"+string(m.ID))
 	}
+	if strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
+		answerCall(w, r, a)
+		return
+	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(a) // fails if the client has gone
+}
+
+// answerCall answers any unary call of gRPC with an empty message, or refuses it with NOT_FOUND.
+func answerCall(w http.ResponseWriter, r *http.Request, a answer) {
+	_, _ = io.Copy(io.Discard, r.Body)
+	w.Header().Set("Content-Type", "application/grpc")
+	code := codes.NotFound
+	if a.Refused == "" {
+		code = codes.OK
+		_, _ = w.Write(make([]byte, 5)) // not compressed, and of length 0
+	}
+	_ = http.NewResponseController(w).Flush() // so that the status follows as a trailer
+	w.Header().Set(http.TrailerPrefix+"Grpc-Status", strconv.Itoa(int(code)))
 }
 
 // The limits of one request.
@@ -300,7 +333,10 @@ const (
 
 // Run answers until ctx ends.
 func (h *Hosts) Run(ctx context.Context) error {
-	return Serve(ctx, &http.Server{Handler: h, ReadHeaderTimeout: headerWithin, IdleTimeout: idleFor}, h.listener)
+	var protocols http.Protocols
+	protocols.SetHTTP1(true)
+	protocols.SetUnencryptedHTTP2(true)
+	return Serve(ctx, &http.Server{Handler: h, Protocols: &protocols, ReadHeaderTimeout: headerWithin, IdleTimeout: idleFor}, h.listener)
 }
 
 // Serve serves until ctx ends, gives open requests a moment to finish, and closes everything.

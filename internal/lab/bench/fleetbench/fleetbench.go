@@ -25,6 +25,8 @@ func Benches() []bench.Bench {
 		{Name: "watch", Run: watch, About: "Changes on a node with 10,000 watches and a client that reads nothing."},
 		{Name: "router", Run: router, About: "Questions through a router to one region, to 20, and to 20 of which one hangs."},
 		{Name: "lookup", Run: lookup, About: "Lookups in a catalog of 20,000 apps and 400,000 machines, beside a map of Go."},
+		{Name: "proxy", Run: proxies, About: "From the write of a machine to the first request that a real proxy sends there."},
+		{Name: "edge", Run: edgeCost, About: "What 1,000 apps with 10,000 machines cost an edge, beside a bare catalog; its DNS answers."},
 		{Name: "global", Run: global, About: "What the global tier stores as machines, apps and regions grow in number."},
 		{Name: "blast", Run: blast, About: "One of three regions writes 100 times as much; then its nodes are killed."},
 	}
@@ -36,7 +38,8 @@ const needed = 1 << 30
 // processes is a fleet in which every node is a process of its own.
 type processes struct {
 	*real.Fleet
-	dir *devfile.Dir
+	dir    *devfile.Dir
+	binary string // the program firebreak
 }
 
 // Close stops all nodes.
@@ -44,8 +47,7 @@ func (p processes) Close() error { return errors.Join(p.Fleet.Close(), p.dir.Clo
 
 // open prepares a fleet. The caller starts and closes it.
 func open(ctx context.Context, r *bench.Run, spec lab.Spec, schema string) (p processes, err error) {
-	binary, err := real.Build(ctx, "cmd/firebreak")
-	if err != nil {
+	if p.binary, err = real.Build(ctx, "cmd/firebreak"); err != nil {
 		return p, err
 	}
 	path, err := r.MemoryDir(needed)
@@ -55,7 +57,7 @@ func open(ctx context.Context, r *bench.Run, spec lab.Spec, schema string) (p pr
 	if p.dir, err = devfile.Take(path); err != nil {
 		return p, err
 	}
-	if p.Fleet, err = real.Open(real.Config{Spec: spec, Dir: p.dir, Processes: true, Binary: binary, Schema: schema}); err != nil {
+	if p.Fleet, err = real.Open(real.Config{Spec: spec, Dir: p.dir, Processes: true, Binary: p.binary, Schema: schema}); err != nil {
 		return p, errors.Join(err, p.dir.Close())
 	}
 	return p, nil

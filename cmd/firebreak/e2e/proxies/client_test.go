@@ -1,0 +1,129 @@
+package proxies
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
+	"github.com/firebreak-dev/firebreak/router/edge/example"
+)
+
+// client is one way to send a request to an app.
+type client struct {
+	name    string
+	byDNS   bool          // it needs the edge for each request
+	retries bool          // it tries another machine if one hangs up
+	every   time.Duration // between two requests
+	request func(context.Context, fleet.App) (machine string, err error)
+}
+
+const often = 40 * time.Millisecond
+
+// installed returns the proxies of this machine. On CI, one of Debian or PyPI that is missing
+// is an error.
+func installed(t *testing.T) map[proxy.Kind]string {
+	kinds := map[proxy.Kind]string{}
+	for _, kind := range proxy.Kinds() {
+		if _, err := kind.Program(); err == nil {
+			kinds[kind] = ""
+		} else if kind == proxy.Traefik {
+			t.Logf("left out: %v", err)
+		} else {
+			missing(t, err)
+		}
+	}
+	return kinds
+}
+
+func missing(t *testing.T, err error) {
+	t.Helper()
+	if os.Getenv("CI") != "" && os.Getuid() == 0 {
+		t.Fatalf("make deps has not installed everything: %v", err)
+	}
+	t.Logf("left out (make deps installs it): %v", err)
+}
+
+// clients returns a client for each proxy, and those that need none.
+func (w *world) clients(kinds map[proxy.Kind]string) (all []client) {
+	for kind := range kinds {
+		all = append(all, client{
+			name: string(kind), byDNS: kind == proxy.Caddy, retries: kind != proxy.Traefik, every: often,
+			request: func(ctx context.Context, app fleet.App) (string, error) {
+				return proxy.Request(ctx, w.host.Addr(kind), app)
+			},
+		})
+	}
+	calls := proxy.NewCalls(w.catalog)
+	w.t.Cleanup(calls.Close)
+	all = append(all, client{name: "grpc-go", every: often, request: calls.Call})
+	if _, err := exec.LookPath("dig"); err != nil {
+		missing(w.t, err)
+	} else {
+		all = append(all, client{name: "dig", byDNS: true, every: 3 * often, request: w.dig})
+	}
+	if _, err := os.Stat(filepath.Join(proxy.Tools(), "python", "grpc")); err != nil {
+		missing(w.t, err)
+		return all
+	}
+	bootstrap, _ := example.Text("grpc-xds")
+	cmd := exec.Command("python3", "testdata/client.py", "grpc")
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+filepath.Join(proxy.Tools(), "python"),
+		"GRPC_XDS_BOOTSTRAP="+w.write("bootstrap.json", strings.Replace(bootstrap, "127.0.0.1:7701", w.host.XDS, 1)))
+	all = append(all, client{name: "proxyless gRPC in Python", every: often, request: w.script(cmd)})
+	if host, port, _ := net.SplitHostPort(w.host.DNS); port == "53" {
+		cmd := exec.Command("unshare", "--mount", "sh", "-c", `mount --bind "$0" /etc/resolv.conf && exec python3 testdata/client.py libc "$1"`,
+			w.write("resolv.conf", "nameserver "+host+"\n"), fmt.Sprint(w.Hosts.Port()))
+		all = append(all, client{name: "libc", byDNS: true, every: often, request: w.script(cmd)})
+	}
+	return all
+}
+
+// dig asks for the SRV records of an app, and calls the first target at the address in the
+// additional section.
+func (w *world) dig(ctx context.Context, app fleet.App) (string, error) {
+	host, port, _ := net.SplitHostPort(w.host.DNS)
+	out, err := exec.CommandContext(ctx, "dig", "@"+host, "-p", port, "+noall", "+answer", "+additional", "SRV", "_http._tcp."+string(app)+".firebreak.internal").CombinedOutput()
+	var srv []string
+	for line := range strings.Lines(string(out)) {
+		switch f := strings.Fields(line); {
+		case len(f) == 8 && f[3] == "SRV" && srv == nil:
+			srv = f
+		case len(f) == 5 && f[3] == "A" && srv != nil && f[0] == srv[7]:
+			return proxy.Request(ctx, net.JoinHostPort(f[4], srv[6]), app)
+		}
+	}
+	return "", fmt.Errorf("dig: %v: %s", err, out)
+}
+
+// script starts testdata/client.py, and returns its requests.
+func (w *world) script(cmd *exec.Cmd) func(context.Context, fleet.App) (string, error) {
+	in, err := cmd.StdinPipe()
+	w.must(err)
+	out, err := cmd.StdoutPipe()
+	w.must(err)
+	cmd.Stderr = w.t.Output()
+	w.must(cmd.Start())
+	w.t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+	lines := bufio.NewReader(out)
+	return func(_ context.Context, app fleet.App) (string, error) {
+		fmt.Fprintln(in, app)
+		line, err := lines.ReadString('\n')
+		switch result, machine, _ := strings.Cut(strings.TrimSpace(line), " "); result {
+		case "ok":
+			return machine, nil
+		case "stopped":
+			return machine, proxy.ErrStopped
+		}
+		return "", errors.Join(errors.New(line), err)
+	}
+}

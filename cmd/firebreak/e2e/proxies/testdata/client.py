@@ -1,0 +1,44 @@
+"""Reads the name of an app from each line, calls the app, and prints the result as a line:
+"ok MACHINE", "stopped MACHINE" or "failed REASON".
+
+client.py grpc       proxyless gRPC; GRPC_XDS_BOOTSTRAP names the edge
+client.py libc PORT  HTTP, to an address that getaddrinfo returns
+"""
+import http.client
+import random
+import socket
+import sys
+
+HEADER = "firebreak-machine"
+channels = {}
+
+
+def by_grpc(app):
+    import grpc
+
+    if app not in channels:
+        channels[app] = grpc.insecure_channel("xds:///" + app, options=[("grpc.enable_http_proxy", 0)])
+    try:
+        _, call = channels[app].unary_unary("/lab.Machine/Hello").with_call(b"", timeout=30)
+        return "ok " + dict(call.initial_metadata())[HEADER]
+    except grpc.RpcError as e:
+        if e.code() != grpc.StatusCode.NOT_FOUND:
+            raise
+        return "stopped " + dict(e.initial_metadata())[HEADER]
+
+
+def by_libc(app):
+    found = socket.getaddrinfo(app + ".firebreak.internal", int(sys.argv[2]), type=socket.SOCK_STREAM)
+    conn = http.client.HTTPConnection(*random.choice(found)[4], timeout=30)
+    conn.request("GET", "/")
+    response = conn.getresponse()
+    conn.close()
+    return {200: "ok ", 410: "stopped "}[response.status] + response.getheader(HEADER)
+
+
+for line in sys.stdin:
+    try:
+        result = {"grpc": by_grpc, "libc": by_libc}[sys.argv[1]](line.strip())
+    except Exception as e:
+        result = "failed " + " ".join(repr(e).split())
+    print(result, flush=True)

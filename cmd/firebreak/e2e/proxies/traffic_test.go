@@ -1,0 +1,248 @@
+package proxies
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
+)
+
+// Every client sends requests all the time, while machines come, go and move, and then every
+// part of Firebreak fails. No request may reach a machine of another app, and none may fail.
+// Only while a change is on its way may a request reach the machine that has just stopped.
+func TestEveryProxyRoutesWhileTheFleetChangesAndFails(t *testing.T) {
+	w := newWorld(t, lab.Spec{Regions: []fleet.Region{"iad", "ams"}, Workers: 2, Globals: 2, Routers: 2})
+	ctx, plan := t.Context(), w.Plan()
+	iad := slices.IndexFunc(plan.Places(), func(p lab.Place) bool { return p.Region == "iad" })
+	ams := slices.IndexFunc(plan.Places(), func(p lab.Place) bool { return p.Region == "ams" })
+	for i := range plan.Places() {
+		w.change(i, start(fleet.MachineID(fmt.Sprint("web-", i)), "web"))
+	}
+	w.change(iad, start("api-a", "api"), start("api-b", "api"), start("api-c", "api"))
+	cfg := proxy.Config{Proxies: installed(t)}
+	if os.Getuid() == 0 { // libc asks only port 53
+		cfg.DNS = loopback.Host() + ":53"
+	}
+	w.startHost(cfg)
+	u := newUsers(w, w.clients(cfg.Proxies))
+	u.change("the start", iad, func() {})
+
+	u.change("machines come and go", iad, func() {
+		w.change(ams, start("api-d", "api"), start("api-\"; e {}", "api"))
+		w.change(iad, lab.Change{ID: "api-a", Gone: true})
+	})
+	u.change("machines move", iad, func() {
+		w.must(w.Platform.Move(ctx, w.Platform.Find("api-b")[0], plan.Places()[iad+1]))
+		w.must(w.Platform.Move(ctx, w.Platform.Find("api-c")[0], plan.Places()[ams]))
+		w.must(w.Idle(ctx))
+	})
+
+	u.steady("a region dies", func() {
+		w.must(w.Kill(ctx, slices.DeleteFunc(plan.All(), func(n lab.Node) bool { return n.Region != "ams" })...))
+		w.eventually(func() string { // after 15 s the router cannot rule an app out there
+			if view, _ := w.catalog.Get(ctx, "absent"); view.Covered {
+				return "ams still counts as covered"
+			}
+			return ""
+		})
+	})
+	u.change("machines change beside a dead region", iad, func() { w.change(iad+1, lab.Change{ID: "api-b", Gone: true}) })
+	u.only(func(c client) bool { return c.retries })
+	u.steady("a host of the dead region is lost too", func() { w.Hosts.SetLost(plan.Places()[ams], true) })
+	w.Hosts.SetLost(plan.Places()[ams], false)
+	u.only(everybody)
+
+	u.steady("every process restarts in turn", func() {
+		w.must(w.Start(ctx, plan.All()...))
+		for _, n := range plan.Nodes {
+			w.must(w.WaitReady(ctx, plan.Nodes...))
+			w.must(w.Stop(ctx, n))
+			w.must(w.Start(ctx, n))
+		}
+		w.must(w.WaitReady(ctx, plan.Nodes...))
+	})
+	u.change("machines change after that", ams, func() { w.change(ams, lab.Change{ID: "api-d", Gone: true}) })
+
+	w.awaitLastGood(u.marker)
+	u.steady("all is down but the edge", func() { w.must(w.Kill(ctx, plan.All()...)) })
+	u.only(func(c client) bool { return !c.byDNS })
+	u.steady("the edge is down too", w.host.KillEdge)
+	u.steady("the edge starts while all else is down", func() { w.must(w.host.StartEdge(ctx)) })
+	u.only(everybody)
+	u.steady("the edge answers from its last-good file", func() {})
+
+	u.change("all comes back", iad, func() {
+		w.must(w.Start(ctx, plan.All()...))
+		w.must(w.WaitReady(ctx, plan.Nodes...))
+		w.change(ams, lab.Change{ID: "api-c", Gone: true})
+	})
+	u.only(func(client) bool { return false })
+	for _, c := range u.all {
+		t.Logf("%-26s %5d requests, %3d of them at a machine that had just stopped", c.name, c.requests, c.stopped)
+	}
+}
+
+// awaitLastGood waits until the edge's last-good file has a machine.
+func (w *world) awaitLastGood(id string) {
+	w.eventually(func() string {
+		if saved, _ := os.ReadFile(w.dir + "/data/catalog.last-good"); !strings.Contains(string(saved), id) {
+			return "the last-good file lacks " + id
+		}
+		return ""
+	})
+}
+
+func everybody(client) bool { return true }
+
+// users send requests through all clients, and judge the answers.
+type users struct {
+	w     *world
+	all   []*user
+	begun time.Time
+
+	mu       sync.Mutex // guards the fields below, and the counts of each user
+	phase    string
+	changing bool   // machines of api may have stopped without the clients' knowing
+	marker   string // the machine that was started last
+	markers  int
+}
+
+type user struct {
+	client
+	turn   sync.Mutex // held during a request
+	paused bool       // guarded by turn
+
+	requests, stopped, faults int
+	sawMarker                 bool
+	good                      int // answers in a row, in this phase; after a change, since the marker
+}
+
+// goodInARow is how many answers end a phase.
+const goodInARow = 24
+
+func newUsers(w *world, clients []client) *users {
+	u := &users{w: w, begun: time.Now()}
+	for _, c := range clients {
+		w.eventually(func() string { // an app is not routed before the proxy has heard of it
+			for _, app := range []fleet.App{"web", "api"} {
+				if _, err := c.request(w.t.Context(), app); err != nil {
+					return fmt.Sprintf("%s: first request for %s: %v", c.name, app, err)
+				}
+			}
+			return ""
+		})
+		one := &user{client: c}
+		u.all = append(u.all, one)
+		w.background(func(ctx context.Context) error { return u.send(ctx, one) })
+	}
+	return u
+}
+
+func (u *users) send(ctx context.Context, one *user) error {
+	tick := time.NewTicker(one.every)
+	defer tick.Stop()
+	for i := 0; ; i++ {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return nil
+		}
+		app := []fleet.App{"web", "api", "api"}[i%3]
+		one.turn.Lock()
+		if !one.paused {
+			machine, err := one.request(context.WithoutCancel(ctx), app)
+			u.judge(one, app, machine, err)
+		}
+		one.turn.Unlock()
+	}
+}
+
+func (u *users) judge(one *user, app fleet.App, machine string, err error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	one.requests++
+	one.good++
+	switch {
+	case machine != "" && !strings.Contains(machine, "/"+string(app)+"-"):
+		err = fmt.Errorf("wrong machine %s", machine)
+	case errors.Is(err, proxy.ErrStopped) && u.changing:
+		one.stopped++
+		one.good, err = 0, nil
+	case err == nil && !one.sawMarker && strings.HasSuffix(machine, "/"+u.marker):
+		one.sawMarker, one.good = true, 0
+	}
+	if err != nil {
+		if one.faults++; one.faults <= 3 {
+			u.w.t.Errorf("%s: %s, app %s: %s %v", u.phase, one.name, app, machine, err)
+		}
+	}
+}
+
+// only pauses the other clients, and waits for their last request.
+func (u *users) only(runs func(client) bool) {
+	for _, one := range u.all {
+		one.turn.Lock()
+		one.paused = !runs(one.client)
+		one.turn.Unlock()
+	}
+}
+
+func (u *users) with(do func()) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	do()
+}
+
+// steady does something that no request may notice.
+func (u *users) steady(phase string, do func()) {
+	u.with(func() { u.phase = phase })
+	do()
+	u.awaitAnswers()
+}
+
+// change changes machines of api, and waits until every client obeys. For that it starts one
+// more machine on a worker afterwards: a client that reaches it has heard of all before.
+func (u *users) change(phase string, worker int, do func()) {
+	u.with(func() { u.phase, u.changing = phase, true })
+	do()
+	u.with(func() {
+		u.markers++
+		u.marker = fmt.Sprint("api-marker-", u.markers)
+		for _, one := range u.all {
+			one.sawMarker = false
+		}
+	})
+	u.w.change(worker, start(fleet.MachineID(u.marker), "api"))
+	u.awaitAnswers()
+	u.with(func() { u.changing = false })
+}
+
+func (u *users) awaitAnswers() {
+	u.w.t.Helper()
+	u.with(func() {
+		for _, one := range u.all {
+			one.good = 0
+		}
+	})
+	u.w.eventually(func() (why string) {
+		u.with(func() {
+			for _, one := range u.all {
+				if !one.paused && (one.good < goodInARow || !one.sawMarker) {
+					why = fmt.Sprintf("%s: %s has %d good answers in a row; it has reached the new machine: %v", u.phase, one.name, one.good, one.sawMarker)
+				}
+			}
+		})
+		return why
+	})
+	u.w.t.Logf("%5.1f s: %s", time.Since(u.begun).Seconds(), u.phase)
+}

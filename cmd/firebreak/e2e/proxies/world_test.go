@@ -1,0 +1,111 @@
+package proxies
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+)
+
+// world is the federation of `firebreak dev --processes`, and a host at its edge.
+type world struct {
+	*real.World
+	t       *testing.T
+	binary  string
+	dir     string
+	catalog *catalog.Client
+	host    *proxy.Host
+}
+
+func newWorld(t *testing.T, spec lab.Spec) *world {
+	if testing.Short() {
+		t.Skip("it starts many processes")
+	}
+	t.Parallel()
+	w := &world{t: t, dir: t.TempDir()}
+	var err error
+	w.binary, err = build()
+	w.must(err)
+	f, err := real.Open(real.Config{Spec: spec, Processes: true, Binary: w.binary, Guest: true})
+	w.must(err)
+	t.Cleanup(func() { w.must(f.Close()) })
+	w.must(f.StartAll(t.Context()))
+	w.World, err = real.NewWorld(t.Context(), real.WorldConfig{Fleet: f})
+	w.must(err)
+	w.catalog, err = catalog.New(catalog.Config{Routers: f.Plan().Addresses(lab.Router), TLS: f.EdgeTLS()})
+	w.must(err)
+	w.background(w.Run)
+	w.background(w.catalog.Run)
+	return w
+}
+
+var build = sync.OnceValues(func() (string, error) { return real.Build(context.Background(), "cmd/firebreak") })
+
+// background runs a function until the test ends.
+func (w *world) background(run func(context.Context) error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan error)
+	go func() { ended <- run(ctx) }()
+	w.t.Cleanup(func() { cancel(); w.must(<-ended) })
+}
+
+// startHost starts an edge with its proxies. If the test fails, it prints their logs.
+func (w *world) startHost(cfg proxy.Config) {
+	cfg.Fleet, cfg.Binary, cfg.Dir, cfg.MachinePort = w.Fleet, w.binary, w.dir, w.Hosts.Port()
+	w.t.Cleanup(func() {
+		logs, _ := filepath.Glob(filepath.Join(w.dir, "*", "log"))
+		for _, path := range append(logs, filepath.Join(w.dir, "log")) {
+			if text, _ := os.ReadFile(path); w.t.Failed() {
+				w.t.Logf("%s:\n%s", path, text[max(0, len(text)-2500):])
+			}
+		}
+	})
+	var err error
+	w.host, err = proxy.Start(w.t.Context(), cfg)
+	w.must(err)
+	w.t.Cleanup(w.host.Close)
+}
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *world) write(name, text string) string {
+	path := filepath.Join(w.dir, name)
+	w.must(os.WriteFile(path, []byte(text), 0o600))
+	return path
+}
+
+// change starts or ends machines on a worker, and waits until its node knows.
+func (w *world) change(worker int, changes ...lab.Change) {
+	w.t.Helper()
+	w.must(w.Offer(w.t.Context(), worker, changes...))
+	w.must(w.Daemons[w.Plan().Places()[worker]].Idle(w.t.Context()))
+}
+
+func start(id fleet.MachineID, app fleet.App) lab.Change { return lab.Change{ID: id, App: app} }
+
+// eventually waits until why returns "".
+func (w *world) eventually(why func() string) {
+	w.t.Helper()
+	deadline, tick := time.After(2*time.Minute), time.NewTicker(50*time.Millisecond)
+	defer tick.Stop()
+	for last := why(); last != ""; last = why() {
+		select {
+		case <-tick.C:
+		case <-deadline:
+			w.t.Fatal("not in time: " + last)
+		}
+	}
+}

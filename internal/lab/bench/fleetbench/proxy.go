@@ -1,0 +1,191 @@
+package fleetbench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/bench"
+	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+)
+
+// probe sends requests to the app web in one way.
+type probe struct {
+	name     string
+	p50, p99 float64 // targets, in milliseconds
+	request  func(context.Context) (machine string, err error)
+}
+
+// replacer replaces the one machine of the app web, and times the probes.
+type replacer struct {
+	world    *real.World
+	machines int // started so far
+}
+
+// The ways that take milliseconds are measured one after the other. Those that wait on
+// purpose, for quiet or for their next DNS question, are measured together.
+const (
+	quickChanges = 30 // in a block
+	slowChanges  = 60
+	quickPause   = 200 * time.Microsecond // between two requests of a probe
+	slowPause    = 10 * time.Millisecond
+	dnsRefresh   = 500 * time.Millisecond // of the proxies in the examples
+)
+
+func proxies(ctx context.Context, r *bench.Run) (err error) {
+	f, err := start(ctx, r, lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 3, Globals: 1, Routers: 1})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	c := &replacer{}
+	if c.world, err = real.NewWorld(ctx, real.WorldConfig{Fleet: f.Fleet}); err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	var background errgroup.Group
+	defer func() { stop(); err = errors.Join(err, background.Wait()) }()
+	background.Go(func() error { return c.world.Run(ctx) })
+	withHost := func(kinds []proxy.Kind, measure func(*proxy.Host, []probe) error) error {
+		cfg := proxy.Config{Fleet: f.Fleet, Binary: f.binary, Dir: filepath.Join(f.Dir(), "host_"+string(kinds[0])), MachinePort: c.world.Hosts.Port(), Proxies: map[proxy.Kind]string{}}
+		for _, kind := range kinds {
+			if _, err := kind.Program(); err != nil {
+				r.Note("%s is not measured: %v", kind, err)
+			} else {
+				cfg.Proxies[kind] = ""
+			}
+		}
+		host, err := proxy.Start(ctx, cfg)
+		if err != nil {
+			return err
+		}
+		defer host.Close()
+		return measure(host, probesOf(host, kinds))
+	}
+	err = withHost([]proxy.Kind{proxy.Envoy}, func(host *proxy.Host, probes []probe) error {
+		own, err := catalog.New(catalog.Config{Routers: f.Plan().Addresses(lab.Router), TLS: f.EdgeTLS()})
+		if err != nil {
+			return err
+		}
+		background.Go(func() error { return own.Run(ctx) })
+		calls := proxy.NewCalls(own)
+		defer calls.Close()
+		return c.measureQuick(ctx, r, append(probes, c.dnsProbe(host),
+			probe{"grpc-go, by the resolver", 10, 30, func(ctx context.Context) (string, error) { return calls.Call(ctx, "web") }}))
+	})
+	if err != nil {
+		return err
+	}
+	slow := []proxy.Kind{proxy.HAProxy, proxy.Nginx, proxy.EnvoyFile, proxy.Traefik, proxy.HAProxyDNS, proxy.Caddy}
+	return withHost(slow, func(_ *proxy.Host, probes []probe) error { return c.measureSlow(ctx, r, probes) })
+}
+
+// probesOf returns a probe for each of the proxies that runs.
+func probesOf(host *proxy.Host, kinds []proxy.Kind) (out []probe) {
+	for _, kind := range kinds {
+		p := map[proxy.Kind]probe{
+			proxy.Envoy: {"Envoy, by xDS", 10, 30, nil}, proxy.EnvoyFile: {"Envoy, by file", 400, 600, nil},
+			proxy.HAProxy: {"HAProxy, by file", 400, 600, nil}, proxy.HAProxyDNS: {"HAProxy, by DNS", 600, 1100, nil},
+			proxy.Nginx: {"nginx, by file", 400, 600, nil}, proxy.Traefik: {"Traefik, by file", 400, 600, nil}, proxy.Caddy: {"Caddy, by DNS", 600, 1100, nil},
+		}[kind]
+		p.request = func(ctx context.Context) (string, error) { return proxy.Request(ctx, host.Addr(kind), "web") }
+		if host.Addr(kind) != "" {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// dnsProbe asks the edge before each request, as libc does.
+func (c *replacer) dnsProbe(host *proxy.Host) probe {
+	return probe{"a client that asks DNS each time", 10, 30, func(ctx context.Context) (string, error) {
+		reply, err := dns.ExchangeContext(ctx, new(dns.Msg).SetQuestion("web.firebreak.internal.", dns.TypeA), host.DNS)
+		if err != nil || len(reply.Answer) == 0 {
+			return "", errors.Join(err, errors.New("no address"))
+		}
+		addr, _ := netip.AddrFromSlice(reply.Answer[0].(*dns.A).A)
+		return proxy.Request(ctx, netip.AddrPortFrom(addr.Unmap(), c.world.Hosts.Port()).String(), "web")
+	}}
+}
+
+func (c *replacer) measureQuick(ctx context.Context, r *bench.Run, probes []probe) error {
+	for _, p := range probes {
+		err := r.Quietest(ctx, p.name, bench.AtMost(p.p50), new(bench.AtMost(p.p99)), func(ctx context.Context) (all []float64, err error) {
+			for range quickChanges {
+				ms, err := c.replace(ctx, quickPause, p)
+				if err = errors.Join(err, pause(ctx, slowPause)); err != nil {
+					return nil, err
+				}
+				all = append(all, ms[0])
+			}
+			return all, nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *replacer) measureSlow(ctx context.Context, r *bench.Run, probes []probe) error {
+	rnd, all := rand.New(rand.NewPCG(r.Seed, 0)), make([][]float64, len(probes))
+	for n := range 1 + slowChanges {
+		ms, err := c.replace(ctx, slowPause, probes...)
+		if err = errors.Join(err, pause(ctx, time.Duration(rnd.Int64N(int64(dnsRefresh))))); err != nil {
+			return err
+		}
+		for i := range probes {
+			if n > 0 { // the first one waits for the proxies' start
+				all[i] = append(all[i], ms[i])
+			}
+		}
+	}
+	for i, p := range probes {
+		r.Count(p.name+": p50", bench.Quantile(all[i], 0.5), "ms", bench.AtMost(p.p50))
+		r.Count(p.name+": p99", bench.Quantile(all[i], 0.99), "ms", bench.AtMost(p.p99))
+	}
+	r.Note("figures by file and by a proxy's DNS are of all %d changes, with these proxies side by side. Files wait for 200 ms of quiet; the proxies ask DNS every %v", slowChanges, dnsRefresh)
+	return nil
+}
+
+// replace starts a machine and ends the one before. It returns the milliseconds until each
+// probe got an answer of the new one.
+func (c *replacer) replace(ctx context.Context, every time.Duration, probes ...probe) ([]float64, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	c.machines++
+	id := func(n int) fleet.MachineID { return fleet.MachineID(fmt.Sprint("m", n)) }
+	const worker = 2 // no gateway
+	ms, begun := make([]float64, len(probes)), time.Now()
+	if err := c.world.Offer(ctx, worker, lab.Change{ID: id(c.machines), App: "web"}, lab.Change{ID: id(c.machines - 1), Gone: true}); err != nil {
+		return nil, err
+	}
+	var g errgroup.Group
+	for i, p := range probes {
+		g.Go(func() error {
+			for {
+				machine, err := p.request(ctx)
+				if strings.HasSuffix(machine, "/"+string(id(c.machines))) {
+					ms[i] = 1000 * time.Since(begun).Seconds()
+					return nil
+				}
+				if stop := pause(ctx, every); stop != nil {
+					return fmt.Errorf("%s does not reach the new machine: %w", p.name, errors.Join(stop, err))
+				}
+			}
+		})
+	}
+	return ms, g.Wait()
+}

@@ -1,0 +1,215 @@
+// Package proxy runs real proxies in front of a real fleet: HAProxy, nginx, Envoy, Caddy and
+// Traefik, beside a process of the role edge. Their configurations are the examples that users
+// get, with other addresses and paths.
+package proxy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+)
+
+// EdgeName is the name in the edge's certificate.
+const EdgeName = "edge-1"
+
+// startWithin bounds the start of one process.
+const startWithin = 2 * time.Minute
+
+// Config of a Host. Fleet, Binary and Dir are required.
+type Config struct {
+	Fleet       *real.Fleet     // whose routers the edge follows
+	Binary      string          // the program firebreak
+	Dir         string          // for the files and logs of the edge and the proxies
+	Proxies     map[Kind]string // host:port where each listens; empty picks a free one
+	MachinePort uint16          // of every machine, for proxies that ask DNS for addresses only
+	Locality    string
+	DNS         string             // host:port of the edge's name server; empty picks a free one
+	Change      func(*config.Edge) // changes the edge's configuration; nil for no change
+}
+
+// Host is a host at the edge of a fleet: an edge, and the proxies that route by it. Not safe
+// for concurrent use, but for Addr and Check.
+type Host struct {
+	Dir             string
+	DNS, XDS, Admin string // host:port of the edge's listeners
+
+	cfg     Config
+	edge    *process // nil while it is down
+	proxies []*process
+}
+
+// Start starts the proxies and the edge, and returns once the edge is ready.
+func Start(ctx context.Context, cfg Config) (_ *Host, err error) {
+	h := &Host{DNS: cfg.DNS, cfg: cfg}
+	defer func() {
+		if err != nil {
+			h.Close()
+		}
+	}()
+	if h.Dir, err = filepath.Abs(cfg.Dir); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(os.MkdirAll(h.Dir, 0o700), pick(&h.DNS), pick(&h.XDS), pick(&h.Admin)); err != nil {
+		return nil, err
+	}
+	h.cfg.Proxies = map[Kind]string{}
+	var templates []config.Template
+	for _, kind := range slices.Sorted(maps.Keys(cfg.Proxies)) {
+		listen := cfg.Proxies[kind]
+		if err := pick(&listen); err != nil {
+			return nil, err
+		}
+		h.cfg.Proxies[kind] = listen
+		t, err := h.startProxy(ctx, kind)
+		if err != nil {
+			return nil, fmt.Errorf("start %s: %w", kind, err)
+		}
+		templates = append(templates, t...)
+	}
+	if err := h.writeEdgeConfig(templates); err != nil {
+		return nil, fmt.Errorf("configuration of the edge: %w", err)
+	}
+	if err := h.StartEdge(ctx); err != nil {
+		return nil, err
+	}
+	for i, kind := range slices.Sorted(maps.Keys(cfg.Proxies)) {
+		if err := h.proxies[i].await(ctx, listens(h.Addr(kind))); err != nil {
+			return nil, err
+		}
+	}
+	return h, nil
+}
+
+// pick sets an empty address to a free one.
+func pick(address *string) (err error) {
+	if *address == "" {
+		*address, err = loopback.Free()
+	}
+	return err
+}
+
+// Addr returns host:port of a proxy.
+func (h *Host) Addr(kind Kind) string { return h.cfg.Proxies[kind] }
+
+func (h *Host) startProxy(ctx context.Context, kind Kind) ([]config.Template, error) {
+	program, err := kind.Program()
+	if err != nil {
+		return nil, err
+	}
+	s := &setup{Host: h, program: program, dir: filepath.Join(h.Dir, string(kind)), listen: h.Addr(kind)}
+	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+		return nil, err
+	}
+	if kinds[kind].prepare(s); s.err != nil {
+		return nil, s.err
+	}
+	p, err := start(s.dir, s.env, program, s.args...)
+	if err != nil {
+		return nil, err
+	}
+	h.proxies = append(h.proxies, p)
+	if s.pidFile == "" {
+		return s.templates, nil
+	}
+	return s.templates, p.await(ctx, func(context.Context) bool { // then it can be told to reload
+		pid, _ := os.ReadFile(s.pidFile)
+		return string(pid) == fmt.Sprintln(p.pid)
+	})
+}
+
+func (h *Host) configFile() string { return filepath.Join(h.Dir, "edge.toml") }
+
+func (h *Host) writeEdgeConfig(templates []config.Template) error {
+	id, err := h.cfg.Fleet.Issue(identity.ID{Role: identity.Client, Name: EdgeName})
+	if err != nil {
+		return err
+	}
+	files := id.Files()
+	f := &config.Edge{
+		Common: config.Common{
+			Fleet: lab.FleetName, Node: EdgeName, Locality: h.cfg.Locality, Data: filepath.Join(h.Dir, "data"), Admin: h.Admin,
+			TLS: config.TLS{Cert: files.Cert, Key: files.Key, CA: files.CA}, Log: config.Log{Level: "info", Format: "text"},
+		},
+		Routers: h.cfg.Fleet.Plan().Addresses(lab.Router), Apps: []string{"*"}, Templates: templates,
+		DNS: config.DNS{Listen: h.DNS, Domain: "firebreak.internal", TTL: 1, Rate: 20_000}, XDS: config.XDS{Listen: h.XDS},
+	}
+	if h.cfg.Change != nil {
+		h.cfg.Change(f)
+	}
+	text, err := toml.Marshal(f)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(h.configFile(), text, 0o600)
+}
+
+// StartEdge starts the edge, and returns once it is ready.
+func (h *Host) StartEdge(ctx context.Context) (err error) {
+	if h.edge, err = start(h.Dir, nil, h.cfg.Binary, "run", "--role", "edge", "-c", h.configFile()); err != nil {
+		return fmt.Errorf("start the edge: %w", err)
+	}
+	h.edge.name = "the edge"
+	return h.edge.await(ctx, func(ctx context.Context) bool {
+		status, _, err := get(ctx, h.Admin, "", "/readyz")
+		return err == nil && status == http.StatusOK
+	})
+}
+
+// KillEdge ends the edge at once.
+func (h *Host) KillEdge() {
+	h.edge.kill()
+	h.edge = nil
+}
+
+// EdgePID returns the process of the edge.
+func (h *Host) EdgePID() int { return h.edge.pid }
+
+// Close stops the edge and the proxies.
+func (h *Host) Close() {
+	if h.edge != nil {
+		h.edge.stop()
+	}
+	for _, p := range h.proxies {
+		p.stop()
+	}
+}
+
+// listens returns a function that reports whether somebody listens at an address.
+func listens(address string) func(context.Context) bool {
+	return func(ctx context.Context) bool {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err == nil {
+			_ = conn.Close()
+		}
+		return err == nil
+	}
+}
+
+// await waits until ok returns true. It fails if the process ends first.
+func (p *process) await(ctx context.Context, ok func(context.Context) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, startWithin)
+	defer cancel()
+	for !ok(ctx) {
+		if err := cmp.Or(backoff.Wait(ctx, 20*time.Millisecond), p.err()); err != nil {
+			return fmt.Errorf("%s is not ready: %w; its log is %s", p.name, err, p.log)
+		}
+	}
+	return nil
+}
