@@ -186,6 +186,18 @@ groups:
         annotations:
           summary: "Node {{ $labels.node }} has made no checkpoint for ten minutes."
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakcheckpointsbehind
+      - alert: FirebreakProxyNotUpdated
+        expr: |-
+          (
+            max by (kind) (firebreak_router_troubles{kind=~"template|xds"})
+            or max by (kind) (last_over_time(firebreak_router_troubles{kind=~"template|xds"}[1d])) unless on () up{job="firebreak", role="router"} == 1
+          ) > 0
+        for: 2m
+        keep_firing_for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A proxy routes by an old map ({{ $labels.kind }}): firebreak status names its edge and the reason."
+          runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakproxynotupdated
       - alert: FirebreakNeedsAttention
         expr: |-
           (

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/router/edge"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
@@ -258,7 +260,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	roles := ""                       // of the section that is read
 	for in := bufio.NewScanner(f); in.Scan(); {
 		if title, ok := strings.CutPrefix(in.Text(), "## "); ok {
-			roles = strings.Replace(title, "All roles", "region global router", 1)
+			roles = strings.Replace(title, "All roles", "region global router edge", 1)
 		} else if strings.HasPrefix(in.Text(), "| `firebreak_") {
 			names, _, _ := strings.Cut(in.Text()[2:], " | ")
 			for name := range strings.SplitSeq(names, ", ") {
@@ -267,7 +269,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 		}
 	}
 	seen := map[string]bool{}
-	registries := map[string]*prometheus.Registry{"global with copies": w.globalWithCopies()}
+	registries := map[string]*prometheus.Registry{"global with copies": w.globalWithCopies(), "edge": w.edge()}
 	for _, n := range w.Plan().Nodes {
 		registries[string(n.Role)] = w.Registry(n)
 	}
@@ -285,6 +287,33 @@ func TestMetricsAreDocumented(t *testing.T) {
 			t.Errorf("%s is documented and no role registers it", name)
 		}
 	}
+}
+
+// edge returns the metrics of an edge with all its interfaces.
+func (w *world) edge() *prometheus.Registry {
+	w.t.Helper()
+	registry := prometheus.NewRegistry()
+	issued, err := w.Issue(identity.ID{Role: identity.Client, Name: "counted"})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	id, err := identity.Open(identity.Config{Files: issued.Files(), Metrics: registry})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	e, err := edge.New(edge.Config{
+		Identity: id, Routers: w.Plan().Addresses(lab.Router), Registry: registry,
+		DNS: netip.MustParseAddrPort("127.0.0.1:0"), DNSDomain: "test", DNSRate: 1, XDS: "127.0.0.1:0",
+	})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(w.t.Context())
+	stop()
+	if err := e.Run(ctx); err != nil {
+		w.t.Error(err)
+	}
+	return registry
 }
 
 // globalWithCopies returns the metrics of a global node that copies its databases, as none

@@ -35,6 +35,12 @@ var hostPages = []page{
 		"systemctl restart prometheus", "true",
 	}},
 	{name: "route.md"},
+	{name: "edge.md", means: []string{ // deploy/package/test and e2e/proxies run these with the real proxies
+		"firebreak dev --edge", ":",
+		"ssh root@$proxy install", ":",
+		"systemctl daemon-reload && ", "",
+		"ssh root@$proxy dig", "! command -v dig || ssh root@$proxy dig",
+	}},
 	{name: "reading-the-file.md", host: "192.0.2.11"},
 	{name: "checkpoints.md", host: "192.0.2.11", means: []string{
 		"--node w1", "--node iad-1",

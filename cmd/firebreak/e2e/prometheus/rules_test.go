@@ -46,6 +46,7 @@ var trips = map[string][]trip{
 		{`firebreak_region_disk_free_bytes{role="region",region="fra"}`, 3000, 0, 0, false}, {`firebreak_region_database_bytes{role="region",region="fra"}`, 1000, 1000, 1000, false},
 	},
 	"FirebreakCheckpointsBehind": {{`firebreak_checkpoint_alive_timestamp_seconds{role="region",region="fra"}`, 60, 1e9, 1e9, true}},
+	"FirebreakProxyNotUpdated":   {{`firebreak_router_troubles{role="router",kind="template"}`, 0, 1, 0, false}},
 	"FirebreakNeedsAttention":    {{`firebreak_router_troubles{role="router",kind="schema",region="fra"}`, 0, 1, 0, false}},
 }
 
