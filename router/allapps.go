@@ -10,6 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
 // Limits of a client that watches all apps. The one for a region keeps a region that
@@ -17,13 +18,17 @@ import (
 // clients watch by name.
 const (
 	maxAppsOfRegion = 10_000
-	maxUnnamed      = 50_000
+	maxAllApps      = 50_000
 )
 
 // addNewApps starts to watch the apps that a change has brought into the directory, if the
 // client watches all apps.
 func (w *clientWatch) addNewApps(p directoryChange) {
-	if !w.notifier.allApps || w.hasTooManyApps(p.region) {
+	if !w.notifier.allApps {
+		return
+	}
+	if w.hasTooManyApps(p.region) {
+		w.leftOut[p.region] = true
 		return
 	}
 	var apps []fleet.App
@@ -36,12 +41,12 @@ func (w *clientWatch) addNewApps(p directoryChange) {
 		if w.core.Watches(app) {
 			continue
 		}
-		if len(w.unnamed) >= maxUnnamed {
+		if w.core.AppCount() >= maxAllApps {
 			w.leftOut[p.region] = true
 			return
 		}
 		if w.add(app); w.core.Watches(app) {
-			w.unnamed[app] = true
+			w.implicit[app] = true
 		}
 	}
 }
@@ -57,7 +62,7 @@ func (w *clientWatch) updateAllApps() {
 	for _, region := range regions {
 		if w.hasTooManyApps(region) {
 			w.leftOut[region] = true
-		} else if w.leftOut[region] && len(w.unnamed) < maxUnnamed {
+		} else if w.leftOut[region] && w.core.AppCount() < maxAllApps {
 			delete(w.leftOut, region)
 			w.addNewApps(directoryChange{region: region})
 		}
@@ -69,23 +74,25 @@ func (w *clientWatch) updateAllApps() {
 	w.core.UpdateAllApps(complete, w.directory.now())
 }
 
-// unname handles remove_app of a client that watches all apps: the app stays until it has
+// makeImplicit handles remove_app of a client that watches all apps: the app stays until it has
 // left the fleet.
-func (w *clientWatch) unname(app fleet.App) error {
-	if len(w.unnamed) >= maxUnnamed+maxWatchApps {
-		return status.Errorf(codes.ResourceExhausted, "more than %d apps on one watch", len(w.unnamed))
+func (w *clientWatch) makeImplicit(app fleet.App) error {
+	if len(w.implicit) >= maxAllApps+maxWatchApps {
+		return status.Errorf(codes.ResourceExhausted, "more than %d apps on one watch", len(w.implicit))
 	}
 	if w.core.Watches(app) {
-		w.unnamed[app] = true
+		w.implicit[app] = true
 		w.dropIfLeft(app)
 	}
 	return nil
 }
 
-// dropIfLeft ends the watch of an app that has left the fleet, unless the client has named
-// it.
+// dropIfLeft ends the watch of an app that the client has not added by name, once it has no
+// machine and the directory has it in no region. It does not wait until every region is
+// covered: such apps would pile up while a region is silent.
 func (w *clientWatch) dropIfLeft(app fleet.App) {
-	if !w.unnamed[app] || !w.core.HasLeft(app) {
+	runs := func(st directory.AppStatus) bool { return st.Class > 0 }
+	if !w.implicit[app] || !w.core.IsEmpty(app) || slices.ContainsFunc(w.directory.appStatuses(app), runs) {
 		return
 	}
 	w.remove(app)
@@ -113,8 +120,8 @@ func (s *service) tooManyAppsAlarm() string {
 	if len(large) > 0 {
 		return fmt.Sprintf("more than %d apps run in %s", maxAppsOfRegion, trouble.JoinNames(large)) + remedy
 	}
-	if slices.ContainsFunc(s.notifiers.list(), func(n *notifier) bool { return n.allApps && n.appCount() >= maxUnnamed }) {
-		return fmt.Sprintf("the fleet has more than %d apps", maxUnnamed) + remedy
+	if slices.ContainsFunc(s.notifiers.list(), func(n *notifier) bool { return n.allApps && n.appCount() >= maxAllApps }) {
+		return fmt.Sprintf("the fleet has more than %d apps", maxAllApps) + remedy
 	}
 	return ""
 }

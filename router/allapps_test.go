@@ -114,6 +114,43 @@ func TestARegionThatInventsAppsCrowdsOutNoOther(t *testing.T) {
 	}
 }
 
+// Neither side may wait with a request or an answer until the other has read its own.
+func TestABurstOfNamesFreezesNoWatch(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes some seconds of CPU time")
+	}
+	w := newWorld(t, "iad")
+	w.runs("iad", "web", 1)
+	_, r, _ := w.router(t.TempDir(), w.global.addr)
+	c, _ := w.catalog(catalog.Config{Routers: []string{r.Addresses().GRPC}})
+	c.Watch("web")
+	eventually(t, "web is covered", func() bool { web, _ := c.Lookup("web"); return web.Covered })
+	const names = 49_000
+	for i := range names {
+		c.Watch(fmt.Sprintf("%063d", i))
+	}
+	w.runs("iad", "web", 2)
+	eventually(t, "every answer, and the news of web", func() bool {
+		last, _ := c.Lookup(fmt.Sprintf("%063d", names-1))
+		web, _ := c.Lookup("web")
+		return last.Whole && len(web.Endpoints) == 2
+	})
+}
+
+func TestAppsWithoutMachinesDoNotPileUpWhileARegionIsSilent(t *testing.T) {
+	w := newWorld(t, "iad", "ams")
+	w.global.change(func() { w.global.hidden["ams"] = true })
+	w.regions["ams"].stop()
+	w.runs("iad", "job", 1)
+	_, r, _ := w.router(t.TempDir(), w.global.addr)
+	c, _ := w.catalog(catalog.Config{Routers: []string{r.Addresses().GRPC}, AllApps: true})
+	c.Watch("invented")
+	awaitApps(t, c, "invented=0 job=1")
+	c.Unwatch("invented")
+	w.runs("iad", "job", 0)
+	awaitApps(t, c, "")
+}
+
 func TestTheAlarmsOfAnEdgeAreBoundedAndUnderItsOwnName(t *testing.T) {
 	w := newWorld(t, "iad")
 	client, r, _ := w.router(t.TempDir(), w.global.addr)

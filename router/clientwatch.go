@@ -42,7 +42,7 @@ func (s *service) Watch(stream routerv1.RouterService_WatchServer) error {
 		service: s, core: watch.NewSession(), stream: stream, notifier: newNotifier(hello.GetAllApps()),
 		subscribers: map[fleet.Region]watch.Subscriber{}, toldStates: map[fleet.Region]coverage.State{},
 		resumeFrom: s.positions(hello.GetPosition()), denied: map[fleet.App]bool{},
-		unnamed: map[fleet.App]bool{}, leftOut: map[fleet.Region]bool{},
+		implicit: map[fleet.App]bool{}, leftOut: map[fleet.Region]bool{},
 	}
 	s.notifiers.add(w.notifier)
 	s.metrics.watches.Inc()
@@ -85,7 +85,7 @@ type clientWatch struct {
 	toldStates  map[fleet.Region]coverage.State   // each region's state for apps that it is not known to run, as last sent
 	resumeFrom  map[fleet.App][]position.Position // positions from which the client resumes, until the app is announced
 	denied      map[fleet.App]bool                // apps that the client watches but the control file denies
-	unnamed     map[fleet.App]bool                // apps that are watched only because the client watches all apps
+	implicit    map[fleet.App]bool                // apps that are watched only because the client watches all apps
 	leftOut     map[fleet.Region]bool             // regions with apps that a limit keeps from being watched that way
 }
 
@@ -104,6 +104,9 @@ func (s *service) positions(b []byte) map[fleet.App][]position.Position {
 func (w *clientWatch) run(ctx context.Context, requests <-chan *routerv1.WatchRequest) error {
 	t := time.NewTicker(watchTick)
 	defer t.Stop()
+	if w.notifier.allApps {
+		w.core.BeginAllApps()
+	}
 	w.sendRegionStates()
 	w.updateAllApps()
 	more := false
@@ -152,15 +155,15 @@ func (w *clientWatch) handleRequest(req *routerv1.WatchRequest) error {
 		if err := app.Check(); err != nil {
 			return status.Error(codes.InvalidArgument, err.Error())
 		}
-		if w.core.AppCount()-len(w.unnamed) >= maxWatchApps {
+		if w.core.AppCount()-len(w.implicit) >= maxWatchApps {
 			return status.Errorf(codes.ResourceExhausted, "more than %d apps on one watch", maxWatchApps)
 		}
-		delete(w.unnamed, app)
+		delete(w.implicit, app)
 		w.add(app)
 	case *routerv1.WatchRequest_RemoveApp:
 		app := fleet.App(part.RemoveApp)
 		if w.notifier.allApps {
-			return w.unname(app)
+			return w.makeImplicit(app)
 		}
 		delete(w.denied, app)
 		w.remove(app)
@@ -184,7 +187,7 @@ func (w *clientWatch) add(app fleet.App) {
 }
 
 func (w *clientWatch) remove(app fleet.App) {
-	delete(w.unnamed, app)
+	delete(w.implicit, app)
 	w.notifier.removeApp(app)
 	delete(w.resumeFrom, app)
 	for _, region := range w.core.RemoveApp(app) {

@@ -98,8 +98,10 @@ func (c *Client) session(ctx context.Context, addr string, files chan []byte) er
 	messages := make(chan *routerv1.WatchResponse, queueLength)
 	localities := make(chan map[string]string)
 	g.Go(func() error { return receive(ctx, stream, messages) })
+	requests := make(chan []*routerv1.WatchRequest)
+	g.Go(func() error { return send(ctx, stream, requests) })
 	g.Go(func() error { return listRegions(ctx, router, localities) })
-	g.Go(func() error { return c.drive(ctx, stream, messages, localities, files) })
+	g.Go(func() error { return c.drive(ctx, requests, messages, localities, files) })
 	return g.Wait()
 }
 
@@ -148,26 +150,31 @@ func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out c
 type watchStream = grpc.BidiStreamingClient[routerv1.WatchRequest, routerv1.WatchResponse]
 
 // drive passes messages to the core and makes the results visible to Lookup.
-func (c *Client) drive(ctx context.Context, stream watchStream, messages <-chan *routerv1.WatchResponse, localities <-chan map[string]string, files chan []byte) error {
-	requests := &requester{stream: stream, catalog: c}
-	if err := requests.begin(); err != nil {
-		return err
-	}
-	expire := time.NewTicker(expireEvery)
+func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchRequest, messages <-chan *routerv1.WatchResponse, localities <-chan map[string]string, files chan []byte) error {
+	r := newRequester(c)
+	c.core.Connected()
+	expire, save := time.NewTicker(expireEvery), time.NewTimer(saveEvery)
 	defer expire.Stop()
-	save := time.NewTimer(saveEvery)
 	defer save.Stop()
 	for {
-		var err error
+		sender, wantedChanged, reported := requests, c.wanted.changed, c.reported
+		if len(r.queue) == 0 {
+			sender = nil
+		} else {
+			wantedChanged, reported = nil, nil // they wait, so the queue is bounded
+		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-c.wanted.changed:
-			err = requests.update(c.wanted.takeChanged())
-		case <-c.reported:
-			err = requests.sendReport()
+		case sender <- r.queue:
+			r.queue = nil
+		case <-wantedChanged:
+			r.update(c.wanted.takeChanged())
+		case <-reported:
+			r.report()
 		case <-expire.C:
 			c.wanted.expire(time.Now(), c.hasMachines)
+			r.tick()
 		case m := <-localities:
 			c.core.Localities(m)
 		case msg := <-messages:
@@ -177,27 +184,23 @@ func (c *Client) drive(ctx context.Context, stream watchStream, messages <-chan 
 				c.answered = true
 				c.cfg.Logger.Info("following a router", "client", c.cfg.Client)
 			}
-			if c.step(msg, messages) {
-				err = requests.allAppsAnnounced()
-			}
+			c.step(r, msg, messages)
 		case <-save.C:
 			save.Reset(c.save(files))
 		}
-		if c.install(); err != nil {
-			return err
-		}
+		c.install()
 	}
 }
 
 // step processes a message and those that wait behind it, so that a burst becomes visible
-// at once. It reports whether one of them was about the list of all apps.
-func (c *Client) step(msg *routerv1.WatchResponse, more <-chan *routerv1.WatchResponse) (allApps bool) {
+// at once.
+func (c *Client) step(r *requester, msg *routerv1.WatchResponse, more <-chan *routerv1.WatchResponse) {
 	for left := queueLength; ; left-- {
-		c.core.Step(msg, time.Now())
-		c.metrics.messages.Inc()
-		allApps = allApps || msg.GetApp() == AllApps
+		if c.metrics.messages.Inc(); r.accepts(msg) {
+			c.core.Step(msg, time.Now())
+		}
 		if left == 0 || len(more) == 0 {
-			return allApps
+			return
 		}
 		msg = <-more
 	}

@@ -1,106 +1,128 @@
 package catalog
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"slices"
 
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// requester sends the requests of one stream. Only drive uses it.
+// requester makes the requests of one stream. Only drive uses it.
+//
+// With Config.AllApps, the catalog also requests by name the apps of which it has machines, so
+// that the router says what became of each. An older router, which ignores "all apps", keeps
+// them up to date that way. Such a name is removed once the app has no machine.
 type requester struct {
-	stream  watchStream
 	catalog *Client
+	queue   []*routerv1.WatchRequest // not sent yet; drive adds changes of the wanted apps only while it is empty
 
-	// With Config.AllApps, the apps that the catalog already has are requested by name, so
-	// that the router says what became of each. An older router, which knows no "all apps",
-	// keeps them up to date that way. No name is given back before the router has shown that
-	// it knows "all apps".
-	toRemove   map[string]struct{}
-	hasAllApps bool
+	answered  bool                   // the router has sent a message
+	sendsAll  bool                   // the router watches all apps for this stream
+	toRemove  map[string]struct{}    // requested by name, and not wanted by name
+	forgotten [2]map[string]struct{} // removed in this period of expireEvery, and in the one before
 }
 
-// begin sends the hello, the apps and the report.
-func (r *requester) begin() error {
-	c := r.catalog
-	apps, went := c.wanted.takeAll()
-	for _, app := range went {
-		if !c.cfg.AllApps || !c.hasMachines(app) {
-			c.core.Forget(app)
-		}
-	}
-	r.toRemove = map[string]struct{}{}
+// newRequester queues the hello, the apps and the report.
+func newRequester(c *Client) *requester {
+	r := &requester{catalog: c, toRemove: map[string]struct{}{}, forgotten: [2]map[string]struct{}{{}, {}}}
+	apps, unwanted := c.wanted.takeAll()
 	if c.cfg.AllApps {
-		named := apps
-		for _, app := range c.core.Apps() {
-			if _, found := slices.BinarySearch(named, app); !found {
-				apps, r.toRemove[app] = append(apps, app), struct{}{}
-			}
-		}
+		unwanted = slices.DeleteFunc(c.core.Apps(), func(app string) bool { _, found := slices.BinarySearch(apps, app); return found })
 	} else {
 		c.core.Forget(AllApps) // from a last-good file
 	}
-	hello := &routerv1.WatchHello{Client: c.cfg.Client, Ring: c.cfg.Ring, Position: c.core.Position(apps, maxPositions), AllApps: c.cfg.AllApps}
-	if err := r.send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: hello}}); err != nil {
-		return err
-	}
-	c.core.Connected()
-	for _, app := range apps {
-		if err := r.send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: app}}); err != nil {
-			return err
+	for _, app := range unwanted {
+		if c.cfg.AllApps && c.hasMachines(app) && len(r.toRemove) < maxWanted {
+			apps, r.toRemove[app] = append(apps, app), struct{}{}
+		} else {
+			c.core.Forget(app)
 		}
 	}
-	return r.sendReport()
+	hello := &routerv1.WatchHello{Client: c.cfg.Client, Ring: c.cfg.Ring, Position: c.core.Position(apps, maxPositions), AllApps: c.cfg.AllApps}
+	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: hello}})
+	for _, app := range apps {
+		r.add(app)
+	}
+	r.report()
+	return r
 }
 
-// update requests the apps that came, and gives back those that went.
-func (r *requester) update(came, went []string) error {
+func (r *requester) add(app string) {
+	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: app}})
+}
+
+func (r *requester) report() {
+	if report := r.catalog.report.Load(); report != nil {
+		r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Report{Report: report.proto()}})
+	}
+}
+
+// update requests the apps that came, and removes those that went.
+func (r *requester) update(came, went []string) {
 	for _, app := range came {
 		delete(r.toRemove, app)
-		if err := r.send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: app}}); err != nil {
-			return err
-		}
+		delete(r.forgotten[0], app)
+		delete(r.forgotten[1], app)
+		r.add(app)
 	}
 	for _, app := range went {
 		r.toRemove[app] = struct{}{}
+		r.tryRemove(app)
 	}
-	return r.sendRemovals()
 }
 
-// allAppsAnnounced must be called when the router has spoken of AllApps.
-func (r *requester) allAppsAnnounced() error {
-	r.hasAllApps = true
-	return r.sendRemovals()
+// accepts must be called with each message. It returns false for one that was on its way when
+// its app was removed.
+func (r *requester) accepts(msg *routerv1.WatchResponse) bool {
+	if !r.answered {
+		r.answered, r.sendsAll = true, msg.GetApp() == AllApps
+		if cfg := r.catalog.cfg; cfg.AllApps && !r.sendsAll {
+			cfg.Logger.Warn("the router is of an older release and sends no new apps: upgrade it, or list the apps by name")
+		}
+	}
+	_, now := r.forgotten[0][msg.GetApp()]
+	_, before := r.forgotten[1][msg.GetApp()]
+	return !now && !before
 }
 
-func (r *requester) sendRemovals() error {
-	all := r.catalog.cfg.AllApps
-	if all && !r.hasAllApps {
-		return nil
-	}
+// tick must be called every expireEvery.
+func (r *requester) tick() {
+	r.forgotten = [2]map[string]struct{}{{}, r.forgotten[0]}
 	for app := range r.toRemove {
-		delete(r.toRemove, app)
-		if !all { // otherwise the router says when the app has left the fleet
-			r.catalog.core.Forget(app)
-		}
-		if err := r.send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_RemoveApp{RemoveApp: app}}); err != nil {
-			return err
-		}
+		r.tryRemove(app)
 	}
-	return nil
 }
 
-func (r *requester) sendReport() error {
-	report := r.catalog.report.Load()
-	if report == nil {
-		return nil
+func (r *requester) tryRemove(app string) {
+	c := r.catalog
+	if c.cfg.AllApps && (!r.answered || c.hasMachines(app)) {
+		return
 	}
-	return r.send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Report{Report: report.proto()}})
+	delete(r.toRemove, app)
+	if !r.sendsAll { // otherwise the router says whether the app has left the fleet
+		c.core.Forget(app)
+		r.forgotten[0][app] = struct{}{}
+	}
+	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_RemoveApp{RemoveApp: app}})
 }
 
-func (r *requester) send(req *routerv1.WatchRequest) error {
-	if err := r.stream.Send(req); err != nil {
-		return fmt.Errorf("send: %w", err)
+// send sends requests. It has a goroutine of its own: a router that waits until its messages are
+// read takes no requests meanwhile.
+func send(ctx context.Context, stream watchStream, requests <-chan []*routerv1.WatchRequest) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case batch := <-requests:
+			for _, req := range batch {
+				if err := stream.Send(req); err == io.EOF {
+					return nil // receive gets the reason
+				} else if err != nil {
+					return fmt.Errorf("send: %w", err)
+				}
+			}
+		}
 	}
-	return nil
 }

@@ -56,10 +56,10 @@ func (w *wanted) unwatch(app string) {
 	}
 }
 
-func (w *wanted) hold(app string) (release func(), err error) {
+func (w *wanted) hold(app string, now time.Time, hasMachines func(string) bool) (release func(), err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.apps[app] == nil && len(w.apps) >= maxWanted {
+	if w.apps[app] == nil && !w.makeRoom(func() bool { return len(w.apps) >= maxWanted }, now, hasMachines) {
 		return nil, ErrTooManyApps
 	}
 	it := w.add(app)
@@ -71,19 +71,13 @@ func (w *wanted) hold(app string) (release func(), err error) {
 	}), nil
 }
 
-// ask notes a call of Get. At the limit it first drops the apps without machines, so that
-// invented names do not keep real ones out. hasMachines must not block.
+// ask notes a call of Get.
 func (w *wanted) ask(app string, now time.Time, hasMachines func(string) bool) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	it := w.apps[app]
 	if it == nil {
-		full := func() bool { return w.asked >= maxAsked || len(w.apps) >= maxWanted }
-		if full() && now.Sub(w.evictedAt) >= evictEvery {
-			w.evictedAt = now
-			w.removeIf(func(app string, it *interest) bool { return now.Sub(it.usedAt) >= evictEvery && !hasMachines(app) })
-		}
-		if full() {
+		if !w.makeRoom(func() bool { return w.asked >= maxAsked || len(w.apps) >= maxWanted }, now, hasMachines) {
 			return ErrTooManyApps
 		}
 		it = w.add(app)
@@ -92,6 +86,17 @@ func (w *wanted) ask(app string, now time.Time, hasMachines func(string) bool) e
 	}
 	it.usedAt = now
 	return nil
+}
+
+// makeRoom reports whether one more app fits. If the set is full, it first drops the unused
+// apps without machines, so that invented names do not keep real ones out. Called with mu held;
+// hasMachines must not block.
+func (w *wanted) makeRoom(full func() bool, now time.Time, hasMachines func(string) bool) bool {
+	if full() && now.Sub(w.evictedAt) >= evictEvery {
+		w.evictedAt = now
+		w.removeIf(func(app string, it *interest) bool { return now.Sub(it.usedAt) >= evictEvery && !hasMachines(app) })
+	}
+	return !full()
 }
 
 // expire drops the apps that nobody has used for long. hasMachines must not block.

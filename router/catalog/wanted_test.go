@@ -12,7 +12,7 @@ func TestAnAppThatNobodyAsksForIsDropped(t *testing.T) {
 	w, begin := newWanted(), time.Now()
 	hasMachines := func(app string) bool { return app != "empty" }
 	w.watch("watched")
-	release, _ := w.hold("held")
+	release, _ := w.hold("held", begin, hasMachines)
 	for _, app := range []string{"asked", "again", "empty", "watched"} {
 		_ = w.ask(app, begin, hasMachines)
 	}
@@ -43,7 +43,7 @@ func TestInventedNamesKeepNoRealAppOut(t *testing.T) {
 	if !errors.Is(err, ErrTooManyApps) || len(w.apps) != maxAsked || w.ask("web", now, hasMachines) != nil {
 		t.Fatalf("%d apps: %v", len(w.apps), err)
 	}
-	if _, err := w.hold("held"); err != nil {
+	if _, err := w.hold("held", now, hasMachines); err != nil {
 		t.Error(err)
 	}
 	err = w.ask("api", now.Add(evictEvery), hasMachines)

@@ -62,7 +62,7 @@ func (c *Client) Hold(app string) (release func(), err error) {
 	if err := fleet.App(app).Check(); err != nil {
 		return nil, err
 	}
-	return c.wanted.hold(app)
+	return c.wanted.hold(app, time.Now(), c.hasMachines)
 }
 
 func (c *Client) await(ctx context.Context, app string) (View, error) {

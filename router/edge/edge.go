@@ -117,7 +117,7 @@ func (e *Edge) openCatalog() (err error) {
 	if cfg.Apps.All() {
 		return nil
 	}
-	for _, app := range e.catalog.Apps() { // those of the last-good file are watched as if they were asked for just now
+	for _, app := range e.catalog.Apps() { // keep the apps of the last-good file up to date, until they expire unused
 		if release, err := e.catalog.Hold(app); err == nil {
 			release()
 		}

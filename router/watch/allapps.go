@@ -16,6 +16,12 @@ type allApps struct {
 	due      bool              // the client has not been told that value
 }
 
+// BeginAllApps sends the first message of a watch of all apps. It tells the client that this
+// router is no older one, which would ignore the request.
+func (s *Session) BeginAllApps() {
+	s.send(fleet.AllApps, "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Bookmark{Bookmark: &routerv1.Bookmark{}}})
+}
+
 // UpdateAllApps sets whether the watched apps include all apps of the fleet.
 func (s *Session) UpdateAllApps(complete bool, now directory.Instant) {
 	if !s.all.known || s.all.complete != complete {
@@ -38,10 +44,11 @@ func (s *Session) AnnounceAllApps() {
 // Watches reports whether an app is watched.
 func (s *Session) Watches(app fleet.App) bool { return s.apps[app] != nil }
 
-// HasLeft reports whether the client knows that an app provably runs in no region.
-func (s *Session) HasLeft(app fleet.App) bool {
+// IsEmpty reports whether the client has had its first answer about an app, and has no machine
+// of it now.
+func (s *Session) IsEmpty(app fleet.App) bool {
 	j := s.apps[app]
-	return j != nil && j.announced && len(j.regions) == 0 && !s.unproven.has(app)
+	return j != nil && j.announced && len(j.claims) == 0
 }
 
 // SendLeft tells the client that an app is not watched any more.

@@ -82,13 +82,3 @@ func (d *Unproven) Next(region fleet.Region) (fleet.App, bool) {
 	}
 	return "", false
 }
-
-// has reports whether some region cannot rule out an app.
-func (d *Unproven) has(app fleet.App) bool {
-	for _, r := range d.regions { // in any order
-		if r.apps[app] != nil {
-			return true
-		}
-	}
-	return false
-}

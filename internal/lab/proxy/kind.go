@@ -145,7 +145,7 @@ http {
 	nginx := command(append([]string{s.program}, s.args...)...)
 	s.templates = []config.Template{{
 		From: s.write("nginx.conf.tmpl", s.example("nginx", "listen 8080", "listen "+s.listen)), To: filepath.Join(s.dir, "firebreak.conf"),
-		Check: nginx + " -t", Reload: nginx + " -s reload",
+		Check: nginx + " -t", Reload: nginx + " -s reload && date >>" + command(filepath.Join(s.dir, "reloads")),
 	}}
 }
 

@@ -33,7 +33,10 @@ func (r *Router) Watch(stream routerv1.RouterService_WatchServer) error {
 			requests <- req
 		}
 	}()
-	w := &watch{stream: stream, named: map[string]bool{}, told: map[string]told{}}
+	w := &watch{stream: stream, all: (<-requests).GetHello().GetAllApps(), named: map[string]bool{}, told: map[string]told{}}
+	if w.all {
+		w.send(fleet.AllApps, "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Bookmark{Bookmark: &routerv1.Bookmark{}}})
+	}
 	w.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_List{List: &routerv1.ListStatus{Current: true}}})
 	for {
 		r.mu.Lock()
@@ -55,7 +58,6 @@ func (r *Router) Watch(stream routerv1.RouterService_WatchServer) error {
 }
 
 func (w *watch) take(req *routerv1.WatchRequest) {
-	w.all = w.all || req.GetHello().GetAllApps()
 	if app := req.GetAddApp(); app != "" {
 		w.named[app] = true
 	}

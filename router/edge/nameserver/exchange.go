@@ -17,12 +17,12 @@ const (
 
 // exchange is one question with its reply.
 type exchange struct {
-	reply dns.Msg
-	opt   *dns.OPT // of the reply; nil if the question has none
-	size  int      // bytes that the reply may have
-	tcp   bool
-	done  bool // the reply is final
-	room  room
+	reply   dns.Msg
+	opt     *dns.OPT // of the reply; nil if the question has none
+	size    int      // bytes that the reply may have
+	tcp     bool
+	done    bool // the reply is final
+	scratch scratch
 }
 
 // read begins the exchange anew with a message. If that is no question that can be answered,
@@ -32,7 +32,7 @@ func (x *exchange) read(message []byte, from source) bool {
 	if len(message) < headerSize || message[2]&responseBit != 0 { // a reply to a reply could start a loop
 		return false
 	}
-	x.reply, x.opt, x.size, x.tcp, x.done, x.room.used = dns.Msg{}, nil, dns.MinMsgSize, from.tcp, false, 0
+	x.reply, x.opt, x.size, x.tcp, x.done, x.scratch.used = dns.Msg{}, nil, dns.MinMsgSize, from.tcp, false, 0
 	var q dns.Msg
 	err := q.Unpack(message[:min(len(message), maxQuestion)])
 	x.reply.MsgHdr = dns.MsgHdr{
@@ -114,7 +114,7 @@ func (x *exchange) pack(buffer []byte) ([]byte, error) {
 	}
 	answers, authority := len(m.Answer), len(m.Ns)
 	m.Truncate(x.size)
-	m.Truncated = !x.tcp && (len(m.Answer) < answers || len(m.Ns) < authority) // nothing is larger than TCP
+	m.Truncated = !x.tcp && (len(m.Answer) < answers || len(m.Ns) < authority) // TC sends the client to TCP
 	m.Compress = true
 	return m.PackBuffer(buffer)
 }

@@ -18,9 +18,9 @@ const (
 	srvWeight = 256
 )
 
-// room is memory for a usual answer. An exchange that is used again and again answers
+// scratch is preallocated memory for a usual answer. An exchange that is used again and again answers
 // nearly without allocations.
-type room struct {
+type scratch struct {
 	endpoints     [usualRecords]*catalog.Endpoint
 	answer, extra [usualRecords]dns.RR
 	records       [usualRecords]dns.A
@@ -30,8 +30,8 @@ type room struct {
 
 const usualRecords = 32
 
-// newA returns an A record, in the room while that lasts.
-func (r *room) newA(header dns.RR_Header, addr netip.Addr) *dns.A {
+// newA returns an A record, without an allocation for the first usualRecords.
+func (r *scratch) newA(header dns.RR_Header, addr netip.Addr) *dns.A {
 	i := r.used
 	if i == usualRecords {
 		return &dns.A{Hdr: header, A: addr.AsSlice()}
@@ -46,7 +46,7 @@ func (r *room) newA(header dns.RR_Header, addr netip.Addr) *dns.A {
 // 8482).
 func (z *zone) addRecords(x *exchange, n name, endpoints []*catalog.Endpoint) {
 	q := x.reply.Question[0]
-	x.reply.Answer = x.room.answer[:0]
+	x.reply.Answer = x.scratch.answer[:0]
 	asked := func(t uint16) bool { return q.Qtype == t || q.Qtype == dns.TypeANY && len(x.reply.Answer) == 0 }
 	for _, t := range []uint16{dns.TypeA, dns.TypeAAAA} {
 		if n.protocol != "" || !asked(t) {
@@ -66,7 +66,7 @@ func (z *zone) addRecords(x *exchange, n name, endpoints []*catalog.Endpoint) {
 // addSRV adds an SRV record for each machine, and the addresses of the targets.
 func (z *zone) addSRV(x *exchange, n name, endpoints []*catalog.Endpoint) {
 	selector := n.selector()
-	x.reply.Extra = x.room.extra[:0]
+	x.reply.Extra = x.scratch.extra[:0]
 	for _, e := range endpoints {
 		service, ok := selector.Of(e)
 		if !ok {
@@ -98,7 +98,7 @@ func (z *zone) appendAddresses(x *exchange, records []dns.RR, owner string, t ui
 		case len(records) == limit:
 			return records
 		case t == dns.TypeA && addr.Is4():
-			records = append(records, x.room.newA(z.header(owner, t), addr))
+			records = append(records, x.scratch.newA(z.header(owner, t), addr))
 		case t == dns.TypeAAAA && addr.Is6():
 			records = append(records, &dns.AAAA{Hdr: z.header(owner, t), AAAA: addr.AsSlice()})
 		}

@@ -143,7 +143,7 @@ func (z *zone) answerApp(ctx context.Context, x *exchange, n name) {
 		if x.opt != nil {
 			x.opt.Option = []dns.EDNS0{&dns.EDNS0_EDE{InfoCode: dns.ExtendedErrorCodeNoReachableAuthority, ExtraText: "not every region is covered"}}
 		}
-	case n == name{app: n.app} && view.Idle > 0:
+	case len(view.Endpoints) == 0 && view.Idle > 0: // the app exists, and its machines start or stop
 		z.deny(x, dns.RcodeSuccess)
 	default:
 		z.deny(x, dns.RcodeNameError)
@@ -153,7 +153,7 @@ func (z *zone) answerApp(ctx context.Context, x *exchange, n name) {
 // endpoints returns the machines of a name, the best first. Equally good ones are shuffled.
 // Machines whose checks fail count only for a name that has no other.
 func (z *zone) endpoints(x *exchange, view catalog.View, n name) []*catalog.Endpoint {
-	out := x.room.endpoints[:0]
+	out := x.scratch.endpoints[:0]
 	for _, list := range [][]catalog.Endpoint{view.Endpoints, view.Unhealthy} {
 		for i := range list {
 			if n.has(&list[i]) {

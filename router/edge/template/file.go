@@ -73,7 +73,7 @@ func (f *file) change(ctx context.Context, c *change, text []byte) error {
 	}
 	if err := run(ctx, "reload", f.Reload, f.Timeout); err != nil {
 		if !c.existed { // the proxy may need the file to start
-			return err
+			return errors.Join(err, c.write(c.backup, text))
 		}
 		return errors.Join(err, c.undo())
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"text/template"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -18,11 +19,12 @@ import (
 
 // pass is one rendering of a template. It notes what the template uses.
 type pass struct {
-	inputs  *inputs
-	apps    map[string]bool
-	listed  []Text // result of the function apps; nil if it was not called
-	queries map[string]bool
-	missing error // the first answer that it lacked
+	inputs     *inputs
+	apps       map[string]bool
+	listed     []Text // result of the function apps; nil if it was not called
+	queries    map[string]bool
+	missing    error // the first answer that it lacked
+	unanswered error // the first app that it has rendered without an answer
 }
 
 func newPass(in *inputs) *pass {
@@ -45,6 +47,10 @@ func (p *pass) functions(ctx context.Context) template.FuncMap {
 }
 
 var errNoCatalog = errors.New("no router is asked, because no template needed one at the start: start the command again")
+
+// newAppWait is how long a file waits for an app that a row or metadata has named anew. Then
+// the app counts as empty, so that one row cannot hold back the news of all other apps.
+const newAppWait = 3 * time.Second
 
 // await notes apps as used, and as missing unless they have an answer.
 func (p *pass) await(apps ...string) {
@@ -75,26 +81,35 @@ func (p *pass) appNames() ([]Text, error) {
 // view returns the answer about an app, and watches the app from now on.
 func (p *pass) view(name any) (catalog.View, error) {
 	in, app := p.inputs, raw(name)
+	_, literal := name.(string) // otherwise it is from a row or from metadata
 	if in.cfg.Catalog == nil {
 		return catalog.View{}, errNoCatalog
 	}
 	if err := fleet.App(app).Check(); err != nil {
-		if _, fromFleet := name.(Text); fromFleet { // one bad row must not stop the file
+		if !literal { // one bad row must not stop the file
 			err = nil
 		}
 		return catalog.View{}, err
 	}
-	if _, listed := slices.BinarySearch(p.listed, Text(app)); !listed {
-		if in.held[app] == nil {
-			release, err := in.cfg.Catalog.Hold(app)
-			if err != nil {
-				return catalog.View{}, err
-			}
-			in.held[app] = release
+	view, _ := in.cfg.Catalog.Lookup(app)
+	if _, listed := slices.BinarySearch(p.listed, Text(app)); listed {
+		return view, nil
+	}
+	held, ok := in.held[app]
+	if !ok {
+		release, err := in.cfg.Catalog.Hold(app)
+		if err != nil {
+			return catalog.View{}, err
 		}
+		held = heldApp{release, time.Now()}
+		in.held[app] = held
+	}
+	if !literal && in.complete && time.Since(held.since) >= newAppWait {
+		p.apps[app], p.unanswered = true, cmp.Or(p.unanswered, backend.Ready(in.cfg.Catalog, false, app))
+	} else {
 		p.await(app)
 	}
-	view, _ := in.cfg.Catalog.Lookup(app)
+	view, _ = in.cfg.Catalog.Lookup(app) // not older than what await saw
 	return view, nil
 }
 
@@ -111,6 +126,9 @@ type Endpoint struct {
 
 	metadata string
 }
+
+// Format prints the address. Without it, fmt would print the metadata without escapes.
+func (e Endpoint) Format(f fmt.State, _ rune) { fmt.Fprint(f, e.Address) }
 
 // Meta returns a value of the machine's metadata. A missing one, null and false are empty;
 // other values that are no strings are JSON.

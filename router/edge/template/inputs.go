@@ -22,14 +22,19 @@ type inputs struct {
 	cfg         Config
 	rowsChanged chan struct{} // of size 1: a query has news
 
-	held     map[string]func() // releases of the apps that the template names
-	queries  map[string]*query // by statement and arguments
-	last     *pass             // what the last rendering used
-	complete bool              // a rendering has had complete answers
+	held     map[string]heldApp // the apps that the template names
+	queries  map[string]*query  // by statement and arguments
+	last     *pass              // what the last rendering used
+	complete bool               // a rendering has had complete answers
+}
+
+type heldApp struct {
+	release func()
+	since   time.Time
 }
 
 func newInputs(cfg Config) *inputs {
-	return &inputs{cfg: cfg, rowsChanged: make(chan struct{}, 1), held: map[string]func(){}, queries: map[string]*query{}, last: &pass{}}
+	return &inputs{cfg: cfg, rowsChanged: make(chan struct{}, 1), held: map[string]heldApp{}, queries: map[string]*query{}, last: &pass{}}
 }
 
 // render returns the text of a template. If an answer is missing, the error is a
@@ -122,9 +127,9 @@ func (in *inputs) release(p *pass) {
 	if p.missing != nil && len(in.queries) < maxQueries {
 		return
 	}
-	for app, release := range in.held {
+	for app, held := range in.held {
 		if !p.apps[app] {
-			release()
+			held.release()
 			delete(in.held, app)
 		}
 	}

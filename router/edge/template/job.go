@@ -167,6 +167,8 @@ func (j *job) updateAlarm(now time.Time) {
 		err = j.explain(j.err)
 	} else if old := j.inputs.oldRows(now.Add(-waitAlarmAfter)); old != nil {
 		err = fmt.Errorf("template %s goes on with old rows: %w", j.file.From, old)
+	} else if app := j.inputs.last.unanswered; app != nil {
+		err = fmt.Errorf("template %s goes on without an app: %w", j.file.From, app)
 	}
 	if err == nil {
 		if j.err == nil && j.alarm.Swap(nil) != nil {

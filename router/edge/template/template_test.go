@@ -134,7 +134,7 @@ func TestATemplateMayBeSavedOnWindows(t *testing.T) {
 	}
 }
 
-var oneWord = regexp.MustCompile(`^[A-Za-z0-9._:/%-]*$`)
+var oneWord = regexp.MustCompile(`^([A-Za-z0-9._:/%][A-Za-z0-9._:/%-]*)?$`)
 
 func TestTextOfTheFleetStaysOneWordHoweverItIsPrinted(t *testing.T) {
 	const evil = "x\";\n} server { $a `b` #'"
@@ -145,7 +145,7 @@ func TestTextOfTheFleetStaysOneWordHoweverItIsPrinted(t *testing.T) {
 	}), healthy("iad", "b", "10.0.0.2; evil"))
 	f.Set(evil, healthy("iad", "a", "10.0.1.1"))
 	for _, action := range []string{
-		`.Machine`, `.Name`, `.Address`, `.Protocol`, `.Meta "text"`, `.Meta "object"`, `index (services "web") 1`, `index (split "#" .Protocol) 0`,
+		`.`, `printf "%+v" .`, `.Machine`, `.Name`, `.Address`, `.Protocol`, `.Meta "text"`, `.Meta "object"`, `index (services "web") 1`, `index (split "#" .Protocol) 0`,
 		`printf "%s-%v" .Machine .Protocol`, `print .Machine`, `slice .Protocol 0 4`, `or .Protocol "tcp"`, `len (endpoints .Protocol)`, `index apps 0`,
 	} {
 		if got := f.render(`{{range endpoints "web"}}{{` + action + `}}{{end}}`); got == "" || !oneWord.MatchString(got) {
@@ -160,8 +160,9 @@ func TestTextOfTheFleetStaysOneWordHoweverItIsPrinted(t *testing.T) {
 func FuzzText(f *testing.F) {
 	f.Add("a\";\n{{ $b }}\u0085\u2028\x7f😀%41")
 	f.Add("\xff\x00")
+	f.Add("-f:")
 	f.Fuzz(func(t *testing.T, text string) {
-		if got := fmt.Sprint(Text(text)); !oneWord.MatchString(got) {
+		if got := fmt.Sprint(Text(text)); !oneWord.MatchString(got) || strings.HasSuffix(got, ":") {
 			t.Errorf("printed as %q", got)
 		}
 		quoted, err := toJSON(Text(text))
@@ -227,6 +228,20 @@ func TestTheFirstFileWaitsForEveryRegion(t *testing.T) {
 	f.Set("db")
 	f.Set("new", healthy("iad", "a", "10.0.2.1"))
 	f.await("to", "db: 10.0.1.1:80;new: 10.0.2.1:80;web: 10.0.0.1:80;")
+}
+
+func TestAnAppThatAMachineNamesAndNobodyKnowsStopsNoFile(t *testing.T) {
+	f := start(t)
+	f.Set("web", healthy("iad", "a", "10.0.0.1"))
+	r := f.renderer(Config{}, `{{range endpoints "web"}}{{.IP}} {{len (endpoints (.Meta "peer"))}}{{end}}`, Spec{To: f.path("to")})
+	routertest.Run(t, r.Run)
+	f.await("to", "10.0.0.1 0")
+	f.Mute("denied")
+	f.Set("web", healthy("iad", "a", "10.0.0.2", func(m *regionv1.Machine) { m.Metadata = `{"peer": "denied"}` }))
+	f.await("to", "10.0.0.2 0")
+	routertest.Eventually(t, true, func() bool { return strings.Contains(strings.Join(r.Alarms(), ""), "app denied") })
+	f.Mute("")
+	routertest.Eventually(t, 0, func() int { return len(r.Alarms()) })
 }
 
 func TestWaitingIsAnAlarmOnlyIfItLasts(t *testing.T) {
@@ -338,6 +353,16 @@ func TestAfterAFailedReloadEvenTheOldTextIsReloaded(t *testing.T) {
 	for _, want := range []bool{true, false} {
 		if written, err := restarted.install(t.Context(), []byte("old"), nil); written != want || err != nil || read(to+".told") != "old" {
 			t.Errorf("written %v, %v; the proxy has %q", written, err, read(to+".told"))
+		}
+	}
+}
+
+func TestAFirstFileThatPassedItsCheckOutlivesABadOne(t *testing.T) {
+	to := filepath.Join(t.TempDir(), "to")
+	f := installer(to, "grep -q good TO", "false")
+	for _, text := range []string{"good", "bad"} {
+		if _, err := f.install(t.Context(), []byte(text), nil); err == nil || read(to) != "good" {
+			t.Errorf("after %s: file %q, error %v", text, read(to), err)
 		}
 	}
 }

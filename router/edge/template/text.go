@@ -8,9 +8,10 @@ import (
 )
 
 // Text is text that others wrote: a machine's id, a service's name, metadata, a value of SQL.
-// However a template prints it, it is one word without syntax in any configuration file: each
-// byte other than letters, digits and . _ - : / is written as %XX. Comparisons see the text
-// itself. The function json quotes it, and only the function raw gives it unchanged.
+// However a template prints it, it is at most one word: each byte other than letters, digits and
+// . _ - : / is written as %XX. So is a - at its start, which would be an option, and a : at its
+// end, which would be a key of YAML. Comparisons see the text itself. The function json quotes
+// it, and only the function raw gives it unchanged.
 type Text string
 
 func plain(r rune) bool {
@@ -19,12 +20,9 @@ func plain(r rune) bool {
 
 // String returns the escaped text.
 func (t Text) String() string {
-	if !strings.ContainsFunc(string(t), func(r rune) bool { return !plain(r) }) {
-		return string(t)
-	}
-	var b []byte
-	for _, c := range []byte(t) {
-		if plain(rune(c)) {
+	b := make([]byte, 0, 64)
+	for i, c := range []byte(t) {
+		if plain(rune(c)) && (c != '-' || i > 0) && (c != ':' || i < len(t)-1) {
 			b = append(b, c)
 		} else {
 			b = fmt.Appendf(b, "%%%02X", c)

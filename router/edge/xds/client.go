@@ -137,20 +137,20 @@ func (c *client) handle(req *discoveryv3.DiscoveryRequest) error {
 		return status.Error(codes.ResourceExhausted, err.Error())
 	}
 	switch {
-	case sub.nonce == "" || req.GetResponseNonce() != sub.nonce: // no reply to the response in hand
+	case sub.nonce == "" || req.GetResponseNonce() != sub.nonce: // no reply to the last response
 	case req.GetErrorDetail() == nil:
 		sub.ack()
 	default:
 		c.server.metrics.nacks.WithLabelValues(sub.plural).Inc()
-		first := len(sub.refused) == 0
-		if sub.nack(shorten(req.GetErrorDetail().GetMessage())); first {
+		before := len(sub.refused)
+		if sub.nack(shorten(req.GetErrorDetail().GetMessage())); len(sub.refused) > before {
 			c.server.cfg.Logger.Error("xDS client refuses a response", "client", c.name, "type", sub.plural, "names", sub.refusedNames(), "err", sub.reason)
 		}
 	}
 	return nil
 }
 
-// respond sends what the client lacks, for each type that has no response in hand.
+// respond sends what the client lacks, for each type whose last response has its reply.
 func (c *client) respond() error {
 	for _, t := range types {
 		sub := c.subscriptions[t.url]
@@ -175,7 +175,7 @@ func (c *client) respond() error {
 			c.paused = time.After(time.Duration(len(sub.wanted)) * pausePerName)
 		}
 		if endpoints := c.subscriptions[endpointType]; t.url == clusterType && endpoints != nil {
-			endpoints.resend(sub.inHand) // Envoy uses a changed cluster only once its endpoints come again
+			endpoints.resend(sub.lastNames) // Envoy uses a changed cluster only once its endpoints come again
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package xds
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -46,7 +47,7 @@ const maxServices = 16
 func (c *client) resources(sub *subscription, app string) map[string]proto.Message {
 	cfg := c.server.cfg
 	view, _ := cfg.Catalog.Lookup(app)
-	known := backend.Known(view) || view.Whole && sub.resources[app] != nil // the end of its last machine is news
+	known := backend.Known(view) || view.Whole && sub.resources[app] != nil // a client that has its machines must hear that the last one ended
 	var names []string
 	if w := sub.wanted[app]; w != nil {
 		names = slices.Clone(w.names)
@@ -68,14 +69,23 @@ func (c *client) resources(sub *subscription, app string) map[string]proto.Messa
 	return out
 }
 
-// clusterNames returns APP for the service http, and APP/SERVICE for the others whose names
-// are plain.
+// clusterNames returns APP for the service http, and APP/SERVICE for the others whose names are
+// plain. Of too many it returns those that most machines have.
 func clusterNames(app string, view catalog.View) []string {
-	names := []string{app}
-	for _, service := range backend.Services(view.Endpoints) {
-		if service != "http" && fleet.App(service).Check() == nil && len(names) <= maxServices {
-			names = append(names, app+"/"+service)
+	machines := map[string]int{}
+	for _, list := range [][]catalog.Endpoint{view.Endpoints, view.Unhealthy} {
+		for i := range list {
+			for _, service := range backend.Services(list[i : i+1]) {
+				if service != "http" && fleet.App(service).Check() == nil {
+					machines[service]++
+				}
+			}
 		}
+	}
+	services := slices.SortedFunc(maps.Keys(machines), func(a, b string) int { return cmp.Or(machines[b]-machines[a], cmp.Compare(a, b)) })
+	names := []string{app}
+	for _, service := range services[:min(len(services), maxServices)] {
+		names = append(names, app+"/"+service)
 	}
 	return names
 }
@@ -132,17 +142,17 @@ func (c *client) cluster(name string, view catalog.View) *clusterv3.Cluster {
 	return out
 }
 
-// usesHTTP2 reports whether every machine that has a service says that it speaks HTTP/2.
-func usesHTTP2(view catalog.View, selector backend.Selector) (uses bool) {
-	for i := range view.Endpoints {
-		if s, ok := selector.Of(&view.Endpoints[i]); ok {
-			if !strings.EqualFold(s.Name, "grpc") && !slices.Contains([]string{"grpc", "h2c", "http2"}, strings.ToLower(s.Protocol)) {
-				return false
-			}
-			uses = true
+// usesHTTP2 reports whether most machines that have a service say that it speaks HTTP/2.
+func usesHTTP2(view catalog.View, selector backend.Selector) bool {
+	lead := 0
+	for _, b := range append(backend.Select(view.Endpoints, selector), backend.Select(view.Unhealthy, selector)...) {
+		if strings.EqualFold(b.Service.Name, "grpc") || slices.Contains([]string{"grpc", "h2c", "http2"}, strings.ToLower(b.Service.Protocol)) {
+			lead++
+		} else {
+			lead--
 		}
 	}
-	return uses
+	return lead > 0
 }
 
 // endpoints returns the machines of a cluster. Each rank is a priority, and each region a

@@ -30,8 +30,8 @@ type subscription struct {
 	unsent    map[string]*anypb.Any          // by name; nil for one that is gone
 
 	responses int
-	nonce     string   // of the response in hand; empty if there is none
-	inHand    []string // names that this response changed
+	nonce     string   // of the last response; empty once the client has replied
+	lastNames []string // names that this response changed
 	refused   map[string]struct{}
 	reason    string   // of the last refusal
 	oneByOne  []string // names of a refused response that are still to be sent alone
@@ -189,20 +189,20 @@ func (s *subscription) update(build func(*subscription, string) map[string]proto
 
 // response returns the next response, or nil if the client lacks nothing.
 func (s *subscription) response() *discoveryv3.DiscoveryResponse {
-	s.inHand = slices.Sorted(maps.Keys(s.unsent))
+	s.lastNames = slices.Sorted(maps.Keys(s.unsent))
 	if len(s.oneByOne) > 0 {
 		if name := s.oneByOne[0]; s.unsent[name] != nil {
-			s.inHand = []string{name}
+			s.lastNames = []string{name}
 		}
 		s.oneByOne = s.oneByOne[1:]
 	}
-	if len(s.inHand) == 0 && (!s.whole || s.responses > 0) {
+	if len(s.lastNames) == 0 && (!s.whole || s.responses > 0) {
 		return nil
 	}
 	s.responses++
 	s.nonce = strconv.Itoa(s.responses)
 	resp := &discoveryv3.DiscoveryResponse{TypeUrl: s.url, VersionInfo: s.nonce, Nonce: s.nonce}
-	for _, name := range s.inHand {
+	for _, name := range s.lastNames {
 		if !s.whole {
 			resp.Resources = append(resp.Resources, s.unsent[name])
 		}
@@ -218,25 +218,25 @@ func (s *subscription) response() *discoveryv3.DiscoveryResponse {
 	return resp
 }
 
-// ack notes that the client has taken the response in hand.
+// ack notes that the client has taken the last response.
 func (s *subscription) ack() {
 	s.nonce = ""
 	if s.whole {
 		clear(s.refused)
 	}
-	for _, name := range s.inHand {
+	for _, name := range s.lastNames {
 		delete(s.refused, name)
 	}
 }
 
-// nack notes that the client has refused the response in hand. Its resources are not sent
+// nack notes that the client has refused the last response. Its resources are not sent
 // together again until they change.
 func (s *subscription) nack(reason string) {
 	s.nonce, s.reason = "", reason
-	for _, name := range s.inHand {
+	for _, name := range s.lastNames {
 		s.refused[name] = struct{}{}
 	}
-	if !s.whole && len(s.inHand) > 1 {
-		s.oneByOne = append(s.oneByOne, s.inHand...)
+	if !s.whole && len(s.lastNames) > 1 {
+		s.oneByOne = append(s.oneByOne, s.lastNames...)
 	}
 }

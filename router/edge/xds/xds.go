@@ -10,8 +10,8 @@
 //   - A proxy that has clusters from before gets a new list of them only once that is
 //     complete, because it would drop the missing ones.
 //   - A change of one app sends only the endpoints of that app.
-//   - A client has one response of each type in hand at a time. A slow one gets the latest
-//     state, and delays no other.
+//   - A client gets the next response of a type only after it has replied to the last one. So
+//     a slow one gets the latest state, and delays no other.
 //   - A response that a client refuses is logged once and raises an alarm. Its resources are
 //     sent again one by one, so that one bad app keeps no other from the client.
 package xds

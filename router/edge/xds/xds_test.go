@@ -151,7 +151,7 @@ func describe(m *endpointv3.ClusterLoadAssignment) string {
 	return text
 }
 
-// expect checks the next response, and leaves it in hand.
+// expect checks the next response, and does not reply.
 func (c *client) expect(url, want string) {
 	c.t.Helper()
 	if gotURL, got := c.next(); gotURL != url || got != want {
@@ -214,6 +214,22 @@ func TestEachPlainServiceIsACluster(t *testing.T) {
 	library.take(clusters, "web")
 	library.ask(endpoints, "web")
 	library.take(endpoints, "web: 0/iad 10.0.0.1:81")
+}
+
+func TestOneMachineTakesNoClusterAway(t *testing.T) {
+	r := routertest.Start(t)
+	calls := routertest.Serving(&regionv1.Service{Name: "rpc", Port: 81, Protocol: "h2c"})
+	var many []*regionv1.Service
+	for i := range 40 {
+		many = append(many, &regionv1.Service{Name: fmt.Sprint("a", i), Port: 90})
+	}
+	r.Set("web", healthy("iad", "a", "10.0.0.1", calls, routertest.Failing), healthy("iad", "b", "10.0.0.2", calls, routertest.Failing),
+		healthy("iad", "odd", "10.0.0.3", routertest.Serving(append(many, &regionv1.Service{Name: "rpc", Port: 81})...)))
+	c := start(t, r, false, "web").connect("envoy")
+	c.ask(clusters)
+	if _, got := c.next(); !strings.Contains(got, "web/rpc(h2)") || strings.Count(got, "web/") != 16 {
+		t.Error(got)
+	}
 }
 
 func TestAChangeSendsOnlyItsAppAndASlowClientGetsTheLatestState(t *testing.T) {

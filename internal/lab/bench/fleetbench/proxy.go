@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -89,7 +91,12 @@ func proxies(ctx context.Context, r *bench.Run) (err error) {
 		return err
 	}
 	slow := []proxy.Kind{proxy.HAProxy, proxy.Nginx, proxy.EnvoyFile, proxy.Traefik, proxy.HAProxyDNS, proxy.Caddy}
-	return withHost(slow, func(_ *proxy.Host, probes []probe) error { return c.measureSlow(ctx, r, probes) })
+	return withHost(slow, func(host *proxy.Host, probes []probe) error {
+		if err := c.measureSlow(ctx, r, probes); err != nil || host.Addr(proxy.Nginx) == "" {
+			return err
+		}
+		return c.measureDrain(ctx, r, host)
+	})
 }
 
 // probesOf returns a probe for each of the proxies that runs.
@@ -158,6 +165,45 @@ func (c *replacer) measureSlow(ctx context.Context, r *bench.Run, probes []probe
 	}
 	r.Note("figures by file and by a proxy's DNS are of all %d changes, with these proxies side by side. Files wait for 200 ms of quiet; the proxies ask DNS every %v", slowChanges, dnsRefresh)
 	return nil
+}
+
+// measureDrain drains a worker, and counts how often nginx is told to reload.
+func (c *replacer) measureDrain(ctx context.Context, r *bench.Run, host *proxy.Host) error {
+	const machines = 48
+	changes := make([]lab.Change, machines)
+	for i := range changes {
+		changes[i] = lab.Change{ID: fleet.MachineID(fmt.Sprint("drained-", i)), App: "web"}
+	}
+	count := func(file, word string) int {
+		text, _ := os.ReadFile(filepath.Join(host.Dir, string(proxy.Nginx), file))
+		return strings.Count(string(text), word)
+	}
+	settled := func(word string, want int) (reloads int, err error) {
+		err = await(ctx, "the file of nginx", func() error {
+			if got := count("firebreak.conf", word); got != want {
+				return fmt.Errorf("it has %q %d times", word, got)
+			}
+			return nil
+		})
+		err = errors.Join(err, pause(ctx, 3*time.Second)) // for reloads that follow
+		return count("reloads", "\n"), err
+	}
+	if err := c.world.Offer(ctx, 0, changes...); err != nil {
+		return err
+	}
+	before, err := settled("server 127.", machines+1)
+	if err != nil {
+		return err
+	}
+	if _, err := c.world.Daemon(c.world.Plan().In("iad")[0]).SetWorker(ctx, &regionv1.SetWorkerRequest{Draining: true, OnlyDraining: true}); err != nil {
+		return err
+	}
+	after, err := settled(" backup;", machines)
+	if err == nil && after == before {
+		err = errors.New("no reload was counted")
+	}
+	r.Count("reloads of nginx when a worker with 48 machines is drained", float64(after-before), "", bench.AtMost(1))
+	return err
 }
 
 // replace starts a machine and ends the one before. It returns the milliseconds until each

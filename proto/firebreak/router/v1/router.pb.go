@@ -752,8 +752,8 @@ type WatchHello struct {
 	Position []byte `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	// Also watch every app of the fleet, and each one that comes later. Once the
 	// present ones have their app_synced, the app "*" gets one, and another whenever
-	// its "complete" changes: it says whether an app may be missing. Older routers
-	// ignore this field.
+	// its "complete" changes: it says whether an app may be missing. The first
+	// message is a bookmark of "*", but from older routers, which ignore this field.
 	AllApps       bool `protobuf:"varint,4,opt,name=all_apps,json=allApps,proto3" json:"all_apps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1231,8 +1231,8 @@ func (*Bookmark) Descriptor() ([]byte, []int) {
 	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{13}
 }
 
-// AppLeft ends the watch of an app that the client has not added by name: no region
-// runs it. If it comes back, it begins like a new app.
+// AppLeft ends the watch of an app that the client has not added by name: it has
+// no machine, and no region reports it. If it comes back, it begins like a new app.
 type AppLeft struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
