@@ -40,7 +40,7 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 	id, _ := rpc.PeerID(ctx)
 	return &routerv1.EdgeReport{
 		Name: id.Name, Version: oneLine(r.GetVersion(), maxVersionBytes), Alarms: alarms.Texts(), AlarmKinds: alarms.Kinds(),
-		CertificateEndsUnixMs: r.GetCertificateEndsUnixMs(),
+		CertificateEndsUnixMs: r.GetCertificateEndsUnixMs(), NotReady: r.GetNotReady(),
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 // Report is what a proxy tells operators about itself.
 type Report struct {
 	Version         string
+	NotReady        bool      // it cannot route yet
 	CertificateEnds time.Time // zero if unknown
 	Alarms          []Alarm   // routers keep 16, and 1 KiB of each
 }
@@ -37,7 +38,7 @@ func (c *Client) SetReport(r Report) {
 func (r *Report) proto() *routerv1.EdgeReport {
 	const maxAlarms, maxText = 16, 1 << 10
 	valid := func(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxText)], "") } // or the stream would fail
-	out := &routerv1.EdgeReport{Version: valid(r.Version)}
+	out := &routerv1.EdgeReport{Version: valid(r.Version), NotReady: r.NotReady}
 	if !r.CertificateEnds.IsZero() {
 		out.CertificateEndsUnixMs = r.CertificateEnds.UnixMilli()
 	}

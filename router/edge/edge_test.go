@@ -85,6 +85,17 @@ func TestAnEdgeThatKnowsNothingIsNotReadyAndLeavesTheFileAlone(t *testing.T) {
 	}
 }
 
+func TestTheRouterHearsWhetherTheEdgeIsReady(t *testing.T) {
+	r := routertest.Start(t)
+	r.Mute("web")
+	cfg := config(t, r)
+	cfg.Apps = []string{"web"}
+	run(t, cfg)
+	routertest.Eventually(t, true, func() bool { return r.Report().GetNotReady() })
+	r.Mute("")
+	routertest.Eventually(t, false, func() bool { return r.Report().GetNotReady() })
+}
+
 func TestAFailedStartLeavesNoListener(t *testing.T) {
 	r := routertest.Start(t)
 	cfg := config(t, r)

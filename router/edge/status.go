@@ -49,7 +49,7 @@ func (e *Edge) report(ctx context.Context) error {
 	tick := time.NewTicker(reportEvery)
 	defer tick.Stop()
 	for {
-		r := catalog.Report{Version: e.cfg.Version, CertificateEnds: e.cfg.Identity.NotAfter()}
+		r := catalog.Report{Version: e.cfg.Version, NotReady: e.Ready() != nil, CertificateEnds: e.cfg.Identity.NotAfter()}
 		for _, a := range e.alarms() {
 			if a.Kind != trouble.NodeSilent { // it is over once a router gets the report
 				r.Alarms = append(r.Alarms, catalog.Alarm{Kind: string(a.Kind), Text: a.Text})

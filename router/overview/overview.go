@@ -380,7 +380,7 @@ func routerProcess(s *routerv1.StatusResponse) trouble.Process {
 func edgeProcesses(s *routerv1.StatusResponse) (out []trouble.Process) {
 	for _, e := range s.GetEdgeReports() {
 		out = append(out, trouble.Process{
-			Role: "edge", Name: e.GetName(), Answers: true, Ready: true,
+			Role: "edge", Name: e.GetName(), Answers: true, Ready: !e.GetNotReady(),
 			Alarms: trouble.ParseAlarms(e.GetAlarms(), e.GetAlarmKinds()), CertificateEnds: e.GetCertificateEndsUnixMs(),
 		})
 	}

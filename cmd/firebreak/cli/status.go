@@ -227,7 +227,7 @@ func withEdges(all []nodeStatus) []nodeStatus {
 func statusError(all []nodeStatus, found []trouble.Trouble) error {
 	var unready, missing []string
 	for _, s := range all {
-		if s.state != "stopped" && !(s.Answers && s.Ready) {
+		if s.state != "stopped" && s.Role != "edge" && !(s.Answers && s.Ready) {
 			unready = append(unready, nodePath(s.Region, cmp.Or(s.Name, s.Address)))
 		}
 	}
@@ -378,7 +378,7 @@ func (s *nodeStatus) fillRouter(r *routerpb.StatusResponse) {
 	s.Alarms, s.kinds, s.CertificateEnds = append(s.Alarms, r.GetAlarms()...), r.GetAlarmKinds(), r.GetCertificateEndsUnixMs()
 	for _, e := range r.GetEdgeReports() {
 		s.edges = append(s.edges, nodeStatus{
-			Role: "edge", Name: e.GetName(), Answers: true, Ready: true, Version: e.GetVersion(),
+			Role: "edge", Name: e.GetName(), Answers: true, Ready: !e.GetNotReady(), Version: e.GetVersion(),
 			Alarms: append([]string{}, e.GetAlarms()...), kinds: e.GetAlarmKinds(), CertificateEnds: e.GetCertificateEndsUnixMs(),
 		})
 	}

@@ -110,9 +110,7 @@ func (f templateFlags) config(args []string) (cfg template.Config, all template.
 
 func (e *env) runTemplates(ctx context.Context, f templateFlags, cfg template.Config, needs template.Needs) (err error) {
 	e.target.givenFlags = nil // a template may need a router and a node
-	if cfg.Stdout = e.out; !f.once {
-		cfg.Logger = slog.New(slog.NewTextHandler(e.err, nil))
-	}
+	cfg.Stdout, cfg.Logger = e.out, slog.New(slog.NewTextHandler(e.err, nil))
 	if needs.Catalog {
 		if cfg.Catalog, err = e.templateCatalog(f, cfg); err != nil {
 			return err
@@ -165,7 +163,10 @@ func (e *env) templateCatalog(f templateFlags, cfg template.Config) (*catalog.Cl
 	files := d.identity.Files()
 	own := catalog.Config{
 		Cert: files.Cert, Key: files.Key, CA: files.CA, Client: "firebreak template", Locality: f.locality,
-		AllApps: cfg.Apps.All(), Metadata: true, Logger: cfg.Logger,
+		AllApps: cfg.Apps.All(), Metadata: true,
+	}
+	if !f.once { // the error of one rendering says why no router answers
+		own.Logger = cfg.Logger
 	}
 	for _, r := range routers {
 		own.Routers = append(own.Routers, r.address)

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
@@ -26,6 +28,9 @@ func checkTemplates(f *config.Edge) (notes []string, err error) {
 	specs, err := Templates(f)
 	errs := []error{err}
 	for _, t := range specs {
+		if _, err := os.Stat(filepath.Dir(t.To)); err != nil {
+			notes = append(notes, "the directory of "+t.To+" is not on this host")
+		}
 		switch needs, err := template.Inspect(t.From); {
 		case errors.Is(err, fs.ErrNotExist):
 			notes = append(notes, "template "+t.From+" is not on this host")

@@ -4,8 +4,10 @@ import (
 	"context"
 	"net"
 	"path/filepath"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
@@ -28,12 +30,21 @@ func (s *session) startProxy(ctx context.Context) error {
 	return err
 }
 
-// sayProxy prints where the proxy answers. Browsers send every name below localhost to this
-// host.
-func (s *session) sayProxy(app fleet.App) {
-	_, port, _ := net.SplitHostPort(s.proxyHost.Addr(proxy.Kind(s.proxy)))
+// sayProxy prints where the proxy answers, once it has a machine of the app. Browsers send every
+// name below localhost to this host.
+func (s *session) sayProxy(ctx context.Context, app fleet.App) {
+	address := s.proxyHost.Addr(proxy.Kind(s.proxy))
+	_, port, _ := net.SplitHostPort(address)
 	dnsHost, dnsPort, _ := net.SplitHostPort(s.proxyHost.DNS)
+	s.say.sayf("%s listens on %s; its files and those of its edge are in %s", s.proxy, address, s.proxyHost.Dir)
+	for {
+		if _, err := proxy.Request(ctx, address, app); err == nil {
+			break
+		}
+		if backoff.Wait(ctx, 200*time.Millisecond) != nil {
+			return
+		}
+	}
+	s.say.sayf("ask the edge by DNS: dig @%s -p %s SRV %s.firebreak.internal", dnsHost, dnsPort, app)
 	s.say.sayf("open app %s through %s in a browser: http://%s.localhost:%s/", app, s.proxy, app, port)
-	s.say.sayf("  its files and those of its edge: %s", s.proxyHost.Dir)
-	s.say.sayf("  ask the edge by DNS: dig @%s -p %s SRV %s.firebreak.internal", dnsHost, dnsPort, app)
 }

@@ -191,20 +191,22 @@ func (s *session) settle(ctx context.Context) error {
 	return nil
 }
 
+// exampleApp returns the app that the printed commands ask for.
+func (s *session) exampleApp() fleet.App {
+	if s.rate == 0 && len(s.events) > 0 {
+		return s.events[0].App
+	}
+	return "web"
+}
+
 // sayReady prints commands to try.
 func (s *session) sayReady() {
 	plan, bin, hint := s.federation.Plan(), os.Args[0], ""
 	if s.given["data"] {
 		hint = " (with FIREBREAK_DEV=" + s.data + ")"
 	}
-	app := fleet.App("web")
-	if s.rate == 0 && len(s.events) > 0 {
-		app = s.events[0].App
-	}
+	app := s.exampleApp()
 	s.say.say("see all of it in a browser: http://" + plan.Of(lab.Router)[0].HTTP)
-	if s.proxyHost != nil {
-		s.sayProxy(app)
-	}
 	s.say.sayf("ready: %d regions with %d workers each, %d global nodes, %d routers", len(plan.Spec.Regions), plan.Spec.Workers, plan.Spec.Globals, plan.Spec.Routers)
 	s.say.say("try, in another terminal" + hint + ":")
 	for _, line := range []string{
@@ -252,6 +254,9 @@ func (s *session) feed(ctx context.Context) error {
 	}
 	if s.upgrades > 0 {
 		g.Go(func() error { return s.upgradeNodes(ctx) })
+	}
+	if s.proxyHost != nil {
+		g.Go(func() error { s.sayProxy(ctx, s.exampleApp()); return nil })
 	}
 	g.Go(func() error { return s.view(ctx) })
 	g.Go(func() error { return s.runScript(ctx) })

@@ -160,6 +160,9 @@ func unknownKeys(file string, missing *toml.StrictMissingError, into any) Proble
 		if near != "" {
 			text += fmt.Sprintf("; did you mean %q?", near)
 		}
+		if near == lastPart(key) && near != key {
+			text += " Move it above the first table"
+		}
 		out = append(out, Problem{File: file, Line: line, Column: column, Key: key, Text: text, Suggestion: near})
 	}
 	return out

@@ -110,6 +110,11 @@ func command(words ...string) string {
 	return strings.Join(words, " ")
 }
 
+// reload returns the command that sends the proxy a signal and waits for its reload.
+func (s *setup) reload(signal string) string {
+	return command("sh", s.write("reload.sh", s.example("reload")), signal, s.pidFile)
+}
+
 const haproxyUser = "    user haproxy\n    group haproxy\n" // only root could change to it
 
 func (s *setup) haproxy() {
@@ -118,7 +123,7 @@ func (s *setup) haproxy() {
 	s.args = []string{"-W", "-db", "-n", "1024", "-f", file, "-p", s.pidFile}
 	s.templates = []config.Template{{
 		From: s.write("haproxy.cfg.tmpl", s.example("haproxy", "bind :8080", "bind "+s.listen, haproxyUser, "")), To: file,
-		Check: command(s.program, "-c", "-f") + " {}", Reload: command("sh", s.write("reload.sh", s.example("haproxy-reload")), s.pidFile),
+		Check: command(s.program, "-c", "-f") + " {}", Reload: s.reload("USR2"),
 	}}
 }
 
@@ -145,7 +150,7 @@ http {
 	nginx := command(append([]string{s.program}, s.args...)...)
 	s.templates = []config.Template{{
 		From: s.write("nginx.conf.tmpl", s.example("nginx", "listen 8080", "listen "+s.listen)), To: filepath.Join(s.dir, "firebreak.conf"),
-		Check: nginx + " -t", Reload: nginx + " -s reload && date >>" + command(filepath.Join(s.dir, "reloads")),
+		Check: nginx + " -t", Reload: s.reload("HUP") + " && date >>" + command(filepath.Join(s.dir, "reloads")),
 	}}
 }
 

@@ -182,6 +182,7 @@ func TestAProblemOfATemplateHasTheLineOfItsOwnTable(t *testing.T) {
 		{"[[template]]\nfrom = \"c\"\nto = \"d\"\ntimeout = \"soon\"\n" + good, 3, "template[2].timeout"},
 		{"[[template]]\nfrom = \"~/c\"\nto = \"d\"\n", 1, "write the whole path"},
 		{"relaod = \"true\"\n", 0, `did you mean "template.reload"?`},
+		{"partial = true\n", 0, "Move it above the first table"},
 		{"check = [\"nginx\", \"-t\"]\n", 0, "want a string"},
 	} {
 		_, err := config.Parse(config.RoleEdge, "f.toml", []byte(head+c.text))

@@ -24,6 +24,7 @@ type file struct {
 	Spec
 	turn    chan struct{} // held during a change; shared by files with one check command, which may read them all
 	printed []byte        // the last text for Stdout
+	stamp   string        // stampOf the file after the last install
 }
 
 // install makes text the content of the file, and has the proxy take it. It reports whether
@@ -37,6 +38,7 @@ func (f *file) install(ctx context.Context, text []byte, stdout io.Writer) (writ
 		_, err := stdout.Write(text)
 		return true, err
 	}
+	defer func() { f.stamp = stampOf(f.To) }()
 	c, err := f.open()
 	if err != nil || c.existed && !c.unfinished && bytes.Equal(c.old, text) {
 		return false, err

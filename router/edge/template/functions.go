@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"text/template"
 	"time"
@@ -23,8 +25,9 @@ type pass struct {
 	apps       map[string]bool
 	listed     []Text // result of the function apps; nil if it was not called
 	queries    map[string]bool
-	missing    error // the first answer that it lacked
-	unanswered error // the first app that it has rendered without an answer
+	missing    error    // the first answer that it lacked
+	unanswered error    // the first app that it has rendered without an answer
+	hints      []string // why lists of endpoints are empty
 }
 
 func newPass(in *inputs) *pass {
@@ -41,6 +44,8 @@ func (p *pass) functions(ctx context.Context) template.FuncMap {
 		"json":      toJSON,
 		"raw":       raw,
 		"split":     split,
+		"matches":   matches,
+		"int":       toInt,
 		"env":       os.Getenv,
 		"hostname":  os.Hostname,
 	}
@@ -154,6 +159,13 @@ func (p *pass) endpoints(app any, service ...any) ([]Endpoint, error) {
 	}
 	view, err := p.view(app)
 	backends := backend.Select(view.Endpoints, selector)
+	if name, literal := app.(string); literal && len(backends) == 0 { // perhaps a typing error
+		if view.Complete && len(view.Endpoints) == 0 {
+			p.hints = append(p.hints, "app "+name+" has no machine")
+		} else if len(view.Endpoints) > 0 {
+			p.hints = append(p.hints, fmt.Sprintf("app %s has no service %q; it has %v", name, selector.Names[0], texts(backend.Services(view.Endpoints))))
+		}
+	}
 	rank := func(b backend.Backend) int { return backend.Rank(b.Endpoint, p.inputs.cfg.Catalog.Locality()) }
 	out := make([]Endpoint, len(backends))
 	for i, b := range backends {
@@ -192,6 +204,19 @@ func split(separator string, text any) []Text {
 		}
 	}
 	return texts(parts)
+}
+
+// matches reports whether a whole text fits a regular expression.
+func matches(pattern string, text any) (bool, error) {
+	return regexp.MatchString(`\A(?:`+pattern+`)\z`, raw(text))
+}
+
+// toInt returns the whole number in a text, or standard if it has none.
+func toInt(standard int, text any) int {
+	if n, err := strconv.Atoi(raw(text)); err == nil {
+		return n
+	}
+	return standard
 }
 
 func texts(list []string) []Text {

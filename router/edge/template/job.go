@@ -7,8 +7,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -16,7 +18,7 @@ import (
 )
 
 const (
-	pollEvery      = time.Second      // between two looks at the template's file
+	pollEvery      = time.Second      // between two looks at the template and its file
 	waitAlarmAfter = 10 * time.Second // of waiting for answers
 )
 
@@ -33,6 +35,7 @@ type job struct {
 	// Owned by run or once.
 	inputs   *inputs
 	cursor   catalog.Cursor
+	hints    []string  // of the last text; they are logged
 	err      error     // of the last update
 	errSince time.Time // when the updates began to fail
 }
@@ -52,7 +55,7 @@ func (j *job) run(ctx context.Context) {
 	defer due.Stop()
 	var changes batch
 	note := func() { due.Reset(changes.add(time.Now())) }
-	for stamp := stampOf(j.file.From); ; {
+	for from := stampOf(j.file.From); ; {
 		changed := j.catalogChanged()
 		if j.takeChanges() {
 			note()
@@ -64,8 +67,8 @@ func (j *job) run(ctx context.Context) {
 		case <-j.inputs.rowsChanged:
 			note()
 		case <-poll.C:
-			if now := stampOf(j.file.From); now != stamp {
-				stamp = now
+			if newFrom, newTo := stampOf(j.file.From), stampOf(j.file.To); newFrom != from || newTo != j.file.stamp {
+				from, j.file.stamp = newFrom, newTo
 				note()
 			}
 			j.updateAlarm(time.Now())
@@ -116,6 +119,12 @@ func (j *job) update(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	for _, hint := range j.inputs.last.hints {
+		if !slices.Contains(j.hints, hint) {
+			j.cfg.Logger.Warn("template has no endpoints", "from", j.file.From, "because", hint)
+		}
+	}
+	j.hints = j.inputs.last.hints
 	written, err := j.file.install(ctx, text, j.cfg.Stdout)
 	if err != nil {
 		return err
@@ -179,9 +188,14 @@ func (j *job) updateAlarm(now time.Time) {
 	}
 	text := err.Error()
 	j.metrics.failing.Set(1)
-	if before := j.alarm.Swap(&text); before == nil || *before != text {
+	if before := j.alarm.Swap(&text); before == nil || withoutDigits(*before) != withoutDigits(text) {
 		j.cfg.Logger.Error("template needs attention", "from", j.file.From, "to", j.file.To, "err", err)
 	}
+}
+
+// withoutDigits removes the process ids and times from the output of a command.
+func withoutDigits(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
 }
 
 // explain adds the names of the files to an error, and the remedy for a partial answer.

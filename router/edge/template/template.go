@@ -141,7 +141,7 @@ func (r *Renderer) Alarms() (out []string) {
 func (r *Renderer) Ready() error {
 	for _, j := range r.jobs {
 		if !j.wasCurrent.Load() {
-			return fmt.Errorf("%s is not written yet", j.file.To)
+			return fmt.Errorf("%s is not up to date yet", j.file.To)
 		}
 	}
 	return nil

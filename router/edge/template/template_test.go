@@ -97,10 +97,11 @@ func TestFunctionsGiveAppsEndpointsAndMetadata(t *testing.T) {
 	t.Setenv("WORD", "a b")
 	for text, want := range map[string]string{
 		addresses: "starts:;web: 10.0.0.1:80 [fd00::2]:80;",
-		`{{range endpoints "web"}}{{.Machine}} {{.Region}} {{.Locality}} {{.IP}} {{.Port}} {{.Backup}};{{end}}`:                                            "near iad near 10.0.0.1 80 false;far ams far fd00::2 80 true;",
-		`{{services "web"}} {{range endpoints "web" "admin"}}{{.Port}}{{end}} {{range endpoints "web" "dns/udp"}}{{.Port}}{{end}}`:                         "[admin http] 81 53",
-		`{{with index (endpoints "web") 0}}{{.Meta "hosts" | split ","}} {{.Meta "weight"}} [{{.Meta "off"}}{{.Meta "none"}}] {{eq .Region "iad"}}{{end}}`: "[a.example b.example] 5 [] true",
-		`{{len (endpoints "absent")}} {{env "WORD"}} {{apps | json}}`:                                                                                      `0 a b ["starts","web"]`,
+		`{{range endpoints "web"}}{{.Machine}} {{.Region}} {{.Locality}} {{.IP}} {{.Port}} {{.Backup}};{{end}}`:                                               "near iad near 10.0.0.1 80 false;far ams far fd00::2 80 true;",
+		`{{services "web"}} {{range endpoints "web" "admin"}}{{.Port}}{{end}} {{range endpoints "web" "dns/udp"}}{{.Port}}{{end}}`:                            "[admin http] 81 53",
+		`{{with index (endpoints "web") 0}}{{.Meta "hosts" | split ","}} {{.Meta "weight"}} [{{.Meta "off"}}{{.Meta "none"}}] {{eq .Region "iad"}}{{end}}`:    "[a.example b.example] 5 [] true",
+		`{{with index (endpoints "web") 0}}{{.Meta "weight" | int 1}} {{.Meta "hosts" | int 1}}{{end}} {{matches "[a-z*.]+" "*.a"}} {{matches "a|b" "a\nb"}}`: "5 1 true false",
+		`{{len (endpoints "absent")}} {{env "WORD"}} {{apps | json}}`:                                                                                         `0 a b ["starts","web"]`,
 	} {
 		if got := f.render(text); got != want {
 			t.Errorf("%s:\ngot  %s\nwant %s", text, got, want)
@@ -201,6 +202,11 @@ func TestOnlyAnotherTextIsWrittenAndReloaded(t *testing.T) {
 	f.await("reloads", "48 0 ")
 	write(t, f.path("from"), "edited")
 	f.await("reloads", "48 0 edited")
+	routertest.Eventually(t, 3.0, func() float64 { return testutil.ToFloat64(r.jobs[0].metrics.written) })
+	if err := os.Remove(f.path("to")); err != nil {
+		t.Fatal(err)
+	}
+	f.await("reloads", "48 0 editededited")
 }
 
 func TestTheFirstFileWaitsForEveryRegion(t *testing.T) {

@@ -186,7 +186,11 @@ func (c *client) respond() error {
 func (c *client) withholds(clusters *subscription) bool {
 	cfg := c.server.cfg
 	c.waitsFor = nil
-	if clusters.wildcard && clusters.responses == 0 && (clusters.hadVersion || len(clusters.resources) == 0) {
+	switch {
+	case !clusters.wildcard || clusters.responses > 0:
+	case len(cfg.Apps) == 0 && len(clusters.wanted) == 0:
+		c.waitsFor = errors.New(`the key apps is empty: name the apps for this proxy, or "*" for all`)
+	case clusters.hadVersion || len(clusters.resources) == 0:
 		c.waitsFor = backend.Ready(cfg.Catalog, clusters.hadVersion && !cfg.Partial, cfg.Apps...)
 	}
 	return c.waitsFor != nil
@@ -199,12 +203,12 @@ func (c *client) updateAlarms() {
 			alarms = append(alarms, fmt.Sprintf("xDS client %q refuses the %s of %s, and keeps its old ones: %s", c.name, t.plural, sub.refusedNames(), sub.reason))
 		}
 	}
-	if wait, ok := errors.AsType[*backend.WaitError](c.waitsFor); ok && c.overdue {
+	if c.waitsFor != nil && c.overdue {
 		remedy := ""
-		if wait.Partial {
+		if wait, ok := errors.AsType[*backend.WaitError](c.waitsFor); ok && wait.Partial {
 			remedy = "; to go on without the silent region, set partial = true"
 		}
-		alarms = append(alarms, fmt.Sprintf("xDS client %q gets no list of clusters, and keeps its old one: %v%s", c.name, wait, remedy))
+		alarms = append(alarms, fmt.Sprintf("xDS client %q gets no list of clusters, and keeps its old one: %v%s", c.name, c.waitsFor, remedy))
 	}
 	c.alarms.Store(&alarms)
 }

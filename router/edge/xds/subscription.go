@@ -24,6 +24,7 @@ type subscription struct {
 	wildcard bool               // it wants all resources
 	wanted   map[string]*wanted // by app; nil before the first request
 	named    uint64             // hash of the names in its last request
+	warned   bool               // an invalid name was logged
 
 	dirty     map[string]struct{}            // apps whose resources may have changed
 	resources map[string]map[string]resource // by app and name, as the client has or gets them
@@ -61,6 +62,11 @@ func splitName(name string) (app, service string) {
 	return app, service
 }
 
+func isInvalid(name string) bool {
+	app, _ := splitName(name)
+	return name != "*" && fleet.App(app).Check() != nil
+}
+
 // request takes the names of a request. No names mean all resources, until the client has
 // named one.
 func (s *subscription) request(names []string, cfg Config) error {
@@ -71,6 +77,10 @@ func (s *subscription) request(names []string, cfg Config) error {
 	first := s.wanted == nil
 	if !first && hash == s.named {
 		return nil
+	}
+	if i := slices.IndexFunc(names, isInvalid); i >= 0 && !s.warned {
+		s.warned = true
+		cfg.Logger.Warn("xDS client asks for a name that no app can have: want APP or APP/SERVICE, in lower case and without a port", "type", s.plural, "name", shorten(names[i]))
 	}
 	was := s.wildcard
 	s.named, s.wildcard = hash, s.whole && (first && len(names) == 0 || slices.Contains(names, "*"))

@@ -57,9 +57,14 @@ func start(t *testing.T, r *routertest.Router, partial bool, known ...string) *f
 	for _, app := range known {
 		routertest.Located(t, f.catalog, app)
 	}
+	return serve(f, xds.Config{Apps: []string{"*"}, Partial: partial})
+}
+
+func serve(f *fixture, cfg xds.Config) *fixture {
+	t := f.t
+	cfg.Listen, cfg.Catalog, cfg.Logger = "127.0.0.1:0", f.catalog, slog.New(slog.NewTextHandler(f, nil))
 	var err error
-	f.server, err = xds.Open(xds.Config{Listen: "127.0.0.1:0", Apps: []string{"*"}, Partial: partial, Catalog: f.catalog, Logger: slog.New(slog.NewTextHandler(f, nil))})
-	if err != nil {
+	if f.server, err = xds.Open(cfg); err != nil {
 		t.Fatal(err)
 	}
 	routertest.Run(t, f.server.Run)
@@ -326,6 +331,14 @@ func TestARefusalIsToldOnceByNameAndKeepsNoOtherAppBack(t *testing.T) {
 	r.Set("bad", healthy("iad", "a", "10.0.0.2"))
 	c.await(endpoints, "bad: 0/iad 10.0.0.2:80")
 	routertest.Eventually(t, "", alarms)
+}
+
+func TestAnEdgeWithoutAppsTakesNoClusterAway(t *testing.T) {
+	r := routertest.Start(t)
+	c, _ := r.Catalog(catalog.Config{})
+	envoy := serve(&fixture{t: t, catalog: c}, xds.Config{}).connect("envoy")
+	envoy.send(&discoveryv3.DiscoveryRequest{TypeUrl: clusters, VersionInfo: "17"})
+	envoy.nothingWaits()
 }
 
 func TestDeltaIsRefusedWithTheRemedy(t *testing.T) {

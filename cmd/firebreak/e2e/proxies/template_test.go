@@ -1,9 +1,11 @@
 package proxies
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -69,6 +71,8 @@ func TestTheCommandRendersAppsAndRowsAndOutlivesTheirNodes(t *testing.T) {
 	w.contains(once("apps:-"), "db=1 web=2 (exit 0)")
 	w.contains(once("apps:-", "--apps", "web,absent"), "absent=0 web=2 (exit 0)")
 	w.contains(once("rows:-", "--node", "iad/iad-1"), "b%3B a (exit 0)")
+	w.write("typo", `{{endpoints "web" "htpp"}}`)
+	w.contains(once("typo:-"), "htpp", "it has [http]", "(exit 0)")
 	w.write("wrong", `{{sql "SELECT colour FROM fleet_current"}}`)
 	w.contains(once("wrong:-", "--socket", socket), "no such column: colour", "(exit 1)")
 	w.write("broken", `{{range apps}}`)
@@ -146,6 +150,8 @@ func TestABadTemplateIsToldAtEveryDoorAndBadNamesStayText(t *testing.T) {
 		}
 		return routes()
 	})
+	w.write("nginx/nginx.conf.tmpl", good+"server { listen "+w.host.Admin+"; }\n") // the check passes, and the port is taken
+	w.contains(status, to, "no new worker")
 	w.write("nginx/nginx.conf.tmpl", good)
 	w.eventually(func() string {
 		if text := status(); strings.Contains(text, "NEEDS ATTENTION") && strings.Contains(text, "template") || !strings.Contains(text, proxy.EdgeName) {
@@ -191,16 +197,30 @@ func TestDevStartsAProxyForABrowser(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dev := func(kind, path string) ([]byte, error) {
+	dev := func(kind, path string) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), binary, "dev", "--data", filepath.Join(t.TempDir(), "dev"), "--edge", kind,
-			"--regions", "iad", "--workers", "1", "--globals", "1", "--requests", "off", "--exit-after", "2s")
+			"--regions", "iad", "--workers", "1", "--globals", "1", "--requests", "off", "--report", "report.json", "--exit-after", "2m")
 		cmd.Dir, cmd.Env = t.TempDir(), []string{"PATH=" + path}
-		return cmd.CombinedOutput()
+		return cmd
 	}
-	if out, err := dev("haproxy", os.Getenv("PATH")); err != nil || !bytes.Contains(out, []byte("in a browser: http://web.localhost:")) || !bytes.Contains(out, []byte("ok      proxy haproxy")) {
+	if out, err := dev("envoy", "/nowhere").CombinedOutput(); err == nil || !bytes.Contains(out, []byte("envoy is not installed")) {
 		t.Errorf("%v:\n%s", err, out)
 	}
-	if out, err := dev("envoy", "/nowhere"); err == nil || !bytes.Contains(out, []byte("envoy is not installed")) {
-		t.Errorf("%v:\n%s", err, out)
+	cmd, checks := dev("haproxy", os.Getenv("PATH")), &bytes.Buffer{}
+	cmd.Stdout = checks
+	progress, err := cmd.StderrPipe()
+	if err = errors.Join(err, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	opened := errors.New("dev has printed no address")
+	for lines := bufio.NewScanner(progress); lines.Scan(); {
+		t.Log(lines.Text())
+		if _, port, found := strings.Cut(lines.Text(), "in a browser: http://web.localhost:"); found {
+			_, opened = proxy.Request(t.Context(), "127.0.0.1:"+strings.TrimSuffix(port, "/"), "web")
+			_ = cmd.Process.Signal(os.Interrupt) // with --report, it checks itself before it ends
+		}
+	}
+	if err := errors.Join(opened, cmd.Wait()); err != nil || !strings.Contains(checks.String(), "ok      proxy haproxy") {
+		t.Errorf("%v:\n%s", err, checks)
 	}
 }

@@ -825,6 +825,7 @@ type EdgeReport struct {
 	Alarms                []string               `protobuf:"bytes,3,rep,name=alarms,proto3" json:"alarms,omitempty"`                           // the router keeps 16, and 1 KiB of each
 	AlarmKinds            []string               `protobuf:"bytes,4,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"` // of each alarm, in their order
 	CertificateEndsUnixMs int64                  `protobuf:"varint,5,opt,name=certificate_ends_unix_ms,json=certificateEndsUnixMs,proto3" json:"certificate_ends_unix_ms,omitempty"`
+	NotReady              bool                   `protobuf:"varint,6,opt,name=not_ready,json=notReady,proto3" json:"not_ready,omitempty"` // it cannot serve its proxy yet
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -892,6 +893,13 @@ func (x *EdgeReport) GetCertificateEndsUnixMs() int64 {
 		return x.CertificateEndsUnixMs
 	}
 	return 0
+}
+
+func (x *EdgeReport) GetNotReady() bool {
+	if x != nil {
+		return x.NotReady
+	}
+	return false
 }
 
 type WatchAck struct {
@@ -2169,7 +2177,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
 	"\x04ring\x18\x02 \x01(\tR\x04ring\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\fR\bposition\x12\x19\n" +
-	"\ball_apps\x18\x04 \x01(\bR\aallApps\"\xac\x01\n" +
+	"\ball_apps\x18\x04 \x01(\bR\aallApps\"\xc9\x01\n" +
 	"\n" +
 	"EdgeReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -2177,7 +2185,8 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06alarms\x18\x03 \x03(\tR\x06alarms\x12\x1f\n" +
 	"\valarm_kinds\x18\x04 \x03(\tR\n" +
 	"alarmKinds\x127\n" +
-	"\x18certificate_ends_unix_ms\x18\x05 \x01(\x03R\x15certificateEndsUnixMs\"&\n" +
+	"\x18certificate_ends_unix_ms\x18\x05 \x01(\x03R\x15certificateEndsUnixMs\x12\x1b\n" +
+	"\tnot_ready\x18\x06 \x01(\bR\bnotReady\"&\n" +
 	"\bWatchAck\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\fR\bposition\"\xed\x04\n" +
 	"\rWatchResponse\x12\x10\n" +
