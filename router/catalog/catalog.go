@@ -199,20 +199,20 @@ func New(cfg Config) (*Client, error) {
 // takes no lock and allocates nothing.
 func (c *Client) Lookup(app string) (view View, known bool) {
 	e, stale := c.table.get(app), c.table.stale.Load()
-	switch {
-	case e == nil && stale == 0:
-		return View{}, false
-	case e == nil:
-		return View{Age: age(stale)}, false
+	if e != nil {
+		view.Endpoints, view.Idle = e.endpoints, e.idle
+		view.Complete, view.Whole, view.Covered, view.WasCovered = e.complete, e.whole, e.covered, e.wasCovered
+		if e.unhealthy != nil {
+			view.Unhealthy = *e.unhealthy
+		}
+		if e.stale != 0 {
+			view.Age = age(e.stale)
+		}
 	}
-	view = View{Endpoints: e.endpoints, Complete: e.complete, Whole: e.whole, Idle: e.idle, Covered: e.covered, WasCovered: e.wasCovered}
-	if e.unhealthy != nil {
-		view.Unhealthy = *e.unhealthy
+	if stale != 0 { // only outdated answers read the clock
+		view.Complete, view.Covered, view.Age = false, false, max(view.Age, age(stale))
 	}
-	if stale != 0 || e.stale != 0 {
-		view.Complete, view.Covered, view.Age = e.complete && stale == 0, e.covered && stale == 0, oldest(stale, e.stale)
-	}
-	return view, true
+	return view, e != nil
 }
 
 // Apps returns the names of all apps of which something is known, sorted.
@@ -224,15 +224,6 @@ func (c *Client) Apps() []string {
 
 // Locality returns Config.Locality.
 func (c *Client) Locality() string { return c.cfg.Locality }
-
-// oldest returns the greater of two ages. Lookup calls it only for outdated answers, so
-// that the others read no clock.
-func oldest(all, part int64) time.Duration {
-	if all == 0 || part != 0 && part < all {
-		return age(part)
-	}
-	return age(all)
-}
 
 var errNoRouter = errors.New("no router has answered yet")
 
