@@ -61,6 +61,9 @@ func jsonKeys(typ reflect.Type) []string {
 	var out []string
 	for i := range typ.NumField() {
 		f := typ.Field(i)
+		if !f.IsExported() && !f.Anonymous { // JSON leaves it out
+			continue
+		}
 		if key, _, _ := strings.Cut(f.Tag.Get("json"), ","); key != "" {
 			out = append(out, key)
 		}

@@ -217,8 +217,8 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 	}
 
 	var hell strings.Builder
-	for _, id := range wild {
-		line, _ := json.Marshal(map[string]any{"id": id, "app": "hell", "image": id, "metadata": map[string]string{"text": strings.Repeat("</pre><b>", 400)}})
+	for _, id := range wild { // with an address: an app without any is an alarm after a minute
+		line, _ := json.Marshal(map[string]any{"id": id, "app": "hell", "addresses": []string{"127.0.0.1"}, "image": id, "metadata": map[string]string{"text": strings.Repeat("</pre><b>", 400)}})
 		hell.Write(append(line, '\n'))
 	}
 	file := filepath.Join(t.TempDir(), "hell.ndjson")

@@ -10,7 +10,8 @@ newest() { pgrep -n -P "$master" || true; }
 before=$(newest)
 for _ in 1 2 3; do
   kill -"$1" "$master"
-  for _ in $(seq 50); do
+  end=$(($(date +%s) + 6))
+  while [ "$(date +%s)" -lt "$end" ]; do
     now=$(newest)
     if [ -n "$now" ] && [ "$now" != "$before" ]; then exit 0; fi
     sleep 0.1
