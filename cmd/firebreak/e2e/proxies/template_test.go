@@ -151,7 +151,7 @@ func TestABadTemplateIsToldAtEveryDoorAndBadNamesStayText(t *testing.T) {
 		return routes()
 	})
 	w.write("nginx/nginx.conf.tmpl", good+"server { listen "+w.host.Admin+"; }\n") // the check passes, and the port is taken
-	w.contains(status, to+": reload ")
+	w.contains(status, to, "no new worker")
 	w.write("nginx/nginx.conf.tmpl", good)
 	w.eventually(func() string {
 		if text := status(); strings.Contains(text, "NEEDS ATTENTION") && strings.Contains(text, "template") || !strings.Contains(text, proxy.EdgeName) {
