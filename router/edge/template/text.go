@@ -9,9 +9,9 @@ import (
 
 // Text is text that others wrote: a machine's id, a service's name, metadata, a value of SQL.
 // However a template prints it, it is at most one word: each byte other than letters, digits and
-// . _ - : / is written as %XX. So is a - at its start, which would be an option, and a : at its
-// end, which would be a key of YAML. Comparisons see the text itself. The function json quotes
-// it, and only the function raw gives it unchanged.
+// . _ - : / is written as %XX. A leading - and a trailing : are escaped too, because they would
+// make an option or a key of YAML. Comparisons see the text itself. The function json quotes it,
+// and only the function raw gives it unchanged.
 type Text string
 
 func plain(r rune) bool {
