@@ -30,6 +30,7 @@ type Config struct {
 	Routers       []string         // host:port of the other routers' gRPC, whose status is shown too
 	Network       network.Network  // nil means the host's network
 	Control       string           // control file; empty means none
+	NoCanary      bool             // send each change to all proxies at once
 	Version       string
 	Logger        *slog.Logger             // nil discards
 	Registry      *prometheus.Registry     // nil leaves metrics unregistered

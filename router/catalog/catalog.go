@@ -32,6 +32,13 @@
 // Transport does all this for a proxy: it sends a request to a machine, and to the next one
 // if the first cannot be reached.
 //
+// # Canaries
+//
+// A router sends each change to one proxy first, and to the others once that proxy has
+// answered that it lives on. The catalog answers after it has installed the change. That
+// notices only a crash in the catalog's own work; set Config.Alive to protect the rest of
+// the proxy. Give each proxy a certificate of its own: those that share one count as one.
+//
 // It guarantees:
 //
 //   - A lookup takes no lock and allocates nothing.
@@ -43,6 +50,7 @@
 package catalog
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -75,6 +83,15 @@ type Config struct {
 	Metadata bool                  // keep the machines' metadata, for Endpoint.Metadata
 	Logger   *slog.Logger          // nil discards
 	Metrics  prometheus.Registerer // nil leaves metrics unregistered
+
+	// Alive checks that the proxy works with everything that Lookup shows, for example by one
+	// request through itself. It must not depend on a machine that answers. It is called
+	// after changes for which this proxy is the canary, and every 10 s, one call at a time.
+	// If it hangs or fails, the change does not go to the other proxies. A late return still
+	// counts, so ctx ends only with the connection. Nil checks nothing.
+	Alive       func(ctx context.Context) error
+	AliveWithin time.Duration // for a round trip to the router and Alive; zero means 250 ms, and 5 s is the most
+	NoCanary    bool          // never get a change first: for programs that are no proxies
 }
 
 func (c Config) validate() error {
@@ -87,6 +104,9 @@ func (c Config) validate() error {
 		errs = append(errs, errors.New("want the files Cert, Key and CA, or TLS, not both"))
 	case c.TLS == nil && (c.Cert == "" || c.Key == "" || c.CA == ""):
 		errs = append(errs, errors.New("want the files Cert, Key and CA, or TLS"))
+	}
+	if c.AliveWithin < 0 || c.AliveWithin > maxAliveWithin {
+		errs = append(errs, fmt.Errorf("AliveWithin is %v: want at most %v, or zero for the default", c.AliveWithin, maxAliveWithin))
 	}
 	return errors.Join(errs...)
 }
@@ -132,7 +152,7 @@ type View struct {
 	Age       time.Duration // age of the oldest part of the answer; zero if everything is current
 	Complete  bool          // every region is accounted for; if there are no endpoints, the app has no machine
 	Whole     bool          // every region has answered once, or did not answer in time: see Wait
-	Idle      uint32        // number of current machines that get no traffic: they are starting or stopping, fail their checks or have no address
+	Idle      uint32        // number of current machines that get no traffic: they are starting or stopping, fail their checks, have no address, or the router holds them
 
 	Covered    bool       // every region is accounted for; unlike Complete, also if all machines are idle
 	WasCovered bool       // Covered was true once, or the answer is from the last-good file
@@ -153,6 +173,7 @@ type Client struct {
 	identity *identity.Source // nil if Config.TLS was given
 	wanted   *wanted
 	reported chan struct{} // of size 1: report has changed
+	checking chan struct{} // of size 1: full during a call of Config.Alive, which may outlast its connection
 
 	changes changeLog
 	changed atomic.Pointer[chan struct{}] // closed at the next change
@@ -184,7 +205,8 @@ func New(cfg Config) (*Client, error) {
 	cfg = cfg.withDefaults()
 	c := &Client{
 		cfg: cfg, metrics: newMetrics(cfg.Metrics), table: newTable(), identity: source,
-		wanted: newWanted(), reported: make(chan struct{}, 1), core: core.New(cfg.Locality), staleSince: time.Now(),
+		wanted: newWanted(), reported: make(chan struct{}, 1), checking: make(chan struct{}, 1),
+		core: core.New(cfg.Locality), staleSince: time.Now(),
 	}
 	c.core.KeepMetadata = cfg.Metadata
 	first := make(chan struct{})

@@ -37,8 +37,11 @@ func (c *Client) Run(ctx context.Context) error {
 	g.Go(func() error { return c.write(files) })
 	g.Go(func() error {
 		defer close(files)
-		defer func() { c.offerFile(files) }()
-		return c.follow(ctx, files)
+		err := c.follow(ctx, files)
+		if !c.core.OnTrial() {
+			offerFile(files, c.encode())
+		}
+		return err
 	})
 	return g.Wait()
 }
@@ -89,6 +92,9 @@ func (c *Client) session(ctx context.Context, addr string, files chan []byte) er
 		return fmt.Errorf("dial: %w", err)
 	}
 	defer func() { _ = conn.Close() }()
+	stopping := ctx.Done()
+	ctx, hangUp := outlast(ctx, goodbyeWithin)
+	defer hangUp()
 	g, ctx := errgroup.WithContext(ctx)
 	router := routerv1.NewRouterServiceClient(conn)
 	stream, err := router.Watch(ctx)
@@ -101,7 +107,7 @@ func (c *Client) session(ctx context.Context, addr string, files chan []byte) er
 	requests := make(chan []*routerv1.WatchRequest)
 	g.Go(func() error { return send(ctx, stream, requests) })
 	g.Go(func() error { return listRegions(ctx, router, localities) })
-	g.Go(func() error { return c.drive(ctx, requests, messages, localities, files) })
+	g.Go(func() error { return c.drive(ctx, stopping, requests, messages, localities, files) })
 	return g.Wait()
 }
 
@@ -149,11 +155,12 @@ func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out c
 
 type watchStream = grpc.BidiStreamingClient[routerv1.WatchRequest, routerv1.WatchResponse]
 
-// drive passes messages to the core and makes the results visible to Lookup.
-func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchRequest, messages <-chan *routerv1.WatchResponse, localities <-chan map[string]string, files chan []byte) error {
-	r := newRequester(c)
+// drive passes messages to the core and makes the results visible to Lookup, until ctx ends
+// or stopping is closed.
+func (c *Client) drive(ctx context.Context, stopping <-chan struct{}, requests chan<- []*routerv1.WatchRequest, messages <-chan *routerv1.WatchResponse, localities <-chan map[string]string, files chan []byte) error {
 	c.core.Connected()
 	expire, save := time.NewTicker(expireEvery), time.NewTimer(saveEvery)
+	r, checks := newRequester(c), newChecker(c, save)
 	defer expire.Stop()
 	defer save.Stop()
 	for {
@@ -166,6 +173,10 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
+		case <-stopping:
+			return checks.sayGoodbye(ctx, r.queue, requests)
+		case err := <-checks.done:
+			r.answer(checks.finish(err, files))
 		case sender <- r.queue:
 			r.queue = nil
 		case <-wantedChanged:
@@ -186,9 +197,12 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 			}
 			c.step(r, msg, messages)
 		case <-save.C:
-			save.Reset(c.save(files))
+			checks.save(files)
 		}
 		c.install()
+		if batch, asked := c.core.BeginCheck(); asked {
+			checks.start(ctx, batch)
+		}
 	}
 }
 

@@ -53,15 +53,11 @@ func readBounded(path string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// save passes the current content to the writer. It returns the time until the next save,
-// which grows with the cost of this one.
-func (c *Client) save(files chan []byte) time.Duration {
-	begun := time.Now()
-	c.offerFile(files)
-	return max(saveEvery, 20*time.Since(begun))
-}
-
+// encode returns the content of the file, or nil if none should be written.
 func (c *Client) encode() []byte {
+	if c.cfg.Dir == "" || !c.answered {
+		return nil // there is no directory, or the file on disk is better than what is known
+	}
 	current := c.staleSince
 	if current.IsZero() {
 		current = time.Now()
@@ -69,13 +65,12 @@ func (c *Client) encode() []byte {
 	return c.core.Append(nil, c.cfg.Fleet, current)
 }
 
-// offerFile passes the current content to the writer, in place of content that the writer has
-// not taken yet.
-func (c *Client) offerFile(files chan []byte) {
-	if c.cfg.Dir == "" || !c.answered {
-		return // there is no directory, or the file on disk is better than what is known
+// offerFile passes content to the writer, in place of content that the writer has not taken
+// yet. It ignores nil.
+func offerFile(files chan []byte, data []byte) {
+	if data == nil {
+		return
 	}
-	data := c.encode()
 	select {
 	case <-files:
 	default:

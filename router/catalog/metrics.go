@@ -8,6 +8,7 @@ type metrics struct {
 	failovers prometheus.Counter
 	apps      prometheus.Gauge
 	saves     *prometheus.CounterVec
+	checks    *prometheus.CounterVec
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -22,9 +23,12 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		saves: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_catalog_last_good_saves_total", Help: "Writes of the last-good file, by result.",
 		}, []string{"result"}),
+		checks: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "firebreak_catalog_checks_total", Help: "Checks of the proxy that a router asked for, by result.",
+		}, []string{"result"}),
 	}
 	if reg != nil {
-		reg.MustRegister(m.installs, m.messages, m.failovers, m.apps, m.saves)
+		reg.MustRegister(m.installs, m.messages, m.failovers, m.apps, m.saves, m.checks)
 	}
 	return m
 }

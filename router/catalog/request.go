@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -40,7 +41,10 @@ func newRequester(c *Client) *requester {
 			c.core.Forget(app)
 		}
 	}
-	hello := &routerv1.WatchHello{Client: c.cfg.Client, Ring: c.cfg.Ring, Position: c.core.Position(apps, maxPositions), AllApps: c.cfg.AllApps}
+	hello := &routerv1.WatchHello{
+		Client: c.cfg.Client, Ring: c.cfg.Ring, Position: c.core.Position(apps, maxPositions), AllApps: c.cfg.AllApps,
+		Answers: !c.cfg.NoCanary, AnswerWithinMs: uint32((c.cfg.AliveWithin + time.Millisecond - 1).Milliseconds()),
+	}
 	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: hello}})
 	for _, app := range apps {
 		r.add(app)
@@ -51,6 +55,10 @@ func newRequester(c *Client) *requester {
 
 func (r *requester) add(app string) {
 	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: app}})
+}
+
+func (r *requester) answer(a *routerv1.BatchAnswer) {
+	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: a}})
 }
 
 func (r *requester) report() {

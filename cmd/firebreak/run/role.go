@@ -92,7 +92,7 @@ func openRouter(ctx context.Context, f *config.Router, s process) (role, error) 
 		Fleet: f.Fleet, Node: s.worker(), Locality: f.Locality, Data: f.Data, Identity: s.identity,
 		GRPC: f.GRPC.Listen, GRPCAdvertise: f.GRPC.Advertise, Admin: f.Admin,
 		HTTP: f.HTTP.Listen, HTTPS: f.HTTP.TLS, HTTPToken: s.token,
-		Globals: f.Globals, Routers: f.Routers, Control: f.Control,
+		Globals: f.Globals, Routers: f.Routers, Control: f.Control, NoCanary: f.NoCanary,
 		Logger: s.log, Registry: s.registry, Version: s.version, Network: s.network, Report: s.supportFiles(f),
 	})
 }

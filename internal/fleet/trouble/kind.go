@@ -38,6 +38,7 @@ const (
 	Reseed           Kind = "reseed"            // a region was restored from another database
 	Reports          Kind = "reports"           // reports of a region are held or refused by the global nodes
 	TooManyApps      Kind = "too-many-apps"     // clients that watch all apps do not get all
+	Held             Kind = "held"              // a router keeps changes from its proxies, because two fell with the same row in hand
 	Template         Kind = "template"          // an edge cannot write a template's file, or the proxy does not take it
 	XDS              Kind = "xds"               // a proxy refuses what an edge sends by xDS, or gets no clusters
 	Other            Kind = "alarm"             // any alarm without a kind of its own, and all alarms of older nodes
@@ -48,7 +49,7 @@ const (
 var knownKinds = []Kind{
 	RegionSilent, RegionUnknown, RegionUnreported, RegionRemoved, GlobalSilent, GlobalUnlisted, NodeSilent, NodeDenied, NodeUnready,
 	NodeMissed, Alone, Certificate, BadCertificate, Disk, Copies, Clock, Schema, Withheld,
-	Switches, Apps, List, Ended, Contested, Machines, Reseed, Reports, TooManyApps, Template, XDS, Other,
+	Switches, Apps, List, Ended, Contested, Machines, Reseed, Reports, TooManyApps, Held, Template, XDS, Other,
 }
 
 // Alarm is one trouble that a process reports about itself.
@@ -104,7 +105,7 @@ func ParseAlarms(texts, kinds []string) (out Alarms) {
 // harmlessCommands destroy nothing. They run as printed, on the host that the text names or
 // with FIREBREAK_ROUTER set.
 var harmlessCommands = []string{
-	"status", "explain", "where", "events", "machine get", "machine list", "region add", "region list", "schema status", "withheld list", "tls renew --help",
+	"status", "explain", "where", "events", "machine get", "machine list", "region add", "region list", "schema status", "withheld list", "canary list", "canary deny", "tls renew --help",
 }
 
 // Commands returns the harmless commands in a text, ready to run.

@@ -77,6 +77,8 @@ func makeRules() []Rule {
 		{global + "ReportService", "", []identity.Role{identity.Node, identity.Gateway}, "a gateway reports for its own region"},
 		{global + "DirectoryService", "", directory, "the directory"},
 		{global + "OperatorService", "", []identity.Role{identity.Operator}, "the list of regions"},
+		{router, "ReleaseHold", []identity.Role{identity.Operator}, "sends a row to all proxies that two did not survive"},
+		{router, "DenyHold", []identity.Role{identity.Operator}, "keeps a row from all proxies"},
 		{router, "", edges, "answers that span regions"},
 		{"firebreak.admin.v1.AdminService", "", writers, "the process itself, and evictions of workers"},
 		{health, "", everyone, "load balancers and supervisors"},

@@ -130,10 +130,11 @@ type Global struct {
 // Router is the configuration of a router.
 type Router struct {
 	Common
-	Globals []string `toml:"globals" doc:"host:port of the global nodes' gRPC"`
-	Routers []string `toml:"routers" doc:"host:port of the gRPC of all routers, for status, the page and alerts"`
-	GRPC    GRPC     `toml:"grpc"`
-	HTTP    Page     `toml:"http"`
+	Globals  []string `toml:"globals" doc:"host:port of the global nodes' gRPC"`
+	Routers  []string `toml:"routers" doc:"host:port of the gRPC of all routers, for status, the page and alerts"`
+	NoCanary bool     `toml:"no_canary" doc:"send each change to all proxies at once, not to one of them first"`
+	GRPC     GRPC     `toml:"grpc"`
+	HTTP     Page     `toml:"http"`
 }
 
 // Page configures the listener of a router's web page and HTTP API.

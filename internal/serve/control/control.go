@@ -33,12 +33,13 @@ type Switches struct {
 	ServeLastGood bool     `toml:"serve_last_good" doc:"keep the directory as it is, and take nothing from global nodes"`
 	DenyNode      []string `toml:"deny_node" doc:"names of nodes that are not talked to"`
 	DenyApp       []string `toml:"deny_app" doc:"names of apps of which nothing is answered; watchers keep what they have"`
+	NoCanary      bool     `toml:"no_canary" doc:"send each change to all proxies at once, held ones too"`
 }
 
 // The keys of Switches that nodes and routers support.
 var (
 	NodeSwitches   = []string{"freeze_egress", "deny_node"}
-	RouterSwitches = []string{"serve_last_good", "deny_node", "deny_app"}
+	RouterSwitches = []string{"serve_last_good", "deny_node", "deny_app", "no_canary"}
 )
 
 // State is the current state of a Control.
@@ -144,6 +145,9 @@ func (c *Control) DenyNode(n record.Node) bool {
 
 // ServeLastGood reports whether a router must keep its directory unchanged.
 func (c *Control) ServeLastGood() bool { return c.load().ServeLastGood }
+
+// NoCanary reports whether a router must send each change to all proxies at once.
+func (c *Control) NoCanary() bool { return c.load().NoCanary }
 
 // DenyApp reports whether a router must not answer requests for app.
 func (c *Control) DenyApp(app fleet.App) bool {

@@ -43,7 +43,7 @@ type Endpoint struct {
 type App struct {
 	Endpoints  []Endpoint
 	Unhealthy  []Endpoint // machines that are not among them because their checks fail
-	Idle       uint32     // current machines that are not among them
+	Idle       uint32     // current machines that are not among them, held ones included
 	Complete   bool       // every region is accounted for; if there are no endpoints, the app has no machine
 	Covered    bool       // every region is accounted for
 	WasCovered bool       // Covered was true once, or the app is from the last-good file
@@ -61,6 +61,7 @@ type Core struct {
 	otherStates  map[string]clusterv1.CoverageState // state of each region for apps that it is not known to run
 	listOutdated bool                               // the list of regions is outdated
 	dirty        map[string]struct{}                // apps that changed since the last call of Ready
+	trial        trial
 }
 
 type app struct {
@@ -79,6 +80,7 @@ type part struct {
 	staleSince time.Time // when it was last current; zero while it is
 	listNumber uint32    // number of the last list that the region began
 	listed     bool      // that list began on this stream
+	held       uint32    // machines that the router keeps out of the list
 
 	position []byte // from which the next stream can resume with exactly these claims; nil if it cannot
 }
@@ -94,6 +96,7 @@ func New(locality string) *Core {
 // Connected must be called when a stream to a router begins.
 func (c *Core) Connected() {
 	clear(c.otherStates)
+	c.trial = trial{unproven: c.OnTrial()}
 	c.setListCurrent(true)
 }
 
@@ -138,6 +141,7 @@ func (c *Core) Apps() []string {
 
 // Step processes one message of the stream.
 func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
+	c.trial.step(resp)
 	if resp.GetApp() == "" {
 		if st := resp.GetStatus(); st != nil {
 			c.setRegionState(st.GetCoverage())
@@ -179,11 +183,16 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 		p.put(keyOf(e.Machine), claim{claimOf(e.Machine, c.KeepMetadata), p.listNumber})
 	case *routerv1.WatchResponse_Gone:
 		p.remove(keyOf(e.Gone))
+	case *routerv1.WatchResponse_Held:
+		if i, ok := p.find(keyOf(e.Held)); ok {
+			p.claims[i].listNumber = p.listNumber
+		}
 	case *routerv1.WatchResponse_Synced:
 		if p.state == clusterv1.CoverageState_COVERAGE_STATE_LIVE && p.listed {
 			p.claims = slices.DeleteFunc(p.claims, func(cl claim) bool { return cl.listNumber != p.listNumber })
 		}
 	case *routerv1.WatchResponse_Status:
+		p.held = e.Status.GetHeld()
 		c.setStatus(a, p, resp.GetRegion(), e.Status.GetCoverage(), now)
 	}
 	p.setPosition(resp)
@@ -349,7 +358,7 @@ func (c *Core) build(name string) *App {
 	for _, region := range regions {
 		var idle uint32
 		out.Endpoints, idle = a.parts[region].endpoints(out.Endpoints, name, region, c.localities[region])
-		out.Idle += idle
+		out.Idle += idle + a.parts[region].held
 	}
 	c.order(out.Endpoints)
 	out.Endpoints = shrink(eachAddressOnce(out.Endpoints))

@@ -621,6 +621,8 @@ type WatchRequest struct {
 	//	*WatchRequest_RemoveApp
 	//	*WatchRequest_Ack
 	//	*WatchRequest_Report
+	//	*WatchRequest_Answer
+	//	*WatchRequest_Goodbye
 	Part          isWatchRequest_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -708,6 +710,24 @@ func (x *WatchRequest) GetReport() *EdgeReport {
 	return nil
 }
 
+func (x *WatchRequest) GetAnswer() *BatchAnswer {
+	if x != nil {
+		if x, ok := x.Part.(*WatchRequest_Answer); ok {
+			return x.Answer
+		}
+	}
+	return nil
+}
+
+func (x *WatchRequest) GetGoodbye() *Goodbye {
+	if x != nil {
+		if x, ok := x.Part.(*WatchRequest_Goodbye); ok {
+			return x.Goodbye
+		}
+	}
+	return nil
+}
+
 type isWatchRequest_Part interface {
 	isWatchRequest_Part()
 }
@@ -732,6 +752,14 @@ type WatchRequest_Report struct {
 	Report *EdgeReport `protobuf:"bytes,5,opt,name=report,proto3,oneof"` // replaces the one before
 }
 
+type WatchRequest_Answer struct {
+	Answer *BatchAnswer `protobuf:"bytes,6,opt,name=answer,proto3,oneof"` // to a batch_end
+}
+
+type WatchRequest_Goodbye struct {
+	Goodbye *Goodbye `protobuf:"bytes,7,opt,name=goodbye,proto3,oneof"` // the last request: the client stops on purpose
+}
+
 func (*WatchRequest_Hello) isWatchRequest_Part() {}
 
 func (*WatchRequest_AddApp) isWatchRequest_Part() {}
@@ -741,6 +769,10 @@ func (*WatchRequest_RemoveApp) isWatchRequest_Part() {}
 func (*WatchRequest_Ack) isWatchRequest_Part() {}
 
 func (*WatchRequest_Report) isWatchRequest_Part() {}
+
+func (*WatchRequest_Answer) isWatchRequest_Part() {}
+
+func (*WatchRequest_Goodbye) isWatchRequest_Part() {}
 
 type WatchHello struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -754,9 +786,12 @@ type WatchHello struct {
 	// present ones have their app_synced, the app "*" gets one, and another whenever
 	// its "complete" changes: it says whether an app may be missing. The first
 	// message is a bookmark of "*", but from older routers, which ignore this field.
-	AllApps       bool `protobuf:"varint,4,opt,name=all_apps,json=allApps,proto3" json:"all_apps,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AllApps bool `protobuf:"varint,4,opt,name=all_apps,json=allApps,proto3" json:"all_apps,omitempty"`
+	// The client answers each batch_end, so it can be a canary: docs/internals/canary.md.
+	Answers        bool   `protobuf:"varint,5,opt,name=answers,proto3" json:"answers,omitempty"`
+	AnswerWithinMs uint32 `protobuf:"varint,6,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // zero means 250; more than 5000 means 5000
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WatchHello) Reset() {
@@ -817,6 +852,110 @@ func (x *WatchHello) GetAllApps() bool {
 	return false
 }
 
+func (x *WatchHello) GetAnswers() bool {
+	if x != nil {
+		return x.Answers
+	}
+	return false
+}
+
+func (x *WatchHello) GetAnswerWithinMs() uint32 {
+	if x != nil {
+		return x.AnswerWithinMs
+	}
+	return 0
+}
+
+// BatchAnswer says whether the client lives on with everything that came before a
+// batch_end. A late answer counts.
+type BatchAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Batch         uint64                 `protobuf:"varint,1,opt,name=batch,proto3" json:"batch,omitempty"`
+	Failure       string                 `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"` // why the proxy does not work; empty if it does
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchAnswer) Reset() {
+	*x = BatchAnswer{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchAnswer) ProtoMessage() {}
+
+func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchAnswer.ProtoReflect.Descriptor instead.
+func (*BatchAnswer) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *BatchAnswer) GetBatch() uint64 {
+	if x != nil {
+		return x.Batch
+	}
+	return 0
+}
+
+func (x *BatchAnswer) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+type Goodbye struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Goodbye) Reset() {
+	*x = Goodbye{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Goodbye) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Goodbye) ProtoMessage() {}
+
+func (x *Goodbye) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Goodbye.ProtoReflect.Descriptor instead.
+func (*Goodbye) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{10}
+}
+
 // EdgeReport is what a client says of itself, for operators.
 type EdgeReport struct {
 	state                 protoimpl.MessageState `protogen:"open.v1"`
@@ -832,7 +971,7 @@ type EdgeReport struct {
 
 func (x *EdgeReport) Reset() {
 	*x = EdgeReport{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +983,7 @@ func (x *EdgeReport) String() string {
 func (*EdgeReport) ProtoMessage() {}
 
 func (x *EdgeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +996,7 @@ func (x *EdgeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeReport.ProtoReflect.Descriptor instead.
 func (*EdgeReport) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{9}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *EdgeReport) GetName() string {
@@ -911,7 +1050,7 @@ type WatchAck struct {
 
 func (x *WatchAck) Reset() {
 	*x = WatchAck{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -923,7 +1062,7 @@ func (x *WatchAck) String() string {
 func (*WatchAck) ProtoMessage() {}
 
 func (x *WatchAck) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -936,7 +1075,7 @@ func (x *WatchAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAck.ProtoReflect.Descriptor instead.
 func (*WatchAck) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{10}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WatchAck) GetPosition() []byte {
@@ -961,7 +1100,10 @@ type WatchResponse struct {
 	//	*WatchResponse_Bookmark
 	//	*WatchResponse_List
 	//	*WatchResponse_Left
-	Event isWatchResponse_Event `protobuf_oneof:"event"`
+	//	*WatchResponse_BatchEnd
+	//	*WatchResponse_Held
+	Event   isWatchResponse_Event `protobuf_oneof:"event"`
+	OnTrial bool                  `protobuf:"varint,15,opt,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty"` // no proxy has survived this change yet: do not save it before the answer
 	// Where a client goes on, at any router, if this is the last that it took of
 	// this app in this region. It takes the place of the one before; a reset, a
 	// machine or a gone without one ends that.
@@ -972,7 +1114,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -984,7 +1126,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -997,7 +1139,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{11}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WatchResponse) GetApp() string {
@@ -1102,6 +1244,31 @@ func (x *WatchResponse) GetLeft() *AppLeft {
 	return nil
 }
 
+func (x *WatchResponse) GetBatchEnd() *BatchEnd {
+	if x != nil {
+		if x, ok := x.Event.(*WatchResponse_BatchEnd); ok {
+			return x.BatchEnd
+		}
+	}
+	return nil
+}
+
+func (x *WatchResponse) GetHeld() *MachineHeld {
+	if x != nil {
+		if x, ok := x.Event.(*WatchResponse_Held); ok {
+			return x.Held
+		}
+	}
+	return nil
+}
+
+func (x *WatchResponse) GetOnTrial() bool {
+	if x != nil {
+		return x.OnTrial
+	}
+	return false
+}
+
 func (x *WatchResponse) GetPosition() []byte {
 	if x != nil {
 		return x.Position
@@ -1149,6 +1316,14 @@ type WatchResponse_Left struct {
 	Left *AppLeft `protobuf:"bytes,12,opt,name=left,proto3,oneof"` // only with all_apps
 }
 
+type WatchResponse_BatchEnd struct {
+	BatchEnd *BatchEnd `protobuf:"bytes,13,opt,name=batch_end,json=batchEnd,proto3,oneof"` // only to clients that answer; of all apps
+}
+
+type WatchResponse_Held struct {
+	Held *MachineHeld `protobuf:"bytes,14,opt,name=held,proto3,oneof"` // only to clients that answer
+}
+
 func (*WatchResponse_Machine) isWatchResponse_Event() {}
 
 func (*WatchResponse_Gone) isWatchResponse_Event() {}
@@ -1167,6 +1342,109 @@ func (*WatchResponse_List) isWatchResponse_Event() {}
 
 func (*WatchResponse_Left) isWatchResponse_Event() {}
 
+func (*WatchResponse_BatchEnd) isWatchResponse_Event() {}
+
+func (*WatchResponse_Held) isWatchResponse_Event() {}
+
+// BatchEnd asks for a BatchAnswer. The next one comes after the answer. A batch may be empty.
+type BatchEnd struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Batch         uint64                 `protobuf:"varint,1,opt,name=batch,proto3" json:"batch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchEnd) Reset() {
+	*x = BatchEnd{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchEnd) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchEnd) ProtoMessage() {}
+
+func (x *BatchEnd) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchEnd.ProtoReflect.Descriptor instead.
+func (*BatchEnd) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *BatchEnd) GetBatch() uint64 {
+	if x != nil {
+		return x.Batch
+	}
+	return 0
+}
+
+// MachineHeld stands in a list for a machine of which the router has only a version that no
+// proxy has survived. The client keeps the version that it has, if it has one.
+type MachineHeld struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Worker        string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
+	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MachineHeld) Reset() {
+	*x = MachineHeld{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MachineHeld) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MachineHeld) ProtoMessage() {}
+
+func (x *MachineHeld) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MachineHeld.ProtoReflect.Descriptor instead.
+func (*MachineHeld) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *MachineHeld) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
+func (x *MachineHeld) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
 type RegionReset struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1175,7 +1453,7 @@ type RegionReset struct {
 
 func (x *RegionReset) Reset() {
 	*x = RegionReset{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1187,7 +1465,7 @@ func (x *RegionReset) String() string {
 func (*RegionReset) ProtoMessage() {}
 
 func (x *RegionReset) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1200,7 +1478,7 @@ func (x *RegionReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionReset.ProtoReflect.Descriptor instead.
 func (*RegionReset) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{12}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{16}
 }
 
 type Bookmark struct {
@@ -1211,7 +1489,7 @@ type Bookmark struct {
 
 func (x *Bookmark) Reset() {
 	*x = Bookmark{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1223,7 +1501,7 @@ func (x *Bookmark) String() string {
 func (*Bookmark) ProtoMessage() {}
 
 func (x *Bookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1236,7 +1514,7 @@ func (x *Bookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bookmark.ProtoReflect.Descriptor instead.
 func (*Bookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{13}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{17}
 }
 
 // AppLeft ends the watch of an app that the client has not added by name: it has
@@ -1249,7 +1527,7 @@ type AppLeft struct {
 
 func (x *AppLeft) Reset() {
 	*x = AppLeft{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1261,7 +1539,7 @@ func (x *AppLeft) String() string {
 func (*AppLeft) ProtoMessage() {}
 
 func (x *AppLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1274,7 +1552,7 @@ func (x *AppLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppLeft.ProtoReflect.Descriptor instead.
 func (*AppLeft) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{14}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{18}
 }
 
 // ListStatus says whether the list of regions is current. Sent when that
@@ -1289,7 +1567,7 @@ type ListStatus struct {
 
 func (x *ListStatus) Reset() {
 	*x = ListStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1301,7 +1579,7 @@ func (x *ListStatus) String() string {
 func (*ListStatus) ProtoMessage() {}
 
 func (x *ListStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1314,7 +1592,7 @@ func (x *ListStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStatus.ProtoReflect.Descriptor instead.
 func (*ListStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{15}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListStatus) GetCurrent() bool {
@@ -1339,7 +1617,7 @@ type RegionSynced struct {
 
 func (x *RegionSynced) Reset() {
 	*x = RegionSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1351,7 +1629,7 @@ func (x *RegionSynced) String() string {
 func (*RegionSynced) ProtoMessage() {}
 
 func (x *RegionSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1364,7 +1642,7 @@ func (x *RegionSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionSynced.ProtoReflect.Descriptor instead.
 func (*RegionSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{16}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
 }
 
 type AppSynced struct {
@@ -1377,7 +1655,7 @@ type AppSynced struct {
 
 func (x *AppSynced) Reset() {
 	*x = AppSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1389,7 +1667,7 @@ func (x *AppSynced) String() string {
 func (*AppSynced) ProtoMessage() {}
 
 func (x *AppSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1402,7 +1680,7 @@ func (x *AppSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSynced.ProtoReflect.Descriptor instead.
 func (*AppSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{17}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AppSynced) GetComplete() bool {
@@ -1423,13 +1701,14 @@ func (x *AppSynced) GetCoverage() []*v1.Coverage {
 type RegionStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Coverage      *v1.Coverage           `protobuf:"bytes,1,opt,name=coverage,proto3" json:"coverage,omitempty"`
+	Held          uint32                 `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"` // machines of the app that a hold keeps out of the list
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RegionStatus) Reset() {
 	*x = RegionStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1441,7 +1720,7 @@ func (x *RegionStatus) String() string {
 func (*RegionStatus) ProtoMessage() {}
 
 func (x *RegionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1454,7 +1733,7 @@ func (x *RegionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionStatus.ProtoReflect.Descriptor instead.
 func (*RegionStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{18}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RegionStatus) GetCoverage() *v1.Coverage {
@@ -1462,6 +1741,13 @@ func (x *RegionStatus) GetCoverage() *v1.Coverage {
 		return x.Coverage
 	}
 	return nil
+}
+
+func (x *RegionStatus) GetHeld() uint32 {
+	if x != nil {
+		return x.Held
+	}
+	return 0
 }
 
 type ListRegionsRequest struct {
@@ -1472,7 +1758,7 @@ type ListRegionsRequest struct {
 
 func (x *ListRegionsRequest) Reset() {
 	*x = ListRegionsRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1484,7 +1770,7 @@ func (x *ListRegionsRequest) String() string {
 func (*ListRegionsRequest) ProtoMessage() {}
 
 func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1497,7 +1783,7 @@ func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{19}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
 }
 
 type ListRegionsResponse struct {
@@ -1509,7 +1795,7 @@ type ListRegionsResponse struct {
 
 func (x *ListRegionsResponse) Reset() {
 	*x = ListRegionsResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1521,7 +1807,7 @@ func (x *ListRegionsResponse) String() string {
 func (*ListRegionsResponse) ProtoMessage() {}
 
 func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1534,7 +1820,7 @@ func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListRegionsResponse) GetRegions() []*RegionInfo {
@@ -1559,7 +1845,7 @@ type RegionInfo struct {
 
 func (x *RegionInfo) Reset() {
 	*x = RegionInfo{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1571,7 +1857,7 @@ func (x *RegionInfo) String() string {
 func (*RegionInfo) ProtoMessage() {}
 
 func (x *RegionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1584,7 +1870,7 @@ func (x *RegionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionInfo.ProtoReflect.Descriptor instead.
 func (*RegionInfo) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RegionInfo) GetRegion() string {
@@ -1644,7 +1930,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1656,7 +1942,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1669,7 +1955,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
 }
 
 type StatusResponse struct {
@@ -1694,7 +1980,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1706,7 +1992,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1719,7 +2005,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -1828,7 +2114,7 @@ type FleetRequest struct {
 
 func (x *FleetRequest) Reset() {
 	*x = FleetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1840,7 +2126,7 @@ func (x *FleetRequest) String() string {
 func (*FleetRequest) ProtoMessage() {}
 
 func (x *FleetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1853,7 +2139,7 @@ func (x *FleetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetRequest.ProtoReflect.Descriptor instead.
 func (*FleetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
 }
 
 type FleetResponse struct {
@@ -1867,7 +2153,7 @@ type FleetResponse struct {
 
 func (x *FleetResponse) Reset() {
 	*x = FleetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1879,7 +2165,7 @@ func (x *FleetResponse) String() string {
 func (*FleetResponse) ProtoMessage() {}
 
 func (x *FleetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1892,7 +2178,7 @@ func (x *FleetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetResponse.ProtoReflect.Descriptor instead.
 func (*FleetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FleetResponse) GetComplete() bool {
@@ -1936,7 +2222,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1948,7 +2234,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1961,7 +2247,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Process) GetRole() string {
@@ -2049,7 +2335,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2061,7 +2347,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2074,7 +2360,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Trouble) GetKind() string {
@@ -2117,6 +2403,514 @@ func (x *Trouble) GetDanger() string {
 		return x.Danger
 	}
 	return ""
+}
+
+type ListCanariesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListCanariesRequest) Reset() {
+	*x = ListCanariesRequest{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListCanariesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListCanariesRequest) ProtoMessage() {}
+
+func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListCanariesRequest.ProtoReflect.Descriptor instead.
+func (*ListCanariesRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
+}
+
+type ListCanariesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Router        string                 `protobuf:"bytes,1,opt,name=router,proto3" json:"router,omitempty"`     // its name
+	Off           bool                   `protobuf:"varint,2,opt,name=off,proto3" json:"off,omitempty"`          // an operator has switched canaries off
+	Canaries      []*Canary              `protobuf:"bytes,3,rep,name=canaries,proto3" json:"canaries,omitempty"` // in the order in which they are chosen; at most 1,000
+	Holds         []*Hold                `protobuf:"bytes,4,rep,name=holds,proto3" json:"holds,omitempty"`       // the oldest first; at most 1,000
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListCanariesResponse) Reset() {
+	*x = ListCanariesResponse{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListCanariesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListCanariesResponse) ProtoMessage() {}
+
+func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListCanariesResponse.ProtoReflect.Descriptor instead.
+func (*ListCanariesResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *ListCanariesResponse) GetRouter() string {
+	if x != nil {
+		return x.Router
+	}
+	return ""
+}
+
+func (x *ListCanariesResponse) GetOff() bool {
+	if x != nil {
+		return x.Off
+	}
+	return false
+}
+
+func (x *ListCanariesResponse) GetCanaries() []*Canary {
+	if x != nil {
+		return x.Canaries
+	}
+	return nil
+}
+
+func (x *ListCanariesResponse) GetHolds() []*Hold {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
+}
+
+// Canary is one proxy that answers: all connections of one certificate.
+type Canary struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`   // in the certificate
+	State          string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // ready; late: it has not answered in time; failed: its check fails; barred: an operator released its hold
+	Connections    uint32                 `protobuf:"varint,3,opt,name=connections,proto3" json:"connections,omitempty"`
+	AnswerTimeUs   int64                  `protobuf:"varint,4,opt,name=answer_time_us,json=answerTimeUs,proto3" json:"answer_time_us,omitempty"`       // usual time of its answers, by which the order goes
+	AnswerWithinMs int64                  `protobuf:"varint,5,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // as its hello says
+	Failure        string                 `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`                                        // of its last answer; empty for none
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Canary) Reset() {
+	*x = Canary{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Canary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Canary) ProtoMessage() {}
+
+func (x *Canary) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Canary.ProtoReflect.Descriptor instead.
+func (*Canary) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *Canary) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Canary) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Canary) GetConnections() uint32 {
+	if x != nil {
+		return x.Connections
+	}
+	return 0
+}
+
+func (x *Canary) GetAnswerTimeUs() int64 {
+	if x != nil {
+		return x.AnswerTimeUs
+	}
+	return 0
+}
+
+func (x *Canary) GetAnswerWithinMs() int64 {
+	if x != nil {
+		return x.AnswerWithinMs
+	}
+	return 0
+}
+
+func (x *Canary) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+// Hold keeps changes from all proxies, because two fell with the same row in hand.
+type Hold struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"` // this and the next three name the row
+	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`
+	Machine       string                 `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"`
+	App           string                 `protobuf:"bytes,4,opt,name=app,proto3" json:"app,omitempty"`
+	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`     // what is held: the rows of the worker, of the app, of the region, or this machine alone
+	Proxies       []string               `protobuf:"bytes,6,rep,name=proxies,proto3" json:"proxies,omitempty"` // the two
+	Rows          uint64                 `protobuf:"varint,7,opt,name=rows,proto3" json:"rows,omitempty"`      // that wait
+	SinceUnixMs   int64                  `protobuf:"varint,8,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
+	Denied        bool                   `protobuf:"varint,9,opt,name=denied,proto3" json:"denied,omitempty"` // an operator has denied the row, and it has not changed since
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Hold) Reset() {
+	*x = Hold{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Hold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Hold) ProtoMessage() {}
+
+func (x *Hold) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Hold.ProtoReflect.Descriptor instead.
+func (*Hold) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *Hold) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *Hold) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
+func (x *Hold) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *Hold) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *Hold) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *Hold) GetProxies() []string {
+	if x != nil {
+		return x.Proxies
+	}
+	return nil
+}
+
+func (x *Hold) GetRows() uint64 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *Hold) GetSinceUnixMs() int64 {
+	if x != nil {
+		return x.SinceUnixMs
+	}
+	return 0
+}
+
+func (x *Hold) GetDenied() bool {
+	if x != nil {
+		return x.Denied
+	}
+	return false
+}
+
+// ReleaseHoldRequest names holds by their row. It fails with NOT_FOUND if there is none.
+type ReleaseHoldRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`
+	Machine       string                 `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"` // empty means any that is not denied
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseHoldRequest) Reset() {
+	*x = ReleaseHoldRequest{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseHoldRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseHoldRequest) ProtoMessage() {}
+
+func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
+func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *ReleaseHoldRequest) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *ReleaseHoldRequest) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
+func (x *ReleaseHoldRequest) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+type ReleaseHoldResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Holds         []*Hold                `protobuf:"bytes,1,rep,name=holds,proto3" json:"holds,omitempty"` // as they were
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseHoldResponse) Reset() {
+	*x = ReleaseHoldResponse{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseHoldResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseHoldResponse) ProtoMessage() {}
+
+func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseHoldResponse.ProtoReflect.Descriptor instead.
+func (*ReleaseHoldResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *ReleaseHoldResponse) GetHolds() []*Hold {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
+}
+
+// DenyHoldRequest names holds like ReleaseHoldRequest.
+type DenyHoldRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`
+	Machine       string                 `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DenyHoldRequest) Reset() {
+	*x = DenyHoldRequest{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DenyHoldRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DenyHoldRequest) ProtoMessage() {}
+
+func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DenyHoldRequest.ProtoReflect.Descriptor instead.
+func (*DenyHoldRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *DenyHoldRequest) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *DenyHoldRequest) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
+func (x *DenyHoldRequest) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+type DenyHoldResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Holds         []*Hold                `protobuf:"bytes,1,rep,name=holds,proto3" json:"holds,omitempty"` // as they were
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DenyHoldResponse) Reset() {
+	*x = DenyHoldResponse{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DenyHoldResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DenyHoldResponse) ProtoMessage() {}
+
+func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DenyHoldResponse.ProtoReflect.Descriptor instead.
+func (*DenyHoldResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *DenyHoldResponse) GetHolds() []*Hold {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
 }
 
 var File_firebreak_router_v1_router_proto protoreflect.FileDescriptor
@@ -2163,21 +2957,29 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12\x1c\n" +
 	"\tsatisfied\x18\x02 \x01(\bR\tsatisfied\x12:\n" +
 	"\bcoverage\x18\x03 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12\x12\n" +
-	"\x04rows\x18\x04 \x01(\x04R\x04rows\"\xf9\x01\n" +
+	"\x04rows\x18\x04 \x01(\x04R\x04rows\"\xef\x02\n" +
 	"\fWatchRequest\x127\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1f.firebreak.router.v1.WatchHelloH\x00R\x05hello\x12\x19\n" +
 	"\aadd_app\x18\x02 \x01(\tH\x00R\x06addApp\x12\x1f\n" +
 	"\n" +
 	"remove_app\x18\x03 \x01(\tH\x00R\tremoveApp\x121\n" +
 	"\x03ack\x18\x04 \x01(\v2\x1d.firebreak.router.v1.WatchAckH\x00R\x03ack\x129\n" +
-	"\x06report\x18\x05 \x01(\v2\x1f.firebreak.router.v1.EdgeReportH\x00R\x06reportB\x06\n" +
-	"\x04part\"o\n" +
+	"\x06report\x18\x05 \x01(\v2\x1f.firebreak.router.v1.EdgeReportH\x00R\x06report\x12:\n" +
+	"\x06answer\x18\x06 \x01(\v2 .firebreak.router.v1.BatchAnswerH\x00R\x06answer\x128\n" +
+	"\agoodbye\x18\a \x01(\v2\x1c.firebreak.router.v1.GoodbyeH\x00R\agoodbyeB\x06\n" +
+	"\x04part\"\xb3\x01\n" +
 	"\n" +
 	"WatchHello\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
 	"\x04ring\x18\x02 \x01(\tR\x04ring\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\fR\bposition\x12\x19\n" +
-	"\ball_apps\x18\x04 \x01(\bR\aallApps\"\xc9\x01\n" +
+	"\ball_apps\x18\x04 \x01(\bR\aallApps\x12\x18\n" +
+	"\aanswers\x18\x05 \x01(\bR\aanswers\x12(\n" +
+	"\x10answer_within_ms\x18\x06 \x01(\rR\x0eanswerWithinMs\"=\n" +
+	"\vBatchAnswer\x12\x14\n" +
+	"\x05batch\x18\x01 \x01(\x04R\x05batch\x12\x18\n" +
+	"\afailure\x18\x02 \x01(\tR\afailure\"\t\n" +
+	"\aGoodbye\"\xc9\x01\n" +
 	"\n" +
 	"EdgeReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -2188,7 +2990,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x18certificate_ends_unix_ms\x18\x05 \x01(\x03R\x15certificateEndsUnixMs\x12\x1b\n" +
 	"\tnot_ready\x18\x06 \x01(\bR\bnotReady\"&\n" +
 	"\bWatchAck\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\fR\bposition\"\xed\x04\n" +
+	"\bposition\x18\x01 \x01(\fR\bposition\"\xfe\x05\n" +
 	"\rWatchResponse\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x128\n" +
@@ -2202,9 +3004,17 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\bbookmark\x18\n" +
 	" \x01(\v2\x1d.firebreak.router.v1.BookmarkH\x00R\bbookmark\x125\n" +
 	"\x04list\x18\v \x01(\v2\x1f.firebreak.router.v1.ListStatusH\x00R\x04list\x122\n" +
-	"\x04left\x18\f \x01(\v2\x1c.firebreak.router.v1.AppLeftH\x00R\x04left\x12\x1a\n" +
+	"\x04left\x18\f \x01(\v2\x1c.firebreak.router.v1.AppLeftH\x00R\x04left\x12<\n" +
+	"\tbatch_end\x18\r \x01(\v2\x1d.firebreak.router.v1.BatchEndH\x00R\bbatchEnd\x126\n" +
+	"\x04held\x18\x0e \x01(\v2 .firebreak.router.v1.MachineHeldH\x00R\x04held\x12\x19\n" +
+	"\bon_trial\x18\x0f \x01(\bR\aonTrial\x12\x1a\n" +
 	"\bposition\x18\t \x01(\fR\bpositionB\a\n" +
-	"\x05event\"\r\n" +
+	"\x05event\" \n" +
+	"\bBatchEnd\x12\x14\n" +
+	"\x05batch\x18\x01 \x01(\x04R\x05batch\"5\n" +
+	"\vMachineHeld\x12\x16\n" +
+	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"\r\n" +
 	"\vRegionReset\"\n" +
 	"\n" +
 	"\bBookmark\"\t\n" +
@@ -2216,9 +3026,10 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\fRegionSynced\"c\n" +
 	"\tAppSynced\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12:\n" +
-	"\bcoverage\x18\x02 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\"J\n" +
+	"\bcoverage\x18\x02 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\"^\n" +
 	"\fRegionStatus\x12:\n" +
-	"\bcoverage\x18\x01 \x01(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\"\x14\n" +
+	"\bcoverage\x18\x01 \x01(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12\x12\n" +
+	"\x04held\x18\x02 \x01(\rR\x04held\"\x14\n" +
 	"\x12ListRegionsRequest\"P\n" +
 	"\x13ListRegionsResponse\x129\n" +
 	"\aregions\x18\x01 \x03(\v2\x1f.firebreak.router.v1.RegionInfoR\aregions\"\xdc\x01\n" +
@@ -2275,21 +3086,59 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\rsince_unix_ms\x18\x03 \x01(\x03R\vsinceUnixMs\x12\x12\n" +
 	"\x04what\x18\x04 \x01(\tR\x04what\x12\x1a\n" +
 	"\bcommands\x18\x05 \x03(\tR\bcommands\x12\x16\n" +
-	"\x06danger\x18\x06 \x01(\tR\x06danger*S\n" +
+	"\x06danger\x18\x06 \x01(\tR\x06danger\"\x15\n" +
+	"\x13ListCanariesRequest\"\xaa\x01\n" +
+	"\x14ListCanariesResponse\x12\x16\n" +
+	"\x06router\x18\x01 \x01(\tR\x06router\x12\x10\n" +
+	"\x03off\x18\x02 \x01(\bR\x03off\x127\n" +
+	"\bcanaries\x18\x03 \x03(\v2\x1b.firebreak.router.v1.CanaryR\bcanaries\x12/\n" +
+	"\x05holds\x18\x04 \x03(\v2\x19.firebreak.router.v1.HoldR\x05holds\"\xbe\x01\n" +
+	"\x06Canary\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12 \n" +
+	"\vconnections\x18\x03 \x01(\rR\vconnections\x12$\n" +
+	"\x0eanswer_time_us\x18\x04 \x01(\x03R\fanswerTimeUs\x12(\n" +
+	"\x10answer_within_ms\x18\x05 \x01(\x03R\x0eanswerWithinMs\x12\x18\n" +
+	"\afailure\x18\x06 \x01(\tR\afailure\"\xe2\x01\n" +
+	"\x04Hold\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x16\n" +
+	"\x06worker\x18\x02 \x01(\tR\x06worker\x12\x18\n" +
+	"\amachine\x18\x03 \x01(\tR\amachine\x12\x10\n" +
+	"\x03app\x18\x04 \x01(\tR\x03app\x12\x14\n" +
+	"\x05scope\x18\x05 \x01(\tR\x05scope\x12\x18\n" +
+	"\aproxies\x18\x06 \x03(\tR\aproxies\x12\x12\n" +
+	"\x04rows\x18\a \x01(\x04R\x04rows\x12\"\n" +
+	"\rsince_unix_ms\x18\b \x01(\x03R\vsinceUnixMs\x12\x16\n" +
+	"\x06denied\x18\t \x01(\bR\x06denied\"^\n" +
+	"\x12ReleaseHoldRequest\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x16\n" +
+	"\x06worker\x18\x02 \x01(\tR\x06worker\x12\x18\n" +
+	"\amachine\x18\x03 \x01(\tR\amachine\"F\n" +
+	"\x13ReleaseHoldResponse\x12/\n" +
+	"\x05holds\x18\x01 \x03(\v2\x19.firebreak.router.v1.HoldR\x05holds\"[\n" +
+	"\x0fDenyHoldRequest\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x16\n" +
+	"\x06worker\x18\x02 \x01(\tR\x06worker\x12\x18\n" +
+	"\amachine\x18\x03 \x01(\tR\amachine\"C\n" +
+	"\x10DenyHoldResponse\x12/\n" +
+	"\x05holds\x18\x01 \x03(\v2\x19.firebreak.router.v1.HoldR\x05holds*S\n" +
 	"\x06Policy\x12\x16\n" +
 	"\x12POLICY_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
 	"POLICY_ANY\x10\x01\x12\x0e\n" +
 	"\n" +
 	"POLICY_ALL\x10\x02\x12\x11\n" +
-	"\rPOLICY_QUORUM\x10\x032\x8d\x04\n" +
+	"\rPOLICY_QUORUM\x10\x032\xad\x06\n" +
 	"\rRouterService\x12Q\n" +
 	"\x06Lookup\x12\".firebreak.router.v1.LookupRequest\x1a#.firebreak.router.v1.LookupResponse\x12P\n" +
 	"\x05Query\x12!.firebreak.router.v1.QueryRequest\x1a\".firebreak.router.v1.QueryResponse0\x01\x12R\n" +
 	"\x05Watch\x12!.firebreak.router.v1.WatchRequest\x1a\".firebreak.router.v1.WatchResponse(\x010\x01\x12`\n" +
 	"\vListRegions\x12'.firebreak.router.v1.ListRegionsRequest\x1a(.firebreak.router.v1.ListRegionsResponse\x12Q\n" +
 	"\x06Status\x12\".firebreak.router.v1.StatusRequest\x1a#.firebreak.router.v1.StatusResponse\x12N\n" +
-	"\x05Fleet\x12!.firebreak.router.v1.FleetRequest\x1a\".firebreak.router.v1.FleetResponseB\xdb\x01\n" +
+	"\x05Fleet\x12!.firebreak.router.v1.FleetRequest\x1a\".firebreak.router.v1.FleetResponse\x12c\n" +
+	"\fListCanaries\x12(.firebreak.router.v1.ListCanariesRequest\x1a).firebreak.router.v1.ListCanariesResponse\x12`\n" +
+	"\vReleaseHold\x12'.firebreak.router.v1.ReleaseHoldRequest\x1a(.firebreak.router.v1.ReleaseHoldResponse\x12W\n" +
+	"\bDenyHold\x12$.firebreak.router.v1.DenyHoldRequest\x1a%.firebreak.router.v1.DenyHoldResponseB\xdb\x01\n" +
 	"\x17com.firebreak.router.v1B\vRouterProtoP\x01ZEgithub.com/firebreak-dev/firebreak/proto/firebreak/router/v1;routerv1\xa2\x02\x03FRX\xaa\x02\x13Firebreak.Router.V1\xca\x02\x13Firebreak\\Router\\V1\xe2\x02\x1fFirebreak\\Router\\V1\\GPBMetadata\xea\x02\x15Firebreak::Router::V1b\x06proto3"
 
 var (
@@ -2305,94 +3154,120 @@ func file_firebreak_router_v1_router_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_router_v1_router_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_firebreak_router_v1_router_proto_goTypes = []any{
-	(Policy)(0),                 // 0: firebreak.router.v1.Policy
-	(*LookupRequest)(nil),       // 1: firebreak.router.v1.LookupRequest
-	(*LookupResponse)(nil),      // 2: firebreak.router.v1.LookupResponse
-	(*Found)(nil),               // 3: firebreak.router.v1.Found
-	(*QueryRequest)(nil),        // 4: firebreak.router.v1.QueryRequest
-	(*Regions)(nil),             // 5: firebreak.router.v1.Regions
-	(*QueryResponse)(nil),       // 6: firebreak.router.v1.QueryResponse
-	(*QueryEnd)(nil),            // 7: firebreak.router.v1.QueryEnd
-	(*WatchRequest)(nil),        // 8: firebreak.router.v1.WatchRequest
-	(*WatchHello)(nil),          // 9: firebreak.router.v1.WatchHello
-	(*EdgeReport)(nil),          // 10: firebreak.router.v1.EdgeReport
-	(*WatchAck)(nil),            // 11: firebreak.router.v1.WatchAck
-	(*WatchResponse)(nil),       // 12: firebreak.router.v1.WatchResponse
-	(*RegionReset)(nil),         // 13: firebreak.router.v1.RegionReset
-	(*Bookmark)(nil),            // 14: firebreak.router.v1.Bookmark
-	(*AppLeft)(nil),             // 15: firebreak.router.v1.AppLeft
-	(*ListStatus)(nil),          // 16: firebreak.router.v1.ListStatus
-	(*RegionSynced)(nil),        // 17: firebreak.router.v1.RegionSynced
-	(*AppSynced)(nil),           // 18: firebreak.router.v1.AppSynced
-	(*RegionStatus)(nil),        // 19: firebreak.router.v1.RegionStatus
-	(*ListRegionsRequest)(nil),  // 20: firebreak.router.v1.ListRegionsRequest
-	(*ListRegionsResponse)(nil), // 21: firebreak.router.v1.ListRegionsResponse
-	(*RegionInfo)(nil),          // 22: firebreak.router.v1.RegionInfo
-	(*StatusRequest)(nil),       // 23: firebreak.router.v1.StatusRequest
-	(*StatusResponse)(nil),      // 24: firebreak.router.v1.StatusResponse
-	(*FleetRequest)(nil),        // 25: firebreak.router.v1.FleetRequest
-	(*FleetResponse)(nil),       // 26: firebreak.router.v1.FleetResponse
-	(*Process)(nil),             // 27: firebreak.router.v1.Process
-	(*Trouble)(nil),             // 28: firebreak.router.v1.Trouble
-	(*v1.Coverage)(nil),         // 29: firebreak.cluster.v1.Coverage
-	(*v1.Value)(nil),            // 30: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),              // 31: firebreak.cluster.v1.Row
-	(*v11.Machine)(nil),         // 32: firebreak.region.v1.Machine
-	(*v11.MachineGone)(nil),     // 33: firebreak.region.v1.MachineGone
-	(*v11.StatusResponse)(nil),  // 34: firebreak.region.v1.StatusResponse
-	(*v12.StatusResponse)(nil),  // 35: firebreak.global.v1.StatusResponse
+	(Policy)(0),                  // 0: firebreak.router.v1.Policy
+	(*LookupRequest)(nil),        // 1: firebreak.router.v1.LookupRequest
+	(*LookupResponse)(nil),       // 2: firebreak.router.v1.LookupResponse
+	(*Found)(nil),                // 3: firebreak.router.v1.Found
+	(*QueryRequest)(nil),         // 4: firebreak.router.v1.QueryRequest
+	(*Regions)(nil),              // 5: firebreak.router.v1.Regions
+	(*QueryResponse)(nil),        // 6: firebreak.router.v1.QueryResponse
+	(*QueryEnd)(nil),             // 7: firebreak.router.v1.QueryEnd
+	(*WatchRequest)(nil),         // 8: firebreak.router.v1.WatchRequest
+	(*WatchHello)(nil),           // 9: firebreak.router.v1.WatchHello
+	(*BatchAnswer)(nil),          // 10: firebreak.router.v1.BatchAnswer
+	(*Goodbye)(nil),              // 11: firebreak.router.v1.Goodbye
+	(*EdgeReport)(nil),           // 12: firebreak.router.v1.EdgeReport
+	(*WatchAck)(nil),             // 13: firebreak.router.v1.WatchAck
+	(*WatchResponse)(nil),        // 14: firebreak.router.v1.WatchResponse
+	(*BatchEnd)(nil),             // 15: firebreak.router.v1.BatchEnd
+	(*MachineHeld)(nil),          // 16: firebreak.router.v1.MachineHeld
+	(*RegionReset)(nil),          // 17: firebreak.router.v1.RegionReset
+	(*Bookmark)(nil),             // 18: firebreak.router.v1.Bookmark
+	(*AppLeft)(nil),              // 19: firebreak.router.v1.AppLeft
+	(*ListStatus)(nil),           // 20: firebreak.router.v1.ListStatus
+	(*RegionSynced)(nil),         // 21: firebreak.router.v1.RegionSynced
+	(*AppSynced)(nil),            // 22: firebreak.router.v1.AppSynced
+	(*RegionStatus)(nil),         // 23: firebreak.router.v1.RegionStatus
+	(*ListRegionsRequest)(nil),   // 24: firebreak.router.v1.ListRegionsRequest
+	(*ListRegionsResponse)(nil),  // 25: firebreak.router.v1.ListRegionsResponse
+	(*RegionInfo)(nil),           // 26: firebreak.router.v1.RegionInfo
+	(*StatusRequest)(nil),        // 27: firebreak.router.v1.StatusRequest
+	(*StatusResponse)(nil),       // 28: firebreak.router.v1.StatusResponse
+	(*FleetRequest)(nil),         // 29: firebreak.router.v1.FleetRequest
+	(*FleetResponse)(nil),        // 30: firebreak.router.v1.FleetResponse
+	(*Process)(nil),              // 31: firebreak.router.v1.Process
+	(*Trouble)(nil),              // 32: firebreak.router.v1.Trouble
+	(*ListCanariesRequest)(nil),  // 33: firebreak.router.v1.ListCanariesRequest
+	(*ListCanariesResponse)(nil), // 34: firebreak.router.v1.ListCanariesResponse
+	(*Canary)(nil),               // 35: firebreak.router.v1.Canary
+	(*Hold)(nil),                 // 36: firebreak.router.v1.Hold
+	(*ReleaseHoldRequest)(nil),   // 37: firebreak.router.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),  // 38: firebreak.router.v1.ReleaseHoldResponse
+	(*DenyHoldRequest)(nil),      // 39: firebreak.router.v1.DenyHoldRequest
+	(*DenyHoldResponse)(nil),     // 40: firebreak.router.v1.DenyHoldResponse
+	(*v1.Coverage)(nil),          // 41: firebreak.cluster.v1.Coverage
+	(*v1.Value)(nil),             // 42: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),               // 43: firebreak.cluster.v1.Row
+	(*v11.Machine)(nil),          // 44: firebreak.region.v1.Machine
+	(*v11.MachineGone)(nil),      // 45: firebreak.region.v1.MachineGone
+	(*v11.StatusResponse)(nil),   // 46: firebreak.region.v1.StatusResponse
+	(*v12.StatusResponse)(nil),   // 47: firebreak.global.v1.StatusResponse
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	3,  // 0: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	29, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	30, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	41, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	42, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	5,  // 3: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
 	0,  // 4: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	31, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	43, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	7,  // 6: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	29, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	41, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
 	9,  // 8: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
-	11, // 9: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
-	10, // 10: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
-	32, // 11: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	33, // 12: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	13, // 13: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
-	17, // 14: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
-	19, // 15: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
-	18, // 16: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
-	14, // 17: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
-	16, // 18: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
-	15, // 19: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
-	29, // 20: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	29, // 21: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	22, // 22: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	29, // 23: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
-	22, // 24: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	10, // 25: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	27, // 26: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	28, // 27: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	34, // 28: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	35, // 29: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	24, // 30: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	1,  // 31: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,  // 32: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,  // 33: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	20, // 34: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	23, // 35: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	25, // 36: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	2,  // 37: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,  // 38: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	12, // 39: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	21, // 40: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	24, // 41: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	26, // 42: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	37, // [37:43] is the sub-list for method output_type
-	31, // [31:37] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	13, // 9: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
+	12, // 10: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
+	10, // 11: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
+	11, // 12: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
+	44, // 13: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	45, // 14: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	17, // 15: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
+	21, // 16: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
+	23, // 17: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
+	22, // 18: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
+	18, // 19: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
+	20, // 20: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
+	19, // 21: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
+	15, // 22: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
+	16, // 23: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
+	41, // 24: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	41, // 25: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	26, // 26: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	41, // 27: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	26, // 28: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	12, // 29: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
+	31, // 30: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	32, // 31: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	46, // 32: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	47, // 33: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	28, // 34: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	35, // 35: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
+	36, // 36: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
+	36, // 37: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	36, // 38: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	1,  // 39: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,  // 40: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,  // 41: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	24, // 42: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	27, // 43: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	29, // 44: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	33, // 45: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	37, // 46: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	39, // 47: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	2,  // 48: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,  // 49: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	14, // 50: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	25, // 51: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	28, // 52: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	30, // 53: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	34, // 54: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	38, // 55: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	40, // 56: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	48, // [48:57] is the sub-list for method output_type
+	39, // [39:48] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
@@ -2411,8 +3286,10 @@ func file_firebreak_router_v1_router_proto_init() {
 		(*WatchRequest_RemoveApp)(nil),
 		(*WatchRequest_Ack)(nil),
 		(*WatchRequest_Report)(nil),
+		(*WatchRequest_Answer)(nil),
+		(*WatchRequest_Goodbye)(nil),
 	}
-	file_firebreak_router_v1_router_proto_msgTypes[11].OneofWrappers = []any{
+	file_firebreak_router_v1_router_proto_msgTypes[13].OneofWrappers = []any{
 		(*WatchResponse_Machine)(nil),
 		(*WatchResponse_Gone)(nil),
 		(*WatchResponse_Reset_)(nil),
@@ -2422,6 +3299,8 @@ func file_firebreak_router_v1_router_proto_init() {
 		(*WatchResponse_Bookmark)(nil),
 		(*WatchResponse_List)(nil),
 		(*WatchResponse_Left)(nil),
+		(*WatchResponse_BatchEnd)(nil),
+		(*WatchResponse_Held)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2429,7 +3308,7 @@ func file_firebreak_router_v1_router_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_router_v1_router_proto_rawDesc), len(file_firebreak_router_v1_router_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

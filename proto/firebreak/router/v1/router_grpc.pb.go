@@ -23,12 +23,15 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	RouterService_Lookup_FullMethodName      = "/firebreak.router.v1.RouterService/Lookup"
-	RouterService_Query_FullMethodName       = "/firebreak.router.v1.RouterService/Query"
-	RouterService_Watch_FullMethodName       = "/firebreak.router.v1.RouterService/Watch"
-	RouterService_ListRegions_FullMethodName = "/firebreak.router.v1.RouterService/ListRegions"
-	RouterService_Status_FullMethodName      = "/firebreak.router.v1.RouterService/Status"
-	RouterService_Fleet_FullMethodName       = "/firebreak.router.v1.RouterService/Fleet"
+	RouterService_Lookup_FullMethodName       = "/firebreak.router.v1.RouterService/Lookup"
+	RouterService_Query_FullMethodName        = "/firebreak.router.v1.RouterService/Query"
+	RouterService_Watch_FullMethodName        = "/firebreak.router.v1.RouterService/Watch"
+	RouterService_ListRegions_FullMethodName  = "/firebreak.router.v1.RouterService/ListRegions"
+	RouterService_Status_FullMethodName       = "/firebreak.router.v1.RouterService/Status"
+	RouterService_Fleet_FullMethodName        = "/firebreak.router.v1.RouterService/Fleet"
+	RouterService_ListCanaries_FullMethodName = "/firebreak.router.v1.RouterService/ListCanaries"
+	RouterService_ReleaseHold_FullMethodName  = "/firebreak.router.v1.RouterService/ReleaseHold"
+	RouterService_DenyHold_FullMethodName     = "/firebreak.router.v1.RouterService/DenyHold"
 )
 
 // RouterServiceClient is the client API for RouterService service.
@@ -47,6 +50,14 @@ type RouterServiceClient interface {
 	// Fleet describes every process that this router knows, and says what needs a
 	// person. Regions and global nodes are asked for it.
 	Fleet(ctx context.Context, in *FleetRequest, opts ...grpc.CallOption) (*FleetResponse, error)
+	// ListCanaries lists the proxies that can be this router's canaries, and its holds.
+	ListCanaries(ctx context.Context, in *ListCanariesRequest, opts ...grpc.CallOption) (*ListCanariesResponse, error)
+	// ReleaseHold sends a held row to all proxies of this router, and ends its hold. The
+	// two proxies that fell are no canaries for an hour.
+	ReleaseHold(ctx context.Context, in *ReleaseHoldRequest, opts ...grpc.CallOption) (*ReleaseHoldResponse, error)
+	// DenyHold keeps a held row from all proxies of this router until the row changes, and
+	// lets the other rows of its hold go on.
+	DenyHold(ctx context.Context, in *DenyHoldRequest, opts ...grpc.CallOption) (*DenyHoldResponse, error)
 }
 
 type routerServiceClient struct {
@@ -129,6 +140,36 @@ func (c *routerServiceClient) Fleet(ctx context.Context, in *FleetRequest, opts 
 	return out, nil
 }
 
+func (c *routerServiceClient) ListCanaries(ctx context.Context, in *ListCanariesRequest, opts ...grpc.CallOption) (*ListCanariesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListCanariesResponse)
+	err := c.cc.Invoke(ctx, RouterService_ListCanaries_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *routerServiceClient) ReleaseHold(ctx context.Context, in *ReleaseHoldRequest, opts ...grpc.CallOption) (*ReleaseHoldResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReleaseHoldResponse)
+	err := c.cc.Invoke(ctx, RouterService_ReleaseHold_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *routerServiceClient) DenyHold(ctx context.Context, in *DenyHoldRequest, opts ...grpc.CallOption) (*DenyHoldResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DenyHoldResponse)
+	err := c.cc.Invoke(ctx, RouterService_DenyHold_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // RouterServiceServer is the server API for RouterService service.
 // All implementations must embed UnimplementedRouterServiceServer
 // for forward compatibility.
@@ -145,6 +186,14 @@ type RouterServiceServer interface {
 	// Fleet describes every process that this router knows, and says what needs a
 	// person. Regions and global nodes are asked for it.
 	Fleet(context.Context, *FleetRequest) (*FleetResponse, error)
+	// ListCanaries lists the proxies that can be this router's canaries, and its holds.
+	ListCanaries(context.Context, *ListCanariesRequest) (*ListCanariesResponse, error)
+	// ReleaseHold sends a held row to all proxies of this router, and ends its hold. The
+	// two proxies that fell are no canaries for an hour.
+	ReleaseHold(context.Context, *ReleaseHoldRequest) (*ReleaseHoldResponse, error)
+	// DenyHold keeps a held row from all proxies of this router until the row changes, and
+	// lets the other rows of its hold go on.
+	DenyHold(context.Context, *DenyHoldRequest) (*DenyHoldResponse, error)
 	mustEmbedUnimplementedRouterServiceServer()
 }
 
@@ -172,6 +221,15 @@ func (UnimplementedRouterServiceServer) Status(context.Context, *StatusRequest) 
 }
 func (UnimplementedRouterServiceServer) Fleet(context.Context, *FleetRequest) (*FleetResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Fleet not implemented")
+}
+func (UnimplementedRouterServiceServer) ListCanaries(context.Context, *ListCanariesRequest) (*ListCanariesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListCanaries not implemented")
+}
+func (UnimplementedRouterServiceServer) ReleaseHold(context.Context, *ReleaseHoldRequest) (*ReleaseHoldResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReleaseHold not implemented")
+}
+func (UnimplementedRouterServiceServer) DenyHold(context.Context, *DenyHoldRequest) (*DenyHoldResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DenyHold not implemented")
 }
 func (UnimplementedRouterServiceServer) mustEmbedUnimplementedRouterServiceServer() {}
 func (UnimplementedRouterServiceServer) testEmbeddedByValue()                       {}
@@ -284,6 +342,60 @@ func _RouterService_Fleet_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RouterService_ListCanaries_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListCanariesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RouterServiceServer).ListCanaries(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RouterService_ListCanaries_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RouterServiceServer).ListCanaries(ctx, req.(*ListCanariesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RouterService_ReleaseHold_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReleaseHoldRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RouterServiceServer).ReleaseHold(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RouterService_ReleaseHold_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RouterServiceServer).ReleaseHold(ctx, req.(*ReleaseHoldRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RouterService_DenyHold_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DenyHoldRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RouterServiceServer).DenyHold(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RouterService_DenyHold_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RouterServiceServer).DenyHold(ctx, req.(*DenyHoldRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // RouterService_ServiceDesc is the grpc.ServiceDesc for RouterService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -306,6 +418,18 @@ var RouterService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Fleet",
 			Handler:    _RouterService_Fleet_Handler,
+		},
+		{
+			MethodName: "ListCanaries",
+			Handler:    _RouterService_ListCanaries_Handler,
+		},
+		{
+			MethodName: "ReleaseHold",
+			Handler:    _RouterService_ReleaseHold_Handler,
+		},
+		{
+			MethodName: "DenyHold",
+			Handler:    _RouterService_DenyHold_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -1,0 +1,41 @@
+package core
+
+import routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+
+// trial follows the batches of a catalog that is a canary.
+type trial struct {
+	asked    uint64 // the batch that has ended and waits for its check; 0 for none
+	checking bool
+	ahead    bool // a change on trial came after the last check began
+	unproven bool // one came before it, and the check has not passed
+	failed   bool // the router was told so, and takes the changes back
+}
+
+func (t *trial) step(resp *routerv1.WatchResponse) {
+	t.ahead = t.ahead || resp.GetOnTrial()
+	if end := resp.GetBatchEnd(); end != nil {
+		t.asked = end.GetBatch()
+	}
+}
+
+// BeginCheck returns a batch that the router wants an answer to, unless a check is running.
+// The caller checks the proxy with the result of Ready, and then calls EndCheck.
+func (c *Core) BeginCheck() (batch uint64, asked bool) {
+	t := &c.trial
+	if t.asked == 0 || t.checking {
+		return 0, false
+	}
+	batch = t.asked
+	*t = trial{checking: true, unproven: t.ahead || t.unproven && !t.failed}
+	return batch, true
+}
+
+// EndCheck records the result of a check.
+func (c *Core) EndCheck(passed bool) {
+	t := &c.trial
+	t.checking, t.unproven, t.failed = false, t.unproven && !passed, !passed
+}
+
+// OnTrial reports whether the Core has a change that no proxy has survived. Such content must
+// not be saved: the proxy would start with it again.
+func (c *Core) OnTrial() bool { return c.trial.ahead || c.trial.unproven }
