@@ -2,8 +2,8 @@
 // over gRPC, and print tables, JSON or NDJSON. The JSON and the exit codes are
 // documented in docs/reference/cli.md, and scripts rely on them.
 //
-// The files of a command begin with its name: machine, region, schema, sql,
-// status, worker. All commands share these files:
+// The files of a command begin with its name: canary, machine, region, schema,
+// sql, status, worker. All commands share these files:
 //   - cli, arguments, completion: the command line
 //   - target, contextsettings: which process a command asks
 //   - connect, regiongateways, routerview: how it is asked
@@ -103,7 +103,7 @@ partial (some region is not covered), 5 no router or node answered, 6 denied.`,
 	root.AddCommand(
 		e.statusCommand(), e.explainCommand(), e.eventsCommand(), e.topCommand(), e.debugCommand(), e.whereCommand(), e.queryCommand(), e.watchCommand(), e.waitCommand(),
 		e.machineCommand(), e.regionCommand(), e.schemaCommand(), tlscmd.Command(), configcmd.Command(), e.versionCommand(),
-		e.withheldCommand(), e.nodeCommand(), e.workerCommand(), e.clockCommand(),
+		e.withheldCommand(), e.canaryCommand(), e.nodeCommand(), e.workerCommand(), e.clockCommand(),
 		e.sqlCommand(), e.execCommand(), e.importCommand(), e.manualCommand(),
 	)
 	root.AddCommand(e.contextCommand(), e.appCommand(), e.templateCommand())

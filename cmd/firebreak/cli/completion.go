@@ -22,6 +22,7 @@ func (e *env) completeNames(c *cobra.Command) {
 	known := map[string]func(context.Context) []string{
 		"APP": e.appNames, "REGION": e.regionNames, "WORKER": e.workerNames, "ID": e.machineNames, "CONTEXT": contextNames,
 		"app": e.appNames, "region": e.regionNames, "worker": e.workerNames, "node": e.nodeNames, "context": contextNames,
+		"REGION/WORKER": e.heldNames(hold.path), "machine": e.heldNames(func(h hold) string { return h.Machine }), // only the canary commands have these
 	}
 	offers := func(look func(context.Context) []string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(context.Background(), completionTime)
@@ -45,7 +46,7 @@ func (e *env) completeNames(c *cobra.Command) {
 	if c.Flags().Lookup("dev") == nil {
 		return // the command queries no process
 	}
-	for _, flag := range []string{"app", "region", "worker", "node", "context"} {
+	for _, flag := range []string{"app", "region", "worker", "node", "context", "machine"} {
 		if _, taken := c.GetFlagCompletionFunc(flag); c.Flags().Lookup(flag) == nil || taken {
 			continue
 		}

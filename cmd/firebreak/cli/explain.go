@@ -59,7 +59,8 @@ func (e *env) explainCommand() *cobra.Command {
 		Short: "Explain which machines of an app get traffic, and why",
 		Long: `Explain which machines of an app get traffic, and why. The answer shows what each
 region answered, whether each machine is "routable" or why not, how old these facts
-are, and the next command for each problem.
+are, and the next command for each problem. It also names the holds by which the
+router that answers keeps changes of the app from its proxies.
 
 Exit codes are those of where.`,
 		Args:              cobra.ExactArgs(1),
@@ -88,9 +89,11 @@ func (e *env) explain(ctx context.Context, w routerView, app string) error {
 		Near     []string
 	}
 	var around overview.Fleet
+	var holds []hold
 	g, both := errgroup.WithContext(ctx)
 	g.Go(func() error { return w.get(both, "apps/"+url.PathEscape(app), &told) })
 	g.Go(func() error { return w.get(both, "fleet", &around) })
+	g.Go(func() (err error) { holds, err = w.holds(both); return err })
 	if err := g.Wait(); err != nil {
 		return err
 	}
@@ -120,6 +123,7 @@ func (e *env) explain(ctx context.Context, w routerView, app string) error {
 		}
 	}
 	x.findAttention(around)
+	x.explainHolds(holds)
 	if len(x.Machines) == 0 && len(x.silentRegions()) == 0 {
 		if err := x.findChanges(ctx, w); err != nil {
 			return err
@@ -321,7 +325,7 @@ func (x *explanation) findAttention(around overview.Fleet) {
 		add(trouble.Contested, places, "machine %s runs more than once: %s", id, strings.Join(story(twice[id], ""), "; "))
 	}
 	for _, a := range around.Alarms {
-		if slices.ContainsFunc(a.Where, func(at string) bool { return about[at] }) {
+		if a.Kind != trouble.Held && slices.ContainsFunc(a.Where, func(at string) bool { return about[at] }) { // explainHolds adds those
 			x.Attention = append(x.Attention, a)
 		}
 	}

@@ -24,6 +24,7 @@ import (
 type routerView struct {
 	client *http.Client
 	at     endpoint
+	conn   *grpc.ClientConn // to the same router, for what the JSON API lacks; set by withRouterView
 }
 
 // maxView limits the size of one response, in bytes.
@@ -36,8 +37,9 @@ func (e *env) withRouterView(ctx context.Context, see func(context.Context, rout
 	if err != nil {
 		return err
 	}
-	return e.askFirst(ctx, "router", endpoints, d, func(ctx context.Context, _ *grpc.ClientConn, p endpoint) error {
+	return e.askFirst(ctx, "router", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, p endpoint) error {
 		v := d.view(p)
+		v.conn = conn
 		defer v.client.CloseIdleConnections()
 		return see(ctx, v)
 	})
@@ -51,7 +53,7 @@ func (d *dialer) view(p endpoint) routerView {
 		}
 		return nil
 	}
-	return routerView{&http.Client{Transport: &http.Transport{TLSClientConfig: d.identity.Client(same, "http/1.1"), TLSHandshakeTimeout: defaultTimeout}}, p}
+	return routerView{client: &http.Client{Transport: &http.Transport{TLSClientConfig: d.identity.Client(same, "http/1.1"), TLSHandshakeTimeout: defaultTimeout}}, at: p}
 }
 
 // get reads one resource into v.
