@@ -33,6 +33,7 @@ var pure = []string{
 	"region/handover",
 	"region/report",
 	"global/directory",
+	"router/canary",
 	"router/directory",
 	"router/plan",
 	"router/watch",

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -40,20 +39,25 @@ func (s *service) Watch(stream routerv1.RouterService_WatchServer) error {
 	}
 	w := &clientWatch{
 		service: s, core: watch.NewSession(), stream: stream, notifier: newNotifier(hello.GetAllApps()),
-		subscribers: map[fleet.Region]watch.Subscriber{}, toldStates: map[fleet.Region]coverage.State{},
+		answers: hello.GetAnswers(), subscribed: map[fleet.Region]bool{}, toldStates: map[fleet.Region]coverage.State{},
 		resumeFrom: s.positions(hello.GetPosition()), denied: map[fleet.App]bool{},
 		implicit: map[fleet.App]bool{}, leftOut: map[fleet.Region]bool{},
 	}
+	w.id = s.canaries.join(stream.Context(), hello, w.notifier)
 	s.notifiers.add(w.notifier)
 	s.metrics.watches.Inc()
 	defer s.metrics.watches.Dec()
 	defer s.notifiers.remove(w.notifier)
 	defer w.leave()
 	requests := make(chan *routerv1.WatchRequest, watchRequests)
-	g, ctx := errgroup.WithContext(stream.Context())
-	g.Go(func() error { return receive(ctx, stream, requests) })
-	g.Go(func() error { return w.run(ctx, requests) })
-	return g.Wait()
+	ctx, cancel := context.WithCancelCause(stream.Context())
+	defer cancel(nil)
+	go func() { // it ends when Watch has returned: nothing else interrupts Recv
+		if err := receive(ctx, stream, requests); err != nil {
+			cancel(err)
+		}
+	}()
+	return w.run(ctx, requests)
 }
 
 // receive passes on the client's requests. It returns nil when the client has closed its
@@ -81,7 +85,10 @@ type clientWatch struct {
 	core        *watch.Session
 	stream      routerv1.RouterService_WatchServer
 	notifier    *notifier
-	subscribers map[fleet.Region]watch.Subscriber
+	id          watch.Subscriber
+	answers     bool // the client can be a canary
+	inGoodOrder bool // the watch ends by the client's goodbye or the router's decision
+	subscribed  map[fleet.Region]bool
 	toldStates  map[fleet.Region]coverage.State   // each region's state for apps that it is not known to run, as last sent
 	resumeFrom  map[fleet.App][]position.Position // positions from which the client resumes, until the app is announced
 	denied      map[fleet.App]bool                // apps that the client watches but the control file denies
@@ -111,39 +118,43 @@ func (w *clientWatch) run(ctx context.Context, requests <-chan *routerv1.WatchRe
 	w.updateAllApps()
 	more := false
 	for {
-		if !more {
+		var err error
+		if !more || len(requests) > 0 { // an answer must not wait for a long list
 			select {
 			case <-ctx.Done():
-				return ctx.Err()
+				return context.Cause(ctx)
 			case req := <-requests:
-				if err := w.handleRequest(req); err != nil {
-					return err
-				}
+				err = w.handleRequest(req)
 			case <-w.notifier.wakeup:
 			case <-t.C:
-				if err := w.applyDenials(); err != nil {
-					return err
+				if err = w.applyDenials(); err == nil {
+					w.sendRegionStates()
+					w.updateAllApps()
 				}
-				w.sendRegionStates()
-				w.updateAllApps()
 			}
+		}
+		if w.inGoodOrder = w.inGoodOrder || err != nil; w.inGoodOrder {
+			return err
 		}
 		for _, p := range w.notifier.takeChanges() {
 			w.recheck(p)
 		}
+		batch := w.tryBatch()
 		more = w.drainRegions()
 		for _, app := range w.core.Announce(w.directory.names(), w.listAge(), w.appStatus, w.directory.now()) {
 			delete(w.resumeFrom, app) // positions of regions that were not subscribed are of no use any more
 			w.dropIfLeft(app)
 		}
-		w.core.AnnounceAllApps()
+		if w.core.AnnounceAllApps(); batch != 0 {
+			w.core.EndBatch(batch)
+		}
 		for _, resp := range w.core.TakeResponses() {
 			if err := w.stream.Send(resp); err != nil {
 				return err
 			}
 		}
 		if ctx.Err() != nil {
-			return ctx.Err()
+			return context.Cause(ctx)
 		}
 	}
 }
@@ -169,6 +180,10 @@ func (w *clientWatch) handleRequest(req *routerv1.WatchRequest) error {
 		w.remove(app)
 	case *routerv1.WatchRequest_Report:
 		w.notifier.report.Store(boundedReport(w.stream.Context(), part.Report))
+	case *routerv1.WatchRequest_Answer:
+		w.canaries.answer(w.id, part.Answer)
+	case *routerv1.WatchRequest_Goodbye:
+		w.inGoodOrder = true
 	}
 	return nil // the router ignores acknowledgements
 }
@@ -211,18 +226,19 @@ func (w *clientWatch) updateSubscription(app fleet.App, st directory.AppStatus) 
 	switch w.core.UpdateStatus(app, st, func() bool { return w.regions.watch(st.Region).mayWatchUnproven(app) }) {
 	case watch.Subscribe:
 		h := w.regions.watch(st.Region)
-		if _, ok := w.subscribers[st.Region]; !ok {
-			w.subscribers[st.Region] = h.newSubscriber(w.notifier.wake)
+		if !w.subscribed[st.Region] {
+			w.subscribed[st.Region] = true
+			h.addSubscriber(w.id, w.answers, w.notifier.wake)
 		}
 		if st.Class == 0 {
 			h.forgetApp(app) // the app left the region: machines known from before are outdated
 		}
 		i := slices.IndexFunc(w.resumeFrom[app], func(p position.Position) bool { return p.Region == st.Region })
 		if i < 0 {
-			h.addApp(w.subscribers[st.Region], app)
+			h.addApp(w.id, app)
 			return
 		}
-		h.resumeApp(w.subscribers[st.Region], w.resumeFrom[app][i])
+		h.resumeApp(w.id, w.resumeFrom[app][i])
 		w.resumeFrom[app] = slices.Delete(w.resumeFrom[app], i, i+1)
 	case watch.Unsubscribe:
 		w.unsubscribe(st.Region, app)
@@ -231,16 +247,31 @@ func (w *clientWatch) updateSubscription(app fleet.App, st directory.AppStatus) 
 }
 
 func (w *clientWatch) unsubscribe(region fleet.Region, app fleet.App) {
-	if sub, ok := w.subscribers[region]; ok {
-		w.regions.watch(region).removeApp(sub, app)
+	if w.subscribed[region] {
+		w.regions.watch(region).removeApp(w.id, app)
 	}
+}
+
+// tryBatch sends the changes for which the client is the canary. It returns the number of a
+// batch that ends after them, or 0.
+func (w *clientWatch) tryBatch() uint64 {
+	if !w.notifier.batchDue.Swap(false) {
+		return 0
+	}
+	b := w.canaries.take(w.id)
+	for region, changes := range b.ByRegion() {
+		events := w.regions.watch(region).try(w.id, changes)
+		w.core.HandleTrial(region, events)
+		w.recheckGone(region, events)
+	}
+	return b.End
 }
 
 // drainRegions takes a limited number of events of each region, and reports whether there
 // are more.
 func (w *clientWatch) drainRegions() (more bool) {
-	for _, region := range slices.Sorted(maps.Keys(w.subscribers)) {
-		events, again := w.regions.watch(region).drain(w.subscribers[region], eventsPerRegion)
+	for _, region := range slices.Sorted(maps.Keys(w.subscribed)) {
+		events, again := w.regions.watch(region).drain(w.id, eventsPerRegion)
 		w.core.Handle(region, events)
 		more = more || again
 		w.recheckGone(region, events)
@@ -311,7 +342,8 @@ func (w *clientWatch) listAge() time.Duration {
 }
 
 func (w *clientWatch) leave() {
-	for region, sub := range w.subscribers {
-		w.regions.watch(region).removeSubscriber(sub)
+	w.canaries.leave(w.id, w.inGoodOrder)
+	for region := range w.subscribed {
+		w.regions.watch(region).removeSubscriber(w.id)
 	}
 }

@@ -30,6 +30,10 @@ var (
 		"Troubles of this router itself that need a person: firebreak status names them, each with what ends it.", nil, nil)
 	troublesDesc = prometheus.NewDesc("firebreak_router_troubles",
 		"What needs a person in the whole fleet, as firebreak status lists it, by kind and region; region is empty for global nodes and routers.", []string{"kind", "region"}, nil)
+	canariesDesc = prometheus.NewDesc("firebreak_router_canaries",
+		"Proxies that are ready to be this router's canary; those that share a certificate count as one.", nil, nil)
+	holdsDesc = prometheus.NewDesc("firebreak_router_canary_holds",
+		"Holds that keep changes from this router's proxies, without denied ones: firebreak status names each, and what ends it.", nil, nil)
 	regionAgeDesc = prometheus.NewDesc("firebreak_router_region_age_seconds",
 		"Age of what this router knows of a region; -1 if it knows nothing.", []string{"region"}, nil)
 )
@@ -42,6 +46,8 @@ func (g gauges) Describe(ch chan<- *prometheus.Desc) {
 	ch <- contestedDesc
 	ch <- alarmsDesc
 	ch <- troublesDesc
+	ch <- canariesDesc
+	ch <- holdsDesc
 }
 
 // Collect implements [prometheus.Collector].
@@ -52,6 +58,9 @@ func (g gauges) Collect(ch chan<- prometheus.Metric) {
 	_, age := g.s.directory.age()
 	gauge(directoryAgeDesc, seconds(age))
 	gauge(contestedDesc, float64(len(g.s.contests.list(g.s.regions))))
+	ready, holds := g.s.canaries.counts()
+	gauge(canariesDesc, float64(ready))
+	gauge(holdsDesc, float64(holds))
 	if s, err := g.s.Status(context.Background(), &routerv1.StatusRequest{}); err == nil {
 		gauge(alarmsDesc, float64(len(s.GetAlarms())))
 	}

@@ -77,9 +77,9 @@ func TestWatchSaysWhenTheListOfRegionsIsOld(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &service{directory: c, control: switches, notifiers: newNotifiers(), metrics: m}
+	s := &service{canaries: idleCanaries(), directory: c, control: switches, notifiers: newNotifiers(), metrics: m}
 	s.regions = newRegions(&regions{
-		now: now, log: slog.New(slog.DiscardHandler), metrics: m,
+		now: now, log: slog.New(slog.DiscardHandler), metrics: m, canaries: s.canaries,
 		record: func(fleet.Region) presence.Region { return presence.Region{} },
 		dial:   func(string, fleet.Region) (*grpc.ClientConn, error) { return nil, errNoGateway },
 	})

@@ -21,6 +21,7 @@ type metrics struct {
 	resumes    *prometheus.CounterVec
 	positions  *prometheus.CounterVec
 	saves      *prometheus.CounterVec
+	falls      prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -46,10 +47,11 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		resumes:   counters("firebreak_router_watch_resumes_total", "Apps that clients' watches went on with in a region, by whether their position held.", "region", "result"),
 		positions: counters("firebreak_router_watch_positions_total", "Positions that clients came back with, by whether they could be read.", "result"),
 		saves:     counters("firebreak_router_last_good_saves_total", "Writes of the last-good file, by result.", "result"),
+		falls:     counter("firebreak_router_canary_falls_total", "Times that a canary with rows in hand failed its check, was late, or was gone."),
 	}
 	if reg != nil {
 		reg.MustRegister(m.failovers, m.entries, m.badEntries, m.asks, m.hedges, m.lookups, m.watches,
-			m.interests, m.badRows, m.streams, m.resumes, m.positions, m.saves)
+			m.interests, m.badRows, m.streams, m.resumes, m.positions, m.saves, m.falls)
 	}
 	return m
 }

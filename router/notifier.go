@@ -23,7 +23,8 @@ type notifier struct {
 	wakeup  chan struct{} // of size 1: a wake-up that is pending covers later ones
 	allApps bool          // the client watches every app
 
-	report atomic.Pointer[routerv1.EdgeReport] // what the client last said of itself; nil if nothing
+	batchDue atomic.Bool                         // the canaries have a batch for the client
+	report   atomic.Pointer[routerv1.EdgeReport] // what the client last said of itself; nil if nothing
 
 	mu      sync.Mutex // guards the fields below
 	apps    map[fleet.App]struct{}

@@ -25,15 +25,16 @@ const denialCheckEvery = time.Second
 // regions holds the client and the watch of each region. Safe for concurrent use.
 type regions struct {
 	// Set by New, then constant.
-	self    fleet.Worker
-	dial    func(addr string, region fleet.Region) (*grpc.ClientConn, error)
-	record  func(fleet.Region) presence.Region
-	denied  func(record.Node) bool // reports whether the control file denies a gateway
-	now     func() directory.Instant
-	log     *slog.Logger
-	metrics *metrics
-	started chan *regionWatch // watches for run to start; unbuffered, as run receives at once
-	stopped chan struct{}     // closed when run ends
+	self     fleet.Worker
+	dial     func(addr string, region fleet.Region) (*grpc.ClientConn, error)
+	record   func(fleet.Region) presence.Region
+	denied   func(record.Node) bool // reports whether the control file denies a gateway
+	now      func() directory.Instant
+	canaries *canaries
+	log      *slog.Logger
+	metrics  *metrics
+	started  chan *regionWatch // watches for run to start; unbuffered, as run receives at once
+	stopped  chan struct{}     // closed when run ends
 
 	mu        sync.Mutex // guards the fields below; held only briefly
 	clients   map[fleet.Region]*regionClient
@@ -114,7 +115,7 @@ func (r *regions) watch(name fleet.Region) *regionWatch {
 	r.mu.Lock()
 	h, ok := r.watches[name]
 	if !ok {
-		h = newRegionWatch(name, r.clientLocked(name), string(r.self))
+		h = newRegionWatch(name, r.clientLocked(name), r.canaries, string(r.self))
 		h.core.LoadLastKnown(r.lastKnown[name])
 		delete(r.lastKnown, name)
 		r.watches[name] = h

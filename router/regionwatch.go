@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/canary"
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/position"
 	"github.com/firebreak-dev/firebreak/router/watch"
@@ -37,34 +38,38 @@ type regionWatch struct {
 	// Set by newRegionWatch, then constant.
 	name          fleet.Region
 	client        *regionClient
+	canaries      *canaries
 	self          string
 	requestsReady chan struct{} // of size 1: the core may have requests to send
 
-	mu             sync.Mutex // guards the fields below; never held during I/O
-	core           *watch.Region
-	wakeups        map[watch.Subscriber]func()
-	lastSubscriber watch.Subscriber
+	mu      sync.Mutex // guards the fields below; never held during I/O
+	core    *watch.Region
+	wakeups map[watch.Subscriber]func()
 
 	// Owned by run.
 	switchedAt directory.Instant
 	failures   int // streams that failed since the last one that lasted for recoveredAfter
 }
 
-func newRegionWatch(name fleet.Region, client *regionClient, self string) *regionWatch {
-	return &regionWatch{
-		name: name, client: client, self: self, requestsReady: make(chan struct{}, 1),
+func newRegionWatch(name fleet.Region, client *regionClient, canaries *canaries, self string) *regionWatch {
+	h := &regionWatch{
+		name: name, client: client, canaries: canaries, self: self, requestsReady: make(chan struct{}, 1),
 		core: watch.NewRegion(name), wakeups: map[watch.Subscriber]func(){},
 	}
+	if !canaries.disabled {
+		h.core.UseCanaries()
+	}
+	return h
 }
 
-// newSubscriber registers a subscriber. wake is called when there are events for it, and
+// addSubscriber registers a subscriber. wake is called when there are events for it, and
 // must not block.
-func (h *regionWatch) newSubscriber(wake func()) watch.Subscriber {
+func (h *regionWatch) addSubscriber(sub watch.Subscriber, answers bool, wake func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.lastSubscriber++
-	h.wakeups[h.lastSubscriber] = wake
-	return h.lastSubscriber
+	if h.wakeups[sub] = wake; answers {
+		h.core.Answers(sub)
+	}
 }
 
 func (h *regionWatch) removeSubscriber(sub watch.Subscriber) {
@@ -108,25 +113,43 @@ func (h *regionWatch) drain(sub watch.Subscriber, limit int) ([]watch.Event, boo
 	return h.core.Drain(sub, limit, h.client.now())
 }
 
-// update calls fn with the core, and then wakes the subscribers that have events and the
-// sender of requests.
+// try returns the events that give changes to a canary.
+func (h *regionWatch) try(sub watch.Subscriber, changes []canary.Change) (events []watch.Event) {
+	h.exchange(func(core *watch.Region) {
+		core.Obey(h.canaries.orders(h.name)) // one may take back an earlier version
+		events = core.Try(sub, changes)
+	})
+	return events
+}
+
+// update is exchange for an fn that may leave requests for the gateway.
 func (h *regionWatch) update(fn func(*watch.Region)) {
-	for _, wake := range h.updateLocked(fn) {
-		wake()
-	}
+	h.exchange(fn)
 	select {
 	case h.requestsReady <- struct{}{}:
 	default:
 	}
 }
 
-// updateLocked calls fn with the lock held and returns the wake functions to call. It
-// releases the lock also if fn panics, as the caller serves other regions too.
-func (h *regionWatch) updateLocked(fn func(*watch.Region)) (wakes []func()) {
+// exchange calls fn with the core, passes the core's notes to the canaries and their orders to
+// the core, and then wakes everybody who has work.
+func (h *regionWatch) exchange(fn func(*watch.Region)) {
+	wakes, effects := h.exchangeLocked(fn)
+	h.canaries.carryOut(effects)
+	for _, wake := range wakes {
+		wake()
+	}
+}
+
+// exchangeLocked holds the lock, and returns what to do after it. It releases the lock also if
+// fn panics, as the caller serves other regions too.
+func (h *regionWatch) exchangeLocked(fn func(*watch.Region)) (wakes []func(), e effects) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	before := h.core.Resumes()
 	fn(h.core)
+	orders, e := h.canaries.exchange(h.name, h.core.TakeNotes())
+	h.core.Obey(orders)
 	h.client.metrics.resumed(h.name, before, h.core.Resumes())
 	for _, sub := range h.core.TakeToWake() {
 		if wake := h.wakeups[sub]; wake != nil {
@@ -134,7 +157,7 @@ func (h *regionWatch) updateLocked(fn func(*watch.Region)) (wakes []func()) {
 		}
 	}
 	h.client.metrics.interests.WithLabelValues(string(h.name)).Set(float64(h.core.AppCount()))
-	return wakes
+	return wakes, e
 }
 
 // mayWatchUnproven reports whether the region may be asked to watch an app that the

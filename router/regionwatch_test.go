@@ -21,14 +21,19 @@ import (
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
+func idleCanaries() *canaries {
+	return newCanaries(&canaries{switchedOff: func() bool { return false }, start: time.Now()})
+}
+
 // A client's watch reads the cores of all its regions in turn. If a panic left one core
 // locked, the other regions would be stopped too.
 func TestPanicOverOneRegionKeepsNoLock(t *testing.T) {
 	c := newRegionClient(&regionClient{
 		name: "iad", log: slog.New(slog.DiscardHandler), metrics: newMetrics(nil), now: func() directory.Instant { return directory.Instant{Wall: 1, Mono: 1} },
 	})
-	h := newRegionWatch("iad", c, "r1")
-	sub := h.newSubscriber(func() {})
+	h := newRegionWatch("iad", c, idleCanaries(), "r1")
+	const sub = 1
+	h.addSubscriber(sub, false, func() {})
 	h.addApp(sub, "web")
 	take := func() (err error) {
 		defer c.recoverPanic(&err)
@@ -50,7 +55,7 @@ func TestAWatchLeavesAnUnfitGatewayOnceThereIsAnother(t *testing.T) {
 	h := newRegionWatch("iad", newRegionClient(&regionClient{
 		name: "iad", log: slog.New(slog.DiscardHandler), metrics: newMetrics(nil),
 		now: func() directory.Instant { return now }, record: func() presence.Region { return rec },
-	}), "r1")
+	}), idleCanaries(), "r1")
 	begun := now
 	now = now.Add(unfitPatience + time.Second)
 	h.update(func(core *watch.Region) {
@@ -121,7 +126,7 @@ func TestAnOutageIsTwoLinesOfTheLog(t *testing.T) {
 	now := directory.Instant{Wall: int64(time.Hour), Mono: time.Hour}
 	h := newRegionWatch("iad", newRegionClient(&regionClient{
 		name: "iad", log: slog.New(slog.NewTextHandler(&log, nil)), metrics: newMetrics(nil), now: func() directory.Instant { return now },
-	}), "r1")
+	}), idleCanaries(), "r1")
 	h.update(func(core *watch.Region) {
 		core.Connected(1, now)
 		if err := core.Handle(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}}}}, now); err != nil {

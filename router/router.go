@@ -8,22 +8,25 @@
 //   - Every answer says for each region how it was covered. A region that could
 //     not be asked is named, never left out.
 //   - A slow or broken region delays only answers about itself. Each region has
-//     its own connections, limits, circuit breaker, latency record, watch stream
-//     and locks.
+//     its own connections, limits, circuit breaker, latency record, watch stream,
+//     lock and share of a canary's batches.
+//   - A row that ends or hangs the proxies that install it reaches two of them.
 //   - It keeps answering without any global node, also after a restart: it uses
 //     its last copy of the directory and says how old that is.
 //
 // An update of a machine takes this path through a router:
 //
 //	regionWatch.receive     reads it from the stream to a gateway of the region
-//	watch.Region.Handle     stores it, and queues it for each subscriber
+//	watch.Region.Handle     stores it
+//	canary.Core             gives it to one proxy (clientWatch.tryBatch), which answers
+//	watch.Region.Obey       queues it for each other subscriber
 //	clientWatch.run         takes it from the queue (drainRegions)
 //	watch.Session.Handle    combines it with the app's machines in other regions
 //	clientWatch.run         sends it to the client, for example a catalog
 //
 // The rules are in pure subpackages: directory (the copy), plan (which regions to
-// ask, and whether the answer is complete) and watch (one watch over many regions).
-// This package does their I/O.
+// ask, and whether the answer is complete), watch (one watch over many regions) and
+// canary (which proxy gets a change first). This package does their I/O.
 package router
 
 import (
@@ -54,6 +57,7 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/overview"
+	"github.com/firebreak-dev/firebreak/router/watch"
 	"github.com/firebreak-dev/firebreak/router/web"
 )
 
@@ -142,8 +146,12 @@ func (r *Router) assemble(m *metrics) {
 	c := newDirectoryCopy(cfg.Fleet, now)
 	c.load(readLastGood(cfg.Data, cfg.Fleet, now(), cfg.Logger))
 	r.service = &service{cfg: cfg, control: r.control, directory: c, notifiers: newNotifiers(), metrics: m}
+	r.service.canaries = newCanaries(&canaries{
+		disabled: cfg.NoCanary, switchedOff: r.control.NoCanary, start: start, log: cfg.Logger, metrics: m,
+		obey: func(region fleet.Region) { r.service.regions.watch(region).exchange(func(*watch.Region) {}) },
+	})
 	r.service.regions = newRegions(&regions{
-		self: cfg.Node, denied: r.control.DenyNode, now: now, log: cfg.Logger, metrics: m,
+		self: cfg.Node, denied: r.control.DenyNode, now: now, canaries: r.service.canaries, log: cfg.Logger, metrics: m,
 		lastKnown: readLastMachines(cfg.Data, cfg.Fleet, now(), cfg.Logger),
 		record:    func(name fleet.Region) presence.Region { rec, _ := c.record(name); return rec },
 		dial: func(addr string, region fleet.Region) (*grpc.ClientConn, error) {
@@ -222,6 +230,7 @@ func (r *Router) Run(ctx context.Context) error {
 	g.Go(func() error { return r.saver.run(ctx) })
 	g.Go(func() error { return r.machines.run(ctx) })
 	g.Go(func() error { return r.service.regions.run(ctx) })
+	g.Go(func() error { return r.service.canaries.run(ctx) })
 	g.Go(func() error { return rpc.Serve(ctx, r.server, r.lis) })
 	if r.admin != nil {
 		g.Go(func() error { return r.admin.Run(ctx) })

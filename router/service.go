@@ -23,6 +23,7 @@ type service struct {
 	control   *control.Control
 	directory *directoryCopy
 	regions   *regions
+	canaries  *canaries
 	notifiers *notifiers
 	metrics   *metrics
 
@@ -73,6 +74,7 @@ func (s *service) Status(context.Context, *routerv1.StatusRequest) (*routerv1.St
 	}
 	alarms.Add(trouble.RegionUnreported, s.directoryAlarms()...)
 	alarms.Add(trouble.Contested, s.contests.alarms(s.regions)...)
+	alarms.Add(trouble.Held, s.holdAlarms()...)
 	alarms.Add(trouble.TooManyApps, s.tooManyAppsAlarm())
 	if err := s.notReady(); err != nil {
 		alarms.Add(trouble.NodeUnready, err.Error())

@@ -7,6 +7,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/canary"
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/position"
 )
@@ -151,6 +152,8 @@ func (r *Region) finishCatchup(c *catchup) {
 	for _, sub := range subs {
 		r.resumes.Held++
 		it.subscribers, it.unsynced = append(it.subscribers, sub), append(it.unsynced, sub)
+		r.note(canary.Watched, it, sub)
+		r.resumeTrials(it, sub, since)
 		d := r.outboxes[sub].app(it.app)
 		for _, k := range machines {
 			d.add(k, since[k]) // the zero value is unchanged
@@ -160,6 +163,18 @@ func (r *Region) finishCatchup(c *catchup) {
 		}
 		d.status, d.synced = true, true
 		r.toWake[sub] = struct{}{}
+	}
+}
+
+// resumeTrials sets the view of a subscriber that resumes. It has the newest version of each
+// machine that has not changed since its position.
+func (r *Region) resumeTrials(it *interest, sub Subscriber, since map[Key]keyChange) {
+	for _, k := range it.trialKeys() {
+		if t := it.trials[k]; since[k] != unchanged {
+			r.joinTrials(it, sub, []Key{k}, true)
+		} else if r.baseOf(t, sub).number < t.newest.number {
+			it.view(sub).lead(k, t.newest)
+		}
 	}
 }
 

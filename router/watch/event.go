@@ -16,6 +16,8 @@
 //     it, and it gets the machine's latest state.
 //   - A subscriber that resumes from a position gets only the changes since, if the
 //     gateway that issued the position can list them, and otherwise everything.
+//   - With canaries, a subscriber gets only versions that a proxy has survived, that it
+//     tries itself, or that no proxy could try. See package canary.
 //   - A malformed message affects only its own region and app.
 //   - Claims of one machine in several regions are compared by the same rules as
 //     within a region.
@@ -27,10 +29,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/canary"
 )
 
 // Subscriber identifies one subscriber of a Region.
-type Subscriber uint64
+type Subscriber = canary.Watcher
 
 // Key identifies the claim of one worker for one machine.
 type Key struct {
@@ -54,16 +57,18 @@ const (
 	Status    Kind = 5 // the app's coverage in this region changed
 	Unchanged Kind = 6 // the subscriber has this machine already, unchanged
 	Bookmark  Kind = 7 // a subscriber that has processed all events so far can resume from Position
+	Kept      Kind = 8 // the machine is held, and the subscriber keeps the version that it has
 )
 
 // Event is one change of an app in one region.
 type Event struct {
 	App      fleet.App
 	Kind     Kind
-	Key      Key               // Upsert, Known, Gone
+	Key      Key               // Upsert, Unchanged, Gone, Kept
 	Machine  *regionv1.Machine // Upsert, Unchanged; shared, must not be modified
 	Ended    bool              // Gone: the machine's owner ended it
 	Part     coverage.Part     // Status
 	Pending  bool              // Status: the region's first answer is still on its way
+	Held     int               // Status: machines that a hold keeps out of the list
 	Position []byte            // Bookmark: an encoded position; shared, must not be modified
 }

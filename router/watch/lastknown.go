@@ -65,6 +65,23 @@ func (m *lastKnownCache) take(app fleet.App) LastKnown {
 	return l
 }
 
+// machinesOf returns the machines of an app, or nil.
+func (m *lastKnownCache) machinesOf(app fleet.App) map[Key]*regionv1.Machine {
+	e := m.apps[app]
+	if e == nil {
+		return nil
+	}
+	out := map[Key]*regionv1.Machine{}
+	for _, machine := range e.Value.(LastKnown).Machines {
+		out[keyOf(machine)] = machine
+	}
+	return out
+}
+
+func keyOf(m *regionv1.Machine) Key {
+	return Key{fleet.Worker(m.GetWorker()), fleet.MachineID(m.GetId())}
+}
+
 // LoadLastKnown adds the last known machines of a previous run, the oldest first.
 func (r *Region) LoadLastKnown(lasts []LastKnown) {
 	for _, l := range lasts {
@@ -96,9 +113,7 @@ func (r *Region) LastKnown() []LastKnown {
 func (it *interest) lastMachines() LastKnown {
 	l := LastKnown{App: it.app, At: it.liveAt}
 	if it.everComplete {
-		for _, k := range slices.SortedFunc(maps.Keys(it.machines), compareKeys) {
-			l.Machines = append(l.Machines, it.machines[k].machine)
-		}
+		l.Machines = it.survivedMachines()
 	}
 	return l
 }
@@ -110,9 +125,10 @@ func (r *Region) restoreLastKnown(it *interest) {
 		return
 	}
 	l := r.lastKnown.take(it.app)
+	it.cached = nil
 	for _, m := range l.Machines {
-		k := Key{fleet.Worker(m.GetWorker()), fleet.MachineID(m.GetId())}
-		if _, ok := it.machines[k]; !ok {
+		k := keyOf(m)
+		if _, ok := it.machines[k]; !ok && it.trials[k] == nil {
 			it.machines[k] = entry{machine: m} // in no snapshot
 			r.queueChange(it, k, changed)
 		}

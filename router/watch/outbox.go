@@ -6,6 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
@@ -14,6 +15,8 @@ import (
 type outbox struct {
 	apps  map[fleet.App]*pendingApp
 	order []fleet.App // in the order in which they got their first event
+
+	answers bool // the subscriber can be a canary
 }
 
 // pendingApp holds the events of one app.
@@ -61,13 +64,7 @@ func (d *pendingApp) add(k Key, w keyChange) {
 // queueChange queues a change of a machine for all subscribers of its app.
 func (r *Region) queueChange(it *interest, k Key, w keyChange) {
 	for _, sub := range it.subscribers {
-		r.outboxes[sub].app(it.app).add(k, w)
-		r.toWake[sub] = struct{}{}
-	}
-	for _, c := range it.catchups {
-		if c.id != 0 {
-			c.changed[k] = w
-		}
+		r.touch(it, sub).add(k, w)
 	}
 }
 
@@ -96,21 +93,11 @@ func (r *Region) Drain(sub Subscriber, limit int, now directory.Instant) (events
 			delete(c.apps, app)
 			continue
 		}
-		events = r.drainMachines(events, d, it, limit)
+		events = r.drainMachines(events, sub, d, it, limit)
 		if len(d.keys) > 0 {
 			break // the next call goes on with this app
 		}
-		r.updateStatus(it, now) // the status is computed once for all subscribers
-		if d.status {
-			events = append(events, Event{App: app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it)})
-		}
-		if d.synced && it.toldState == coverage.Live { // otherwise Synced is queued again later
-			events = append(events, Event{App: app, Kind: Synced})
-			it.markSynced(sub)
-		}
-		if at := it.currentPosition(); at != nil && it.upToDate(sub) {
-			events = append(events, Event{App: app, Kind: Bookmark, Position: at})
-		}
+		events = r.drainStatus(events, sub, d, it, now)
 		c.order = c.order[1:]
 		delete(c.apps, app)
 	}
@@ -121,7 +108,7 @@ func (r *Region) Drain(sub Subscriber, limit int, now directory.Instant) (events
 }
 
 // drainMachines appends the app's Reset and the events of its machines.
-func (r *Region) drainMachines(events []Event, d *pendingApp, it *interest, limit int) []Event {
+func (r *Region) drainMachines(events []Event, sub Subscriber, d *pendingApp, it *interest, limit int) []Event {
 	if d.reset {
 		events = append(events, Event{App: it.app, Kind: Reset})
 		d.reset = false
@@ -129,17 +116,53 @@ func (r *Region) drainMachines(events []Event, d *pendingApp, it *interest, limi
 	for len(d.keys) > 0 && len(events) < limit {
 		k := d.keys[0]
 		d.keys = d.keys[1:]
-		w := d.changes[k]
+		w, queued := d.changes[k] // unless Try has sent it
 		delete(d.changes, k)
-		e, ok := it.machines[k]
-		switch {
-		case ok && w == unchanged:
-			events = append(events, Event{App: it.app, Kind: Unchanged, Key: k, Machine: e.machine})
-		case ok:
-			events = append(events, Event{App: it.app, Kind: Upsert, Key: k, Machine: e.machine})
-		default:
-			events = append(events, Event{App: it.app, Kind: Gone, Key: k, Ended: w == endedByOwner})
+		switch s := r.sightOf(it, k, sub); {
+		case !queued:
+		case s.kept:
+			if r.outboxes[sub].answers {
+				events = append(events, Event{App: it.app, Kind: Kept, Key: k})
+			}
+		case !s.awaited || !s.hasOne:
+			events = append(events, machineEvent(it.app, k, s.machine, w))
 		}
+	}
+	return events
+}
+
+func machineEvent(app fleet.App, k Key, m *regionv1.Machine, w keyChange) Event {
+	switch {
+	case m == nil:
+		return Event{App: app, Kind: Gone, Key: k, Ended: w == endedByOwner}
+	case w == unchanged:
+		return Event{App: app, Kind: Unchanged, Key: k, Machine: m}
+	}
+	return Event{App: app, Kind: Upsert, Key: k, Machine: m}
+}
+
+// drainStatus appends what follows the app's machines: its status, Synced and the position.
+func (r *Region) drainStatus(events []Event, sub Subscriber, d *pendingApp, it *interest, now directory.Instant) []Event {
+	r.updateStatus(it, now) // the status is computed once for all subscribers
+	deferred := it.deferList(sub)
+	lacking := it.missing > 0 && !r.outboxes[sub].answers // an older client would read the list as whole
+	if d.status {
+		e := Event{App: it.app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it) || deferred, Held: it.missing}
+		switch {
+		case e.Part.State != coverage.Live:
+		case deferred:
+			e.Part = coverage.Part{Region: r.name, State: coverage.Stale, Age: -1, Detail: "a canary is trying its machines"}
+		case lacking:
+			e.Part = coverage.Part{Region: r.name, State: coverage.Stale, Detail: "the router holds machines back: see firebreak canary list"}
+		}
+		events = append(events, e)
+	}
+	if d.synced && it.toldState == coverage.Live && !deferred && !lacking { // otherwise Synced is queued again later
+		events = append(events, Event{App: it.app, Kind: Synced})
+		it.markSynced(sub)
+	}
+	if at := it.currentPosition(); at != nil && it.upToDate(sub) && r.isCurrent(it, sub) {
+		events = append(events, Event{App: it.app, Kind: Bookmark, Position: at})
 	}
 	return events
 }

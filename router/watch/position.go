@@ -23,8 +23,9 @@ func (r *Region) setPosition(it *interest, at []byte, quiet bool, now directory.
 	}
 	it.bookmarkedAt = now
 	for _, sub := range it.subscribers {
-		r.outboxes[sub].app(it.app) // subscribers without other events get the position too
-		r.toWake[sub] = struct{}{}
+		if r.isCurrent(it, sub) {
+			r.touch(it, sub) // subscribers without other events get the position too
+		}
 	}
 }
 

@@ -7,12 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/canary"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
@@ -40,17 +39,28 @@ type Region struct {
 	activeCatchups map[uint64]*catchup // catch-ups that were requested, by their interest id
 	queuedCatchups []*catchup          // catch-ups that wait for an active one to end
 	resumes        ResumeCounts
+
+	useCanaries bool
+	lastVersion uint64 // number of the last change
+	notes       []canary.Note
+	sights      []sight // memory for amend
 }
 
 // interest is the watch of one app in this region, shared by all its subscribers.
 type interest struct {
 	app         fleet.App
 	id          uint64
-	subscribers []Subscriber // in the order in which they subscribed
-	unsynced    []Subscriber // those of them that have not got Synced yet
-	machines    map[Key]entry
-	round       uint64 // number of the current snapshot; each snapshot increases it
+	subscribers []Subscriber  // in the order in which they subscribed
+	unsynced    []Subscriber  // those of them that have not got Synced yet
+	machines    map[Key]entry // the newest versions
+	round       uint64        // number of the current snapshot; each snapshot increases it
 	catchups    []*catchup
+
+	trials  map[Key]*trial
+	views   map[Subscriber]*view
+	cached  map[Key]*regionv1.Machine // last known machines that the first snapshot has not had yet; they count as survived
+	unshown int                       // trials whose newest version is not shown
+	missing int                       // held trials without a survived machine
 
 	position        []byte // last position that the gateway sent
 	gateway         uint64 // gateway that sent it
@@ -110,14 +120,19 @@ func (r *Region) Add(sub Subscriber, app fleet.App, now directory.Instant) {
 	r.restoreLastKnown(it)
 	if !slices.Contains(it.subscribers, sub) {
 		it.subscribers = append(it.subscribers, sub)
+		r.note(canary.Watched, it, sub)
 	}
 	if !slices.Contains(it.unsynced, sub) {
 		it.unsynced = append(it.unsynced, sub)
 	}
 	d := r.outbox(sub).app(app)
 	d.reset, d.status, d.synced = true, true, it.complete && r.Live()
-	for _, k := range slices.SortedFunc(maps.Keys(it.machines), compareKeys) {
-		d.add(k, changed)
+	delete(it.views, sub)
+	r.joinTrials(it, sub, it.trialKeys(), false)
+	for _, k := range it.allKeys() {
+		if s := r.sightOf(it, k, sub); s.machine != nil || s.kept {
+			d.add(k, changed)
+		}
 	}
 	r.updateStatus(it, now)
 	r.toWake[sub] = struct{}{}
@@ -130,6 +145,9 @@ func (r *Region) interest(app fleet.App) *interest {
 		r.nextID++
 		it = &interest{app: app, id: r.nextID, machines: map[Key]entry{}, round: 1}
 		r.interests[app], r.byID[it.id] = it, it
+		if r.useCanaries {
+			it.cached = r.lastKnown.machinesOf(app)
+		}
 		if r.connected {
 			r.sendInterest(it)
 		}
@@ -158,6 +176,8 @@ func (r *Region) Remove(sub Subscriber, app fleet.App) {
 	}
 	it.subscribers = slices.DeleteFunc(it.subscribers, func(s Subscriber) bool { return s == sub })
 	it.markSynced(sub)
+	delete(it.views, sub)
+	r.note(canary.Unwatched, it, sub)
 	for _, c := range slices.Clone(it.catchups) {
 		c.subscribers = slices.DeleteFunc(c.subscribers, func(s Subscriber) bool { return s == sub })
 		if len(c.subscribers) == 0 {
@@ -170,6 +190,7 @@ func (r *Region) Remove(sub Subscriber, app fleet.App) {
 	if it.everComplete {
 		r.lastKnown.put(it.lastMachines())
 	}
+	r.note(canary.Dropped, it, 0)
 	delete(r.interests, app)
 	delete(r.byID, it.id)
 	if r.connected {
@@ -291,17 +312,18 @@ func (r *Region) Handle(msg *regionv1.WatchResponse, now directory.Instant) erro
 }
 
 func (r *Region) upsert(it *interest, m *regionv1.Machine) error {
-	k := Key{fleet.Worker(m.GetWorker()), fleet.MachineID(m.GetId())}
+	k := keyOf(m)
 	switch {
 	case k.Worker.Check() != nil || k.ID.Check() != nil:
 		return fmt.Errorf("it sent a machine without a proper name: %q of worker %q", m.GetId(), m.GetWorker())
 	case m.GetApp() != string(it.app):
 		return fmt.Errorf("it sent a machine of app %q to the watch of %q", m.GetApp(), it.app)
 	}
-	old, ok := it.machines[k]
-	it.machines[k], it.atPosition = entry{m, it.round}, false
-	if !ok || !proto.Equal(old.machine, m) {
-		r.queueChange(it, k, changed)
+	it.atPosition = false
+	if old := it.machines[k].machine; same(old, m) {
+		it.store(k, old)
+	} else {
+		r.change(it, k, m, false)
 	}
 	return nil
 }
@@ -315,8 +337,7 @@ func (r *Region) gone(it *interest, g *regionv1.MachineGone) {
 	switch {
 	case !ok:
 	case g.GetEnded() || r.Live():
-		delete(it.machines, k)
-		r.queueChange(it, k, goneChange(g.GetEnded()))
+		r.change(it, k, nil, g.GetEnded())
 	default:
 		e.round = 0 // keep it until a snapshot of a fit gateway lacks it
 		it.machines[k] = e
@@ -341,11 +362,11 @@ func (r *Region) reconcile(it *interest, now directory.Instant) {
 			r.advanceCatchups(it, now)
 			return
 		}
-		for _, k := range left {
-			delete(it.machines, k)
-			r.queueChange(it, k, endedByOwner)
+		for _, k := range append(left, slices.SortedFunc(maps.Keys(it.cached), compareKeys)...) {
+			r.change(it, k, nil, true)
 		}
-		it.complete, it.everComplete = true, true
+		it.complete, it.everComplete, it.cached = true, true, nil
+		r.note(canary.Listed, it, 0)
 		r.lastKnown.take(it.app)
 		for _, sub := range it.subscribers {
 			r.outboxes[sub].app(it.app).synced = true

@@ -48,6 +48,7 @@ type regionShare struct {
 	pending  bool // the region's first answer is still on its way
 	synced   bool
 	held     bool   // the brake holds the region's withdrawal of the app
+	missing  int    // machines that a hold of the canaries keeps out of the list
 	machines int    // claims that the client has
 	position []byte // from which the client could resume in this region; nil if it cannot
 	adjusted int    // claims whose marks the client got differ from those that the region sent
@@ -122,7 +123,7 @@ func (s *Session) UpdateStatus(app fleet.App, st directory.AppStatus, may func()
 	sh := j.regions[st.Region]
 	if sh != nil && sh.held != st.Held {
 		sh.held = st.Held
-		s.sendStatus(app, sh.reportedPart(st.Region))
+		s.sendShareStatus(app, st.Region, sh)
 	}
 	switch {
 	case st.Class > 0:
@@ -194,12 +195,31 @@ func (s *Session) Handle(region fleet.Region, events []Event) {
 			j.regions[region].synced = true
 			s.send(e.App, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Synced{Synced: &routerv1.RegionSynced{}}})
 		case Status:
-			j.regions[region].part, j.regions[region].pending = e.Part, e.Pending
-			if !e.Pending || j.regions[region].synced { // otherwise its first answer is still on its way
-				s.sendStatus(e.App, j.regions[region].reportedPart(region))
+			sh := j.regions[region]
+			sh.part, sh.pending, sh.missing = e.Part, e.Pending, e.Held
+			if !e.Pending || sh.synced { // otherwise its first answer is still on its way
+				s.sendShareStatus(e.App, region, sh)
 			}
+		case Kept:
+			s.send(e.App, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Held{
+				Held: &routerv1.MachineHeld{Worker: string(e.Key.Worker), Id: string(e.Key.ID)},
+			}})
 		}
 	}
+}
+
+// HandleTrial is Handle for the events of Region.Try.
+func (s *Session) HandleTrial(region fleet.Region, events []Event) {
+	before := len(s.out)
+	s.Handle(region, events)
+	for _, resp := range s.out[before:] {
+		resp.OnTrial = true
+	}
+}
+
+// EndBatch asks the client whether it lives on with everything that it was sent.
+func (s *Session) EndBatch(batch uint64) {
+	s.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_BatchEnd{BatchEnd: &routerv1.BatchEnd{Batch: batch}}})
 }
 
 // setPosition stores the position from which the client could resume, and sends it. It does
@@ -298,6 +318,11 @@ func (s *Session) SendRegionStatus(p coverage.Part) { s.sendStatus("", p) }
 
 func (s *Session) sendStatus(app fleet.App, p coverage.Part) {
 	s.send(app, p.Region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Status{Status: &routerv1.RegionStatus{Coverage: p.Proto()}}})
+}
+
+func (s *Session) sendShareStatus(app fleet.App, region fleet.Region, sh *regionShare) {
+	s.sendStatus(app, sh.reportedPart(region))
+	s.out[len(s.out)-1].GetStatus().Held = uint32(sh.missing)
 }
 
 func (s *Session) send(app fleet.App, region fleet.Region, resp *routerv1.WatchResponse) {

@@ -1,0 +1,255 @@
+package canary
+
+import (
+	"container/list"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+)
+
+const (
+	firstPause  = 2 * time.Second // before a held row is tried again; it doubles with each fall
+	maxPause    = 2 * time.Minute
+	watchWithin = time.Second           // a proxy that is back has named its apps after this time
+	reviewDelay = 20 * time.Millisecond // from a report of a region until the holds are looked at
+	widenAfter  = 2                     // holds about one app or region, after which the next one covers all of it
+)
+
+// Scope says which rows a hold covers, beside the one at which its proxies fell.
+type Scope string
+
+// The scopes.
+const (
+	OfWorker  Scope = "worker"
+	OfApp     Scope = "app"     // in all regions
+	OfRegion  Scope = "region"  // of all workers
+	OfMachine Scope = "machine" // no other row: an operator has denied this one
+)
+
+// Hold describes a hold.
+type Hold struct {
+	Row     // at which its proxies fell last
+	Scope   Scope
+	Proxies [2]string
+	Rows    int // that wait
+	Since   time.Duration
+	Denied  bool // an operator has denied the row, and it has not changed since
+}
+
+// hold keeps rows from all proxies but the two that fell.
+type hold struct {
+	row     *row // at which they fell last
+	scope   Scope
+	proxies [2]string
+	since   time.Duration
+	rows    map[Row]*row
+	parked  list.List // of *row: those that neither can take now
+
+	retryAt, pause time.Duration
+	denied         uint64 // version of row that an operator has denied; 0 for none
+}
+
+func (h *hold) has(proxy string) bool { return h.proxies[0] == proxy || h.proxies[1] == proxy }
+
+func (h *hold) covers(r *row) bool {
+	switch h.scope {
+	case OfWorker:
+		return r.Region == h.row.Region && r.Worker == h.row.Worker
+	case OfApp:
+		return r.App == h.row.App
+	case OfRegion:
+		return r.Region == h.row.Region
+	}
+	return r == h.row
+}
+
+func (h *hold) isDenied() bool { return h.denied == h.row.Version }
+
+// isOpen reports whether the row at which the two fell has yet to be survived.
+func (h *hold) isOpen() bool {
+	if r := h.row; r.dormant && !r.done {
+		return h.isDenied() || len(r.topic.watchers) > 0 // then its region is about to say what has become of it
+	}
+	return !h.row.done && !h.row.hasLived()
+}
+
+func (r *row) hasLived() bool { return r.lived.Version == r.Version }
+
+func (r *row) setHold(h *hold) {
+	if r.hold != nil {
+		delete(r.hold.rows, r.Row)
+	}
+	if r.hold = h; h != nil {
+		h.rows[r.Row] = r
+	}
+}
+
+// holdOf returns the oldest hold that covers a row, or nil.
+func (c *Core) holdOf(r *row) *hold {
+	if i := slices.IndexFunc(c.holds, func(h *hold) bool { return h.covers(r) }); i >= 0 {
+		return c.holds[i]
+	}
+	return nil
+}
+
+// beginHold holds the worker of a row. A bad deploy or a bad daemon writes bad rows on many
+// workers, and each would cost further proxies; so the third hold covers the app or the region.
+func (c *Core) beginHold(r *row, first, second string) {
+	h := &hold{row: r, scope: OfWorker, proxies: [2]string{first, second}, since: c.now, rows: map[Row]*row{}}
+	ofApp, ofRegion := 0, 0
+	for _, other := range c.holds {
+		if other.scope != OfMachine && other.row.App == r.App {
+			ofApp++
+		}
+		if other.scope != OfMachine && other.row.Region == r.Region {
+			ofRegion++
+		}
+	}
+	if ofApp >= widenAfter {
+		h.scope = OfApp
+	} else if ofRegion >= widenAfter {
+		h.scope = OfRegion
+	}
+	c.holds = append(c.holds, h)
+	c.pauseHold(h, r)
+	for _, other := range c.allRows() {
+		if other.hold == nil && h.covers(other) {
+			other.setHold(h)
+			c.route(other)
+		}
+	}
+	c.events = append(c.events, Event{Began: new(h.describe())})
+}
+
+// pauseHold notes that one of the two has fallen with r alone in hand.
+func (c *Core) pauseHold(h *hold, r *row) {
+	h.row, h.pause = r, min(max(2*h.pause, firstPause), maxPause)
+	h.retryAt = c.after(h.pause)
+}
+
+// chooseHeld returns the one of the two that should try a held row now, or nil. The row at
+// which they fell comes first.
+func (c *Core) chooseHeld(r *row) *watcher {
+	h := r.hold
+	if r.hasLived() || r == h.row && (h.isDenied() || !c.isDue(h.retryAt)) || r != h.row && h.isOpen() {
+		return nil
+	}
+	return r.topic.first(func(p *proxy) bool { return h.has(p.name) })
+}
+
+// reviewHolds ends the holds that are over, and gives the rows of the others to their proxies.
+func (c *Core) reviewHolds() {
+	for _, h := range slices.Clone(c.holds) {
+		switch {
+		case h.isOpen():
+			if h.row.list == &h.parked {
+				c.route(h.row)
+			}
+		case len(h.rows) == 0:
+			c.endHold(h)
+		case c.isBack(h):
+			if c.retry(&h.parked); !h.hasRowsToTry() {
+				c.endHold(h)
+			}
+		case !h.hasUntriedRows():
+			c.endHold(h)
+		}
+	}
+}
+
+// isBack reports whether one of the two has been connected for long enough to have named its apps.
+func (c *Core) isBack(h *hold) bool {
+	return slices.ContainsFunc(c.allWatchers(), func(w *watcher) bool {
+		return w.ready() && h.has(w.proxy.name) && c.isDue(w.joined+watchWithin)
+	})
+}
+
+func (h *hold) hasUntriedRows() bool {
+	return h.hasRow(func(r *row) bool { return !r.hasLived() })
+}
+
+// hasRowsToTry reports whether one of the two watches a row that neither has survived.
+func (h *hold) hasRowsToTry() bool {
+	theirs := func(w *watcher) bool { return w.ready() && h.has(w.proxy.name) }
+	return h.hasRow(func(r *row) bool { return !r.hasLived() && slices.ContainsFunc(r.topic.watchers, theirs) })
+}
+
+func (h *hold) hasRow(which func(*row) bool) bool {
+	for _, r := range h.rows { // in any order
+		if which(r) {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Core) endHold(h *hold) {
+	c.events = append(c.events, Event{Ended: new(h.describe())})
+	c.holds = slices.DeleteFunc(c.holds, func(o *hold) bool { return o == h })
+	c.free(h, func(*row) bool { return true })
+}
+
+// free takes rows out of a hold. What the two have survived passes, the rest goes to the canaries.
+func (c *Core) free(h *hold, which func(*row) bool) {
+	for _, r := range sortedRows(h.rows, which) {
+		if r.lived.Version != 0 {
+			c.pass(r, r.lived)
+		}
+		if !r.done {
+			r.setHold(c.holdOf(r))
+			c.route(r)
+		}
+	}
+}
+
+func (h *hold) describe() Hold {
+	return Hold{Row: h.row.Row, Scope: h.scope, Proxies: h.proxies, Rows: len(h.rows), Since: h.since, Denied: h.isDenied()}
+}
+
+// Holds returns the holds, the oldest first.
+func (c *Core) Holds() (out []Hold) {
+	for _, h := range c.holds {
+		out = append(out, h.describe())
+	}
+	return out
+}
+
+// Release passes the row of each hold that a worker's row has caused, and ends these holds.
+// Their proxies are no canaries for an hour. An empty id means any row that is not denied. It
+// returns the holds as they were.
+func (c *Core) Release(region fleet.Region, worker fleet.Worker, id fleet.MachineID) []Hold {
+	return c.resolve(region, worker, id, func(h *hold) {
+		for _, name := range h.proxies {
+			if c.proxies[name] == nil {
+				c.proxies[name] = &proxy{name: name}
+			}
+			c.proxies[name].barredUntil = c.after(remember)
+		}
+		if !h.row.done {
+			c.pass(h.row, h.row.Change)
+		}
+		c.endHold(h)
+	})
+}
+
+// Deny narrows the holds that Release would end to their one row. That row is not tried again
+// until it changes.
+func (c *Core) Deny(region fleet.Region, worker fleet.Worker, id fleet.MachineID) []Hold {
+	return c.resolve(region, worker, id, func(h *hold) {
+		h.scope, h.denied, h.row.lived = OfMachine, h.row.Version, Change{}
+		c.free(h, func(r *row) bool { return r != h.row })
+		c.route(h.row)
+	})
+}
+
+func (c *Core) resolve(region fleet.Region, worker fleet.Worker, id fleet.MachineID, do func(*hold)) (out []Hold) {
+	for _, h := range slices.Clone(c.holds) {
+		if r := h.row; r.Region == region && r.Worker == worker && (r.ID == id || id == "" && !h.isDenied()) {
+			out = append(out, h.describe())
+			do(h)
+		}
+	}
+	c.reviewHolds()
+	return out
+}
