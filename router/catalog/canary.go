@@ -22,7 +22,7 @@ type checker struct {
 	nextSave *time.Timer
 	done     chan error // of size 1: the result of the running check
 
-	batch   uint64 // of the last check; 0 before the first
+	batch   uint64 // of the last check; 0 until the router has asked
 	saveDue bool   // the next check decides about a save
 	file    []byte // the content at the start of the running check, if it decides about a save
 }
@@ -74,6 +74,9 @@ func (k *checker) save(files chan []byte) {
 		k.file = nil // it is older
 		offerFile(files, k.encode())
 		return
+	}
+	if k.batch == 0 { // the change came from another router, and this one may never ask
+		k.catalog.core.AskCheck()
 	}
 	k.nextSave.Reset(saveEvery)
 }

@@ -176,7 +176,9 @@ func (c *Client) drive(ctx context.Context, stopping <-chan struct{}, requests c
 		case <-stopping:
 			return checks.sayGoodbye(ctx, r.queue, requests)
 		case err := <-checks.done:
-			r.answer(checks.finish(err, files))
+			if answer := checks.finish(err, files); answer.GetBatch() != 0 { // otherwise the router has not asked
+				r.answer(answer)
+			}
 		case sender <- r.queue:
 			r.queue = nil
 		case <-wantedChanged:

@@ -66,15 +66,18 @@ type Router struct {
 	routerv1.UnimplementedRouterServiceServer
 
 	// Set by Start, then constant.
-	Addr   string
-	Client *identity.Source // a certificate with the role client
-	Stop   func()
-	t      testing.TB
+	Addr     string
+	Client   *identity.Source // a certificate with the role client
+	Stop     func()
+	t        testing.TB
+	scripted chan *Stream // nil unless the test plays the router
 
 	mu      sync.Mutex
 	fleet   state
 	changed chan struct{} // closed at the next change of fleet
 	report  *routerv1.EdgeReport
+	hello   *routerv1.WatchHello
+	answer  *routerv1.BatchAnswer
 }
 
 // state is what the router says. Its maps are replaced, never modified.
@@ -82,10 +85,16 @@ type state struct {
 	apps   map[string]*[]Machine
 	silent string // a region that is not covered; empty for none
 	muted  string // an app of which nothing is said; empty for none
+	batch  uint64 // the last one that Ask has ended
 }
 
 // Start runs a router until the test ends or Stop is called.
 func Start(t testing.TB) *Router {
+	t.Helper()
+	return start(t, nil)
+}
+
+func start(t testing.TB, scripted chan *Stream) *Router {
 	t.Helper()
 	ca, err := identity.NewAuthority("test", time.Now())
 	if err != nil {
@@ -95,7 +104,7 @@ func Start(t testing.TB) *Router {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &Router{Addr: lis.Addr().String(), Client: issue(t, ca, identity.Client), t: t, fleet: state{apps: map[string]*[]Machine{}}, changed: make(chan struct{})}
+	r := &Router{Addr: lis.Addr().String(), Client: issue(t, ca, identity.Client), t: t, scripted: scripted, fleet: state{apps: map[string]*[]Machine{}}, changed: make(chan struct{})}
 	srv := rpc.NewServer(rpc.ServerConfig{Identity: issue(t, ca, identity.Router)})
 	routerv1.RegisterRouterServiceServer(srv.Server, r)
 	r.Stop = Run(t, func(ctx context.Context) error {

@@ -16,6 +16,7 @@ type watch struct {
 	all    bool
 	named  map[string]bool
 	told   map[string]told // by app
+	batch  uint64          // the last one that was ended
 }
 
 // told is the state of an app that a client has.
@@ -30,10 +31,19 @@ func (r *Router) Watch(stream routerv1.RouterService_WatchServer) error {
 	go func() {
 		defer close(requests)
 		for req, err := stream.Recv(); err == nil; req, err = stream.Recv() {
-			requests <- req
+			select {
+			case requests <- req:
+			case <-stream.Context().Done():
+			}
 		}
 	}()
-	w := &watch{stream: stream, all: (<-requests).GetHello().GetAllApps(), named: map[string]bool{}, told: map[string]told{}}
+	hello := (<-requests).GetHello()
+	r.change(func(*state) { r.hello = hello })
+	if r.scripted != nil {
+		r.handOver(&Stream{Hello: hello, t: r.t, stream: stream, requests: requests, closed: make(chan struct{})})
+		return nil
+	}
+	w := &watch{stream: stream, all: hello.GetAllApps(), named: map[string]bool{}, told: map[string]told{}}
 	if w.all {
 		w.send(fleet.AllApps, "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Bookmark{Bookmark: &routerv1.Bookmark{}}})
 	}
@@ -46,11 +56,14 @@ func (r *Router) Watch(stream routerv1.RouterService_WatchServer) error {
 		select {
 		case <-changed:
 		case req, open := <-requests:
-			if !open {
+			if !open || req.GetGoodbye() != nil {
 				return nil
 			}
 			if req.GetReport() != nil {
 				r.change(func(*state) { r.report = req.GetReport() })
+			}
+			if req.GetAnswer() != nil {
+				r.change(func(*state) { r.answer = req.GetAnswer() })
 			}
 			w.take(req)
 		}
@@ -65,7 +78,7 @@ func (w *watch) take(req *routerv1.WatchRequest) {
 	delete(w.told, req.GetRemoveApp())
 }
 
-// tell sends every watched app that has changed.
+// tell sends every watched app that has changed, and the end of a new batch.
 func (w *watch) tell(s state) {
 	apps := slices.Collect(maps.Keys(w.named))
 	if w.all {
@@ -77,6 +90,10 @@ func (w *watch) tell(s state) {
 			w.told[app] = now
 			w.tellApp(app, now)
 		}
+	}
+	if w.batch != s.batch {
+		w.batch = s.batch
+		w.send("", "", BatchEnd(s.batch))
 	}
 }
 

@@ -5,6 +5,7 @@ import routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 // trial follows the batches of a catalog that is a canary.
 type trial struct {
 	asked    uint64 // the batch that has ended and waits for its check; 0 for none
+	own      bool   // the waiting or running check is for no router
 	checking bool
 	ahead    bool // a change on trial came after the last check began
 	unproven bool // one came before it, and the check has not passed
@@ -18,22 +19,26 @@ func (t *trial) step(resp *routerv1.WatchResponse) {
 	}
 }
 
+// AskCheck asks for a check although no batch has ended. BeginCheck returns batch 0 for it.
+func (c *Core) AskCheck() { c.trial.own = c.trial.own || !c.trial.checking }
+
 // BeginCheck returns a batch that the router wants an answer to, unless a check is running.
 // The caller checks the proxy with the result of Ready, and then calls EndCheck.
 func (c *Core) BeginCheck() (batch uint64, asked bool) {
 	t := &c.trial
-	if t.asked == 0 || t.checking {
+	if t.asked == 0 && !t.own || t.checking {
 		return 0, false
 	}
 	batch = t.asked
-	*t = trial{checking: true, unproven: t.ahead || t.unproven && !t.failed}
+	*t = trial{checking: true, own: batch == 0, unproven: t.ahead || t.unproven && !t.failed}
 	return batch, true
 }
 
 // EndCheck records the result of a check.
 func (c *Core) EndCheck(passed bool) {
 	t := &c.trial
-	t.checking, t.unproven, t.failed = false, t.unproven && !passed, !passed
+	t.unproven, t.failed = t.unproven && !passed, !passed && !t.own
+	t.checking, t.own = false, false
 }
 
 // OnTrial reports whether the Core has a change that no proxy has survived. Such content must
