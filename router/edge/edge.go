@@ -9,7 +9,8 @@
 //	backend.Select        gives each endpoint an address, a port and a rank
 //	template, nameserver, xds
 //
-// The edge reports its alarms to the router that it follows, for `firebreak status`.
+// The edge reports its alarms to the router that it follows, for `firebreak status`. As a
+// canary, it answers the router once its proxy has taken a change.
 package edge
 
 import (
@@ -109,6 +110,7 @@ func (e *Edge) openCatalog() (err error) {
 	e.catalog, err = catalog.New(catalog.Config{
 		Routers: cfg.Routers, TLS: cfg.Identity.Client(identity.HasRole(id.Fleet, identity.Router)), Fleet: id.Fleet, Client: id.Name,
 		Locality: cfg.Locality, Dir: cfg.Data, AllApps: cfg.Apps.All(), Metadata: len(cfg.Templates) > 0, Logger: cfg.Logger, Metrics: cfg.Registry,
+		Alive: e.alive, AliveWithin: template.AliveWithin,
 	})
 	if err != nil {
 		return err

@@ -9,7 +9,13 @@ import (
 	"testing"
 	"time"
 
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	endpointservice "github.com/envoyproxy/go-control-plane/envoy/service/endpoint/v3"
 	"github.com/miekg/dns"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
@@ -109,4 +115,49 @@ func TestAFailedStartLeavesNoListener(t *testing.T) {
 	}
 	cfg.XDS = ""
 	run(t, cfg)
+}
+
+func TestTheEdgeAnswersItsRouterWithTheResultOfTheReload(t *testing.T) {
+	r := routertest.Start(t)
+	r.Set("web", routertest.Healthy("iad", "a", "10.0.0.1"))
+	cfg := config(t, r)
+	from, to := filepath.Join(cfg.Data, "from"), filepath.Join(cfg.Data, "to")
+	if err := os.WriteFile(from, []byte(`{{endpoints "web"}}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cfg.Templates = []template.Spec{{From: from, To: to, Reload: "! grep -q 66 " + to}}
+	e, _ := run(t, cfg)
+	routertest.Eventually(t, nil, e.Ready)
+	if hello := r.Hello(); !hello.GetAnswers() || hello.GetAnswerWithinMs() != 5000 {
+		t.Errorf("hello: %v", hello)
+	}
+	r.Set("web", routertest.Healthy("iad", "a", "10.0.0.66"))
+	if failure := r.Ask()(); !strings.HasPrefix(failure, "to: reload") {
+		t.Errorf("failure %q", failure)
+	}
+}
+
+func TestTheEdgeAnswersItsRouterWithTheRefusalOfAnXDSClient(t *testing.T) {
+	r := routertest.Start(t)
+	r.Set("web", routertest.Healthy("iad", "a", "10.0.0.1"))
+	cfg := config(t, r)
+	cfg.XDS = "127.0.0.1:0"
+	e, _ := run(t, cfg)
+	conn, err := grpc.NewClient(e.Addresses().XDS, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	stream, err := endpointservice.NewEndpointDiscoveryServiceClient(conn).StreamEndpoints(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	req := &discoveryv3.DiscoveryRequest{ResourceNames: []string{"web"}}
+	sendErr := stream.Send(req)
+	resp, err := stream.Recv()
+	req.ResponseNonce, req.ErrorDetail = resp.GetNonce(), status.New(codes.InvalidArgument, "no thanks").Proto()
+	if err := errors.Join(sendErr, err, stream.Send(req)); err != nil {
+		t.Fatal(err)
+	}
+	routertest.Eventually(t, true, func() bool { return strings.HasSuffix(r.Ask()(), "no thanks") })
 }

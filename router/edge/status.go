@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -28,6 +29,17 @@ func (e *Edge) Ready() error {
 		err = errors.Join(err, errors.New(text))
 	}
 	return err
+}
+
+// alive returns once the proxy has taken or refused all that the catalog shows. DNS has
+// nothing to wait for: it answers from the catalog.
+func (e *Edge) alive(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx) // side by side, so that the waits do not add up
+	g.Go(func() error { return e.templates.Alive(ctx) })
+	if e.xds != nil {
+		g.Go(func() error { return e.xds.Alive(ctx) })
+	}
+	return g.Wait()
 }
 
 // alarms returns what needs a person.

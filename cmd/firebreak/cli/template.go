@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -111,8 +112,10 @@ func (f templateFlags) config(args []string) (cfg template.Config, all template.
 func (e *env) runTemplates(ctx context.Context, f templateFlags, cfg template.Config, needs template.Needs) (err error) {
 	e.target.givenFlags = nil // a template may need a router and a node
 	cfg.Stdout, cfg.Logger = e.out, slog.New(slog.NewTextHandler(e.err, nil))
+	var r *template.Renderer // set before the catalog runs
 	if needs.Catalog {
-		if cfg.Catalog, err = e.templateCatalog(f, cfg); err != nil {
+		alive := func(ctx context.Context) error { return r.Alive(ctx) }
+		if cfg.Catalog, err = e.templateCatalog(f, cfg, alive); err != nil {
 			return err
 		}
 	}
@@ -124,8 +127,7 @@ func (e *env) runTemplates(ctx context.Context, f templateFlags, cfg template.Co
 		defer conn.Close()
 		cfg.Node = regionpb.NewRegionServiceClient(conn)
 	}
-	r, err := template.New(cfg)
-	if err != nil {
+	if r, err = template.New(cfg); err != nil {
 		return exit.With(exit.Usage, err)
 	}
 	ctx, stop := context.WithCancel(ctx)
@@ -153,7 +155,12 @@ func withTemplateCode(err error) error {
 	return err
 }
 
-func (e *env) templateCatalog(f templateFlags, cfg template.Config) (*catalog.Client, error) {
+// canary reports whether the command keeps running, and learns whether a proxy takes its files.
+func (f templateFlags) canary(templates []template.Spec) bool {
+	return !f.once && slices.ContainsFunc(templates, func(t template.Spec) bool { return t.Check != "" || t.Reload != "" })
+}
+
+func (e *env) templateCatalog(f templateFlags, cfg template.Config, alive func(context.Context) error) (*catalog.Client, error) {
 	t := e.target
 	t.node, t.socket = "", "" // they are for SQL
 	routers, d, err := t.routersToAsk()
@@ -164,6 +171,7 @@ func (e *env) templateCatalog(f templateFlags, cfg template.Config) (*catalog.Cl
 	own := catalog.Config{
 		Cert: files.Cert, Key: files.Key, CA: files.CA, Client: "firebreak template", Locality: f.locality,
 		AllApps: cfg.Apps.All(), Metadata: true,
+		Alive: alive, AliveWithin: template.AliveWithin, NoCanary: !f.canary(cfg.Templates),
 	}
 	if !f.once { // the error of one rendering says why no router answers
 		own.Logger = cfg.Logger

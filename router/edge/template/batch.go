@@ -10,9 +10,11 @@ const (
 // batch collects the changes between two renderings. The zero batch is empty.
 type batch struct{ first time.Time }
 
+func (b *batch) empty() bool { return b.first.IsZero() }
+
 // add notes a change, and returns how long to wait for further ones.
 func (b *batch) add(now time.Time) time.Duration {
-	if b.first.IsZero() {
+	if b.empty() {
 		b.first = now
 	}
 	return min(quietFor, b.first.Add(maxDelay).Sub(now))

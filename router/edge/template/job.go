@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/progress"
 )
 
 const (
@@ -31,6 +32,7 @@ type job struct {
 
 	alarm      atomic.Pointer[string] // nil for none
 	wasCurrent atomic.Bool            // the file has been up to date once
+	done       progress.Mark          // how far the changes of the catalog are dealt with
 
 	// Owned by run or once.
 	inputs   *inputs
@@ -60,6 +62,9 @@ func (j *job) run(ctx context.Context) {
 		if j.takeChanges() {
 			note()
 		}
+		if changes.empty() || j.waitsForFirstAnswers() {
+			j.markDone()
+		}
 		select {
 		case <-ctx.Done():
 			return
@@ -84,6 +89,7 @@ func (j *job) run(ctx context.Context) {
 			} else {
 				due.Reset(retry.Next())
 			}
+			j.markDone() // now, as further changes may wait already
 		}
 	}
 }

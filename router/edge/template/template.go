@@ -23,6 +23,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -84,9 +85,13 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Renderer keeps the files of some templates up to date. Call Run or Once, one time; Alarms
-// is safe for concurrent use.
-type Renderer struct{ jobs []*job }
+// Renderer keeps the files of some templates up to date. Call Run or Once, one time; the
+// other methods are safe for concurrent use.
+type Renderer struct {
+	catalog *catalog.Client // nil for none
+	jobs    []*job
+	running atomic.Bool
+}
 
 // New returns a Renderer. It reads no template yet.
 func New(cfg Config) (*Renderer, error) {
@@ -94,7 +99,7 @@ func New(cfg Config) (*Renderer, error) {
 		return nil, err
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	r, m, turns := &Renderer{}, newMetrics(cfg.Metrics), map[string]chan struct{}{}
+	r, m, turns := &Renderer{catalog: cfg.Catalog}, newMetrics(cfg.Metrics), map[string]chan struct{}{}
 	for _, spec := range cfg.Templates {
 		spec.Timeout = cmp.Or(spec.Timeout, DefaultTimeout)
 		if turns[spec.Check] == nil || spec.Check == "" {
@@ -107,6 +112,7 @@ func New(cfg Config) (*Renderer, error) {
 
 // Run keeps the files up to date until ctx ends. It returns nil then.
 func (r *Renderer) Run(ctx context.Context) error {
+	r.running.Store(true)
 	var jobs sync.WaitGroup
 	for _, j := range r.jobs {
 		jobs.Go(func() { j.run(ctx) })

@@ -20,6 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/progress"
 )
 
 const (
@@ -43,6 +44,8 @@ type client struct {
 	standardType string
 
 	alarms atomic.Pointer[[]string]
+	done   progress.Mark // how far it has replied to the changes of the catalog
+	silent atomic.Bool   // Alive has waited in vain, and no reply has come since
 
 	// Owned by run.
 	name          string // the id of its node
@@ -54,6 +57,7 @@ type client struct {
 }
 
 func (c *client) run(ctx context.Context) error {
+	defer c.done.Set(progress.All, nil)
 	defer func() {
 		for _, sub := range c.subscriptions {
 			sub.setNames(nil, c.server.cfg.Catalog)
@@ -67,15 +71,17 @@ func (c *client) run(ctx context.Context) error {
 	for {
 		changed := c.server.cfg.Catalog.Changed()
 		cursor = c.markChanges(cursor)
-		if err := c.respond(); err != nil {
+		if err := c.respond(cursor); err != nil {
 			return err
 		}
 		c.updateAlarms()
+		c.markDone(cursor)
 		select {
 		case req := <-requests:
 			if err := c.handle(req); err != nil {
 				return err
 			}
+			c.markDone(cursor) // now, as the next response may follow at once
 		case <-changed:
 		case <-c.paused:
 			c.paused = nil
@@ -138,6 +144,7 @@ func (c *client) handle(req *discoveryv3.DiscoveryRequest) error {
 	}
 	switch {
 	case sub.nonce == "" || req.GetResponseNonce() != sub.nonce: // no reply to the last response
+		return nil
 	case req.GetErrorDetail() == nil:
 		sub.ack()
 	default:
@@ -147,16 +154,19 @@ func (c *client) handle(req *discoveryv3.DiscoveryRequest) error {
 			c.server.cfg.Logger.Error("xDS client refuses a response", "client", c.name, "type", sub.plural, "names", sub.refusedNames(), "err", sub.reason)
 		}
 	}
+	c.silent.Store(false)
 	return nil
 }
 
 // respond sends what the client lacks, for each type whose last response has its reply.
-func (c *client) respond() error {
+// The changes up to the cursor are marked.
+func (c *client) respond(cursor catalog.Cursor) error {
 	for _, t := range types {
 		sub := c.subscriptions[t.url]
 		if sub == nil || sub.nonce != "" || t.url == endpointType && c.paused != nil {
 			continue
 		}
+		sub.sent = cursor
 		if err := sub.update(c.resources); err != nil {
 			return status.Errorf(codes.Internal, "encode %s: %v", t.plural, err)
 		}

@@ -30,6 +30,9 @@ type subscription struct {
 	resources map[string]map[string]resource // by app and name, as the client has or gets them
 	unsent    map[string]*anypb.Any          // by name; nil for one that is gone
 
+	sent    catalog.Cursor // the responses so far have the changes up to here
+	replied catalog.Cursor // the client has replied to the changes up to here
+
 	responses int
 	nonce     string   // of the last response; empty once the client has replied
 	lastNames []string // names that this response changed

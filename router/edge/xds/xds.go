@@ -99,16 +99,19 @@ func (s *Server) Run(ctx context.Context) error {
 
 // Alarms returns what needs a person, sorted.
 func (s *Server) Alarms() (out []string) {
-	s.mu.Lock()
-	clients := slices.Collect(maps.Keys(s.clients))
-	s.mu.Unlock()
-	for _, c := range clients {
+	for _, c := range s.connected() {
 		if alarms := c.alarms.Load(); alarms != nil {
 			out = append(out, *alarms...)
 		}
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
+}
+
+func (s *Server) connected() []*client {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.clients))
 }
 
 // service implements the gRPC services.

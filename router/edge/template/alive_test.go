@@ -1,0 +1,121 @@
+package template
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// set sets machines, and waits until the catalog has installed them.
+func (f *fixture) set(app string, machines ...routertest.Machine) {
+	f.Set(app, machines...)
+	f.Ask()()
+}
+
+func (f *fixture) alive(r *Renderer) error {
+	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
+	defer cancel()
+	err := r.Alive(ctx)
+	if ctx.Err() != nil {
+		f.t.Fatal("Alive does not return")
+	}
+	return err
+}
+
+// running runs a template of the app web, and waits for its first file.
+func (f *fixture) running(text string, spec Spec) *Renderer {
+	f.set("web", healthy("iad", "a", "10.0.0.1"))
+	spec.To = f.path("to")
+	r := f.renderer(Config{}, `{{range endpoints "web"}}{{.IP}};`+text+`{{end}}`, spec)
+	routertest.Run(f.t, r.Run)
+	routertest.Eventually(f.t, nil, r.Ready)
+	return r
+}
+
+func TestAliveReturnsAfterTheReloadAndCausesNone(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	r := f.running("", Spec{Reload: "cat " + f.path("to") + " >>" + f.path("reloads")})
+	f.set("web", healthy("iad", "a", "10.0.0.2"))
+	for range 2 {
+		if err := f.alive(r); err != nil || read(f.path("reloads")) != "10.0.0.1;10.0.0.2;" {
+			t.Errorf("%v; reloads %q", err, read(f.path("reloads")))
+		}
+	}
+	f.set("other", healthy("iad", "a", "10.0.1.1"))
+	if err := f.alive(r); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAliveFailsUntilTheBadChangeIsTakenBack(t *testing.T) {
+	for what, text := range map[string]string{"Adress": `{{if eq .IP "10.0.0.66"}}{{.Adress}}{{end}}`, "check": "", "reload": ""} {
+		t.Run(what, func(t *testing.T) {
+			t.Parallel()
+			f := start(t)
+			commands := map[string]string{what: "! grep -q 66 " + f.path("to")}
+			r := f.running(text, Spec{Check: commands["check"], Reload: commands["reload"]})
+			f.set("web", healthy("iad", "a", "10.0.0.66"))
+			for range 2 { // the second time without a change
+				if err := f.alive(r); err == nil || !strings.Contains(err.Error(), what) {
+					t.Errorf("got %v", err)
+				}
+			}
+			f.set("web", healthy("iad", "a", "10.0.0.1"))
+			if err := f.alive(r); err != nil {
+				t.Errorf("after the change was taken back: %v", err)
+			}
+		})
+	}
+}
+
+func TestAliveReturnsAlthoughEachReloadMeetsANewChange(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	gate := write(t, f.path("gate"), "")
+	r := f.running("", Spec{Reload: fmt.Sprintf("cp %s %s; until rm %s; do sleep 0.01; done", f.path("to"), f.path("reloading"), gate)})
+	f.set("web", healthy("iad", "a", "10.0.0.2"))
+	f.await("reloading", "10.0.0.2;")
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := r.Alive(ended); !errors.Is(err, context.Canceled) {
+		t.Errorf("during the reload: %v", err)
+	}
+	_, _, first := f.catalog.ChangedApps(0)
+	f.set("web", healthy("iad", "a", "10.0.0.3")) // its reload never ends
+	write(t, gate, "")
+	f.await("reloading", "10.0.0.3;")
+	if reached, err := r.jobs[0].done.Wait(ended, first); !reached || err != nil {
+		t.Errorf("the first change is not done: %v", err)
+	}
+}
+
+func TestAliveWaitsForNoAnswerOfTheRouter(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	f.Silence("ams")
+	f.set("web", healthy("iad", "a", "10.0.0.1"))
+	r := f.renderer(Config{}, `{{range endpoints "web"}}{{len (endpoints (.Meta "peer"))}}{{end}}`, Spec{To: f.path("to")})
+	if err := f.alive(r); err != nil {
+		t.Errorf("before Run: %v", err)
+	}
+	routertest.Run(t, r.Run)
+	routertest.Eventually(t, true, r.running.Load)
+	if _, absent := os.Stat(f.path("to")); f.alive(r) != nil || absent == nil {
+		t.Errorf("without first answers: %v", f.alive(r))
+	}
+	f.Silence("")
+	f.await("to", "0")
+	f.Mute("new")
+	f.set("web", healthy("iad", "a", "10.0.0.1", func(m *regionv1.Machine) { m.Metadata = `{"peer": "new"}` }))
+	if err := f.alive(r); err != nil {
+		t.Errorf("without the answer about a new app: %v", err)
+	}
+}

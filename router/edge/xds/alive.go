@@ -1,0 +1,59 @@
+package xds
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/progress"
+)
+
+// replyWithin is how long Alive waits for the clients.
+const replyWithin = 2 * time.Second
+
+// Alive suits catalog.Config.Alive. It returns once every client has replied to the changes
+// that the catalog shows now. It fails while a client refuses a resource, whatever the cause:
+// so a router can tell a broken proxy from a bad change.
+//
+// A client that leaves or stays silent is no failure. Any program of the host can be a client,
+// and one that is stuck must not get a worker held. It is not waited for again until it replies.
+func (s *Server) Alive(ctx context.Context) error { return s.alive(ctx, replyWithin) }
+
+func (s *Server) alive(ctx context.Context, within time.Duration) error {
+	installed := progress.Installed(s.cfg.Catalog)
+	limited, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	for _, c := range s.connected() {
+		if c.silent.Load() {
+			continue
+		}
+		switch replied, err := c.done.Wait(limited, installed); {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case !replied:
+			c.silent.Store(true)
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
+// markDone tells Alive how far the client has replied. It has heard of no change after the cursor.
+func (c *client) markDone(cursor catalog.Cursor) {
+	var err error
+	for _, t := range types {
+		sub := c.subscriptions[t.url]
+		if sub == nil {
+			continue
+		}
+		if sub.nonce == "" {
+			sub.replied = sub.sent
+		}
+		if cursor = min(cursor, sub.replied); len(sub.refused) > 0 {
+			err = fmt.Errorf("xDS client %q refuses the %s of %s: %s", c.name, t.plural, sub.refusedNames(), sub.reason)
+		}
+	}
+	c.done.Set(cursor, err)
+}
