@@ -1,4 +1,4 @@
-// Command proxy is a reverse proxy in about forty lines: it sends a request for
+// Command proxy is a reverse proxy in about fifty lines: it sends a request for
 // web.example.com to a machine of the app web, wherever that runs.
 package main
 
@@ -7,6 +7,7 @@ import (
 	"flag"
 	"log"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httputil"
 	"strings"
@@ -23,8 +24,17 @@ func main() {
 	ca := flag.String("ca", "", "authorities of the fleet")
 	dir := flag.String("dir", "", "where the last answers are kept over a restart")
 	flag.Parse()
+	listener, err := net.Listen("tcp", *listen)
+	if err != nil {
+		log.Fatal(err)
+	}
+	self, direct := listener.Addr().String(), &http.Client{Transport: &http.Transport{}}
 	c, err := catalog.New(catalog.Config{
 		Routers: strings.Split(*routers, ","), Cert: *cert, Key: *key, CA: *ca, Dir: *dir, Logger: slog.Default(),
+		Alive: func(context.Context) error { // any status will do: the request names no app
+			_, err := direct.Head("http://" + self)
+			return err
+		},
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -33,11 +43,13 @@ func main() {
 	for _, app := range strings.Split(*apps, ",") {
 		c.Watch(app)
 	}
-	log.Fatal(http.ListenAndServe(*listen, &httputil.ReverseProxy{
+	log.Fatal(http.Serve(listener, &httputil.ReverseProxy{
 		Rewrite:   func(r *httputil.ProxyRequest) { r.SetXForwarded() },
 		Transport: c.Transport(), // chooses the machine
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
-			log.Printf("%s: %v", r.Host, err)
+			if r.Host != self {
+				log.Printf("%s: %v", r.Host, err)
+			}
 			catalog.Refuse(w, r, err)
 		},
 	}))
