@@ -2,10 +2,12 @@ package template
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
 )
 
@@ -17,10 +19,10 @@ const AliveWithin = maxDelay + 3*time.Second
 // that the catalog shows now. It fails while the last rendering, check or reload of a template
 // has failed, whatever the cause: so a router can tell a broken proxy from a bad change.
 //
-// It does not wait for Run to begin, nor for an answer that a template lacks. The router may
-// send that answer only after this one.
+// It waits for the first rendering, or a restart would let a held change through. It never waits
+// for an answer that a template lacks: the router may send that only after Alive has returned.
 func (r *Renderer) Alive(ctx context.Context) error {
-	if r.catalog == nil || !r.running.Load() {
+	if r.catalog == nil {
 		return nil
 	}
 	installed := progress.Installed(r.catalog)
@@ -41,5 +43,14 @@ func (j *job) markDone() {
 	}
 }
 
-// waitsForFirstAnswers reports whether no rendering has had all its answers yet.
-func (j *job) waitsForFirstAnswers() bool { return waits(j.err) && !j.inputs.complete }
+// waitsForFirstAnswers reports whether the first file still lacks what its last rendering
+// lacked. Then there is nothing to try on the proxy.
+func (j *job) waitsForFirstAnswers() bool {
+	if j.inputs.complete {
+		return false
+	}
+	if wait, ok := errors.AsType[*backend.WaitError](j.err); ok {
+		return backend.Ready(j.cfg.Catalog, !j.cfg.Partial, wait.App) != nil
+	}
+	return waits(j.err)
+}

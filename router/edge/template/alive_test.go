@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -97,19 +96,39 @@ func TestAliveReturnsAlthoughEachReloadMeetsANewChange(t *testing.T) {
 	}
 }
 
+// A restarted edge gets the held change among its first answers.
+func TestAliveTriesTheFirstFile(t *testing.T) {
+	for name, silent := range map[string]string{"at the start": "", "after it has waited": "ams"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := start(t)
+			f.Silence(silent)
+			f.set("web", healthy("iad", "a", "10.0.0.1"))
+			r := f.renderer(Config{}, `{{endpoints "web"}}`, Spec{To: f.path("to"), Check: "false"})
+			routertest.Run(t, r.Run)
+			if silent != "" {
+				if err := f.alive(r); err != nil {
+					t.Fatal(err)
+				}
+				f.Silence("")
+				f.Ask()()
+			}
+			if f.alive(r) == nil {
+				t.Error("Alive passes before the check")
+			}
+		})
+	}
+}
+
 func TestAliveWaitsForNoAnswerOfTheRouter(t *testing.T) {
 	t.Parallel()
 	f := start(t)
 	f.Silence("ams")
 	f.set("web", healthy("iad", "a", "10.0.0.1"))
 	r := f.renderer(Config{}, `{{range endpoints "web"}}{{len (endpoints (.Meta "peer"))}}{{end}}`, Spec{To: f.path("to")})
-	if err := f.alive(r); err != nil {
-		t.Errorf("before Run: %v", err)
-	}
 	routertest.Run(t, r.Run)
-	routertest.Eventually(t, true, r.running.Load)
-	if _, absent := os.Stat(f.path("to")); f.alive(r) != nil || absent == nil {
-		t.Errorf("without first answers: %v", f.alive(r))
+	if err := f.alive(r); err != nil || read(f.path("to")) != "absent" {
+		t.Errorf("without first answers: %v", err)
 	}
 	f.Silence("")
 	f.await("to", "0")

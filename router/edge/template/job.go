@@ -57,6 +57,7 @@ func (j *job) run(ctx context.Context) {
 	defer due.Stop()
 	var changes batch
 	note := func() { due.Reset(changes.add(time.Now())) }
+	note() // the first rendering is due
 	for from := stampOf(j.file.From); ; {
 		changed := j.catalogChanged()
 		if j.takeChanges() {

@@ -23,7 +23,6 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -90,7 +89,6 @@ func (c Config) Validate() error {
 type Renderer struct {
 	catalog *catalog.Client // nil for none
 	jobs    []*job
-	running atomic.Bool
 }
 
 // New returns a Renderer. It reads no template yet.
@@ -112,7 +110,6 @@ func New(cfg Config) (*Renderer, error) {
 
 // Run keeps the files up to date until ctx ends. It returns nil then.
 func (r *Renderer) Run(ctx context.Context) error {
-	r.running.Store(true)
 	var jobs sync.WaitGroup
 	for _, j := range r.jobs {
 		jobs.Go(func() { j.run(ctx) })
