@@ -26,7 +26,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
-// EdgeName is the name in the edge's certificate.
+// EdgeName is the default of Config.Name.
 const EdgeName = "edge-1"
 
 // startWithin bounds the start of one process.
@@ -37,6 +37,7 @@ type Config struct {
 	Fleet       *real.Fleet     // whose routers the edge follows
 	Binary      string          // the program firebreak
 	Dir         string          // for the files and logs of the edge and the proxies
+	Name        string          // in the edge's certificate; empty means EdgeName
 	Proxies     map[Kind]string // host:port where each listens; empty picks a free one
 	MachinePort uint16          // of every machine, for proxies that ask DNS for addresses only
 	Locality    string
@@ -57,6 +58,7 @@ type Host struct {
 
 // Start starts the proxies and the edge, and returns once the edge is ready.
 func Start(ctx context.Context, cfg Config) (_ *Host, err error) {
+	cfg.Name = cmp.Or(cfg.Name, EdgeName)
 	h := &Host{DNS: cfg.DNS, cfg: cfg}
 	defer func() {
 		if err != nil {
@@ -137,14 +139,14 @@ func (h *Host) startProxy(ctx context.Context, kind Kind) ([]config.Template, er
 func (h *Host) configFile() string { return filepath.Join(h.Dir, "edge.toml") }
 
 func (h *Host) writeEdgeConfig(templates []config.Template) error {
-	id, err := h.cfg.Fleet.Issue(identity.ID{Role: identity.Client, Name: EdgeName})
+	id, err := h.cfg.Fleet.Issue(identity.ID{Role: identity.Client, Name: h.cfg.Name})
 	if err != nil {
 		return err
 	}
 	files := id.Files()
 	f := &config.Edge{
 		Common: config.Common{
-			Fleet: lab.FleetName, Node: EdgeName, Locality: h.cfg.Locality, Data: filepath.Join(h.Dir, "data"), Admin: h.Admin,
+			Fleet: lab.FleetName, Node: h.cfg.Name, Locality: h.cfg.Locality, Data: filepath.Join(h.Dir, "data"), Admin: h.Admin,
 			TLS: config.TLS{Cert: files.Cert, Key: files.Key, CA: files.CA}, Log: config.Log{Level: "info", Format: "text"},
 		},
 		Routers: h.cfg.Fleet.Plan().Addresses(lab.Router), Apps: []string{"*"}, Templates: templates,

@@ -1,0 +1,76 @@
+package proxies
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// tripsOnOneMachine lists the machines, and makes a file that nginx refuses if one is called poison.
+const tripsOnOneMachine = `{{range apps}}{{range endpoints .}}
+# machine {{.Machine}}
+{{if eq .Machine "poison"}}no_such_directive;{{end}}{{end}}{{end}}`
+
+func TestARowThatNginxRefusesStopsAtTheSecondEdge(t *testing.T) {
+	if _, err := proxy.Nginx.Program(); err != nil {
+		t.Skip(err)
+	}
+	w := newWorld(t, lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 2, Globals: 1, Routers: 1})
+	w.change(0, start("web-1", "web"))
+	edges := []string{"e1", "e2", "e3", "e4"}
+	for _, name := range edges {
+		w.startHost(proxy.Config{Name: name, Proxies: map[proxy.Kind]string{proxy.Nginx: ""}, Change: func(c *config.Edge) {
+			text, err := os.ReadFile(c.Templates[0].From)
+			w.must(err)
+			c.Templates[0].From = w.write(name+".tmpl", string(text)+tripsOnOneMachine)
+		}})
+	}
+	canaries := func() *routerv1.ListCanariesResponse {
+		list, err := w.Router(w.Plan().Of(lab.Router)[0]).ListCanaries(t.Context(), &routerv1.ListCanariesRequest{})
+		w.must(err)
+		return list
+	}
+	allHave := func(machine string) {
+		t.Helper()
+		for _, name := range edges {
+			w.contains(func() string { return w.read(name + "/nginx/firebreak.conf") }, "# machine "+machine+"\n")
+		}
+	}
+	w.change(1, start("web-2", "web"))
+	allHave("web-2")
+
+	w.change(0, start("poison", "web"))
+	w.eventually(func() string {
+		if list := canaries(); len(list.GetHolds()) == 0 {
+			return fmt.Sprint("no hold: ", list)
+		}
+		return ""
+	})
+	holds := canaries().GetHolds()
+	if len(holds) != 1 || holds[0].GetMachine() != "poison" || len(holds[0].GetProxies()) != 2 {
+		t.Fatalf("holds: %v", holds)
+	}
+	fell := holds[0].GetProxies()
+	w.change(1, start("web-3", "web"), start("api-1", "api"))
+	allHave("web-3")
+	allHave("api-1")
+
+	w.change(0, lab.Change{ID: "poison", Gone: true}, start("web-4", "web"))
+	allHave("web-4")
+	if list := canaries(); len(list.GetHolds()) != 0 {
+		t.Errorf("after the row was mended: %v", list)
+	}
+	for _, name := range edges {
+		if refused := strings.Contains(w.read(name+"/log"), "no_such_directive"); refused != slices.Contains(fell, name) {
+			t.Errorf("the nginx of %s has refused a file: %v; the hold names %q", name, refused, fell)
+		}
+	}
+}
