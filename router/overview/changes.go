@@ -231,21 +231,30 @@ func (c *Changes) Compare(before, after *Fleet) {
 			if a.Uncovered() {
 				continue // the change of the region or node says this
 			}
-			out[withoutNumbers(a.What)] = true
+			out[alarmKey(a)] = true
 		}
 		return out
 	}
 	old, now := texts(before), texts(after)
 	for _, a := range after.Alarms {
-		if !a.Uncovered() && !old[withoutNumbers(a.What)] {
+		if !a.Uncovered() && !old[alarmKey(a)] {
 			c.Add(Change{What: "alarm", Name: a.Where[0], Text: a.What})
 		}
 	}
 	for _, a := range before.Alarms {
-		if !a.Uncovered() && !now[withoutNumbers(a.What)] {
+		if !a.Uncovered() && !now[alarmKey(a)] {
 			c.Add(Change{What: "alarm", Name: a.Where[0], Text: "over: " + a.What, Good: true})
 		}
 	}
+}
+
+// alarmKey returns what stays the same while an alarm lasts. The text of a hold has no
+// counts, and its digits tell workers, machines and routers apart.
+func alarmKey(a trouble.Trouble) string {
+	if a.Kind == trouble.Held {
+		return a.What
+	}
+	return withoutNumbers(a.What)
 }
 
 // withoutNumbers removes digits, so that alarms compare equal if only a number in them

@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -121,6 +122,15 @@ func TestChangesAreWhatTwoPicturesDifferIn(t *testing.T) {
 	want := "1 node w2 is restarting false; 2 node w2 is alive true; 3 alarm ams/w1 over: the log has 8 bytes true"
 	if strings.Join(got, "; ") != want {
 		t.Errorf("got %s\nwant %s", strings.Join(got, "; "), want)
+	}
+}
+
+func TestHoldsThatDifferOnlyInDigitsAreTwoChanges(t *testing.T) {
+	first, second := trouble.Trouble{Kind: trouble.Held, Where: []string{"r1"}, What: "iad/w1"}, trouble.Trouble{Kind: trouble.Held, Where: []string{"r1"}, What: "iad/w2"}
+	c := overview.NewChanges(time.Now)
+	c.Compare(&overview.Fleet{Alarms: []trouble.Trouble{first}}, &overview.Fleet{Alarms: []trouble.Trouble{second}})
+	if list, _ := c.Since(0); len(list) != 2 || list[0].Text != "iad/w2" || list[1].Text != "over: iad/w1" {
+		t.Errorf("got %+v, want that one hold began and one is over", list)
 	}
 }
 
