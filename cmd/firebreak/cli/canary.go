@@ -145,10 +145,12 @@ func (e *env) canaryTables(a canaryAnswer) error {
 			})
 		}
 		for _, c := range r.Canaries {
-			proxies = append(proxies, []string{
-				r.String(), c.Name, c.State, strconv.Itoa(int(c.Connections)),
-				(time.Duration(c.AnswerTimeUS) * time.Microsecond).String(), (time.Duration(c.AnswerWithinMS) * time.Millisecond).String(), c.Failure,
-			})
+			usual := "" // for a proxy that fell, the router has a penalty and no measurement
+			if c.State == "ready" {
+				usual = (time.Duration(c.AnswerTimeUS) * time.Microsecond).String()
+			}
+			limit := (time.Duration(c.AnswerWithinMS) * time.Millisecond).String()
+			proxies = append(proxies, []string{r.String(), c.Name, c.State, strconv.Itoa(int(c.Connections)), usual, limit, c.Failure})
 		}
 	}
 	who := "No router"

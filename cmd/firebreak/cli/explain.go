@@ -286,6 +286,8 @@ func (x *explanation) findAttention(around overview.Fleet) {
 		switch {
 		case c.State == "held":
 			add(trouble.Reports, []string{where}, "%s; if it is really gone: %s", r.Because, fleet.Command("region", "release", r.Region))
+		case !c.covered() && strings.Contains(c.Detail, fleet.Command("canary", "list")): // status knows nothing of a denied row
+			add(trouble.Held, []string{where}, "%s", c.Detail)
 		case !c.covered() && alarmOf(around, where) == nil:
 			add(trouble.Other, []string{where}, "%s: %s says more", strings.Trim(r.Because+"; "+c.Detail, "; "), fleet.Command("status"))
 		case !c.covered():
