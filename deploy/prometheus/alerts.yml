@@ -198,6 +198,18 @@ groups:
         annotations:
           summary: "A proxy routes by an old map ({{ $labels.kind }}): firebreak status names its edge and the reason."
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakproxynotupdated
+      - alert: FirebreakChangesHeld
+        expr: |-
+          max(
+            firebreak_router_canary_holds
+            or last_over_time(firebreak_router_canary_holds[1d]) and on (instance) up{job="firebreak"} == 0
+          ) > 0
+        for: 1m
+        keep_firing_for: 5m
+        labels: {severity: critical, kind: held}
+        annotations:
+          summary: "Two proxies fell with the same row in hand, and a router holds changes: firebreak status names the row, and what ends the hold."
+          runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakchangesheld
       - alert: FirebreakNeedsAttention
         expr: |-
           (

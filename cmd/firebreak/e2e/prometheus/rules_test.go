@@ -47,6 +47,7 @@ var trips = map[string][]trip{
 	},
 	"FirebreakCheckpointsBehind": {{`firebreak_checkpoint_alive_timestamp_seconds{role="region",region="fra"}`, 60, 1e9, 1e9, true}},
 	"FirebreakProxyNotUpdated":   {{`firebreak_router_troubles{role="router",kind="template"}`, 0, 1, 0, false}},
+	"FirebreakChangesHeld":       {{`firebreak_router_canary_holds{role="router"}`, 0, 1, 0, false}},
 	"FirebreakNeedsAttention":    {{`firebreak_router_troubles{role="router",kind="schema",region="fra"}`, 0, 1, 0, false}},
 }
 
@@ -273,5 +274,23 @@ func TestOnlyTroublesWithoutAnAlertNeedAttention(t *testing.T) {
   - expr: 'count by (kind, region) (ALERTS{alertname="FirebreakNeedsAttention",alertstate="firing"})'
     eval_time: 50m
     exp_samples: [{labels: '{kind="schema",region="fra"}', value: 1}, {labels: '{kind="withheld",region="ams"}', value: 1}]
+`)
+}
+
+// A bad row is held by every router, and each of them reports it as a trouble too.
+func TestAHoldIsOneAlert(t *testing.T) {
+	promtool(t, `
+- interval: 1m
+  input_series:
+  - {series: 'up{job="firebreak",role="router",node="r1",instance="r1:1"}', values: '1x60'}
+  - {series: 'up{job="firebreak",role="router",node="r2",instance="r2:1"}', values: '1x60'}
+  - {series: 'firebreak_router_canary_holds{job="firebreak",role="router",node="r1",instance="r1:1"}', values: '1x60'}
+  - {series: 'firebreak_router_canary_holds{job="firebreak",role="router",node="r2",instance="r2:1"}', values: '1x60'}
+  - {series: 'firebreak_router_troubles{job="firebreak",role="router",node="r1",instance="r1:1",kind="held"}', values: '2x60'}
+  - {series: 'firebreak_router_troubles{job="firebreak",role="router",node="r2",instance="r2:1",kind="held"}', values: '2x60'}
+  promql_expr_test:
+  - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+    eval_time: 50m
+    exp_samples: [{labels: '{alertname="FirebreakChangesHeld"}', value: 1}]
 `)
 }
