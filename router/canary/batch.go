@@ -195,20 +195,21 @@ func (c *Core) Answer(id Watcher, batch uint64, failure string) {
 	if w == nil || batch == 0 || batch != w.batch {
 		return
 	}
-	wasReady, failedBefore := w.ready(), w.failure != ""
+	hadHope, wasReady, failedBefore := w.hopeUntil != 0, w.ready(), w.failure != ""
 	w.batch, w.deadline, w.late, w.hopeUntil, w.failure = 0, 0, false, 0, failure
 	c.measure(w.proxy, c.now-w.askedAt)
 	if w.probeAt = c.after(probeEvery); failure == "" {
 		w.passed = batch
 		c.survived(w)
 	} else {
-		c.takeBack(w, w.asked)
-		c.fall(w, "its check failed: "+failure)
-		if w.asked, w.probe = nil, false; !failedBefore {
-			w.probeAt = c.after(recoverTime)
+		if !failedBefore {
+			w.probeAt, w.hopeUntil = c.after(recoverTime), c.after(2*recoverTime)
 		}
+		c.takeBack(w)
+		c.fall(w, "its check failed: "+failure)
+		w.asked, w.unasked, w.probe = nil, nil, false
 	}
-	if !wasReady {
+	if hadHope || w.ready() && !wasReady {
 		c.retryTopicsOf(w)
 	}
 	c.reviewHolds()

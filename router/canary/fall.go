@@ -14,8 +14,8 @@ func (c *Core) fall(w *watcher, why string) {
 	all := slices.Concat(w.asked, w.sent)
 	w.letGo(w.asked)
 	w.letGo(w.sent)
-	c.takeBack(w, w.sent)
-	w.sent = nil
+	w.unasked = slices.DeleteFunc(append(w.unasked, w.sent...), func(g given) bool { return g.row.done })
+	w.unasked, w.sent = w.unasked[max(0, len(w.unasked)-maxHand):], nil
 	waiting := takeAll(&w.suspects)
 	for _, q := range w.queues {
 		waiting = append(waiting, takeAll(&q.rows)...)
@@ -48,10 +48,8 @@ func (c *Core) blame(w *watcher, g given) {
 	r.suspect, r.fellAt, r.avoid = g.Version, c.lastBatch, name
 	switch {
 	case !again:
-	case r.hold != nil:
-		if r.hold.has(name) {
-			c.pauseHold(r.hold, r)
-		}
+	case r.hold != nil && r.hold.has(name):
+		c.pauseHold(r.hold, r)
 	case first != name:
 		c.beginHold(r, first, name)
 	}
@@ -67,9 +65,10 @@ func (c *Core) probeAll() {
 	}
 }
 
-// takeBack sends w the survived versions in place of some changes.
-func (c *Core) takeBack(w *watcher, rows []given) {
-	for _, g := range rows {
+// takeBack sends w the survived versions in place of those that it has tried. A proxy that is
+// only late keeps them: it may be well, and need them.
+func (c *Core) takeBack(w *watcher) {
+	for _, g := range slices.Concat(w.asked, w.sent, w.unasked) {
 		if !g.row.done {
 			c.order(Order{Kind: TakeBack, Change: g.Change, Watcher: w.id})
 		}

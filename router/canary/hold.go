@@ -114,7 +114,7 @@ func (c *Core) beginHold(r *row, first, second string) {
 	c.holds = append(c.holds, h)
 	c.pauseHold(h, r)
 	for _, other := range c.allRows() {
-		if other.hold == nil && h.covers(other) {
+		if other == r || other.hold == nil && h.covers(other) {
 			other.setHold(h)
 			c.route(other)
 		}

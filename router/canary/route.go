@@ -61,7 +61,7 @@ func (t *topic) first(may func(*proxy) bool) (best *watcher) {
 	return best
 }
 
-// hasHope reports whether a row without a canary should wait for a proxy that is late: all
+// hasHope reports whether a row without a canary should wait for a proxy to recover: all
 // are late together when the router is overloaded. A single watcher has nobody to protect.
 func (r *row) hasHope() bool {
 	return len(r.topic.watchers) > 1 && slices.ContainsFunc(r.topic.watchers, func(w *watcher) bool {

@@ -40,11 +40,12 @@ type watcher struct {
 	queues   []*regionQueue // ordinary rows that wait for it
 	suspects list.List      // of *row: those that it gets alone
 	hand
+	unasked []given // rows that were in sent when it fell; a failure takes them back too
 
 	woken     bool          // it is told to call Take
 	deadline  time.Duration // for that call, or for its answer; 0 for none
 	late      bool          // it has missed a deadline, and has not answered since
-	hopeUntil time.Duration // while it is late: until when rows wait for it if nobody else can take them
+	hopeUntil time.Duration // after it has become late or failed: until when rows wait for it if nobody else can take them
 	failure   string        // of its last answer
 	probe     bool          // it gets a batch even if that is empty
 	probeAt   time.Duration

@@ -173,7 +173,9 @@ func (r *Region) resumeTrials(it *interest, sub Subscriber, since map[Key]keyCha
 		if t := it.trials[k]; since[k] != unchanged {
 			r.joinTrials(it, sub, []Key{k}, true)
 		} else if r.baseOf(t, sub).number < t.newest.number {
-			it.view(sub).lead(k, t.newest)
+			own := t.newest
+			own.own = true
+			it.view(sub).lead(k, own)
 		}
 	}
 }

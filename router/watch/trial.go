@@ -22,6 +22,7 @@ type version struct {
 	machine *regionv1.Machine // nil if it is gone
 	ended   bool
 	cached  bool // it is from the last known machines, and may be hours old
+	own     bool // the subscriber has brought it from an earlier stream
 }
 
 func versionOf(c canary.Change) version {

@@ -37,9 +37,9 @@ func put[V any](m *map[Key]V, k Key, value V) {
 
 func (v *view) await(k Key, hasOne bool) { put(&v.awaited, k, hasOne) }
 
-// lead gives the subscriber a version, unless it has a later one.
+// lead gives the subscriber a version, unless it has that or a later one.
 func (v *view) lead(k Key, to version) {
-	if v.ahead[k].number <= to.number {
+	if v.ahead[k].number < to.number {
 		v.catchUp(k, to.number)
 		put(&v.ahead, k, to)
 	}
@@ -57,10 +57,11 @@ func (v *view) catchUp(k Key, number uint64) {
 // takeBack returns the subscriber to the survived version. If that is a cached one, the
 // subscriber goes without the machine until the trial ends.
 func (v *view) takeBack(k Key, t *trial) {
-	if _, ok := v.ahead[k]; ok && t.survived.cached {
-		v.await(k, false)
+	if had, ok := v.ahead[k]; ok && !had.own {
+		if delete(v.ahead, k); t.survived.cached {
+			v.await(k, false)
+		}
 	}
-	delete(v.ahead, k)
 }
 
 // giveUp ends the wait for a machine that is held.

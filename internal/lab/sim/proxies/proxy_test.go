@@ -1,0 +1,265 @@
+package proxies
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/canary"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/watch"
+)
+
+// kind says what a proxy does with a bad row.
+type kind string
+
+const (
+	hangs     kind = "hangs"
+	crashes   kind = "crashes"
+	fails     kind = "fails" // its check fails while it has one
+	shutsDown kind = "shuts down with a goodbye"
+	observes  kind = "observes"      // it does not answer, and nothing hurts it
+	saysYes   kind = "says yes"      // a liar: it survives everything
+	stalls    kind = "stalls"        // a liar: it answers only empty batches
+	reloads   kind = "never reloads" // its check always fails
+)
+
+// proxy does what package catalog does around its core.
+type proxy struct {
+	world *world
+	name  string
+	kind  kind
+	apps  []string
+
+	cert      string        // empty means name
+	delay     time.Duration // to and from the routers
+	checkTime time.Duration
+	patience  time.Duration
+	home      int           // the router that it tries first
+	restarts  time.Duration // a supervisor starts it so long after a crash; 0 for never
+
+	file   []byte
+	life   *kernel.Life // nil while it is down
+	core   *core.Core
+	conn   *conn
+	router int // the next one that it tries
+	hung   bool
+	has    map[canary.Row]*value
+	// Of the present connection.
+	tried map[canary.Row]bool // rows that it got on trial
+}
+
+func (w *world) add(p *proxy) *proxy {
+	p.world = w
+	w.proxies = append(w.proxies, p)
+	w.liars = w.liars || p.kind == saysYes
+	p.start()
+	return p
+}
+
+func (p *proxy) certificate() string {
+	if p.kind == observes {
+		return ""
+	}
+	return cmp.Or(p.cert, p.name)
+}
+
+func (p *proxy) within() time.Duration { return cmp.Or(p.patience, canary.DefaultPatience) }
+
+func (p *proxy) clock() time.Time { return p.world.instant().Time() }
+
+func (p *proxy) start() {
+	if p.life != nil {
+		return
+	}
+	p.life, p.core, p.hung, p.has = &kernel.Life{}, core.New(""), false, map[canary.Row]*value{}
+	if p.router = p.home; p.file != nil {
+		_, err := p.core.Load(p.file, "sim", p.clock())
+		p.world.Fail(err)
+		for _, app := range p.core.Apps() {
+			if !slices.Contains(p.apps, app) {
+				p.core.Forget(app)
+			}
+		}
+		p.install(nil)
+	}
+	if p.life != nil && !p.hung {
+		p.connect()
+		p.world.After(7*time.Second, p.life, p.save)
+	}
+}
+
+func (p *proxy) save() {
+	if p.hung {
+		return
+	}
+	if !p.core.OnTrial() && !p.isHurt() || p.world.mutant == savesTrials {
+		p.file = p.core.Append(nil, "sim", p.clock())
+	}
+	p.world.After(7*time.Second, p.life, p.save)
+}
+
+// stop ends the process.
+func (p *proxy) stop(goodbye bool) {
+	if p.life == nil {
+		return
+	}
+	p.life.End()
+	if c := p.conn; c != nil {
+		c.life.End()
+		c.toRouter(func() { c.end(goodbye) })
+	}
+	p.life, p.conn = nil, nil
+}
+
+func (p *proxy) restart(goodbye bool, after time.Duration) {
+	p.stop(goodbye && !p.hung)
+	p.world.After(after, nil, p.start)
+}
+
+func (p *proxy) connect() {
+	w := p.world
+	l := w.routers[p.router%len(w.routers)].now
+	if l == nil {
+		p.router++
+		w.After(300*ms, p.life, p.connect)
+		return
+	}
+	c := &conn{proxy: p, router: l, life: &kernel.Life{}, session: watch.NewSession(), topics: map[canary.Topic]bool{}, troubledAt: w.Now()}
+	p.conn, p.tried = c, map[canary.Row]bool{}
+	p.core.Connected()
+	positions := p.core.Position(p.apps, 1<<20)
+	c.toRouter(func() { l.accept(c, positions) })
+	for _, app := range p.apps {
+		c.toRouter(func() { c.addApp(fleet.App(app)) })
+	}
+	w.After(p.delay+ms, c.life, func() {
+		if w.routers[p.router%len(w.routers)].now != l {
+			p.lost(c)
+		}
+	})
+}
+
+// lost must be called when a connection has ended.
+func (p *proxy) lost(c *conn) {
+	if c.life.End(); p.conn != c {
+		return
+	}
+	c.toRouter(func() { c.end(false) })
+	if p.conn = nil; !p.hung {
+		p.core.Lost(p.clock())
+		p.router++
+		p.world.After(time.Duration(50+p.world.Stream("backoff").IntN(900))*ms, p.life, p.connect)
+	}
+}
+
+// toggle begins or ends the watch of an app.
+func (p *proxy) toggle(app string) {
+	if p.hung || p.life == nil || p.isHurt() {
+		return
+	}
+	c, i := p.conn, slices.Index(p.apps, app)
+	if i < 0 {
+		if p.apps = append(p.apps, app); c != nil {
+			c.toRouter(func() { c.addApp(fleet.App(app)) })
+		}
+		return
+	}
+	if p.apps = slices.Delete(p.apps, i, i+1); c != nil {
+		c.toRouter(func() { c.removeApp(fleet.App(app)) })
+	}
+	p.core.Forget(app)
+	p.install(nil)
+}
+
+func (p *proxy) receive(msgs []*routerv1.WatchResponse) {
+	c, w := p.conn, p.world
+	if p.hung {
+		return
+	}
+	for _, m := range msgs {
+		if m.GetHeld() != nil {
+			w.reached["a list has a held machine"]++
+		}
+		if v := w.valueOf(m.GetMachine()); v != nil && m.GetOnTrial() {
+			p.tried[v.row] = true
+		}
+		if (m.GetApp() == "" || slices.Contains(p.apps, m.GetApp())) && (m.GetHeld() == nil || w.mutant != dropsHeld) {
+			p.core.Step(m, p.clock())
+		}
+		if end := m.GetBatchEnd(); end != nil && w.mutant == answersEarly {
+			c.toRouter(func() { c.answer(end.GetBatch(), "") })
+		}
+	}
+	if w.mutant == savesTrials {
+		p.file = p.core.Append(nil, "sim", p.clock())
+	}
+	if p.install(c); p.life != nil && !p.hung {
+		p.check(c)
+	}
+}
+
+// check answers the batch that is asked for, if there is one.
+func (p *proxy) check(c *conn) {
+	if p.kind == stalls && p.core.OnTrial() {
+		return
+	}
+	batch, asked := p.core.BeginCheck()
+	if !asked {
+		return
+	}
+	p.world.After(p.checkTime, c.life, func() {
+		if p.hung {
+			return
+		}
+		failure := ""
+		if p.isHurt() || p.kind == reloads {
+			failure = "it does not work"
+		}
+		p.core.EndCheck(failure == "")
+		c.toRouter(func() { c.answer(batch, failure) })
+	})
+}
+
+func (p *proxy) isHonest() bool {
+	return p.kind == hangs || p.kind == crashes || p.kind == fails || p.kind == shutsDown
+}
+
+func (p *proxy) isHurt() bool {
+	return p.isHonest() && slices.ContainsFunc(slices.Collect(maps.Values(p.has)), func(v *value) bool { return v.spell != nil })
+}
+
+// install takes the core's changes, which came from a connection or from the file.
+func (p *proxy) install(from *conn) {
+	ready := p.core.Ready()
+	if ready == nil {
+		return
+	}
+	before := maps.Clone(p.has)
+	for name, app := range ready {
+		maps.DeleteFunc(p.has, func(row canary.Row, _ *value) bool { return string(row.App) == name })
+		if app != nil {
+			for _, e := range app.Endpoints {
+				v := p.world.values[e.Addresses[0]]
+				p.has[v.row] = v
+			}
+			p.checkComplete(name, app)
+		}
+	}
+	p.checkInstall(before, from)
+	if !p.isHurt() {
+		return
+	}
+	switch p.kind {
+	case hangs:
+		p.hung = true
+	case crashes, shutsDown:
+		if p.stop(p.kind == shutsDown); p.restarts > 0 {
+			p.world.After(p.restarts, nil, p.start)
+		}
+	}
+}

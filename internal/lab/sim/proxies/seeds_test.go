@@ -1,0 +1,237 @@
+package proxies
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/router/canary"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the first seed")
+	trace     = flag.Bool("trace-events", false, "print what happens")
+	seeds     = flag.Uint64("seeds", 100, "how many seeds")
+)
+
+// mustReach are the states without which a run is no evidence.
+var mustReach = []string{
+	"a hold of the scope worker", "a hold of the scope app", "a hold of the scope region", "a hold ends", "an operator decides",
+	"one of the two tries a held row", "a proxy keeps a held row as it was", "a list has a held machine",
+	"a late answer", "a failed check", "a bad row has no canary", "a watch resumes",
+}
+
+func TestSeeds(t *testing.T) {
+	t.Parallel()
+	reached := map[string]int{}
+	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+		w, err := live(seed, "")
+		if err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+		for state, n := range w.reached {
+			reached[state] += n
+		}
+	}
+	for _, state := range mustReach {
+		if t.Logf("%s: %d times", state, reached[state]); reached[state] == 0 && *seeds >= 100 {
+			t.Errorf("never reached: %s", state)
+		}
+	}
+}
+
+func TestASeedTakesOneCourse(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(10) {
+		a, _ := live(seed, "")
+		b, _ := live(seed, "")
+		if a.Events() != b.Events() || !maps.Equal(a.reached, b.reached) {
+			t.Errorf("seed %d: %d events and %v, then %d and %v", seed, a.Events(), a.reached, b.Events(), b.reached)
+		}
+	}
+}
+
+func TestMutantsAreCaught(t *testing.T) {
+	for _, m := range []mutant{noCanary, answersEarly, noHold, savesTrials, trustsFirstList, observerCounts, crashIsGoodbye, dropsHeld} {
+		t.Run(string(m), func(t *testing.T) {
+			t.Parallel()
+			for seed := range uint64(2000) {
+				if _, err := live(seed, m); err != nil {
+					t.Logf("caught by seed %d: %v", seed, err)
+					return
+				}
+			}
+			t.Error("not caught")
+		})
+	}
+}
+
+// life is a random world and what happens in it.
+type life struct {
+	*world
+	rnd        *rand.Rand
+	apps       []string
+	badWorkers int
+	past       map[canary.Row]*value // the value before the newest
+}
+
+// live plays one seed: work and faults, a calm, and then the repair of everything.
+func live(seed uint64, m mutant) (*world, error) {
+	rnd := rand.New(rand.NewPCG(seed, 25))
+	l := &life{
+		world: newWorld(seed, 1+rnd.IntN(2), 1+rnd.IntN(2), m), rnd: rnd, past: map[canary.Row]*value{},
+		apps: []string{"a", "b", "c", "d"}[:1+rnd.IntN(4)], badWorkers: pick(rnd, 0, 1, 1, 1, 2, 4),
+	}
+	l.addProxies()
+	for range 20 + rnd.IntN(100) {
+		l.act()
+		_ = l.wait(pick(rnd, 0, 0, 100*time.Microsecond, 2*ms, 30*ms, 300*ms, 3*time.Second, 12*time.Second))
+	}
+	_ = l.wait(40 * time.Second)
+	l.checkNews()
+	l.repair()
+	_ = l.wait(130 * time.Second) // the longest pause of a hold
+	l.releaseOrphans()
+	l.checkEnd()
+	return l.world, l.wait(0)
+}
+
+func pick[T any](rnd *rand.Rand, of ...T) T { return of[rnd.IntN(len(of))] }
+
+func (l *life) addProxies() {
+	usual, others := pick(l.rnd, hangs, crashes, fails), pick(l.rnd, nil, nil, []kind{observes}, []kind{observes, reloads, stalls}, []kind{saysYes, stalls})
+	for i := range 2 + l.rnd.IntN(12) {
+		p := &proxy{
+			name: fmt.Sprint("p", i), kind: pick(l.rnd, usual, usual, hangs, crashes, fails), home: l.rnd.IntN(2),
+			delay: pick(l.rnd, 100*time.Microsecond, ms, 5*ms, 40*ms), restarts: pick(l.rnd, 0, time.Second, 5*time.Second),
+			checkTime: pick(l.rnd, 0, 0, 0, ms, 20*ms, 20*ms, 400*ms),
+		}
+		if l.rnd.IntN(6) == 0 { // as the role edge
+			p.checkTime, p.patience = 400*ms, canary.MaxPatience
+		}
+		if i < len(others) {
+			p.kind = others[i]
+		}
+		for _, app := range l.apps {
+			if l.rnd.IntN(5) > 0 {
+				p.apps = append(p.apps, app)
+			}
+		}
+		l.add(p)
+	}
+}
+
+func (l *life) act() {
+	p, r := pick(l.rnd, l.proxies...), pick(l.rnd, l.routers...)
+	switch n := l.rnd.IntN(100); {
+	case n < 72:
+		l.change()
+	case n < 80:
+		p.restart(l.rnd.IntN(2) == 0, pick(l.rnd, 10*ms, time.Second, 20*time.Second))
+	case n < 82: // a deploy
+		goodbye, every := l.rnd.IntN(2) == 0, pick(l.rnd, 5*ms, 300*ms, 2*time.Second)
+		for i, p := range l.proxies {
+			l.After(time.Duration(i)*every, nil, func() { p.restart(goodbye, every) })
+		}
+	case n < 86 && p.conn != nil:
+		p.lost(p.conn)
+	case n < 90:
+		p.toggle(pick(l.rnd, l.apps...))
+	case n < 93:
+		r.crash(pick(l.rnd, 10*ms, 3*time.Second))
+	case n < 96:
+		pick(l.rnd, l.regions...).reconnect(pick(l.rnd, 10*ms, 3*time.Second))
+	case r.now != nil:
+		l.decide(r.now, l.rnd.IntN(3) == 0)
+	}
+}
+
+// change writes, ends or restores a machine.
+func (l *life) change() {
+	region, worker, app := l.rnd.IntN(len(l.regions)), l.rnd.IntN(4), pick(l.rnd, l.apps...)
+	row := rowOf(region, fmt.Sprint("w", worker), app, fmt.Sprintf("m%d%d%s%d", region, worker, app, l.rnd.IntN(2)))
+	before, past := l.newest[row], l.past[row]
+	switch n := l.rnd.IntN(10); {
+	case n == 0:
+		l.set(row, nil)
+	case n == 1 && before != nil && past != nil && past.spell == nil && past.born == before.born:
+		l.set(row, past)
+	default:
+		l.write(row, region == 0 && worker < l.badWorkers && l.rnd.IntN(3) == 0)
+	}
+	l.past[row] = before
+}
+
+// decide is an operator, who denies or releases the oldest hold.
+func (l *life) decide(r *routerLife, release bool) {
+	holds := r.core.Holds()
+	if len(holds) == 0 {
+		return
+	}
+	h := holds[0]
+	l.reached["an operator decides"]++
+	if !release {
+		r.do(func(c *canary.Core) { c.Deny(h.Region, h.Worker, h.ID) })
+		return
+	}
+	for _, v := range l.values {
+		if v.row == h.Row && v.spell != nil {
+			v.spell.excused = true
+		}
+	}
+	r.do(func(c *canary.Core) { c.Release(h.Region, h.Worker, h.ID) })
+}
+
+// repair mends the bad rows and the liars, and starts all proxies anew, with all apps.
+func (l *life) repair() {
+	for _, row := range sortedRows(l.newest) {
+		if l.newest[row].spell != nil {
+			l.write(row, false)
+		}
+	}
+	if l.liars || slices.ContainsFunc(slices.Collect(maps.Values(l.values)), func(v *value) bool { return v.spell != nil && v.spell.excused }) {
+		l.switchOff(15 * time.Second) // a bad row has passed, so proxies fall with its repair in hand
+	}
+	for range 3 {
+		_ = l.wait(15 * time.Second)
+		for _, p := range l.proxies {
+			if p.kind == stalls || p.kind == reloads || p.life == nil || p.hung || p.isHurt() || len(p.apps) < len(l.apps) {
+				p.stop(false)
+				p.kind, p.file, p.apps, p.restarts = fails, nil, slices.Clone(l.apps), 0
+				p.start()
+			}
+		}
+	}
+}
+
+// releaseOrphans ends the holds that need an operator: their proxies follow another router by
+// now, or their row is denied, though it is good.
+func (l *life) releaseOrphans() {
+	for _, r := range l.routers {
+		for again := r.now != nil; again; _ = l.wait(10 * time.Second) {
+			again = false
+			for _, h := range r.now.core.Holds() {
+				if h.Denied || !slices.ContainsFunc(r.now.allConns(), func(c *conn) bool { return slices.Contains(h.Proxies[:], c.proxy.name) }) {
+					r.now.do(func(c *canary.Core) { c.Release(h.Region, h.Worker, h.ID) })
+					again = !l.Failed()
+				}
+			}
+		}
+	}
+}
+
+// switchOff switches the canaries of all routers off for some time.
+func (l *life) switchOff(d time.Duration) {
+	for _, off := range []bool{true, false} {
+		_ = l.wait(d)
+		for _, r := range l.routers {
+			if r.now != nil {
+				r.now.do(func(c *canary.Core) { c.SetOff(off) })
+			}
+		}
+	}
+}
