@@ -149,13 +149,13 @@ func (c *canaries) orders(region fleet.Region) []canary.Order {
 
 // join adds the watch of a client, under the name in its certificate.
 func (c *canaries) join(ctx context.Context, hello *routerv1.WatchHello, n *notifier) (id canary.Watcher) {
-	name := ""
+	h := canary.Hello{Patience: time.Duration(hello.GetAnswerWithinMs()) * time.Millisecond, Checks: hello.GetChecks()}
 	if hello.GetAnswers() {
 		peer, _ := rpc.PeerID(ctx)
-		name = peer.Name
+		h.Name = peer.Name
 	}
 	c.do(func(core *canary.Core) {
-		id = core.Join(name, time.Duration(hello.GetAnswerWithinMs())*time.Millisecond)
+		id = core.Join(h)
 		c.notifiers[id] = n
 	})
 	return id

@@ -29,7 +29,7 @@ func (s *service) ListCanaries(context.Context, *routerv1.ListCanariesRequest) (
 	for _, p := range proxies[:min(len(proxies), maxListedCanaries)] {
 		resp.Canaries = append(resp.Canaries, &routerv1.Canary{
 			Name: p.Name, State: p.State, Connections: uint32(p.Connections),
-			AnswerTimeUs: p.Pace.Microseconds(), AnswerWithinMs: p.Patience.Milliseconds(), Failure: p.Failure,
+			AnswerTimeUs: p.Pace.Microseconds(), AnswerWithinMs: p.Patience.Milliseconds(), Checks: p.Checks, Failure: p.Failure,
 		})
 	}
 	resp.Holds = s.holdProtos(holds)

@@ -80,18 +80,18 @@ type OrderKind uint8
 
 // What a region is told to do.
 const (
-	Pass     OrderKind = iota + 1 // the change is survived: send it to all, and clear the row's marks
+	Pass     OrderKind = iota + 1 // the change is survived: send it to all. That ends Suspect and Held
 	Show                          // nobody can try the change: send it to the present watchers
 	TakeBack                      // send Watcher the survived version in place of the change
-	Mark                          // the row is Suspect or Held, or no longer
+	Suspect                       // a proxy has fallen with the row
+	Held                          // the row is held: nobody should wait for it
 )
 
 // Order is an instruction for a region.
 type Order struct {
 	Kind OrderKind
 	Change
-	Watcher       Watcher
-	Suspect, Held bool
+	Watcher Watcher
 }
 
 // Event is something that an operator may want to know. Exactly one of Fell, Began and Ended is set.

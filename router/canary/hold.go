@@ -221,10 +221,7 @@ func (c *Core) Holds() (out []Hold) {
 func (c *Core) Release(region fleet.Region, worker fleet.Worker, id fleet.MachineID) []Hold {
 	return c.resolve(region, worker, id, func(h *hold) {
 		for _, name := range h.proxies {
-			if c.proxies[name] == nil {
-				c.proxies[name] = &proxy{name: name}
-			}
-			c.proxies[name].barredUntil = c.after(remember)
+			c.proxy(name).barredUntil = c.after(remember)
 		}
 		if !h.row.done {
 			c.pass(h.row, h.row.Change)

@@ -11,9 +11,10 @@ func (c *Core) route(r *row) {
 	if r.done || r.dormant {
 		return
 	}
-	if marks := [2]bool{r.suspect != 0, r.hold != nil}; marks != r.marks {
-		r.marks = marks
-		c.order(Order{Kind: Mark, Change: r.Change, Suspect: marks[0], Held: marks[1]})
+	if r.hold != nil {
+		c.tell(r, Held)
+	} else if r.suspect != 0 {
+		c.tell(r, Suspect)
 	}
 	if r.holder != nil {
 		return // its next version waits for the answer, which would say nothing of a version that was replaced
@@ -26,6 +27,14 @@ func (c *Core) route(r *row) {
 		r.moveTo(&r.hold.parked)
 	default:
 		r.moveTo(&r.topic.parked)
+	}
+}
+
+// tell gives a row's region the order Suspect or Held, unless it knows as much.
+func (c *Core) tell(r *row, kind OrderKind) {
+	if r.told < kind {
+		r.told = kind
+		c.order(Order{Kind: kind, Change: r.Change})
 	}
 }
 

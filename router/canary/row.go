@@ -40,7 +40,7 @@ type row struct {
 
 	dormantSince time.Duration // since when nobody watches it, while dormant
 	dormant      bool          // its region has forgotten it; only the suspicion is kept
-	marks        [2]bool       // Suspect and Held, as its region was told
+	told         OrderKind     // Suspect or Held, as its region was told; 0 for neither
 }
 
 // Note processes a report of a region.
@@ -109,7 +109,7 @@ func (c *Core) dropped(t *topic) {
 			c.finish(r)
 			continue
 		}
-		r.dormant, r.dormantSince, r.marks, r.lived = true, c.now, [2]bool{}, Change{}
+		r.dormant, r.dormantSince, r.told, r.lived = true, c.now, 0, Change{}
 		r.moveTo(&c.dormant)
 		c.after(remember)
 	}
@@ -132,7 +132,7 @@ func (c *Core) pass(r *row, ch Change) {
 		return
 	}
 	c.order(Order{Kind: Pass, Change: ch})
-	if r.marks, r.lived = [2]bool{}, (Change{}); ch.Version == r.Version {
+	if r.told, r.lived = 0, (Change{}); ch.Version == r.Version {
 		c.finish(r)
 	}
 }

@@ -33,6 +33,7 @@ type watcher struct {
 	id       Watcher
 	proxy    *proxy // nil if it does not answer
 	patience time.Duration
+	checks   bool
 	joined   time.Duration
 
 	topics map[*topic]struct{}
@@ -57,21 +58,35 @@ type regionQueue struct {
 	rows   list.List // of *row
 }
 
-// Join adds a connection. name is that of its certificate, or empty if it does not answer.
-// patience is the time within which it answers; zero means DefaultPatience.
-func (c *Core) Join(name string, patience time.Duration) Watcher {
+// Hello is what is known of a new connection.
+type Hello struct {
+	Name     string        // in its certificate; empty if it does not answer
+	Patience time.Duration // within which it answers; zero means DefaultPatience
+	Checks   bool          // it tests its proxy before it answers
+}
+
+// Join adds a connection.
+func (c *Core) Join(h Hello) Watcher {
 	c.lastWatcher++
-	w := &watcher{id: c.lastWatcher, patience: min(cmp.Or(patience, DefaultPatience), MaxPatience), joined: c.now, topics: map[*topic]struct{}{}}
+	w := &watcher{
+		id: c.lastWatcher, patience: min(cmp.Or(h.Patience, DefaultPatience), MaxPatience), checks: h.Checks,
+		joined: c.now, topics: map[*topic]struct{}{},
+	}
 	c.watchers[w.id] = w
-	if name != "" {
-		if c.proxies[name] == nil {
-			c.proxies[name] = &proxy{name: name}
-		}
-		w.proxy = c.proxies[name]
+	if h.Name != "" {
+		w.proxy = c.proxy(h.Name)
 		w.proxy.connections++
 		c.sendProbe(w)
 	}
 	return w.id
+}
+
+// proxy returns the proxy of a name, and adds it if there is none.
+func (c *Core) proxy(name string) *proxy {
+	if c.proxies[name] == nil {
+		c.proxies[name] = &proxy{name: name}
+	}
+	return c.proxies[name]
 }
 
 // Leave removes a connection. Without a goodbye it counts as fallen.
@@ -99,10 +114,15 @@ func (c *Core) Leave(id Watcher, goodbye bool) {
 // ready reports whether w can take a batch.
 func (w *watcher) ready() bool { return w.proxy != nil && !w.late && w.failure == "" }
 
-// rank is w's place in the order: the quickest is first. A proxy that asks for much time is
-// slow with real work, however quickly it answers an empty batch.
+// rank is w's place in the order: the quickest is first. Nobody counts as quicker than a
+// hundredth of its patience, because a proxy that reloads answers an empty batch at once. Without
+// a check it is a sixth: such an answer is quick, and says little.
 func (w *watcher) rank() time.Duration {
-	return max(cmp.Or(w.proxy.pace, w.patience), w.patience/100)
+	least := w.patience / 6
+	if w.checks {
+		least = w.patience / 100
+	}
+	return max(cmp.Or(w.proxy.pace, w.patience), least)
 }
 
 func compareWatchers(a, b *watcher) int {
@@ -199,6 +219,7 @@ type Proxy struct {
 	Name, State    string
 	Connections    int
 	Pace, Patience time.Duration
+	Checks         bool
 	Failure        string
 }
 
@@ -211,7 +232,7 @@ func (c *Core) Proxies() (out []Proxy) {
 		for _, w := range all {
 			if p := w.proxy; !seen[p] && ready == (w.state() == Ready) {
 				seen[p] = true
-				out = append(out, Proxy{Name: p.name, State: w.state(), Connections: p.connections, Pace: p.pace, Patience: w.patience, Failure: w.failure})
+				out = append(out, Proxy{Name: p.name, State: w.state(), Connections: p.connections, Pace: p.pace, Patience: w.patience, Checks: w.checks, Failure: w.failure})
 			}
 		}
 	}

@@ -69,7 +69,7 @@ import (
 
 // Config configures a Client.
 type Config struct {
-	Routers  []string              // host:port of the routers' gRPC, tried in random order; required
+	Routers  []string              // host:port of the routers' gRPC, tried in an order that follows from the names of host and proxy; required
 	Cert     string                // file with the proxy's certificate, in PEM; read again when it changes
 	Key      string                // file with the certificate's key
 	CA       string                // file with the fleet's certificate authorities

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"time"
 
+	"github.com/zeebo/xxh3"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -49,7 +51,7 @@ func (c *Client) Run(ctx context.Context) error {
 // follow connects to one router after the other.
 func (c *Client) follow(ctx context.Context, files chan []byte) error {
 	wait := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
-	routers := rand.Perm(len(c.cfg.Routers))
+	routers := c.routerOrder()
 	said := map[string]string{} // last error by router, so that a lasting problem is logged once
 	for i := 0; ; i++ {
 		addr := c.cfg.Routers[routers[i%len(routers)]]
@@ -77,6 +79,17 @@ func (c *Client) follow(ctx context.Context, files chan []byte) error {
 			return nil
 		}
 	}
+}
+
+// routerOrder returns the order in which to try the routers. It differs between proxies, and
+// stays over a restart: a hold waits for its proxies at the router that they fell at.
+func (c *Client) routerOrder() []int {
+	host, _ := os.Hostname() // without it the order is only less even
+	name := c.cfg.Client
+	if c.identity != nil {
+		name += "\x00" + c.identity.ID().Name
+	}
+	return rand.New(rand.NewPCG(xxh3.HashString(host), xxh3.HashString(name))).Perm(len(c.cfg.Routers))
 }
 
 // session connects to one router and serves its stream until that ends.

@@ -43,7 +43,7 @@ func newRequester(c *Client) *requester {
 	}
 	hello := &routerv1.WatchHello{
 		Client: c.cfg.Client, Ring: c.cfg.Ring, Position: c.core.Position(apps, maxPositions), AllApps: c.cfg.AllApps,
-		Answers: !c.cfg.NoCanary, AnswerWithinMs: uint32((c.cfg.AliveWithin + time.Millisecond - 1).Milliseconds()),
+		Answers: !c.cfg.NoCanary, Checks: c.cfg.Alive != nil, AnswerWithinMs: uint32((c.cfg.AliveWithin + time.Millisecond - 1).Milliseconds()),
 	}
 	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: hello}})
 	for _, app := range apps {

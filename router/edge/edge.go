@@ -107,10 +107,14 @@ func New(cfg Config) (*Edge, error) {
 
 func (e *Edge) openCatalog() (err error) {
 	cfg, id := e.cfg, e.cfg.Identity.ID()
+	var alive func(context.Context) error
+	if len(cfg.Templates) > 0 || cfg.XDS != "" {
+		alive = e.alive
+	}
 	e.catalog, err = catalog.New(catalog.Config{
 		Routers: cfg.Routers, TLS: cfg.Identity.Client(identity.HasRole(id.Fleet, identity.Router)), Fleet: id.Fleet, Client: id.Name,
 		Locality: cfg.Locality, Dir: cfg.Data, AllApps: cfg.Apps.All(), Metadata: len(cfg.Templates) > 0, Logger: cfg.Logger, Metrics: cfg.Registry,
-		Alive: e.alive, AliveWithin: template.AliveWithin,
+		Alive: alive, AliveWithin: template.AliveWithin,
 	})
 	if err != nil {
 		return err

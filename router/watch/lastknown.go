@@ -22,6 +22,7 @@ type LastKnown struct {
 	App      fleet.App
 	At       directory.Instant // when they were last confirmed
 	Machines []*regionv1.Machine
+	Untried  int // so many of them, at the end, have only reached clients that do not answer
 }
 
 // Size estimates the memory of the machines in bytes: their fields and 512 bytes each. They
@@ -65,14 +66,15 @@ func (m *lastKnownCache) take(app fleet.App) LastKnown {
 	return l
 }
 
-// machinesOf returns the machines of an app, or nil.
-func (m *lastKnownCache) machinesOf(app fleet.App) map[Key]*regionv1.Machine {
+// survivedOf returns the machines of an app that count as survived.
+func (m *lastKnownCache) survivedOf(app fleet.App) map[Key]*regionv1.Machine {
 	e := m.apps[app]
 	if e == nil {
 		return nil
 	}
 	out := map[Key]*regionv1.Machine{}
-	for _, machine := range e.Value.(LastKnown).Machines {
+	l := e.Value.(LastKnown)
+	for _, machine := range l.Machines[:len(l.Machines)-l.Untried] {
 		out[keyOf(machine)] = machine
 	}
 	return out
@@ -112,9 +114,22 @@ func (r *Region) LastKnown() []LastKnown {
 // has sent a complete list once.
 func (it *interest) lastMachines() LastKnown {
 	l := LastKnown{App: it.app, At: it.liveAt}
-	if it.everComplete {
-		l.Machines = it.survivedMachines()
+	if !it.everComplete {
+		return l
 	}
+	var untried []*regionv1.Machine
+	for _, k := range it.allKeys() {
+		m, list := it.machines[k].machine, &l.Machines
+		if t := it.trials[k]; t != nil && (t.suspect || t.shown.number == t.survived.number) {
+			m = t.survived.machine
+		} else if t != nil {
+			m, list = t.shown.machine, &untried
+		}
+		if m != nil {
+			*list = append(*list, m)
+		}
+	}
+	l.Machines, l.Untried = append(l.Machines, untried...), len(untried)
 	return l
 }
 
@@ -126,12 +141,17 @@ func (r *Region) restoreLastKnown(it *interest) {
 	}
 	l := r.lastKnown.take(it.app)
 	it.cached = nil
-	for _, m := range l.Machines {
+	for i, m := range l.Machines {
 		k := keyOf(m)
-		if _, ok := it.machines[k]; !ok && it.trials[k] == nil {
-			it.machines[k] = entry{machine: m} // in no snapshot
-			r.queueChange(it, k, changed)
+		if _, ok := it.machines[k]; ok || it.trials[k] != nil {
+			continue
 		}
+		if i < len(l.Machines)-l.Untried {
+			r.queueChange(it, k, changed)
+		} else {
+			r.change(it, k, m, false)
+		}
+		it.machines[k] = entry{machine: m} // in no snapshot
 	}
 	if len(l.Machines) > 0 {
 		it.everComplete, it.liveAt, it.complete, it.fit = true, l.At, false, false

@@ -150,8 +150,8 @@ func (r *Region) drainStatus(events []Event, sub Subscriber, d *pendingApp, it *
 		e := Event{App: it.app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it) || deferred, Held: it.missing}
 		switch {
 		case e.Part.State != coverage.Live:
-		case deferred:
-			e.Part = coverage.Part{Region: r.name, State: coverage.Stale, Age: -1, Detail: "a canary is trying its machines"}
+		case deferred || !slices.Contains(it.subscribers, sub): // or it catches up
+			e.Part, e.Pending = coverage.Part{Region: r.name, State: coverage.Stale, Age: -1, Detail: "its machines are on their way"}, true
 		case lacking:
 			e.Part = coverage.Part{Region: r.name, State: coverage.Stale, Detail: "the router holds machines back: see firebreak canary list"}
 		}

@@ -146,7 +146,7 @@ func (r *Region) interest(app fleet.App) *interest {
 		it = &interest{app: app, id: r.nextID, machines: map[Key]entry{}, round: 1}
 		r.interests[app], r.byID[it.id] = it, it
 		if r.useCanaries {
-			it.cached = r.lastKnown.machinesOf(app)
+			it.cached = r.lastKnown.survivedOf(app)
 		}
 		if r.connected {
 			r.sendInterest(it)

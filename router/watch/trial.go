@@ -13,7 +13,7 @@ type trial struct {
 	survived version // for subscribers that answer
 	shown    version // for the others: survived, or a later one that no proxy could try
 
-	suspect, held bool // as the canaries have marked it
+	suspect, held bool // at some time since survived was set
 }
 
 // version is a state of one machine.
@@ -146,8 +146,10 @@ func (r *Region) Obey(orders []canary.Order) {
 				if v := it.views[o.Watcher]; v != nil {
 					v.takeBack(k, t)
 				}
-			case canary.Mark:
-				r.mark(it, k, t, o.Suspect, o.Held)
+			case canary.Suspect:
+				t.suspect = true
+			case canary.Held:
+				r.hold(it, k, t)
 			}
 		})
 	}
@@ -188,11 +190,9 @@ func (r *Region) show(it *interest, k Key, t *trial, v version) {
 	}
 }
 
-// mark sets the marks of a trial. Nobody waits for a machine that is held.
-func (r *Region) mark(it *interest, k Key, t *trial, suspect, held bool) {
-	if t.suspect, t.held = suspect, held; !held {
-		return
-	}
+// hold ends every wait for a machine that is held.
+func (r *Region) hold(it *interest, k Key, t *trial) {
+	t.suspect, t.held = true, true
 	t.survived.cached, t.shown.cached = false, false // there is nothing better
 	for _, sub := range it.subscribers {
 		if v := it.views[sub]; v != nil {

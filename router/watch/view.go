@@ -3,8 +3,6 @@ package watch
 import (
 	"maps"
 	"slices"
-
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // view is how one subscriber's machines of an app differ from the survived ones. A machine is
@@ -187,23 +185,6 @@ func (r *Region) releaseList(it *interest, sub Subscriber) {
 
 // trialKeys returns the machines on trial, sorted.
 func (it *interest) trialKeys() []Key { return slices.SortedFunc(maps.Keys(it.trials), compareKeys) }
-
-// survivedMachines returns the machines that count as survived after a restart, sorted: also
-// those that only subscribers that do not answer have had, unless a proxy fell with them.
-func (it *interest) survivedMachines() (out []*regionv1.Machine) {
-	for _, k := range it.allKeys() {
-		m := it.machines[k].machine
-		if t := it.trials[k]; t != nil && (t.suspect || t.held) {
-			m = t.survived.machine
-		} else if t != nil {
-			m = t.shown.machine
-		}
-		if m != nil {
-			out = append(out, m)
-		}
-	}
-	return out
-}
 
 // allKeys returns the machines that exist or are on trial, sorted.
 func (it *interest) allKeys() []Key {

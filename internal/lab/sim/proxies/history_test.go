@@ -30,9 +30,9 @@ func begin(t *testing.T, n int, k kind) *history {
 		h.write(rowOf(0, "other", app, "of-"+app), false)
 	}
 	for i := range n {
-		h.add(&proxy{name: fmt.Sprint("p", i+1), kind: k, apps: allApps, delay: time.Duration(2*i+2) * ms})
+		h.add(&proxy{name: fmt.Sprint("p", i+1), kind: k, apps: slices.Clone(allApps), delay: time.Duration(2*i+2) * ms})
 	}
-	h.after(time.Minute)
+	h.after(63 * time.Second) // between two probes
 	return h
 }
 
@@ -270,6 +270,8 @@ var histories = map[string]func(*testing.T){
 		h := begin(t, 1, observes)
 		h.write(x, true)
 		h.after(10 * ms).wantEverywhere(x)
+		h.after(20 * time.Second).routers[0].crash(0) // the router's file has x
+		h.after(3 * time.Second)
 		for i := range 4 {
 			h.add(&proxy{name: fmt.Sprint("p", i+2), kind: hangs, apps: allApps, delay: ms})
 		}
@@ -346,6 +348,47 @@ var histories = map[string]func(*testing.T){
 		h.after(time.Minute).write(x, false)
 		h.after(200*ms).want("x at p1", h.p(1).has[x].String(), h.newest[x].String())
 		h.wantHolds()
+	},
+	"connections that read nothing keep no row waiting": func(t *testing.T) {
+		h := begin(t, 1, observes)
+		for i := range 20 {
+			h.add(&proxy{name: fmt.Sprint("liar", i), cert: "liar", kind: stalls, apps: allApps, delay: ms})
+		}
+		for _, p := range h.after(3 * time.Second).proxies[1:] {
+			p.conn.blocked = true
+		}
+		h.write(x, false)
+		h.after(300*ms).want("x at p1", h.p(1).has[x].String(), h.newest[x].String())
+	},
+	"a proxy that fell is last": func(t *testing.T) {
+		h := begin(t, 2, hangs)
+		h.write(y, false)
+		h.after(2*ms).p(1).restart(false, 0)
+		h.after(time.Second).write(x, true)
+		h.after(100 * ms).wantLost("p2")
+	},
+	"an answer says nothing of an app that the proxy has removed": func(t *testing.T) {
+		h := begin(t, 5, hangs)
+		h.write(x, true)
+		h.p(1).toggle("a") // the router hears of it after it has sent x
+		h.after(time.Second).wantLost("p2", "p3")
+	},
+	"an answer says nothing of a version that was replaced": func(t *testing.T) {
+		h := begin(t, 1, fails)
+		h.p(1).checkTime = time.Second
+		h.write(x, true)
+		bad := h.newest[x]
+		h.after(500*ms).write(x, false) // p1 is late and alone, so it gets this at once
+		h.after(600 * ms).add(&proxy{name: "p2", kind: hangs, apps: allApps, delay: ms})
+		for range 100 {
+			h.after(ms).want("p2 has the bad version", h.p(2).has[x] == bad, false)
+		}
+	},
+	"a proxy without a check stays behind one with a check": func(t *testing.T) {
+		h := begin(t, 2, hangs)
+		h.add(&proxy{name: "dashboard", kind: saysYes, apps: allApps, delay: ms / 10})
+		h.after(time.Minute).write(x, true)
+		h.after(100 * ms).wantLost("p1")
 	},
 	"a slow proxy loses its place": func(t *testing.T) {
 		h := begin(t, 2, hangs)

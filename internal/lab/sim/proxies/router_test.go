@@ -50,6 +50,7 @@ type conn struct {
 	topics  map[canary.Topic]bool // not while it catches up
 
 	woken, batchDue bool
+	blocked         bool // its client reads nothing, so the watch cannot send
 	failed          bool // its last answer was a failure
 	sent, asked     []canary.Row
 	askedAt         time.Duration
@@ -174,7 +175,7 @@ func (l *routerLife) accept(c *conn, positions []byte) {
 	c.resume, _ = position.DecodeAll(positions)
 	l.world.tracef("router %v: %s (%s, %v) joins for %v", l.started, c.proxy.name, c.proxy.kind, c.proxy.checkTime, c.proxy.apps)
 	l.do(func(core *canary.Core) {
-		c.id = core.Join(name, c.proxy.patience)
+		c.id = core.Join(canary.Hello{Name: name, Patience: c.proxy.patience, Checks: c.proxy.kind != saysYes || c.proxy.checkTime > 0})
 		l.conns[c.id] = c
 	})
 	for _, core := range l.regions {
@@ -251,7 +252,7 @@ func (c *conn) wake() {
 
 func (c *conn) run() {
 	l, w := c.router, c.router.world
-	if c.woken = false; l.conns[c.id] != c {
+	if c.woken = false; l.conns[c.id] != c || c.blocked {
 		return
 	}
 	var b canary.Batch

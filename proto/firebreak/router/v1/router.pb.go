@@ -790,6 +790,7 @@ type WatchHello struct {
 	// The client answers each batch_end, so it can be a canary: docs/internals/canary.md.
 	Answers        bool   `protobuf:"varint,5,opt,name=answers,proto3" json:"answers,omitempty"`
 	AnswerWithinMs uint32 `protobuf:"varint,6,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // zero means 250; more than 5000 means 5000
+	Checks         bool   `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // it tests its proxy before it answers; such clients are preferred as canaries
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -864,6 +865,13 @@ func (x *WatchHello) GetAnswerWithinMs() uint32 {
 		return x.AnswerWithinMs
 	}
 	return 0
+}
+
+func (x *WatchHello) GetChecks() bool {
+	if x != nil {
+		return x.Checks
+	}
+	return false
 }
 
 // BatchAnswer says whether the client lives on with everything that came before a
@@ -2518,6 +2526,7 @@ type Canary struct {
 	AnswerTimeUs   int64                  `protobuf:"varint,4,opt,name=answer_time_us,json=answerTimeUs,proto3" json:"answer_time_us,omitempty"`       // usual time of its answers, by which the order goes
 	AnswerWithinMs int64                  `protobuf:"varint,5,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // as its hello says
 	Failure        string                 `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`                                        // of its last answer; empty for none
+	Checks         bool                   `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // as its hello says
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2592,6 +2601,13 @@ func (x *Canary) GetFailure() string {
 		return x.Failure
 	}
 	return ""
+}
+
+func (x *Canary) GetChecks() bool {
+	if x != nil {
+		return x.Checks
+	}
+	return false
 }
 
 // Hold keeps changes from all proxies, because two fell with the same row in hand.
@@ -2967,7 +2983,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06report\x18\x05 \x01(\v2\x1f.firebreak.router.v1.EdgeReportH\x00R\x06report\x12:\n" +
 	"\x06answer\x18\x06 \x01(\v2 .firebreak.router.v1.BatchAnswerH\x00R\x06answer\x128\n" +
 	"\agoodbye\x18\a \x01(\v2\x1c.firebreak.router.v1.GoodbyeH\x00R\agoodbyeB\x06\n" +
-	"\x04part\"\xb3\x01\n" +
+	"\x04part\"\xcb\x01\n" +
 	"\n" +
 	"WatchHello\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
@@ -2975,7 +2991,8 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\bposition\x18\x03 \x01(\fR\bposition\x12\x19\n" +
 	"\ball_apps\x18\x04 \x01(\bR\aallApps\x12\x18\n" +
 	"\aanswers\x18\x05 \x01(\bR\aanswers\x12(\n" +
-	"\x10answer_within_ms\x18\x06 \x01(\rR\x0eanswerWithinMs\"=\n" +
+	"\x10answer_within_ms\x18\x06 \x01(\rR\x0eanswerWithinMs\x12\x16\n" +
+	"\x06checks\x18\a \x01(\bR\x06checks\"=\n" +
 	"\vBatchAnswer\x12\x14\n" +
 	"\x05batch\x18\x01 \x01(\x04R\x05batch\x12\x18\n" +
 	"\afailure\x18\x02 \x01(\tR\afailure\"\t\n" +
@@ -3092,14 +3109,15 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06router\x18\x01 \x01(\tR\x06router\x12\x10\n" +
 	"\x03off\x18\x02 \x01(\bR\x03off\x127\n" +
 	"\bcanaries\x18\x03 \x03(\v2\x1b.firebreak.router.v1.CanaryR\bcanaries\x12/\n" +
-	"\x05holds\x18\x04 \x03(\v2\x19.firebreak.router.v1.HoldR\x05holds\"\xbe\x01\n" +
+	"\x05holds\x18\x04 \x03(\v2\x19.firebreak.router.v1.HoldR\x05holds\"\xd6\x01\n" +
 	"\x06Canary\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12 \n" +
 	"\vconnections\x18\x03 \x01(\rR\vconnections\x12$\n" +
 	"\x0eanswer_time_us\x18\x04 \x01(\x03R\fanswerTimeUs\x12(\n" +
 	"\x10answer_within_ms\x18\x05 \x01(\x03R\x0eanswerWithinMs\x12\x18\n" +
-	"\afailure\x18\x06 \x01(\tR\afailure\"\xe2\x01\n" +
+	"\afailure\x18\x06 \x01(\tR\afailure\x12\x16\n" +
+	"\x06checks\x18\a \x01(\bR\x06checks\"\xe2\x01\n" +
 	"\x04Hold\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x16\n" +
 	"\x06worker\x18\x02 \x01(\tR\x06worker\x12\x18\n" +
