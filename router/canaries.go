@@ -10,6 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
+	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
 const (
@@ -150,7 +151,7 @@ func (c *canaries) orders(region fleet.Region) []canary.Order {
 // join adds the watch of a client, under the name in its certificate.
 func (c *canaries) join(ctx context.Context, hello *routerv1.WatchHello, n *notifier) (id canary.Watcher) {
 	h := canary.Hello{Patience: time.Duration(hello.GetAnswerWithinMs()) * time.Millisecond, Checks: hello.GetChecks()}
-	if hello.GetAnswers() {
+	if watch.RoleOf(hello) == watch.Answering {
 		peer, _ := rpc.PeerID(ctx)
 		h.Name = peer.Name
 	}

@@ -39,7 +39,7 @@ func (s *service) Watch(stream routerv1.RouterService_WatchServer) error {
 	}
 	w := &clientWatch{
 		service: s, core: watch.NewSession(), stream: stream, notifier: newNotifier(hello.GetAllApps()),
-		answers: hello.GetAnswers(), subscribed: map[fleet.Region]bool{}, toldStates: map[fleet.Region]coverage.State{},
+		role: watch.RoleOf(hello), subscribed: map[fleet.Region]bool{}, toldStates: map[fleet.Region]coverage.State{},
 		resumeFrom: s.positions(hello.GetPosition()), denied: map[fleet.App]bool{},
 		implicit: map[fleet.App]bool{}, leftOut: map[fleet.Region]bool{},
 	}
@@ -86,7 +86,7 @@ type clientWatch struct {
 	stream      routerv1.RouterService_WatchServer
 	notifier    *notifier
 	id          watch.Subscriber
-	answers     bool // the client can be a canary
+	role        watch.Role
 	inGoodOrder bool // the watch ends by the client's goodbye or the router's decision
 	subscribed  map[fleet.Region]bool
 	toldStates  map[fleet.Region]coverage.State   // each region's state for apps that it is not known to run, as last sent
@@ -228,7 +228,7 @@ func (w *clientWatch) updateSubscription(app fleet.App, st directory.AppStatus) 
 		h := w.regions.watch(st.Region)
 		if !w.subscribed[st.Region] {
 			w.subscribed[st.Region] = true
-			h.addSubscriber(w.id, w.answers, w.notifier.wake)
+			h.addSubscriber(w.id, w.role, w.notifier.wake)
 		}
 		if st.Class == 0 {
 			h.forgetApp(app) // the app left the region: machines known from before are outdated

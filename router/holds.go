@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -91,22 +92,23 @@ func (s *service) holdAlarms() (alarms []string) {
 	s.canaries.do(func(core *canary.Core) { holds = core.Holds() })
 	for _, h := range holds {
 		if !h.Denied && len(alarms) < maxHoldAlarms {
-			alarms = append(alarms, holdAlarm(s.cfg.Node, h))
+			alarms = append(alarms, holdAlarm(s.cfg.Node, h, s.canaries.start.Add(h.Since)))
 		}
 	}
 	return alarms
 }
 
-func holdAlarm(router fleet.Worker, h canary.Hold) string {
+func holdAlarm(router fleet.Worker, h canary.Hold, since time.Time) string {
 	worker := string(h.Region) + "/" + string(h.Worker)
 	held := map[canary.Scope]string{
 		canary.OfWorker: "worker " + worker, canary.OfApp: "app " + string(h.App),
-		canary.OfRegion: "region " + string(h.Region), canary.OfMachine: "this machine",
+		canary.OfRegion: "region " + string(h.Region), canary.OfMachine: "a machine that was denied",
 	}[h.Scope]
-	return fmt.Sprintf("Proxies %s and %s fell with machine %s of app %s from worker %s in hand. Router %s keeps all changes of %s from its other proxies. "+
+	return fmt.Sprintf("Changes of %s are held since %s. "+
+		"Proxies %s and %s of router %s fell with machine %s of app %s from worker %s in hand, so its other proxies keep the rows that they have. "+
 		"Mend or withdraw the machine, and restart the two. To keep only this machine back: firebreak canary deny %s. "+
 		"To send it to all proxies, which may fall too: firebreak canary release %s.",
-		h.Proxies[0], h.Proxies[1], quoteID(h.ID), h.App, worker, router, held, worker, worker)
+		held, since.UTC().Format("January 2, 15:04 UTC"), h.Proxies[0], h.Proxies[1], router, quoteID(h.ID), h.App, worker, worker, worker)
 }
 
 // quoteID quotes a machine id without any space. Troubles offer the commands that they find in

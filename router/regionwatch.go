@@ -64,12 +64,11 @@ func newRegionWatch(name fleet.Region, client *regionClient, canaries *canaries,
 
 // addSubscriber registers a subscriber. wake is called when there are events for it, and
 // must not block.
-func (h *regionWatch) addSubscriber(sub watch.Subscriber, answers bool, wake func()) {
+func (h *regionWatch) addSubscriber(sub watch.Subscriber, role watch.Role, wake func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.wakeups[sub] = wake; answers {
-		h.core.Answers(sub)
-	}
+	h.wakeups[sub] = wake
+	h.core.SetRole(sub, role)
 }
 
 func (h *regionWatch) removeSubscriber(sub watch.Subscriber) {

@@ -33,7 +33,7 @@ func TestPanicOverOneRegionKeepsNoLock(t *testing.T) {
 	})
 	h := newRegionWatch("iad", c, idleCanaries(), "r1")
 	const sub = 1
-	h.addSubscriber(sub, false, func() {})
+	h.addSubscriber(sub, watch.Silent, func() {})
 	h.addApp(sub, "web")
 	take := func() (err error) {
 		defer c.recoverPanic(&err)

@@ -15,8 +15,7 @@ import (
 type outbox struct {
 	apps  map[fleet.App]*pendingApp
 	order []fleet.App // in the order in which they got their first event
-
-	answers bool // the subscriber can be a canary
+	role  Role
 }
 
 // pendingApp holds the events of one app.
@@ -121,7 +120,7 @@ func (r *Region) drainMachines(events []Event, sub Subscriber, d *pendingApp, it
 		switch s := r.sightOf(it, k, sub); {
 		case !queued:
 		case s.kept:
-			if r.outboxes[sub].answers {
+			if r.outboxes[sub].role == Answering {
 				events = append(events, Event{App: it.app, Kind: Kept, Key: k})
 			}
 		case !s.awaited || !s.hasOne:
@@ -145,7 +144,7 @@ func machineEvent(app fleet.App, k Key, m *regionv1.Machine, w keyChange) Event 
 func (r *Region) drainStatus(events []Event, sub Subscriber, d *pendingApp, it *interest, now directory.Instant) []Event {
 	r.updateStatus(it, now) // the status is computed once for all subscribers
 	deferred := it.deferList(sub)
-	lacking := it.missing > 0 && !r.outboxes[sub].answers // an older client would read the list as whole
+	lacking := it.missing > 0 && r.outboxes[sub].role == Silent // an older client would read the list as whole
 	if d.status {
 		e := Event{App: it.app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it) || deferred, Held: it.missing}
 		switch {

@@ -4,14 +4,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
 )
 
 // trial is a machine whose newest version no proxy has survived. Subscribers get an older one.
 type trial struct {
-	newest   version
-	survived version // for subscribers that answer
-	shown    version // for the others: survived, or a later one that no proxy could try
+	newest   version // for Exposed subscribers
+	survived version // for Answering subscribers
+	shown    version // for Silent ones: survived, or a later one that no proxy could try
 
 	suspect, held bool // at some time since survived was set
 }
@@ -34,8 +35,29 @@ func versionOf(c canary.Change) version {
 // orders to Obey.
 func (r *Region) UseCanaries() { r.useCanaries = true }
 
-// Answers says that a subscriber can be a canary. Call it before the subscriber's first app.
-func (r *Region) Answers(sub Subscriber) { r.outbox(sub).answers = true }
+// Role says which versions of machines a subscriber gets.
+type Role uint8
+
+// The roles.
+const (
+	Silent    Role = iota // survived versions, and those that no proxy can try
+	Answering             // survived versions, and those that it tries as a canary
+	Exposed               // the newest versions
+)
+
+// RoleOf returns the role that a client asks for.
+func RoleOf(hello *routerv1.WatchHello) Role {
+	switch {
+	case hello.GetNewest():
+		return Exposed
+	case hello.GetAnswers():
+		return Answering
+	}
+	return Silent
+}
+
+// SetRole must be called before a subscriber's first app, unless it is Silent.
+func (r *Region) SetRole(sub Subscriber, role Role) { r.outbox(sub).role = role }
 
 // TakeNotes returns the reports for the canaries, and clears them.
 func (r *Region) TakeNotes() []canary.Note {
@@ -82,13 +104,11 @@ func (r *Region) change(it *interest, k Key, m *regionv1.Machine, ended bool) {
 		kind, newest.machine = canary.Reverted, t.survived.machine
 	}
 	it.store(k, newest.machine)
-	if kind == canary.Reverted {
-		r.amend(it, k, t, func() { t.newest = newest; r.pass(it, k, t, newest) })
-	} else {
-		it.count(t, -1)
-		t.newest = newest
-		it.count(t, +1)
-	}
+	r.amend(it, k, t, func() {
+		if t.newest = newest; kind == canary.Reverted {
+			r.pass(it, k, t, newest)
+		}
+	})
 	r.notes = append(r.notes, canary.Note{Kind: kind, Change: canary.Change{Row: r.row(it, k), Version: newest.number, Machine: m, Ended: ended}})
 }
 
@@ -113,7 +133,9 @@ func (r *Region) beginTrial(it *interest, k Key, before version) *trial {
 	it.trials[k] = t
 	if before.cached || before.machine == nil && !it.synced {
 		for _, sub := range it.unsynced {
-			it.view(sub).await(k, false)
+			if r.outboxes[sub].role != Exposed {
+				it.view(sub).await(k, false)
+			}
 		}
 	}
 	return t
@@ -182,7 +204,7 @@ func (r *Region) pass(it *interest, k Key, t *trial, v version) {
 func (r *Region) show(it *interest, k Key, t *trial, v version) {
 	t.shown = v
 	for _, sub := range it.subscribers {
-		if r.outboxes[sub].answers {
+		if r.outboxes[sub].role == Answering {
 			it.view(sub).lead(k, v)
 		} else if view := it.views[sub]; view != nil {
 			view.catchUp(k, v.number)

@@ -80,8 +80,11 @@ type sight struct {
 
 // baseOf returns the version of a machine for a subscriber that is not ahead.
 func (r *Region) baseOf(t *trial, sub Subscriber) version {
-	if r.outboxes[sub].answers {
+	switch r.outboxes[sub].role {
+	case Answering:
 		return t.survived
+	case Exposed:
+		return t.newest
 	}
 	return t.shown
 }
@@ -148,7 +151,8 @@ func (r *Region) touch(it *interest, sub Subscriber) *pendingApp {
 
 // isCurrent reports whether a subscriber gets the newest version of every machine of an app.
 func (r *Region) isCurrent(it *interest, sub Subscriber) bool {
-	return len(it.trials) == 0 || it.unshown == 0 && !r.outboxes[sub].answers
+	role := r.outboxes[sub].role
+	return len(it.trials) == 0 || role == Exposed || role == Silent && it.unshown == 0
 }
 
 // joinTrials makes a new subscriber wait for the machines on trial of which there is no good

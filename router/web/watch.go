@@ -24,11 +24,11 @@ import (
 
 // follow watches an app, or fleet.AllApps, and calls tell for each message, until ctx ends or tell returns an
 // error. It returns that error.
-func (h *handler) follow(ctx context.Context, app, client string, tell func(*routerv1.WatchResponse) error) error {
+func (h *handler) follow(ctx context.Context, app string, hello *routerv1.WatchHello, tell func(*routerv1.WatchResponse) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s := &localWatch{ServerStream: httpapi.ServerStream{Ctx: ctx}, requests: []*routerv1.WatchRequest{
-		{Part: &routerv1.WatchRequest_Hello{Hello: &routerv1.WatchHello{Client: client, AllApps: app == fleet.AllApps}}},
+		{Part: &routerv1.WatchRequest_Hello{Hello: hello}},
 	}}
 	if app != fleet.AllApps {
 		s.requests = append(s.requests, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: app}})
@@ -86,7 +86,8 @@ func (h *handler) watch(w http.ResponseWriter, r *http.Request) {
 	stop := out.KeepAlive()
 	defer stop()
 	b := eventBatch{sendEvent: func(name string, data []byte) error { return out.Send("", name, data) }}
-	err := h.follow(r.Context(), app, "http "+r.RemoteAddr, func(resp *routerv1.WatchResponse) error {
+	hello := &routerv1.WatchHello{Client: "http " + r.RemoteAddr, AllApps: app == fleet.AllApps}
+	err := h.follow(r.Context(), app, hello, func(resp *routerv1.WatchResponse) error {
 		name, data, err := event(resp, app == fleet.AllApps)
 		if err != nil || name == "bookmark" {
 			return err
@@ -138,11 +139,11 @@ type appState struct {
 
 // collectApp watches an app until all regions have sent their machines. If ctx ends
 // earlier, it returns the machines so far and marks the regions that have not sent all of
-// theirs.
-func (h *handler) collectApp(ctx context.Context, app string) (*appState, error) {
+// theirs. With newest, it also gets changes that no proxy has survived.
+func (h *handler) collectApp(ctx context.Context, app string, newest bool) (*appState, error) {
 	g := &appState{found: map[[3]string]Claim{}}
 	whole, told := false, map[string]bool{}
-	err := h.follow(ctx, app, "http", func(resp *routerv1.WatchResponse) error {
+	err := h.follow(ctx, app, &routerv1.WatchHello{Client: "http", Newest: newest}, func(resp *routerv1.WatchResponse) error {
 		region := resp.GetRegion()
 		switch e := resp.GetEvent().(type) {
 		case *routerv1.WatchResponse_Machine:
@@ -202,7 +203,7 @@ func (h *handler) explain(ctx context.Context, r *http.Request, routable bool) (
 	if err != nil {
 		return nil, err
 	}
-	g, err := h.collectApp(ctx, app)
+	g, err := h.collectApp(ctx, app, !routable)
 	if err != nil {
 		return nil, err
 	}

@@ -54,6 +54,7 @@ type canary struct {
 	Connections    uint32 `json:"connections"`
 	AnswerTimeUS   int64  `json:"answer_time_us"`
 	AnswerWithinMS int64  `json:"answer_within_ms"`
+	Checks         bool   `json:"checks"`
 	Failure        string `json:"failure,omitempty"`
 }
 
@@ -87,7 +88,7 @@ func readCanaries(ctx context.Context, client routerpb.RouterServiceClient, r *c
 	for _, c := range reply.GetCanaries() {
 		r.Canaries = append(r.Canaries, canary{
 			Name: c.GetName(), State: c.GetState(), Connections: c.GetConnections(),
-			AnswerTimeUS: c.GetAnswerTimeUs(), AnswerWithinMS: c.GetAnswerWithinMs(), Failure: c.GetFailure(),
+			AnswerTimeUS: c.GetAnswerTimeUs(), AnswerWithinMS: c.GetAnswerWithinMs(), Checks: c.GetChecks(), Failure: c.GetFailure(),
 		})
 	}
 	return err
@@ -150,7 +151,11 @@ func (e *env) canaryTables(a canaryAnswer) error {
 				usual = (time.Duration(c.AnswerTimeUS) * time.Microsecond).String()
 			}
 			limit := (time.Duration(c.AnswerWithinMS) * time.Millisecond).String()
-			proxies = append(proxies, []string{r.String(), c.Name, c.State, strconv.Itoa(int(c.Connections)), usual, limit, c.Failure})
+			checks := "no"
+			if c.Checks {
+				checks = "yes"
+			}
+			proxies = append(proxies, []string{r.String(), c.Name, c.State, strconv.Itoa(int(c.Connections)), usual, limit, checks, c.Failure})
 		}
 	}
 	who := "No router"
@@ -167,7 +172,7 @@ func (e *env) canaryTables(a canaryAnswer) error {
 		_, err := fmt.Fprintln(e.out, who, "has a proxy that can be a canary.")
 		return err
 	}
-	return e.table([]string{"ROUTER", "PROXY", "STATE", "CONNECTIONS", "ANSWERS IN", "LIMIT", "FAILURE"}, proxies)
+	return e.table([]string{"ROUTER", "PROXY", "STATE", "CONNECTIONS", "ANSWERS IN", "LIMIT", "CHECKS", "FAILURE"}, proxies)
 }
 
 // heldNames returns a completion that offers one name of each hold.

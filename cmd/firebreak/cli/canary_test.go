@@ -168,14 +168,14 @@ func TestCanaryListShowsHoldsAndWhoIsNotProtected(t *testing.T) {
 	f := newFleet(t)
 	r1, off := holding(holdOf("w1", "\u202em1")), holding()
 	r1.list.Canaries = []*routerpb.Canary{
-		{Name: "edge", State: "ready", Connections: 3, AnswerTimeUs: 420, AnswerWithinMs: 250},
+		{Name: "edge", State: "ready", Connections: 3, AnswerTimeUs: 420, AnswerWithinMs: 250, Checks: true},
 		{Name: "p1", State: "failed", Connections: 1, AnswerTimeUs: 777, Failure: "no\n\x1b[2Jway"},
 	}
 	off.list.Off = true
 	flags := f.entry(r1, f.peer("r2", off), f.peer("r3", &fakeRouter{}))
 	got := run(t, "", words("canary list", flags...)...)
 	if got.code != 0 || !row(got.out, "r1", "iad/w1", `\\u202em1`, "web", "held", "worker", "3", "p1, p2") ||
-		!row(got.out, "r1", "edge", "ready", "3", "420µs", "250ms") || !row(got.out, "r1", "p1", "failed", `no; \\x1b\[2Jway`) || strings.Contains(got.out, "777µs") {
+		!row(got.out, "r1", "edge", "ready", "3", "420µs", "250ms", "yes") || !row(got.out, "r1", "p1", "failed", `no; \\x1b\[2Jway`) || strings.Contains(got.out, "777µs") {
 		t.Error(got)
 	}
 	for _, want := range []string{"r1 has connections that share a certificate: edge (3 connections). ", "r2 has canaries switched off", "r3 is of an older release"} {

@@ -189,6 +189,7 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 		publish(t, "shop", "next", "iad/iad-1")
 		prints(t, 2, `! .*shop-bad`, "events")
 		prints(t, 1, "get no changes of worker iad/iad-1, .*firebreak canary deny iad/iad-1", "explain", "shop")
+		prints(t, 1, `(?m)^.*shop-next`, "explain", "shop") // the newest rows, though they are held
 		t.Run("page", func(t *testing.T) { openBrowser(t).showsHold(f.url) })
 		if n := p.with("next", "bad"); n > 0 {
 			t.Errorf("%d working proxies got a change of the held worker", n)

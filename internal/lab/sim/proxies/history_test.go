@@ -352,7 +352,7 @@ var histories = map[string]func(*testing.T){
 	"connections that read nothing keep no row waiting": func(t *testing.T) {
 		h := begin(t, 1, observes)
 		for i := range 20 {
-			h.add(&proxy{name: fmt.Sprint("liar", i), cert: "liar", kind: stalls, apps: allApps, delay: ms})
+			h.add(&proxy{name: fmt.Sprint("liar", i), cert: "liar", kind: saysYes, apps: allApps, delay: ms})
 		}
 		for _, p := range h.after(3 * time.Second).proxies[1:] {
 			p.conn.blocked = true

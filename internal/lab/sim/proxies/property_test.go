@@ -154,6 +154,8 @@ func (w *world) checkNews() {
 				want := w.newest[row]
 				switch {
 				case !slices.Contains(p.apps, string(row.App)) || p.has[row] == want:
+				case p.kind == inspects:
+					w.failf("news: %s asks for the newest rows, and has %v of %v", p.name, p.has[row], row)
 				case slices.ContainsFunc(holds, func(h canary.Hold) bool { return covers(h, row) }):
 					w.reached["a proxy keeps a held row as it was"]++
 				case want == nil && p.kind == observes && len(holds) > 0: // it is told that the region is stale

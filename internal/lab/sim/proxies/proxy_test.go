@@ -23,6 +23,7 @@ const (
 	fails     kind = "fails" // its check fails while it has one
 	shutsDown kind = "shuts down with a goodbye"
 	observes  kind = "observes"      // it does not answer, and nothing hurts it
+	inspects  kind = "inspects"      // it asks for the newest rows, and nothing hurts it
 	saysYes   kind = "says yes"      // a liar: it survives everything
 	stalls    kind = "stalls"        // a liar: it answers only empty batches
 	reloads   kind = "never reloads" // its check always fails
@@ -62,7 +63,7 @@ func (w *world) add(p *proxy) *proxy {
 }
 
 func (p *proxy) certificate() string {
-	if p.kind == observes {
+	if p.kind == observes || p.kind == inspects {
 		return ""
 	}
 	return cmp.Or(p.cert, p.name)

@@ -179,9 +179,7 @@ func (l *routerLife) accept(c *conn, positions []byte) {
 		l.conns[c.id] = c
 	})
 	for _, core := range l.regions {
-		if name != "" {
-			core.Answers(c.id)
-		}
+		core.SetRole(c.id, watch.RoleOf(&routerv1.WatchHello{Answers: name != "", Newest: c.proxy.kind == inspects}))
 	}
 }
 

@@ -103,7 +103,7 @@ func live(seed uint64, m mutant) (*world, error) {
 func pick[T any](rnd *rand.Rand, of ...T) T { return of[rnd.IntN(len(of))] }
 
 func (l *life) addProxies() {
-	usual, others := pick(l.rnd, hangs, crashes, fails), pick(l.rnd, nil, nil, []kind{observes}, []kind{observes, reloads, stalls}, []kind{saysYes, stalls})
+	usual, others := pick(l.rnd, hangs, crashes, fails), pick(l.rnd, nil, nil, []kind{observes, inspects}, []kind{observes, reloads, stalls}, []kind{saysYes, stalls})
 	for i := range 2 + l.rnd.IntN(12) {
 		p := &proxy{
 			name: fmt.Sprint("p", i), kind: pick(l.rnd, usual, usual, hangs, crashes, fails), home: l.rnd.IntN(2),

@@ -791,6 +791,7 @@ type WatchHello struct {
 	Answers        bool   `protobuf:"varint,5,opt,name=answers,proto3" json:"answers,omitempty"`
 	AnswerWithinMs uint32 `protobuf:"varint,6,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // zero means 250; more than 5000 means 5000
 	Checks         bool   `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // it tests its proxy before it answers; such clients are preferred as canaries
+	Newest         bool   `protobuf:"varint,8,opt,name=newest,proto3" json:"newest,omitempty"`                                         // send each change at once, also a held one: for tools of operators, not for proxies
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -870,6 +871,13 @@ func (x *WatchHello) GetAnswerWithinMs() uint32 {
 func (x *WatchHello) GetChecks() bool {
 	if x != nil {
 		return x.Checks
+	}
+	return false
+}
+
+func (x *WatchHello) GetNewest() bool {
+	if x != nil {
+		return x.Newest
 	}
 	return false
 }
@@ -2523,7 +2531,7 @@ type Canary struct {
 	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`   // in the certificate
 	State          string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // ready; late: it has not answered in time; failed: its check fails; barred: an operator released its hold
 	Connections    uint32                 `protobuf:"varint,3,opt,name=connections,proto3" json:"connections,omitempty"`
-	AnswerTimeUs   int64                  `protobuf:"varint,4,opt,name=answer_time_us,json=answerTimeUs,proto3" json:"answer_time_us,omitempty"`       // usual time of its answers, by which the order goes
+	AnswerTimeUs   int64                  `protobuf:"varint,4,opt,name=answer_time_us,json=answerTimeUs,proto3" json:"answer_time_us,omitempty"`       // usual time of its answers; 10 s after a fall, from where it halves every 10 s
 	AnswerWithinMs int64                  `protobuf:"varint,5,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // as its hello says
 	Failure        string                 `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`                                        // of its last answer; empty for none
 	Checks         bool                   `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // as its hello says
@@ -2983,7 +2991,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06report\x18\x05 \x01(\v2\x1f.firebreak.router.v1.EdgeReportH\x00R\x06report\x12:\n" +
 	"\x06answer\x18\x06 \x01(\v2 .firebreak.router.v1.BatchAnswerH\x00R\x06answer\x128\n" +
 	"\agoodbye\x18\a \x01(\v2\x1c.firebreak.router.v1.GoodbyeH\x00R\agoodbyeB\x06\n" +
-	"\x04part\"\xcb\x01\n" +
+	"\x04part\"\xe3\x01\n" +
 	"\n" +
 	"WatchHello\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
@@ -2992,7 +3000,8 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\ball_apps\x18\x04 \x01(\bR\aallApps\x12\x18\n" +
 	"\aanswers\x18\x05 \x01(\bR\aanswers\x12(\n" +
 	"\x10answer_within_ms\x18\x06 \x01(\rR\x0eanswerWithinMs\x12\x16\n" +
-	"\x06checks\x18\a \x01(\bR\x06checks\"=\n" +
+	"\x06checks\x18\a \x01(\bR\x06checks\x12\x16\n" +
+	"\x06newest\x18\b \x01(\bR\x06newest\"=\n" +
 	"\vBatchAnswer\x12\x14\n" +
 	"\x05batch\x18\x01 \x01(\x04R\x05batch\x12\x18\n" +
 	"\afailure\x18\x02 \x01(\tR\afailure\"\t\n" +
