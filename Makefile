@@ -152,6 +152,7 @@ sim-long: ## The same for SIM_LONG (1h), with 256 nodes too, from a seed of this
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -must-hit
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -sqlite -once
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -regions 1 -nodes 256 -globals -1 -actions 300
+	$(GO) test -count=1 -timeout 0 ./internal/lab/sim/proxies -run Seeds -seed $$(date +%s) -seeds 20000
 
 .PHONY: bench
 bench: ## Measure against the targets, within 10 minutes; writes the results and the table in docs/performance.md
