@@ -24,6 +24,7 @@ const (
 	Kill       Kind = "kill"
 	Stop       Kind = "stop"
 	Poison     Kind = "poison"
+	PoisonEdge Kind = "poison-edge"
 	Storm      Kind = "storm"
 	MassDelete Kind = "mass-delete"
 	Upgrade    Kind = "upgrade"
@@ -32,7 +33,7 @@ const (
 
 // Kinds lists the first words of all commands.
 func Kinds() []string {
-	return []string{"partition", "delay", "loss", "kill", "stop", "poison", "storm", "mass-delete", "upgrade", "heal"}
+	return []string{"partition", "delay", "loss", "kill", "stop", "poison", "poison-edge", "storm", "mass-delete", "upgrade", "heal"}
 }
 
 // Usage lists every command.
@@ -46,6 +47,7 @@ const Usage = `  partition TARGET               nothing passes between TARGET an
   mass-delete node R/N
   upgrade region R [at-once]     every node is restarted, one after the other or all at once
   poison region R                a row that the program of every node but its writer's fails on
+  poison-edge region R [crash]   a machine at which the program of every edge hangs, or crashes
   heal                           mends everything
 TARGET is "region R", "node R/N,R/N" (also global/N, router/N), "globals" or "routers".`
 
@@ -74,6 +76,7 @@ type Command struct {
 	Delay  time.Duration // with kind Delay
 	Loss   float64       // with kind Loss, from 0 to 1
 	AtOnce bool          // with kind Upgrade: all nodes at one time
+	Crash  bool          // with kind PoisonEdge: edges crash; otherwise they hang
 }
 
 // String is the command as Parse reads it.
@@ -89,6 +92,8 @@ func (c Command) String() string {
 		words = append(words, fmt.Sprintf("%v%%", c.Loss*100))
 	case c.AtOnce:
 		words = append(words, "at-once")
+	case c.Crash:
+		words = append(words, "crash")
 	}
 	return strings.Join(words, " ")
 }
@@ -101,7 +106,7 @@ func Parse(words []string) (Command, error) {
 	c := Command{Kind: Kind(words[0])}
 	rest := words[1:]
 	if !slices.Contains(Kinds(), words[0]) {
-		return c, fmt.Errorf("unknown fault %q: want partition, delay, loss, kill, stop, poison, storm, mass-delete, upgrade or heal", words[0])
+		return c, fmt.Errorf("unknown fault %q: want partition, delay, loss, kill, stop, poison, poison-edge, storm, mass-delete, upgrade or heal", words[0])
 	}
 	if c.Kind == Heal {
 		return c, nothingLeft(c.Kind, rest)
@@ -172,7 +177,7 @@ func (c *Command) parseMore(rest []string) ([]string, error) {
 			c.Loss, err = link.ParseLoss(word)
 		}
 		return rest, err
-	case Poison, Storm, Upgrade:
+	case Poison, PoisonEdge, Storm, Upgrade:
 		if c.Target.Region == "" {
 			return nil, errors.New("want \"region R\"")
 		}
@@ -184,6 +189,12 @@ func (c *Command) parseMore(rest []string) ([]string, error) {
 	if c.Kind == Upgrade && len(rest) > 0 && (rest[0] == "rolling" || rest[0] == "at-once") {
 		c.AtOnce = rest[0] == "at-once"
 		rest = rest[1:]
+	}
+	if c.Kind == PoisonEdge && len(rest) > 0 {
+		if rest[0] != "hang" && rest[0] != "crash" {
+			return nil, fmt.Errorf("%q: want hang or crash", rest[0])
+		}
+		c.Crash, rest = rest[0] == "crash", rest[1:]
 	}
 	return rest, nil
 }
@@ -255,6 +266,12 @@ func (c Command) effect(nodes []Node) string {
 		return "stopping " + who
 	case Poison:
 		return fmt.Sprintf("a row of %s that the program of every node but its own fails on", nameOf(nodes[0]))
+	case PoisonEdge:
+		how := "hangs"
+		if c.Crash {
+			how = "crashes"
+		}
+		return fmt.Sprintf("%s publishes a machine at which the program of every edge %s", nameOf(nodes[0]), how)
 	case Storm:
 		return fmt.Sprintf("%d times the writes in %s", stormFactor, who)
 	case MassDelete:
@@ -269,6 +286,9 @@ func (c Command) effect(nodes []Node) string {
 
 // spared describes what the command should not affect.
 func (c Command) spared(p Plan, nodes []Node) string {
+	if c.Kind == PoisonEdge {
+		return "should stay unaffected: all nodes; with canaries, all but two edges of each router, and the news of all other workers"
+	}
 	regions, tiers := scope(nodes)
 	var others []string
 	for _, r := range p.Spec.Where() {

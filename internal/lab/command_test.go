@@ -32,6 +32,8 @@ func TestScriptsAreReadInTheOrderOfTheirTimes(t *testing.T) {
 1s loss node iad/iad-2,iad/iad-1 5%
 2s upgrade region ams at-once
 500ms upgrade region ams rolling
+13s poison-edge region iad hang
+14s poison-edge region iad crash
 `))
 	if err != nil {
 		t.Fatal(err)
@@ -44,6 +46,8 @@ func TestScriptsAreReadInTheOrderOfTheirTimes(t *testing.T) {
 		{2 * time.Second, Command{Kind: Upgrade, Target: Target{Region: "ams"}, AtOnce: true}, 7},
 		{5 * time.Second, Command{Kind: Kill, Target: iad}, 4},
 		{12 * time.Second, Command{Kind: Heal}, 3},
+		{13 * time.Second, Command{Kind: PoisonEdge, Target: iad}, 9},
+		{14 * time.Second, Command{Kind: PoisonEdge, Target: iad, Crash: true}, 10},
 	}
 	if diff := cmp.Diff(want, s); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

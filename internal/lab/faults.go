@@ -32,9 +32,11 @@ type Faults struct {
 
 // FaultsConfig of Faults. Only World is required.
 type FaultsConfig struct {
-	World  World
-	Rate   float64                      // ordinary changes per second, in all regions
-	Sample func(context.Context) Sample // what the nodes have counted so far; nil for nothing
+	World   World
+	Edges   Edges                        // nil for none
+	Routers Routers                      // required with Edges
+	Rate    float64                      // ordinary changes per second, in all regions
+	Sample  func(context.Context) Sample // what the nodes have counted so far; nil for nothing
 }
 
 // NewFaults returns Faults of a world without faults.
@@ -52,6 +54,9 @@ var errStopped = errors.New("the fleet has stopped")
 func (f *Faults) Do(ctx context.Context, c Command, say func(string)) error {
 	if err := c.Check(f.cfg.World.Plan()); err != nil {
 		return err
+	}
+	if c.Kind == PoisonEdge && f.cfg.Edges == nil {
+		return errNoEdges
 	}
 	select {
 	case <-f.ended:
@@ -99,6 +104,8 @@ func (f *Faults) inject(ctx context.Context, c Command, say func(string)) error 
 		return w.Stop(ctx, nodes...)
 	case Poison:
 		return f.poison(ctx, nodes, say)
+	case PoisonEdge:
+		return f.poisonEdge(ctx, c, nodes[0], say)
 	case Storm:
 		f.storm(nodes)
 	case MassDelete:
@@ -146,6 +153,7 @@ func (f *Faults) upgrade(ctx context.Context, atOnce bool, nodes []Node, say fun
 // heal ends all faults.
 func (f *Faults) heal(ctx context.Context, say func(string)) error {
 	w := f.cfg.World
+	f.countLostEdges()
 	if err := f.repair(ctx); err != nil {
 		return err
 	}
@@ -163,6 +171,9 @@ func (f *Faults) heal(ctx context.Context, say func(string)) error {
 	}
 	f.written = nil
 	if err := w.WaitReady(ctx, slices.Concat(w.Plan().Nodes, down)...); err != nil {
+		return err
+	}
+	if err := f.restartEdges(ctx, say); err != nil {
 		return err
 	}
 	say(fmt.Sprintf("healed: the network is whole, %d nodes were started again, all are ready", len(down)))

@@ -23,6 +23,8 @@ type Fault struct {
 	before  Sample
 	held    map[string]int64 // of a poisoned row: records that nodes withheld before it was released, by nameOf
 
+	edgesLost int // of a row that poisons edges: those that hung or had crashed at the heal
+
 	recovery time.Duration // how long after the end news may still be late
 }
 
@@ -133,9 +135,10 @@ func (f *Faults) Heard(r fleet.Region, now time.Time) time.Time {
 	return heard
 }
 
-// delays reports whether the fault may delay news of a region.
+// delays reports whether the fault may delay news of a region. The hold that follows PoisonEdge
+// does so too, but users make no allowance for it: the requests that it fails are its price.
 func (f *Fault) delays(r fleet.Region) bool {
-	if f.Command.Kind == Storm || f.Command.Kind == MassDelete {
+	if f.Command.Kind == Storm || f.Command.Kind == MassDelete || f.Command.Kind == PoisonEdge {
 		return false
 	}
 	return len(f.tiers) > 0 || r == FlatRegion || slices.Contains(f.regions, r)
@@ -146,12 +149,13 @@ type Verdict struct {
 	Fault   string                 `json:"fault"`
 	Began   float64                `json:"began_s"`  // since Start
 	Healed  float64                `json:"healed_s"` // likewise
-	Scope   []string               `json:"scope"`    // regions that may be affected; also "globals" and "routers"
+	Scope   []string               `json:"scope"`    // regions that may be affected; also "globals", "routers" and "edges"
 	Touched []fleet.Region         `json:"touched"`  // regions with effects that traffic does not explain
 	Regions map[fleet.Region]Count `json:"regions"`
 	Nodes   int                    `json:"nodes_touched"`     // region nodes that took rows of the faulted workers, or ended
 	Written int64                  `json:"rows_written"`      // those rows, over all nodes
 	Held    int                    `json:"nodes_withholding"` // region nodes that have withheld a record since it began
+	Edges   int                    `json:"edges_lost"`        // edges that hung or had crashed at the heal
 	OK      bool                   `json:"ok"`
 	Detail  string                 `json:"detail"`
 }
@@ -193,6 +197,10 @@ func judge(p Plan, f *Fault, all []*Fault, until Sample) Verdict {
 	for _, t := range f.tiers {
 		v.Scope = append(v.Scope, string(t)+"s")
 	}
+	if v.Edges = f.edgesLost; f.Command.Kind == PoisonEdge {
+		v.Scope = append(v.Scope, "edges")
+	}
+	edgesHit := slices.ContainsFunc(all, func(o *Fault) bool { return o.Command.Kind == PoisonEdge })
 	faulted := map[string]bool{}
 	for _, n := range p.Of(Region) {
 		faulted[nameOf(n)] = slices.Contains(f.regions, n.Where())
@@ -219,6 +227,9 @@ func judge(p Plan, f *Fault, all []*Fault, until Sample) Verdict {
 		c := v.Regions[r]
 		c.Unexplained = max(0, c.Bytes-c.explained(len(p.At(r)), until.At.Sub(f.before.At)))
 		v.Regions[r] = c
+		if edgesHit {
+			c.Errors = 0 // a lost edge fails requests to every region
+		}
 		signs := c.touched()
 		if len(signs) == 0 {
 			continue

@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,18 +33,22 @@ func compareCommand(version string) *cobra.Command {
 		Short: "Show what a fault does to regions, and to one flat cluster",
 		Long: `Run the same nodes, traffic and fault twice, one after the other: as regions, and
 as one flat region. Print what the fault did to each, side by side. The fault is
-of the first region; it begins after a quarter of the duration.`,
+of the first region; it begins after a quarter of the duration.
+
+With poison-edge the flat region also has no canaries. Its edges hang; with
+--fault 'poison-edge crash' they crash.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.run(cmd) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.fault, "fault", "", "storm, mass-delete, poison, upgrade, kill, stop or partition")
-	offered := cobra.FixedCompletions([]string{"storm", "mass-delete", "poison", "upgrade", "kill", "stop", "partition"}, cobra.ShellCompDirectiveNoFileComp)
+	f.StringVar(&c.fault, "fault", "", "storm, mass-delete, poison, poison-edge, upgrade, kill, stop or partition")
+	offered := cobra.FixedCompletions([]string{"storm", "mass-delete", "poison", "poison-edge", "upgrade", "kill", "stop", "partition"}, cobra.ShellCompDirectiveNoFileComp)
 	if err := cmd.RegisterFlagCompletionFunc("fault", offered); err != nil {
 		panic(err) // only if there is no such flag
 	}
 	f.StringSliceVar(&c.regions, "regions", []string{"iad", "ams", "nrt"}, "names of the regions")
 	f.IntVar(&c.workers, "workers", 3, "workers of each region")
+	f.StringVar(&c.edges, "edges", "", "`number` of edges (default: 30 with poison-edge, else one in each of the first 3 regions)")
 	f.DurationVar(&c.exitAfter, "duration", 20*time.Second, "of each run, from when it is ready")
 	f.StringVar(&c.traffic, "traffic", "20/s", "invented changes, as N/s")
 	f.StringVar(&c.requestRate, "requests", defaultRequests, "requests through the edges, as N/s, or off")
@@ -49,6 +56,9 @@ of the first region; it begins after a quarter of the duration.`,
 	f.StringVarP(&c.output, "output", "o", "table", "table or json")
 	return cmd
 }
+
+// poisonedEdges is the default number of edges with the fault poison-edge.
+const poisonedEdges = 30
 
 // options returns the flags as those of a dev with two levels, and the fault.
 func (c *comparison) options() (options, lab.Command, error) {
@@ -65,12 +75,15 @@ func (c *comparison) options() (options, lab.Command, error) {
 		errs = append(errs, fmt.Errorf("--output %q: want table or json", c.output))
 	}
 	cmd := lab.Command{}
-	if c.fault == "" {
+	if words := strings.Fields(c.fault); len(words) == 0 {
 		errs = append(errs, errors.New("--fault: want one, as in --fault storm"))
 	} else if len(o.spec.Regions) > 0 {
-		if cmd, err = lab.Parse([]string{c.fault, "region", string(o.spec.Regions[0])}); err != nil {
+		if cmd, err = lab.Parse(slices.Insert(words, 1, "region", string(o.spec.Regions[0]))); err != nil {
 			errs = append(errs, fmt.Errorf("--fault: %w", err))
 		}
+	}
+	if cmd.Kind == lab.PoisonEdge {
+		o.edgeCount = cmp.Or(o.edgeCount, poisonedEdges)
 	}
 	return o, cmd, errors.Join(errs...)
 }
@@ -88,7 +101,7 @@ func (c *comparison) run(cmd *cobra.Command) error {
 	say := newProgress(cmd.ErrOrStderr())
 	t := table{
 		Fault: what.String(), Regions: len(o.spec.Regions), Workers: o.spec.Workers,
-		Seed: c.seed, Duration: c.exitAfter.Seconds(), Version: c.version,
+		Seed: c.seed, Duration: c.exitAfter.Seconds(), Version: c.version, ofEdges: what.Kind == lab.PoisonEdge,
 	}
 	for _, federation := range []struct {
 		name string
@@ -97,6 +110,7 @@ func (c *comparison) run(cmd *cobra.Command) error {
 	}{{"two-levels", o.spec, &t.TwoLevels}, {"flat", o.spec.Flat(), &t.Flat}} {
 		say.sayf("running %s for %v; with its start and its check that takes a minute or two", federation.name, c.exitAfter)
 		o.spec, o.data = federation.spec, filepath.Join(dir, federation.name)
+		o.noCanary = t.ofEdges && federation.into == &t.Flat
 		if *federation.into, err = c.measure(cmd.Context(), o, what, say); err != nil {
 			return fmt.Errorf("%s: %w", federation.name, err)
 		}
@@ -124,10 +138,14 @@ func (c *comparison) measure(ctx context.Context, o options, what lab.Command, s
 	if len(s.result.Faults) == 0 {
 		return side{}, errors.Join(errInterrupted, ctx.Err())
 	}
+	if what.Kind == lab.PoisonEdge && !o.noCanary && s.result.Lost > c.exitAfter.Seconds()/10 {
+		say.sayf("the busy machine did not run dev for %.1f s: the router may have taken late edges for fallen ones, and held healthy workers", s.result.Lost)
+	}
 	v, e := s.result.Faults[0], s.result.Edges
 	out := side{
 		Nodes: len(s.federation.Plan().Of(lab.Region)), Touched: v.Nodes, Rows: v.Written, Withheld: v.Held,
-		Requests: e.Requests, Failed: e.Errors,
+		Requests: e.Requests, Failed: e.Errors, AtLost: e.LostEdge, Stopped: e.StoppedMachine,
+		Edges: len(s.edges), Lost: v.Edges, Canaries: !o.noCanary,
 	}
 	for _, r := range v.Regions {
 		out.Bytes += r.Bytes

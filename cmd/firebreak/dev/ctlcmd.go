@@ -56,6 +56,9 @@ func ctlCommand() *cobra.Command {
 		Short: "Break or mend the federation of a running dev",
 		Long:  "Break or mend the federation of a running dev. Each command says what it does and what\nshould stay unaffected.\n\n" + lab.Usage + moreUsage,
 		ValidArgsFunction: func(_ *cobra.Command, words []string, _ string) ([]string, cobra.ShellCompDirective) {
+			if len(words) == 3 && words[0] == string(lab.PoisonEdge) {
+				return []string{"hang", "crash"}, cobra.ShellCompDirectiveNoFileComp
+			}
 			if len(words) > 0 {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}

@@ -120,7 +120,7 @@ func (s *session) run(ctx context.Context) (err error) {
 	s.federation, err = real.Open(real.Config{
 		Links: links,
 		Dir:   dir, Spec: s.spec, Former: former, Processes: s.processes, Binary: s.binary,
-		Enforce: s.enforce, BrakeAge: s.ageOfBrake(), Schema: s.schema, Copies: s.checkpoints, CopyChild: checkpointcmd.ChildCommand(), Restore: checkpointcmd.Restore, Version: s.version, Progress: s.say.say, Guest: s.guest,
+		Enforce: s.enforce, NoCanary: s.noCanary, BrakeAge: s.ageOfBrake(), Schema: s.schema, Copies: s.checkpoints, CopyChild: checkpointcmd.ChildCommand(), Restore: checkpointcmd.Restore, Version: s.version, Progress: s.say.say, Guest: s.guest,
 	})
 	if err != nil {
 		return err

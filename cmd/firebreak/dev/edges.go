@@ -17,32 +17,27 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-// maxEdges is the greatest number of edges. The first regions have one each.
-const maxEdges = 3
+const (
+	defaultEdges = 3 // or one for each region, if those are fewer
+	maxEdges     = 256
+)
 
-// placed is an edge with the catalog that it embeds.
-type placed struct {
-	*edge.Edge
-	client *catalog.Client
-	sees   edge.Catalog // the same catalog, except in tests
-}
-
-// openEdges makes the edges, each with a catalog for its region.
+// openEdges makes the edges, each with a certificate of its own. The regions get them in turn.
 func (s *session) openEdges(ctx context.Context, plan lab.Plan, routers []string) error {
 	regions := plan.Spec.Regions
 	s.tally = edge.NewTally(regions)
-	for i, region := range regions[:min(len(regions), maxEdges)] {
-		c, err := catalog.New(catalog.Config{
-			Routers: routers, TLS: s.federation.EdgeTLS(), Client: "edge-" + string(region), Locality: string(region),
-		})
+	for i := range cmp.Or(s.edgeCount, min(len(regions), defaultEdges)) {
+		region := regions[i%len(regions)]
+		name := fmt.Sprintf("edge-%s-%d", region, 1+i/len(regions))
+		tls, err := s.federation.ProxyTLS(name)
 		if err != nil {
-			return fmt.Errorf("catalog of the edge in %s: %w", region, err)
+			return err
 		}
-		p := placed{client: c, sees: c}
-		if s.edgeCatalog != nil {
-			p.sees = s.edgeCatalog(c)
-		}
-		p.Edge, err = edge.Listen(ctx, edge.Config{Region: region, Catalog: p.sees, Tally: s.tally, Pulse: &s.pulse, Seed: s.seed + uint64(i)})
+		p, err := edge.OpenProgram(ctx, edge.ProgramConfig{
+			Proxy:   edge.Config{Region: region, Tally: s.tally, Pulse: &s.pulse, Seed: s.seed + uint64(i)},
+			Catalog: catalog.Config{Routers: routers, TLS: tls, Client: name, Locality: string(region), AliveWithin: s.aliveWithin},
+			Sees:    s.edgeCatalog,
+		})
 		if err != nil {
 			return err
 		}
@@ -61,26 +56,28 @@ func (s *session) close() {
 	}
 }
 
-// runEdges runs the edges and their catalogs, which follow all apps that are known by now.
+// runEdges runs the edges, whose catalogs follow all apps that are known by now.
 func (s *session) runEdges(ctx context.Context) error {
 	apps := slices.AppendSeq(s.apps(), maps.Keys(s.world.Truth().Snapshot().Apps()))
 	g, ctx := errgroup.WithContext(ctx)
 	for _, e := range s.edges {
 		for _, app := range apps {
-			e.sees.Watch(string(app))
+			e.Watch(string(app))
 		}
-		g.Go(func() error { return e.client.Run(ctx) })
 		g.Go(func() error { return e.Run(ctx) })
 	}
 	return g.Wait()
 }
 
-// checkEdges checks all catalogs, and that requests reached the right machines.
+// checkEdges checks that all edges run, all catalogs, and that requests reached the right
+// machines.
 func (s *session) checkEdges(l *lab.Look) []lab.Check {
-	checks := []lab.Check{edge.CheckCatalog(l, "catalog", s.catalog)}
-	for _, e := range s.edges {
-		checks = append(checks, edge.CheckCatalog(l, "edge "+string(e.Region())+" catalog", e.sees))
+	var lost []string
+	for _, name := range s.edges.Lost() {
+		lost = append(lost, name+" hangs or has crashed")
 	}
+	checks := []lab.Check{edge.CheckCatalog(l, "catalog", s.catalog), lab.NewCheck("edges", lost, fmt.Sprintf("%d run", len(s.edges)))}
+	checks = append(checks, s.edges.CheckCatalogs(l)...)
 	if s.proxyHost != nil {
 		checks = append(checks, s.proxyHost.Check(proxy.Kind(s.proxy), l.Truth))
 	}
@@ -108,9 +105,11 @@ func (s *session) users() edge.UsersConfig {
 			return heard.Add(-within - s.pulse.Lost(heard.Add(-within), heard))
 		})
 	}
-	var edges []string
+	edges := map[string]*edge.Program{}
+	var addresses []string
 	for _, e := range s.edges {
-		edges = append(edges, e.Addr())
+		edges[e.Addr()], addresses = e, append(addresses, e.Addr())
 	}
-	return edge.UsersConfig{Rate: s.requests, Edges: edges, Found: found, Tally: s.tally, Pulse: &s.pulse, Seed: s.seed}
+	lost := func(address string) bool { return edges[address].Lost() }
+	return edge.UsersConfig{Rate: s.requests, Edges: addresses, Lost: lost, Found: found, Tally: s.tally, Pulse: &s.pulse, Seed: s.seed}
 }

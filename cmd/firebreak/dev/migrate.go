@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/edge"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -25,10 +26,10 @@ const (
 	atOnce        = 8                     // machines of one command that move side by side
 )
 
-// shown returns once every edge that serves a machine's app has it.
+// shown returns once every edge that runs and serves a machine's app has it.
 func (s *session) shown(ctx context.Context, m lab.Machine) error {
 	for _, e := range s.edges {
-		for !e.shows(m) {
+		for !e.Lost() && !shows(e, m) {
 			if err := backoff.Wait(ctx, lookEvery); err != nil {
 				return err
 			}
@@ -38,8 +39,8 @@ func (s *session) shown(ctx context.Context, m lab.Machine) error {
 }
 
 // shows reports whether an edge would choose a machine, or knows nothing of its app.
-func (e placed) shows(m lab.Machine) bool {
-	view, known := e.sees.Lookup(string(m.App))
+func shows(e edge.Catalog, m lab.Machine) bool {
+	view, known := e.Lookup(string(m.App))
 	m.Failing = false // endpoints of failing machines count too
 	return !known || slices.ContainsFunc(view.Endpoints, func(ep catalog.Endpoint) bool { return lab.MachineOf(ep) == m })
 }

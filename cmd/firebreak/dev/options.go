@@ -38,6 +38,8 @@ type flags struct {
 	upgrades                        time.Duration
 	flat                            bool
 	schema, checkpoints             string
+	edges                           string // a number; text, so that the name of a proxy gets a helpful error
+	noCanary                        bool
 	proxy                           string
 }
 
@@ -65,6 +67,8 @@ func (f *flags) register(set *pflag.FlagSet) {
 	set.StringVar(&f.checkpoints, "checkpoints", "", "directory for copies of the databases, from which 'firebreak region reseed' restores a region")
 	set.StringVar(&f.latency, "latency", "none", "of the network between the nodes: none, wan, or a file")
 	set.StringVar(&f.proxy, "edge", "", "run the role edge with this proxy, which must be installed: "+proxy.Names())
+	set.StringVar(&f.edges, "edges", "", "`number` of dev's own edges, spread over the regions (default: one in each of the first 3)")
+	set.BoolVar(&f.noCanary, "no-canary", false, "routers send each change to all edges at once, to see the difference")
 	set.BoolVar(&f.flat, "flat", false, "put the workers of all regions into one, to see the difference")
 	set.StringVar(&f.report, "report", "", "write a JSON report to this file after the check")
 }
@@ -80,6 +84,8 @@ type options struct {
 	requests float64 // through the edges, per second; zero for none
 	moves    float64 // of machines to other workers, per second; zero for none
 	replay   *replayOptions
+
+	edgeCount int // zero for the default
 }
 
 type replayOptions struct {
@@ -117,9 +123,6 @@ func (f flags) parse(given map[string]bool) (options, error) {
 	if f.brakes != "observe" && f.brakes != "enforce" {
 		problem("--brakes %q: want observe or enforce", f.brakes)
 	}
-	if f.proxy != "" && !slices.Contains(proxy.Kinds(), proxy.Kind(f.proxy)) {
-		problem("--edge %q: want one of %s", f.proxy, proxy.Names())
-	}
 	if strings.Contains(f.checkpoints, "://") {
 		problem("--checkpoints %q: want a directory", f.checkpoints)
 	}
@@ -133,6 +136,9 @@ func (f flags) parse(given map[string]bool) (options, error) {
 		problem("--upgrades: not with --script: its verdicts would count these restarts")
 	}
 	var err error
+	if o.edgeCount, err = f.parseEdges(); err != nil {
+		errs = append(errs, err)
+	}
 	if o.rate, err = parseRate(f.traffic); err != nil {
 		problem("--traffic: %w", err)
 	}
@@ -153,6 +159,24 @@ func (f flags) parse(given map[string]bool) (options, error) {
 		errs = append(errs, err)
 	}
 	return o, errors.Join(errs...)
+}
+
+// parseEdges checks --edge and --edges, which are easily mixed up. It returns the number of
+// edges, or zero for the default.
+func (f flags) parseEdges() (n int, err error) {
+	isProxy := func(s string) bool { return slices.Contains(proxy.Kinds(), proxy.Kind(s)) }
+	var errs []error
+	if _, err := strconv.Atoi(f.proxy); err == nil {
+		errs = append(errs, fmt.Errorf("--edge %s: want one of %s; for a number of edges, write --edges %[1]s", f.proxy, proxy.Names()))
+	} else if f.proxy != "" && !isProxy(f.proxy) {
+		errs = append(errs, fmt.Errorf("--edge %q: want one of %s", f.proxy, proxy.Names()))
+	}
+	if n, err = strconv.Atoi(f.edges); isProxy(f.edges) {
+		errs = append(errs, fmt.Errorf("--edges %s: want a number; to run that proxy, write firebreak dev --edge %[1]s", f.edges))
+	} else if f.edges != "" && (err != nil || n < 1 || n > maxEdges) {
+		errs = append(errs, fmt.Errorf("--edges %q: want a number in 1..%d", f.edges, maxEdges))
+	}
+	return n, errors.Join(errs...)
 }
 
 func (f flags) parseReplay(given map[string]bool) (*replayOptions, error) {

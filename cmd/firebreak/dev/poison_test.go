@@ -74,15 +74,7 @@ func (w *awaited) Write(p []byte) (int, error) {
 // poisonAndHeal does so from another terminal.
 func poisonAndHeal(t *testing.T, s *session, reason string) {
 	t.Helper()
-	ctl := func(words ...string) string {
-		t.Helper()
-		out, code, errText := command(t, append([]string{"ctl", "--data", s.data}, words...)...)
-		if code != 0 {
-			t.Fatalf("ctl %v: exit %d, %s%s", words, code, out, errText)
-		}
-		return out
-	}
-	out := ctl("poison", "region", "iad")
+	out := mustCtl(t, s, "poison", "region", "iad")
 	for _, n := range []string{"iad-2", "iad-3"} {
 		want := "withholds fleet_machines"
 		at := slices.IndexFunc(strings.Split(out, "\n"), func(line string) bool {
@@ -93,10 +85,10 @@ func poisonAndHeal(t *testing.T, s *session, reason string) {
 			t.Errorf("nothing is said of %s: %s", n, out)
 		}
 	}
-	if got := ctl("status"); !strings.Contains(got, "broken: [poison region iad]") {
+	if got := mustCtl(t, s, "status"); !strings.Contains(got, "broken: [poison region iad]") {
 		t.Errorf("status: %s", got)
 	}
-	if got := ctl("heal"); !strings.Contains(got, "2 withheld records are released") {
+	if got := mustCtl(t, s, "heal"); !strings.Contains(got, "2 withheld records are released") {
 		t.Errorf("heal: %s", got)
 	}
 }

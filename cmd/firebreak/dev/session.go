@@ -40,6 +40,7 @@ type session struct {
 	beforeCheck func(*lab.Truth)                // called before the check; nil for no call
 	checkWithin time.Duration                   // how long checks may fail; zero for the default
 	foundWithin time.Duration                   // how long after its start edges must know a machine; zero for settled or settledByOthers
+	aliveWithin time.Duration                   // how long routers wait for an edge's answer; zero for the default
 	brakeAge    time.Duration                   // see ageOfBrake; zero for the default
 	edgeCatalog func(edge.Catalog) edge.Catalog // changes what an edge sees of its catalog; nil for no change
 	binary      string                          // program of the processes; empty for this one
@@ -55,7 +56,7 @@ type session struct {
 	tracker *propagation.Tracker
 	watches *propagation.Watches
 	catalog *catalog.Client
-	edges   []placed
+	edges   edge.Programs
 	tally   *edge.Tally
 	pulse   edge.Pulse
 	meter   *lab.Meter
@@ -70,7 +71,7 @@ type session struct {
 func (s *session) prepare(ctx context.Context) (err error) {
 	plan := s.federation.Plan()
 	routers := plan.Addresses(lab.Router)
-	if s.catalog, err = catalog.New(catalog.Config{Routers: routers, TLS: s.federation.EdgeTLS(), Client: "dev"}); err != nil {
+	if s.catalog, err = catalog.New(catalog.Config{Routers: routers, TLS: s.federation.EdgeTLS(), Client: "dev", NoCanary: true}); err != nil {
 		return fmt.Errorf("catalog: %w", err)
 	}
 	s.meter = &lab.Meter{Plan: plan, Ends: s.federation.Ends, Metrics: s.federation.Metrics, Told: func(p lab.Place) int64 { return s.world.Daemons[p].Told() }}
@@ -82,7 +83,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	s.meter.Errors = func(r fleet.Region) int64 { return int64(s.tally.Report().Regions[r].Errors) }
-	s.faults = lab.NewFaults(lab.FaultsConfig{World: s.world, Rate: s.rate, Sample: s.meter.Sample})
+	s.faults = lab.NewFaults(lab.FaultsConfig{World: s.world, Edges: s.edges, Routers: s.federation, Rate: s.rate, Sample: s.meter.Sample})
 	return nil
 }
 
@@ -108,7 +109,7 @@ func (s *session) work(ctx context.Context) error {
 
 // apps lists the apps that are known beforehand.
 func (s *session) apps() []fleet.App {
-	out := []fleet.App{lab.StormApp, lab.BesideApp, poison.App}
+	out := []fleet.App{lab.StormApp, lab.BesideApp, poison.App, poison.HangApp, poison.CrashApp}
 	if s.rate > 0 {
 		out = append(out, traffic.Apps()...)
 	}

@@ -16,6 +16,12 @@ type side struct {
 	Withheld int   `json:"nodes_withholding"` // region nodes that could not show a record
 	Requests int   `json:"requests"`          // through the edges
 	Failed   int   `json:"requests_failed"`
+
+	Edges    int  `json:"edges"`
+	Lost     int  `json:"edges_lost"`                    // that hung or crashed
+	AtLost   int  `json:"requests_failed_at_lost_edges"` // among Failed
+	Stopped  int  `json:"tries_of_stopped_machines"`     // that had stopped over 2 s before
+	Canaries bool `json:"canaries"`                      // the router had them
 }
 
 // table shows what one fault did to two federations of the same nodes: one of two levels, and
@@ -29,33 +35,52 @@ type table struct {
 	Version   string  `json:"version"`
 	TwoLevels side    `json:"two_levels"`
 	Flat      side    `json:"flat"`
+
+	ofEdges bool // the fault is about edges, and the flat federation had no canaries
 }
 
-// withheldRow is left out if nobody withheld anything.
-const withheldRow = "nodes that withhold a row"
+// row is one line of a table.
+type row struct {
+	what string
+	cell func(side) string
+}
 
 // write prints the table in the form of Markdown.
 func (t table) write(w io.Writer) error {
-	title := fmt.Sprintf("%s, %d regions × %d workers", t.Fault, t.Regions, t.Workers)
+	head, rows := fmt.Sprintf("%s, %d regions × %d workers\t| two levels\t| one flat cluster", t.Fault, t.Regions, t.Workers), t.nodeRows()
+	if t.ofEdges {
+		head, rows = fmt.Sprintf("%s, %d edges\t| two levels, canaries\t| one flat cluster, no canaries", t.Fault, t.TwoLevels.Edges), edgeRows()
+	}
 	tw := tabwriter.NewWriter(w, 0, 0, 1, ' ', 0)
-	fmt.Fprintf(tw, "| %s\t| two levels\t| one flat cluster\t|\n|---\t|---\t|---\t|\n", title)
-	for _, row := range []struct {
-		what string
-		cell func(side) string
-	}{
+	fmt.Fprintf(tw, "| %s\t|\n|---\t|---\t|---\t|\n", head)
+	for _, row := range rows {
+		fmt.Fprintf(tw, "| %s\t| %s\t| %s\t|\n", row.what, row.cell(t.TwoLevels), row.cell(t.Flat))
+	}
+	return tw.Flush()
+}
+
+// nodeRows are the rows for a fault of region nodes.
+func (t table) nodeRows() []row {
+	rows := []row{
 		{"region nodes touched", func(s side) string { return fmt.Sprintf("%d of %d", s.Touched, s.Nodes) }},
 		{"rows written", func(s side) string { return fmt.Sprint(s.Rows) }},
 		{"bytes between region nodes", func(s side) string { return size(s.Bytes) }},
 		{"restarts", func(s side) string { return fmt.Sprint(s.Restarts) }},
-		{withheldRow, func(s side) string { return fmt.Sprintf("%d of %d", s.Withheld, s.Nodes) }},
-		{"failed requests", served},
-	} {
-		if row.what == withheldRow && t.TwoLevels.Withheld+t.Flat.Withheld == 0 {
-			continue // as almost always
-		}
-		fmt.Fprintf(tw, "| %s\t| %s\t| %s\t|\n", row.what, row.cell(t.TwoLevels), row.cell(t.Flat))
 	}
-	return tw.Flush()
+	if t.TwoLevels.Withheld+t.Flat.Withheld > 0 {
+		rows = append(rows, row{"nodes that withhold a row", func(s side) string { return fmt.Sprintf("%d of %d", s.Withheld, s.Nodes) }})
+	}
+	return append(rows, row{"failed requests", served})
+}
+
+// edgeRows are the rows for a fault of edges. The last two show the price of a hold.
+func edgeRows() []row {
+	return []row{
+		{"edges lost", func(s side) string { return fmt.Sprintf("%d of %d", s.Lost, s.Edges) }},
+		{"failed requests", served},
+		{"of them at edges that still ran", func(s side) string { return fmt.Sprint(s.Failed - s.AtLost) }},
+		{"tries of machines that had stopped", func(s side) string { return fmt.Sprint(s.Stopped) }},
+	}
 }
 
 // served says how many requests failed, if there were any.

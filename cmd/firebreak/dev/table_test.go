@@ -33,3 +33,22 @@ func TestASideWithoutRequestsGetsNoVerdict(t *testing.T) {
 		t.Errorf("%s%v", &b, err)
 	}
 }
+
+func TestTheTableOfPoisonedEdgesShowsWhatTheHoldCosts(t *testing.T) {
+	var b strings.Builder
+	err := table{
+		Fault: "poison-edge region iad", ofEdges: true,
+		TwoLevels: side{Edges: 30, Lost: 2, Requests: 90, Failed: 7, AtLost: 6, Stopped: 4},
+		Flat:      side{Edges: 30, Lost: 30, Requests: 90, Failed: 70, AtLost: 70},
+	}.write(&b)
+	want := `| poison-edge region iad, 30 edges   | two levels, canaries | one flat cluster, no canaries |
+|---                                 |---                   |---                            |
+| edges lost                         | 2 of 30              | 30 of 30                      |
+| failed requests                    | 7 of 90              | 70 of 90                      |
+| of them at edges that still ran    | 1                    | 0                             |
+| tries of machines that had stopped | 4                    | 0                             |
+`
+	if diff := cmp.Diff(want, b.String()); diff != "" || err != nil {
+		t.Errorf("(-want +got):\n%s%v", diff, err)
+	}
+}

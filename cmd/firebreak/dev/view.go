@@ -45,6 +45,7 @@ type picture struct {
 	regions     []fleet.Region
 	nodes       map[fleet.Region]int
 	down        []lab.Node
+	lost        []string // edges
 	faults      []lab.Command
 	machines    lab.Snapshot
 	requests    edge.Report
@@ -56,7 +57,7 @@ func (s *session) picture() picture {
 	p := picture{
 		regions: plan.Spec.Regions, nodes: map[fleet.Region]int{}, down: s.federation.Down(),
 		machines: s.world.Truth().Snapshot(), requests: s.tally.Report(), propagation: s.tracker.Look(),
-		faults: s.faults.Active(),
+		faults: s.faults.Active(), lost: s.edges.Lost(),
 	}
 	for _, r := range p.regions {
 		p.nodes[r] = len(plan.In(r))
@@ -91,6 +92,9 @@ func (p picture) lines() []string {
 	)
 	if len(p.down) > 0 {
 		out = append(out, fmt.Sprintf("%sdown: %v", screen.Alert, p.down))
+	}
+	if len(p.lost) > 0 {
+		out = append(out, fmt.Sprintf("%s%d edges lost: %v", screen.Alert, len(p.lost), p.lost))
 	}
 	if len(p.faults) > 0 {
 		out = append(out, fmt.Sprintf("%sbroken: %v", screen.Alert, p.faults))

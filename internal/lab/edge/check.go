@@ -43,8 +43,8 @@ func CheckCatalog(l *lab.Look, check string, from Catalog) lab.Check {
 }
 
 // Check checks that no request went to a wrong machine, or to one that had stopped long
-// before. Broken says that there were faults: edges then use what they knew before, so such
-// requests are no error.
+// before. Broken says that there were faults: edges then use what they knew before, also of a
+// worker that a router holds, so such requests are no error.
 func (t *Tally) Check(broken bool) lab.Check {
 	const name = "edge requests"
 	c := t.Report()
@@ -52,8 +52,11 @@ func (t *Tally) Check(broken bool) lab.Check {
 		return lab.NewCheck(name, nil, "none was made, so nothing is said about them")
 	}
 	said := fmt.Sprintf("%d; %d went to the wrong machine, %d to stopped ones; %d retries", c.Requests, c.WrongMachine, c.StoppedMachine, c.Retries)
-	if c.Errors > 0 {
-		said += fmt.Sprintf("; %d failed, which is not judged: a machine may end while it answers", c.Errors)
+	if c.LostEdge > 0 {
+		said += fmt.Sprintf("; %d failed at lost edges", c.LostEdge)
+	}
+	if c.Errors > c.LostEdge {
+		said += fmt.Sprintf("; %d failed, which is not judged: a machine may end while it answers", c.Errors-c.LostEdge)
 	}
 	if c.Failure != "" {
 		said += "; the first that failed: " + c.Failure

@@ -3,7 +3,8 @@
 // the catalog that it embeds, and tries another one if that does not answer or has stopped.
 //
 // A [Tally] counts mistakes: answers of another machine than the chosen one, and machines that
-// were still chosen long after they had stopped.
+// were still chosen long after they had stopped. A [Program] is a proxy together with its
+// catalog, which can hang, crash and be restarted.
 package edge
 
 import (
@@ -99,9 +100,11 @@ func (e *Edge) Close() error {
 }
 
 // Run serves until ctx ends.
-func (e *Edge) Run(ctx context.Context) error {
+func (e *Edge) Run(ctx context.Context) error { return e.serve(ctx, e.proxy) }
+
+func (e *Edge) serve(ctx context.Context, h http.Handler) error {
 	defer e.transport.CloseIdleConnections()
-	srv := &http.Server{Handler: e.proxy, ReadHeaderTimeout: answerWithin, IdleTimeout: 2 * idleFor}
+	srv := &http.Server{Handler: h, ReadHeaderTimeout: answerWithin, IdleTimeout: 2 * idleFor}
 	if err := worker.Serve(ctx, srv, e.listener); err != nil {
 		return fmt.Errorf("edge in %s: %w", e.cfg.Region, err)
 	}

@@ -14,6 +14,7 @@ type Counts struct {
 	Requests       int `json:"requests"`        // that the load generator sent
 	Excused        int `json:"excused"`         // of them: not answered, while this process itself hardly ran
 	Errors         int `json:"errors"`          // of them: not answered by a machine of the app
+	LostEdge       int `json:"lost_edge"`       // of the errors: sent to an edge that hung or had crashed
 	Retries        int `json:"retries"`         // further machines that an edge has tried
 	WrongMachine   int `json:"wrong_machine"`   // answers of another machine than the chosen one
 	StoppedMachine int `json:"stopped_machine"` // tries of one that had stopped long before
@@ -21,7 +22,7 @@ type Counts struct {
 
 func (c Counts) plus(o Counts) Counts {
 	return Counts{
-		c.Requests + o.Requests, c.Excused + o.Excused, c.Errors + o.Errors,
+		c.Requests + o.Requests, c.Excused + o.Excused, c.Errors + o.Errors, c.LostEdge + o.LostEdge,
 		c.Retries + o.Retries, c.WrongMachine + o.WrongMachine, c.StoppedMachine + o.StoppedMachine,
 	}
 }

@@ -29,8 +29,9 @@ const (
 
 // UsersConfig of SendRequests.
 type UsersConfig struct {
-	Rate  float64  // requests per second
-	Edges []string // their host:port
+	Rate  float64                // requests per second
+	Edges []string               // their host:port
+	Lost  func(edge string) bool // reports whether an edge hangs or has crashed, only to count it; nil for never
 	Tally *Tally
 	Found func(at time.Time) map[fleet.App][]fleet.Region // apps with a machine that should be found at a time, and its regions
 	Pulse *Pulse                                          // of this process
@@ -38,7 +39,8 @@ type UsersConfig struct {
 }
 
 // users send requests for random apps through the edges of a fleet. When a request is sent
-// does not depend on earlier answers.
+// does not depend on earlier answers, nor does the edge: they are spread over all edges as by a
+// load balancer without health checks.
 type users struct {
 	UsersConfig
 	client *http.Client
@@ -46,6 +48,9 @@ type users struct {
 
 // SendRequests sends requests until ctx ends, and waits for those under way.
 func SendRequests(ctx context.Context, cfg UsersConfig) error {
+	if cfg.Lost == nil {
+		cfg.Lost = func(string) bool { return false }
+	}
 	u := &users{cfg, &http.Client{
 		Timeout:   requestWithin,
 		Transport: &http.Transport{MaxIdleConnsPerHost: maxUnderWay, IdleConnTimeout: 30 * time.Second},
@@ -81,20 +86,23 @@ func SendRequests(ctx context.Context, cfg UsersConfig) error {
 // ask sends one request and counts what became of it. A failed one counts for every region
 // that has a machine that should have answered. It does not count if the app has lost its
 // last such machine meanwhile. It is excused if this process hardly ran while it waited.
+// Neither applies at a lost edge, where it fails in any case.
 func (u *users) ask(ctx context.Context, app fleet.App, at string) {
-	begun := time.Now()
+	begun, lost := time.Now(), u.Lost(at)
 	region, err := u.get(ctx, app, at)
 	if err == nil {
 		u.Tally.Add(Counts{Requests: 1}, "", region)
 		return
 	}
-	regions := u.Found(begun)[app]
-	if len(regions) == 0 {
+	regions, lost := u.Found(begun)[app], lost || u.Lost(at)
+	if len(regions) == 0 && !lost {
 		return
 	}
 	now, c := time.Now(), Counts{Requests: 1, Errors: 1}
 	waited := now.Sub(begun)
-	if waited > excusable && 2*u.Pulse.Lost(begun, now) > waited {
+	if lost {
+		c.LostEdge = 1
+	} else if waited > excusable && 2*u.Pulse.Lost(begun, now) > waited {
 		c = Counts{Requests: 1, Excused: 1}
 	}
 	u.Tally.Add(c, fmt.Sprintf("app %s, after %v: %v", app, waited.Round(time.Millisecond), err), regions...)

@@ -1,6 +1,6 @@
 // Package poison gives the program of a node a bug on purpose: while a file exists, the program
 // fails on peers' rows of one app. It shows what happens when every node but the writer fails
-// on a row.
+// on a row. The program of the lab's edges has a bug too, about two other apps.
 package poison
 
 import (
@@ -13,6 +13,12 @@ import (
 
 // App is the app whose rows the bug is about.
 const App = fleet.App("poison")
+
+// The apps at whose machines an edge.Program hangs, and crashes.
+const (
+	HangApp  = fleet.App("poison-hang")
+	CrashApp = fleet.App("poison-crash")
+)
 
 // Trip returns what a node's store calls with every row of a peer: it calls
 // fail for one of App, while the file is there.

@@ -191,7 +191,10 @@ func (f *Fleet) config(n lab.Node) config.File {
 		}
 		return &config.Global{Common: common, Durability: "fsync", Brake: brake, Gossip: gossip, GRPC: grpc}
 	case lab.Router:
-		return &config.Router{Common: common, Globals: f.plan.Addresses(lab.Global), Routers: f.plan.Addresses(lab.Router), GRPC: grpc, HTTP: config.Page{Listen: n.HTTP}}
+		return &config.Router{
+			Common: common, Globals: f.plan.Addresses(lab.Global), Routers: f.plan.Addresses(lab.Router), NoCanary: f.cfg.NoCanary,
+			GRPC: grpc, HTTP: config.Page{Listen: n.HTTP},
+		}
 	}
 	return &config.Region{
 		Common: common, Region: string(n.Region), Generation: f.plan.Generations[n.Region].String(),

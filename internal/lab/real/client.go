@@ -67,6 +67,16 @@ func (f *Fleet) EdgeTLS() *tls.Config {
 	return f.client.Client(identity.HasRole(lab.FleetName, identity.Router))
 }
 
+// ProxyTLS is EdgeTLS with a certificate of this name. Routers count all proxies that share a
+// certificate as one canary.
+func (f *Fleet) ProxyTLS(name string) (*tls.Config, error) {
+	id, err := f.Issue(identity.ID{Role: identity.Client, Name: name})
+	if err != nil {
+		return nil, err
+	}
+	return id.Client(identity.HasRole(lab.FleetName, identity.Router)), nil
+}
+
 // Break gives the program of every region node a bug: it fails on peers' rows
 // of app [poison.App]. A process of its own ends, else the store panics.
 func (f *Fleet) Break() error {

@@ -70,7 +70,7 @@ func (f *Fleet) openRole(ctx context.Context, n lab.Node, port *link.Port, reg *
 	case lab.Router:
 		return router.New(ctx, router.Config{
 			Fleet: lab.FleetName, Node: n.Name, Data: data, Identity: id, Control: control, Network: port,
-			GRPC: n.GRPC, Admin: n.Admin, HTTP: n.HTTP, Globals: f.plan.Addresses(lab.Global), Routers: f.plan.Addresses(lab.Router),
+			GRPC: n.GRPC, Admin: n.Admin, HTTP: n.HTTP, Globals: f.plan.Addresses(lab.Global), Routers: f.plan.Addresses(lab.Router), NoCanary: f.cfg.NoCanary,
 			Logger: log, Registry: reg, Version: f.cfg.Version,
 		})
 	}

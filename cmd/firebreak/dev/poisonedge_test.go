@@ -1,0 +1,81 @@
+package dev
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+)
+
+// No other row changes meanwhile, so an edge that answers late is never taken for one that fell.
+func TestARowThatPoisonsEdgesCostsTwoWithCanariesAndAllWithout(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs four federations")
+	}
+	t.Parallel()
+	const edges = 6
+	for _, c := range []struct {
+		how                 string
+		noCanary, processes bool
+		lost                int
+	}{
+		{how: "hang", lost: 2},
+		{how: "crash", lost: 2},
+		{how: "hang", noCanary: true, lost: edges},
+		{how: "crash", noCanary: true, processes: true, lost: edges},
+	} {
+		t.Run(fmt.Sprintf("%s/lost=%d", c.how, c.lost), func(t *testing.T) {
+			t.Parallel()
+			s := small(t, filepath.Join(t.TempDir(), "dev"))
+			s.spec.Regions, s.spec.Workers, s.requests = []fleet.Region{"iad", "ams"}, 1, 100
+			s.edgeCount, s.noCanary, s.aliveWithin = edges, c.noCanary, 2*time.Second
+			if s.processes = c.processes; c.processes {
+				s.binary = nodeBinary(t)
+			}
+			ctx, stop := context.WithCancel(t.Context())
+			defer stop()
+			done := launch(ctx, t, s)
+			const inAms = 0
+			if err := s.world.Offer(ctx, inAms, lab.Change{ID: "m1", App: lab.BesideApp}); err != nil {
+				t.Fatal(err)
+			}
+			await(t, done, func() bool { return s.tally.Report().Requests > s.tally.Report().Errors })
+
+			out := mustCtl(t, s, "poison-edge", "region", "iad", c.how)
+			if want := fmt.Sprintf("edges lost: %d of %d", c.lost, edges); !strings.Contains(out, want) {
+				t.Errorf("want %q: %s", want, out)
+			}
+			if _, alarm, _ := strings.Cut(out, "alarm of router/router-1: "); strings.Contains(alarm, "iad-1") == c.noCanary {
+				t.Errorf("want an alarm about the worker only with canaries: %s", out)
+			}
+			if c.how == "crash" { // a request to an edge that hangs fails only after seconds
+				await(t, done, func() bool { return s.tally.Report().LostEdge > 0 })
+			}
+			if out, want := mustCtl(t, s, "heal"), fmt.Sprintf("%d edges were started again", c.lost); !strings.Contains(out, want) {
+				t.Errorf("want %q: %s", want, out)
+			}
+			stop() // it checks
+			if err := <-done; err != nil {
+				t.Fatal(err)
+			}
+			if v := readReport(t, s.report).Faults[0]; v.Edges != c.lost || !slices.Equal(v.Scope, []string{"iad", "edges"}) {
+				t.Errorf("%+v", v)
+			}
+		})
+	}
+}
+
+func mustCtl(t *testing.T, s *session, words ...string) string {
+	t.Helper()
+	out, code, errText := command(t, append([]string{"ctl", "--data", s.data}, words...)...)
+	if code != 0 {
+		t.Fatalf("ctl %v: exit %d, %s%s", words, code, out, errText)
+	}
+	return out
+}
