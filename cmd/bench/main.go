@@ -3,6 +3,7 @@
 //
 //	go run ./cmd/bench                      # all, within 10 minutes; keeps the results
 //	go run ./cmd/bench -only apply,region   # some
+//	go run ./cmd/bench -only apply -keep    # some; replaces their part of the results
 //	go run ./cmd/bench -docs                # show the latest results in docs/performance.md
 package main
 
@@ -54,6 +55,7 @@ type options struct {
 	profile string
 	list    bool
 	docs    bool
+	keep    bool
 }
 
 func parse(args []string, stderr io.Writer) (o options, err error) {
@@ -62,6 +64,7 @@ func parse(args []string, stderr io.Writer) (o options, err error) {
 	f.Func("only", "names of benches, separated by commas (default all)", func(s string) error { o.only = strings.Split(s, ","); return nil })
 	f.StringVar(&o.output, "o", "table", "table or json")
 	f.StringVar(&o.results, "results", "internal/lab/bench/results.json", "file for the results of a run of all benches; empty keeps none")
+	f.BoolVar(&o.keep, "keep", false, "with -only: replace the results of these benches in the file of -results")
 	f.StringVar(&o.Memory, "memory", "/dev/shm", "directory on tmpfs, for what is judged by CPU time")
 	f.StringVar(&o.Disk, "disk", os.TempDir(), "directory on a disk, for what waits for it")
 	f.Uint64Var(&o.Seed, "seed", 1, "of everything random")
@@ -77,6 +80,8 @@ func parse(args []string, stderr io.Writer) (o options, err error) {
 		return o, fmt.Errorf("unexpected argument %q", f.Arg(0))
 	case o.output != "table" && o.output != "json":
 		return o, fmt.Errorf("-o %s: want table or json", o.output)
+	case o.keep && o.results == "":
+		return o, errors.New("-keep: want a file in -results")
 	}
 	o.Say = func(format string, args ...any) { fmt.Fprintf(stderr, format+"\n", args...) }
 	return o, nil
@@ -147,10 +152,25 @@ func (o options) measure(ctx context.Context, chosen []bench.Bench, stdout io.Wr
 	} else {
 		err = found.Print(stdout)
 	}
-	if o.results != "" && len(o.only) == 0 && failed == nil {
-		err = errors.Join(err, found.Save(o.results))
+	if o.results != "" && failed == nil {
+		err = errors.Join(err, o.save(found))
 	}
 	return errors.Join(failed, err)
+}
+
+// save keeps the results of all benches, and with -keep those of some.
+func (o options) save(found bench.Results) error {
+	if len(o.only) == 0 {
+		return found.Save(o.results)
+	}
+	if !o.keep {
+		return nil
+	}
+	before, err := bench.Load(o.results)
+	if err != nil {
+		return err
+	}
+	return before.Merge(found, allBenches()).Save(o.results)
 }
 
 // commit describes what is checked out.

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 )
 
@@ -54,5 +56,28 @@ func TestBadInputIsAClearError(t *testing.T) {
 		if code, _, errs := call(t, c.args...); code != c.code || !strings.Contains(errs, c.want) {
 			t.Errorf("%v: exit %d, want %d: %q, want %q", c.args, code, c.code, errs, c.want)
 		}
+	}
+}
+
+func TestKeepReplacesOnlyTheBenchesThatRan(t *testing.T) {
+	o := options{only: []string{"canary", "blast"}, results: filepath.Join(t.TempDir(), "results.json")}
+	before := bench.Results{Machine: bench.Machine{Commit: "old"}, Benches: []bench.Result{{Name: "path", Seconds: 1}, {Name: "blast", Seconds: 1}}}
+	if err := before.Save(o.results); err != nil {
+		t.Fatal(err)
+	}
+	later := bench.Results{Machine: bench.Machine{Commit: "new"}, Benches: []bench.Result{{Name: "canary", Seconds: 2}, {Name: "blast", Seconds: 2}}}
+	notes := []string{"measured apart from the others, " + later.Machine.String()}
+	merged := bench.Results{Machine: before.Machine, Benches: []bench.Result{
+		{Name: "path", Seconds: 1}, {Name: "canary", Seconds: 2, Notes: notes}, {Name: "blast", Seconds: 2, Notes: notes},
+	}}
+	for _, want := range []bench.Results{before, merged} {
+		if err := o.save(later); err != nil {
+			t.Fatal(err)
+		}
+		got, err := bench.Load(o.results)
+		if diff := cmp.Diff(want, got); diff != "" || err != nil {
+			t.Errorf("-keep=%t (-want +got):\n%s%v", o.keep, diff, err)
+		}
+		o.keep = true
 	}
 }

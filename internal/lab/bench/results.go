@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -36,6 +37,23 @@ type Result struct {
 	Failure string   `json:"failure,omitempty"` // why there are no figures
 	Figures []Figure `json:"figures,omitempty"`
 	Notes   []string `json:"notes,omitempty"`
+}
+
+// Merge returns r with the benches of a later run in place of its own, in the order of all. Each
+// of those gets a note that says when and where it ran.
+func (r Results) Merge(later Results, all []Bench) Results {
+	out := Results{Machine: r.Machine}
+	for _, b := range all {
+		named := func(x Result) bool { return x.Name == b.Name }
+		if i := slices.IndexFunc(later.Benches, named); i >= 0 {
+			x := later.Benches[i]
+			x.Notes = append(slices.Clone(x.Notes), "measured apart from the others, "+later.Machine.String())
+			out.Benches = append(out.Benches, x)
+		} else if i := slices.IndexFunc(r.Benches, named); i >= 0 {
+			out.Benches = append(out.Benches, r.Benches[i])
+		}
+	}
+	return out
 }
 
 // Load reads results.

@@ -27,8 +27,9 @@ func Benches() []bench.Bench {
 		{Name: "lookup", Run: lookup, About: "Lookups in a catalog of 20,000 apps and 400,000 machines, beside a map of Go."},
 		{Name: "proxy", Run: proxies, About: "From the write of a machine to the first request that a real proxy sends there."},
 		{Name: "edge", Run: edgeCost, About: "What 1,000 apps with 10,000 machines cost an edge, beside a bare catalog; its DNS answers."},
+		{Name: "canary", Run: canary, About: "The way of an update to the last of 30 edges, with canaries and without."},
 		{Name: "global", Run: global, About: "What the global tier stores as machines, apps and regions grow in number."},
-		{Name: "blast", Run: blast, About: "One of three regions writes 100 times as much; then its nodes are killed."},
+		{Name: "blast", Run: blast, About: "One of three regions writes 100 times as much; its nodes are killed; one of its rows hangs every edge that gets it."},
 	}
 }
 
@@ -45,8 +46,8 @@ type processes struct {
 // Close stops all nodes.
 func (p processes) Close() error { return errors.Join(p.Fleet.Close(), p.dir.Close()) }
 
-// open prepares a fleet. The caller starts and closes it.
-func open(ctx context.Context, r *bench.Run, spec lab.Spec, schema string) (p processes, err error) {
+// open prepares a fleet, and chooses its directory and program. The caller starts and closes it.
+func open(ctx context.Context, r *bench.Run, cfg real.Config) (p processes, err error) {
 	if p.binary, err = real.Build(ctx, "cmd/firebreak"); err != nil {
 		return p, err
 	}
@@ -57,15 +58,18 @@ func open(ctx context.Context, r *bench.Run, spec lab.Spec, schema string) (p pr
 	if p.dir, err = devfile.Take(path); err != nil {
 		return p, err
 	}
-	if p.Fleet, err = real.Open(real.Config{Spec: spec, Dir: p.dir, Processes: true, Binary: p.binary, Schema: schema}); err != nil {
+	cfg.Dir, cfg.Processes, cfg.Binary = p.dir, true, p.binary
+	if p.Fleet, err = real.Open(cfg); err != nil {
 		return p, errors.Join(err, p.dir.Close())
 	}
 	return p, nil
 }
 
-// start opens a fleet and starts all its nodes.
+// start opens a fleet and starts all its nodes. Its routers have no canaries. With them one of a
+// bench's watchers would run ahead, and the figures of the others would include its answer. The
+// bench canary measures what they add.
 func start(ctx context.Context, r *bench.Run, spec lab.Spec) (processes, error) {
-	f, err := open(ctx, r, spec, "")
+	f, err := open(ctx, r, real.Config{Spec: spec, NoCanary: true})
 	if err != nil {
 		return f, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 const joinRows = 250_000
@@ -17,7 +18,7 @@ func join(ctx context.Context, r *bench.Run) (err error) {
 	if err != nil {
 		return err
 	}
-	f, err := open(ctx, r, lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 3}, schema)
+	f, err := open(ctx, r, real.Config{Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 3}, Schema: schema})
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 // sizes are the regions that are measured: how many nodes, how many updates a second
@@ -73,7 +74,7 @@ func measureRegion(ctx context.Context, r *bench.Run, nodes int, rate float64) (
 	if err != nil {
 		return u, err
 	}
-	f, err := open(ctx, r, lab.Spec{Regions: []fleet.Region{"iad"}, Workers: nodes}, schema)
+	f, err := open(ctx, r, real.Config{Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: nodes}, Schema: schema})
 	if err != nil {
 		return u, err
 	}
