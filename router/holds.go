@@ -101,8 +101,9 @@ func (s *service) holdAlarms() (alarms []string) {
 func holdAlarm(router fleet.Worker, h canary.Hold, since time.Time) string {
 	worker := string(h.Region) + "/" + string(h.Worker)
 	held := map[canary.Scope]string{
-		canary.OfWorker: "worker " + worker, canary.OfApp: "app " + string(h.App),
-		canary.OfRegion: "region " + string(h.Region), canary.OfMachine: "a machine that was denied",
+		canary.OfWorker: "worker " + worker, canary.OfApp: "app " + string(h.App) + " in region " + string(h.Region),
+		canary.Everywhere: "app " + string(h.App) + " in all regions",
+		canary.OfRegion:   "region " + string(h.Region), canary.OfMachine: "one machine",
 	}[h.Scope]
 	return fmt.Sprintf("Changes of %s are held since %s. "+
 		"Proxies %s and %s of router %s fell with machine %s of app %s from worker %s in hand, so its other proxies keep the rows that they have. "+

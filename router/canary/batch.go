@@ -89,9 +89,9 @@ func (c *Core) Take(id Watcher) (b Batch) {
 	return b
 }
 
-// takeSuspect gives w, whose hand is empty, one suspect row. An ordinary batch comes first if
-// the last one was a suspect too, so that other workers' rows go on; or if w has not answered
-// since the row became suspect, so that a proxy that was dead already is not counted.
+// takeSuspect gives w, whose hand is empty, one suspect row in the version that the first proxy
+// had. If w has not answered since that fall, it gets an empty batch instead: a proxy that was
+// dead already must not count. Between two suspects it gets a batch of other workers' rows.
 func (c *Core) takeSuspect(w *watcher) (alone bool) {
 	for w.suspects.Len() > 0 {
 		r := w.suspects.Front().Value.(*row)
@@ -101,15 +101,19 @@ func (c *Core) takeSuspect(w *watcher) (alone bool) {
 		}
 		if w.passed <= r.fellAt {
 			w.probe = true
-			break
+			return false
 		}
-		if w.alone {
+		if w.alone && !r.urgent {
 			c.fill(w)
 		}
 		if len(w.sent) > 0 {
 			return false
 		}
-		w.give(r)
+		if r.hold == nil && r.suspect.Version >= r.shown {
+			w.give(r, r.suspect)
+		} else {
+			w.give(r, r.Change)
+		}
 		return true
 	}
 	c.fill(w)
@@ -144,7 +148,7 @@ func (c *Core) fill(w *watcher) {
 			switch {
 			case doubted[writer{r.Region, r.Worker}]:
 			case c.choose(r) == w:
-				w.give(r)
+				w.give(r, r.Change)
 			default:
 				c.route(r)
 			}
@@ -152,10 +156,10 @@ func (c *Core) fill(w *watcher) {
 	}
 }
 
-func (w *watcher) give(r *row) {
+func (w *watcher) give(r *row, ch Change) {
 	r.moveTo(nil)
 	r.holder = w
-	g := given{Change: r.Change, row: r, counted: r.hold == nil}
+	g := given{Change: ch, row: r, counted: r.hold == nil}
 	if g.counted {
 		r.topic.canary = w
 		r.topic.inHand++
@@ -231,11 +235,11 @@ func (c *Core) survived(w *watcher) {
 		if r.hold != nil && r.hold.row == r && r.hold.denied == g.Version {
 			continue
 		}
-		if g.Version >= r.suspect {
-			r.suspect, r.avoid = 0, ""
+		if g.Version >= r.suspect.Version {
+			r.suspect, r.urgent, r.avoid = Change{}, false, ""
 		}
 		switch {
-		case r.dormant && r.suspect != 0:
+		case r.dormant && r.isSuspect():
 		case r.hold == nil || r.dormant:
 			c.pass(r, g.Change)
 		case g.Version > r.lived.Version:
@@ -245,10 +249,25 @@ func (c *Core) survived(w *watcher) {
 	c.routeAgain(rows)
 }
 
-// abandon takes the machines of a topic out of w's hand: its client ignores an app that it
-// has removed. A machine that is gone stays, as the last one ends the watch of its region.
+// abandon takes the machines of a topic out of w's hand, because a client ignores an app that
+// it has removed. Ends of machines stay in the hand: after the last one, the router itself ends
+// the watch of that region.
 func (c *Core) abandon(w *watcher, t *topic) {
-	c.giveUp(w, func(g given) bool { return g.row.topic == t && g.Machine != nil })
+	c.giveUp(w, func(g given) bool {
+		if g.row.topic != t || g.Machine == nil {
+			return false
+		}
+		g.row.passOver(w)
+		return true
+	})
+}
+
+// passOver keeps a row from the other connections of w's proxy, which could else keep it waiting
+// in turn.
+func (r *row) passOver(w *watcher) {
+	if !r.isSuspect() {
+		r.avoid = w.proxy.name
+	}
 }
 
 // giveUp takes some rows out of w's hand without a verdict.

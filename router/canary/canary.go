@@ -60,8 +60,8 @@ type NoteKind uint8
 
 // What a region reports.
 const (
-	Changed   NoteKind = iota + 1 // the row differs from its survived version
-	Reverted                      // the row equals its survived version again
+	Changed   NoteKind = iota + 1 // the row has a new version
+	Reverted                      // so it has, but one that equals its survived version
 	Watched                       // Watcher has begun to watch the topic
 	Unwatched                     // Watcher has ceased to
 	Listed                        // every row of the topic that has changed is reported
@@ -81,8 +81,8 @@ type OrderKind uint8
 // What a region is told to do.
 const (
 	Pass     OrderKind = iota + 1 // the change is survived: send it to all. That ends Suspect and Held
-	Show                          // nobody can try the change: send it to the present watchers
-	TakeBack                      // send Watcher the survived version in place of the change
+	Show                          // nobody can try the change: send it to Watchers, and to all that do not answer. That ends Held
+	TakeBack                      // send the one of Watchers the survived version in place of the change
 	Suspect                       // a proxy has fallen with the row
 	Held                          // the row is held: nobody should wait for it
 )
@@ -91,7 +91,7 @@ const (
 type Order struct {
 	Kind OrderKind
 	Change
-	Watcher Watcher
+	Watchers []Watcher
 }
 
 // Event is something that an operator may want to know. Exactly one of Fell, Began and Ended is set.
@@ -177,7 +177,9 @@ func (c *Core) SetOff(off bool) {
 	for _, r := range c.allRows() {
 		c.pass(r, r.Change)
 	}
-	c.reviewHolds()
+	for len(c.holds) > 0 {
+		c.endHold(c.holds[0])
+	}
 }
 
 // Off reports whether canaries are switched off.

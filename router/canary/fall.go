@@ -27,13 +27,14 @@ func (c *Core) fall(w *watcher, why string) {
 	if len(mine) > 0 {
 		c.events = append(c.events, Event{Fell: w.proxy.name, Why: why, Rows: len(mine)})
 	}
-	for _, r := range waiting {
-		if r.suspect == 0 {
-			r.avoid = w.proxy.name // or each of its connections could keep the row waiting in turn
-		}
-	}
+	urgent := len(mine) > 0 && !w.alone && slices.ContainsFunc(waiting, (*row).isSuspect) // bad rows keep coming
 	for _, g := range mine {
+		g.row.urgent = g.row.urgent || urgent
 		c.blame(w, g)
+	}
+	for _, r := range waiting {
+		r.urgent = r.urgent || urgent && r.isSuspect()
+		r.passOver(w)
 	}
 	c.routeAgain(all)
 	for _, r := range waiting {
@@ -44,8 +45,8 @@ func (c *Core) fall(w *watcher, why string) {
 // blame makes a row suspect. If it was suspect already and alone in w's hand, it is held.
 func (c *Core) blame(w *watcher, g given) {
 	r, name := g.row, w.proxy.name
-	first, again := r.avoid, w.alone && r.suspect != 0
-	r.suspect, r.fellAt, r.avoid = g.Version, c.lastBatch, name
+	first, again := r.avoid, w.alone && r.isSuspect()
+	r.suspect, r.fellAt, r.avoid = g.Change, c.lastBatch, name
 	switch {
 	case !again:
 	case r.hold != nil && r.hold.has(name):
@@ -70,7 +71,7 @@ func (c *Core) probeAll() {
 func (c *Core) takeBack(w *watcher) {
 	for _, g := range slices.Concat(w.asked, w.sent, w.unasked) {
 		if !g.row.done {
-			c.order(Order{Kind: TakeBack, Change: g.Change, Watcher: w.id})
+			c.order(Order{Kind: TakeBack, Change: g.Change, Watchers: []Watcher{w.id}})
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
@@ -21,10 +23,11 @@ type Scope string
 
 // The scopes.
 const (
-	OfWorker  Scope = "worker"
-	OfApp     Scope = "app"     // in all regions
-	OfRegion  Scope = "region"  // of all workers
-	OfMachine Scope = "machine" // no other row: an operator has denied this one
+	OfWorker   Scope = "worker"
+	OfApp      Scope = "app" // in its region
+	Everywhere Scope = "app-everywhere"
+	OfRegion   Scope = "region"  // of all workers
+	OfMachine  Scope = "machine" // no other row
 )
 
 // Hold describes a hold.
@@ -47,6 +50,7 @@ type hold struct {
 	parked  list.List // of *row: those that neither can take now
 
 	retryAt, pause time.Duration
+	fellWith       uint64 // version of row
 	denied         uint64 // version of row that an operator has denied; 0 for none
 }
 
@@ -57,6 +61,8 @@ func (h *hold) covers(r *row) bool {
 	case OfWorker:
 		return r.Region == h.row.Region && r.Worker == h.row.Worker
 	case OfApp:
+		return r.Topic == h.row.Topic
+	case Everywhere:
 		return r.App == h.row.App
 	case OfRegion:
 		return r.Region == h.row.Region
@@ -67,12 +73,7 @@ func (h *hold) covers(r *row) bool {
 func (h *hold) isDenied() bool { return h.denied == h.row.Version }
 
 // isOpen reports whether the row at which the two fell has yet to be survived.
-func (h *hold) isOpen() bool {
-	if r := h.row; r.dormant && !r.done {
-		return h.isDenied() || len(r.topic.watchers) > 0 // then its region is about to say what has become of it
-	}
-	return !h.row.done && !h.row.hasLived()
-}
+func (h *hold) isOpen() bool { return !h.row.done && !h.row.hasLived() }
 
 func (r *row) hasLived() bool { return r.lived.Version == r.Version }
 
@@ -93,24 +94,38 @@ func (c *Core) holdOf(r *row) *hold {
 	return nil
 }
 
-// beginHold holds the worker of a row. A bad deploy or a bad daemon writes bad rows on many
-// workers, and each would cost further proxies; so the third hold covers the app or the region.
-func (c *Core) beginHold(r *row, first, second string) {
-	h := &hold{row: r, scope: OfWorker, proxies: [2]string{first, second}, since: c.now, rows: map[Row]*row{}}
-	ofApp, ofRegion := 0, 0
-	for _, other := range c.holds {
-		if other.scope != OfMachine && other.row.App == r.App {
+// scopeFor returns the scope of a new hold. A bad deploy or a bad daemon writes bad rows on many
+// workers, and each would cost further proxies. One region alone never gets others held.
+func (c *Core) scopeFor(r *row) Scope {
+	ofTopic, ofApp, ofRegion := 0, 0, 0
+	for _, h := range c.holds {
+		if h.scope == OfMachine {
+			continue
+		}
+		if h.row.Topic == r.Topic {
+			ofTopic++
+		}
+		if h.row.App == r.App {
 			ofApp++
 		}
-		if other.scope != OfMachine && other.row.Region == r.Region {
+		if h.row.Region == r.Region {
 			ofRegion++
 		}
 	}
-	if ofApp >= widenAfter {
-		h.scope = OfApp
-	} else if ofRegion >= widenAfter {
-		h.scope = OfRegion
+	switch {
+	case ofApp >= widenAfter && ofApp > ofTopic:
+		return Everywhere
+	case ofTopic >= widenAfter:
+		return OfApp
+	case ofRegion >= widenAfter:
+		return OfRegion
 	}
+	return OfWorker
+}
+
+// beginHold holds a suspect with which a second proxy has fallen.
+func (c *Core) beginHold(r *row, first, second string) {
+	h := &hold{row: r, scope: c.scopeFor(r), proxies: [2]string{first, second}, since: c.now, rows: map[Row]*row{}}
 	c.holds = append(c.holds, h)
 	c.pauseHold(h, r)
 	for _, other := range c.allRows() {
@@ -125,7 +140,21 @@ func (c *Core) beginHold(r *row, first, second string) {
 // pauseHold notes that one of the two has fallen with r alone in hand.
 func (c *Core) pauseHold(h *hold, r *row) {
 	h.row, h.pause = r, min(max(2*h.pause, firstPause), maxPause)
-	h.retryAt = c.after(h.pause)
+	h.retryAt, h.fellWith, r.suspect = c.after(h.pause), r.suspect.Version, r.Change
+}
+
+// rowChanged must be called before the row at which the two fell gets a new version.
+func (c *Core) rowChanged(h *hold, ch Change) {
+	r := h.row
+	if r.suspect = ch; !r.dormant || !proto.Equal(r.Machine, ch.Machine) {
+		h.retryAt = c.now // it may be mended
+		return
+	}
+	for _, version := range []*uint64{&h.fellWith, &h.denied} { // its region has only numbered it anew
+		if *version == r.Version {
+			*version = ch.Version
+		}
+	}
 }
 
 // chooseHeld returns the one of the two that should try a held row now, or nil. The row at
@@ -141,38 +170,40 @@ func (c *Core) chooseHeld(r *row) *watcher {
 // reviewHolds ends the holds that are over, and gives the rows of the others to their proxies.
 func (c *Core) reviewHolds() {
 	for _, h := range slices.Clone(c.holds) {
-		switch {
+		back := c.back(h)
+		watched := func(r *row) bool {
+			return slices.ContainsFunc(back, func(w *watcher) bool { _, ok := w.topics[r.topic]; return ok })
+		}
+		if h.isOpen() && len(back) > 0 && !watched(h.row) {
+			c.narrow(h) // the two cannot try it
+		}
+		switch withdrawn := h.row.Machine == nil && h.row.Version != h.fellWith; {
+		case h.scope == OfMachine && (withdrawn || !h.isOpen()):
+			c.endHold(h)
 		case h.isOpen():
 			if h.row.list == &h.parked {
 				c.route(h.row)
 			}
-		case len(h.rows) == 0:
-			c.endHold(h)
-		case c.isBack(h):
-			if c.retry(&h.parked); !h.hasRowsToTry() {
+		case len(back) > 0:
+			if c.retry(&h.parked); !h.hasRow(func(r *row) bool { return !r.hasLived() && watched(r) }) {
 				c.endHold(h)
 			}
-		case !h.hasUntriedRows():
-			c.endHold(h)
 		}
 	}
 }
 
-// isBack reports whether one of the two has been connected for long enough to have named its apps.
-func (c *Core) isBack(h *hold) bool {
-	return slices.ContainsFunc(c.allWatchers(), func(w *watcher) bool {
-		return w.ready() && h.has(w.proxy.name) && c.isDue(w.joined+watchWithin)
-	})
-}
-
-func (h *hold) hasUntriedRows() bool {
-	return h.hasRow(func(r *row) bool { return !r.hasLived() })
-}
-
-// hasRowsToTry reports whether one of the two watches a row that neither has survived.
-func (h *hold) hasRowsToTry() bool {
-	theirs := func(w *watcher) bool { return w.ready() && h.has(w.proxy.name) }
-	return h.hasRow(func(r *row) bool { return !r.hasLived() && slices.ContainsFunc(r.topic.watchers, theirs) })
+// back returns the connections of the two that work, and have had the time to name their apps.
+func (c *Core) back(h *hold) (out []*watcher) {
+	for _, name := range h.proxies {
+		if p := c.proxies[name]; p != nil {
+			for _, w := range p.watchers {
+				if w.ready() && w.passed != 0 && c.isDue(w.joined+watchWithin) {
+					out = append(out, w)
+				}
+			}
+		}
+	}
+	return out
 }
 
 func (h *hold) hasRow(which func(*row) bool) bool {
@@ -182,6 +213,12 @@ func (h *hold) hasRow(which func(*row) bool) bool {
 		}
 	}
 	return false
+}
+
+// narrow lets all rows of a hold go on, but the one at which its proxies fell.
+func (c *Core) narrow(h *hold) {
+	h.scope = OfMachine
+	c.free(h, func(r *row) bool { return r != h.row })
 }
 
 func (c *Core) endHold(h *hold) {
@@ -234,8 +271,8 @@ func (c *Core) Release(region fleet.Region, worker fleet.Worker, id fleet.Machin
 // until it changes.
 func (c *Core) Deny(region fleet.Region, worker fleet.Worker, id fleet.MachineID) []Hold {
 	return c.resolve(region, worker, id, func(h *hold) {
-		h.scope, h.denied, h.row.lived = OfMachine, h.row.Version, Change{}
-		c.free(h, func(r *row) bool { return r != h.row })
+		h.denied, h.row.lived = h.row.Version, Change{}
+		c.narrow(h)
 		c.route(h.row)
 	})
 }

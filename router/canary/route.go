@@ -13,13 +13,18 @@ func (c *Core) route(r *row) {
 	}
 	if r.hold != nil {
 		c.tell(r, Held)
-	} else if r.suspect != 0 {
+	} else if r.isSuspect() {
 		c.tell(r, Suspect)
 	}
 	if r.holder != nil {
 		return // its next version waits for the answer, which would say nothing of a version that was replaced
 	}
+	if r.reverts && (r.hold != nil || !r.isSuspect()) {
+		c.pass(r, r.Change)
+		return
+	}
 	switch w := c.choose(r); {
+	case r.done:
 	case w != nil:
 		r.moveTo(w.queueFor(r))
 		c.wake(w)
@@ -50,14 +55,30 @@ func (c *Core) choose(r *row) *watcher {
 		if len(t.watchers) == 0 || r.hasHope() {
 			return nil
 		}
-		r.shown = r.Version
-		c.order(Order{Kind: Show, Change: r.Change})
+		if r.reverts {
+			c.pass(r, r.Change)
+			return nil
+		}
+		c.show(r)
 		w = t.first(func(p *proxy) bool { return p.barredUntil == 0 })
 	}
 	if t.inHand > 0 && (t.canary != w || t.parked.Len() > 0) {
 		return nil // a topic has one canary at a time, and the next one waits for its answer
 	}
 	return w
+}
+
+// show sends a row to its present watchers. The order names them, as others may join before
+// the region carries it out.
+func (c *Core) show(r *row) {
+	o := Order{Kind: Show, Change: r.Change}
+	for _, w := range r.topic.watchers {
+		if w.proxy != nil {
+			o.Watchers = append(o.Watchers, w.id)
+		}
+	}
+	r.shown, r.told = r.Version, min(r.told, Suspect)
+	c.order(o)
 }
 
 // first returns the first ready watcher in the order whose proxy may try a row, or nil.
@@ -80,7 +101,7 @@ func (r *row) hasHope() bool {
 
 // queueFor returns the list in which a row waits for w.
 func (w *watcher) queueFor(r *row) *list.List {
-	if r.suspect != 0 && (r.avoid != w.proxy.name || r.hold != nil) {
+	if r.isSuspect() && (r.avoid != w.proxy.name || r.hold != nil) {
 		return &w.suspects
 	}
 	for _, q := range w.queues {

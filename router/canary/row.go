@@ -20,9 +20,10 @@ type topic struct {
 
 // row is a row whose newest version is not survived.
 type row struct {
-	Change // the newest
-	topic  *topic
-	done   bool // it is survived or forgotten; a later change makes a new row
+	Change       // the newest
+	reverts bool // it equals the survived version
+	topic   *topic
+	done    bool // it is survived or forgotten; a later change makes a new row
 
 	// A row is in one list or in one hand at a time.
 	list    *list.List
@@ -30,7 +31,8 @@ type row struct {
 	holder  *watcher
 
 	avoid    string // name of a proxy that fell while the row was with it
-	suspect  uint64 // version that this proxy had in hand; 0 for none
+	suspect  Change // what that proxy had in hand; the zero value for nothing
+	urgent   bool   // a further proxy fell while the suspect waited, so no other row goes before it
 	fellAt   uint64 // number of the router's last batch at that time
 	forgiven bool   // a proxy has said goodbye with the row in hand
 	shown    uint64 // last version that was shown without a trial
@@ -51,20 +53,21 @@ func (c *Core) Note(n Note) {
 		c.topics[n.Topic] = t
 	}
 	switch w := c.watchers[n.Watcher]; {
-	case n.Kind == Changed:
-		c.changed(t, n.Change)
-	case n.Kind == Reverted && t.rows[n.Row] != nil:
-		c.finish(t.rows[n.Row])
+	case n.Kind == Changed || n.Kind == Reverted:
+		c.changed(t, n.Change, n.Kind == Reverted)
 	case n.Kind == Watched && w != nil:
 		if _, ok := w.topics[t]; !ok {
 			t.watchers, w.topics[t] = append(t.watchers, w), struct{}{}
 		}
-		c.retry(&t.parked)
+		if w.proxy != nil || len(t.watchers) == 1 { // for others that do not answer, the rows are shown already
+			c.retry(&t.parked)
+		}
 	case n.Kind == Unwatched && w != nil:
 		t.remove(w)
-		delete(w.topics, t)
-		c.abandon(w, t)
-		c.retry(&t.parked)
+		if delete(w.topics, t); w.proxy != nil {
+			c.abandon(w, t)
+			c.retry(&t.parked)
+		}
 	case n.Kind == Listed:
 		for _, r := range sortedRows(t.rows, func(r *row) bool { return r.dormant }) {
 			c.finish(r)
@@ -78,34 +81,38 @@ func (c *Core) Note(n Note) {
 	}
 }
 
-func (c *Core) changed(t *topic, ch Change) {
+func (c *Core) changed(t *topic, ch Change, reverts bool) {
 	r := t.rows[ch.Row]
 	if r == nil {
 		r = &row{topic: t}
 		t.rows[ch.Row] = r
 	}
-	if r.dormant {
-		r.moveTo(nil)
+	if h := r.hold; h != nil && h.row == r {
+		c.rowChanged(h, ch)
 	}
-	if r.Change, r.dormant = ch, false; c.off {
+	if r.dormant { // its region has forgotten the version that was suspect
+		r.moveTo(nil)
+		r.dormant, r.suspect = false, ch
+	}
+	if r.Change, r.reverts = ch, reverts; c.off {
 		c.pass(r, ch)
 		return
 	}
 	if r.hold == nil {
 		r.setHold(c.holdOf(r))
-	} else if r.hold.row == r {
-		r.hold.retryAt = c.now // it may be mended
 	}
-	if r.list == nil || r.list == &t.parked || r.hold != nil { // otherwise it keeps its place in a queue
+	if r.list == nil || r.list == &t.parked || r.hold != nil || reverts { // otherwise it keeps its place in a queue
 		c.route(r)
 	}
 }
+
+func (r *row) isSuspect() bool { return r.suspect.Version != 0 }
 
 // dropped forgets the rows of a topic. Suspects stay for a while: the proxy that fell may
 // have been the only watcher.
 func (c *Core) dropped(t *topic) {
 	for _, r := range sortedRows(t.rows, func(r *row) bool { return !r.dormant }) {
-		if r.suspect == 0 {
+		if !r.isSuspect() {
 			c.finish(r)
 			continue
 		}

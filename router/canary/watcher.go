@@ -20,7 +20,7 @@ const (
 // proxy is what all connections of one certificate share.
 type proxy struct {
 	name        string
-	connections int
+	watchers    []*watcher
 	leftAt      time.Duration // when the last connection ended
 	pace        time.Duration // usual time of its answers; 0 before the first
 	fasterAt    time.Duration // when pace may fall again
@@ -75,7 +75,7 @@ func (c *Core) Join(h Hello) Watcher {
 	c.watchers[w.id] = w
 	if h.Name != "" {
 		w.proxy = c.proxy(h.Name)
-		w.proxy.connections++
+		w.proxy.watchers = append(w.proxy.watchers, w)
 		c.sendProbe(w)
 	}
 	return w.id
@@ -102,7 +102,7 @@ func (c *Core) Leave(id Watcher, goodbye bool) {
 	if w.proxy == nil {
 		return
 	}
-	w.proxy.connections--
+	w.proxy.watchers = slices.DeleteFunc(w.proxy.watchers, func(o *watcher) bool { return o == w })
 	w.proxy.leftAt = c.now
 	if goodbye {
 		c.forgive(w)
@@ -115,8 +115,8 @@ func (c *Core) Leave(id Watcher, goodbye bool) {
 func (w *watcher) ready() bool { return w.proxy != nil && !w.late && w.failure == "" }
 
 // rank is w's place in the order: the quickest is first. Nobody counts as quicker than a
-// hundredth of its patience, because a proxy that reloads answers an empty batch at once. Without
-// a check it is a sixth: such an answer is quick, and says little.
+// hundredth of its patience, because a proxy that reloads answers an empty batch at once. A
+// proxy without a check counts as no quicker than a sixth of it: its answers say little.
 func (w *watcher) rank() time.Duration {
 	least := w.patience / 6
 	if w.checks {
@@ -191,7 +191,7 @@ func (c *Core) forgetProxies() {
 		if p.barredUntil != 0 && c.isDue(p.barredUntil) {
 			p.barredUntil, freed = 0, true
 		}
-		if p.connections == 0 && p.barredUntil == 0 && c.isDue(p.leftAt+remember) {
+		if len(p.watchers) == 0 && p.barredUntil == 0 && c.isDue(p.leftAt+remember) {
 			delete(c.proxies, name)
 		}
 	}
@@ -232,7 +232,7 @@ func (c *Core) Proxies() (out []Proxy) {
 		for _, w := range all {
 			if p := w.proxy; !seen[p] && ready == (w.state() == Ready) {
 				seen[p] = true
-				out = append(out, Proxy{Name: p.name, State: w.state(), Connections: p.connections, Pace: p.pace, Patience: w.patience, Checks: w.checks, Failure: w.failure})
+				out = append(out, Proxy{Name: p.name, State: w.state(), Connections: len(p.watchers), Pace: p.pace, Patience: w.patience, Checks: w.checks, Failure: w.failure})
 			}
 		}
 	}

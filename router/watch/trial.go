@@ -1,6 +1,8 @@
 package watch
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -101,15 +103,11 @@ func (r *Region) change(it *interest, k Key, m *regionv1.Machine, ended bool) {
 	}
 	kind := canary.Changed
 	if same(t.survived.machine, m) {
-		kind, newest.machine = canary.Reverted, t.survived.machine
+		kind, newest.machine = canary.Reverted, t.survived.machine // subscribers that have it get nothing
 	}
 	it.store(k, newest.machine)
-	r.amend(it, k, t, func() {
-		if t.newest = newest; kind == canary.Reverted {
-			r.pass(it, k, t, newest)
-		}
-	})
-	r.notes = append(r.notes, canary.Note{Kind: kind, Change: canary.Change{Row: r.row(it, k), Version: newest.number, Machine: m, Ended: ended}})
+	r.amend(it, k, t, func() { t.newest = newest })
+	r.notes = append(r.notes, canary.Note{Kind: kind, Change: canary.Change{Row: r.row(it, k), Version: newest.number, Machine: newest.machine, Ended: ended}})
 }
 
 func same(a, b *regionv1.Machine) bool { return a == b || a != nil && b != nil && proto.Equal(a, b) }
@@ -163,9 +161,9 @@ func (r *Region) Obey(orders []canary.Order) {
 			case canary.Pass:
 				r.pass(it, k, t, versionOf(o.Change))
 			case canary.Show:
-				r.show(it, k, t, versionOf(o.Change))
+				r.show(it, k, t, versionOf(o.Change), o.Watchers)
 			case canary.TakeBack:
-				if v := it.views[o.Watcher]; v != nil {
+				if v := it.views[o.Watchers[0]]; v != nil {
 					v.takeBack(k, t)
 				}
 			case canary.Suspect:
@@ -200,13 +198,13 @@ func (r *Region) pass(it *interest, k Key, t *trial, v version) {
 	}
 }
 
-// show gives a version to the present subscribers, and to later ones that do not answer.
-func (r *Region) show(it *interest, k Key, t *trial, v version) {
-	t.shown = v
+// show gives a version to all Silent subscribers, and to some Answering ones.
+func (r *Region) show(it *interest, k Key, t *trial, v version, answering []Subscriber) {
+	t.shown, t.held = v, false
 	for _, sub := range it.subscribers {
-		if r.outboxes[sub].role == Answering {
+		if slices.Contains(answering, sub) {
 			it.view(sub).lead(k, v)
-		} else if view := it.views[sub]; view != nil {
+		} else if view := it.views[sub]; view != nil && r.outboxes[sub].role == Silent {
 			view.catchUp(k, v.number)
 		}
 	}
@@ -233,8 +231,8 @@ func (r *Region) Try(sub Subscriber, changes []canary.Change) (events []Event) {
 			continue
 		}
 		had := r.seenBy(it, k, t, sub)
-		if had.number > ch.Version {
-			continue
+		if had.number > ch.Version { // its answer must be about this version
+			delete(it.view(sub).ahead, k)
 		}
 		it.view(sub).lead(k, versionOf(ch))
 		r.releaseList(it, sub)

@@ -43,7 +43,10 @@ func (h hold) path() string { return nodePath(h.Region, h.Worker) }
 
 // subject names what is held, for example "app web".
 func (h hold) subject() string {
-	name := map[string]string{"machine": h.Machine, "worker": h.path(), "app": h.App, "region": h.Region}[h.Scope]
+	if h.Scope == "app-everywhere" {
+		return "app " + h.App + " in all regions"
+	}
+	name := map[string]string{"machine": h.Machine, "worker": h.path(), "app": h.App + " in region " + h.Region, "region": h.Region}[h.Scope]
 	return strings.TrimSpace(h.Scope + " " + name)
 }
 

@@ -165,7 +165,7 @@ var histories = map[string]func(*testing.T){
 		h.after(600 * ms).wantEverywhere(x)
 		h.wantHolds()
 	},
-	"a row is in a hand once": func(t *testing.T) {
+	"a later version waits for the answer": func(t *testing.T) {
 		h := begin(t, 5, fails)
 		for _, p := range h.proxies {
 			p.checkTime = 50 * ms
@@ -173,8 +173,8 @@ var histories = map[string]func(*testing.T){
 		h.write(x, true)
 		bad := h.newest[x]
 		h.after(20*ms).write(x, false) // it would hide the bad version from p1's check
-		for range 200 {
-			h.after(ms).want("proxies with the bad version", h.names(func(p *proxy) bool { return p.name != "p1" && p.has[x] == bad }), []string(nil))
+		for range 400 {
+			h.after(ms).want("proxies with the bad version", h.names(func(p *proxy) bool { return p.name > "p2" && p.has[x] == bad }), []string(nil))
 		}
 	},
 	"an app has one canary at a time": func(t *testing.T) {
@@ -250,12 +250,85 @@ var histories = map[string]func(*testing.T){
 		h.after(10 * time.Minute)
 		h.want("fewer than 12 tries", h.reached["one of the two tries a held row"] < 12, true)
 	},
-	"a bad new machine that is withdrawn ends its hold": func(t *testing.T) {
-		h := begin(t, 3, hangs)
-		h.write(x, true)
-		h.after(time.Second).wantHolds("worker x [p1 p2]")
+	"a machine that comes and goes costs two proxies": func(t *testing.T) {
+		for _, lives := range []time.Duration{100 * ms, 2 * time.Second} {
+			h := begin(t, 6, hangs)
+			for i := range 6 {
+				row := rowOf(0, "w1", "a", fmt.Sprint("m", i))
+				h.write(row, true)
+				h.after(lives).set(row, nil)
+				h.after(time.Second)
+			}
+			h.wantLost("p1", "p2")
+			h.p(2).restart(false, 0)
+			h.after(2 * time.Second).wantHolds()
+		}
+	},
+	"a row that the two do not watch is held alone": func(t *testing.T) {
+		h := held(t, crashes)
+		later := rowOf(0, "w1", "b", "later")
+		h.write(later, false)
+		h.p(1).apps = []string{"b"}
+		h.p(1).start()
+		h.after(2 * time.Second).wantHolds("machine x [p1 p2]")
+		h.wantEverywhere(later)
 		h.set(x, nil)
-		h.after(50 * ms).wantHolds()
+		h.after(time.Second).wantHolds()
+		h.wantEverywhere(x)
+	},
+	"a hold outlives the watchers of its row": func(t *testing.T) {
+		h := begin(t, 2, crashes)
+		h.write(x, true)
+		h.after(time.Second).p(1).restarts = time.Second
+		h.p(1).start()
+		h.after(10 * time.Minute)
+		tries := h.reached["one of the two tries a held row"]
+		h.want("fewer than 12 tries", tries < 12, true)
+		h.router().do(func(c *canary.Core) { c.Deny("r0", "w1", "") })
+		h.p(1).restart(false, time.Second)
+		h.after(10*time.Minute).want("tries", h.reached["one of the two tries a held row"], tries)
+	},
+	"a watcher that does not answer is whole again after a hold": func(t *testing.T) {
+		h := held(t, fails)
+		old := h.add(&proxy{name: "old", kind: observes, apps: []string{"z"}, delay: ms})
+		m := rowOf(0, "w1", "z", "m")
+		h.after(time.Second).write(m, false)
+		h.after(time.Second).write(x, false)
+		h.after(time.Minute).wantHolds()
+		h.want("m at old", old.has[m].String(), h.newest[m].String())
+		h.want("z is complete", old.complete["z"], true)
+	},
+	"a bad deploy that goes on holds the app": func(t *testing.T) {
+		for _, goodOnes := range []int{0, 3} {
+			h := begin(t, 20, hangs)
+			for i := range 400 {
+				h.After(time.Duration(i)*5*ms, nil, func() { h.write(rowOf(i%2, fmt.Sprint("w", i), "a", fmt.Sprint("m", i)), i%(goodOnes+1) == goodOnes) })
+			}
+			lost := h.after(10 * time.Second).names((*proxy).isLost)
+			h.want(fmt.Sprint("at most nine are lost: ", lost), len(lost) <= 9, true)
+		}
+	},
+	"one region does not get an app held in others": func(t *testing.T) {
+		h := begin(t, 10, hangs)
+		for i := range 5 {
+			h.write(rowOf(0, fmt.Sprint("w", i), "a", fmt.Sprint("m", i)), true)
+		}
+		elsewhere, beside := rowOf(1, "well", "a", "elsewhere"), rowOf(0, "well", "b", "beside")
+		h.after(5*time.Second).write(elsewhere, false)
+		h.write(beside, false)
+		h.after(200 * ms).wantEverywhere(elsewhere)
+		h.wantEverywhere(beside)
+	},
+	"a proxy cannot keep a row waiting by removing its app": func(t *testing.T) {
+		h := begin(t, 1, hangs)
+		for i := range 2 {
+			liar := h.add(&proxy{name: fmt.Sprint("liar", i), cert: "liar", kind: saysYes, apps: []string{"a"}, delay: ms / 10, checkTime: ms})
+			for n := range 2000 {
+				h.After(time.Minute+time.Duration(n)*ms/2+time.Duration(i)*ms/4, nil, func() { liar.toggle("a"); liar.toggle("a") })
+			}
+		}
+		h.after(time.Minute+10*ms).write(x, false)
+		h.after(50*ms).want("x at p1", h.p(1).has[x].String(), h.newest[x].String())
 	},
 	"a row that reached nobody is not survived": func(t *testing.T) {
 		h := begin(t, 0, hangs)

@@ -55,6 +55,8 @@ func covers(h canary.Hold, row canary.Row) bool {
 	case canary.OfWorker:
 		return h.Region == row.Region && h.Worker == row.Worker
 	case canary.OfApp:
+		return h.Topic == row.Topic
+	case canary.Everywhere:
 		return h.App == row.App
 	case canary.OfRegion:
 		return h.Region == row.Region
@@ -112,7 +114,7 @@ func (l *routerLife) checkOrders(orders []canary.Order) []canary.Order {
 				continue
 			}
 			exposed = append(exposed, p.name)
-			answersWell := !c.failed && w.Now() > c.troubledAt+time.Second && (c.askedAt == 0 || w.Now() < c.askedAt+p.within())
+			answersWell := p.conn == c && !c.failed && w.Now() > c.troubledAt+time.Second && (c.askedAt == 0 || w.Now() < c.askedAt+p.within())
 			if answersWell && !p.hung && !p.isHurt() && l.stateOf(p) != canary.Barred && !slices.Contains(able, p.certificate()) {
 				able = append(able, p.certificate())
 			}

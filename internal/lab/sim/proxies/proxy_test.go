@@ -43,19 +43,20 @@ type proxy struct {
 	home      int           // the router that it tries first
 	restarts  time.Duration // a supervisor starts it so long after a crash; 0 for never
 
-	file   []byte
-	life   *kernel.Life // nil while it is down
-	core   *core.Core
-	conn   *conn
-	router int // the next one that it tries
-	hung   bool
-	has    map[canary.Row]*value
+	file     []byte
+	life     *kernel.Life // nil while it is down
+	core     *core.Core
+	conn     *conn
+	router   int // the next one that it tries
+	hung     bool
+	has      map[canary.Row]*value
+	complete map[string]bool
 	// Of the present connection.
 	tried map[canary.Row]bool // rows that it got on trial
 }
 
 func (w *world) add(p *proxy) *proxy {
-	p.world = w
+	p.world, p.complete = w, map[string]bool{}
 	w.proxies = append(w.proxies, p)
 	w.liars = w.liars || p.kind == saysYes
 	p.start()
@@ -206,7 +207,7 @@ func (p *proxy) receive(msgs []*routerv1.WatchResponse) {
 
 // check answers the batch that is asked for, if there is one.
 func (p *proxy) check(c *conn) {
-	if p.kind == stalls && p.core.OnTrial() {
+	if p.kind == stalls && len(c.asked) > 0 {
 		return
 	}
 	batch, asked := p.core.BeginCheck()
@@ -248,6 +249,7 @@ func (p *proxy) install(from *conn) {
 				v := p.world.values[e.Addresses[0]]
 				p.has[v.row] = v
 			}
+			p.complete[name] = app.Complete
 			p.checkComplete(name, app)
 		}
 	}

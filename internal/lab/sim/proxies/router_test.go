@@ -129,18 +129,26 @@ func (l *routerLife) flush() {
 	if w.mutant == trustsFirstList {
 		l.core.SetOff(w.Now() < l.started+2*time.Second)
 	}
+	orders := map[fleet.Region][]canary.Order{}
+	collect := func() {
+		for _, name := range l.core.TakeOrdered() {
+			orders[name] = append(orders[name], l.checkOrders(l.core.Orders(name))...)
+		}
+	}
+	collect()
 	for _, region := range w.regions {
 		for _, n := range l.regions[region.name].TakeNotes() {
 			if l.core.Note(n); n.Kind == canary.Watched || n.Kind == canary.Unwatched {
 				l.conns[n.Watcher].topics[n.Topic] = n.Kind == canary.Watched
 			}
+			collect()
 		}
 	}
 	for _, e := range l.core.TakeEvents() {
 		l.checkEvent(e)
 	}
-	for _, name := range l.core.TakeOrdered() {
-		l.regions[name].Obey(l.checkOrders(l.core.Orders(name)))
+	for _, region := range w.regions {
+		l.regions[region.name].Obey(orders[region.name])
 	}
 	for _, region := range w.regions {
 		core := l.regions[region.name]

@@ -2625,7 +2625,7 @@ type Hold struct {
 	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`
 	Machine       string                 `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"`
 	App           string                 `protobuf:"bytes,4,opt,name=app,proto3" json:"app,omitempty"`
-	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`     // what is held: the rows of the worker, of the app, of the region, or this machine alone
+	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`     // what is held: machine, worker, app (in this region), app-everywhere or region
 	Proxies       []string               `protobuf:"bytes,6,rep,name=proxies,proto3" json:"proxies,omitempty"` // the two
 	Rows          uint64                 `protobuf:"varint,7,opt,name=rows,proto3" json:"rows,omitempty"`      // that wait
 	SinceUnixMs   int64                  `protobuf:"varint,8,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
