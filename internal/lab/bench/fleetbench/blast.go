@@ -46,7 +46,7 @@ func blast(ctx context.Context, r *bench.Run) error {
 	var g errgroup.Group
 	for i, fault := range faults {
 		g.Go(func() (err error) {
-			results[i], err = compare(ctx, binary, fault, "--duration", "8s")
+			results[i], err = compare(ctx, binary, fault, "--duration", "4s")
 			return err
 		})
 	}

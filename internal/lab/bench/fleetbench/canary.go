@@ -16,12 +16,12 @@ import (
 
 const (
 	canaryBlocks  = 10
-	canaryUpdates = 40                   // in a block
+	canaryUpdates = 25                   // in a block
 	canaryPause   = 5 * time.Millisecond // between two of them
 
 	busyWrites = 100 // a second
 	busyWrite  = 10  // machines in each write
-	busyFor    = 3 * time.Second
+	busyFor    = 2 * time.Second
 )
 
 // canary compares two fleets that differ only in their router: one has canaries, and one has
