@@ -22,7 +22,8 @@ type hand struct {
 	askedAt time.Duration
 	asked   []given // the rows of that batch
 	sent    []given // rows of the next batch, which it has got already
-	alone   bool    // the last batch is one suspect row
+	alone   bool    // the last batch has nothing but suspects: one, or those of its own lateness
+	again   bool    // sent has the rows for which it was late
 	passed  uint64  // the last batch that it has survived
 }
 
@@ -67,6 +68,8 @@ func (c *Core) Take(id Watcher) (b Batch) {
 	before, alone := len(w.sent), false
 	switch {
 	case !w.ready() || w.batch != 0 && w.alone:
+	case w.again:
+		alone = true
 	case w.suspects.Len() == 0:
 		c.fill(w)
 	case w.batch == 0 && len(w.sent) == 0:
@@ -199,12 +202,16 @@ func (c *Core) Answer(id Watcher, batch uint64, failure string) {
 	if w == nil || batch == 0 || batch != w.batch {
 		return
 	}
-	hadHope, wasReady, failedBefore := w.hopeUntil != 0, w.ready(), w.failure != ""
+	hadHope, wasLate, failedBefore := w.hopeUntil != 0, w.late, w.failure != ""
 	w.batch, w.deadline, w.late, w.hopeUntil, w.failure = 0, 0, false, 0, failure
 	c.measure(w.proxy, c.now-w.askedAt)
 	if w.probeAt = c.after(probeEvery); failure == "" {
 		w.passed = batch
 		c.survived(w)
+		if wasLate { // it can clear its other suspects at once
+			w.sent, w.unasked = slices.DeleteFunc(w.unasked, func(g given) bool { return g.row.done }), nil
+			w.again = len(w.sent) > 0
+		}
 	} else {
 		if !failedBefore {
 			w.probeAt, w.hopeUntil = c.after(recoverTime), c.after(2*recoverTime)
@@ -213,7 +220,7 @@ func (c *Core) Answer(id Watcher, batch uint64, failure string) {
 		c.fall(w, "its check failed: "+failure)
 		w.asked, w.unasked, w.probe = nil, nil, false
 	}
-	if hadHope || w.ready() && !wasReady {
+	if hadHope || w.ready() && (wasLate || failedBefore) {
 		c.retryTopicsOf(w)
 	}
 	c.reviewHolds()
@@ -280,7 +287,10 @@ func (c *Core) giveUp(w *watcher, which func(given) bool) {
 		rows = append(rows, g)
 		return true
 	}
-	w.asked, w.sent = slices.DeleteFunc(w.asked, taken), slices.DeleteFunc(w.sent, taken)
+	for _, of := range []*[]given{&w.asked, &w.sent, &w.unasked} {
+		*of = slices.DeleteFunc(*of, taken)
+	}
+	w.again = w.again && len(w.sent) > 0
 	w.letGo(rows)
 	c.routeAgain(rows)
 }

@@ -15,7 +15,7 @@ func (c *Core) fall(w *watcher, why string) {
 	w.letGo(w.asked)
 	w.letGo(w.sent)
 	w.unasked = slices.DeleteFunc(append(w.unasked, w.sent...), func(g given) bool { return g.row.done })
-	w.unasked, w.sent = w.unasked[max(0, len(w.unasked)-maxHand):], nil
+	w.unasked, w.sent, w.again = w.unasked[max(0, len(w.unasked)-maxHand):], nil, false
 	waiting := takeAll(&w.suspects)
 	for _, q := range w.queues {
 		waiting = append(waiting, takeAll(&q.rows)...)

@@ -104,6 +104,9 @@ func (c *Core) changed(t *topic, ch Change, reverts bool) {
 	if r.list == nil || r.list == &t.parked || r.hold != nil || reverts { // otherwise it keeps its place in a queue
 		c.route(r)
 	}
+	if r.holder != nil && r.hold == nil && !r.done {
+		r.moveTo(&t.parked) // later changes wait behind it: one may end the machine that this one replaces
+	}
 }
 
 func (r *row) isSuspect() bool { return r.suspect.Version != 0 }

@@ -41,7 +41,7 @@ type watcher struct {
 	queues   []*regionQueue // ordinary rows that wait for it
 	suspects list.List      // of *row: those that it gets alone
 	hand
-	unasked []given // rows that were in sent when it fell; a failure takes them back too
+	unasked []given // rows that were in sent when it became late; its next batch has them, or a failure takes them back
 
 	woken     bool          // it is told to call Take
 	deadline  time.Duration // for that call, or for its answer; 0 for none

@@ -41,7 +41,7 @@ type subject struct {
 
 // edgeCost runs a bare catalog, which is the example proxy, and three edges side by side.
 func edgeCost(ctx context.Context, r *bench.Run) (err error) {
-	f, err := start(ctx, r, lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 1, Globals: 1, Routers: 1})
+	f, err := start(ctx, r, real.Config{Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 1, Globals: 1, Routers: 1}, NoCanary: true}) // or one of the compared catalogs would run ahead of the others
 	if err != nil {
 		return err
 	}

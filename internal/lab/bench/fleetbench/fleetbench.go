@@ -10,7 +10,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
@@ -65,11 +64,9 @@ func open(ctx context.Context, r *bench.Run, cfg real.Config) (p processes, err 
 	return p, nil
 }
 
-// start opens a fleet and starts all its nodes. Its routers have no canaries. With them one of a
-// bench's watchers would run ahead, and the figures of the others would include its answer. The
-// bench canary measures what they add.
-func start(ctx context.Context, r *bench.Run, spec lab.Spec) (processes, error) {
-	f, err := open(ctx, r, real.Config{Spec: spec, NoCanary: true})
+// start opens a fleet and starts all its nodes.
+func start(ctx context.Context, r *bench.Run, cfg real.Config) (processes, error) {
+	f, err := open(ctx, r, cfg)
 	if err != nil {
 		return f, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench/enginebench"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -43,7 +44,7 @@ func stored(ctx context.Context, r *bench.Run, regions, apps, machines int) (flo
 	for i := range regions {
 		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
 	}
-	f, err := start(ctx, r, spec)
+	f, err := start(ctx, r, real.Config{Spec: spec})
 	if err != nil {
 		return 0, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
@@ -16,7 +17,7 @@ import (
 var tiers = [...]string{"worker", "region", "router", "edge"}
 
 func path(ctx context.Context, r *bench.Run) (err error) {
-	f, err := start(ctx, r, lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 3, Globals: 1, Routers: 1})
+	f, err := start(ctx, r, real.Config{Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 3, Globals: 1, Routers: 1}})
 	if err != nil {
 		return err
 	}
@@ -36,7 +37,7 @@ func path(ctx context.Context, r *bench.Run) (err error) {
 	if err != nil {
 		return err
 	}
-	hello := &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: &routerv1.WatchHello{Client: "bench"}}}
+	hello := &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: &routerv1.WatchHello{Client: "bench", Newest: true}}}
 	app := &routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: appName(0)}}
 	if err := errors.Join(stream.Send(hello), stream.Send(app)); err != nil {
 		return err

@@ -47,7 +47,7 @@ const (
 )
 
 func proxies(ctx context.Context, r *bench.Run) (err error) {
-	f, err := start(ctx, r, lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 3, Globals: 1, Routers: 1})
+	f, err := start(ctx, r, real.Config{Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 3, Globals: 1, Routers: 1}, NoCanary: true}) // or one of the compared catalogs would run ahead of the others
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -27,7 +28,7 @@ func router(ctx context.Context, r *bench.Run) (err error) {
 	for i := range manyRegions {
 		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
 	}
-	f, err := start(ctx, r, spec)
+	f, err := start(ctx, r, real.Config{Spec: spec})
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 const (
@@ -16,7 +17,7 @@ const (
 )
 
 func watch(ctx context.Context, r *bench.Run) (err error) {
-	f, err := start(ctx, r, lab.Spec{Regions: []fleet.Region{"few", "many"}, Workers: 1, Globals: 1, Routers: 1})
+	f, err := start(ctx, r, real.Config{Spec: lab.Spec{Regions: []fleet.Region{"few", "many"}, Workers: 1, Globals: 1, Routers: 1}})
 	if err != nil {
 		return err
 	}

@@ -177,6 +177,25 @@ var histories = map[string]func(*testing.T){
 			h.after(ms).want("proxies with the bad version", h.names(func(p *proxy) bool { return p.name > "p2" && p.has[x] == bad }), []string(nil))
 		}
 	},
+	"a machine that moves is always somewhere": func(t *testing.T) {
+		h := begin(t, 3, hangs)
+		h.write(x, false)
+		h.after(time.Second).write(y, false) // it starts at the next worker
+		h.after(ms).write(y, false)          // it serves there
+		h.set(x, nil)
+		for range 200 {
+			h.after(ms/10).want("proxies with neither", h.names(func(p *proxy) bool { return p.has[x] == nil && p.has[y] != h.newest[y] }), []string(nil))
+		}
+	},
+	"a proxy that was late clears its suspects at once": func(t *testing.T) {
+		h := begin(t, 2, hangs)
+		h.p(1).checkTime, h.p(2).checkTime = 300*ms, 100*ms
+		for i := range 100 {
+			h.write(rowOf(0, "w1", "a", fmt.Sprint("m", i)), false)
+			h.after(ms)
+		}
+		h.after(time.Second).wantEverywhere(rowOf(0, "w1", "a", "m99"))
+	},
 	"an app has one canary at a time": func(t *testing.T) {
 		h := begin(t, 4, hangs)
 		h.write(x, true)
@@ -299,7 +318,7 @@ var histories = map[string]func(*testing.T){
 		h.want("z is complete", old.complete["z"], true)
 	},
 	"a bad deploy that goes on holds the app": func(t *testing.T) {
-		for _, goodOnes := range []int{0, 3} {
+		for _, goodOnes := range []int{0, 3, 12} {
 			h := begin(t, 20, hangs)
 			for i := range 400 {
 				h.After(time.Duration(i)*5*ms, nil, func() { h.write(rowOf(i%2, fmt.Sprint("w", i), "a", fmt.Sprint("m", i)), i%(goodOnes+1) == goodOnes) })

@@ -25,7 +25,7 @@ const (
 	observes  kind = "observes"      // it does not answer, and nothing hurts it
 	inspects  kind = "inspects"      // it asks for the newest rows, and nothing hurts it
 	saysYes   kind = "says yes"      // a liar: it survives everything
-	stalls    kind = "stalls"        // a liar: it answers only empty batches
+	stalls    kind = "stalls"        // a liar: it answers only empty batches, and never for a bad row
 	reloads   kind = "never reloads" // its check always fails
 )
 
@@ -207,7 +207,7 @@ func (p *proxy) receive(msgs []*routerv1.WatchResponse) {
 
 // check answers the batch that is asked for, if there is one.
 func (p *proxy) check(c *conn) {
-	if p.kind == stalls && len(c.asked) > 0 {
+	if p.kind == stalls && (len(c.asked) > 0 || p.hasBadRow()) {
 		return
 	}
 	batch, asked := p.core.BeginCheck()
@@ -231,8 +231,10 @@ func (p *proxy) isHonest() bool {
 	return p.kind == hangs || p.kind == crashes || p.kind == fails || p.kind == shutsDown
 }
 
-func (p *proxy) isHurt() bool {
-	return p.isHonest() && slices.ContainsFunc(slices.Collect(maps.Values(p.has)), func(v *value) bool { return v.spell != nil })
+func (p *proxy) isHurt() bool { return p.isHonest() && p.hasBadRow() }
+
+func (p *proxy) hasBadRow() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(p.has)), func(v *value) bool { return v.spell != nil })
 }
 
 // install takes the core's changes, which came from a connection or from the file.
