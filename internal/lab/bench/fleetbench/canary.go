@@ -60,12 +60,14 @@ func compareLatency(ctx context.Context, r *bench.Run, sides [2]*audience) error
 	for i := range figures {
 		figures[i].least = [2]float64{math.Inf(1), math.Inf(1)}
 	}
+	var all [2][]float64
 	for range canaryBlocks {
 		for side, a := range sides {
 			ms, err := a.oneByOne(ctx)
 			if err != nil {
 				return err
 			}
+			all[side] = append(all[side], ms...)
 			for i, f := range figures {
 				figures[i].least[side] = min(f.least[side], bench.Quantile(ms, f.quantile))
 			}
@@ -74,7 +76,8 @@ func compareLatency(ctx context.Context, r *bench.Run, sides [2]*audience) error
 	for _, f := range figures {
 		with, without := f.least[0], f.least[1]
 		r.Count(fmt.Sprintf("to the last of %d edges, added by canaries: %s", audienceEdges, f.name), max(0, with-without), "ms", bench.AtMost(max(1, without/10)))
-		r.Note("from the write to the last edge, %s: %.2f ms with canaries, %.2f ms without", f.name, with, without)
+		r.Note("from the write to the last edge, %s with canaries and without: %.2f and %.2f ms in the quietest %d updates, %.2f and %.2f ms in all %d",
+			f.name, with, without, canaryUpdates, bench.Quantile(all[0], f.quantile), bench.Quantile(all[1], f.quantile), len(all[0]))
 	}
 	return nil
 }
