@@ -174,11 +174,13 @@ func (c *Core) reviewHolds() {
 		watched := func(r *row) bool {
 			return slices.ContainsFunc(back, func(w *watcher) bool { _, ok := w.topics[r.topic]; return ok })
 		}
-		if h.isOpen() && len(back) > 0 && !watched(h.row) {
+		unwatched := h.isOpen() && len(back) > 0 && !watched(h.row)
+		if unwatched {
 			c.narrow(h) // the two cannot try it
 		}
-		switch withdrawn := h.row.Machine == nil && h.row.Version != h.fellWith; {
-		case h.scope == OfMachine && (withdrawn || !h.isOpen()):
+		gone := h.row.Machine == nil && !h.isDenied() && (unwatched || h.row.Version != h.fellWith) // the two live without it
+		switch {
+		case h.scope == OfMachine && (gone || !h.isOpen()):
 			c.endHold(h)
 		case h.isOpen():
 			if h.row.list == &h.parked {
@@ -244,10 +246,13 @@ func (h *hold) describe() Hold {
 	return Hold{Row: h.row.Row, Scope: h.scope, Proxies: h.proxies, Rows: len(h.rows), Since: h.since, Denied: h.isDenied()}
 }
 
-// Holds returns the holds, the oldest first.
+// Holds returns the holds, the oldest first. It leaves out those of one row that nobody
+// watches: they keep nothing from anybody, and the machine may be gone.
 func (c *Core) Holds() (out []Hold) {
 	for _, h := range c.holds {
-		out = append(out, h.describe())
+		if h.scope != OfMachine || !h.row.dormant {
+			out = append(out, h.describe())
+		}
 	}
 	return out
 }

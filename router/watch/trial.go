@@ -24,7 +24,7 @@ type version struct {
 	number  uint64
 	machine *regionv1.Machine // nil if it is gone
 	ended   bool
-	cached  bool // it is from the last known machines, and may be hours old
+	cached  bool // it is from the last known machines: it may be hours old, and no subscriber gets it
 	own     bool // the subscriber has brought it from an earlier stream
 }
 
@@ -213,7 +213,11 @@ func (r *Region) show(it *interest, k Key, t *trial, v version, answering []Subs
 // hold ends every wait for a machine that is held.
 func (r *Region) hold(it *interest, k Key, t *trial) {
 	t.suspect, t.held = true, true
-	t.survived.cached, t.shown.cached = false, false // there is nothing better
+	for _, v := range []*version{&t.survived, &t.shown} {
+		if v.cached { // its machine may have ended long ago: subscribers keep what they have instead
+			v.machine, v.cached = nil, false
+		}
+	}
 	for _, sub := range it.subscribers {
 		if v := it.views[sub]; v != nil {
 			v.giveUp(k, r.baseOf(t, sub))

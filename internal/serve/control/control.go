@@ -33,7 +33,7 @@ type Switches struct {
 	ServeLastGood bool     `toml:"serve_last_good" doc:"keep the directory as it is, and take nothing from global nodes"`
 	DenyNode      []string `toml:"deny_node" doc:"names of nodes that are not talked to"`
 	DenyApp       []string `toml:"deny_app" doc:"names of apps of which nothing is answered; watchers keep what they have"`
-	NoCanary      bool     `toml:"no_canary" doc:"send each change to all proxies at once, held ones too"`
+	NoCanary      bool     `toml:"no_canary" doc:"send each change to all proxies at once, held and denied ones too"`
 }
 
 // The keys of Switches that nodes and routers support.

@@ -295,6 +295,33 @@ var histories = map[string]func(*testing.T){
 		h.after(time.Second).wantHolds()
 		h.wantEverywhere(x)
 	},
+	"a hold does not bring back a machine that has ended": func(t *testing.T) {
+		h := begin(t, 5, hangs)
+		old := rowOf(0, "w1", "a", "old")
+		h.write(old, false)
+		for _, p := range h.after(time.Second).proxies { // the router remembers the app as it was
+			p.toggle("a")
+		}
+		h.after(time.Second).write(x, true)
+		h.set(old, nil)
+		for _, p := range h.proxies {
+			p.toggle("a")
+		}
+		h.after(time.Minute).wantHolds("worker x [p1 p2]")
+		h.wantEverywhere(old)
+	},
+	"a hold ends if the two live without the machine whose end they fell with": func(t *testing.T) {
+		h := begin(t, 3, hangs)
+		h.write(x, false)
+		h.after(time.Second).p(1).hung = true
+		h.set(x, nil)
+		h.after(259 * ms).p(2).stop(false) // it has answered the empty batch, and the end of x is on its way
+		h.after(time.Second).wantHolds("worker x [p1 p2]")
+		h.p(2).apps = []string{"b"}
+		h.p(2).start()
+		h.after(3 * time.Second).wantHolds()
+		h.wantEverywhere(x)
+	},
 	"a hold outlives the watchers of its row": func(t *testing.T) {
 		h := begin(t, 2, crashes)
 		h.write(x, true)

@@ -119,7 +119,7 @@ func (p *proxy) stop(goodbye bool) {
 }
 
 func (p *proxy) restart(goodbye bool, after time.Duration) {
-	p.stop(goodbye && !p.hung)
+	p.stop(goodbye && !p.hung && !p.isHurt()) // the kind shutsDown plays a goodbye with a bad row
 	p.world.After(after, nil, p.start)
 }
 
