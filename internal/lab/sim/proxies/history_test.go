@@ -422,6 +422,22 @@ var histories = map[string]func(*testing.T){
 		h.after(3 * time.Second).wantEverywhere(x)
 		h.want("holds so far", h.reached["a hold of the scope worker"], 0)
 	},
+	"a goodbye makes no suspect": func(t *testing.T) {
+		h := begin(t, 4, hangs)
+		h.p(1).checkTime, h.p(2).checkTime = 50*ms, 50*ms
+		h.write(x, false)
+		h.after(20 * ms).p(1).stop(true)
+		for range 200 {
+			if h.p(2).has[x] != nil {
+				break
+			}
+			h.after(ms)
+		}
+		h.want("p2 tries x", h.p(2).tried[x], true)
+		h.p(2).stop(true)
+		h.after(time.Second).wantHolds()
+		h.wantEverywhere(x)
+	},
 	"a goodbye is forgiven once": func(t *testing.T) {
 		h := begin(t, 6, shutsDown)
 		h.write(x, true)
