@@ -7,10 +7,11 @@ import (
 	"time"
 
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/canary"
 )
 
 const (
-	maxAliveWithin = 5 * time.Second
+	maxAliveWithin = canary.MaxPatience
 	goodbyeWithin  = 250 * time.Millisecond // for the router to hang up
 	maxFailure     = 256                    // bytes of the error of Config.Alive that the router gets
 )

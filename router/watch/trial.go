@@ -201,8 +201,9 @@ func (r *Region) pass(it *interest, k Key, t *trial, v version) {
 // show gives a version to all Silent subscribers, and to some Answering ones.
 func (r *Region) show(it *interest, k Key, t *trial, v version, answering []Subscriber) {
 	t.shown, t.held = v, false
+	slices.Sort(answering)
 	for _, sub := range it.subscribers {
-		if slices.Contains(answering, sub) {
+		if _, named := slices.BinarySearch(answering, sub); named {
 			it.view(sub).lead(k, v)
 		} else if view := it.views[sub]; view != nil && r.outboxes[sub].role == Silent {
 			view.catchUp(k, v.number)
