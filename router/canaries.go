@@ -30,10 +30,10 @@ type canaries struct {
 	earlier     chan struct{} // of size 1: the core wants Advance before timerAt
 
 	// A region holds its own lock while it takes mu, so that its notes and orders stay in
-	// order. Nothing is called while mu is held.
+	// order. No I/O is done and no other lock is taken while mu is held.
 	mu        sync.Mutex
 	core      *canary.Core
-	notifiers map[canary.Watcher]*notifier // of the clients that answer
+	notifiers map[canary.Watcher]*notifier
 	timerAt   time.Duration
 }
 

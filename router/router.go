@@ -10,7 +10,8 @@
 //   - A slow or broken region delays only answers about itself. Each region has
 //     its own connections, limits, circuit breaker, latency record, watch stream,
 //     lock and share of a canary's batches.
-//   - A row that ends or hangs the proxies that install it reaches two of them.
+//   - A row that ends or hangs the proxies that install it reaches two of them, within
+//     the limits in docs/reference/canary.md.
 //   - It keeps answering without any global node, also after a restart: it uses
 //     its last copy of the directory and says how old that is.
 //

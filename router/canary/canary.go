@@ -58,12 +58,12 @@ type Change struct {
 // NoteKind is the kind of a Note.
 type NoteKind uint8
 
-// What a region reports.
+// The kinds of notes.
 const (
 	Changed   NoteKind = iota + 1 // the row has a new version
-	Reverted                      // so it has, but one that equals its survived version
+	Reverted                      // the row has a new version that equals the survived one
 	Watched                       // Watcher has begun to watch the topic
-	Unwatched                     // Watcher has ceased to
+	Unwatched                     // Watcher no longer watches the topic
 	Listed                        // every row of the topic that has changed is reported
 	Dropped                       // nobody watches the topic, so the region has forgotten its rows
 )
@@ -78,11 +78,11 @@ type Note struct {
 // OrderKind is the kind of an Order.
 type OrderKind uint8
 
-// What a region is told to do.
+// The kinds of orders.
 const (
 	Pass     OrderKind = iota + 1 // the change is survived: send it to all. That ends Suspect and Held
 	Show                          // nobody can try the change: send it to Watchers, and to all that do not answer. That ends Held
-	TakeBack                      // send the one of Watchers the survived version in place of the change
+	TakeBack                      // Watchers has one canary: send it the survived version in place of the change
 	Suspect                       // a proxy has fallen with the row
 	Held                          // the row is held: nobody should wait for it
 )

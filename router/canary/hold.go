@@ -229,7 +229,8 @@ func (c *Core) endHold(h *hold) {
 	c.free(h, func(*row) bool { return true })
 }
 
-// free takes rows out of a hold. What the two have survived passes, the rest goes to the canaries.
+// free takes rows out of a hold. It passes the versions that one of its proxies has survived,
+// and routes the other rows to their canaries.
 func (c *Core) free(h *hold, which func(*row) bool) {
 	for _, r := range sortedRows(h.rows, which) {
 		if r.lived.Version != 0 {

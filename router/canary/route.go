@@ -43,8 +43,9 @@ func (c *Core) tell(r *row, kind OrderKind) {
 	}
 }
 
-// choose returns the watcher that should try a row now, or nil. If the row has no canary, the
-// present watchers get it without a trial; it then counts as survived only once a proxy says so.
+// choose returns the watcher that should try a row now, or nil. If the row has no canary, choose
+// shows it to the present watchers without a trial, or passes it if it reverts. A row that was
+// shown counts as survived only once a proxy says so.
 func (c *Core) choose(r *row) *watcher {
 	t := r.topic
 	if r.hold != nil {

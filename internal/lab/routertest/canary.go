@@ -14,7 +14,7 @@ func (r *Router) Hello() *routerv1.WatchHello {
 	return r.hello
 }
 
-// Ask ends a batch after all that was set so far. The function that it returns waits for the
+// Ask ends a batch after the messages of earlier calls. The function that it returns waits for the
 // answer, and returns its failure. The router must have one client.
 func (r *Router) Ask() (answer func() string) {
 	var batch uint64
