@@ -9,6 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/beat"
 )
 
 // During meetingGrace after its start, a node does not mark workers as suspect whose
@@ -56,8 +57,6 @@ func (m *members) peerChanged(p mesh.Peer, connected bool) {
 
 // run updates the suspects after each change, and every second to cover new workers.
 func (m *members) run(ctx context.Context) error {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	for {
 		suspects := m.suspects()
 		m.n.hub.SetSuspects(suspects)
@@ -66,7 +65,7 @@ func (m *members) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-m.wake:
-		case <-tick.C:
+		case <-beat.Next(time.Second):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -48,8 +49,6 @@ func (o *outages) run(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
-	tick := time.NewTicker(outageInterval)
-	defer tick.Stop()
 	var again []fleet.App // apps that could not be read, to be checked again
 	for {
 		apps := append(again, o.n.hub.TakeChangedApps(outageAppsPerRound-len(again))...)
@@ -62,7 +61,7 @@ func (o *outages) run(ctx context.Context) error {
 			}
 		}
 		select {
-		case <-tick.C:
+		case <-beat.Next(outageInterval):
 		case <-ctx.Done():
 			return nil
 		}

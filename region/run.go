@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -149,7 +150,7 @@ const (
 // received the end.
 func (n *Node) removeEndedMachines(ctx context.Context) error {
 	pause := removalInterval
-	for backoff.Wait(ctx, pause) == nil {
+	for backoff.Wait(ctx, beat.Until(pause)) == nil {
 		round, cancel := context.WithTimeout(ctx, removalTimeout)
 		removed, waiting, err := n.remover.RemoveEnded(round)
 		cancel()

@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/host/beat"
 )
 
 const (
@@ -128,12 +129,6 @@ func (e parseError) Unwrap() error { return e.error }
 // run checks the files every schemaInterval and on request. Refused files leave the
 // schema unchanged; status shows the reason.
 func (f *schemaFollower) run(ctx context.Context) error {
-	var looks <-chan time.Time // never fires without a directory
-	if f.dir != "" {
-		tick := time.NewTicker(schemaInterval)
-		defer tick.Stop()
-		looks = tick.C
-	}
 	if f.firstReload != nil {
 		f.firstReload(ctx, func() {
 			if _, err := f.reload(ctx, false); err != nil && ctx.Err() == nil {
@@ -142,6 +137,10 @@ func (f *schemaFollower) run(ctx context.Context) error {
 		})
 	}
 	for {
+		var looks <-chan time.Time // never fires without a directory
+		if f.dir != "" {
+			looks = beat.Next(schemaInterval)
+		}
 		var answer chan<- reloadResult
 		select {
 		case <-ctx.Done():

@@ -177,19 +177,12 @@ func (h *Hub) follow(ctx context.Context) error {
 		return err
 	}
 	defer feed.Close()
-	for {
-		h.cfg.Progress()
-		wait, cancel := context.WithTimeout(ctx, idleInterval)
-		entries, err := feed.Next(wait)
-		cancel()
-		if err != nil {
-			if ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
-				continue
-			}
-			return err
+	return store.Follow(ctx, feed, idleInterval, func(entries []store.Entry) {
+		if len(entries) > 0 {
+			h.applyEntries(entries)
 		}
-		h.applyEntries(entries)
-	}
+		h.cfg.Progress()
+	})
 }
 
 func (h *Hub) applyEntries(entries []store.Entry) {

@@ -20,6 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/cpus"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/mount"
@@ -165,6 +166,7 @@ func serve(ctx context.Context, n role, s process, follow, answer func(context.C
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.Run(ctx) })
 	g.Go(func() error { return heartbeat(ctx, s.log) })
+	g.Go(func() error { cpus.Fit(ctx); return nil })
 	g.Go(func() error { return follow(ctx) })
 	g.Go(func() error { return answer(ctx) })
 	s.log.Info("started", "identity", s.identity.ID().String(), "version", s.version, "data", s.Data)

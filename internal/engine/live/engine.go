@@ -225,7 +225,10 @@ func (e *Engine) follow(ctx context.Context) error {
 			return ended(ctx, err)
 		}
 		e.continueFrom(from)
-		err = e.read(ctx, feed)
+		err = store.Follow(ctx, feed, idleInterval, func(entries []store.Entry) {
+			e.markAffected(entries)
+			e.cfg.Progress()
+		})
 		_ = feed.Close()
 		if !errors.Is(err, store.ErrResync) {
 			return ended(ctx, err)
@@ -264,24 +267,8 @@ func (e *Engine) continueFrom(from store.Position) {
 	}
 }
 
-const feedTimeout = time.Second
-
-func (e *Engine) read(ctx context.Context, feed store.Feed) error {
-	for {
-		e.cfg.Progress()
-		e.replanAll()
-		wait, cancel := context.WithTimeout(ctx, feedTimeout)
-		entries, err := feed.Next(wait)
-		cancel()
-		if ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		e.markAffected(entries)
-	}
-}
+// idleInterval is how often an engine without changes reports progress, and looks for a new schema.
+const idleInterval = time.Second
 
 // queryPosition returns a position in the feed. Every query that starts from now on
 // includes all changes up to it.

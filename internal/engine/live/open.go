@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/beat"
 )
 
 // watchKey returns a key that is equal for the same query with the same parameters.
@@ -186,7 +187,7 @@ const sweepEvery = 5 * time.Second
 
 // sweepLoop regularly lets unread watches rest, and drops old and ended ones.
 func (e *Engine) sweepLoop(ctx context.Context) error {
-	for backoff.Wait(ctx, sweepEvery) == nil {
+	for backoff.Wait(ctx, beat.Until(sweepEvery)) == nil {
 		e.sweep()
 	}
 	return nil

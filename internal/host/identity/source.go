@@ -9,6 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
+
+	"github.com/firebreak-dev/firebreak/internal/host/beat"
 )
 
 // Config configures a Source.
@@ -92,8 +94,6 @@ func Open(cfg Config) (*Source, error) {
 // used, Run logs and counts that and keeps the credentials in use. That
 // includes a certificate for another identity, which needs a restart.
 func (s *Source) Run(ctx context.Context) error {
-	tick := time.NewTicker(s.poll)
-	defer tick.Stop()
 	s.logResult(s.reread()) // the files may have changed since Open
 	for {
 		s.logPhase()
@@ -104,7 +104,7 @@ func (s *Source) Run(ctx context.Context) error {
 			changed, err := s.reread()
 			s.recordError(err)
 			answer <- reloadResult{changed, err}
-		case <-tick.C:
+		case <-beat.Next(s.poll):
 			s.logResult(s.reread())
 		}
 	}

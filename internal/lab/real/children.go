@@ -99,7 +99,6 @@ func (f *Fleet) launchChild(ctx context.Context, r *run) error {
 	const firstExtra = 3 // after stdin, stdout and stderr
 	cmd.Args, cmd.ExtraFiles = append(cmd.Args, "--links-fd", strconv.Itoa(firstExtra)), []*os.File{theirs}
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Env = append(os.Environ(), f.processors()...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Setpgid:   true, // Ctrl-C in the terminal reaches only this process, which stops its children
 		Pdeathsig: syscall.SIGKILL,
@@ -143,16 +142,6 @@ func socketPair() (ours net.Conn, theirs *os.File, err error) {
 		return nil, nil, errors.Join(fmt.Errorf("socket of a node's links: %w", err), theirs.Close())
 	}
 	return ours, theirs, nil
-}
-
-// processors limits each child to one processor if there are many more children than
-// processors. Go's scheduler then does not look for idle processors, which is a quarter of the
-// cost of an idle node. A GOMAXPROCS in the environment has priority.
-func (f *Fleet) processors() []string {
-	if os.Getenv("GOMAXPROCS") != "" || len(f.plan.Nodes) <= 4*runtime.NumCPU() {
-		return nil
-	}
-	return []string{"GOMAXPROCS=1"}
 }
 
 // writeConfig writes the configuration file of a child process.

@@ -151,11 +151,11 @@ func (w *Watchdog) wedged() *Loop {
 }
 
 // period returns the interval between checks: a quarter of the shortest bound,
-// but at least 10 ms and at most 1 s.
+// but at least 10 ms and at most 5 s.
 func (w *Watchdog) period() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	p := time.Second
+	p := 5 * time.Second
 	for _, l := range w.loops {
 		p = min(p, l.bound/4)
 	}

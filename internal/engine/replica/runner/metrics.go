@@ -1,9 +1,7 @@
 package runner
 
 import (
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -28,21 +26,6 @@ type counts struct {
 	written, arrived, taken, duplicates, early, pushDropped, inDropped, malformed, unknown, foreign, dropped, damaged, listings, collected atomic.Uint64
 
 	sent, received [2]traffic
-
-	mu   sync.Mutex
-	sums time.Time // when repair may hash rows again
-}
-
-func (c *counts) sumAgain() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.sums
-}
-
-func (c *counts) sumTook(start time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.sums = time.Now().Add(sumShare * time.Since(start))
 }
 
 // Stats is the state of a runner, and what it has counted since it was made. Traffic is indexed

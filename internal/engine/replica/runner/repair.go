@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -11,19 +12,42 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 )
 
-// sumShare bounds the time for hashing rows to one part in so many. A node with many rows
-// therefore compares them less often.
-const sumShare = 100
+// To hash all rows takes long, and damage is rare. So a node rests after each comparison, and after
+// its start.
+const (
+	repairRest = 10 * time.Minute // unless the comparison has found damage
+	sumShare   = 1000             // and in any case so many times as long as the hashing took
+)
+
+// repairRests says when a node may compare rows again. Safe for concurrent use.
+type repairRests struct {
+	mu    sync.Mutex
+	until time.Time
+}
+
+func (r *repairRests) over() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !time.Now().Before(r.until)
+}
+
+func (r *repairRests) rest(d time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.until = time.Now().Add(d)
+}
 
 // repair compares rows with a peer. Rows that differ although both nodes have received the
 // same were damaged by a bug or a bad disk, and are fetched again.
 func (r *Runner) repair(ctx context.Context, n record.Node) error {
-	if time.Now().Before(r.counts.sumAgain()) {
+	if !r.rests.over() {
 		return nil
 	}
+	r.rests.rest(repairRest)
 	start := time.Now()
 	mine, err := r.cfg.Store.Sums(ctx)
-	r.counts.sumTook(start)
+	least := sumShare * time.Since(start)
+	r.rests.rest(max(least, repairRest))
 	if err != nil {
 		return err
 	}
@@ -37,6 +61,9 @@ func (r *Runner) repair(ctx context.Context, n record.Node) error {
 		return err
 	}
 	nodes, buckets := replica.Differ(mine, theirs)
+	if len(nodes)+len(buckets) > 0 {
+		r.rests.rest(least)
+	}
 	for _, of := range nodes {
 		if err := r.repairNode(ctx, n, of); err != nil {
 			return fmt.Errorf("repair the rows of %s: %w", of, err)

@@ -113,6 +113,7 @@ type Runner struct {
 	metrics *metrics
 	counts  counts
 	donor   donor
+	rests   repairRests
 	waits   atomic.Bool // see Waits
 
 	mu     sync.Mutex
@@ -169,6 +170,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	if r.cfg.Metrics != nil {
 		defer r.cfg.Metrics.Unregister(r.metrics)
 	}
+	r.rests.rest(repairRest)
 	r.cfg.Store.OnCommit(r.committed)
 	for _, p := range r.cfg.Mesh.Peers() {
 		if p.State == mesh.Alive {

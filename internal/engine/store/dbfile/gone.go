@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/beat"
 )
 
 // ErrGone says that somebody removed or replaced the files of an open database. SQLite would go on
@@ -55,15 +57,13 @@ func (f files) check() error {
 // StayInPlace checks the files regularly, and calls Fail if one was removed or replaced. It
 // returns when the file has failed or stops.
 func (f *File) StayInPlace() {
-	tick := time.NewTicker(goneEvery)
-	defer tick.Stop()
 	for {
 		select {
 		case <-f.stopped:
 			return
 		case <-f.broke:
 			return
-		case <-tick.C:
+		case <-beat.Next(goneEvery):
 			if err := f.opened.check(); err != nil {
 				_ = f.Fail(err) // which logs it
 			}
