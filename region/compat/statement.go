@@ -29,7 +29,7 @@ func (e *parameterError) Error() string {
 	return fmt.Sprintf("Invalid parameter name: %s", e.name)
 }
 
-// parseStatement parses a statement in any of the forms that errShape lists.
+// parseStatement parses a statement in any of the forms that errShape lists. Raw is valid JSON.
 func parseStatement(raw json.RawMessage) (statement, error) {
 	raw = bytes.TrimSpace(raw)
 	if len(raw) == 0 {
@@ -37,11 +37,8 @@ func parseStatement(raw json.RawMessage) (statement, error) {
 	}
 	switch raw[0] {
 	case '"':
-		var s string
-		if err := json.Unmarshal(raw, &s); err != nil {
-			return statement{}, err
-		}
-		return statement{sql: s}, nil
+		sql, err := jsonvalue.Text(raw)
+		return statement{sql: sql}, err
 	case '[':
 		return parsePair(raw)
 	case '{':
@@ -51,12 +48,12 @@ func parseStatement(raw json.RawMessage) (statement, error) {
 }
 
 func parsePair(raw json.RawMessage) (statement, error) {
-	var parts []json.RawMessage
-	if err := json.Unmarshal(raw, &parts); err != nil {
-		return statement{}, err
+	parts, _ := jsonvalue.Split(make([]json.RawMessage, 0, 2), raw)
+	if len(parts) < 1 || len(parts) > 2 || parts[0][0] != '"' {
+		return statement{}, errShape
 	}
-	var sql string
-	if len(parts) < 1 || len(parts) > 2 || parts[0][0] != '"' || json.Unmarshal(parts[0], &sql) != nil {
+	sql, err := jsonvalue.Text(parts[0])
+	if err != nil {
 		return statement{}, errShape
 	}
 	if len(parts) == 1 {
@@ -95,8 +92,8 @@ func parseObject(raw json.RawMessage) (statement, error) {
 }
 
 func positional(sql string, raw json.RawMessage) (statement, error) {
-	var list []json.RawMessage
-	if err := json.Unmarshal(raw, &list); err != nil {
+	list, ok := jsonvalue.Split(make([]json.RawMessage, 0, 16), raw)
+	if !ok {
 		return statement{}, errShape
 	}
 	s := statement{sql: sql, args: make([]record.Value, len(list))}

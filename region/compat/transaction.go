@@ -2,7 +2,6 @@ package compat
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -44,8 +43,8 @@ func (h *Handler) transactions(w http.ResponseWriter, r *http.Request) {
 		writeText(w, http.StatusBadRequest, err.Error())
 		return
 	}
-	var list []json.RawMessage
-	if err := json.Unmarshal(raw, &list); err != nil || list == nil {
+	list, ok := jsonvalue.Split(nil, raw)
+	if !ok {
 		writeText(w, http.StatusUnprocessableEntity, "Failed to deserialize the JSON body into the target type: expected a sequence of statements")
 		return
 	}

@@ -105,6 +105,9 @@ func CheckUnicode(raw []byte) error {
 	if !utf8.Valid(raw) {
 		return errors.New("invalid unicode code point: it is not UTF-8")
 	}
+	if !bytes.Contains(raw, []byte(`\u`)) {
+		return nil
+	}
 	high := false // the previous character was the first half of a pair
 	for i := 0; i < len(raw); i++ {
 		unit := uint64(0)
@@ -134,7 +137,7 @@ func AppendRow(b []byte, vs []record.Value) []byte {
 	return append(b, ']')
 }
 
-// Parse parses a parameter. A list of integers from 0 to 255, also an empty
+// Parse parses a parameter, which is valid JSON. A list of integers from 0 to 255, also an empty
 // one, is a blob. Any other list, and any object, becomes text with its JSON.
 // An integer beyond 64 bits becomes a real.
 func Parse(raw json.RawMessage) (record.Value, error) {
@@ -146,11 +149,8 @@ func Parse(raw json.RawMessage) (record.Value, error) {
 	case 'f':
 		return record.Of(false), nil
 	case '"':
-		var s string
-		if err := json.Unmarshal(raw, &s); err != nil {
-			return record.Value{}, err
-		}
-		return record.Of(s), nil
+		s, err := Text(raw)
+		return record.Value{Type: record.Text, Data: s}, err
 	case '[':
 		if b, ok := parseBytes(raw); ok {
 			return record.Value{Type: record.Blob, Data: b}, nil
@@ -165,7 +165,7 @@ func Parse(raw json.RawMessage) (record.Value, error) {
 func parseNumber(s string) (record.Value, error) {
 	if !strings.ContainsAny(s, ".eE") {
 		if n, err := strconv.ParseInt(s, 10, 64); err == nil {
-			return record.Of(n), nil
+			return record.Int(n), nil
 		}
 	}
 	f, err := strconv.ParseFloat(s, 64)
