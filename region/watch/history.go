@@ -42,12 +42,13 @@ func (h *history) add(m pastChange) {
 			cut++
 		}
 		h.from = h.changes[cut-1].seq
-		h.changes = slices.Clone(h.changes[cut:])
+		h.changes = slices.Delete(h.changes, 0, cut)
 	}
 	h.changes = append(h.changes, m)
 }
 
-// since returns the changes after seq. It returns false if the history begins later.
+// since returns the changes after seq. They are valid until the next add. It returns false if
+// the history begins later.
 func (h *history) since(seq uint64) ([]pastChange, bool) {
 	if seq < h.from {
 		return nil, false

@@ -87,7 +87,7 @@ func (r *receiver) deliver(l *link, envelope []byte, wait bool) {
 		return
 	}
 	r.metrics.received[f.Class].add(frame)
-	r.handler.Frame(l.info.Load().peer(mesh.Alive), f, frame)
+	r.handler.Frame(*l.peer.Load(), f, frame)
 }
 
 // acceptUni accepts the peer's unidirectional streams. The connection's configuration

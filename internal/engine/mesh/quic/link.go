@@ -12,6 +12,7 @@ import (
 
 	quicgo "github.com/quic-go/quic-go"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 )
 
@@ -32,7 +33,8 @@ type link struct {
 	controlFrames chan []byte     // control frames to send
 	idleStreams   chan *askStream // streams that can be reused for questions
 
-	info      atomic.Pointer[nodeInfo] // the peer's latest data about itself
+	info      atomic.Pointer[nodeInfo]  // the peer's latest data about itself
+	peer      atomic.Pointer[mesh.Peer] // the same, for the handler
 	answering atomic.Int32
 
 	// Used by maintainer.run only.
@@ -49,10 +51,15 @@ func newLink(conn *quicgo.Conn, control *quicgo.Stream, r *bufio.Reader, about n
 		announced: make(chan struct{}), controlFrames: make(chan []byte, 4), idleStreams: make(chan *askStream, maxIdleStreams),
 		queue: sendQueue{ready: make(chan struct{}, 1)},
 	}
-	l.info.Store(&about)
+	l.setInfo(about)
 	var err error
 	l.out, l.in, err = packetKeys(conn, dialed)
 	return l, err
+}
+
+func (l *link) setInfo(about nodeInfo) {
+	l.info.Store(&about)
+	l.peer.Store(new(about.peer(mesh.Alive)))
 }
 
 // done returns a channel that is closed when the connection ends.

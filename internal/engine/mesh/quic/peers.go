@@ -209,7 +209,7 @@ func (t *peerTable) remove(l *link, cause error) bool {
 func (t *peerTable) updateInfo(l *link, about nodeInfo) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	l.info.Store(&about)
+	l.setInfo(about)
 	if p := t.peers[l.node]; p != nil && p.link == l {
 		p.info = about
 		t.markChanged(l.node)

@@ -14,8 +14,14 @@ type Batch struct {
 	runs int
 }
 
-// Reset empties b, and keeps its memory.
+// maxKept is the most memory that an empty batch keeps, in bytes.
+const maxKept = 2 << 20
+
+// Reset empties b, and keeps its memory unless that is large.
 func (b *Batch) Reset() *Batch {
+	if cap(b.args) > maxKept {
+		b.args = nil
+	}
 	b.args, b.runs = b.args[:0], 0
 	return b
 }

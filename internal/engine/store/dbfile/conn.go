@@ -76,6 +76,10 @@ type OwnStatement struct {
 	Busy   bool // its rows are being read
 }
 
+// options are those of every connection. A connection has one user at a time, so SQLite need not
+// lock it for each call.
+const options = "&_busy_timeout=5000&_mutex=no"
+
 // OpenConn opens the database at path. Mode is rwc, rw or ro.
 func OpenConn(path, mode string) (*Conn, error) { return openVia(path, mode, native.Temp{}) }
 
@@ -88,7 +92,7 @@ func URI(path, query string) (string, error) {
 // openVia opens the database at path. Temp limits its temporary files, unless it is zero. The
 // connection frees temp.
 func openVia(path, mode string, temp native.Temp) (*Conn, error) {
-	query := "mode=" + mode + "&_busy_timeout=5000"
+	query := "mode=" + mode + options
 	if temp != (native.Temp{}) {
 		query += "&vfs=" + temp.Name()
 	}
@@ -112,7 +116,7 @@ func OpenWriter(path string) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	query := "mode=rwc&_busy_timeout=5000&vfs=" + log.Name()
+	query := "mode=rwc" + options + "&vfs=" + log.Name()
 	dsn, err := URI(path, query)
 	if err != nil {
 		log.Free()
@@ -206,15 +210,21 @@ func (c *Conn) Kept(sql string) (*OwnStatement, error) {
 // many runs a kept statement n times, with one set of encoded arguments after the other, until a
 // run fails. Done is the number of successful runs.
 func (c *Conn) many(sql string, args []byte, n int) (rows native.Rows, done int, err error) {
-	s, err := c.Kept(sql)
+	s, err := c.free(sql)
 	if err != nil {
 		return native.Rows{}, 0, err
 	}
-	if s.Busy {
-		return native.Rows{}, 0, fmt.Errorf("statement is being read: %q", sql)
-	}
 	c.Calm += n
 	return s.Native.Run(&c.out, args, n)
+}
+
+// free returns a kept statement whose rows are not being read.
+func (c *Conn) free(sql string) (*OwnStatement, error) {
+	s, err := c.Kept(sql)
+	if err == nil && s.Busy {
+		return nil, fmt.Errorf("statement is being read: %q", sql)
+	}
+	return s, err
 }
 
 // KeepLog makes Close leave the write-ahead log as it is.
@@ -291,6 +301,23 @@ func (c *Conn) Rows(ctx context.Context, sql string, args []driver.Value, fn fun
 	s.Busy = true
 	defer func() { s.Busy = false }()
 	return ReadRows(ctx, s.Stmt, args, nil, fn)
+}
+
+// First runs a kept statement, and calls fn for as many of its first rows as fill limit bytes. More
+// reports whether there are others. It reads them in one call of SQLite, so it is faster than Rows,
+// but it cannot be interrupted. A row is valid until fn returns, and a text that is kept longer
+// holds the memory of all rows.
+func (c *Conn) First(sql string, args []record.Value, limit int, fn func([]record.Value) error) (more bool, err error) {
+	s, err := c.free(sql)
+	if err != nil {
+		return false, err
+	}
+	c.args = AppendValues(c.args[:0], args)
+	rows, more, err := s.Native.First(&c.out, c.args, limit)
+	for row, ok := rows.Next(nil); ok && err == nil; row, ok = rows.Next(row[:0]) {
+		err = fn(row)
+	}
+	return more, err
 }
 
 // Row runs a kept statement and returns its first row; nil if it has none.

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
@@ -30,8 +29,9 @@ type answer struct {
 // page.
 type part func(ctx context.Context, c *dbfile.Conn, p *store.Page, limit int) (size int, more bool, err error)
 
-// rowsAtOnce is how many rows one SELECT reads.
-const rowsAtOnce = 500
+// maxLogShare limits an answer from the log to one part in so many of the database's size. A peer
+// stores a changeset twice, as rows and in its own log. So if it lacks more, it gets rows instead.
+const maxLogShare = 4
 
 // Answer implements [store.Snapshot].
 func (s *snapshot) Answer(q store.Question) (store.Answer, error) {
@@ -88,20 +88,27 @@ func (a *answer) plan(ctx context.Context, c *dbfile.Conn) error {
 }
 
 // tails finds the nodes of which the log has all changesets that the peer lacks, and the number of
-// the entry before the first of those.
+// the entry before the first of those. It looks back no further than maxLogShare allows.
 func (a *answer) tails(ctx context.Context, c *dbfile.Conn) (from int64, tails *store.Tails, err error) {
 	tails = store.NewTails(a.have, a.q.Have)
 	if tails.Done() {
 		return 0, tails, nil
 	}
-	err = c.Rows(ctx, `SELECT n, w, v, kind, CASE WHEN v <= 1 THEN data END FROM _fb_log WHERE kind < 3 ORDER BY n DESC`, nil, func(r []record.Value) error {
+	size, err := c.Row(`SELECT page_count * page_size FROM pragma_page_count, pragma_page_size`)
+	if err != nil {
+		return 0, nil, err
+	}
+	room := max(size[0].Int/maxLogShare, record.MaxChangeset)
+	err = c.Rows(ctx, `SELECT n, w, v, kind, CASE WHEN v <= 1 THEN data END, length(data) FROM _fb_log WHERE kind < 3 ORDER BY n DESC`, nil, func(r []record.Value) error {
 		cs := record.Changeset{Incarnation: a.names[r[1].Int], Sequence: record.Sequence(r[2].Int)}
 		if !tails.Wants(cs.Position()) {
 			return nil
 		}
+		if room -= r[5].Int; room < 0 {
+			return io.EOF
+		}
 		if cs.Sequence <= 1 { // its position does not tell which changeset came before
-			room := record.MaxChangeset * 8
-			if cs, _, err = record.ReadChangeset([]byte(r[4].Data), &room); err != nil {
+			if cs, _, err = record.ReadChangeset([]byte(r[4].Data), new(record.MaxChangeset*8)); err != nil {
 				return fmt.Errorf("%w: entry %d of the log: %w", ErrDamaged, r[0].Int, err)
 			}
 		}
@@ -239,38 +246,26 @@ func (a *answer) addSet(at record.Position) {
 
 // table returns the part with the rows of a table: those of one owner, or all if owner is empty.
 func (a *answer) table(t *layout.Table, owner record.Node, add func(*store.Page, *stored, record.Record) int) part {
-	var after []record.Value
+	rows := &rowPages{table: t, owner: owner}
 	return func(ctx context.Context, c *dbfile.Conn, p *store.Page, limit int) (size int, more bool, err error) {
-		n := 0
-		sql, args := pageOf(t, owner, after)
-		err = c.Rows(ctx, sql, dbfile.ToDriver(args), func(r []record.Value) error {
+		more, err = rows.next(ctx, c, func(s *stored, key []record.Value) error {
 			if size >= limit {
-				more = true
 				return io.EOF
 			}
-			n++
-			var s stored
-			width := sideWidth(t)
-			readMetadata(t, r[:width], &s)
-			key, row := r[width:width+len(t.Key)], r[width+len(t.Key):]
-			after = key
-			if s.deleted == 0 {
-				if row[0].Type == record.Null {
-					return fmt.Errorf("%w: table %s: row %v is gone", ErrDamaged, t.Name, key)
-				}
-				s.row = store.Row(row)
+			if s.deleted == 0 && s.row[0].Type == record.Null {
+				return fmt.Errorf("%w: table %s: row %v is gone", ErrDamaged, t.Name, key)
 			}
 			rec, err := s.record(t, key)
 			if err != nil {
 				return fmt.Errorf("%w: table %s: row %v: %w", ErrDamaged, t.Name, key, err)
 			}
-			size += add(p, &s, rec)
+			size += add(p, s, rec)
 			return nil
 		})
 		if err == io.EOF {
-			err = nil
+			return size, true, nil
 		}
-		return size, more || n == rowsAtOnce, err
+		return size, more, err
 	}
 }
 
@@ -322,41 +317,4 @@ func (a *answer) Next(limit int) (store.Page, error) {
 		return store.Page{}, fmt.Errorf("answer a peer: %w", err)
 	}
 	return p, nil
-}
-
-// sideWidth returns the number of columns of t's metadata.
-func sideWidth(t *layout.Table) int {
-	if t.Kind == record.Owned {
-		return 1
-	}
-	return layout.MetaWidth
-}
-
-// pageOf returns a SELECT of metadata, key and row for the next keys after one, tombstones
-// included. For a key without a row, the columns of the row are NULL. An owner limits it to the
-// rows of a node.
-func pageOf(t *layout.Table, owner record.Node, after []record.Value) (string, []record.Value) {
-	cols := layout.QuoteAll(t.Names())
-	key := cols[:len(t.Key)]
-	on := make([]string, len(key))
-	for i, k := range key {
-		on[i] = "t." + k + " = r." + k
-	}
-	first, from := "r.", t.Metadata+" r LEFT JOIN "+schema.Quote(t.Name)+" t"
-	if t.Kind == record.Owned { // few owned rows have metadata
-		first, from = "t.", schema.Quote(t.Name)+" t LEFT JOIN "+t.Metadata+" r"
-	}
-	var where []string
-	var args []record.Value
-	if owner != "" {
-		where, args = append(where, first+key[0]+" = ?"), append(args, record.Of(string(owner)))
-	}
-	if after != nil {
-		where, args = append(where, fmt.Sprintf("(%s) > (%s)", layout.List(layout.Prefix(first, key)), layout.Placeholders(len(key)))), append(args, after...)
-	}
-	sql := "SELECT " + t.MetadataColumns() + ", " + layout.List(layout.Prefix(first, key)) + ", " + layout.List(layout.Prefix("t.", cols)) + " FROM " + from + " ON " + layout.Join(on, " AND ")
-	if len(where) > 0 {
-		sql += " WHERE " + layout.Join(where, " AND ")
-	}
-	return fmt.Sprintf("%s ORDER BY %s LIMIT %d", sql, layout.List(layout.Prefix(first, key)), rowsAtOnce), args
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile/native"
 )
 
 // Request is a transaction of SQL statements.
@@ -167,14 +168,10 @@ func (x *tx) runUser(ctx context.Context, u *dbfile.UserStatement, s dbfile.Stat
 	if err = x.db.writer.capture.read(err); err != nil {
 		return x.adviseKey(err, u.Wrote)
 	}
-	if u.DDL {
-		return nil
+	if !u.DDL {
+		out.Rows = native.Changes(x.db.writer.capture.any)
 	}
-	n, err := x.c.Row("SELECT changes()")
-	if err == nil {
-		out.Rows = n[0].Int
-	}
-	return err
+	return nil
 }
 
 // adviseKey explains the error for an INSERT without a value for an integer key.

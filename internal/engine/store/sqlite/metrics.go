@@ -17,6 +17,7 @@ type metrics struct {
 	registered  bool
 	local       *prometheus.CounterVec
 	deliveries  *prometheus.CounterVec
+	applied     prometheus.Counter // of deliveries
 	commits     prometheus.Histogram
 	slices      prometheus.Histogram
 	checkpoints prometheus.Counter
@@ -47,6 +48,7 @@ func newMetrics(reg prometheus.Registerer, db *DB) *metrics {
 		checkpoints: prometheus.NewCounter(prometheus.CounterOpts(name("wal_checkpoints_total", "WAL checkpoints run."))),
 		queries:     prometheus.NewCounterVec(prometheus.CounterOpts(name("queries_total", "Read-only statements, by outcome.")), []string{"outcome"}),
 	}
+	m.applied = m.deliveries.WithLabelValues("applied")
 	m.capped = prometheus.NewCounter(prometheus.CounterOpts(name("withheld_cap_total", "Changesets refused because too much of their node is withheld.")))
 	m.delayed = prometheus.NewCounter(prometheus.CounterOpts(name("local_delayed_seconds_total", "Time that local writes waited for this node's own budget.")))
 	m.isolated = prometheus.NewCounter(prometheus.CounterOpts(name("isolated_total", "Batches that failed to merge and were merged record by record.")))
@@ -124,14 +126,15 @@ func outcomeLabel(c store.Commit, err error) string {
 	return "committed"
 }
 
-func statusLabel(s store.Status) string {
+// delivered returns the counter of changesets with this outcome.
+func (m *metrics) delivered(s store.Status) prometheus.Counter {
 	switch s {
 	case store.Applied:
-		return "applied"
+		return m.applied
 	case store.Known:
-		return "duplicate"
+		return m.deliveries.WithLabelValues("duplicate")
 	case store.Early:
-		return "early"
+		return m.deliveries.WithLabelValues("early")
 	}
-	return "rejected"
+	return m.deliveries.WithLabelValues("rejected")
 }

@@ -31,7 +31,7 @@ func (db *DB) Push(ctx context.Context, cs []record.Changeset) ([]store.Outcome,
 	err := db.merger.run(func(w *work) error { return w.push(cs, out) })
 	db.metrics.slices.Observe(time.Since(start).Seconds())
 	for _, o := range out {
-		db.metrics.deliveries.WithLabelValues(statusLabel(o.Status)).Inc()
+		db.metrics.delivered(o.Status).Inc()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("push: %w", err)
@@ -81,13 +81,14 @@ func (m *merger) checkOwn(w record.Incarnation) error {
 
 // push applies changesets. It merges them in batches of about maxTogether records.
 func (w *work) push(cs []record.Changeset, out []store.Outcome) error {
-	var next batch
+	next := &w.db.merger.scratch.next
+	defer next.reset()
 	for i, c := range cs {
 		if out[i].Status == store.Refused {
 			continue
 		}
 		if next.records >= maxTogether || c.Sequence == 0 {
-			if err := w.apply(&next, out); err != nil {
+			if err := w.apply(next, out); err != nil {
 				return err
 			}
 		}
@@ -99,7 +100,7 @@ func (w *work) push(cs []record.Changeset, out []store.Outcome) error {
 			next.add(c, i)
 		}
 	}
-	return w.apply(&next, out)
+	return w.apply(next, out)
 }
 
 // admit decides what to do with a changeset, given the position of its node. It applies an
@@ -136,6 +137,13 @@ type batch struct {
 	records int
 }
 
+// reset empties b, and keeps its memory.
+func (b *batch) reset() {
+	clear(b.cs)
+	clear(b.moved)
+	b.cs, b.places, b.records = b.cs[:0], b.places[:0], 0
+}
+
 func (b *batch) at(n record.Node, st *state) record.Position {
 	if p, ok := b.moved[n]; ok {
 		return p
@@ -153,7 +161,7 @@ func (b *batch) add(c record.Changeset, place int) {
 
 // apply merges a batch, logs its changesets, and empties it.
 func (w *work) apply(b *batch, out []store.Outcome) error {
-	defer func() { *b = batch{} }()
+	defer b.reset()
 	if len(b.cs) == 0 {
 		return nil
 	}

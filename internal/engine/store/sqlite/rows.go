@@ -63,13 +63,14 @@ func (w *work) readEach(sql string, writes []rowWrite, wanted func(*rowWrite) bo
 	if err != nil {
 		return err
 	}
-	var room [16]record.Value
+	room := &w.db.merger.scratch.row
 	for i := range writes {
 		r := &writes[i]
 		if !wanted(r) {
 			continue
 		}
-		if vals, ok := rows.Next(room[:0]); ok {
+		if vals, ok := rows.Next((*room)[:0]); ok {
+			*room = vals
 			rows.Next(nil) // the end of this key's rows
 			found(r, vals)
 		}
@@ -86,42 +87,23 @@ func (w *work) writeRows(t *layout.Table, writes []rowWrite, blind bool) (refuse
 	if err := w.readOld(t, writes, blind); err != nil {
 		return nil, err
 	}
-	var remove, replace, insert, update, cold []*rowWrite
+	lists := &w.db.merger.scratch.lists
+	for how := range lists {
+		lists[how] = lists[how][:0]
+	}
 	for i := range writes {
-		r := &writes[i]
-		old := r.visible.shows()
-		switch {
-		case r.verdict.Action != merge.Show:
-		case r.row == nil && old != nil:
-			remove = append(remove, r)
-		case r.row == nil || old != nil && slices.EqualFunc(r.row, old, record.Value.Equal):
-		case t.Replace != "":
-			replace = append(replace, r)
-		case old == nil:
-			insert = append(insert, r)
-		case t.SameIndexed(old, r.row):
-			cold = append(cold, r)
-		default:
-			update = append(update, r)
+		if how, ok := writes[i].statement(t); ok {
+			lists[how] = append(lists[how], &writes[i])
 		}
 	}
-	for _, x := range []struct {
-		sql  string
-		rows []*rowWrite
-		args func(p *dbfile.Batch, r *rowWrite)
-	}{
-		{t.Remove, remove, func(p *dbfile.Batch, r *rowWrite) { p.Add(r.key) }},
-		{t.Replace, replace, func(p *dbfile.Batch, r *rowWrite) { p.Add(r.row) }},
-		{t.Insert, insert, func(p *dbfile.Batch, r *rowWrite) { p.Add(r.row) }},
-		{t.UpdateUnindexed, cold, func(p *dbfile.Batch, r *rowWrite) { p.Add(t.UnindexedValues(r.row), r.key) }},
-		{t.Update, update, func(p *dbfile.Batch, r *rowWrite) { p.Add(r.row[len(t.Key):], r.key) }},
-	} {
-		for rest := x.rows; len(rest) > 0; {
+	for how, rest := range lists {
+		for len(rest) > 0 {
 			p := w.db.merger.scratch.rows.Reset()
+			sql := ""
 			for _, r := range rest {
-				x.args(p, r)
+				sql = r.addTo(p, t, rowStatement(how))
 			}
-			_, done, err := w.c.Many(x.sql, p)
+			_, done, err := w.c.Many(sql, p)
 			if err == nil {
 				break
 			}
@@ -134,6 +116,57 @@ func (w *work) writeRows(t *layout.Table, writes []rowWrite, blind bool) (refuse
 		}
 	}
 	return refused, nil
+}
+
+// rowStatement is a statement that writes a row. Those of one batch run in this order.
+type rowStatement int
+
+const (
+	removeRow rowStatement = iota
+	replaceRow
+	insertRow
+	updateUnindexed
+	updateRow
+	rowStatements // their number
+)
+
+// statement returns the statement that writes r to t, or false if the table stays as it is.
+func (r *rowWrite) statement(t *layout.Table) (rowStatement, bool) {
+	switch old := r.visible.shows(); {
+	case r.verdict.Action != merge.Show:
+		return 0, false
+	case r.row == nil:
+		return removeRow, old != nil
+	case old != nil && slices.EqualFunc(r.row, old, record.Value.Equal):
+		return 0, false
+	case t.Replace != "":
+		return replaceRow, true
+	case old == nil:
+		return insertRow, true
+	case t.SameIndexed(old, r.row):
+		return updateUnindexed, true
+	}
+	return updateRow, true
+}
+
+// addTo adds the arguments of a statement for r to p, and returns its SQL.
+func (r *rowWrite) addTo(p *dbfile.Batch, t *layout.Table, how rowStatement) string {
+	switch how {
+	case removeRow:
+		p.Add(r.key)
+		return t.Remove
+	case replaceRow:
+		p.Add(r.row)
+		return t.Replace
+	case insertRow:
+		p.Add(r.row)
+		return t.Insert
+	case updateUnindexed:
+		p.Add(t.UnindexedValues(r.row), r.key)
+		return t.UpdateUnindexed
+	}
+	p.Add(r.row[len(t.Key):], r.key)
+	return t.Update
 }
 
 // writeBeside writes what lies beside the rows of t, which are written: metadata and

@@ -12,6 +12,9 @@ type scratch struct {
 	seen              map[record.Key]bool
 	keys, rows, sides dbfile.Batch
 	log               []byte
+	row               []record.Value
+	next              batch
+	lists             [rowStatements][]*rowWrite
 }
 
 // batch returns how many of the first writes can be merged together: those of one

@@ -106,12 +106,14 @@ func (s *snapshot) begin(ctx context.Context) error {
 
 // place finds the position of the snapshot in the feed.
 func (s *snapshot) place() error {
-	st := new(state)
-	if err := st.loadLine(s.c); err != nil {
-		return err
+	r, err := s.c.Row(`SELECT boot, bits, max(start, (SELECT coalesce(max(n), 0) FROM _fb_log)) FROM _fb_local_boots ORDER BY id DESC LIMIT 1`)
+	if err == nil && r == nil {
+		err = fmt.Errorf("%w: it has no start of this node", ErrDamaged)
 	}
-	s.pos = st.position(s.db.cfg.Node)
-	return nil
+	if err == nil {
+		s.pos = store.Position{Node: s.db.cfg.Node, Boot: uint64(r[0].Int), Bits: uint64(r[1].Int), Sequence: uint64(r[2].Int)}
+	}
+	return err
 }
 
 // read calls fn with the connection, unless the snapshot has ended.

@@ -7,7 +7,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 )
 
 // Sums implements [store.Store]. It reads every row, so it is slow.
@@ -77,28 +76,6 @@ func (db *DB) sum(ctx context.Context, c *dbfile.Conn, s *snapshot, st *state, o
 		if err != nil {
 			return fmt.Errorf("table %s: %w", t.Name, err)
 		}
-	}
-	return nil
-}
-
-// eachRow calls fn for each key of a table, with the row or tombstone. For a tombstone, the
-// columns of the row are NULL.
-func eachRow(ctx context.Context, c *dbfile.Conn, t *layout.Table, fn func(s *stored, key []record.Value) error) error {
-	width := sideWidth(t)
-	for after, more := []record.Value(nil), true; more; {
-		n := 0
-		sql, args := pageOf(t, "", after)
-		err := c.Rows(ctx, sql, dbfile.ToDriver(args), func(r []record.Value) error {
-			n++
-			var s stored
-			readMetadata(t, r[:width], &s)
-			after, s.row = r[width:width+len(t.Key)], store.Row(r[width+len(t.Key):])
-			return fn(&s, after)
-		})
-		if err != nil {
-			return err
-		}
-		more = n == rowsAtOnce
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package sqlite
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
@@ -47,7 +48,7 @@ func (v *verifier) found(table string, key []record.Value, format string, args .
 		v.out.More++
 		return
 	}
-	v.out.Damage = append(v.out.Damage, store.Damage{Table: table, Key: key, What: fmt.Sprintf(format, args...)})
+	v.out.Damage = append(v.out.Damage, store.Damage{Table: table, Key: slices.Clone(key), What: fmt.Sprintf(format, args...)})
 }
 
 func (v *verifier) run(ctx context.Context, c *dbfile.Conn) (err error) {

@@ -3,6 +3,7 @@ package sqlite
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,7 @@ type writer struct {
 
 	waiting atomic.Int32  // writes that wait for the lock
 	commits atomic.Uint64 // number of commits so far
+	latest  atomic.Int64  // when the last commit ended, in Unix nanoseconds
 
 	lock sync.Mutex
 	// The fields below belong to the holder of the lock.
@@ -33,6 +35,7 @@ type writer struct {
 	st         *state
 	stale      bool   // st has to be loaded again
 	group      *group // the open transaction; nil if there is none
+	memory     group  // of every transaction
 	inCallback bool   // the function of a caller of Update is running
 	capture    *capture
 	onCommit   func(record.Changeset) // see [store.Replica]
@@ -41,6 +44,7 @@ type writer struct {
 const (
 	maxGroup  = 128                   // writes in one transaction
 	groupTime = 10 * time.Millisecond // see [writer]
+	busyTime  = time.Millisecond      // a write so soon after a commit is likely not alone
 )
 
 // mode says how to run a write.
@@ -50,12 +54,12 @@ type mode struct {
 	durable bool // return only after an fsync, if the store is configured so
 }
 
-// group is an open transaction, which several writes may share.
+// group is an open transaction, which several writes may share. The next one uses its memory again.
 type group struct {
 	begun  time.Time
 	writes int
-	done   chan struct{} // closed at its end, when err is set
-	err    error
+	others bool    // some of the writes are not users' SQL
+	end    *ending // nil if no write waits for it
 
 	entries []store.Entry
 	nodes   []record.Position // new positions of nodes
@@ -63,6 +67,31 @@ type group struct {
 	whole   bool              // publish all that was received, as more has changed than nodes and shared
 	log     dbfile.Batch      // entries of the log that are not written yet
 	local   []record.Changeset
+}
+
+// ending is the end of a transaction, for the writes that wait for it.
+type ending struct {
+	done chan struct{} // closed when err is set
+	err  error
+}
+
+// ending returns what to wait for.
+func (g *group) ending() *ending {
+	if g.end == nil {
+		g.end = &ending{done: make(chan struct{})}
+	}
+	return g.end
+}
+
+// finish tells the writes that wait how the transaction has ended, and empties g.
+func (g *group) finish(err error) {
+	if g.end != nil {
+		g.end.err = err
+		close(g.end.done)
+	}
+	clear(g.entries)
+	clear(g.local)
+	*g = group{entries: g.entries[:0], nodes: g.nodes[:0], shared: g.shared[:0], log: *g.log.Reset(), local: g.local[:0]}
 }
 
 var (
@@ -90,6 +119,9 @@ func (k *writer) write(how mode, fn func(*work) error) error {
 // writeOnce is write without a second attempt.
 func (k *writer) writeOnce(how mode, fn func(*work) error) error {
 	k.waiting.Add(1)
+	if how.durable && time.Now().UnixNano()-k.latest.Load() < int64(busyTime) {
+		runtime.Gosched() // lets writes that wait for a CPU get in line for the same commit
+	}
 	k.lock.Lock()
 	k.waiting.Add(-1)
 	returned := false
@@ -108,12 +140,13 @@ func (k *writer) writeOnce(how mode, fn func(*work) error) error {
 		return err
 	}
 	if k.waiting.Load() > 0 && !how.alone && g.writes < maxGroup && time.Since(g.begun) < k.groupTime {
+		end := g.ending()
 		k.lock.Unlock()
 		if err != nil {
 			return err // its changes were rolled back
 		}
-		<-g.done
-		return g.err
+		<-end.done
+		return end.err
 	}
 	failed := k.commit()
 	k.lock.Unlock()
@@ -134,7 +167,7 @@ func (k *writer) transaction(fn func(*work) error) error {
 
 // join returns the transaction for a write: the open one, or a new one.
 func (k *writer) join(how mode) (*group, error) {
-	if k.group != nil && (how.alone || how.sql) { // users' SQL may take long, so others must not wait for its end
+	if k.group != nil && (how.alone || how.sql && k.group.others) { // users' SQL may take long, so only other SQL waits for its end
 		_ = k.commit() // the writes that wait for it get the error
 	}
 	if err := k.db.Failed(); err != nil {
@@ -155,7 +188,7 @@ func (k *writer) join(how mode) (*group, error) {
 		if err := k.db.file.BeginWrite(); err != nil {
 			return nil, k.db.file.Fail(err)
 		}
-		k.group = &group{begun: time.Now(), done: make(chan struct{})}
+		k.group, k.memory.begun = &k.memory, time.Now()
 	}
 	return k.group, nil
 }
@@ -186,6 +219,7 @@ func (k *writer) run(g *group, how mode, fn func(*work) error) error {
 		return k.undoAll(err)
 	}
 	g.writes++
+	g.others = g.others || !how.sql
 	return nil
 }
 
@@ -194,8 +228,7 @@ func (k *writer) undoAll(why error) error {
 	g := k.group
 	k.group = nil
 	err := errors.Join(why, k.c.Rollback())
-	g.err = errUndone
-	close(g.done)
+	g.finish(errUndone)
 	if k.st.moves > 0 {
 		if again := k.reload(); again != nil {
 			return k.db.file.Fail(errors.Join(err, again))
@@ -258,23 +291,25 @@ func (k *writer) commit() error {
 		if again := k.reload(); again != nil {
 			err = errors.Join(err, again)
 		}
-		g.err = k.db.file.Fail(err)
-		close(g.done)
-		return g.err
+		err = k.db.file.Fail(err)
+		g.finish(err)
+		return err
 	}
 	k.group = nil
 	k.st.moves = 0
 	k.commits.Add(1)
-	k.db.metrics.commits.Observe(time.Since(g.begun).Seconds())
+	now := time.Now()
+	k.latest.Store(now.UnixNano())
+	k.db.metrics.commits.Observe(now.Sub(g.begun).Seconds())
 	k.publish(g)
-	close(g.done)
+	g.finish(nil)
 	return nil
 }
 
 // publish makes the changes of a committed transaction known: to readers, feeds and replication.
 func (k *writer) publish(g *group) {
-	if self := k.st.self; *k.db.published.incarnation.Load() != self {
-		k.db.published.incarnation.Store(&self)
+	if k.db.Incarnation() != k.st.self {
+		k.db.published.incarnation.Store(new(k.st.self))
 	}
 	if k.st.begun {
 		select {
@@ -283,8 +318,9 @@ func (k *writer) publish(g *group) {
 			close(k.db.begun)
 		}
 	}
-	held := k.st.withheld
-	k.db.published.withheld.Store(&held)
+	if k.db.withheld() != k.st.withheld {
+		k.db.published.withheld.Store(new(k.st.withheld))
+	}
 	k.db.published.stamp.Store(uint64(k.st.clock.Last()))
 	k.db.feed.publish(g.entries, k.st.spans)
 	if g.whole {

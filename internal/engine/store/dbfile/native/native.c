@@ -23,6 +23,7 @@ SQLITE(const void *) sqlite3_value_blob(sqlite3_value *);
 SQLITE(int) sqlite3_value_bytes(sqlite3_value *);
 SQLITE(sqlite3 *) sqlite3_db_handle(sqlite3_stmt *);
 SQLITE(void) sqlite3_set_last_insert_rowid(sqlite3 *, long long);
+SQLITE(long long) sqlite3_changes64(sqlite3 *);
 SQLITE(int) sqlite3_extended_errcode(sqlite3 *);
 SQLITE(const char *) sqlite3_errmsg(sqlite3 *);
 SQLITE(void *) sqlite3_user_data(sqlite3_context *);
@@ -32,12 +33,19 @@ SQLITE(void) sqlite3_result_error_nomem(sqlite3_context *);
 SQLITE(const char *) sqlite3_bind_parameter_name(sqlite3_stmt *, int);
 SQLITE(int) sqlite3_create_function_v2(sqlite3 *, const char *, int, int, void *, void (*)(sqlite3_context *, int, sqlite3_value **),
 	void (*)(sqlite3_context *, int, sqlite3_value **), void (*)(sqlite3_context *), void (*)(void *));
+SQLITE(int) sqlite3_config(int, ...);
 SQLITE(int) sqlite3_db_config(sqlite3 *, int, ...);
 SQLITE(void *) sqlite3_wal_hook(sqlite3 *, int (*)(void *, sqlite3 *, const char *, int), void *);
 
-enum { ROW = 100, DONE = 101, NOMEM = 7, UTF8 = 1, ENABLE_TRIGGER = 1003, NO_CKPT_ON_CLOSE = 1006 }; // of SQLite
+enum { ROW = 100, DONE = 101, NOMEM = 7, UTF8 = 1, MEMSTATUS = 9, ENABLE_TRIGGER = 1003, NO_CKPT_ON_CLOSE = 1006 }; // of SQLite
 enum { COL_INTEGER = 1, COL_REAL, COL_TEXT, COL_BLOB, COL_NULL }; // its column types
 enum { NONE, INTEGER, REAL, TEXT, BLOB };                         // package record's
+
+// SQLite counts the memory that it allocates, under one lock for the whole process. Nothing reads
+// that count. It can be turned off only before the first use of SQLite.
+__attribute__((constructor)) static void stop_counting(void) {
+	if (sqlite3_config) sqlite3_config(MEMSTATUS, 0);
+}
 
 static unsigned long long load64(const unsigned char *p) {
 	unsigned long long v = 0;
@@ -132,13 +140,14 @@ static int put_byte(native_out *out, unsigned char b) {
 	return 0;
 }
 
-// put_rows steps s to its end: each row after a 1, then a 0.
-static int put_rows(sqlite3_stmt *s, native_out *out) {
+// put_rows steps s to its end, or to the limit: each row after a 1, then a 0.
+static int put_rows(sqlite3_stmt *s, size_t limit, native_out *out) {
 	int rc;
 	while ((rc = sqlite3_step(s)) == ROW) {
-		int cols = sqlite3_column_count(s);
+		if ((out->cut = limit && out->n > limit)) return put_byte(out, 0);
+		out->columns = sqlite3_column_count(s);
 		rc = put_byte(out, 1);
-		for (int i = 0; i < cols && !rc; i++) rc = put_value(out, sqlite3_column_value(s, i));
+		for (int i = 0; i < out->columns && !rc; i++) rc = put_value(out, sqlite3_column_value(s, i));
 		if (rc) return rc;
 	}
 	return rc == DONE ? put_byte(out, 0) : rc;
@@ -159,12 +168,12 @@ static int failed(sqlite3_stmt *s, int rc, native_out *out) {
 	return extended;
 }
 
-int native_run(sqlite3_stmt *s, int params, const unsigned char *args, int runs, native_out *out, int *done) {
+int native_run(sqlite3_stmt *s, int params, const unsigned char *args, int runs, size_t limit, native_out *out) {
 	int rc = 0;
-	out->n = 0;
-	for (*done = 0; *done < runs; ++*done) {
+	out->n = out->cut = 0;
+	for (out->done = 0; out->done < runs; out->done++) {
 		for (int i = 1; i <= params && !rc; i++) args = bind(s, i, args, &rc);
-		if (!rc) rc = put_rows(s, out);
+		if (!rc) rc = put_rows(s, limit, out);
 		if (rc) {
 			rc = failed(s, rc, out);
 			sqlite3_reset(s);
@@ -216,6 +225,8 @@ int native_triggers(sqlite3_stmt *s, int on) {
 }
 
 void native_set_rowid(sqlite3_stmt *s, long long id) { sqlite3_set_last_insert_rowid(sqlite3_db_handle(s), id); }
+
+long long native_changes(sqlite3_stmt *s) { return sqlite3_changes64(sqlite3_db_handle(s)); }
 
 int native_keep_log(sqlite3_stmt *s) { return sqlite3_db_config(sqlite3_db_handle(s), NO_CKPT_ON_CLOSE, 1, (int *)NULL); }
 

@@ -9,7 +9,6 @@ package native
 #cgo CFLAGS: -std=gnu99 -O2
 #cgo LDFLAGS: -lm
 #cgo darwin LDFLAGS: -Wl,-undefined,dynamic_lookup
-#cgo noescape native_run
 #include <stdlib.h>
 #include "native.h"
 */
@@ -89,17 +88,27 @@ func (o *Out) Free() { C.native_free(&o.out) }
 // Run runs the statement n times, with one set of arguments after the other, until a run fails.
 // Done is the number of successful runs. Rows are only returned if all succeeded.
 func (s Stmt) Run(o *Out, args []byte, n int) (rows Rows, done int, err error) {
-	var d C.int
-	rc := C.native_run(s.s, C.int(s.params), (*C.uchar)(unsafe.SliceData(args)), C.int(n), &o.out, &d)
+	return s.run(o, args, n, 0)
+}
+
+// First runs the statement once, and returns its first rows: as many as fill limit bytes, and at
+// least one. More reports whether there are others.
+func (s Stmt) First(o *Out, args []byte, limit int) (rows Rows, more bool, err error) {
+	rows, _, err = s.run(o, args, 1, max(limit, 1))
+	return rows, o.out.cut != 0, err
+}
+
+func (s Stmt) run(o *Out, args []byte, n, limit int) (rows Rows, done int, err error) {
+	rc := C.native_run(s.s, C.int(s.params), (*C.uchar)(unsafe.SliceData(args)), C.int(n), C.size_t(limit), &o.out)
 	text := unsafe.String((*byte)(o.out.p), int(o.out.n))
 	if rc == 0 && len(text) == n { // no run gave a row
 		return Rows{}, n, nil
 	}
 	if rc == 0 {
-		return Rows{string([]byte(text)), int(C.native_columns(s.s))}, n, nil
+		return Rows{string([]byte(text)), int(o.out.columns)}, n, nil
 	}
 	driver := sqlite3.Error{Code: sqlite3.ErrNo(rc & 0xff), ExtendedCode: sqlite3.ErrNoExtended(rc)}
-	return Rows{}, int(d), &Error{Driver: driver, Text: string([]byte(text))}
+	return Rows{}, int(o.out.done), &Error{Driver: driver, Text: string([]byte(text))}
 }
 
 // Rows are the results of several runs. Their values share memory.
@@ -159,6 +168,9 @@ func AddMath(s Stmt) error {
 
 // SetRowID sets what last_insert_rowid() returns on the connection of s.
 func SetRowID(s Stmt, id int64) { C.native_set_rowid(s.s, C.longlong(id)) }
+
+// Changes returns the number of rows that the last statement on the connection of s has changed.
+func Changes(s Stmt) int64 { return int64(C.native_changes(s.s)) }
 
 // KeepLog makes the connection of s leave the write-ahead log as it is when it closes.
 func KeepLog(s Stmt) error {

@@ -12,6 +12,9 @@ typedef struct sqlite3_context sqlite3_context;
 typedef struct native_out {
 	unsigned char *p;
 	size_t n, cap;
+	int done;    // runs that succeeded
+	int columns; // of each row
+	int cut;     // the rows were cut at the limit
 } native_out;
 
 // native_state is what a connection shares with its owner.
@@ -24,9 +27,9 @@ typedef struct native_state {
 } native_state;
 
 // native_run runs s once for each set of packed parameters, until one fails.
-// It returns SQLite's extended code, 0 if all went well, and says in done how
-// many did.
-int native_run(sqlite3_stmt *s, int params, const unsigned char *args, int runs, native_out *out, int *done);
+// It returns SQLite's extended code, 0 if all went well. A run ends early once
+// out has more than limit bytes, unless that is 0.
+int native_run(sqlite3_stmt *s, int params, const unsigned char *args, int runs, size_t limit, native_out *out);
 
 // native_attach gives the connection of s a function flag() that returns
 // st->flag, and a function log(...) that adds its arguments to st->log, and
@@ -43,6 +46,9 @@ int native_math(sqlite3_stmt *s);
 
 // native_set_rowid sets what last_insert_rowid() returns on the connection of s.
 void native_set_rowid(sqlite3_stmt *s, long long id);
+
+// native_changes returns what changes() does on the connection of s.
+long long native_changes(sqlite3_stmt *s);
 
 // native_keep_log makes the connection of s leave the log as it is when it is
 // the last to close.
