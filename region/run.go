@@ -141,7 +141,7 @@ func (n *Node) maintainWorkerRow(ctx context.Context) error {
 
 // These constants pace the removal of ended machines.
 const (
-	removalInterval     = 500 * time.Millisecond
+	removalInterval     = time.Second
 	removalSlowInterval = 10 * time.Second // longest pause, while a node of the region is unreachable
 	removalTimeout      = 5 * time.Second  // limit for one round, including the questions to peers
 )

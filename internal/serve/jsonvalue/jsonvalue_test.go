@@ -110,3 +110,34 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// Split and Text are faster ways to what package encoding/json does.
+func FuzzSplit(f *testing.F) {
+	for _, s := range []string{
+		`[]`, ` [ ] `, `null`, `{"a":[1]}`, `"[1]"`, `[[],{}]`, "[ 1 ,\n\"a,]\" , [2,[3]],{\"k\":\"}\",\"l\":[4]},null ]",
+		`["\"",",","\\","\\\"]","\u005d","é"]`, "[\"\xff\"]",
+	} {
+		f.Add([]byte(s))
+	}
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		got, ok := jsonvalue.Split(nil, raw) // it must not panic on any input
+		if !json.Valid(raw) {
+			return
+		}
+		var want []json.RawMessage
+		if isList := json.Unmarshal(raw, &want) == nil && want != nil; ok != isList || len(got) != len(want) {
+			t.Fatalf("%s is split into %q (%v), want %q", raw, got, ok, want)
+		}
+		for i, element := range want {
+			var text string
+			if string(got[i]) != string(element) {
+				t.Fatalf("%s is split into %q, want %q", raw, got, want)
+			} else if element[0] != '"' || json.Unmarshal(element, &text) != nil {
+				continue
+			}
+			if s, err := jsonvalue.Text(element); err != nil || s != text {
+				t.Errorf("%s is read as %q (%v), want %q", element, s, err, text)
+			}
+		}
+	})
+}

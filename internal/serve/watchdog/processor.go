@@ -19,9 +19,11 @@ type times struct{ ran, waited time.Duration }
 
 // since returns how long all threads ran and waited since the previous call.
 func (p *processor) since() (out times) {
-	files, _ := filepath.Glob("/proc/self/task/*/schedstat")
-	now := make(map[string]times, len(files))
-	for _, file := range files {
+	const dir = "/proc/self/task"
+	threads, _ := os.ReadDir(dir)
+	now := make(map[string]times, len(threads))
+	for _, thread := range threads {
+		file := filepath.Join(dir, thread.Name(), "schedstat")
 		text, err := os.ReadFile(file)
 		if err != nil {
 			continue // the thread has ended

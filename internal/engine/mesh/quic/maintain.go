@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
+	"github.com/firebreak-dev/firebreak/internal/host/beat"
 )
 
 // maxDials limits concurrent dials. When a whole cluster starts, there are up to 255 peers
@@ -61,7 +62,7 @@ func (m *maintainer) run(ctx context.Context) {
 		m.saved.save(m.peers, false)
 		m.updateGauge()
 		if m.peers.complete() {
-			pause.Reset(12 * m.tuning.maintainInterval)
+			pause.Reset(beat.Until(12 * m.tuning.maintainInterval))
 		} else {
 			pause.Reset(m.tuning.maintainInterval)
 		}
