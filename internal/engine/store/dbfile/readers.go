@@ -42,7 +42,7 @@ func Shorten(sql string) string {
 
 // CallerName returns the name of the function that called into the store.
 func CallerName() string {
-	var pcs [16]uintptr
+	var pcs [5]uintptr // no call goes deeper into the store before it reads
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
 	for {
 		f, more := frames.Next()

@@ -404,3 +404,20 @@ func BenchmarkExecTogether(b *testing.B) {
 		})
 	}
 }
+
+// SQL may take long. So it shares a commit with earlier SQL, and with no other write.
+func TestOnlySQLWaitsForLaterSQL(t *testing.T) {
+	db := openInside(t, Config{Durability: OS})
+	var n atomic.Int64
+	sql := func() error { _, err := execInside(db, t, insertNote, fmt.Sprint(n.Add(1)), "text"); return err }
+	put := putsOf(t, db, make([]record.Position, 2), 0)
+	for _, c := range []struct {
+		writes []func() error
+		want   uint64
+	}{{[]func() error{sql, sql, sql, put[0]}, 1}, {[]func() error{sql, put[1], sql}, 2}} {
+		if errs, commits := together(t, db, c.writes...); errors.Join(errs...) != nil || commits != c.want {
+			t.Errorf("%d writes: %d commits, want %d; %v", len(c.writes), commits, c.want, errs)
+		}
+	}
+	agrees(t, db)
+}

@@ -40,3 +40,23 @@ func BenchmarkPush(b *testing.B) {
 		})
 	}
 }
+
+// What is allocated for an update stays in the feed, or is the list of outcomes.
+func TestAnUpdateOfAPeerAllocatesLittle(t *testing.T) {
+	const runs, most = 200, 12
+	db := openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{Durability: sqlite.OS})
+	db.TellOld(false)
+	var cs []record.Changeset
+	for v := range record.Sequence(runs + 1) {
+		cs = append(cs, pushed(peer, v+1, machineRecord("w2", "m", fmt.Sprint("app-", v))))
+	}
+	got := testing.AllocsPerRun(runs, func() {
+		if out, err := db.Push(t.Context(), cs[:1]); err != nil || out[0].Status != store.Applied {
+			t.Fatal(out, err)
+		}
+		cs = cs[1:]
+	})
+	if got > most {
+		t.Errorf("%v allocations, want at most %d", got, most)
+	}
+}

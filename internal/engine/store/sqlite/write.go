@@ -26,7 +26,7 @@ type writer struct {
 
 	waiting atomic.Int32  // writes that wait for the lock
 	commits atomic.Uint64 // number of commits so far
-	latest  atomic.Int64  // when the last commit ended, in Unix nanoseconds
+	crowded atomic.Int64  // until when other writes are likely to wait for a CPU, in Unix nanoseconds
 
 	lock sync.Mutex
 	// The fields below belong to the holder of the lock.
@@ -44,7 +44,8 @@ type writer struct {
 const (
 	maxGroup  = 128                   // writes in one transaction
 	groupTime = 10 * time.Millisecond // see [writer]
-	busyTime  = time.Millisecond      // a write so soon after a commit is likely not alone
+	crowdTime = time.Millisecond      // a write so soon after a shared commit is likely not alone
+	crowdTry  = 16                    // one commit in so many counts as shared, since on one CPU none is until a write yields
 )
 
 // mode says how to run a write.
@@ -119,7 +120,7 @@ func (k *writer) write(how mode, fn func(*work) error) error {
 // writeOnce is write without a second attempt.
 func (k *writer) writeOnce(how mode, fn func(*work) error) error {
 	k.waiting.Add(1)
-	if how.durable && time.Now().UnixNano()-k.latest.Load() < int64(busyTime) {
+	if how.durable && time.Now().UnixNano() < k.crowded.Load() {
 		runtime.Gosched() // lets writes that wait for a CPU get in line for the same commit
 	}
 	k.lock.Lock()
@@ -297,16 +298,18 @@ func (k *writer) commit() error {
 	}
 	k.group = nil
 	k.st.moves = 0
-	k.commits.Add(1)
-	now := time.Now()
-	k.latest.Store(now.UnixNano())
+	now, crowded := time.Now(), int64(0)
+	if k.commits.Add(1)%crowdTry == 0 || g.writes > 1 {
+		crowded = now.Add(crowdTime).UnixNano()
+	}
+	k.crowded.Store(crowded)
 	k.db.metrics.commits.Observe(now.Sub(g.begun).Seconds())
 	k.publish(g)
 	g.finish(nil)
 	return nil
 }
 
-// publish makes the changes of a committed transaction known: to readers, feeds and replication.
+// publish makes the changes of a committed transaction known: to replication, feeds and readers.
 func (k *writer) publish(g *group) {
 	if k.db.Incarnation() != k.st.self {
 		k.db.published.incarnation.Store(new(k.st.self))
@@ -322,14 +325,14 @@ func (k *writer) publish(g *group) {
 		k.db.published.withheld.Store(new(k.st.withheld))
 	}
 	k.db.published.stamp.Store(uint64(k.st.clock.Last()))
+	for _, c := range g.local { // before the feed, so that on one CPU the push runs before its consumers
+		k.onCommit(c)
+	}
 	k.db.feed.publish(g.entries, k.st.spans)
 	if g.whole {
 		k.db.published.progress.Set(k.st.have)
 	} else if len(g.nodes) > 0 {
 		k.db.published.progress.Move(g.nodes, g.shared)
-	}
-	for _, c := range g.local {
-		k.onCommit(c)
 	}
 	k.db.file.Log.Wrote(k.c.State.Frames())
 	k.db.tender.wakeIfDue()

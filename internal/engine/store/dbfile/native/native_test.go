@@ -232,3 +232,21 @@ func BenchmarkRun(b *testing.B) {
 		})
 	}
 }
+
+func TestFirstStopsAtItsLimit(t *testing.T) {
+	c := open(t)
+	s := c.prepare("WITH RECURSIVE i(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM i WHERE x < ?) SELECT x FROM i")
+	for _, x := range []struct {
+		rows, limit, want int
+		more              bool
+	}{{100, 0, 1, true}, {100, 25, 3, true}, {3, 25, 3, false}, {100, 1000, 100, false}} { // a row has 10 bytes
+		rows, more, err := s.First(&c.out, pack(record.Of(x.rows)), x.limit)
+		n := 0
+		for row, ok := rows.Next(nil); ok && row[0].Int == int64(n+1); row, ok = rows.Next(nil) {
+			n++
+		}
+		if err != nil || n != x.want || more != x.more {
+			t.Errorf("%+v: %d rows, more %v, %v", x, n, more, err)
+		}
+	}
+}
