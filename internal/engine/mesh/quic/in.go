@@ -48,17 +48,23 @@ func (r *receiver) receivePacket(b []byte) {
 		r.metrics.unknown.WithLabelValues("packet").Inc()
 		return
 	}
-	l, ok := r.links.Load(binary.BigEndian.Uint64(b[1:]))
+	found, _ := r.links.Load(binary.BigEndian.Uint64(b[1:]))
+	l, ok := found.(*link)
 	if !ok { // its connection has ended or is not established yet
 		r.metrics.packetsDropped.WithLabelValues("no_peer").Inc()
 		return
 	}
-	envelope, err := l.(*link).in.open(b)
-	if err != nil {
+	switch envelope, err := l.in.open(b); {
+	case err == nil:
+		r.deliver(l, envelope, false)
+	case errors.Is(err, errReplayed):
+		r.metrics.packetsDropped.WithLabelValues("replayed").Inc()
+	case errors.Is(err, errKeyWorn):
+		r.removeLink(l)
+		go l.close(closeRotate, err.Error()) // it may wait, and this goroutine reads for all links
+	default:
 		r.metrics.unknown.WithLabelValues("packet").Inc()
-		return
 	}
-	r.deliver(l.(*link), envelope, false)
 }
 
 // deliver passes the frame in an envelope to its receiver. With wait set, it waits until

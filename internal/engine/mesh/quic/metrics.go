@@ -50,7 +50,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			counter("bytes_received_total", "Bytes of frames received from peers.", "class")),
 		dropped:        counter("frames_dropped_total", "Frames not sent: the queue was full, there was no connection, or it ended.", "class", "reason"),
 		packetsIn:      counter("packets_received_total", "Membership packets received.", "via").WithLabelValues("datagram"),
-		packetsDropped: counter("packets_dropped_total", "Membership packets dropped.", "reason"),
+		packetsDropped: counter("packets_dropped_total", "Packets dropped.", "reason"),
 		connections:    counter("connections_total", "Connections established.", "direction"),
 		closed:         counter("connections_closed_total", "Connections that ended, by the reason given by either side.", "reason"),
 		refused:        counter("connections_refused_total", "Connections refused after the TLS handshake, by who refused and why.", "by", "reason"),

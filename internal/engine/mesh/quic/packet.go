@@ -3,6 +3,7 @@ package quic
 import (
 	"crypto/cipher"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -27,11 +28,28 @@ const (
 	maxSealed   = maxDatagram - sealedHead - chacha20poly1305.Overhead // bytes of an envelope
 )
 
-// packetKey encrypts and decrypts the packets of one direction of a connection.
+const (
+	// replayWindow is by how many numbers a packet may be overtaken. Beyond that it may be dropped.
+	replayWindow = 256
+
+	// maxForged is how many packets may fail to open before a key has to be replaced: the integrity
+	// limit of ChaCha20-Poly1305 (RFC 9001, section 6.6).
+	maxForged = 1 << 36
+)
+
+var (
+	errReplayed = errors.New("packet has arrived before, or is too old to tell")
+	errKeyWorn  = errors.New("too many forged packets under one key")
+)
+
+// packetKey encrypts and decrypts the packets of one direction of a connection. Safe for concurrent
+// use.
 type packetKey struct {
-	id   uint64
-	aead cipher.AEAD
-	sent atomic.Uint64
+	id     uint64
+	aead   cipher.AEAD
+	sent   atomic.Uint64
+	forged atomic.Uint64               // packets that failed to open
+	opened [replayWindow]atomic.Uint64 // for each remainder, the highest number that was opened
 }
 
 // packetKeys derives the keys from the connection's TLS session, so that only its two ends
@@ -73,10 +91,27 @@ func (k *packetKey) seal(b []byte) []byte {
 	return k.aead.Seal(b[:sealedHead], n[:], b[sealedHead:], b[:sealedHead])
 }
 
-// open decrypts a packet and returns its envelope.
+// open decrypts a packet and returns its envelope. It opens each packet once at most.
 func (k *packetKey) open(b []byte) ([]byte, error) {
-	n := nonce(binary.BigEndian.Uint64(b[9:]))
-	return k.aead.Open(nil, n[:], b[sealedHead:], b[:sealedHead])
+	number := binary.BigEndian.Uint64(b[9:])
+	slot := &k.opened[number%replayWindow]
+	before := slot.Load()
+	switch {
+	case k.forged.Load() >= maxForged:
+		return nil, errKeyWorn
+	case number <= before:
+		return nil, errReplayed
+	}
+	n := nonce(number)
+	envelope, err := k.aead.Open(nil, n[:], b[sealedHead:], b[:sealedHead])
+	if err != nil {
+		k.forged.Add(1)
+		return nil, err
+	}
+	if !slot.CompareAndSwap(before, number) {
+		return nil, errReplayed
+	}
+	return envelope, nil
 }
 
 var packetBuffers = sync.Pool{New: func() any { return new([maxDatagram]byte) }}

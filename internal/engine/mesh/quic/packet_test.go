@@ -2,6 +2,7 @@ package quic
 
 import (
 	"bytes"
+	"errors"
 	"net"
 	"testing"
 
@@ -84,4 +85,53 @@ func TestSealedPacketsAreTakenOutOfABatch(t *testing.T) {
 			t.Errorf("frame %q, want %q", f, want)
 		}
 	}
+}
+
+func TestAPacketIsTakenOnceInAnyOrder(t *testing.T) {
+	a, b, got := couple(t)
+	first, second, old := packet(a, "first"), packet(a, "second"), packet(a, "old")
+	for _, p := range [][]byte{second, first, second, first, old} {
+		b.receiver.receivePacket(p)
+	}
+	key := a.peers.linkOf("w1").out
+	key.sent.Add(replayWindow)
+	var later [][]byte // they use every slot of the window again
+	for len(later) < 4*replayWindow {
+		later = append(later, key.seal(appendEnvelope(make([]byte, sealedHead, maxDatagram), mesh.Flow{Class: 99})))
+	}
+	for _, p := range append(later, old, packet(a, "last")) {
+		b.receiver.receivePacket(p)
+	}
+	for _, want := range []string{"second", "first", "old", "last"} {
+		if f := <-got; f != want {
+			t.Fatalf("got %q, want %q", f, want)
+		}
+	}
+}
+
+func TestAForgedNumberBlocksNoPacket(t *testing.T) {
+	a, b, got := couple(t)
+	whole := packet(a, "whole")
+	forged := bytes.Clone(whole)
+	forged[9] = 0x7f // a far later number with the same slot
+	for _, p := range [][]byte{forged, whole, packet(a, "last")} {
+		b.receiver.receivePacket(p)
+	}
+	if f := <-got; f != "whole" {
+		t.Errorf("got %q", f)
+	}
+}
+
+func TestTooManyForgedPacketsEndTheConnection(t *testing.T) {
+	a, b, _ := couple(t)
+	l, whole := b.peers.linkOf("w0"), packet(a, "whole")
+	forged := bytes.Clone(whole)
+	forged[len(forged)-1]++
+	l.in.forged.Store(maxForged - 1)
+	b.receiver.receivePacket(forged)
+	if _, err := l.in.open(whole); !errors.Is(err, errKeyWorn) {
+		t.Fatalf("a packet was opened with %v", err)
+	}
+	b.receiver.receivePacket(whole)
+	<-l.done()
 }
