@@ -16,6 +16,7 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/position"
+	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
@@ -41,7 +42,7 @@ func (s *service) Watch(stream routerv1.RouterService_WatchServer) error {
 		service: s, core: watch.NewSession(), stream: stream, notifier: newNotifier(hello.GetAllApps()),
 		role: watch.RoleOf(hello), subscribed: map[fleet.Region]bool{}, toldStates: map[fleet.Region]coverage.State{},
 		resumeFrom: s.positions(hello.GetPosition()), denied: map[fleet.App]bool{},
-		implicit: map[fleet.App]bool{}, leftOut: map[fleet.Region]bool{},
+		implicit: map[fleet.App]bool{}, leftOut: map[fleet.Region]bool{}, transit: transit.Client{Meter: &s.regions.transit},
 	}
 	w.id = s.canaries.join(stream.Context(), hello, w.notifier)
 	s.notifiers.add(w.notifier)
@@ -87,6 +88,7 @@ type clientWatch struct {
 	notifier    *notifier
 	id          watch.Subscriber
 	role        watch.Role
+	transit     transit.Client
 	inGoodOrder bool // the watch ends by the client's goodbye or the router's decision
 	subscribed  map[fleet.Region]bool
 	toldStates  map[fleet.Region]coverage.State   // each region's state for apps that it is not known to run, as last sent
@@ -149,6 +151,7 @@ func (w *clientWatch) run(ctx context.Context, requests <-chan *routerv1.WatchRe
 			w.core.EndBatch(batch)
 		}
 		for _, resp := range w.core.TakeResponses() {
+			w.transit.Sending(resp, time.Now)
 			if err := w.stream.Send(resp); err != nil {
 				return err
 			}
@@ -182,6 +185,10 @@ func (w *clientWatch) handleRequest(req *routerv1.WatchRequest) error {
 		w.notifier.report.Store(boundedReport(w.stream.Context(), part.Report))
 	case *routerv1.WatchRequest_Answer:
 		w.canaries.answer(w.id, part.Answer)
+	case *routerv1.WatchRequest_Confirmation:
+		if region, sample, ok := w.transit.Confirmed(time.Now()); ok {
+			w.metrics.timed(region, sample)
+		}
 	case *routerv1.WatchRequest_Goodbye:
 		w.inGoodOrder = true
 	}
@@ -226,6 +233,7 @@ func (w *clientWatch) updateSubscription(app fleet.App, st directory.AppStatus) 
 	switch w.core.UpdateStatus(app, st, func() bool { return w.regions.watch(st.Region).mayWatchUnproven(app) }) {
 	case watch.Subscribe:
 		h := w.regions.watch(st.Region)
+		w.transit.Subscribed(time.Now())
 		if !w.subscribed[st.Region] {
 			w.subscribed[st.Region] = true
 			h.addSubscriber(w.id, w.role, w.notifier.wake)

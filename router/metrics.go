@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
@@ -22,6 +23,7 @@ type metrics struct {
 	positions  *prometheus.CounterVec
 	saves      *prometheus.CounterVec
 	falls      prometheus.Counter
+	transit    *prometheus.HistogramVec
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -48,12 +50,23 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		positions: counters("firebreak_router_watch_positions_total", "Positions that clients came back with, by whether they could be read.", "result"),
 		saves:     counters("firebreak_router_last_good_saves_total", "Writes of the last-good file, by result.", "result"),
 		falls:     counter("firebreak_router_canary_falls_total", "Times that a canary with rows in hand failed its check, was late, or was gone."),
+		transit: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: "firebreak_router_transit_seconds", Help: "Time of a machine's change from its commit until a proxy routes by it, by tier.",
+			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 16),
+		}, []string{"region", "tier"}),
 	}
 	if reg != nil {
 		reg.MustRegister(m.failovers, m.entries, m.badEntries, m.asks, m.hedges, m.lookups, m.watches,
-			m.interests, m.badRows, m.streams, m.resumes, m.positions, m.saves, m.falls)
+			m.interests, m.badRows, m.streams, m.resumes, m.positions, m.saves, m.falls, m.transit)
 	}
 	return m
+}
+
+// timed counts the times of a change.
+func (m *metrics) timed(region fleet.Region, s transit.Sample) {
+	for i, tier := range transit.Tiers {
+		m.transit.WithLabelValues(string(region), tier).Observe(s[i].Seconds())
+	}
 }
 
 // resumed counts how many positions could be resumed, and how many not, since the counts in

@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
@@ -35,6 +36,8 @@ type regions struct {
 	metrics  *metrics
 	started  chan *regionWatch // watches for run to start; unbuffered, as run receives at once
 	stopped  chan struct{}     // closed when run ends
+
+	transit transit.Meter
 
 	mu        sync.Mutex // guards the fields below; held only briefly
 	clients   map[fleet.Region]*regionClient
@@ -115,7 +118,7 @@ func (r *regions) watch(name fleet.Region) *regionWatch {
 	r.mu.Lock()
 	h, ok := r.watches[name]
 	if !ok {
-		h = newRegionWatch(name, r.clientLocked(name), r.canaries, string(r.self))
+		h = newRegionWatch(name, r.clientLocked(name), r.canaries, &r.transit, string(r.self))
 		h.core.LoadLastKnown(r.lastKnown[name])
 		delete(r.lastKnown, name)
 		r.watches[name] = h

@@ -19,6 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/router/canary"
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/position"
+	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
@@ -39,6 +40,7 @@ type regionWatch struct {
 	name          fleet.Region
 	client        *regionClient
 	canaries      *canaries
+	transit       *transit.Meter
 	self          string
 	requestsReady chan struct{} // of size 1: the core may have requests to send
 
@@ -51,9 +53,9 @@ type regionWatch struct {
 	failures   int // streams that failed since the last one that lasted for recoveredAfter
 }
 
-func newRegionWatch(name fleet.Region, client *regionClient, canaries *canaries, self string) *regionWatch {
+func newRegionWatch(name fleet.Region, client *regionClient, canaries *canaries, meter *transit.Meter, self string) *regionWatch {
 	h := &regionWatch{
-		name: name, client: client, canaries: canaries, self: self, requestsReady: make(chan struct{}, 1),
+		name: name, client: client, canaries: canaries, transit: meter, self: self, requestsReady: make(chan struct{}, 1),
 		core: watch.NewRegion(name), wakeups: map[watch.Subscriber]func(){},
 	}
 	if !canaries.disabled {
@@ -380,6 +382,7 @@ func (h *regionWatch) receive(stream watchStream) (err error) {
 		if err != nil {
 			return err
 		}
+		h.transit.Received(h.name, msg, time.Now())
 		h.update(func(core *watch.Region) {
 			if err := core.Handle(msg, h.client.now()); err != nil {
 				h.client.metrics.badRows.WithLabelValues(string(h.name)).Inc()

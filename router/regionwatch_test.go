@@ -18,6 +18,7 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
@@ -31,7 +32,7 @@ func TestPanicOverOneRegionKeepsNoLock(t *testing.T) {
 	c := newRegionClient(&regionClient{
 		name: "iad", log: slog.New(slog.DiscardHandler), metrics: newMetrics(nil), now: func() directory.Instant { return directory.Instant{Wall: 1, Mono: 1} },
 	})
-	h := newRegionWatch("iad", c, idleCanaries(), "r1")
+	h := newRegionWatch("iad", c, idleCanaries(), new(transit.Meter), "r1")
 	const sub = 1
 	h.addSubscriber(sub, watch.Silent, func() {})
 	h.addApp(sub, "web")
@@ -55,7 +56,7 @@ func TestAWatchLeavesAnUnfitGatewayOnceThereIsAnother(t *testing.T) {
 	h := newRegionWatch("iad", newRegionClient(&regionClient{
 		name: "iad", log: slog.New(slog.DiscardHandler), metrics: newMetrics(nil),
 		now: func() directory.Instant { return now }, record: func() presence.Region { return rec },
-	}), idleCanaries(), "r1")
+	}), idleCanaries(), new(transit.Meter), "r1")
 	begun := now
 	now = now.Add(unfitPatience + time.Second)
 	h.update(func(core *watch.Region) {
@@ -126,7 +127,7 @@ func TestAnOutageIsTwoLinesOfTheLog(t *testing.T) {
 	now := directory.Instant{Wall: int64(time.Hour), Mono: time.Hour}
 	h := newRegionWatch("iad", newRegionClient(&regionClient{
 		name: "iad", log: slog.New(slog.NewTextHandler(&log, nil)), metrics: newMetrics(nil), now: func() directory.Instant { return now },
-	}), idleCanaries(), "r1")
+	}), idleCanaries(), new(transit.Meter), "r1")
 	h.update(func(core *watch.Region) {
 		core.Connected(1, now)
 		if err := core.Handle(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}}}}, now); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
@@ -71,6 +72,7 @@ func (s *service) Status(context.Context, *routerv1.StatusRequest) (*routerv1.St
 	}
 	for _, r := range resp.Regions {
 		resp.Edges += r.GetApps()
+		r.Transit = s.regions.transit.Summary(fleet.Region(r.GetRegion()), time.Now())
 	}
 	alarms.Add(trouble.RegionUnreported, s.directoryAlarms()...)
 	alarms.Add(trouble.Contested, s.contests.alarms(s.regions)...)

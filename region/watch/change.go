@@ -56,6 +56,9 @@ func (h *Hub) applyMachine(m *pastChange, c store.Change, now time.Time, wake wa
 		h.changedApps[app] = true
 	}
 	h.queueEffect(t, wake)
+	for _, app := range t.Apps {
+		h.interests.timeMachine(app, commitTime{c.Key, c.Wall})
+	}
 	return t.CountsChanged
 }
 

@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/zeebo/xxh3"
 	"google.golang.org/protobuf/proto"
@@ -41,7 +42,7 @@ func (s *session) sendBatch(ctx context.Context, in *interest) (more bool, err e
 	if b.overflowed {
 		return true, s.resync(ctx, in, "this node read everything again, or the stream was too slow")
 	}
-	events, err := s.events(ctx, in, b.keys)
+	events, err := s.events(ctx, in, b)
 	if err != nil {
 		return false, err
 	}
@@ -61,19 +62,19 @@ func (s *session) sendBatch(ctx context.Context, in *interest) (more bool, err e
 	return !b.last, nil
 }
 
-func (s *session) events(ctx context.Context, in *interest, keys []record.Key) ([]*regionv1.WatchResponse, error) {
-	if len(keys) == 0 {
+func (s *session) events(ctx context.Context, in *interest, b batch) ([]*regionv1.WatchResponse, error) {
+	if len(b.keys) == 0 {
 		return nil, nil
 	}
 	if in.subscription.target.App != "" {
-		return s.machineEvents(ctx, in, keys)
+		return s.machineEvents(ctx, in, b.keys, b.timed)
 	}
-	return s.rowEvents(ctx, in.subscription.target.Table, keys)
+	return s.rowEvents(ctx, in.subscription.target.Table, b.keys)
 }
 
 // machineEvents returns the events for changed machines of an app. It omits a machine
 // if the client has already received the same content.
-func (s *session) machineEvents(ctx context.Context, in *interest, keys []record.Key) ([]*regionv1.WatchResponse, error) {
+func (s *session) machineEvents(ctx context.Context, in *interest, keys []record.Key, timed commitTime) ([]*regionv1.WatchResponse, error) {
 	answers, err := s.Hub.machineCache.get(ctx, keys, s.readMachines)
 	if err != nil {
 		return nil, err
@@ -93,7 +94,12 @@ func (s *session) machineEvents(ctx context.Context, in *interest, keys []record
 		}
 		if !held || told != a.hash {
 			in.setHeld(keys[i], a.hash)
-			out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Machine{Machine: m}})
+			ev := &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Machine{Machine: m}}
+			if keys[i] == timed.key && timed.wall > 0 && !in.syncing {
+				const half = 500 // µs; the time of a commit is rounded down to a millisecond
+				ev.Times = &regionv1.ChangeTimes{CommittedUnixUs: timed.wall*1000 + half, SentUnixUs: time.Now().UnixMicro()}
+			}
+			out = append(out, ev)
 		}
 	}
 	return out, nil

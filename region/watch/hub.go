@@ -192,6 +192,9 @@ func (h *Hub) applyEntries(entries []store.Entry) {
 	h.mu.Lock()
 	for _, e := range entries {
 		for _, c := range e.Changes {
+			if e.Point == (record.Position{}) {
+				c.Wall = 0 // it came as a row, without the time of its commit
+			}
 			counted = h.applyChange(e.Position.Sequence, c, now, wake) || counted
 		}
 		h.position = e.Position

@@ -29,7 +29,14 @@ type Subscription struct {
 
 	// Guarded by the hub's mu.
 	queue *queue
-	dirty bool // listed in inbox.dirty
+	dirty bool       // listed in inbox.dirty
+	timed commitTime // of one of the queued keys; zero for none
+}
+
+// commitTime says when a row's change was committed.
+type commitTime struct {
+	key  record.Key
+	wall int64 // Unix milliseconds
 }
 
 // inbox collects the subscriptions of a session that have pending changes.
@@ -102,6 +109,16 @@ func (i *interests) queueRow(name string, k record.Key, wake wakeups) int {
 // queues that overflowed.
 func (i *interests) queueMachine(app fleet.App, k record.Key, wake wakeups) int {
 	return queueKey(i.apps[app], k, wake)
+}
+
+// timeMachine notes the commit of a queued machine in the subscriptions to an app, unless they
+// have one already.
+func (i *interests) timeMachine(app fleet.App, t commitTime) {
+	for s := range i.apps[app] {
+		if _, queued := s.queue.has[t.key]; queued && s.timed.wall == 0 {
+			s.timed = t
+		}
+	}
 }
 
 func queueKey(subs map[*Subscription]struct{}, k record.Key, wake wakeups) int {
@@ -187,6 +204,7 @@ type batch struct {
 	last       bool // no more changes are pending
 	position   store.Position
 	suspects   uint64
+	timed      commitTime // of one of the keys; zero for none
 }
 
 // nextBatch takes up to n keys from the queue of s. If the batch is the last, rows that
@@ -198,7 +216,11 @@ func (h *Hub) nextBatch(s *Subscription, n int) batch {
 		return batch{overflowed: true}
 	}
 	keys := s.queue.takeFirst(n)
-	return batch{keys: keys, last: len(s.queue.order) == 0, position: h.position, suspects: sumWorkers(h.suspects)}
+	b := batch{keys: keys, last: len(s.queue.order) == 0, position: h.position, suspects: sumWorkers(h.suspects)}
+	if _, waits := s.queue.has[s.timed.key]; !waits {
+		b.timed, s.timed = s.timed, commitTime{}
+	}
+	return b
 }
 
 // queueKeys queues the keys of a snapshot before all pending changes.

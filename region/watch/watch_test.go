@@ -377,3 +377,31 @@ func TestAppThatVanishesDuringAReloadCountsAsChanged(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestOnlyAChangeOfItsRowSaysWhenAMachineWasCommitted(t *testing.T) {
+	n := start(t, &memory.Disk{})
+	n.put(mach("old", "web"))
+	c := n.watch(app(1, "web"))
+	times := func(word string) (got *regionv1.ChangeTimes) {
+		c.until(func(ev *regionv1.WatchResponse) bool { got = ev.GetTimes(); return say(ev) == word })
+		return got
+	}
+	if got := times("+old"); got != nil {
+		t.Errorf("a machine of the snapshot has the times %v", got)
+	}
+	c.until(synced)
+
+	m := mach("new", "web")
+	m.Worker = "w2"
+	change := record.Changeset{Incarnation: record.Incarnation{Node: "w2", Boot: 5, Bits: 1}, Sequence: 1, Wall: 7000, Records: []record.Record{machineRecord(t, m)}}
+	if _, err := n.store.Push(t.Context(), []record.Changeset{change}); err != nil {
+		t.Fatal(err)
+	}
+	if got := times("+new"); got.GetCommittedUnixUs() != 7_000_500 || got.GetSentUnixUs() == 0 {
+		t.Errorf("a change that was committed at 7000 ms has the times %v", got)
+	}
+	n.hub.SetSuspects(map[fleet.Worker]bool{"w2": true})
+	if ev := c.next(); ev.GetMachine().GetId() != "new" || ev.GetTimes() != nil {
+		t.Errorf("its worker became suspect: %v", ev)
+	}
+}

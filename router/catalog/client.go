@@ -215,6 +215,7 @@ func (c *Client) drive(ctx context.Context, stopping <-chan struct{}, requests c
 			checks.save(files)
 		}
 		c.install()
+		r.installed()
 		if batch, asked := c.core.BeginCheck(); asked {
 			checks.start(ctx, batch)
 		}

@@ -19,6 +19,7 @@ type requester struct {
 	catalog *Client
 	queue   []*routerv1.WatchRequest // not sent yet; drive adds changes of the wanted apps only while it is empty
 
+	confirm   bool                   // the router waits for a confirmation that is not queued yet
 	answered  bool                   // the router has sent a message
 	sendsAll  bool                   // the router watches all apps for this stream
 	toRemove  map[string]struct{}    // requested by name, and not wanted by name
@@ -61,6 +62,15 @@ func (r *requester) answer(a *routerv1.BatchAnswer) {
 	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: a}})
 }
 
+// installed must be called once the messages so far are visible to Lookup. A confirmation waits
+// until the queue is empty, so the queue is bounded.
+func (r *requester) installed() {
+	if r.confirm && len(r.queue) == 0 {
+		r.confirm = false
+		r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Confirmation{Confirmation: &routerv1.Confirmation{}}})
+	}
+}
+
 func (r *requester) report() {
 	if report := r.catalog.report.Load(); report != nil {
 		r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Report{Report: report.proto()}})
@@ -90,6 +100,7 @@ func (r *requester) accepts(msg *routerv1.WatchResponse) bool {
 			cfg.Logger.Warn("the router is of an older release and sends no new apps: upgrade it, or list the apps by name")
 		}
 	}
+	r.confirm = r.confirm || msg.GetConfirm()
 	_, now := r.forgotten[0][msg.GetApp()]
 	_, before := r.forgotten[1][msg.GetApp()]
 	return !now && !before

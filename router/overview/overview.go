@@ -63,7 +63,18 @@ type Region struct {
 	NodesDoubt int     `json:"nodes_suspected"`
 	NodesDown  int     `json:"nodes_down"`
 
+	Transit []Transit `json:"transit"` // empty if no change was timed in the last 30 minutes
+
 	MembersComplete bool `json:"-"` // RegionReport.MembersComplete
+}
+
+// Transit is how long changes of a region's machines took in one tier, from the worker's commit to
+// the proxies of this router.
+type Transit struct {
+	Tier    string  `json:"tier"` // region, router, edge or total
+	P50MS   float64 `json:"p50_ms"`
+	P99MS   float64 `json:"p99_ms"`
+	Samples uint32  `json:"samples"`
 }
 
 // Node is one process of the fleet.
@@ -249,6 +260,10 @@ func (s RegionReport) region(info *routerv1.RegionInfo, nodes []Node) Region {
 		Name: info.GetRegion(), Locality: info.GetLocality(), Covered: s.Part.State.Covered(), Draining: info.GetDraining(),
 		Apps: info.GetApps(), Held: info.GetHeld(), Machines: s.Status.GetMachines(), Contested: s.Status.GetContested(),
 		Withheld: s.Status.GetWithheld(), Updates: s.Rate, P50MS: -1, P99MS: -1, ByGateway: s.Status.GetNode(), MembersComplete: s.MembersComplete,
+		Transit: []Transit{},
+	}
+	for _, t := range info.GetTransit() {
+		r.Transit = append(r.Transit, Transit{t.GetTier(), float64(t.GetP50Us()) / 1000, float64(t.GetP99Us()) / 1000, t.GetSamples()})
 	}
 	if s.Status != nil {
 		r.P50MS, r.P99MS = s.Status.GetPropagationP50Ms(), s.Status.GetPropagationP99Ms()

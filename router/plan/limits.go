@@ -89,6 +89,9 @@ func (l *Latency) P95() time.Duration {
 	if n < minSamples {
 		return defaultHedge
 	}
+	if slices.Max(l.samples[:n]) <= minHedge {
+		return minHedge // usual for a near region, and each question asks
+	}
 	sorted := slices.Clone(l.samples[:n])
 	slices.Sort(sorted)
 	return max(sorted[n*95/100], minHedge)

@@ -270,7 +270,22 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 		}
 	}
 	b.worksBehindAProxy(f)
+	b.timesAChange(f, checker)
 	b.regionGoesAndComes(f)
+}
+
+// timesAChange publishes a machine of an app that the edges of dev watch.
+func (b *browser) timesAChange(f *federation, checker string) {
+	b.t.Helper()
+	file := filepath.Join(b.t.TempDir(), "timed.ndjson")
+	if err := os.WriteFile(file, []byte(`{"id":"timed","app":"web","addresses":["127.0.0.1"]}`), 0o600); err != nil {
+		b.t.Fatal(err)
+	}
+	f.run("machine", "publish", "-f", file, "--dev", f.dir, "--node", "iad/iad-2")
+	b.open(f.url + "/region/iad")
+	b.until("the time of each tier", `['region', 'router', 'edge', 'total'].every(tier => /^\d/.test(document.querySelector('tr[data-key=' + tier + '] td')?.innerText))`)
+	b.accessible(checker)
+	b.visit(f.url, "At the edges in ")
 }
 
 // refusing is a proxy that serves a router below /fleet/ and wants a token. The first

@@ -3836,6 +3836,7 @@ type WatchResponse struct {
 	//	*WatchResponse_Refused
 	//	*WatchResponse_Bookmark
 	Event         isWatchResponse_Event `protobuf_oneof:"event"`
+	Times         *ChangeTimes          `protobuf:"bytes,13,opt,name=times,proto3" json:"times,omitempty"` // with some events of a machine whose row has just changed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3981,6 +3982,13 @@ func (x *WatchResponse) GetBookmark() *WatchBookmark {
 	return nil
 }
 
+func (x *WatchResponse) GetTimes() *ChangeTimes {
+	if x != nil {
+		return x.Times
+	}
+	return nil
+}
+
 type isWatchResponse_Event interface {
 	isWatchResponse_Event()
 }
@@ -4045,6 +4053,59 @@ func (*WatchResponse_Refused) isWatchResponse_Event() {}
 
 func (*WatchResponse_Bookmark) isWatchResponse_Event() {}
 
+// ChangeTimes says how long a change was on its way in the region.
+type ChangeTimes struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	CommittedUnixUs int64                  `protobuf:"varint,1,opt,name=committed_unix_us,json=committedUnixUs,proto3" json:"committed_unix_us,omitempty"` // by the worker's clock, to half a millisecond
+	SentUnixUs      int64                  `protobuf:"varint,2,opt,name=sent_unix_us,json=sentUnixUs,proto3" json:"sent_unix_us,omitempty"`                // by this node's clock
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *ChangeTimes) Reset() {
+	*x = ChangeTimes{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeTimes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeTimes) ProtoMessage() {}
+
+func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeTimes.ProtoReflect.Descriptor instead.
+func (*ChangeTimes) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *ChangeTimes) GetCommittedUnixUs() int64 {
+	if x != nil {
+		return x.CommittedUnixUs
+	}
+	return 0
+}
+
+func (x *ChangeTimes) GetSentUnixUs() int64 {
+	if x != nil {
+		return x.SentUnixUs
+	}
+	return 0
+}
+
 type WatchSnapshot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -4053,7 +4114,7 @@ type WatchSnapshot struct {
 
 func (x *WatchSnapshot) Reset() {
 	*x = WatchSnapshot{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4065,7 +4126,7 @@ func (x *WatchSnapshot) String() string {
 func (*WatchSnapshot) ProtoMessage() {}
 
 func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4078,7 +4139,7 @@ func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSnapshot.ProtoReflect.Descriptor instead.
 func (*WatchSnapshot) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{56}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{57}
 }
 
 type WatchSynced struct {
@@ -4089,7 +4150,7 @@ type WatchSynced struct {
 
 func (x *WatchSynced) Reset() {
 	*x = WatchSynced{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4101,7 +4162,7 @@ func (x *WatchSynced) String() string {
 func (*WatchSynced) ProtoMessage() {}
 
 func (x *WatchSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4114,7 +4175,7 @@ func (x *WatchSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSynced.ProtoReflect.Descriptor instead.
 func (*WatchSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{57}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{58}
 }
 
 type WatchBookmark struct {
@@ -4125,7 +4186,7 @@ type WatchBookmark struct {
 
 func (x *WatchBookmark) Reset() {
 	*x = WatchBookmark{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4137,7 +4198,7 @@ func (x *WatchBookmark) String() string {
 func (*WatchBookmark) ProtoMessage() {}
 
 func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4150,7 +4211,7 @@ func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBookmark.ProtoReflect.Descriptor instead.
 func (*WatchBookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{58}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{59}
 }
 
 type MachineGone struct {
@@ -4164,7 +4225,7 @@ type MachineGone struct {
 
 func (x *MachineGone) Reset() {
 	*x = MachineGone{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4176,7 +4237,7 @@ func (x *MachineGone) String() string {
 func (*MachineGone) ProtoMessage() {}
 
 func (x *MachineGone) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4189,7 +4250,7 @@ func (x *MachineGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineGone.ProtoReflect.Descriptor instead.
 func (*MachineGone) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{59}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *MachineGone) GetWorker() string {
@@ -4224,7 +4285,7 @@ type WatchRow struct {
 
 func (x *WatchRow) Reset() {
 	*x = WatchRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4236,7 +4297,7 @@ func (x *WatchRow) String() string {
 func (*WatchRow) ProtoMessage() {}
 
 func (x *WatchRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4249,7 +4310,7 @@ func (x *WatchRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRow.ProtoReflect.Descriptor instead.
 func (*WatchRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{60}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *WatchRow) GetTable() string {
@@ -4282,7 +4343,7 @@ type WatchResync struct {
 
 func (x *WatchResync) Reset() {
 	*x = WatchResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4294,7 +4355,7 @@ func (x *WatchResync) String() string {
 func (*WatchResync) ProtoMessage() {}
 
 func (x *WatchResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4307,7 +4368,7 @@ func (x *WatchResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResync.ProtoReflect.Descriptor instead.
 func (*WatchResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{61}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *WatchResync) GetReason() string {
@@ -4330,7 +4391,7 @@ type WatchStatus struct {
 
 func (x *WatchStatus) Reset() {
 	*x = WatchStatus{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4342,7 +4403,7 @@ func (x *WatchStatus) String() string {
 func (*WatchStatus) ProtoMessage() {}
 
 func (x *WatchStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4355,7 +4416,7 @@ func (x *WatchStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchStatus.ProtoReflect.Descriptor instead.
 func (*WatchStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{62}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *WatchStatus) GetCoverage() *v1.Coverage {
@@ -4388,7 +4449,7 @@ type WatchRefused struct {
 
 func (x *WatchRefused) Reset() {
 	*x = WatchRefused{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4400,7 +4461,7 @@ func (x *WatchRefused) String() string {
 func (*WatchRefused) ProtoMessage() {}
 
 func (x *WatchRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4413,7 +4474,7 @@ func (x *WatchRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRefused.ProtoReflect.Descriptor instead.
 func (*WatchRefused) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{63}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *WatchRefused) GetReason() string {
@@ -4434,7 +4495,7 @@ type PrepareReseedRequest struct {
 
 func (x *PrepareReseedRequest) Reset() {
 	*x = PrepareReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4446,7 +4507,7 @@ func (x *PrepareReseedRequest) String() string {
 func (*PrepareReseedRequest) ProtoMessage() {}
 
 func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4459,7 +4520,7 @@ func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedRequest.ProtoReflect.Descriptor instead.
 func (*PrepareReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{64}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *PrepareReseedRequest) GetFrom() string {
@@ -4495,7 +4556,7 @@ type PrepareReseedResponse struct {
 
 func (x *PrepareReseedResponse) Reset() {
 	*x = PrepareReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4507,7 +4568,7 @@ func (x *PrepareReseedResponse) String() string {
 func (*PrepareReseedResponse) ProtoMessage() {}
 
 func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4520,7 +4581,7 @@ func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedResponse.ProtoReflect.Descriptor instead.
 func (*PrepareReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{65}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *PrepareReseedResponse) GetMomentUnixMs() int64 {
@@ -4564,7 +4625,7 @@ type TableChange struct {
 
 func (x *TableChange) Reset() {
 	*x = TableChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4576,7 +4637,7 @@ func (x *TableChange) String() string {
 func (*TableChange) ProtoMessage() {}
 
 func (x *TableChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4589,7 +4650,7 @@ func (x *TableChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableChange.ProtoReflect.Descriptor instead.
 func (*TableChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{66}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *TableChange) GetTable() string {
@@ -4632,7 +4693,7 @@ type ReseedRequest struct {
 
 func (x *ReseedRequest) Reset() {
 	*x = ReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4644,7 +4705,7 @@ func (x *ReseedRequest) String() string {
 func (*ReseedRequest) ProtoMessage() {}
 
 func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4657,7 +4718,7 @@ func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedRequest.ProtoReflect.Descriptor instead.
 func (*ReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{67}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ReseedRequest) GetGeneration() *v1.Generation {
@@ -4682,7 +4743,7 @@ type ReseedResponse struct {
 
 func (x *ReseedResponse) Reset() {
 	*x = ReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4694,7 +4755,7 @@ func (x *ReseedResponse) String() string {
 func (*ReseedResponse) ProtoMessage() {}
 
 func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4707,7 +4768,7 @@ func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedResponse.ProtoReflect.Descriptor instead.
 func (*ReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{68}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{69}
 }
 
 type StatusRequest struct {
@@ -4720,7 +4781,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4732,7 +4793,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4745,7 +4806,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{69}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *StatusRequest) GetNode() string {
@@ -4806,7 +4867,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4818,7 +4879,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4831,7 +4892,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{70}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -5103,7 +5164,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5115,7 +5176,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5128,7 +5189,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{71}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Member) GetNode() string {
@@ -5207,7 +5268,7 @@ type WatchQueryRequest struct {
 
 func (x *WatchQueryRequest) Reset() {
 	*x = WatchQueryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5219,7 +5280,7 @@ func (x *WatchQueryRequest) String() string {
 func (*WatchQueryRequest) ProtoMessage() {}
 
 func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5232,7 +5293,7 @@ func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryRequest.ProtoReflect.Descriptor instead.
 func (*WatchQueryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{72}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *WatchQueryRequest) GetSql() string {
@@ -5286,7 +5347,7 @@ type WatchQueryResponse struct {
 
 func (x *WatchQueryResponse) Reset() {
 	*x = WatchQueryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5298,7 +5359,7 @@ func (x *WatchQueryResponse) String() string {
 func (*WatchQueryResponse) ProtoMessage() {}
 
 func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5311,7 +5372,7 @@ func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryResponse.ProtoReflect.Descriptor instead.
 func (*WatchQueryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{73}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *WatchQueryResponse) GetEvent() isWatchQueryResponse_Event {
@@ -5411,7 +5472,7 @@ type QueryWatch struct {
 
 func (x *QueryWatch) Reset() {
 	*x = QueryWatch{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5423,7 +5484,7 @@ func (x *QueryWatch) String() string {
 func (*QueryWatch) ProtoMessage() {}
 
 func (x *QueryWatch) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5436,7 +5497,7 @@ func (x *QueryWatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryWatch.ProtoReflect.Descriptor instead.
 func (*QueryWatch) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{74}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *QueryWatch) GetId() string {
@@ -5464,7 +5525,7 @@ type QueryRow struct {
 
 func (x *QueryRow) Reset() {
 	*x = QueryRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5476,7 +5537,7 @@ func (x *QueryRow) String() string {
 func (*QueryRow) ProtoMessage() {}
 
 func (x *QueryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5489,7 +5550,7 @@ func (x *QueryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRow.ProtoReflect.Descriptor instead.
 func (*QueryRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{75}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *QueryRow) GetId() uint64 {
@@ -5515,7 +5576,7 @@ type QueryResync struct {
 
 func (x *QueryResync) Reset() {
 	*x = QueryResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5527,7 +5588,7 @@ func (x *QueryResync) String() string {
 func (*QueryResync) ProtoMessage() {}
 
 func (x *QueryResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5540,7 +5601,7 @@ func (x *QueryResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResync.ProtoReflect.Descriptor instead.
 func (*QueryResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{76}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *QueryResync) GetReason() string {
@@ -5563,7 +5624,7 @@ type QueryChange struct {
 
 func (x *QueryChange) Reset() {
 	*x = QueryChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5575,7 +5636,7 @@ func (x *QueryChange) String() string {
 func (*QueryChange) ProtoMessage() {}
 
 func (x *QueryChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5588,7 +5649,7 @@ func (x *QueryChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryChange.ProtoReflect.Descriptor instead.
 func (*QueryChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{77}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *QueryChange) GetNumber() uint64 {
@@ -5622,7 +5683,7 @@ type Statement struct {
 
 func (x *Statement) Reset() {
 	*x = Statement{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5634,7 +5695,7 @@ func (x *Statement) String() string {
 func (*Statement) ProtoMessage() {}
 
 func (x *Statement) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5647,7 +5708,7 @@ func (x *Statement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statement.ProtoReflect.Descriptor instead.
 func (*Statement) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{78}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Statement) GetSql() string {
@@ -5675,7 +5736,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5687,7 +5748,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5700,7 +5761,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{79}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ExecRequest) GetStatements() []*Statement {
@@ -5734,7 +5795,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5746,7 +5807,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5759,7 +5820,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{80}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ExecResponse) GetResults() []*StatementResult {
@@ -5787,7 +5848,7 @@ type StatementResult struct {
 
 func (x *StatementResult) Reset() {
 	*x = StatementResult{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5799,7 +5860,7 @@ func (x *StatementResult) String() string {
 func (*StatementResult) ProtoMessage() {}
 
 func (x *StatementResult) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5812,7 +5873,7 @@ func (x *StatementResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatementResult.ProtoReflect.Descriptor instead.
 func (*StatementResult) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{81}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *StatementResult) GetRowsAffected() int64 {
@@ -6084,7 +6145,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x03key\x18\x02 \x03(\v2\x1b.firebreak.cluster.v1.ValueR\x03key\"B\n" +
 	"\bWatchAck\x12\x1a\n" +
 	"\binterest\x18\x01 \x01(\x04R\binterest\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\fR\bposition\"\xa7\x05\n" +
+	"\bposition\x18\x02 \x01(\fR\bposition\"\xdf\x05\n" +
 	"\rWatchResponse\x12\x1a\n" +
 	"\binterest\x18\x01 \x01(\x04R\binterest\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\fR\bposition\x12@\n" +
@@ -6098,8 +6159,13 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x06status\x18\n" +
 	" \x01(\v2 .firebreak.region.v1.WatchStatusH\x00R\x06status\x12=\n" +
 	"\arefused\x18\v \x01(\v2!.firebreak.region.v1.WatchRefusedH\x00R\arefused\x12@\n" +
-	"\bbookmark\x18\f \x01(\v2\".firebreak.region.v1.WatchBookmarkH\x00R\bbookmarkB\a\n" +
-	"\x05event\"\x0f\n" +
+	"\bbookmark\x18\f \x01(\v2\".firebreak.region.v1.WatchBookmarkH\x00R\bbookmark\x126\n" +
+	"\x05times\x18\r \x01(\v2 .firebreak.region.v1.ChangeTimesR\x05timesB\a\n" +
+	"\x05event\"[\n" +
+	"\vChangeTimes\x12*\n" +
+	"\x11committed_unix_us\x18\x01 \x01(\x03R\x0fcommittedUnixUs\x12 \n" +
+	"\fsent_unix_us\x18\x02 \x01(\x03R\n" +
+	"sentUnixUs\"\x0f\n" +
 	"\rWatchSnapshot\"\r\n" +
 	"\vWatchSynced\"\x0f\n" +
 	"\rWatchBookmark\"K\n" +
@@ -6310,7 +6376,7 @@ func file_firebreak_region_v1_region_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_region_v1_region_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
+var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 83)
 var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(MachineState)(0),             // 0: firebreak.region.v1.MachineState
 	(HealthStatus)(0),             // 1: firebreak.region.v1.HealthStatus
@@ -6373,38 +6439,39 @@ var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(*WatchKey)(nil),              // 58: firebreak.region.v1.WatchKey
 	(*WatchAck)(nil),              // 59: firebreak.region.v1.WatchAck
 	(*WatchResponse)(nil),         // 60: firebreak.region.v1.WatchResponse
-	(*WatchSnapshot)(nil),         // 61: firebreak.region.v1.WatchSnapshot
-	(*WatchSynced)(nil),           // 62: firebreak.region.v1.WatchSynced
-	(*WatchBookmark)(nil),         // 63: firebreak.region.v1.WatchBookmark
-	(*MachineGone)(nil),           // 64: firebreak.region.v1.MachineGone
-	(*WatchRow)(nil),              // 65: firebreak.region.v1.WatchRow
-	(*WatchResync)(nil),           // 66: firebreak.region.v1.WatchResync
-	(*WatchStatus)(nil),           // 67: firebreak.region.v1.WatchStatus
-	(*WatchRefused)(nil),          // 68: firebreak.region.v1.WatchRefused
-	(*PrepareReseedRequest)(nil),  // 69: firebreak.region.v1.PrepareReseedRequest
-	(*PrepareReseedResponse)(nil), // 70: firebreak.region.v1.PrepareReseedResponse
-	(*TableChange)(nil),           // 71: firebreak.region.v1.TableChange
-	(*ReseedRequest)(nil),         // 72: firebreak.region.v1.ReseedRequest
-	(*ReseedResponse)(nil),        // 73: firebreak.region.v1.ReseedResponse
-	(*StatusRequest)(nil),         // 74: firebreak.region.v1.StatusRequest
-	(*StatusResponse)(nil),        // 75: firebreak.region.v1.StatusResponse
-	(*Member)(nil),                // 76: firebreak.region.v1.Member
-	(*WatchQueryRequest)(nil),     // 77: firebreak.region.v1.WatchQueryRequest
-	(*WatchQueryResponse)(nil),    // 78: firebreak.region.v1.WatchQueryResponse
-	(*QueryWatch)(nil),            // 79: firebreak.region.v1.QueryWatch
-	(*QueryRow)(nil),              // 80: firebreak.region.v1.QueryRow
-	(*QueryResync)(nil),           // 81: firebreak.region.v1.QueryResync
-	(*QueryChange)(nil),           // 82: firebreak.region.v1.QueryChange
-	(*Statement)(nil),             // 83: firebreak.region.v1.Statement
-	(*ExecRequest)(nil),           // 84: firebreak.region.v1.ExecRequest
-	(*ExecResponse)(nil),          // 85: firebreak.region.v1.ExecResponse
-	(*StatementResult)(nil),       // 86: firebreak.region.v1.StatementResult
-	(*v1.Point)(nil),              // 87: firebreak.cluster.v1.Point
-	(*v1.Value)(nil),              // 88: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                // 89: firebreak.cluster.v1.Row
-	(*v1.Coverage)(nil),           // 90: firebreak.cluster.v1.Coverage
-	(*v1.Generation)(nil),         // 91: firebreak.cluster.v1.Generation
-	(*v1.Checkpoints)(nil),        // 92: firebreak.cluster.v1.Checkpoints
+	(*ChangeTimes)(nil),           // 61: firebreak.region.v1.ChangeTimes
+	(*WatchSnapshot)(nil),         // 62: firebreak.region.v1.WatchSnapshot
+	(*WatchSynced)(nil),           // 63: firebreak.region.v1.WatchSynced
+	(*WatchBookmark)(nil),         // 64: firebreak.region.v1.WatchBookmark
+	(*MachineGone)(nil),           // 65: firebreak.region.v1.MachineGone
+	(*WatchRow)(nil),              // 66: firebreak.region.v1.WatchRow
+	(*WatchResync)(nil),           // 67: firebreak.region.v1.WatchResync
+	(*WatchStatus)(nil),           // 68: firebreak.region.v1.WatchStatus
+	(*WatchRefused)(nil),          // 69: firebreak.region.v1.WatchRefused
+	(*PrepareReseedRequest)(nil),  // 70: firebreak.region.v1.PrepareReseedRequest
+	(*PrepareReseedResponse)(nil), // 71: firebreak.region.v1.PrepareReseedResponse
+	(*TableChange)(nil),           // 72: firebreak.region.v1.TableChange
+	(*ReseedRequest)(nil),         // 73: firebreak.region.v1.ReseedRequest
+	(*ReseedResponse)(nil),        // 74: firebreak.region.v1.ReseedResponse
+	(*StatusRequest)(nil),         // 75: firebreak.region.v1.StatusRequest
+	(*StatusResponse)(nil),        // 76: firebreak.region.v1.StatusResponse
+	(*Member)(nil),                // 77: firebreak.region.v1.Member
+	(*WatchQueryRequest)(nil),     // 78: firebreak.region.v1.WatchQueryRequest
+	(*WatchQueryResponse)(nil),    // 79: firebreak.region.v1.WatchQueryResponse
+	(*QueryWatch)(nil),            // 80: firebreak.region.v1.QueryWatch
+	(*QueryRow)(nil),              // 81: firebreak.region.v1.QueryRow
+	(*QueryResync)(nil),           // 82: firebreak.region.v1.QueryResync
+	(*QueryChange)(nil),           // 83: firebreak.region.v1.QueryChange
+	(*Statement)(nil),             // 84: firebreak.region.v1.Statement
+	(*ExecRequest)(nil),           // 85: firebreak.region.v1.ExecRequest
+	(*ExecResponse)(nil),          // 86: firebreak.region.v1.ExecResponse
+	(*StatementResult)(nil),       // 87: firebreak.region.v1.StatementResult
+	(*v1.Point)(nil),              // 88: firebreak.cluster.v1.Point
+	(*v1.Value)(nil),              // 89: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                // 90: firebreak.cluster.v1.Row
+	(*v1.Coverage)(nil),           // 91: firebreak.cluster.v1.Coverage
+	(*v1.Generation)(nil),         // 92: firebreak.cluster.v1.Generation
+	(*v1.Checkpoints)(nil),        // 93: firebreak.cluster.v1.Checkpoints
 }
 var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	0,   // 0: firebreak.region.v1.Machine.state:type_name -> firebreak.region.v1.MachineState
@@ -6419,7 +6486,7 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	11,  // 9: firebreak.region.v1.SchemaStatusResponse.pending:type_name -> firebreak.region.v1.SchemaStep
 	16,  // 10: firebreak.region.v1.SchemaStatusResponse.idle:type_name -> firebreak.region.v1.SchemaIdle
 	19,  // 11: firebreak.region.v1.SchemaHistoryResponse.changes:type_name -> firebreak.region.v1.SchemaChange
-	87,  // 12: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
+	88,  // 12: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
 	6,   // 13: firebreak.region.v1.PublishRequest.machines:type_name -> firebreak.region.v1.Machine
 	32,  // 14: firebreak.region.v1.PublishResponse.written:type_name -> firebreak.region.v1.Written
 	23,  // 15: firebreak.region.v1.PublishResponse.taken:type_name -> firebreak.region.v1.Taken
@@ -6427,8 +6494,8 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	32,  // 17: firebreak.region.v1.DestroyResponse.written:type_name -> firebreak.region.v1.Written
 	30,  // 18: firebreak.region.v1.InstructionsResponse.list:type_name -> firebreak.region.v1.ListInstruction
 	31,  // 19: firebreak.region.v1.InstructionsResponse.superseded:type_name -> firebreak.region.v1.SupersededInstruction
-	87,  // 20: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
-	87,  // 21: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
+	88,  // 20: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
+	88,  // 21: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
 	6,   // 22: firebreak.region.v1.PublishStreamRequest.machine:type_name -> firebreak.region.v1.Machine
 	32,  // 23: firebreak.region.v1.PublishStreamResponse.written:type_name -> firebreak.region.v1.Written
 	2,   // 24: firebreak.region.v1.WithdrawRequest.why:type_name -> firebreak.region.v1.EndWhy
@@ -6444,106 +6511,107 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	6,   // 34: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
 	20,  // 35: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
 	6,   // 36: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
-	88,  // 37: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	89,  // 37: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	20,  // 38: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
-	89,  // 39: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	90,  // 39: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	51,  // 40: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
-	90,  // 41: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
-	87,  // 42: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
+	91,  // 41: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	88,  // 42: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
 	3,   // 43: firebreak.region.v1.WaitRequest.scope:type_name -> firebreak.region.v1.WaitScope
 	54,  // 44: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
-	87,  // 45: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
+	88,  // 45: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
 	56,  // 46: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
 	57,  // 47: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
 	59,  // 48: firebreak.region.v1.WatchRequest.ack:type_name -> firebreak.region.v1.WatchAck
 	58,  // 49: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
 	20,  // 50: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
-	88,  // 51: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
-	61,  // 52: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
-	62,  // 53: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
+	89,  // 51: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
+	62,  // 52: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
+	63,  // 53: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
 	6,   // 54: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	64,  // 55: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	65,  // 56: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
-	65,  // 57: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
-	66,  // 58: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
-	67,  // 59: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
-	68,  // 60: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
-	63,  // 61: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
-	89,  // 62: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
-	90,  // 63: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	71,  // 64: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
-	91,  // 65: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	91,  // 66: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
-	91,  // 67: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	76,  // 68: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
-	75,  // 69: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
-	92,  // 70: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	91,  // 71: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
-	88,  // 72: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	20,  // 73: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
-	79,  // 74: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
-	80,  // 75: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
-	82,  // 76: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
-	81,  // 77: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
-	89,  // 78: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
-	4,   // 79: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
-	80,  // 80: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
-	88,  // 81: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
-	83,  // 82: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
-	86,  // 83: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
-	32,  // 84: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
-	89,  // 85: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
-	21,  // 86: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
-	33,  // 87: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
-	35,  // 88: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
-	37,  // 89: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
-	40,  // 90: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
-	43,  // 91: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
-	24,  // 92: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
-	26,  // 93: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
-	28,  // 94: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
-	45,  // 95: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
-	47,  // 96: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
-	49,  // 97: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
-	52,  // 98: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
-	55,  // 99: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
-	77,  // 100: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
-	84,  // 101: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
-	74,  // 102: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
-	69,  // 103: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
-	72,  // 104: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
-	8,   // 105: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
-	12,  // 106: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
-	14,  // 107: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
-	17,  // 108: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
-	22,  // 109: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
-	34,  // 110: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
-	36,  // 111: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
-	39,  // 112: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
-	42,  // 113: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
-	44,  // 114: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
-	25,  // 115: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
-	27,  // 116: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
-	29,  // 117: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
-	46,  // 118: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
-	48,  // 119: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
-	50,  // 120: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
-	53,  // 121: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
-	60,  // 122: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
-	78,  // 123: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
-	85,  // 124: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
-	75,  // 125: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
-	70,  // 126: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
-	73,  // 127: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
-	9,   // 128: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
-	13,  // 129: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
-	15,  // 130: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
-	18,  // 131: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
-	109, // [109:132] is the sub-list for method output_type
-	86,  // [86:109] is the sub-list for method input_type
-	86,  // [86:86] is the sub-list for extension type_name
-	86,  // [86:86] is the sub-list for extension extendee
-	0,   // [0:86] is the sub-list for field type_name
+	65,  // 55: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	66,  // 56: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
+	66,  // 57: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
+	67,  // 58: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
+	68,  // 59: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
+	69,  // 60: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
+	64,  // 61: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
+	61,  // 62: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
+	90,  // 63: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
+	91,  // 64: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	72,  // 65: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
+	92,  // 66: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	92,  // 67: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
+	92,  // 68: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	77,  // 69: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
+	76,  // 70: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
+	93,  // 71: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	92,  // 72: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
+	89,  // 73: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	20,  // 74: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
+	80,  // 75: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
+	81,  // 76: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
+	83,  // 77: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
+	82,  // 78: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
+	90,  // 79: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
+	4,   // 80: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
+	81,  // 81: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
+	89,  // 82: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
+	84,  // 83: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
+	87,  // 84: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
+	32,  // 85: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
+	90,  // 86: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
+	21,  // 87: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
+	33,  // 88: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
+	35,  // 89: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
+	37,  // 90: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
+	40,  // 91: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
+	43,  // 92: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
+	24,  // 93: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
+	26,  // 94: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
+	28,  // 95: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
+	45,  // 96: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
+	47,  // 97: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
+	49,  // 98: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
+	52,  // 99: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
+	55,  // 100: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
+	78,  // 101: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
+	85,  // 102: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
+	75,  // 103: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
+	70,  // 104: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
+	73,  // 105: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
+	8,   // 106: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
+	12,  // 107: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
+	14,  // 108: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
+	17,  // 109: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
+	22,  // 110: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
+	34,  // 111: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
+	36,  // 112: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
+	39,  // 113: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
+	42,  // 114: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
+	44,  // 115: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
+	25,  // 116: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
+	27,  // 117: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
+	29,  // 118: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
+	46,  // 119: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
+	48,  // 120: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
+	50,  // 121: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
+	53,  // 122: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
+	60,  // 123: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
+	79,  // 124: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
+	86,  // 125: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
+	76,  // 126: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
+	71,  // 127: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
+	74,  // 128: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
+	9,   // 129: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
+	13,  // 130: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
+	15,  // 131: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
+	18,  // 132: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
+	110, // [110:133] is the sub-list for method output_type
+	87,  // [87:110] is the sub-list for method input_type
+	87,  // [87:87] is the sub-list for extension type_name
+	87,  // [87:87] is the sub-list for extension extendee
+	0,   // [0:87] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_region_v1_region_proto_init() }
@@ -6582,9 +6650,9 @@ func file_firebreak_region_v1_region_proto_init() {
 		(*WatchResponse_Refused)(nil),
 		(*WatchResponse_Bookmark)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[70].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[72].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[73].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[71].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[73].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[74].OneofWrappers = []any{
 		(*WatchQueryResponse_Opened)(nil),
 		(*WatchQueryResponse_Row)(nil),
 		(*WatchQueryResponse_Synced)(nil),
@@ -6597,7 +6665,7 @@ func file_firebreak_region_v1_region_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_region_v1_region_proto_rawDesc), len(file_firebreak_region_v1_region_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   82,
+			NumMessages:   83,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

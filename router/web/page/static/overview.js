@@ -150,7 +150,26 @@ function plot(r) {
     h('p', {class: 'quiet'},
       r.gateway ? [plural(r.machines, 'machine'), ' of ', plural(r.apps, 'app')] : `${plural(r.apps, 'app')}; it has not answered since this router’s start`,
       !r.covered && r.gateway && ', when it was last heard'),
-    h('p', {class: 'quiet'}, r.covered ? `${rate(r.updates_per_second)} updates/s${r.propagation_p50_ms < 0 ? '' : ` · seen in ${delay(r.propagation_p50_ms, r.propagation_p99_ms)}`}` : c?.detail));
+    h('p', {class: 'quiet'}, r.covered ? `${rate(r.updates_per_second)} updates/s${r.propagation_p50_ms < 0 ? '' : ` · seen in ${delay(r.propagation_p50_ms, r.propagation_p99_ms)}`}` : c?.detail),
+    r.covered && r.transit.length > 0 && h('p', {class: 'quiet'}, `At the edges in ${fine(r.transit.at(-1).p50_ms)} ms, p99 ${fine(r.transit.at(-1).p99_ms)} ms`));
+}
+
+const fine = ms => ms < 99.95 ? ms.toFixed(1) : count(ms);
+
+const tiers = {
+  region: ['Region', 'from the worker’s commit until a gateway sends the change'],
+  router: ['Router', 'until this router sends it to an edge, after the canary'],
+  edge: ['Edge', 'until the edge confirms that it routes by it'],
+  total: ['Total', ''],
+};
+
+// transit shows how long changes of a region take to the edges of this router.
+function transit(r) {
+  const title = 'From a worker to an edge';
+  return [h('h2', {}, title), r.transit.length === 0
+    ? h('p', {class: 'quiet'}, 'No edge of this router has confirmed a change of this region in the last 30 minutes.')
+    : [table(title, ['Tier', number('p50, ms'), number('p99, ms'), 'Time'], r.transit.map(t => ({key: t.tier, cells: [tiers[t.tier][0], fine(t.p50_ms), fine(t.p99_ms), tiers[t.tier][1]]}))),
+      h('p', {class: 'quiet'}, `Of the latest ${plural(r.transit[0].samples, 'sample')}. The times of region and router compare the clocks of two hosts.`)]];
 }
 
 // center is what lies between the regions.
@@ -196,6 +215,7 @@ export function region(place) {
         ['Updates', `${rate(r.updates_per_second)} per second`], ['A change is seen in', delay(r.propagation_p50_ms, r.propagation_p99_ms)],
         ['Told by', r.gateway && nodeLink(at, r.gateway)], ['Apps that went, kept by the brake', r.held], ['Records received and not shown', r.withheld], ['Machines that run twice', r.contested],
       ]),
+      transit(r),
       h('h2', {}, 'Nodes'),
       table(`Nodes of ${at}`, ['Node', 'State', number('Lacks'), number('Alarms'), 'Gateway', 'Version', 'Certificate until'], list.map(n => ({key: n.name, cells: [
         nodeLink(at, n.name), state(colour(n), why(n) || 'up'), count(n.behind), n.alarms,
