@@ -25,6 +25,7 @@ type Bench struct {
 	Name  string
 	About string // the workload, in a sentence or two
 	Run   func(context.Context, *Run) error
+	Slow  bool // it runs only if it is named
 }
 
 // Config of a run. All but Incumbent is required.
@@ -46,10 +47,10 @@ type Run struct {
 }
 
 // Select returns the benches of these names, in the order of all; no names select
-// all. An unknown name is an error that lists the known ones.
+// all but the slow ones. An unknown name is an error that lists the known ones.
 func Select(all []Bench, names []string) ([]Bench, error) {
 	if len(names) == 0 {
-		return all, nil
+		return slices.DeleteFunc(slices.Clone(all), func(b Bench) bool { return b.Slow }), nil
 	}
 	var known []string
 	for _, b := range all {

@@ -277,12 +277,13 @@ func (f *Fleet) runs() []*run {
 	return out
 }
 
-// PIDs returns the processes that the nodes are in, each once.
+// PIDs returns the processes that the nodes are in, each once, in the order of the plan.
 func (f *Fleet) PIDs() []int {
 	var out []int
 	for _, r := range f.runs() {
-		out = append(out, r.pid)
+		if !slices.Contains(out, r.pid) {
+			out = append(out, r.pid)
+		}
 	}
-	slices.Sort(out)
-	return slices.Compact(out)
+	return out
 }

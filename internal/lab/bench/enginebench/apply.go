@@ -50,7 +50,7 @@ func applyTo(ctx context.Context, r *bench.Run, table schema.Table, loads ...wor
 		return err
 	}
 	defer func() { err = errors.Join(err, p.db.Close()) }()
-	if err := errors.Join(o.fill(ctx), p.fill()); err != nil {
+	if err := errors.Join(o.fill(ctx, workers), p.fill()); err != nil {
 		return err
 	}
 	for _, l := range loads {
@@ -59,21 +59,21 @@ func applyTo(ctx context.Context, r *bench.Run, table schema.Table, loads ...wor
 			name += ", shared table"
 		}
 		target := bench.AtMost(l.limit)
-		if err := r.Compare(ctx, bench.Pair{Name: name, Subject: l.apply(o), Baseline: l.update(p), Step: l.rows, CPU: &target}); err != nil {
+		if err := r.Compare(ctx, bench.Pair{Name: name, Subject: l.apply(o, workers), Baseline: l.update(p), Step: l.rows, CPU: &target}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// apply is the side of the store.
-func (l workload) apply(o *engineDB) bench.Side {
+// apply is the side of the store, which has the rows of so many workers.
+func (l workload) apply(o *engineDB, workers int) bench.Side {
 	next := 0
 	return bench.Side{
 		Prepare: func(ops int) error {
 			o.batches = o.batches[:0]
 			for range ops / l.rows {
-				c, err := o.changesets(l.keys(o.make, &next))
+				c, err := o.changesets(l.keys(o.make, workers, &next))
 				if err != nil {
 					return err
 				}
@@ -96,7 +96,7 @@ func (l workload) update(p *plainDB) bench.Side {
 			}
 			p.batches = p.batches[:0]
 			for range ops / l.rows {
-				p.prepare(sql, l.keys(p.make, &next))
+				p.prepare(sql, l.keys(p.make, workers, &next))
 			}
 			return nil
 		},
@@ -105,7 +105,7 @@ func (l workload) update(p *plainDB) bench.Side {
 }
 
 // keys chooses the rows of one transaction. Equal makers choose equal rows.
-func (l workload) keys(m *rowMaker, next *int) (out []rowKey) {
+func (l workload) keys(m *rowMaker, workers int, next *int) (out []rowKey) {
 	if l.fresh {
 		*next += l.rows
 		return rowsOf(lastWorker, *next-l.rows, l.rows)

@@ -12,6 +12,8 @@ func Benches() []bench.Bench {
 		{Name: "commit", Run: commit, About: "1 and 128 goroutines update one row a transaction, beside one writer in plain SQLite."},
 		{Name: "schema", Run: changeSchema, About: "A table of 300,000 rows gets and loses an index and a column, beside plain SQLite."},
 		{Name: "spread", Run: spread, About: "Simulated regions: random nodes write 200 rows a second in all, without and with 5 % loss."},
+		{Name: "growth", Run: growth, About: "What an update costs a node in a table of 250,000 rows, and in simulated regions of 3 and 30 nodes."},
+		{Name: "largest", Run: largest, Slow: true, About: "The same in a simulated region of 256 nodes, whose start takes minutes. It runs only if it is named."},
 		{Name: "bytes", Run: countBytes, About: "Bytes of a row of 190: in frames between simulated nodes, and on disk."},
 	}
 }

@@ -79,8 +79,8 @@ func (o *engineDB) push(ctx context.Context) error {
 	return nil
 }
 
-// fill inserts the rows of all workers.
-func (o *engineDB) fill(ctx context.Context) error {
+// fill inserts the rows of so many workers.
+func (o *engineDB) fill(ctx context.Context, workers int) error {
 	for w := range workers {
 		c, err := o.changesets(rowsOf(w+1, 0, rowsEach))
 		if err != nil {

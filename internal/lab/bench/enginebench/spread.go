@@ -132,7 +132,7 @@ func diskBytes(ctx context.Context, r *bench.Run) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(o.fill(ctx), o.db.Close()); err != nil {
+	if err := errors.Join(o.fill(ctx, workers), o.db.Close()); err != nil {
 		return err
 	}
 	used, err := StoredBytes(filepath.Join(dir, "ours.db"))

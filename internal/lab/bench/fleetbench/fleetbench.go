@@ -19,6 +19,7 @@ func Benches() []bench.Bench {
 	return []bench.Bench{
 		{Name: "path", Run: path, About: "The way of an update from its worker over a region, a router and a catalog to an edge."},
 		{Name: "region", Run: region, About: "What updates of rows cost the nodes of one region, at 3, 16 and 30 nodes."},
+		{Name: "node", Run: nodeCost, About: "What 10, 100 and 1,000 updates a second of a peer cost one node, beside a process that only stores them."},
 		{Name: "incumbent", Run: incumbent, About: "The same beside Corrosion, if -incumbent names its program."},
 		{Name: "join", Run: join, About: "A node with an empty disk joins two that have 250,000 rows."},
 		{Name: "watch", Run: watch, About: "Changes on a node with 10,000 watches and a client that reads nothing."},

@@ -59,10 +59,9 @@ func path(ctx context.Context, r *bench.Run) (err error) {
 	for _, c := range []struct {
 		name string
 		rate float64
-		p99  *bench.Target // nil under load, where it needs a machine that nothing else uses
-	}{{"idle", 10, &p99}, {"100 updates/s", 100, nil}} {
+	}{{"idle", 10}, {"100 updates/s", 100}} {
 		var all [len(tiers)][]float64 // milliseconds until updates came to each tier
-		err := r.Quietest(ctx, c.name, bench.AtMost(2), c.p99, func(ctx context.Context) ([]float64, error) {
+		err := r.Quietest(ctx, c.name, bench.AtMost(2), &p99, func(ctx context.Context) ([]float64, error) {
 			ms, err := u.latencies(ctx, c.rate)
 			for i := range ms {
 				all[i] = append(all[i], ms[i]...)

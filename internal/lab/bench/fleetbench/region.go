@@ -16,25 +16,41 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
-// sizes are the regions that are measured: how many nodes, how many updates a second
-// they get in all, and how many they should be able to take.
+// sizes are the regions that are measured: how many nodes, and how many updates a second they
+// should be able to take.
 var sizes = []struct {
-	nodes       int
-	rate, least float64
-}{{3, 400, 4000}, {16, 50, 500}, {30, 20, 200}}
+	nodes int
+	least float64
+}{{3, 4000}, {16, 500}, {30, 250}}
+
+// regionRate is how many updates a second a region gets. It is the same at every size, since an
+// update costs less the sooner it follows another.
+const regionRate = 50
+
+// What a node should take at most.
+const (
+	updateTarget = 0.2 // ms of CPU time for an update
+	restTarget   = 0.5 // % of a CPU
+)
 
 // region measures regions alone.
 func region(ctx context.Context, r *bench.Run) error {
-	for _, s := range sizes {
-		u, err := measureRegion(ctx, r, s.nodes, s.rate)
+	var smallest costs
+	for i, s := range sizes {
+		u, err := measureRegion(ctx, r, s.nodes)
 		if err != nil {
 			return fmt.Errorf("%d nodes: %w", s.nodes, err)
 		}
 		name := fmt.Sprintf("%d nodes: ", s.nodes)
-		r.Count(name+"CPU time for an update at each node", u.update, "ms", bench.AtMost(0.2))
+		r.Count(name+"CPU time for an update at each node", u.update, "ms", bench.AtMost(updateTarget))
 		r.Count(name+"updates a second that fill the CPUs", u.ceiling, "", bench.AtLeast(s.least))
+		if i == 0 {
+			smallest = u
+		} else {
+			r.Count(fmt.Sprintf("%sCPU time for an update at each node, beside %d nodes", name, sizes[0].nodes), u.update/smallest.update, "×", bench.AtMost(1))
+		}
 		if s.nodes == 16 {
-			r.Count(name+"CPU of a node at rest", u.rest, "%", bench.AtMost(0.5))
+			r.Count(name+"CPU of a node at rest", u.rest, "%", bench.AtMost(restTarget))
 		}
 	}
 	return nil
@@ -47,7 +63,7 @@ func incumbent(ctx context.Context, r *bench.Run) error {
 		return nil
 	}
 	for _, s := range sizes {
-		ours, err := measureRegion(ctx, r, s.nodes, s.rate)
+		ours, err := measureRegion(ctx, r, s.nodes)
 		if err != nil {
 			return err
 		}
@@ -55,7 +71,7 @@ func incumbent(ctx context.Context, r *bench.Run) error {
 		if err != nil {
 			return err
 		}
-		theirs, err := other.measure(ctx, s.rate)
+		theirs, err := other.measure(ctx)
 		other.stop()
 		if err != nil {
 			return fmt.Errorf("incumbent: %w", err)
@@ -68,26 +84,32 @@ func incumbent(ctx context.Context, r *bench.Run) error {
 	return nil
 }
 
-// measureRegion starts a region with the table that is written, and measures it.
-func measureRegion(ctx context.Context, r *bench.Run, nodes int, rate float64) (u costs, err error) {
+// measureRegion starts a region, and measures it.
+func measureRegion(ctx context.Context, r *bench.Run, nodes int) (u costs, err error) {
+	err = withRegion(ctx, r, nodes, func(c *cluster) (err error) {
+		u, err = c.measure(ctx)
+		return err
+	})
+	return u, err
+}
+
+// withRegion calls fn while a region runs whose nodes have their rows of the table items.
+func withRegion(ctx context.Context, r *bench.Run, nodes int, fn func(*cluster) error) (err error) {
 	schema, err := schemaDir(r)
 	if err != nil {
-		return u, err
+		return err
 	}
-	f, err := open(ctx, r, real.Config{Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: nodes}, Schema: schema})
+	f, err := start(ctx, r, real.Config{Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: nodes}, Schema: schema})
 	if err != nil {
-		return u, err
+		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if err := f.StartAll(ctx); err != nil {
-		return u, err
-	}
 	c := newCluster(f.Plan().In("iad")...)
 	c.pids = f.PIDs()
 	if err := c.fill(ctx); err != nil {
-		return u, err
+		return err
 	}
-	return c.measure(ctx, rate)
+	return fn(c)
 }
 
 // schemaDir returns a directory with the schema of the table items.
@@ -109,16 +131,16 @@ type costs struct {
 
 const (
 	tries   = 3 // of each measurement
-	restFor = 4 * time.Second
-	loadFor = 3 * time.Second
+	restFor = 3 * time.Second
+	loadFor = 2 * time.Second
 	fullFor = 2 * time.Second
 
 	unbounded = 1e6 // updates a second, which no cluster can take
 )
 
-// measure takes the CPU time of all nodes at rest, at a rate, and while as many updates
+// measure takes the CPU time of all nodes at rest, at regionRate, and while as many updates
 // are made as they can take.
-func (c *cluster) measure(ctx context.Context, rate float64) (u costs, err error) {
+func (c *cluster) measure(ctx context.Context) (u costs, err error) {
 	if err := pause(ctx, 2*time.Second); err != nil { // what comes after the start
 		return u, err
 	}
@@ -138,7 +160,7 @@ func (c *cluster) measure(ctx context.Context, rate float64) (u costs, err error
 			return (used - idle*wall) / made, err
 		})
 	}
-	beyondRest, err := perUpdate(rate, loadFor, idle)
+	beyondRest, err := perUpdate(regionRate, loadFor, idle)
 	if err != nil {
 		return u, err
 	}

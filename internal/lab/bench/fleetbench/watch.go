@@ -13,7 +13,7 @@ import (
 
 const (
 	manyWatches = 10_000
-	fewWatches  = 10 // their apps change, on both nodes
+	fewWatches  = 1 // its app changes, on both nodes
 )
 
 func watch(ctx context.Context, r *bench.Run) (err error) {
@@ -49,6 +49,6 @@ func watch(ctx context.Context, r *bench.Run) (err error) {
 	}
 	target := bench.AtMost(2)
 	return r.Compare(ctx, bench.Pair{
-		Name: "a change, beside a node with 10 watches", Subject: sides[1], Baseline: sides[0], Processes: f.PIDs(), CPU: &target,
+		Name: "a change, beside a node with 1 watch", Subject: sides[1], Baseline: sides[0], Processes: f.PIDs(), CPU: &target,
 	})
 }

@@ -8,11 +8,10 @@
 package kernel
 
 import (
+	"container/heap"
 	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
-	"slices"
-	"sort"
 	"sync/atomic"
 	"time"
 )
@@ -23,7 +22,8 @@ type Scheduler struct {
 
 	seed    uint64
 	now     time.Duration
-	events  []event // latest first, so the next one is at the end
+	events  events
+	added   uint64 // events so far
 	streams map[string]*rand.Rand
 	done    uint64
 	err     error        // the first one of Fail
@@ -66,9 +66,8 @@ func (l *Life) End() { l.over = true }
 // At has something happen to a life, or to the world itself if that is nil.
 // A time that has passed means now.
 func (w *Scheduler) At(when time.Duration, l *Life, do func()) {
-	when = max(when, w.now)
-	i := sort.Search(len(w.events), func(i int) bool { return w.events[i].at <= when })
-	w.events = slices.Insert(w.events, i, event{when, l, do})
+	w.added++
+	heap.Push(&w.events, &event{max(when, w.now), w.added, l, do})
 }
 
 // After has something happen to a life after some time.
@@ -86,9 +85,8 @@ func (w *Scheduler) Failed() bool { return w.err != nil }
 
 // Run lets time pass until end, or until the run fails.
 func (w *Scheduler) Run(end time.Duration) error {
-	for w.err == nil && len(w.events) > 0 && w.events[len(w.events)-1].at <= end {
-		e := w.events[len(w.events)-1]
-		w.events = w.events[:len(w.events)-1]
+	for w.err == nil && len(w.events) > 0 && w.events[0].at <= end {
+		e := heap.Pop(&w.events).(*event)
 		w.now = e.at
 		w.clock.Store(int64(e.at))
 		if e.life == nil || !e.life.over {
@@ -120,7 +118,26 @@ func (w *Scheduler) Trace() (sum Trace) {
 
 // event is something that happens to a life.
 type event struct {
-	at   time.Duration
-	life *Life
-	do   func()
+	at     time.Duration
+	number uint64 // events of the same time happen in the order in which they were added
+	life   *Life
+	do     func()
+}
+
+// events is a heap with the next event first.
+type events []*event
+
+func (h events) Len() int      { return len(h) }
+func (h events) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
+func (h *events) Push(e any)   { *h = append(*h, e.(*event)) }
+
+func (h events) Less(i, j int) bool {
+	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].number < h[j].number
+}
+
+func (h *events) Pop() any {
+	last := len(*h) - 1
+	e := (*h)[last]
+	(*h)[last], *h = nil, (*h)[:last]
+	return e
 }
