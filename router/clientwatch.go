@@ -42,8 +42,9 @@ func (s *service) Watch(stream routerv1.RouterService_WatchServer) error {
 		service: s, core: watch.NewSession(), stream: stream, notifier: newNotifier(hello.GetAllApps()),
 		role: watch.RoleOf(hello), subscribed: map[fleet.Region]bool{}, toldStates: map[fleet.Region]coverage.State{},
 		resumeFrom: s.positions(hello.GetPosition()), denied: map[fleet.App]bool{},
-		implicit: map[fleet.App]bool{}, leftOut: map[fleet.Region]bool{}, transit: transit.Client{Meter: &s.regions.transit},
+		implicit: map[fleet.App]bool{}, leftOut: map[fleet.Region]bool{}, transit: s.regions.transit.NewClient(),
 	}
+	defer w.transit.Close()
 	w.id = s.canaries.join(stream.Context(), hello, w.notifier)
 	s.notifiers.add(w.notifier)
 	s.metrics.watches.Inc()
@@ -88,7 +89,7 @@ type clientWatch struct {
 	notifier    *notifier
 	id          watch.Subscriber
 	role        watch.Role
-	transit     transit.Client
+	transit     *transit.Client
 	inGoodOrder bool // the watch ends by the client's goodbye or the router's decision
 	subscribed  map[fleet.Region]bool
 	toldStates  map[fleet.Region]coverage.State   // each region's state for apps that it is not known to run, as last sent

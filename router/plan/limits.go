@@ -90,7 +90,7 @@ func (l *Latency) P95() time.Duration {
 		return defaultHedge
 	}
 	if slices.Max(l.samples[:n]) <= minHedge {
-		return minHedge // usual for a near region, and each question asks
+		return minHedge // saves the sort for a near region
 	}
 	sorted := slices.Clone(l.samples[:n])
 	slices.Sort(sorted)

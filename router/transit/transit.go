@@ -2,7 +2,7 @@
 // proxy routes by it, and the share of each tier.
 //
 // A gateway says with a change when it was committed, and when the gateway sent it. The router times
-// one such change of each region a second. When it sends a timed change to a client, it asks the
+// one such change of each region a second. When it sends a timed change to a client, it may ask the
 // client to confirm it. Each confirmation is one sample.
 //
 // The shares of region and router compare the clocks of two hosts, so samples are kept by region: a
@@ -10,8 +10,10 @@
 package transit
 
 import (
+	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -31,7 +33,8 @@ var Tiers = [...]string{
 type Sample [len(Tiers)]time.Duration
 
 const (
-	every      = time.Second      // from one timed change of a region to the next, and of a client
+	every      = time.Second      // from one timed change of a region to the next
+	maxAsked   = 4                // clients that are asked to confirm one change, on average
 	maxTimed   = 30               // changes of a region that are timed at once; one that waits at the router for longer gives no sample
 	maxSamples = 256              // of a region
 	maxAge     = 30 * time.Minute // of a sample
@@ -50,6 +53,7 @@ type timed struct {
 // concurrent use.
 type Meter struct {
 	byMachine sync.Map // *regionv1.Machine → *timed; all clients get the same message of a change
+	clients   atomic.Int64
 
 	mu      sync.Mutex
 	regions map[fleet.Region]*regionTimes
@@ -134,30 +138,41 @@ func (m *Meter) Summary(region fleet.Region, now time.Time) (out []*routerv1.Tra
 
 // Client times the changes that go to one client, one at a time. Not safe for concurrent use.
 type Client struct {
-	Meter *Meter
-
-	notBefore time.Time // changes that the router received earlier are not timed
-	asked     *timed    // the change that waits for its confirmation; nil if none does
-	askedAt   time.Time
+	meter      *Meter
+	subscribed time.Time // changes that the router received earlier are not timed
+	last       *timed    // the latest timed change that the client got
+	asked      *timed    // the change that waits for its confirmation; nil if none does
+	askedAt    time.Time
 }
+
+// NewClient adds a client. The caller closes it.
+func (m *Meter) NewClient() *Client {
+	m.clients.Add(1)
+	return &Client{meter: m}
+}
+
+// Close removes the client.
+func (c *Client) Close() { c.meter.clients.Add(-1) }
 
 // Subscribed must be called when the client begins to watch an app in a region. It then gets
 // changes that are older than its watch, whose time says nothing.
-func (c *Client) Subscribed(now time.Time) { c.notBefore = now }
+func (c *Client) Subscribed(now time.Time) { c.subscribed = now }
 
-// Sending must be called with each response before it is sent. It asks for a confirmation in those
-// that have a timed change.
+// Sending must be called with each response before it is sent. If the response has a timed change,
+// Sending may ask for a confirmation in it. Chance picks the clients, so that quick and slow ones
+// count alike.
 func (c *Client) Sending(resp *routerv1.WatchResponse, now func() time.Time) {
 	if c.asked != nil || resp.GetMachine() == nil {
 		return
 	}
-	found, _ := c.Meter.byMachine.Load(resp.GetMachine())
+	found, _ := c.meter.byMachine.Load(resp.GetMachine())
 	t, ok := found.(*timed)
-	if !ok || t.received.Before(c.notBefore) {
+	if !ok || t == c.last || t.received.Before(c.subscribed) {
 		return
 	}
-	if at := now(); at.Sub(t.received) <= maxTimed*every {
-		c.asked, c.askedAt, c.notBefore, resp.Confirm = t, at, t.received.Add(every), true
+	c.last = t
+	if at := now(); at.Sub(t.received) <= maxTimed*every && rand.Int64N(c.meter.clients.Load()) < maxAsked {
+		c.asked, c.askedAt, resp.Confirm = t, at, true
 	}
 }
 
@@ -171,6 +186,6 @@ func (c *Client) Confirmed(now time.Time) (fleet.Region, Sample, bool) {
 	c.asked = nil
 	router, edge := share(t.left, t.received)+share(t.received, c.askedAt), share(c.askedAt, now)
 	s := Sample{t.inRegion, router, edge, t.inRegion + router + edge}
-	c.Meter.add(t.region, s, now)
+	c.meter.add(t.region, s, now)
 	return t.region, s, true
 }

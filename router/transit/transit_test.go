@@ -39,7 +39,7 @@ func summary(m *Meter, region fleet.Region, at time.Time) (out string) {
 
 func TestEachTierGetsItsShare(t *testing.T) {
 	var m Meter
-	canary, other := &Client{Meter: &m}, &Client{Meter: &m}
+	canary, other := m.NewClient(), m.NewClient()
 	machine := receive(&m, "iad", ms(0), ms(2), ms(5))
 	asks(canary, machine, ms(6))
 	canary.Confirmed(ms(16))
@@ -59,15 +59,15 @@ func TestEachTierGetsItsShare(t *testing.T) {
 func TestAChangeThatWasNotOnItsWayToAClientIsNotTimed(t *testing.T) {
 	var m Meter
 	machine := receive(&m, "iad", ms(0), ms(1), ms(2))
-	newcomer, twice := &Client{Meter: &m}, &Client{Meter: &m}
+	newcomer, twice := m.NewClient(), m.NewClient()
 	newcomer.Subscribed(ms(3))
 	asks(twice, machine, ms(3))
 	twice.Confirmed(ms(4))
 	for why, asked := range map[string]bool{
 		"in a snapshot":    asks(newcomer, machine, ms(4)),
 		"a second time":    asks(twice, machine, ms(5)),
-		"a minute later":   asks(&Client{Meter: &m}, machine, ms(60_000)),
-		"of other changes": asks(&Client{Meter: &m}, &regionv1.Machine{Id: "m"}, ms(5)),
+		"a minute later":   asks(m.NewClient(), machine, ms(60_000)),
+		"of other changes": asks(m.NewClient(), &regionv1.Machine{Id: "m"}, ms(5)),
 	} {
 		if asked {
 			t.Errorf("a machine %s is timed", why)
@@ -77,7 +77,7 @@ func TestAChangeThatWasNotOnItsWayToAClientIsNotTimed(t *testing.T) {
 
 func TestAFloodWithAWrongClockStaysInItsRegion(t *testing.T) {
 	var m Meter
-	c := &Client{Meter: &m}
+	c := m.NewClient()
 	asks(c, receive(&m, "ams", ms(0), ms(1), ms(2)), ms(3))
 	c.Confirmed(ms(4))
 	const seconds = 2 * maxSamples
@@ -99,6 +99,33 @@ func TestAFloodWithAWrongClockStaysInItsRegion(t *testing.T) {
 	} {
 		if got := summary(&m, region, ms(1000*seconds)); got != want {
 			t.Errorf("%s: got  %s\nwant %s", region, got, want)
+		}
+	}
+}
+
+func TestManyClientsLeaveRoomForOtherChanges(t *testing.T) {
+	var m Meter
+	clients := make([]*Client, 1000)
+	for i := range clients {
+		clients[i] = m.NewClient()
+	}
+	const changes = 200
+	asked := map[fleet.Region]int{}
+	for n := range changes {
+		for i, region := range []fleet.Region{"iad", "ams"} {
+			at := ms(1000*n + i)
+			machine := receive(&m, region, at, at, at)
+			for _, c := range clients {
+				if asks(c, machine, at) {
+					asked[region]++
+					c.Confirmed(at)
+				}
+			}
+		}
+	}
+	for _, region := range []fleet.Region{"iad", "ams"} { // the limits are 14 standard deviations away
+		if n := asked[region]; n < changes*maxAsked/2 || n > changes*maxAsked*3/2 {
+			t.Errorf("%s: %d confirmations of %d changes", region, n, changes)
 		}
 	}
 }

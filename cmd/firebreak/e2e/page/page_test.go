@@ -274,16 +274,23 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 	b.regionGoesAndComes(f)
 }
 
-// timesAChange publishes a machine of an app that the edges of dev watch.
+// timesAChange changes a machine of an app that the edges of dev watch, until one of them has been
+// asked to confirm a change.
 func (b *browser) timesAChange(f *federation, checker string) {
 	b.t.Helper()
+	const most = 500
 	file := filepath.Join(b.t.TempDir(), "timed.ndjson")
-	if err := os.WriteFile(file, []byte(`{"id":"timed","app":"web","addresses":["127.0.0.1"]}`), 0o600); err != nil {
-		b.t.Fatal(err)
-	}
-	f.run("machine", "publish", "-f", file, "--dev", f.dir, "--node", "iad/iad-2")
 	b.open(f.url + "/region/iad")
-	b.until("the time of each tier", `['region', 'router', 'edge', 'total'].every(tier => /^\d/.test(document.querySelector('tr[data-key=' + tier + '] td')?.innerText))`)
+	for n, shown := 0, false; !shown; n++ {
+		if n == most {
+			b.t.Fatalf("the page shows no time of each tier after %d changes", n)
+		}
+		if err := os.WriteFile(file, fmt.Appendf(nil, `{"id":"timed","app":"web","addresses":["127.0.0.1"],"image":"%d"}`, n), 0o600); err != nil {
+			b.t.Fatal(err)
+		}
+		f.run("machine", "publish", "-f", file, "--dev", f.dir, "--node", "iad/iad-2")
+		b.eval(`['region', 'router', 'edge', 'total'].every(tier => /^\d/.test(document.querySelector('tr[data-key=' + tier + '] td')?.innerText))`, &shown)
+	}
 	b.accessible(checker)
 	b.visit(f.url, "At the edges in ")
 }
