@@ -20,7 +20,7 @@ import (
 type Request struct {
 	Statements  []dbfile.Statement
 	LocalTables bool          // allows CREATE and DROP of local tables and their indexes
-	Timeout     time.Duration // limit for running, without the wait before; zero means the limit of the store
+	Timeout     time.Duration // limit for running, without the wait for other requests; zero means the limit of the store
 }
 
 // Affected is the result of one statement.
@@ -121,12 +121,17 @@ func (x *tx) exec(ctx context.Context, s dbfile.Statement, local, moves bool, ou
 			return err
 		}
 	}
-	if err := x.runUser(ctx, u, s, out); err != nil || moves {
-		_ = u.Stmt.Close()
-		return err
-	}
-	x.c.Users.Put(s, u)
-	return nil
+	keep := false
+	defer func() { // also after a panic, or a finalizer would use the connection beside its owner
+		if keep {
+			x.c.Users.Put(s, u)
+		} else {
+			_ = u.Stmt.Close()
+		}
+	}()
+	err := x.runUser(ctx, u, s, out)
+	keep = err == nil && !moves
+	return err
 }
 
 // prepareWrite prepares a statement of a user that writes rows. With local set, it may also create

@@ -15,6 +15,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 )
 
 // together runs writes that have all waited for the lock, in this order, and
@@ -418,6 +419,28 @@ func TestOnlySQLWaitsForLaterSQL(t *testing.T) {
 		if errs, commits := together(t, db, c.writes...); errors.Join(errs...) != nil || commits != c.want {
 			t.Errorf("%d writes: %d commits, want %d; %v", len(c.writes), commits, c.want, errs)
 		}
+	}
+	agrees(t, db)
+}
+
+// The second statement fails for the row of the first. Its caller learns so only once that row is
+// committed, and here it never is.
+func TestSQLIsNotRefusedForARowThatIsUndone(t *testing.T) {
+	db := openInside(t, Config{Durability: OS})
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	insert := Request{Statements: []dbfile.Statement{{SQL: "INSERT INTO notes (id) VALUES ('n')"}}}
+	errs, _ := together(t, db,
+		func() error { _, _, err := db.Exec(ctx, insert); return err },
+		func() error { _, _, err := db.Exec(t.Context(), insert); return err },
+		func() error {
+			return db.writer.write(mode{sql: true}, func(w *work) error {
+				giveUp() // so the first statement does not run again
+				return errors.Join(errors.New("ends the transaction"), w.c.Script("ROLLBACK"))
+			})
+		})
+	if !errors.Is(errs[0], context.Canceled) || errs[1] != nil {
+		t.Errorf("the statements ended with %v and %v", errs[0], errs[1])
 	}
 	agrees(t, db)
 }

@@ -22,8 +22,8 @@ type rowPages struct {
 }
 
 // next calls fn for the keys of the next page. For a tombstone, the columns of the row are NULL.
-// The arguments of fn are valid until it returns. If it returns an error, the next page begins
-// with that key.
+// The arguments of fn are valid until fn returns. If fn returns an error for a key, the next page
+// begins with that key.
 func (p *rowPages) next(ctx context.Context, c *dbfile.Conn, fn func(s *stored, key []record.Value) error) (more bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, err

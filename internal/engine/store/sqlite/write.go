@@ -45,7 +45,7 @@ const (
 	maxGroup  = 128                   // writes in one transaction
 	groupTime = 10 * time.Millisecond // see [writer]
 	crowdTime = time.Millisecond      // a write so soon after a shared commit is likely not alone
-	crowdTry  = 16                    // one commit in so many counts as shared, since on one CPU none is until a write yields
+	crowdTry  = 16                    // after every so many commits, a write yields anyway to find out whether others wait
 )
 
 // mode says how to run a write.
@@ -143,11 +143,13 @@ func (k *writer) writeOnce(how mode, fn func(*work) error) error {
 	if k.waiting.Load() > 0 && !how.alone && g.writes < maxGroup && time.Since(g.begun) < k.groupTime {
 		end := g.ending()
 		k.lock.Unlock()
-		if err != nil {
+		if err != nil && !how.sql {
 			return err // its changes were rolled back
 		}
-		<-end.done
-		return end.err
+		if <-end.done; err != nil && end.err != nil {
+			return errUndone // the SQL may have failed for a row that was never committed
+		}
+		return layout.CmpOr(err, end.err)
 	}
 	failed := k.commit()
 	k.lock.Unlock()
