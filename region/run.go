@@ -150,7 +150,7 @@ const (
 // received the end.
 func (n *Node) removeEndedMachines(ctx context.Context) error {
 	pause := removalInterval
-	for backoff.Wait(ctx, beat.Until(pause)) == nil {
+	for wait := pause; backoff.Wait(ctx, wait) == nil; {
 		round, cancel := context.WithTimeout(ctx, removalTimeout)
 		removed, waiting, err := n.remover.RemoveEnded(round)
 		cancel()
@@ -161,6 +161,9 @@ func (n *Node) removeEndedMachines(ctx context.Context) error {
 		n.metrics.waitingRows.Set(float64(waiting))
 		if pause = min(2*pause, removalSlowInterval); waiting == 0 || removed > 0 {
 			pause = removalInterval
+		}
+		if wait = pause; removed+waiting == 0 {
+			wait = beat.Until(pause)
 		}
 	}
 	if err := n.remover.SaveDestroyTimes(); err != nil {

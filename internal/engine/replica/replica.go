@@ -24,7 +24,7 @@ const (
 	lateAfter   = 100 * time.Millisecond // time for a changeset to arrive after its successor
 	retryAfter  = time.Second            // pause after a peer did not answer
 	refusedRest = 10 * time.Second       // pause after this node refused what a peer sent
-	repairEvery = time.Minute            // from one comparison of rows to the next, on average
+	repairEvery = time.Minute            // from one chance to compare rows to the next, on average; the runner skips most
 )
 
 // Core decides for one node. Times are durations since a moment that the caller chooses.

@@ -1,8 +1,8 @@
 // Package beat makes the periodic checks of a process run at the same moments. To wake an idle
 // process costs more than most checks do, so checks that share a wake-up are nearly free.
 //
-// A beat is a whole multiple of its period on the clock. It is the same on all hosts, so work that
-// sends something must not use it.
+// A beat is a whole multiple of its period on the clock. It is the same on all hosts, so it is only
+// for checks that usually send nothing.
 package beat
 
 import "time"

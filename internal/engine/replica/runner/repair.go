@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -12,11 +13,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 )
 
-// To hash all rows takes long, and damage is rare. So a node rests after each comparison, and after
-// its start.
+// To hash all rows takes long, and damage is rare. So a node rests between comparisons.
 const (
-	repairRest = 10 * time.Minute // unless the comparison has found damage
-	sumShare   = 1000             // and in any case so many times as long as the hashing took
+	repairRest  = 10 * time.Minute // after its start, and after it found all rows equal
+	sumShare    = 1000             // each rest is so many times as long as the hashing took
+	longestRest = time.Hour        // the limit of that, as the process may have been paused while it hashed
 )
 
 // repairRests says when a node may compare rows again. Safe for concurrent use.
@@ -43,26 +44,21 @@ func (r *Runner) repair(ctx context.Context, n record.Node) error {
 	if !r.rests.over() {
 		return nil
 	}
-	r.rests.rest(repairRest)
+	r.rests.rest(longestRest) // no other comparison begins meanwhile
 	start := time.Now()
 	mine, err := r.cfg.Store.Sums(ctx)
-	least := sumShare * time.Since(start)
-	r.rests.rest(max(least, repairRest))
+	rest := min(sumShare*time.Since(start), longestRest)
+	defer func() { r.rests.rest(rest) }()
 	if err != nil {
 		return err
 	}
-	digest := sha256.Sum256(replica.AppendSums(nil, mine))
-	b, err := r.ask(ctx, n, sumsTime, askSums, digest[:])
-	if err != nil || len(b) == 0 {
-		return err
-	}
-	theirs, err := replica.ReadSums(b)
+	theirs, err := r.askSums(ctx, n, mine)
 	if err != nil {
 		return err
 	}
 	nodes, buckets := replica.Differ(mine, theirs)
-	if len(nodes)+len(buckets) > 0 {
-		r.rests.rest(least)
+	if len(nodes)+len(buckets) == 0 && maps.Equal(mine.Shared, theirs.Shared) { // otherwise shared rows were not compared
+		rest = max(rest, repairRest)
 	}
 	for _, of := range nodes {
 		if err := r.repairNode(ctx, n, of); err != nil {
@@ -75,6 +71,16 @@ func (r *Runner) repair(ctx context.Context, n record.Node) error {
 	r.counts.damaged.Add(1)
 	r.cfg.Logger.Error("shared rows differ from a peer's that has received the same; they are mended", "peer", string(n), "buckets", len(buckets))
 	return r.sync(ctx, n, store.Question{Buckets: buckets}, store.Repair)
+}
+
+// askSums returns the hashes of a peer's rows.
+func (r *Runner) askSums(ctx context.Context, n record.Node, mine store.Sums) (store.Sums, error) {
+	digest := sha256.Sum256(replica.AppendSums(nil, mine))
+	b, err := r.ask(ctx, n, sumsTime, askSums, digest[:])
+	if err != nil || len(b) == 0 {
+		return mine, err
+	}
+	return replica.ReadSums(b)
 }
 
 // repairNode fetches the rows of a node from that node. If it is not connected, the copies of

@@ -20,6 +20,7 @@ type hashing struct {
 	sending
 	takes    time.Duration
 	damaged  bool // the peer has other rows
+	ahead    bool // the peer has received more shared rows
 	compared atomic.Int64
 }
 
@@ -39,6 +40,9 @@ func (h *hashing) Ask(_ context.Context, _ record.Node, question []byte) ([]byte
 	if h.damaged {
 		sums.Rows[0].Lo = 1
 	}
+	if h.ahead {
+		sums.Shared = record.Vector{{Node: "b", Boot: 1}: 1}
+	}
 	return replica.AppendSums(nil, sums), nil
 }
 
@@ -50,6 +54,7 @@ func TestRowsAreComparedSeldomUnlessTheyDiffer(t *testing.T) {
 	}{
 		{"equal", &hashing{}, 5, 5},
 		{"damaged", &hashing{damaged: true}, 30, 100},
+		{"not comparable", &hashing{ahead: true}, 30, 100},
 		{"damaged and slow to hash", &hashing{damaged: true, takes: 2 * time.Second}, 2, 2},
 	} {
 		synctest.Test(t, func(t *testing.T) {
