@@ -3,6 +3,8 @@ package runner
 import (
 	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -54,5 +56,40 @@ func TestWhatWasCommittedBeforeTheEndIsSent(t *testing.T) {
 	r.push(ctx)
 	if len(sent) != 2 {
 		t.Errorf("changesets %v were sent of 2", sent)
+	}
+}
+
+func TestOnlyAFastWriterSendsChangesetsTogether(t *testing.T) {
+	const writes = 1000
+	for _, c := range []struct {
+		every, late time.Duration
+		frames      int // at most
+	}{{5 * time.Millisecond, 0, writes}, {100 * time.Microsecond, time.Second / pushRate, pushBurst + pushRate/10 + 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			db, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
+			if err != nil {
+				t.Fatal(err)
+			}
+			start, frames, sent := time.Now(), 0, 0
+			r, err := New(Config{Node: "a", Store: db, Mesh: sending(func(frame []byte) {
+				if late := time.Since(start) - time.Duration(sent)*c.every; late > c.late {
+					t.Errorf("a write every %v: changeset %d is %v late", c.every, sent, late)
+				}
+				frames, sent = frames+1, sent+new(replica.Packing).Changesets(frame)
+			})})
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.PeerChanged(mesh.Peer{Node: "b"}, true)
+			go r.push(t.Context())
+			for v := range record.Sequence(writes) {
+				r.committed(record.Changeset{Incarnation: db.Incarnation(), Sequence: v + 1})
+				time.Sleep(c.every)
+			}
+			time.Sleep(time.Second)
+			if synctest.Wait(); sent != writes || frames > c.frames {
+				t.Errorf("a write every %v: %d changesets in %d frames, want at most %d frames", c.every, sent, frames, c.frames)
+			}
+		})
 	}
 }

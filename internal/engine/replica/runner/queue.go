@@ -47,6 +47,10 @@ func (q *queue) put(c record.Changeset) bool {
 func (q *queue) drain() []record.Changeset {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	select {
+	case <-q.ready: // its changesets are taken now
+	default:
+	}
 	cs := q.cs
 	q.cs, q.size = nil, 0
 	clear(q.sizes)

@@ -30,6 +30,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 )
 
 // ErrStopped says that Run has ended.
@@ -276,13 +277,24 @@ func (r *Runner) committed(c record.Changeset) {
 	}
 }
 
+// A push costs every peer a wake-up and a commit, however few changesets it has. So a node that
+// writes more often than pushRate times a second sends several together, each at most 4 ms late.
+const (
+	pushRate  = 250
+	pushBurst = 50 // pushes that are not delayed after a quiet time
+)
+
 // push sends the committed changesets to every connected peer. When ctx ends, it sends what is
 // left.
 func (r *Runner) push(ctx context.Context) {
+	pace := rate.NewLimiter(pushRate, pushBurst)
 	for last := false; !last; {
 		select {
 		case <-ctx.Done():
 		case <-r.out.ready:
+			if d := pace.Reserve().Delay(); d > 0 {
+				_ = backoff.Wait(ctx, d) // fails only when ctx ends
+			}
 		}
 		last = ctx.Err() != nil // checked before the queue, so that nothing committed is left in it
 		r.announce()
