@@ -81,7 +81,11 @@ func pageOf(t *layout.Table, owner record.Node, after []record.Value) (string, [
 		where, args = append(where, first+key[0]+" = ?"), append(args, record.Of(string(owner)))
 	}
 	if after != nil {
-		where, args = append(where, fmt.Sprintf("(%s) > (%s)", layout.List(layout.Prefix(first, key)), layout.Placeholders(len(key)))), append(args, after...)
+		rest := key
+		if owner != "" && len(key) > 1 { // with the owner in both conditions, SQLite would read all its rows up to after
+			rest, after = key[1:], after[1:]
+		}
+		where, args = append(where, fmt.Sprintf("(%s) > (%s)", layout.List(layout.Prefix(first, rest)), layout.Placeholders(len(rest)))), append(args, after...)
 	}
 	sql := "SELECT " + t.MetadataColumns() + ", " + layout.List(layout.Prefix(first, key)) + ", " + layout.List(layout.Prefix("t.", cols)) + " FROM " + from + " ON " + layout.Join(on, " AND ")
 	if len(where) > 0 {
