@@ -61,7 +61,7 @@ func (r *receiver) receivePacket(b []byte) {
 		r.metrics.packetsDropped.WithLabelValues("replayed").Inc()
 	case errors.Is(err, errKeyWorn):
 		r.removeLink(l)
-		go l.close(closeRotate, err.Error()) // it may wait, and this goroutine reads for all links
+		r.wg.Go(func() { l.close(closeRotate, err.Error()) }) // it may wait, and this goroutine reads for all links
 	default:
 		r.metrics.unknown.WithLabelValues("packet").Inc()
 	}
