@@ -62,7 +62,7 @@ func (r *requester) answer(a *routerv1.BatchAnswer) {
 	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: a}})
 }
 
-// installed must be called once the messages so far are visible to Lookup. A confirmation waits
+// installed must be called once all accepted messages are visible to Lookup. A confirmation waits
 // until the queue is empty, so the queue is bounded.
 func (r *requester) installed() {
 	if r.confirm && len(r.queue) == 0 {

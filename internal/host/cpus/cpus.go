@@ -64,7 +64,7 @@ func fit(ctx context.Context, used func() time.Duration, set func(one bool)) {
 	}
 }
 
-// used returns the CPU time of this process so far.
+// used returns the CPU time of this process since its start.
 func used() time.Duration {
 	var u syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only for a wrong argument

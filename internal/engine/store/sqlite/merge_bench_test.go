@@ -41,7 +41,7 @@ func BenchmarkPush(b *testing.B) {
 	}
 }
 
-// What is allocated for an update stays in the feed, or is the list of outcomes.
+// A merge uses its buffers again, so an update of a peer needs few allocations.
 func TestAnUpdateOfAPeerAllocatesLittle(t *testing.T) {
 	const runs, most = 200, 12
 	db := openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{Durability: sqlite.OS})

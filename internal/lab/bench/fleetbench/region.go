@@ -27,7 +27,7 @@ var sizes = []struct {
 // update costs less the sooner it follows another.
 const regionRate = 50
 
-// What a node should take at most.
+// These are the targets for a node's CPU.
 const (
 	updateTarget = 0.2 // ms of CPU time for an update
 	restTarget   = 0.5 // % of a CPU
