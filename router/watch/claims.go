@@ -77,22 +77,29 @@ func (s *Session) resolveClaims(j *watchedApp, app fleet.App, id fleet.MachineID
 // marks are the properties of a claim that depend on the machine's other claims.
 type marks struct{ current, contested bool }
 
-// resolve computes the marks of a machine's claims. If all are in one region, that region's
-// marks are right.
+// resolve computes the marks of a machine's claims. A region has compared its own claims, so only
+// claims of other regions change a mark. Otherwise a foreign claim could change how two claims
+// of one region compare while their updates are on the way.
 func resolve(refs []*clientClaim) map[*clientClaim]marks {
 	verdicts := make(map[*clientClaim]marks, len(refs))
-	var rows []claim.Row
 	for _, r := range refs {
 		verdicts[r] = marks{r.machine.GetCurrent(), r.machine.GetContested()}
-		rows = append(rows, row(r))
 	}
-	if inSeveralRegions(refs) {
-		for _, v := range claim.Resolve(rows) {
-			r := refs[slices.IndexFunc(refs, func(r *clientClaim) bool {
-				return r.region == v.Row.Location.Region && r.worker == v.Row.Location.Worker
-			})]
-			verdicts[r] = marks{v.Current, v.Contested || v.Current && verdicts[r].contested}
-		}
+	if !inSeveralRegions(refs) {
+		return verdicts
+	}
+	rows := make([]claim.Row, len(refs))
+	for i, r := range refs {
+		rows[i] = row(r)
+	}
+	for i, r := range refs {
+		foreign := func(o claim.Row) bool { return o.Location.Region != r.region && o.Hides(rows[i]) }
+		rows[i].Hidden = rows[i].Hidden || !rows[i].IsClaim() || slices.ContainsFunc(rows, foreign)
+	}
+	runs := func(r claim.Row) bool { return !r.Hidden && r.State == claim.Started }
+	for i, r := range refs {
+		elsewhere := slices.ContainsFunc(rows, func(o claim.Row) bool { return o.Location.Region != r.region && runs(o) })
+		verdicts[r] = marks{!rows[i].Hidden, !rows[i].Hidden && verdicts[r].contested || runs(rows[i]) && elsewhere}
 	}
 	return verdicts
 }

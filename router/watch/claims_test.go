@@ -28,3 +28,17 @@ func TestClaimsOfSeveralRegionsAreJudgedTogether(t *testing.T) {
 		}
 	}
 }
+
+// In a hand-over, the new copy may arrive before the news that the old one is hidden. A claim
+// of another region must not make the router hide the old copy earlier.
+func TestForeignClaimHidesNoClaimThatItsRegionShows(t *testing.T) {
+	claim := func(worker string, epoch uint64) *regionv1.Machine {
+		return &regionv1.Machine{Id: "m", Worker: worker, State: regionv1.MachineState_MACHINE_STATE_STARTED, Epoch: epoch, Current: true, Routable: true}
+	}
+	all := watch.ResolveClaims([]fleet.Region{"iad", "iad", "ams"}, []*regionv1.Machine{claim("old", 1), claim("new", 2), claim("foreign", 9)})
+	for _, m := range all {
+		if !m.GetCurrent() || !m.GetRoutable() || !m.GetContested() || len(m.GetWhyNot()) > 0 {
+			t.Errorf("want it shown, as contested: %v", m)
+		}
+	}
+}
