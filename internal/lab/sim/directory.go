@@ -61,16 +61,16 @@ func (d *regionDirectory) read() {
 	if d == nil || d.replica.Store == nil {
 		return
 	}
-	d.replica.scan(reports, func(row store.Row, rank string) {
+	d.replica.scan(reports, func(row store.Row, rank func() string) {
 		var e directory.Entry
 		must(json.Unmarshal([]byte(row[4].Data), &e))
 		switch {
 		case e.Presence != nil:
-			d.core.Put(*e.Presence, rank)
+			d.core.Put(*e.Presence, rank())
 		case e.Region != nil:
-			d.core.PutRegion(*e.Region, rank)
+			d.core.PutRegion(*e.Region, rank())
 		default:
-			d.core.PutGeneration(*e.Generation, rank)
+			d.core.PutGeneration(*e.Generation, rank())
 		}
 	})
 }
@@ -83,13 +83,12 @@ func (r *replica) list(subject string, rank presence.Rank, e directory.Entry) {
 }
 
 // judge judges a message of a reporter, stores the changes, and answers.
-func (d *regionDirectory) judge(o *reporter, m report.Message, s *kernel.Session) {
+func (d *regionDirectory) judge(o *reporter, m report.Message, s *kernel.Session) (v directory.Verdict) {
 	from := fleet.Worker(o.proc.Name)
-	var v directory.Verdict
 	switch {
 	case m.Confirmation != nil:
 		d.confirm(*m.Confirmation)
-		return
+		return v
 	case m.Region != nil:
 		v = d.core.JudgeRegion(d.now(), from, *m.Region)
 	default:
@@ -107,6 +106,7 @@ func (d *regionDirectory) judge(o *reporter, m report.Message, s *kernel.Session
 		})
 	}
 	s.Send(true, func() { o.hear(report.Accepted{Global: m.Global, Records: v.Accepted()}) })
+	return v
 }
 
 // confirm passes a confirmation to the core. Its token is the time at which it was asked for.

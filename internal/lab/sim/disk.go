@@ -51,7 +51,7 @@ func (d memoryDisk) strip(*replica) disk { return d.copy() }
 func (d memoryDisk) open(r *replica) (kernel.Store, error) {
 	return memory.Open(memory.Config{
 		Fleet: fleetName, Cluster: r.history.cluster, Node: r.proc.Name, Tables: r.of(r.history.tables), Peers: true, Keep: logKeep, Now: r.proc.Wall,
-		Rand: r.proc.World.Stream("bits " + r.ID()).Uint64, Disk: d.Disk, Mutant: r.fed.opts.Mutant,
+		Rand: r.proc.World.Stream("bits " + r.ID()).Uint64, Disk: d.Disk, Mutant: r.fed.opts.Mutant, Full: r.proc.refuses,
 		Check: func(_ string, row store.Row) error {
 			if r.fed.bug && row[0].Data != string(r.proc.Name) && slices.Contains(row, record.Of(string(poisonapp.App))) {
 				return errors.New("a bug on purpose")
@@ -62,6 +62,14 @@ func (d memoryDisk) open(r *replica) (kernel.Store, error) {
 			return nil
 		},
 	})
+}
+
+// refuses reports whether the disk of p refuses a write, and counts it.
+func (p *process) refuses() bool {
+	if p.full {
+		p.refused++
+	}
+	return p.full
 }
 
 // logKeep is how many changesets a log keeps: so few that some peers need older ones.

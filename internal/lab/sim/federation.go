@@ -88,6 +88,7 @@ type federation struct {
 	all         []*process // in the order they were added
 	globals     []*process // the global nodes
 	router      *router
+	stage       *Stage                   // nil unless another package directs the run
 	destroyed   map[fleet.MachineID]bool // by a command of a platform
 	generations map[string]generation    // of regions that were reseeded
 	properties  []Property
@@ -107,6 +108,8 @@ type process struct {
 	*kernel.Process
 	fed      *federation
 	lanes    []*replica
+	full     bool      // its disk refuses every write
+	refused  int       // writes that the full disk has refused
 	restarts int       // in its crash loop
 	host     *host     // of a region's node, if machines are handed over
 	reporter *reporter // of this start of a region's node, if the report path is played
@@ -123,6 +126,7 @@ type replica struct {
 	aside     database         // its data of an earlier generation, kept for an undo
 	directory *regionDirectory // of a global node's lane, if the report path is played
 	had       record.Received  // what it had received at the last check; empty after a start
+	changes   uint64           // events that may have changed its store
 }
 
 func newFederation(o Options) (*federation, error) {
@@ -223,6 +227,11 @@ func (r *replica) constrained() bool { return strings.HasSuffix(string(r.proc.Na
 // did checks the properties after an event at a replica.
 func (r *replica) did(what string) {
 	if r.fed.world.Failed() {
+		return
+	}
+	if r.changes++; r.fed.stage != nil {
+		r.fed.world.Note(what, r.ID(), fmt.Appendf(nil, "%x", r.Store.Received().Digest()))
+		r.directory.read()
 		return
 	}
 	if what == "opens" {

@@ -86,7 +86,7 @@ func (h *host) ready() bool { return h.proc.lanes[0].Begun() && h.life == h.proc
 // rows returns the rows that the node shows, by machine.
 func (h *host) rows() map[fleet.MachineID][]claim.Row {
 	out := map[fleet.MachineID][]claim.Row{}
-	h.proc.lanes[0].scan(table.Machines, func(row store.Row, _ string) {
+	h.proc.lanes[0].scan(table.Machines, func(row store.Row, _ func() string) {
 		c, err := table.ClaimOf(fleet.Region(h.proc.Cluster), row)
 		must(err)
 		out[c.ID] = append(out[c.ID], c)
@@ -104,6 +104,9 @@ func (h *host) own(rows []claim.Row) claim.Row {
 
 func (h *host) write(id fleet.MachineID, s claim.State, why claim.EndReason, epoch uint64) {
 	m := table.Machine{Worker: fleet.Worker(h.proc.Name), ID: id, App: cmp.Or(h.apps[id], "app"), State: s, Why: why, Epoch: max(epoch, 1)}
+	if h.proc.fed.stage != nil {
+		m.Addresses = addressesOf(m)
+	}
 	h.proc.lanes[0].put(table.Machines, m.Row()...)
 }
 

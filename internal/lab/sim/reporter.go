@@ -12,7 +12,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/region/report"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -33,6 +32,11 @@ type reporter struct {
 	began time.Duration
 	ticks int
 	links []*subscription // by global node; nil: none
+
+	// On a stage only.
+	excusedUntil time.Duration // until then it counts as fit although it is behind
+	counted      report.Counts
+	countedAt    uint64 // changes of the replica at that count
 }
 
 // startReports starts the report core of a region node, or the directories of a global node.
@@ -64,6 +68,9 @@ func (o *reporter) now() report.Instant {
 // messages.
 func (o *reporter) tick() {
 	o.ticks++
+	if r := o.proc.lanes[0]; o.proc.fed.stage != nil && r.Begun() && len(r.Behind()) == 0 {
+		o.excusedUntil = o.proc.World.Now() + fitAfter // under steady writes a node is often behind for a moment
+	}
 	for i := range o.links {
 		o.follow(i)
 	}
@@ -110,25 +117,25 @@ func (o *reporter) follow(i int) {
 // fit reports whether this node has everything that others had. Otherwise rows may be missing.
 func (o *reporter) fit() bool {
 	r := o.proc.lanes[0]
-	return o.proc.fed.world.Now() >= o.began+fitAfter && !r.lacking && r.Begun() && len(r.Behind()) == 0
+	now := o.proc.World.Now()
+	return now >= o.began+fitAfter && !r.lacking && r.Begun() && (now < o.excusedUntil || len(r.Behind()) == 0)
 }
 
 // look feeds the core with the region's machines and the nodes that can report.
 func (o *reporter) look() {
 	m := report.Members{Fit: o.fit()}
 	for _, p := range o.proc.fed.all {
-		if p == o.proc && m.Fit || p != o.proc && p.Up() && o.proc.Connected(p.Process) && p.reporter.fit() {
+		fit := p == o.proc && m.Fit || p != o.proc && p.Up() && o.proc.Connected(p.Process) && p.reporter.fit()
+		if fit {
 			m.Candidates = append(m.Candidates, fleet.Worker(p.Name))
+		}
+		if fit || p.fed.stage != nil && p.Cluster == o.proc.Cluster { // routers of a stage must find all gateways, as real ones do
 			m.Gateways = append(m.Gateways, presence.Gateway{Node: fleet.Worker(p.Name), Address: string(p.Name) + ":1"})
 		}
 	}
-	n, counts := o.machines(), report.Counts{}
-	for _, app := range slices.Sorted(maps.Keys(n)) {
-		counts = append(counts, report.Count{App: app, Claims: n[app]})
-	}
 	// A node that becomes fit needs the counts first. One that stops being fit must lose its role
 	// first.
-	steps := []report.Input{m, counts}
+	steps := []report.Input{m, o.counts()}
 	if m.Fit {
 		slices.Reverse(steps)
 	}
@@ -137,41 +144,49 @@ func (o *reporter) look() {
 	}
 }
 
+// counts returns the number of machines of each app. On a stage it counts again only after a
+// change.
+func (o *reporter) counts() report.Counts {
+	if changes := o.proc.lanes[0].changes; o.proc.fed.stage == nil || o.countedAt != changes {
+		n := o.machines()
+		o.counted, o.countedAt = report.Counts{}, changes
+		for _, app := range slices.Sorted(maps.Keys(n)) {
+			o.counted = append(o.counted, report.Count{App: app, Claims: n[app]})
+		}
+	}
+	return o.counted
+}
+
 // machines counts the machines of the region, by app.
 func (o *reporter) machines() map[fleet.App]int {
 	n := map[fleet.App]int{}
-	o.proc.lanes[0].scan(owned, func(row store.Row, _ string) { n[fleet.App(row[1].Data)]++ })
+	o.proc.lanes[0].scan(owned, func(row store.Row, _ func() string) { n[fleet.App(row[1].Data)]++ })
 	if o.proc.fed.opts.hosts {
-		for _, m := range o.proc.lanes[0].machines() {
-			n[m.App]++
-		}
+		o.proc.lanes[0].scan(table.Machines, func(row store.Row, _ func() string) {
+			c, err := table.ClaimOf("", row)
+			must(err)
+			if c.IsClaim() {
+				n[c.App]++
+			}
+		})
 	}
 	return n
 }
 
-// machines lists the machines that have not ended.
-func (r *replica) machines() (out []table.Machine) {
-	r.scan(table.Machines, func(row store.Row, _ string) {
-		m, err := table.MachineOf(row)
-		must(err)
-		if m.State != claim.Ended {
-			out = append(out, m)
-		}
-	})
-	return out
-}
-
-// scan calls fn for each row that a table shows, with its rank.
-func (r *replica) scan(table string, fn func(row store.Row, rank string)) {
+// scan calls fn for each row that a table shows, and a function that computes its rank.
+func (r *replica) scan(table string, fn func(row store.Row, rank func() string)) {
 	snap, err := r.Store.Snapshot(context.Background())
 	must(err)
 	defer func() { must(snap.Close()) }()
 	all := snap.Tables()
 	t := all[slices.IndexFunc(all, func(t schema.Table) bool { return t.Name == table })]
 	must(snap.Scan(table, nil, func(row store.Row, at record.Position, _ int64) error {
-		rec, err := t.Record(row, "")
-		fn(row, string(rec.Rank(at)))
-		return err
+		fn(row, func() string {
+			rec, err := t.Record(row, "")
+			must(err)
+			return string(rec.Rank(at))
+		})
+		return nil
 	}))
 }
 
@@ -186,6 +201,9 @@ func (r *replica) withheld() []store.Withheld {
 
 // hear passes a message of a global node to the core.
 func (o *reporter) hear(in report.Input) {
+	if o.proc.fed.stage != nil {
+		o.proc.World.Note("hears", o.proc.lanes[0].ID(), textOf(in))
+	}
 	if token, ok := in.(report.Token); ok {
 		if !o.fit() {
 			return
@@ -202,8 +220,21 @@ func (o *reporter) hear(in report.Input) {
 func (o *reporter) flush() {
 	for _, m := range o.core.Ready() {
 		o.proc.World.Note("report", o.proc.lanes[0].ID(), []byte(fmt.Sprint(m.Global, m.Presence, m.Region, m.Confirmation)))
-		if s := o.links[m.Global]; s != nil {
-			s.Send(false, func() { s.directory.judge(o, m, s.Session) })
-		}
+		o.send(m)
 	}
+}
+
+// send sends a message to its global node, if there is a session with it.
+func (o *reporter) send(m report.Message) {
+	s := o.links[m.Global]
+	if s == nil {
+		return
+	}
+	s.Send(false, func() {
+		if stage := o.proc.fed.stage; stage != nil {
+			stage.arrive(o, m, s)
+		} else {
+			s.directory.judge(o, m, s.Session)
+		}
+	})
 }

@@ -121,18 +121,16 @@ func (p *process) begin(l generation, late bool) {
 	p.fed.hit(hit)
 }
 
-// join brings nodes that missed the last reseed into the new generation. If every node missed
-// it, it is ordered again.
-func (f *federation) join() {
-	for _, region := range slices.Sorted(maps.Keys(f.generations)) {
-		l, all := f.generations[region], f.of(region)
-		if len(f.globals) > 0 {
-			f.globals[0].register(region, l.number)
-		}
-		late := slices.ContainsFunc(all, func(p *process) bool { return p.lanes[0].generation == l.number })
-		for _, p := range all {
-			p.begin(l, late)
-		}
+// join brings nodes that missed the last reseed of a region into the new generation. If every
+// node missed it, it is ordered again.
+func (f *federation) join(region string) {
+	l, all := f.generations[region], f.of(region)
+	if len(f.globals) > 0 && f.globals[0].Up() {
+		f.globals[0].register(region, l.number)
+	}
+	late := slices.ContainsFunc(all, func(p *process) bool { return p.lanes[0].generation == l.number })
+	for _, p := range all {
+		p.begin(l, late)
 	}
 }
 

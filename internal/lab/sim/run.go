@@ -3,6 +3,8 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -91,8 +93,8 @@ func (f *federation) run() error {
 	return nil
 }
 
-// play starts all nodes and performs the script.
-func (f *federation) play() error {
+// start starts the nodes, the router and the machines, on a calm network.
+func (f *federation) start() {
 	f.world.Net.SetWeather(calm)
 	for _, p := range f.all {
 		p.Lanes[0].Alone = p == f.all[0] || f.all[0].Cluster != p.Cluster
@@ -108,6 +110,11 @@ func (f *federation) play() error {
 		f.router.start()
 	}
 	f.startHosts()
+}
+
+// play starts all nodes and performs the script.
+func (f *federation) play() error {
+	f.start()
 	f.world.At(begin, nil, func() { f.world.Net.SetWeather(storms[f.world.Stream("conditions").IntN(len(storms))]) })
 	for _, a := range f.script {
 		f.world.At(begin+a.At, nil, func() { f.perform(a) })
@@ -125,15 +132,22 @@ func (f *federation) heal() error {
 	f.world.Net.SetWeather(calm)
 	f.world.Full = 0
 	for _, p := range f.all {
-		p.Skew = 0
-		if p.lanes[0].lacking {
-			p.stop() // an upgrade: real databases change their tables only when they are opened
-		}
-		p.define(definition{sized: f.opts.redefines()})
-		p.start()
+		p.mend()
 	}
-	f.join()
+	for _, region := range slices.Sorted(maps.Keys(f.generations)) {
+		f.join(region)
+	}
 	return f.recover("L4", "every fault heals")
+}
+
+// mend sets the clock and the tables of p right, and starts it.
+func (p *process) mend() {
+	p.Skew = 0
+	if p.lanes[0].lacking {
+		p.stop() // an upgrade: real databases change their tables only when they are opened
+	}
+	p.define(definition{sized: p.fed.opts.redefines()})
+	p.start()
 }
 
 // recover fails unless all nodes soon have received the same, and then become equal. The

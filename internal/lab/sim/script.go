@@ -304,7 +304,7 @@ func (r *replica) write(chance *rand.Rand) {
 
 // put writes one row, if it ranks above what is there.
 func (r *replica) put(table string, row ...record.Value) {
-	if _, err := r.Update(func(tx store.Tx) error { return tx.Put(table, row) }); err != nil && !errors.Is(err, store.ErrOvertaken) {
+	if _, err := r.Update(func(tx store.Tx) error { return tx.Put(table, row) }); err != nil && !errors.Is(err, store.ErrOvertaken) && !r.proc.full {
 		r.fed.world.Fail(fmt.Errorf("%s writes %v: %w", r.ID(), row, err))
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/lab"
@@ -326,4 +327,16 @@ func (w *World) Repeat(every time.Duration, do func(context.Context) error) (sto
 	}
 	w.fed.world.After(every, life, next)
 	return life.End
+}
+
+// machines lists the machines that have not ended.
+func (r *replica) machines() (out []table.Machine) {
+	r.scan(table.Machines, func(row store.Row, _ func() string) {
+		m, err := table.MachineOf(row)
+		must(err)
+		if m.State != claim.Ended {
+			out = append(out, m)
+		}
+	})
+	return out
 }

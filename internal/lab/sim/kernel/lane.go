@@ -3,6 +3,7 @@ package kernel
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -260,6 +261,9 @@ func (l *Lane) Push(from *Process, cs []record.Changeset) {
 	})
 	delete(l.early, from.Name)
 	out, err := l.Store.Push(context.Background(), cs)
+	if errors.Is(err, memory.ErrFull) {
+		return // a later sync brings them
+	}
 	must(err)
 	for i, o := range out {
 		switch o.Status {

@@ -18,7 +18,8 @@ import (
 
 // Scheduler has virtual time, and the events to come. Not safe for concurrent use.
 type Scheduler struct {
-	Traces map[string]Trace // by subject
+	Traces map[string]Trace                     // by subject
+	Listen func(what, subject string, b []byte) // called with each Note; may be nil
 
 	seed    uint64
 	now     time.Duration
@@ -105,6 +106,9 @@ func (w *Scheduler) Note(what, subject string, b []byte) {
 	t := w.Traces[subject]
 	t.Note(w.now, what, b)
 	w.Traces[subject] = t
+	if w.Listen != nil {
+		w.Listen(what, subject, b)
+	}
 }
 
 // Trace returns a checksum of all traces.

@@ -10,6 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 )
 
 // question is a question that has no answer yet.
@@ -106,7 +107,11 @@ func (l *Lane) Sync(from record.Node, q store.Question, why store.Purpose, done 
 		}
 		page, last, err := replica.ReadAnswer(b, l.Process.World.Packing)
 		must(err)
-		must(into.Take(context.Background(), page))
+		if err = into.Take(context.Background(), page); errors.Is(err, memory.ErrFull) {
+			take(nil)
+			return
+		}
+		must(err)
 		l.Changed("takes a page")
 		if last {
 			done(true)

@@ -30,8 +30,12 @@ type Config struct {
 	Rand    func() uint64                           // random bits of incarnations; nil means random
 	Disk    *Disk                                   // nil means an empty disk
 	Check   func(table string, row store.Row) error // returns an error for a row that a constraint refuses; nil means no constraints
+	Full    func() bool                             // reports whether the disk refuses the write that is about to happen; nil means never
 	Mutant  Mutant                                  // breaks a rule, to test that tests notice
 }
+
+// ErrFull refuses a write while Config.Full reports true. The store stays as it was.
+var ErrFull = errors.New("the disk is full")
 
 // Store implements store.Store. Safe for concurrent use.
 type Store struct {
@@ -102,6 +106,9 @@ func (s *Store) write(fn func() error) error {
 	defer s.mu.Unlock()
 	if s.ended {
 		return store.ErrClosed
+	}
+	if s.cfg.Full != nil && s.cfg.Full() {
+		return ErrFull
 	}
 	s.st, s.before, s.local = s.disk.now.clone(), map[place]slot{}, nil
 	if err := fn(); err != nil {
