@@ -117,6 +117,7 @@ else
 	$(SIMULATE) -seeds 1 -sqlite
 	$(SIMULATE) -seed 5005 -seeds 6 -sqlite -once
 	$(SIMULATE) -seeds 1000 -must-hit
+	$(SIMULATE) -contain all -seeds 5
 	$(MAKE) sim-equal
 endif
 
@@ -153,6 +154,7 @@ sim-long: ## The same for SIM_LONG (1h), with 256 nodes too, from a seed of this
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -sqlite -once
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -regions 1 -nodes 256 -globals -1 -actions 300
 	$(GO) test -count=1 -timeout 0 ./internal/lab/sim/proxies -run Seeds -seed $$(date +%s) -seeds 20000
+	$(SIMULATE) -contain all -seeds 200
 
 .PHONY: bench
 bench: ## Measure against the targets, within 10 minutes; writes the results and the table in docs/performance.md

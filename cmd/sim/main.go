@@ -2,15 +2,21 @@
 // in its last line what it ran. It fails if a property broke, if a second run
 // of a seed took another course, or if a state was never reached that a run
 // must have reached to be evidence.
+//
+// With -contain it plays events of one kind, or of all kinds, in one region.
+// It fails if one leaves a trace outside, and prints a table otherwise.
 package main
 
 import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime/debug"
+	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/sim"
+	"github.com/firebreak-dev/firebreak/internal/lab/sim/contain"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 )
 
@@ -33,7 +39,11 @@ func main() {
 	bound := flag.Duration("for", 0, "begin no seed after so long; 0 means no bound")
 	must := flag.Bool("must-hit", false, "fail if a state on the list was never reached")
 	verbose := flag.Bool("v", false, "print the states that were reached and the checks that were made")
+	kind := flag.String("contain", "", "compare runs with and without an event in one region: all, or one of "+strings.Join(contain.Kinds(), ", "))
 	flag.Parse()
+	if *kind != "" {
+		os.Exit(compare(contain.Plan{Kind: *kind, Seed: p.Seed, Seeds: p.Seeds, Mutant: contain.Mutant(p.Mutant)}))
+	}
 	if *bound > 0 {
 		p.Until = time.Now().Add(*bound)
 	}
@@ -53,6 +63,17 @@ func read(file string) (kernel.Script, error) {
 		return nil, err
 	}
 	return sim.ParseScript(string(text))
+}
+
+func compare(p contain.Plan) int {
+	debug.SetGCPercent(800) // a run keeps a few megabytes, and allocates a hundred
+	table, err := contain.Execute(p)
+	if err != nil {
+		fmt.Printf("FAILED: %v\n", err)
+		return 1
+	}
+	fmt.Print(table)
+	return 0
 }
 
 func run(p sim.Plan, must, verbose bool) int {

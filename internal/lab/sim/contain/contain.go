@@ -1,0 +1,156 @@
+// Package contain checks that trouble stays in its region. It plays a federation twice from one
+// seed, with and without an event in region r0. Outside r0 the two runs must have the same
+// records, in the same order and at the same virtual times: the nodes of r1, and global nodes,
+// routers, watches, catalogs and queries as far as they are about r1. Both runs have the same
+// work in both regions, and the same faults in r1, at the global nodes and in the network.
+//
+// A pair of runs counts only if the event has happened. Each kind of event names measures that
+// must be higher with it than without it, and every stream that is compared must have records.
+//
+// The cores are those that ship. The code between them is a stand-in for the goroutines of
+// packages region, global and router. docs/internals/simulation.md lists both.
+package contain
+
+import (
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// Plan says which pairs of runs to play.
+type Plan struct {
+	Kind   string // one of Kinds, or "all"
+	Seed   uint64 // the first one; each kind derives seeds of its own from it
+	Seeds  int    // of each kind
+	Mutant Mutant // empty means none
+}
+
+// Errors that a Failure wraps.
+var (
+	ErrLeak       = errors.New("the event left a trace outside its region")
+	ErrNoEvidence = errors.New("the runs are no evidence")
+)
+
+// Failure is a pair of runs that differ outside, or that prove nothing.
+type Failure struct {
+	Kind   string
+	Seed   uint64
+	Mutant Mutant
+	Err    error
+}
+
+func (f *Failure) Error() string {
+	again := fmt.Sprintf("go run ./cmd/sim -contain %s -seed %d -seeds 1", f.Kind, f.Seed)
+	if f.Mutant != "" {
+		again += fmt.Sprintf(" -mutant %q", f.Mutant)
+	}
+	return fmt.Sprintf("kind %s, seed %d: %v\nagain: %s", f.Kind, f.Seed, f.Err, again)
+}
+
+func (f *Failure) Unwrap() error { return f.Err }
+
+func (p Plan) validate() error {
+	var errs []error
+	if p.Kind != "all" && !slices.Contains(Kinds(), p.Kind) {
+		errs = append(errs, fmt.Errorf("kind %q is unknown: want all, or one of %q", p.Kind, Kinds()))
+	}
+	if p.Seeds < 1 {
+		errs = append(errs, fmt.Errorf("%d seeds: want at least 1", p.Seeds))
+	}
+	if p.Mutant != "" && !slices.Contains(Mutants(), p.Mutant) {
+		errs = append(errs, fmt.Errorf("mutant %q is unknown: want one of %q", p.Mutant, Mutants()))
+	}
+	return errors.Join(errs...)
+}
+
+// Execute plays the plan on all processors. It stops at the first kind that fails, and returns
+// the *Failure of its lowest seed.
+func Execute(p Plan) (Table, error) {
+	if err := p.validate(); err != nil {
+		return nil, err
+	}
+	var table Table
+	for _, k := range kinds() {
+		if p.Kind != "all" && p.Kind != k.name {
+			continue
+		}
+		row, err := playSeeds(k, p)
+		if err != nil {
+			return nil, err
+		}
+		table = append(table, row)
+	}
+	return table, nil
+}
+
+func playSeeds(k kind, p Plan) (Row, error) {
+	rows, errs := make([]Row, p.Seeds), make([]error, p.Seeds)
+	var next atomic.Int64
+	var wg sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		wg.Go(func() {
+			for i := int(next.Add(1) - 1); i < p.Seeds; i = int(next.Add(1) - 1) {
+				if rows[i], errs[i] = playPair(k, p.Seed+uint64(i), p.Mutant); errs[i] != nil {
+					next.Store(int64(p.Seeds))
+				}
+			}
+		})
+	}
+	wg.Wait()
+	sum := newRow(k)
+	for i, row := range rows {
+		if errs[i] != nil {
+			return sum, &Failure{k.name, p.Seed + uint64(i), p.Mutant, errs[i]}
+		}
+		sum.add(row)
+	}
+	return sum, nil
+}
+
+// playPair plays one seed with and without the event, and compares the runs.
+func playPair(k kind, seed uint64, m Mutant) (Row, error) {
+	h := fnv.New32a()
+	_, _ = h.Write([]byte(k.name))
+	seed += uint64(h.Sum32()) << 24
+	with, err := play(k, seed, m, true)
+	if err != nil {
+		return Row{}, fmt.Errorf("with the event: %w", err)
+	}
+	without, err := play(k, seed, m, false)
+	if err != nil {
+		return Row{}, fmt.Errorf("without the event: %w", err)
+	}
+	row := newRow(k)
+	row.measure(with, without)
+	if row.Differed > 0 {
+		return row, fmt.Errorf("%w: %d of %d records differ; the first is\n%s", ErrLeak, row.Differed, row.Compared, firstDifference(with.outside, without.outside))
+	}
+	if err := checkEvidence(k, row, with, without); err != nil {
+		return row, fmt.Errorf("%w: %w", ErrNoEvidence, err)
+	}
+	return row, nil
+}
+
+// checkEvidence is the positive control: the event has happened, and there was something to
+// compare after it.
+func checkEvidence(k kind, row Row, with, without *log) error {
+	var errs []error
+	if with.inside == without.inside {
+		errs = append(errs, fmt.Errorf("the nodes of %s take the same course", faulted))
+	}
+	for _, m := range slices.Concat(k.inside, k.seen) {
+		if row.Measures[m] <= 0 {
+			errs = append(errs, fmt.Errorf("%q is %d with the event and %d without it", m, with.measures[m], without.measures[m]))
+		}
+	}
+	for _, s := range streams {
+		if !slices.ContainsFunc(with.outside, func(r record) bool { return r.stream == s && r.at >= latestEvent }) {
+			errs = append(errs, fmt.Errorf("the stream %q has no record about %s after the event", s, observed))
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,191 @@
+package contain
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/lab/poison"
+	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
+)
+
+// proxy has a catalog, and a bug: it hangs at a machine of poison.HangApp. Only the proxies of
+// the faulted region watch that app. They are inside, so nothing of theirs is compared.
+type proxy struct {
+	world  *world
+	router *router
+	name   string
+	home   fleet.Region
+	apps   []fleet.App
+	delay  time.Duration // to and from the router
+
+	// Of its present start.
+	watch     *clientWatch
+	core      *core.Core
+	hung      bool
+	catalog   map[string]*core.App
+	shown     map[string]string // endpoints as they were last recorded, by app and region
+	lastClaim map[string]string // the last message about each row, without its mark
+}
+
+// newProxy starts a proxy. One of the observed region crashes once, and starts with nothing.
+func newProxy(r *router, name string, home fleet.Region) *proxy {
+	w := r.world
+	chance := w.Stream(name)
+	p := &proxy{world: w, router: r, name: name, home: home, apps: apps, delay: between(chance, ms, 20*ms)}
+	if home == faulted || w.mutant == watchesEverything {
+		p.apps = append(slices.Clone(apps), poison.HangApp)
+	}
+	p.start()
+	if home == observed {
+		w.At(between(chance, faultsBegin, usualEnd-5*time.Second), nil, func() {
+			p.watch.life.End()
+			p.watch.leave()
+			w.After(time.Second, nil, p.start)
+		})
+	}
+	return p
+}
+
+func (p *proxy) start() {
+	p.core, p.hung, p.catalog, p.shown, p.lastClaim = core.New(""), false, map[string]*core.App{}, map[string]string{}, map[string]string{}
+	p.core.Connected()
+	p.watch = p.router.accept(p, &kernel.Life{})
+}
+
+// receive passes messages of the router to the catalog, and answers a batch.
+func (p *proxy) receive(from *clientWatch, messages []*routerv1.WatchResponse) {
+	w := p.world
+	if p.hung {
+		return
+	}
+	for _, msg := range messages {
+		p.core.Step(msg, w.Instant().Time())
+		if p.home != faulted {
+			p.recordMessage(msg)
+		}
+	}
+	ready := p.core.Ready()
+	for _, name := range slices.Sorted(maps.Keys(ready)) {
+		if p.catalog[name] = ready[name]; p.home != faulted && !p.router.useCanaries {
+			p.recordApp(name)
+		}
+	}
+	if app := ready[string(poison.HangApp)]; app != nil && len(app.Endpoints) > 0 {
+		p.hung = true
+		w.count(hung, 1)
+		return
+	}
+	if batch, asked := p.core.BeginCheck(); asked {
+		p.core.EndCheck(true)
+		w.After(p.delay, from.life, func() { from.answer(batch) })
+	}
+}
+
+// recordMessage records a message about the observed region. Messages without a region sum up
+// all regions, so they may differ.
+func (p *proxy) recordMessage(msg *routerv1.WatchResponse) {
+	w, m := p.world, msg.GetMachine()
+	switch {
+	case fleet.Region(msg.GetRegion()) != observed:
+	case p.router.useCanaries:
+		version := fmt.Sprint(p.name, m.GetWorker(), m.GetId(), m.GetImage())
+		if _, ok := w.installed[version]; !ok && m.GetImage() != "" {
+			w.installed[version] = w.Now()
+		}
+	case w.kind.marks:
+		p.recordUnmarked(msg)
+	default:
+		w.noteMessage(atWatches, observed, p.name, "receives", msg)
+	}
+}
+
+// recordUnmarked leaves out what a foreign claim may change: the mark "contested", and the
+// position, which a router keeps back while it has marked a row. A message that has nothing else
+// is left out whole.
+func (p *proxy) recordUnmarked(msg *routerv1.WatchResponse) {
+	msg = proto.CloneOf(msg)
+	msg.Position = nil
+	switch e := msg.GetEvent().(type) {
+	case *routerv1.WatchResponse_Bookmark:
+		return
+	case *routerv1.WatchResponse_Gone:
+		delete(p.lastClaim, e.Gone.GetWorker()+"/"+e.Gone.GetId())
+	case *routerv1.WatchResponse_Machine:
+		key := e.Machine.GetWorker() + "/" + e.Machine.GetId()
+		if e.Machine.Contested = false; p.lastClaim[key] == encode(msg) {
+			return
+		}
+		p.lastClaim[key] = encode(msg)
+	}
+	p.world.noteMessage(atWatches, observed, p.name, "receives", msg)
+}
+
+// endpoints returns the endpoints of an app in one region, in the order in which to try them.
+func (p *proxy) endpoints(app string, region fleet.Region) (out []core.Endpoint) {
+	if a := p.catalog[app]; a != nil {
+		for _, e := range a.Endpoints {
+			if fleet.Region(e.Region) == region {
+				e.Contested = e.Contested && !p.world.kind.marks
+				out = append(out, e)
+			}
+		}
+	}
+	return out
+}
+
+// recordApp records the parts of an app that have changed in the catalog.
+func (p *proxy) recordApp(name string) {
+	changed := func(part, text string) bool {
+		was := p.shown[name+part]
+		p.shown[name+part] = text
+		return text != was
+	}
+	if text := textOf(p.endpoints(name, observed)); changed("/observed", text) {
+		p.world.note(atCatalogs, observed, p.name, "routes "+name+" to", text)
+	}
+	if text := fmt.Sprint(textOf(p.endpoints(name, faulted)), p.catalog[name].Covered); changed("/faulted", text) {
+		p.world.touch(atCatalogs, p.name, name, text)
+	}
+}
+
+func textOf(endpoints []core.Endpoint) string {
+	if len(endpoints) == 0 {
+		return ""
+	}
+	return fmt.Sprint(endpoints)
+}
+
+// finish records and measures what the proxy has at the end of the run.
+func (p *proxy) finish() {
+	w := p.world
+	if p.home == faulted {
+		if !p.hung && p.router.useCanaries && slices.ContainsFunc(w.proxies, func(o *proxy) bool { return o.hung && o.router == p.router }) {
+			w.count(spared, 1)
+		}
+		return
+	}
+	marked := 0
+	for _, name := range slices.Sorted(maps.Keys(p.catalog)) {
+		app := p.catalog[name]
+		if text := textOf(p.endpoints(name, observed)); p.router.useCanaries && text != "" {
+			w.note(atCanaries, observed, p.name, "in the end routes "+name+" to", text)
+		}
+		if len(p.endpoints(name, faulted)) > 0 && !app.StaleSince.IsZero() && w.Instant().Time().Sub(app.StaleSince) > coverage.MaxAge {
+			w.count(catalogStale, 1)
+		}
+		for _, e := range app.Endpoints {
+			if fleet.Region(e.Region) == observed && e.Contested {
+				marked++
+			}
+		}
+	}
+	w.peak(contested, marked)
+}

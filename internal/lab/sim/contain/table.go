@@ -1,0 +1,97 @@
+package contain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// touchable lists the streams that may have records about the faulted region.
+var touchable = []stream{atGlobal, atRouters, atCatalogs, atQueries}
+
+// Row has the sums over the seeds of one kind.
+type Row struct {
+	Kind     string
+	Seeds    int
+	Compared int // records outside
+	Differed int
+	Measures map[measure]int // with the event, less those without it
+	Touched  map[stream]int  // records outside, about the faulted region, that the event added, changed or removed
+	Delay    time.Duration   // the most by which the event delayed a row of the observed region behind canaries
+
+	inside []measure
+}
+
+func newRow(k kind) Row {
+	return Row{Kind: k.name, Measures: map[measure]int{}, Touched: map[stream]int{}, inside: k.inside}
+}
+
+// measure fills the row from one pair of runs.
+func (r *Row) measure(with, without *log) {
+	r.Seeds, r.Compared = 1, max(len(with.outside), len(without.outside))
+	r.Differed = len(differing(with.outside, without.outside))
+	for m, n := range with.measures {
+		r.Measures[m] = n - without.measures[m]
+	}
+	for _, s := range touchable {
+		r.Touched[s] = touched(with.touches[s], without.touches[s])
+	}
+	for version, at := range with.installed {
+		if before, ok := without.installed[version]; ok {
+			r.Delay = max(r.Delay, at-before)
+		}
+	}
+}
+
+func (r *Row) add(o Row) {
+	r.Seeds, r.Compared, r.Differed, r.Delay = r.Seeds+o.Seeds, r.Compared+o.Compared, r.Differed+o.Differed, max(r.Delay, o.Delay)
+	for m, n := range o.Measures {
+		r.Measures[m] += n
+	}
+	for s, n := range o.Touched {
+		r.Touched[s] += n
+	}
+}
+
+// mean returns a sum for each seed. It rounds up, so that only nothing is shown as 0.
+func (r Row) mean(sum int) int { return (sum + r.Seeds - 1) / r.Seeds }
+
+func (r Row) cells() []string {
+	var inside, touched []string
+	for _, m := range r.inside {
+		inside = append(inside, fmt.Sprint(r.mean(r.Measures[m]), " ", m))
+	}
+	for _, s := range touchable {
+		if n := r.Touched[s]; n > 0 {
+			touched = append(touched, fmt.Sprint(s, " ", r.mean(n)))
+		}
+	}
+	if n := r.Measures[contested]; n > 0 && slices.Contains(r.inside, forgedClaims) {
+		touched = append(touched, fmt.Sprint("contested ", r.mean(n)))
+	}
+	return []string{r.Kind, fmt.Sprint(r.Seeds), strings.Join(inside, ", "), fmt.Sprint(r.Compared), fmt.Sprint(r.Differed), strings.Join(touched, ", ")}
+}
+
+// Table has a row for each kind.
+type Table []Row
+
+// String returns the table in Markdown, and a paragraph that explains its columns.
+func (t Table) String() string {
+	var b strings.Builder
+	b.WriteString("| kind | seeds | inside, per seed | records compared outside | differed | touched outside, per seed |\n|---|--:|---|--:|--:|---|\n")
+	var slowest Row
+	for _, r := range t {
+		fmt.Fprintf(&b, "| %s |\n", strings.Join(r.cells(), " | "))
+		if r.Delay >= slowest.Delay {
+			slowest = r
+		}
+	}
+	fmt.Fprintf(&b, `
+The event is in %[1]s. Compared are the records of the nodes of %[2]s, and those about %[2]s at global nodes, routers, watches,
+catalogs and queries. Touched are records about %[1]s that the event changed: directory records that global stored or
+refused, rows and coverage at routers, updates of catalogs, and answers to queries; and copies in %[2]s shown as contested.
+Behind canaries, which all regions share, only the final endpoints are compared. There a row of %[2]s came at most %[3]v later (%[4]s).
+`, faulted, observed, slowest.Delay.Round(time.Millisecond), slowest.Kind)
+	return b.String()
+}
