@@ -49,16 +49,42 @@ func (s *Server) ApplySchema(ctx context.Context, req *regionv1.ApplySchemaReque
 	return &regionv1.ApplySchemaResponse{Plan: planProto(p)}, nil
 }
 
+// AddSchema implements the service.
+func (s *Server) AddSchema(ctx context.Context, req *regionv1.AddSchemaRequest) (*regionv1.AddSchemaResponse, error) {
+	tables, err := sqlfile.Parse(filesFromProto(req.GetFiles()))
+	if err != nil {
+		return nil, grpcError(&invalidError{err})
+	}
+	for _, t := range tables {
+		if t.Kind == 0 {
+			return nil, grpcError(invalid("table %s is local: put it into the schema files of the node", t.Name))
+		}
+	}
+	if len(req.GetWho()) > maxWho {
+		return nil, grpcError(invalid("who of %d bytes is over the limit of %d", len(req.GetWho()), maxWho))
+	}
+	p, err := s.Schemas.LoadSchema(ctx, ddl.Load{Tables: tables, Add: true, Who: req.GetWho()})
+	if err != nil {
+		return nil, grpcError(schemaError(err))
+	}
+	return &regionv1.AddSchemaResponse{Plan: planProto(p)}, nil
+}
+
+func filesFromProto(files []*regionv1.SchemaFile) []sqlfile.File {
+	out := make([]sqlfile.File, len(files))
+	for i, f := range files {
+		out[i] = sqlfile.File{Name: f.GetName(), SQL: f.GetSql()}
+	}
+	return out
+}
+
 // maxWho limits the text that names who applies a schema, in bytes.
 const maxWho = 200
 
 // parseFiles parses files that contain the whole schema of this node. Tables that the
 // files drop are dropped even if other nodes have loaded them.
 func (s *Server) parseFiles(ctx context.Context, files []*regionv1.SchemaFile) (ddl.Load, error) {
-	in := make([]sqlfile.File, len(files))
-	for i, f := range files {
-		in[i] = sqlfile.File{Name: f.GetName(), SQL: f.GetSql()}
-	}
+	in := filesFromProto(files)
 	tables, err := sqlfile.Parse(in)
 	if err != nil {
 		return ddl.Load{}, &invalidError{err}

@@ -71,6 +71,7 @@ func makeRules() []Rule {
 		{region, "Exec", writers, write},
 		{region, "PlanSchema", writers, write},
 		{region, "ApplySchema", writers, "changes the tables of a whole region"},
+		{region, "AddSchema", writers, "changes the tables of a whole region"},
 		{region, "PrepareReseed", []identity.Role{identity.Operator}, "reads a copy of the whole region"},
 		{region, "Reseed", []identity.Role{identity.Operator}, "replaces the whole region by a copy"},
 		{region, "", readers, "reads"},

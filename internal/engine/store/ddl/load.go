@@ -29,6 +29,7 @@ type Load struct {
 	Tables []schema.Table // tables of all files
 	Drop   []string       // tables to drop, whoever has created them
 	Whole  bool           // create all tables of the files, even those that another node has dropped
+	Add    bool           // only add to the region's tables: ignore the last load, and do not replace it
 	Who    string         // who loads the files, for the history
 	Hash   string         // of the plan to carry out; empty for any plan
 	May    func() error   // returns an error if the schema must not change now; nil means that it may
@@ -58,6 +59,10 @@ func (k *Schema) planSchema(ctx context.Context, l Load) (out Plan, err error) {
 	err = k.db.Locked(func() error {
 		if err := k.Refresh(); err != nil {
 			return err
+		}
+		if l.Add {
+			load.Now = k.set
+			return nil
 		}
 		loaded, any, err := k.db.Loaded()
 		load.Now, load.Loaded, load.First = k.set, loaded, !any && !l.Whole
@@ -238,7 +243,7 @@ func (k *Schema) loadPlanned(ctx context.Context, l Load) (Plan, error) {
 			now++
 		}
 		var files *Files
-		if now == len(rest) {
+		if now == len(rest) && !l.Add {
 			files = &Files{p.Plan, l.Tables}
 		}
 		err = k.db.Define(ctx, rest[:now], l.Who, files)

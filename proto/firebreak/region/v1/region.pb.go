@@ -979,6 +979,102 @@ func (x *ApplySchemaResponse) GetPlan() *SchemaPlan {
 	return nil
 }
 
+type AddSchemaRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Files         []*SchemaFile          `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
+	Who           string                 `protobuf:"bytes,2,opt,name=who,proto3" json:"who,omitempty"` // for the history
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddSchemaRequest) Reset() {
+	*x = AddSchemaRequest{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddSchemaRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddSchemaRequest) ProtoMessage() {}
+
+func (x *AddSchemaRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddSchemaRequest.ProtoReflect.Descriptor instead.
+func (*AddSchemaRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *AddSchemaRequest) GetFiles() []*SchemaFile {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *AddSchemaRequest) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+type AddSchemaResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Plan          *SchemaPlan            `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddSchemaResponse) Reset() {
+	*x = AddSchemaResponse{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddSchemaResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddSchemaResponse) ProtoMessage() {}
+
+func (x *AddSchemaResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddSchemaResponse.ProtoReflect.Descriptor instead.
+func (*AddSchemaResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *AddSchemaResponse) GetPlan() *SchemaPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
 type SchemaStatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -987,7 +1083,7 @@ type SchemaStatusRequest struct {
 
 func (x *SchemaStatusRequest) Reset() {
 	*x = SchemaStatusRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[9]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -999,7 +1095,7 @@ func (x *SchemaStatusRequest) String() string {
 func (*SchemaStatusRequest) ProtoMessage() {}
 
 func (x *SchemaStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[9]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1012,7 +1108,7 @@ func (x *SchemaStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaStatusRequest.ProtoReflect.Descriptor instead.
 func (*SchemaStatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{9}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{11}
 }
 
 type SchemaStatusResponse struct {
@@ -1033,7 +1129,7 @@ type SchemaStatusResponse struct {
 
 func (x *SchemaStatusResponse) Reset() {
 	*x = SchemaStatusResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[10]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1045,7 +1141,7 @@ func (x *SchemaStatusResponse) String() string {
 func (*SchemaStatusResponse) ProtoMessage() {}
 
 func (x *SchemaStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[10]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1058,7 +1154,7 @@ func (x *SchemaStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaStatusResponse.ProtoReflect.Descriptor instead.
 func (*SchemaStatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{10}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SchemaStatusResponse) GetNode() string {
@@ -1144,7 +1240,7 @@ type SchemaIdle struct {
 
 func (x *SchemaIdle) Reset() {
 	*x = SchemaIdle{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[11]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1252,7 @@ func (x *SchemaIdle) String() string {
 func (*SchemaIdle) ProtoMessage() {}
 
 func (x *SchemaIdle) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[11]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1265,7 @@ func (x *SchemaIdle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaIdle.ProtoReflect.Descriptor instead.
 func (*SchemaIdle) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{11}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SchemaIdle) GetWhat() string {
@@ -1208,7 +1304,7 @@ type SchemaHistoryRequest struct {
 
 func (x *SchemaHistoryRequest) Reset() {
 	*x = SchemaHistoryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[12]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1220,7 +1316,7 @@ func (x *SchemaHistoryRequest) String() string {
 func (*SchemaHistoryRequest) ProtoMessage() {}
 
 func (x *SchemaHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[12]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1233,7 +1329,7 @@ func (x *SchemaHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaHistoryRequest.ProtoReflect.Descriptor instead.
 func (*SchemaHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{12}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{14}
 }
 
 type SchemaHistoryResponse struct {
@@ -1245,7 +1341,7 @@ type SchemaHistoryResponse struct {
 
 func (x *SchemaHistoryResponse) Reset() {
 	*x = SchemaHistoryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[13]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1257,7 +1353,7 @@ func (x *SchemaHistoryResponse) String() string {
 func (*SchemaHistoryResponse) ProtoMessage() {}
 
 func (x *SchemaHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[13]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1270,7 +1366,7 @@ func (x *SchemaHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaHistoryResponse.ProtoReflect.Descriptor instead.
 func (*SchemaHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{13}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SchemaHistoryResponse) GetChanges() []*SchemaChange {
@@ -1297,7 +1393,7 @@ type SchemaChange struct {
 
 func (x *SchemaChange) Reset() {
 	*x = SchemaChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[14]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1309,7 +1405,7 @@ func (x *SchemaChange) String() string {
 func (*SchemaChange) ProtoMessage() {}
 
 func (x *SchemaChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[14]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1322,7 +1418,7 @@ func (x *SchemaChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaChange.ProtoReflect.Descriptor instead.
 func (*SchemaChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{14}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SchemaChange) GetWhat() string {
@@ -1392,7 +1488,7 @@ type After struct {
 
 func (x *After) Reset() {
 	*x = After{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[15]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1500,7 @@ func (x *After) String() string {
 func (*After) ProtoMessage() {}
 
 func (x *After) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[15]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1513,7 @@ func (x *After) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use After.ProtoReflect.Descriptor instead.
 func (*After) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{15}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *After) GetPoints() []*v1.Point {
@@ -1445,7 +1541,7 @@ type PublishRequest struct {
 
 func (x *PublishRequest) Reset() {
 	*x = PublishRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[16]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1553,7 @@ func (x *PublishRequest) String() string {
 func (*PublishRequest) ProtoMessage() {}
 
 func (x *PublishRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[16]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1566,7 @@ func (x *PublishRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRequest.ProtoReflect.Descriptor instead.
 func (*PublishRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{16}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PublishRequest) GetMachines() []*Machine {
@@ -1504,7 +1600,7 @@ type PublishResponse struct {
 
 func (x *PublishResponse) Reset() {
 	*x = PublishResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[17]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1516,7 +1612,7 @@ func (x *PublishResponse) String() string {
 func (*PublishResponse) ProtoMessage() {}
 
 func (x *PublishResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[17]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1529,7 +1625,7 @@ func (x *PublishResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishResponse.ProtoReflect.Descriptor instead.
 func (*PublishResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{17}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PublishResponse) GetWritten() *Written {
@@ -1559,7 +1655,7 @@ type Taken struct {
 
 func (x *Taken) Reset() {
 	*x = Taken{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[18]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1571,7 +1667,7 @@ func (x *Taken) String() string {
 func (*Taken) ProtoMessage() {}
 
 func (x *Taken) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[18]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1584,7 +1680,7 @@ func (x *Taken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Taken.ProtoReflect.Descriptor instead.
 func (*Taken) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{18}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Taken) GetId() string {
@@ -1625,7 +1721,7 @@ type MoveRequest struct {
 
 func (x *MoveRequest) Reset() {
 	*x = MoveRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[19]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1637,7 +1733,7 @@ func (x *MoveRequest) String() string {
 func (*MoveRequest) ProtoMessage() {}
 
 func (x *MoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[19]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1650,7 +1746,7 @@ func (x *MoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRequest.ProtoReflect.Descriptor instead.
 func (*MoveRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{19}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MoveRequest) GetId() string {
@@ -1678,7 +1774,7 @@ type MoveResponse struct {
 
 func (x *MoveResponse) Reset() {
 	*x = MoveResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[20]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1690,7 +1786,7 @@ func (x *MoveResponse) String() string {
 func (*MoveResponse) ProtoMessage() {}
 
 func (x *MoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[20]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1703,7 +1799,7 @@ func (x *MoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveResponse.ProtoReflect.Descriptor instead.
 func (*MoveResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{20}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MoveResponse) GetWritten() *Written {
@@ -1737,7 +1833,7 @@ type DestroyRequest struct {
 
 func (x *DestroyRequest) Reset() {
 	*x = DestroyRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[21]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1749,7 +1845,7 @@ func (x *DestroyRequest) String() string {
 func (*DestroyRequest) ProtoMessage() {}
 
 func (x *DestroyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[21]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1762,7 +1858,7 @@ func (x *DestroyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyRequest.ProtoReflect.Descriptor instead.
 func (*DestroyRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{21}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DestroyRequest) GetId() string {
@@ -1789,7 +1885,7 @@ type DestroyResponse struct {
 
 func (x *DestroyResponse) Reset() {
 	*x = DestroyResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[22]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1801,7 +1897,7 @@ func (x *DestroyResponse) String() string {
 func (*DestroyResponse) ProtoMessage() {}
 
 func (x *DestroyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[22]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1814,7 +1910,7 @@ func (x *DestroyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyResponse.ProtoReflect.Descriptor instead.
 func (*DestroyResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{22}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DestroyResponse) GetWritten() *Written {
@@ -1840,7 +1936,7 @@ type InstructionsRequest struct {
 
 func (x *InstructionsRequest) Reset() {
 	*x = InstructionsRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[23]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1852,7 +1948,7 @@ func (x *InstructionsRequest) String() string {
 func (*InstructionsRequest) ProtoMessage() {}
 
 func (x *InstructionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[23]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1865,7 +1961,7 @@ func (x *InstructionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstructionsRequest.ProtoReflect.Descriptor instead.
 func (*InstructionsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{23}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *InstructionsRequest) GetClient() string {
@@ -1888,7 +1984,7 @@ type InstructionsResponse struct {
 
 func (x *InstructionsResponse) Reset() {
 	*x = InstructionsResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[24]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1900,7 +1996,7 @@ func (x *InstructionsResponse) String() string {
 func (*InstructionsResponse) ProtoMessage() {}
 
 func (x *InstructionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[24]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1913,7 +2009,7 @@ func (x *InstructionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstructionsResponse.ProtoReflect.Descriptor instead.
 func (*InstructionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{24}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *InstructionsResponse) GetInstruction() isInstructionsResponse_Instruction {
@@ -1965,7 +2061,7 @@ type ListInstruction struct {
 
 func (x *ListInstruction) Reset() {
 	*x = ListInstruction{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[25]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +2073,7 @@ func (x *ListInstruction) String() string {
 func (*ListInstruction) ProtoMessage() {}
 
 func (x *ListInstruction) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[25]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1990,7 +2086,7 @@ func (x *ListInstruction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInstruction.ProtoReflect.Descriptor instead.
 func (*ListInstruction) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{25}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{27}
 }
 
 // SupersededInstruction says that a copy lost: publish the machine as stopping, stop
@@ -2006,7 +2102,7 @@ type SupersededInstruction struct {
 
 func (x *SupersededInstruction) Reset() {
 	*x = SupersededInstruction{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[26]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2114,7 @@ func (x *SupersededInstruction) String() string {
 func (*SupersededInstruction) ProtoMessage() {}
 
 func (x *SupersededInstruction) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[26]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2127,7 @@ func (x *SupersededInstruction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SupersededInstruction.ProtoReflect.Descriptor instead.
 func (*SupersededInstruction) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{26}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SupersededInstruction) GetId() string {
@@ -2071,7 +2167,7 @@ type Written struct {
 
 func (x *Written) Reset() {
 	*x = Written{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[27]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2083,7 +2179,7 @@ func (x *Written) String() string {
 func (*Written) ProtoMessage() {}
 
 func (x *Written) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[27]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2096,7 +2192,7 @@ func (x *Written) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Written.ProtoReflect.Descriptor instead.
 func (*Written) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Written) GetPoints() []*v1.Point {
@@ -2157,7 +2253,7 @@ type PublishStreamRequest struct {
 
 func (x *PublishStreamRequest) Reset() {
 	*x = PublishStreamRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[28]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2169,7 +2265,7 @@ func (x *PublishStreamRequest) String() string {
 func (*PublishStreamRequest) ProtoMessage() {}
 
 func (x *PublishStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[28]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2182,7 +2278,7 @@ func (x *PublishStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishStreamRequest.ProtoReflect.Descriptor instead.
 func (*PublishStreamRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{28}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PublishStreamRequest) GetMachine() *Machine {
@@ -2201,7 +2297,7 @@ type PublishStreamResponse struct {
 
 func (x *PublishStreamResponse) Reset() {
 	*x = PublishStreamResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[29]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2213,7 +2309,7 @@ func (x *PublishStreamResponse) String() string {
 func (*PublishStreamResponse) ProtoMessage() {}
 
 func (x *PublishStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[29]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2226,7 +2322,7 @@ func (x *PublishStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishStreamResponse.ProtoReflect.Descriptor instead.
 func (*PublishStreamResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{29}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PublishStreamResponse) GetWritten() *Written {
@@ -2246,7 +2342,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[30]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2258,7 +2354,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[30]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2271,7 +2367,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *WithdrawRequest) GetIds() []string {
@@ -2298,7 +2394,7 @@ type WithdrawResponse struct {
 
 func (x *WithdrawResponse) Reset() {
 	*x = WithdrawResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[31]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2406,7 @@ func (x *WithdrawResponse) String() string {
 func (*WithdrawResponse) ProtoMessage() {}
 
 func (x *WithdrawResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[31]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2419,7 @@ func (x *WithdrawResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *WithdrawResponse) GetWritten() *Written {
@@ -2353,7 +2449,7 @@ type ReconcileRequest struct {
 
 func (x *ReconcileRequest) Reset() {
 	*x = ReconcileRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[32]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2365,7 +2461,7 @@ func (x *ReconcileRequest) String() string {
 func (*ReconcileRequest) ProtoMessage() {}
 
 func (x *ReconcileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[32]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2378,7 +2474,7 @@ func (x *ReconcileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileRequest.ProtoReflect.Descriptor instead.
 func (*ReconcileRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReconcileRequest) GetPart() isReconcileRequest_Part {
@@ -2433,7 +2529,7 @@ type ReconcileOptions struct {
 
 func (x *ReconcileOptions) Reset() {
 	*x = ReconcileOptions{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[33]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2445,7 +2541,7 @@ func (x *ReconcileOptions) String() string {
 func (*ReconcileOptions) ProtoMessage() {}
 
 func (x *ReconcileOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[33]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2458,7 +2554,7 @@ func (x *ReconcileOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileOptions.ProtoReflect.Descriptor instead.
 func (*ReconcileOptions) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReconcileOptions) GetAllowShrink() bool {
@@ -2494,7 +2590,7 @@ type ReconcileResponse struct {
 
 func (x *ReconcileResponse) Reset() {
 	*x = ReconcileResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[34]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2602,7 @@ func (x *ReconcileResponse) String() string {
 func (*ReconcileResponse) ProtoMessage() {}
 
 func (x *ReconcileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[34]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2615,7 @@ func (x *ReconcileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileResponse.ProtoReflect.Descriptor instead.
 func (*ReconcileResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReconcileResponse) GetWritten() *Written {
@@ -2559,7 +2655,7 @@ type SetHealthRequest struct {
 
 func (x *SetHealthRequest) Reset() {
 	*x = SetHealthRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[35]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2571,7 +2667,7 @@ func (x *SetHealthRequest) String() string {
 func (*SetHealthRequest) ProtoMessage() {}
 
 func (x *SetHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[35]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2584,7 +2680,7 @@ func (x *SetHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetHealthRequest.ProtoReflect.Descriptor instead.
 func (*SetHealthRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SetHealthRequest) GetHealth() []*Health {
@@ -2605,7 +2701,7 @@ type Health struct {
 
 func (x *Health) Reset() {
 	*x = Health{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[36]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2617,7 +2713,7 @@ func (x *Health) String() string {
 func (*Health) ProtoMessage() {}
 
 func (x *Health) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[36]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2630,7 +2726,7 @@ func (x *Health) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Health.ProtoReflect.Descriptor instead.
 func (*Health) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Health) GetId() string {
@@ -2656,7 +2752,7 @@ type SetHealthResponse struct {
 
 func (x *SetHealthResponse) Reset() {
 	*x = SetHealthResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[37]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2668,7 +2764,7 @@ func (x *SetHealthResponse) String() string {
 func (*SetHealthResponse) ProtoMessage() {}
 
 func (x *SetHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[37]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2681,7 +2777,7 @@ func (x *SetHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetHealthResponse.ProtoReflect.Descriptor instead.
 func (*SetHealthResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SetHealthResponse) GetWritten() *Written {
@@ -2703,7 +2799,7 @@ type SetWorkerRequest struct {
 
 func (x *SetWorkerRequest) Reset() {
 	*x = SetWorkerRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[38]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2715,7 +2811,7 @@ func (x *SetWorkerRequest) String() string {
 func (*SetWorkerRequest) ProtoMessage() {}
 
 func (x *SetWorkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[38]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2728,7 +2824,7 @@ func (x *SetWorkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWorkerRequest.ProtoReflect.Descriptor instead.
 func (*SetWorkerRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SetWorkerRequest) GetAddresses() []string {
@@ -2768,7 +2864,7 @@ type SetWorkerResponse struct {
 
 func (x *SetWorkerResponse) Reset() {
 	*x = SetWorkerResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[39]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2780,7 +2876,7 @@ func (x *SetWorkerResponse) String() string {
 func (*SetWorkerResponse) ProtoMessage() {}
 
 func (x *SetWorkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[39]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2793,7 +2889,7 @@ func (x *SetWorkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWorkerResponse.ProtoReflect.Descriptor instead.
 func (*SetWorkerResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SetWorkerResponse) GetWritten() *Written {
@@ -2813,7 +2909,7 @@ type GetMachineRequest struct {
 
 func (x *GetMachineRequest) Reset() {
 	*x = GetMachineRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[40]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2825,7 +2921,7 @@ func (x *GetMachineRequest) String() string {
 func (*GetMachineRequest) ProtoMessage() {}
 
 func (x *GetMachineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[40]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2838,7 +2934,7 @@ func (x *GetMachineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMachineRequest.ProtoReflect.Descriptor instead.
 func (*GetMachineRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetMachineRequest) GetId() string {
@@ -2864,7 +2960,7 @@ type GetMachineResponse struct {
 
 func (x *GetMachineResponse) Reset() {
 	*x = GetMachineResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[41]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2876,7 +2972,7 @@ func (x *GetMachineResponse) String() string {
 func (*GetMachineResponse) ProtoMessage() {}
 
 func (x *GetMachineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[41]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2889,7 +2985,7 @@ func (x *GetMachineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMachineResponse.ProtoReflect.Descriptor instead.
 func (*GetMachineResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetMachineResponse) GetClaims() []*Machine {
@@ -2913,7 +3009,7 @@ type ListMachinesRequest struct {
 
 func (x *ListMachinesRequest) Reset() {
 	*x = ListMachinesRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[42]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2925,7 +3021,7 @@ func (x *ListMachinesRequest) String() string {
 func (*ListMachinesRequest) ProtoMessage() {}
 
 func (x *ListMachinesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[42]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2938,7 +3034,7 @@ func (x *ListMachinesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachinesRequest.ProtoReflect.Descriptor instead.
 func (*ListMachinesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{42}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListMachinesRequest) GetApp() string {
@@ -2993,7 +3089,7 @@ type ListMachinesResponse struct {
 
 func (x *ListMachinesResponse) Reset() {
 	*x = ListMachinesResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[43]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3005,7 +3101,7 @@ func (x *ListMachinesResponse) String() string {
 func (*ListMachinesResponse) ProtoMessage() {}
 
 func (x *ListMachinesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[43]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3018,7 +3114,7 @@ func (x *ListMachinesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachinesResponse.ProtoReflect.Descriptor instead.
 func (*ListMachinesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{43}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListMachinesResponse) GetMachines() []*Machine {
@@ -3049,7 +3145,7 @@ type QueryRequest struct {
 
 func (x *QueryRequest) Reset() {
 	*x = QueryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[44]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3061,7 +3157,7 @@ func (x *QueryRequest) String() string {
 func (*QueryRequest) ProtoMessage() {}
 
 func (x *QueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[44]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3074,7 +3170,7 @@ func (x *QueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRequest.ProtoReflect.Descriptor instead.
 func (*QueryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{44}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *QueryRequest) GetSql() string {
@@ -3130,7 +3226,7 @@ type QueryResponse struct {
 
 func (x *QueryResponse) Reset() {
 	*x = QueryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[45]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3142,7 +3238,7 @@ func (x *QueryResponse) String() string {
 func (*QueryResponse) ProtoMessage() {}
 
 func (x *QueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[45]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3155,7 +3251,7 @@ func (x *QueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResponse.ProtoReflect.Descriptor instead.
 func (*QueryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{45}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *QueryResponse) GetColumns() []string {
@@ -3191,7 +3287,7 @@ type QueryEnd struct {
 
 func (x *QueryEnd) Reset() {
 	*x = QueryEnd{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[46]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3203,7 +3299,7 @@ func (x *QueryEnd) String() string {
 func (*QueryEnd) ProtoMessage() {}
 
 func (x *QueryEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[46]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3216,7 +3312,7 @@ func (x *QueryEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEnd.ProtoReflect.Descriptor instead.
 func (*QueryEnd) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{46}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *QueryEnd) GetRows() uint64 {
@@ -3252,7 +3348,7 @@ type WaitRequest struct {
 
 func (x *WaitRequest) Reset() {
 	*x = WaitRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[47]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3264,7 +3360,7 @@ func (x *WaitRequest) String() string {
 func (*WaitRequest) ProtoMessage() {}
 
 func (x *WaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[47]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3277,7 +3373,7 @@ func (x *WaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitRequest.ProtoReflect.Descriptor instead.
 func (*WaitRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{47}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *WaitRequest) GetPoints() []*v1.Point {
@@ -3318,7 +3414,7 @@ type WaitResponse struct {
 
 func (x *WaitResponse) Reset() {
 	*x = WaitResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[48]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3330,7 +3426,7 @@ func (x *WaitResponse) String() string {
 func (*WaitResponse) ProtoMessage() {}
 
 func (x *WaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[48]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3343,7 +3439,7 @@ func (x *WaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitResponse.ProtoReflect.Descriptor instead.
 func (*WaitResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{48}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *WaitResponse) GetReached() bool {
@@ -3372,7 +3468,7 @@ type Lack struct {
 
 func (x *Lack) Reset() {
 	*x = Lack{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[49]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3384,7 +3480,7 @@ func (x *Lack) String() string {
 func (*Lack) ProtoMessage() {}
 
 func (x *Lack) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[49]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3397,7 +3493,7 @@ func (x *Lack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lack.ProtoReflect.Descriptor instead.
 func (*Lack) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{49}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Lack) GetNode() string {
@@ -3436,7 +3532,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[50]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3448,7 +3544,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[50]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3461,7 +3557,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{50}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WatchRequest) GetPart() isWatchRequest_Part {
@@ -3546,7 +3642,7 @@ type WatchHello struct {
 
 func (x *WatchHello) Reset() {
 	*x = WatchHello{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3558,7 +3654,7 @@ func (x *WatchHello) String() string {
 func (*WatchHello) ProtoMessage() {}
 
 func (x *WatchHello) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3571,7 +3667,7 @@ func (x *WatchHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchHello.ProtoReflect.Descriptor instead.
 func (*WatchHello) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{51}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *WatchHello) GetClient() string {
@@ -3607,7 +3703,7 @@ type WatchInterest struct {
 
 func (x *WatchInterest) Reset() {
 	*x = WatchInterest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3619,7 +3715,7 @@ func (x *WatchInterest) String() string {
 func (*WatchInterest) ProtoMessage() {}
 
 func (x *WatchInterest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3632,7 +3728,7 @@ func (x *WatchInterest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchInterest.ProtoReflect.Descriptor instead.
 func (*WatchInterest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{52}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *WatchInterest) GetId() uint64 {
@@ -3723,7 +3819,7 @@ type WatchKey struct {
 
 func (x *WatchKey) Reset() {
 	*x = WatchKey{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3735,7 +3831,7 @@ func (x *WatchKey) String() string {
 func (*WatchKey) ProtoMessage() {}
 
 func (x *WatchKey) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3748,7 +3844,7 @@ func (x *WatchKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchKey.ProtoReflect.Descriptor instead.
 func (*WatchKey) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{53}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *WatchKey) GetTable() string {
@@ -3777,7 +3873,7 @@ type WatchAck struct {
 
 func (x *WatchAck) Reset() {
 	*x = WatchAck{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3789,7 +3885,7 @@ func (x *WatchAck) String() string {
 func (*WatchAck) ProtoMessage() {}
 
 func (x *WatchAck) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3802,7 +3898,7 @@ func (x *WatchAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAck.ProtoReflect.Descriptor instead.
 func (*WatchAck) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{54}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WatchAck) GetInterest() uint64 {
@@ -3843,7 +3939,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3855,7 +3951,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3868,7 +3964,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{55}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *WatchResponse) GetInterest() uint64 {
@@ -4064,7 +4160,7 @@ type ChangeTimes struct {
 
 func (x *ChangeTimes) Reset() {
 	*x = ChangeTimes{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4076,7 +4172,7 @@ func (x *ChangeTimes) String() string {
 func (*ChangeTimes) ProtoMessage() {}
 
 func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4089,7 +4185,7 @@ func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTimes.ProtoReflect.Descriptor instead.
 func (*ChangeTimes) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{56}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ChangeTimes) GetCommittedUnixUs() int64 {
@@ -4114,7 +4210,7 @@ type WatchSnapshot struct {
 
 func (x *WatchSnapshot) Reset() {
 	*x = WatchSnapshot{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4126,7 +4222,7 @@ func (x *WatchSnapshot) String() string {
 func (*WatchSnapshot) ProtoMessage() {}
 
 func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4139,7 +4235,7 @@ func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSnapshot.ProtoReflect.Descriptor instead.
 func (*WatchSnapshot) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{57}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{59}
 }
 
 type WatchSynced struct {
@@ -4150,7 +4246,7 @@ type WatchSynced struct {
 
 func (x *WatchSynced) Reset() {
 	*x = WatchSynced{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4162,7 +4258,7 @@ func (x *WatchSynced) String() string {
 func (*WatchSynced) ProtoMessage() {}
 
 func (x *WatchSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4175,7 +4271,7 @@ func (x *WatchSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSynced.ProtoReflect.Descriptor instead.
 func (*WatchSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{58}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{60}
 }
 
 type WatchBookmark struct {
@@ -4186,7 +4282,7 @@ type WatchBookmark struct {
 
 func (x *WatchBookmark) Reset() {
 	*x = WatchBookmark{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4198,7 +4294,7 @@ func (x *WatchBookmark) String() string {
 func (*WatchBookmark) ProtoMessage() {}
 
 func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4211,7 +4307,7 @@ func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBookmark.ProtoReflect.Descriptor instead.
 func (*WatchBookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{59}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{61}
 }
 
 type MachineGone struct {
@@ -4225,7 +4321,7 @@ type MachineGone struct {
 
 func (x *MachineGone) Reset() {
 	*x = MachineGone{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4237,7 +4333,7 @@ func (x *MachineGone) String() string {
 func (*MachineGone) ProtoMessage() {}
 
 func (x *MachineGone) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4250,7 +4346,7 @@ func (x *MachineGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineGone.ProtoReflect.Descriptor instead.
 func (*MachineGone) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{60}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *MachineGone) GetWorker() string {
@@ -4285,7 +4381,7 @@ type WatchRow struct {
 
 func (x *WatchRow) Reset() {
 	*x = WatchRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4297,7 +4393,7 @@ func (x *WatchRow) String() string {
 func (*WatchRow) ProtoMessage() {}
 
 func (x *WatchRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4310,7 +4406,7 @@ func (x *WatchRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRow.ProtoReflect.Descriptor instead.
 func (*WatchRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{61}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *WatchRow) GetTable() string {
@@ -4343,7 +4439,7 @@ type WatchResync struct {
 
 func (x *WatchResync) Reset() {
 	*x = WatchResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4355,7 +4451,7 @@ func (x *WatchResync) String() string {
 func (*WatchResync) ProtoMessage() {}
 
 func (x *WatchResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4368,7 +4464,7 @@ func (x *WatchResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResync.ProtoReflect.Descriptor instead.
 func (*WatchResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{62}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *WatchResync) GetReason() string {
@@ -4391,7 +4487,7 @@ type WatchStatus struct {
 
 func (x *WatchStatus) Reset() {
 	*x = WatchStatus{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4403,7 +4499,7 @@ func (x *WatchStatus) String() string {
 func (*WatchStatus) ProtoMessage() {}
 
 func (x *WatchStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4416,7 +4512,7 @@ func (x *WatchStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchStatus.ProtoReflect.Descriptor instead.
 func (*WatchStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{63}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *WatchStatus) GetCoverage() *v1.Coverage {
@@ -4449,7 +4545,7 @@ type WatchRefused struct {
 
 func (x *WatchRefused) Reset() {
 	*x = WatchRefused{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4461,7 +4557,7 @@ func (x *WatchRefused) String() string {
 func (*WatchRefused) ProtoMessage() {}
 
 func (x *WatchRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4474,7 +4570,7 @@ func (x *WatchRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRefused.ProtoReflect.Descriptor instead.
 func (*WatchRefused) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{64}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *WatchRefused) GetReason() string {
@@ -4495,7 +4591,7 @@ type PrepareReseedRequest struct {
 
 func (x *PrepareReseedRequest) Reset() {
 	*x = PrepareReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4507,7 +4603,7 @@ func (x *PrepareReseedRequest) String() string {
 func (*PrepareReseedRequest) ProtoMessage() {}
 
 func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4520,7 +4616,7 @@ func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedRequest.ProtoReflect.Descriptor instead.
 func (*PrepareReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{65}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *PrepareReseedRequest) GetFrom() string {
@@ -4556,7 +4652,7 @@ type PrepareReseedResponse struct {
 
 func (x *PrepareReseedResponse) Reset() {
 	*x = PrepareReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4568,7 +4664,7 @@ func (x *PrepareReseedResponse) String() string {
 func (*PrepareReseedResponse) ProtoMessage() {}
 
 func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4581,7 +4677,7 @@ func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedResponse.ProtoReflect.Descriptor instead.
 func (*PrepareReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{66}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *PrepareReseedResponse) GetMomentUnixMs() int64 {
@@ -4625,7 +4721,7 @@ type TableChange struct {
 
 func (x *TableChange) Reset() {
 	*x = TableChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4637,7 +4733,7 @@ func (x *TableChange) String() string {
 func (*TableChange) ProtoMessage() {}
 
 func (x *TableChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4650,7 +4746,7 @@ func (x *TableChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableChange.ProtoReflect.Descriptor instead.
 func (*TableChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{67}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *TableChange) GetTable() string {
@@ -4693,7 +4789,7 @@ type ReseedRequest struct {
 
 func (x *ReseedRequest) Reset() {
 	*x = ReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4705,7 +4801,7 @@ func (x *ReseedRequest) String() string {
 func (*ReseedRequest) ProtoMessage() {}
 
 func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4718,7 +4814,7 @@ func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedRequest.ProtoReflect.Descriptor instead.
 func (*ReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{68}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ReseedRequest) GetGeneration() *v1.Generation {
@@ -4743,7 +4839,7 @@ type ReseedResponse struct {
 
 func (x *ReseedResponse) Reset() {
 	*x = ReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4755,7 +4851,7 @@ func (x *ReseedResponse) String() string {
 func (*ReseedResponse) ProtoMessage() {}
 
 func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4768,7 +4864,7 @@ func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedResponse.ProtoReflect.Descriptor instead.
 func (*ReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{69}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{71}
 }
 
 type StatusRequest struct {
@@ -4781,7 +4877,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4793,7 +4889,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4806,7 +4902,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{70}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *StatusRequest) GetNode() string {
@@ -4867,7 +4963,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4879,7 +4975,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4892,7 +4988,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{71}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -5164,7 +5260,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5176,7 +5272,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5189,7 +5285,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{72}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Member) GetNode() string {
@@ -5268,7 +5364,7 @@ type WatchQueryRequest struct {
 
 func (x *WatchQueryRequest) Reset() {
 	*x = WatchQueryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5280,7 +5376,7 @@ func (x *WatchQueryRequest) String() string {
 func (*WatchQueryRequest) ProtoMessage() {}
 
 func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5293,7 +5389,7 @@ func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryRequest.ProtoReflect.Descriptor instead.
 func (*WatchQueryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{73}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *WatchQueryRequest) GetSql() string {
@@ -5347,7 +5443,7 @@ type WatchQueryResponse struct {
 
 func (x *WatchQueryResponse) Reset() {
 	*x = WatchQueryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5359,7 +5455,7 @@ func (x *WatchQueryResponse) String() string {
 func (*WatchQueryResponse) ProtoMessage() {}
 
 func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5372,7 +5468,7 @@ func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryResponse.ProtoReflect.Descriptor instead.
 func (*WatchQueryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{74}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *WatchQueryResponse) GetEvent() isWatchQueryResponse_Event {
@@ -5472,7 +5568,7 @@ type QueryWatch struct {
 
 func (x *QueryWatch) Reset() {
 	*x = QueryWatch{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5484,7 +5580,7 @@ func (x *QueryWatch) String() string {
 func (*QueryWatch) ProtoMessage() {}
 
 func (x *QueryWatch) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5497,7 +5593,7 @@ func (x *QueryWatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryWatch.ProtoReflect.Descriptor instead.
 func (*QueryWatch) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{75}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *QueryWatch) GetId() string {
@@ -5525,7 +5621,7 @@ type QueryRow struct {
 
 func (x *QueryRow) Reset() {
 	*x = QueryRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5537,7 +5633,7 @@ func (x *QueryRow) String() string {
 func (*QueryRow) ProtoMessage() {}
 
 func (x *QueryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5550,7 +5646,7 @@ func (x *QueryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRow.ProtoReflect.Descriptor instead.
 func (*QueryRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{76}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *QueryRow) GetId() uint64 {
@@ -5576,7 +5672,7 @@ type QueryResync struct {
 
 func (x *QueryResync) Reset() {
 	*x = QueryResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5588,7 +5684,7 @@ func (x *QueryResync) String() string {
 func (*QueryResync) ProtoMessage() {}
 
 func (x *QueryResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5601,7 +5697,7 @@ func (x *QueryResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResync.ProtoReflect.Descriptor instead.
 func (*QueryResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{77}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *QueryResync) GetReason() string {
@@ -5624,7 +5720,7 @@ type QueryChange struct {
 
 func (x *QueryChange) Reset() {
 	*x = QueryChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5636,7 +5732,7 @@ func (x *QueryChange) String() string {
 func (*QueryChange) ProtoMessage() {}
 
 func (x *QueryChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5649,7 +5745,7 @@ func (x *QueryChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryChange.ProtoReflect.Descriptor instead.
 func (*QueryChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{78}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *QueryChange) GetNumber() uint64 {
@@ -5683,7 +5779,7 @@ type Statement struct {
 
 func (x *Statement) Reset() {
 	*x = Statement{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5695,7 +5791,7 @@ func (x *Statement) String() string {
 func (*Statement) ProtoMessage() {}
 
 func (x *Statement) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5708,7 +5804,7 @@ func (x *Statement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statement.ProtoReflect.Descriptor instead.
 func (*Statement) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{79}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Statement) GetSql() string {
@@ -5736,7 +5832,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5748,7 +5844,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5761,7 +5857,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{80}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ExecRequest) GetStatements() []*Statement {
@@ -5795,7 +5891,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5807,7 +5903,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5820,7 +5916,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{81}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ExecResponse) GetResults() []*StatementResult {
@@ -5848,7 +5944,7 @@ type StatementResult struct {
 
 func (x *StatementResult) Reset() {
 	*x = StatementResult{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5860,7 +5956,7 @@ func (x *StatementResult) String() string {
 func (*StatementResult) ProtoMessage() {}
 
 func (x *StatementResult) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5873,7 +5969,7 @@ func (x *StatementResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatementResult.ProtoReflect.Descriptor instead.
 func (*StatementResult) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{82}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *StatementResult) GetRowsAffected() int64 {
@@ -5958,6 +6054,11 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x04hash\x18\x02 \x01(\tR\x04hash\x12\x10\n" +
 	"\x03who\x18\x03 \x01(\tR\x03who\"J\n" +
 	"\x13ApplySchemaResponse\x123\n" +
+	"\x04plan\x18\x01 \x01(\v2\x1f.firebreak.region.v1.SchemaPlanR\x04plan\"[\n" +
+	"\x10AddSchemaRequest\x125\n" +
+	"\x05files\x18\x01 \x03(\v2\x1f.firebreak.region.v1.SchemaFileR\x05files\x12\x10\n" +
+	"\x03who\x18\x02 \x01(\tR\x03who\"H\n" +
+	"\x11AddSchemaResponse\x123\n" +
 	"\x04plan\x18\x01 \x01(\v2\x1f.firebreak.region.v1.SchemaPlanR\x04plan\"\x15\n" +
 	"\x13SchemaStatusRequest\"\xcc\x02\n" +
 	"\x14SchemaStatusResponse\x12\x12\n" +
@@ -6333,7 +6434,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x1dQUERY_CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18QUERY_CHANGE_KIND_INSERT\x10\x01\x12\x1c\n" +
 	"\x18QUERY_CHANGE_KIND_UPDATE\x10\x02\x12\x1c\n" +
-	"\x18QUERY_CHANGE_KIND_DELETE\x10\x032\xcb\x10\n" +
+	"\x18QUERY_CHANGE_KIND_DELETE\x10\x032\xa7\x11\n" +
 	"\rRegionService\x12T\n" +
 	"\aPublish\x12#.firebreak.region.v1.PublishRequest\x1a$.firebreak.region.v1.PublishResponse\x12h\n" +
 	"\rPublishStream\x12).firebreak.region.v1.PublishStreamRequest\x1a*.firebreak.region.v1.PublishStreamResponse(\x01\x12W\n" +
@@ -6358,7 +6459,8 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x06Reseed\x12\".firebreak.region.v1.ReseedRequest\x1a#.firebreak.region.v1.ReseedResponse\x12]\n" +
 	"\n" +
 	"PlanSchema\x12&.firebreak.region.v1.PlanSchemaRequest\x1a'.firebreak.region.v1.PlanSchemaResponse\x12`\n" +
-	"\vApplySchema\x12'.firebreak.region.v1.ApplySchemaRequest\x1a(.firebreak.region.v1.ApplySchemaResponse\x12c\n" +
+	"\vApplySchema\x12'.firebreak.region.v1.ApplySchemaRequest\x1a(.firebreak.region.v1.ApplySchemaResponse\x12Z\n" +
+	"\tAddSchema\x12%.firebreak.region.v1.AddSchemaRequest\x1a&.firebreak.region.v1.AddSchemaResponse\x12c\n" +
 	"\fSchemaStatus\x12(.firebreak.region.v1.SchemaStatusRequest\x1a).firebreak.region.v1.SchemaStatusResponse\x12f\n" +
 	"\rSchemaHistory\x12).firebreak.region.v1.SchemaHistoryRequest\x1a*.firebreak.region.v1.SchemaHistoryResponseB\xdb\x01\n" +
 	"\x17com.firebreak.region.v1B\vRegionProtoP\x01ZEgithub.com/firebreak-dev/firebreak/proto/firebreak/region/v1;regionv1\xa2\x02\x03FRX\xaa\x02\x13Firebreak.Region.V1\xca\x02\x13Firebreak\\Region\\V1\xe2\x02\x1fFirebreak\\Region\\V1\\GPBMetadata\xea\x02\x15Firebreak::Region::V1b\x06proto3"
@@ -6376,7 +6478,7 @@ func file_firebreak_region_v1_region_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_region_v1_region_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 83)
+var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
 var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(MachineState)(0),             // 0: firebreak.region.v1.MachineState
 	(HealthStatus)(0),             // 1: firebreak.region.v1.HealthStatus
@@ -6392,86 +6494,88 @@ var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(*SchemaStep)(nil),            // 11: firebreak.region.v1.SchemaStep
 	(*ApplySchemaRequest)(nil),    // 12: firebreak.region.v1.ApplySchemaRequest
 	(*ApplySchemaResponse)(nil),   // 13: firebreak.region.v1.ApplySchemaResponse
-	(*SchemaStatusRequest)(nil),   // 14: firebreak.region.v1.SchemaStatusRequest
-	(*SchemaStatusResponse)(nil),  // 15: firebreak.region.v1.SchemaStatusResponse
-	(*SchemaIdle)(nil),            // 16: firebreak.region.v1.SchemaIdle
-	(*SchemaHistoryRequest)(nil),  // 17: firebreak.region.v1.SchemaHistoryRequest
-	(*SchemaHistoryResponse)(nil), // 18: firebreak.region.v1.SchemaHistoryResponse
-	(*SchemaChange)(nil),          // 19: firebreak.region.v1.SchemaChange
-	(*After)(nil),                 // 20: firebreak.region.v1.After
-	(*PublishRequest)(nil),        // 21: firebreak.region.v1.PublishRequest
-	(*PublishResponse)(nil),       // 22: firebreak.region.v1.PublishResponse
-	(*Taken)(nil),                 // 23: firebreak.region.v1.Taken
-	(*MoveRequest)(nil),           // 24: firebreak.region.v1.MoveRequest
-	(*MoveResponse)(nil),          // 25: firebreak.region.v1.MoveResponse
-	(*DestroyRequest)(nil),        // 26: firebreak.region.v1.DestroyRequest
-	(*DestroyResponse)(nil),       // 27: firebreak.region.v1.DestroyResponse
-	(*InstructionsRequest)(nil),   // 28: firebreak.region.v1.InstructionsRequest
-	(*InstructionsResponse)(nil),  // 29: firebreak.region.v1.InstructionsResponse
-	(*ListInstruction)(nil),       // 30: firebreak.region.v1.ListInstruction
-	(*SupersededInstruction)(nil), // 31: firebreak.region.v1.SupersededInstruction
-	(*Written)(nil),               // 32: firebreak.region.v1.Written
-	(*PublishStreamRequest)(nil),  // 33: firebreak.region.v1.PublishStreamRequest
-	(*PublishStreamResponse)(nil), // 34: firebreak.region.v1.PublishStreamResponse
-	(*WithdrawRequest)(nil),       // 35: firebreak.region.v1.WithdrawRequest
-	(*WithdrawResponse)(nil),      // 36: firebreak.region.v1.WithdrawResponse
-	(*ReconcileRequest)(nil),      // 37: firebreak.region.v1.ReconcileRequest
-	(*ReconcileOptions)(nil),      // 38: firebreak.region.v1.ReconcileOptions
-	(*ReconcileResponse)(nil),     // 39: firebreak.region.v1.ReconcileResponse
-	(*SetHealthRequest)(nil),      // 40: firebreak.region.v1.SetHealthRequest
-	(*Health)(nil),                // 41: firebreak.region.v1.Health
-	(*SetHealthResponse)(nil),     // 42: firebreak.region.v1.SetHealthResponse
-	(*SetWorkerRequest)(nil),      // 43: firebreak.region.v1.SetWorkerRequest
-	(*SetWorkerResponse)(nil),     // 44: firebreak.region.v1.SetWorkerResponse
-	(*GetMachineRequest)(nil),     // 45: firebreak.region.v1.GetMachineRequest
-	(*GetMachineResponse)(nil),    // 46: firebreak.region.v1.GetMachineResponse
-	(*ListMachinesRequest)(nil),   // 47: firebreak.region.v1.ListMachinesRequest
-	(*ListMachinesResponse)(nil),  // 48: firebreak.region.v1.ListMachinesResponse
-	(*QueryRequest)(nil),          // 49: firebreak.region.v1.QueryRequest
-	(*QueryResponse)(nil),         // 50: firebreak.region.v1.QueryResponse
-	(*QueryEnd)(nil),              // 51: firebreak.region.v1.QueryEnd
-	(*WaitRequest)(nil),           // 52: firebreak.region.v1.WaitRequest
-	(*WaitResponse)(nil),          // 53: firebreak.region.v1.WaitResponse
-	(*Lack)(nil),                  // 54: firebreak.region.v1.Lack
-	(*WatchRequest)(nil),          // 55: firebreak.region.v1.WatchRequest
-	(*WatchHello)(nil),            // 56: firebreak.region.v1.WatchHello
-	(*WatchInterest)(nil),         // 57: firebreak.region.v1.WatchInterest
-	(*WatchKey)(nil),              // 58: firebreak.region.v1.WatchKey
-	(*WatchAck)(nil),              // 59: firebreak.region.v1.WatchAck
-	(*WatchResponse)(nil),         // 60: firebreak.region.v1.WatchResponse
-	(*ChangeTimes)(nil),           // 61: firebreak.region.v1.ChangeTimes
-	(*WatchSnapshot)(nil),         // 62: firebreak.region.v1.WatchSnapshot
-	(*WatchSynced)(nil),           // 63: firebreak.region.v1.WatchSynced
-	(*WatchBookmark)(nil),         // 64: firebreak.region.v1.WatchBookmark
-	(*MachineGone)(nil),           // 65: firebreak.region.v1.MachineGone
-	(*WatchRow)(nil),              // 66: firebreak.region.v1.WatchRow
-	(*WatchResync)(nil),           // 67: firebreak.region.v1.WatchResync
-	(*WatchStatus)(nil),           // 68: firebreak.region.v1.WatchStatus
-	(*WatchRefused)(nil),          // 69: firebreak.region.v1.WatchRefused
-	(*PrepareReseedRequest)(nil),  // 70: firebreak.region.v1.PrepareReseedRequest
-	(*PrepareReseedResponse)(nil), // 71: firebreak.region.v1.PrepareReseedResponse
-	(*TableChange)(nil),           // 72: firebreak.region.v1.TableChange
-	(*ReseedRequest)(nil),         // 73: firebreak.region.v1.ReseedRequest
-	(*ReseedResponse)(nil),        // 74: firebreak.region.v1.ReseedResponse
-	(*StatusRequest)(nil),         // 75: firebreak.region.v1.StatusRequest
-	(*StatusResponse)(nil),        // 76: firebreak.region.v1.StatusResponse
-	(*Member)(nil),                // 77: firebreak.region.v1.Member
-	(*WatchQueryRequest)(nil),     // 78: firebreak.region.v1.WatchQueryRequest
-	(*WatchQueryResponse)(nil),    // 79: firebreak.region.v1.WatchQueryResponse
-	(*QueryWatch)(nil),            // 80: firebreak.region.v1.QueryWatch
-	(*QueryRow)(nil),              // 81: firebreak.region.v1.QueryRow
-	(*QueryResync)(nil),           // 82: firebreak.region.v1.QueryResync
-	(*QueryChange)(nil),           // 83: firebreak.region.v1.QueryChange
-	(*Statement)(nil),             // 84: firebreak.region.v1.Statement
-	(*ExecRequest)(nil),           // 85: firebreak.region.v1.ExecRequest
-	(*ExecResponse)(nil),          // 86: firebreak.region.v1.ExecResponse
-	(*StatementResult)(nil),       // 87: firebreak.region.v1.StatementResult
-	(*v1.Point)(nil),              // 88: firebreak.cluster.v1.Point
-	(*v1.Value)(nil),              // 89: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                // 90: firebreak.cluster.v1.Row
-	(*v1.Coverage)(nil),           // 91: firebreak.cluster.v1.Coverage
-	(*v1.Generation)(nil),         // 92: firebreak.cluster.v1.Generation
-	(*v1.Checkpoints)(nil),        // 93: firebreak.cluster.v1.Checkpoints
+	(*AddSchemaRequest)(nil),      // 14: firebreak.region.v1.AddSchemaRequest
+	(*AddSchemaResponse)(nil),     // 15: firebreak.region.v1.AddSchemaResponse
+	(*SchemaStatusRequest)(nil),   // 16: firebreak.region.v1.SchemaStatusRequest
+	(*SchemaStatusResponse)(nil),  // 17: firebreak.region.v1.SchemaStatusResponse
+	(*SchemaIdle)(nil),            // 18: firebreak.region.v1.SchemaIdle
+	(*SchemaHistoryRequest)(nil),  // 19: firebreak.region.v1.SchemaHistoryRequest
+	(*SchemaHistoryResponse)(nil), // 20: firebreak.region.v1.SchemaHistoryResponse
+	(*SchemaChange)(nil),          // 21: firebreak.region.v1.SchemaChange
+	(*After)(nil),                 // 22: firebreak.region.v1.After
+	(*PublishRequest)(nil),        // 23: firebreak.region.v1.PublishRequest
+	(*PublishResponse)(nil),       // 24: firebreak.region.v1.PublishResponse
+	(*Taken)(nil),                 // 25: firebreak.region.v1.Taken
+	(*MoveRequest)(nil),           // 26: firebreak.region.v1.MoveRequest
+	(*MoveResponse)(nil),          // 27: firebreak.region.v1.MoveResponse
+	(*DestroyRequest)(nil),        // 28: firebreak.region.v1.DestroyRequest
+	(*DestroyResponse)(nil),       // 29: firebreak.region.v1.DestroyResponse
+	(*InstructionsRequest)(nil),   // 30: firebreak.region.v1.InstructionsRequest
+	(*InstructionsResponse)(nil),  // 31: firebreak.region.v1.InstructionsResponse
+	(*ListInstruction)(nil),       // 32: firebreak.region.v1.ListInstruction
+	(*SupersededInstruction)(nil), // 33: firebreak.region.v1.SupersededInstruction
+	(*Written)(nil),               // 34: firebreak.region.v1.Written
+	(*PublishStreamRequest)(nil),  // 35: firebreak.region.v1.PublishStreamRequest
+	(*PublishStreamResponse)(nil), // 36: firebreak.region.v1.PublishStreamResponse
+	(*WithdrawRequest)(nil),       // 37: firebreak.region.v1.WithdrawRequest
+	(*WithdrawResponse)(nil),      // 38: firebreak.region.v1.WithdrawResponse
+	(*ReconcileRequest)(nil),      // 39: firebreak.region.v1.ReconcileRequest
+	(*ReconcileOptions)(nil),      // 40: firebreak.region.v1.ReconcileOptions
+	(*ReconcileResponse)(nil),     // 41: firebreak.region.v1.ReconcileResponse
+	(*SetHealthRequest)(nil),      // 42: firebreak.region.v1.SetHealthRequest
+	(*Health)(nil),                // 43: firebreak.region.v1.Health
+	(*SetHealthResponse)(nil),     // 44: firebreak.region.v1.SetHealthResponse
+	(*SetWorkerRequest)(nil),      // 45: firebreak.region.v1.SetWorkerRequest
+	(*SetWorkerResponse)(nil),     // 46: firebreak.region.v1.SetWorkerResponse
+	(*GetMachineRequest)(nil),     // 47: firebreak.region.v1.GetMachineRequest
+	(*GetMachineResponse)(nil),    // 48: firebreak.region.v1.GetMachineResponse
+	(*ListMachinesRequest)(nil),   // 49: firebreak.region.v1.ListMachinesRequest
+	(*ListMachinesResponse)(nil),  // 50: firebreak.region.v1.ListMachinesResponse
+	(*QueryRequest)(nil),          // 51: firebreak.region.v1.QueryRequest
+	(*QueryResponse)(nil),         // 52: firebreak.region.v1.QueryResponse
+	(*QueryEnd)(nil),              // 53: firebreak.region.v1.QueryEnd
+	(*WaitRequest)(nil),           // 54: firebreak.region.v1.WaitRequest
+	(*WaitResponse)(nil),          // 55: firebreak.region.v1.WaitResponse
+	(*Lack)(nil),                  // 56: firebreak.region.v1.Lack
+	(*WatchRequest)(nil),          // 57: firebreak.region.v1.WatchRequest
+	(*WatchHello)(nil),            // 58: firebreak.region.v1.WatchHello
+	(*WatchInterest)(nil),         // 59: firebreak.region.v1.WatchInterest
+	(*WatchKey)(nil),              // 60: firebreak.region.v1.WatchKey
+	(*WatchAck)(nil),              // 61: firebreak.region.v1.WatchAck
+	(*WatchResponse)(nil),         // 62: firebreak.region.v1.WatchResponse
+	(*ChangeTimes)(nil),           // 63: firebreak.region.v1.ChangeTimes
+	(*WatchSnapshot)(nil),         // 64: firebreak.region.v1.WatchSnapshot
+	(*WatchSynced)(nil),           // 65: firebreak.region.v1.WatchSynced
+	(*WatchBookmark)(nil),         // 66: firebreak.region.v1.WatchBookmark
+	(*MachineGone)(nil),           // 67: firebreak.region.v1.MachineGone
+	(*WatchRow)(nil),              // 68: firebreak.region.v1.WatchRow
+	(*WatchResync)(nil),           // 69: firebreak.region.v1.WatchResync
+	(*WatchStatus)(nil),           // 70: firebreak.region.v1.WatchStatus
+	(*WatchRefused)(nil),          // 71: firebreak.region.v1.WatchRefused
+	(*PrepareReseedRequest)(nil),  // 72: firebreak.region.v1.PrepareReseedRequest
+	(*PrepareReseedResponse)(nil), // 73: firebreak.region.v1.PrepareReseedResponse
+	(*TableChange)(nil),           // 74: firebreak.region.v1.TableChange
+	(*ReseedRequest)(nil),         // 75: firebreak.region.v1.ReseedRequest
+	(*ReseedResponse)(nil),        // 76: firebreak.region.v1.ReseedResponse
+	(*StatusRequest)(nil),         // 77: firebreak.region.v1.StatusRequest
+	(*StatusResponse)(nil),        // 78: firebreak.region.v1.StatusResponse
+	(*Member)(nil),                // 79: firebreak.region.v1.Member
+	(*WatchQueryRequest)(nil),     // 80: firebreak.region.v1.WatchQueryRequest
+	(*WatchQueryResponse)(nil),    // 81: firebreak.region.v1.WatchQueryResponse
+	(*QueryWatch)(nil),            // 82: firebreak.region.v1.QueryWatch
+	(*QueryRow)(nil),              // 83: firebreak.region.v1.QueryRow
+	(*QueryResync)(nil),           // 84: firebreak.region.v1.QueryResync
+	(*QueryChange)(nil),           // 85: firebreak.region.v1.QueryChange
+	(*Statement)(nil),             // 86: firebreak.region.v1.Statement
+	(*ExecRequest)(nil),           // 87: firebreak.region.v1.ExecRequest
+	(*ExecResponse)(nil),          // 88: firebreak.region.v1.ExecResponse
+	(*StatementResult)(nil),       // 89: firebreak.region.v1.StatementResult
+	(*v1.Point)(nil),              // 90: firebreak.cluster.v1.Point
+	(*v1.Value)(nil),              // 91: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                // 92: firebreak.cluster.v1.Row
+	(*v1.Coverage)(nil),           // 93: firebreak.cluster.v1.Coverage
+	(*v1.Generation)(nil),         // 94: firebreak.cluster.v1.Generation
+	(*v1.Checkpoints)(nil),        // 95: firebreak.cluster.v1.Checkpoints
 }
 var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	0,   // 0: firebreak.region.v1.Machine.state:type_name -> firebreak.region.v1.MachineState
@@ -6483,135 +6587,139 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	11,  // 6: firebreak.region.v1.SchemaPlan.steps:type_name -> firebreak.region.v1.SchemaStep
 	7,   // 7: firebreak.region.v1.ApplySchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
 	10,  // 8: firebreak.region.v1.ApplySchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
-	11,  // 9: firebreak.region.v1.SchemaStatusResponse.pending:type_name -> firebreak.region.v1.SchemaStep
-	16,  // 10: firebreak.region.v1.SchemaStatusResponse.idle:type_name -> firebreak.region.v1.SchemaIdle
-	19,  // 11: firebreak.region.v1.SchemaHistoryResponse.changes:type_name -> firebreak.region.v1.SchemaChange
-	88,  // 12: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
-	6,   // 13: firebreak.region.v1.PublishRequest.machines:type_name -> firebreak.region.v1.Machine
-	32,  // 14: firebreak.region.v1.PublishResponse.written:type_name -> firebreak.region.v1.Written
-	23,  // 15: firebreak.region.v1.PublishResponse.taken:type_name -> firebreak.region.v1.Taken
-	32,  // 16: firebreak.region.v1.MoveResponse.written:type_name -> firebreak.region.v1.Written
-	32,  // 17: firebreak.region.v1.DestroyResponse.written:type_name -> firebreak.region.v1.Written
-	30,  // 18: firebreak.region.v1.InstructionsResponse.list:type_name -> firebreak.region.v1.ListInstruction
-	31,  // 19: firebreak.region.v1.InstructionsResponse.superseded:type_name -> firebreak.region.v1.SupersededInstruction
-	88,  // 20: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
-	88,  // 21: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
-	6,   // 22: firebreak.region.v1.PublishStreamRequest.machine:type_name -> firebreak.region.v1.Machine
-	32,  // 23: firebreak.region.v1.PublishStreamResponse.written:type_name -> firebreak.region.v1.Written
-	2,   // 24: firebreak.region.v1.WithdrawRequest.why:type_name -> firebreak.region.v1.EndWhy
-	32,  // 25: firebreak.region.v1.WithdrawResponse.written:type_name -> firebreak.region.v1.Written
-	38,  // 26: firebreak.region.v1.ReconcileRequest.options:type_name -> firebreak.region.v1.ReconcileOptions
-	6,   // 27: firebreak.region.v1.ReconcileRequest.machine:type_name -> firebreak.region.v1.Machine
-	32,  // 28: firebreak.region.v1.ReconcileResponse.written:type_name -> firebreak.region.v1.Written
-	41,  // 29: firebreak.region.v1.SetHealthRequest.health:type_name -> firebreak.region.v1.Health
-	1,   // 30: firebreak.region.v1.Health.status:type_name -> firebreak.region.v1.HealthStatus
-	32,  // 31: firebreak.region.v1.SetHealthResponse.written:type_name -> firebreak.region.v1.Written
-	32,  // 32: firebreak.region.v1.SetWorkerResponse.written:type_name -> firebreak.region.v1.Written
-	20,  // 33: firebreak.region.v1.GetMachineRequest.after:type_name -> firebreak.region.v1.After
-	6,   // 34: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
-	20,  // 35: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
-	6,   // 36: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
-	89,  // 37: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	20,  // 38: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
-	90,  // 39: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
-	51,  // 40: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
-	91,  // 41: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
-	88,  // 42: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
-	3,   // 43: firebreak.region.v1.WaitRequest.scope:type_name -> firebreak.region.v1.WaitScope
-	54,  // 44: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
-	88,  // 45: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
-	56,  // 46: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
-	57,  // 47: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
-	59,  // 48: firebreak.region.v1.WatchRequest.ack:type_name -> firebreak.region.v1.WatchAck
-	58,  // 49: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
-	20,  // 50: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
-	89,  // 51: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
-	62,  // 52: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
-	63,  // 53: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
-	6,   // 54: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	65,  // 55: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	66,  // 56: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
-	66,  // 57: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
-	67,  // 58: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
-	68,  // 59: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
-	69,  // 60: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
-	64,  // 61: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
-	61,  // 62: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
-	90,  // 63: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
-	91,  // 64: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	72,  // 65: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
-	92,  // 66: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	92,  // 67: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
-	92,  // 68: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	77,  // 69: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
-	76,  // 70: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
-	93,  // 71: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	92,  // 72: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
-	89,  // 73: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	20,  // 74: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
-	80,  // 75: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
-	81,  // 76: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
-	83,  // 77: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
-	82,  // 78: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
-	90,  // 79: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
-	4,   // 80: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
-	81,  // 81: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
-	89,  // 82: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
-	84,  // 83: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
-	87,  // 84: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
-	32,  // 85: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
-	90,  // 86: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
-	21,  // 87: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
-	33,  // 88: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
-	35,  // 89: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
-	37,  // 90: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
-	40,  // 91: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
-	43,  // 92: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
-	24,  // 93: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
-	26,  // 94: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
-	28,  // 95: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
-	45,  // 96: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
-	47,  // 97: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
-	49,  // 98: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
-	52,  // 99: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
-	55,  // 100: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
-	78,  // 101: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
-	85,  // 102: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
-	75,  // 103: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
-	70,  // 104: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
-	73,  // 105: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
-	8,   // 106: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
-	12,  // 107: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
-	14,  // 108: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
-	17,  // 109: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
-	22,  // 110: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
-	34,  // 111: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
-	36,  // 112: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
-	39,  // 113: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
-	42,  // 114: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
-	44,  // 115: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
-	25,  // 116: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
-	27,  // 117: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
-	29,  // 118: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
-	46,  // 119: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
-	48,  // 120: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
-	50,  // 121: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
-	53,  // 122: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
-	60,  // 123: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
-	79,  // 124: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
-	86,  // 125: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
-	76,  // 126: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
-	71,  // 127: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
-	74,  // 128: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
-	9,   // 129: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
-	13,  // 130: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
-	15,  // 131: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
-	18,  // 132: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
-	110, // [110:133] is the sub-list for method output_type
-	87,  // [87:110] is the sub-list for method input_type
-	87,  // [87:87] is the sub-list for extension type_name
-	87,  // [87:87] is the sub-list for extension extendee
-	0,   // [0:87] is the sub-list for field type_name
+	7,   // 9: firebreak.region.v1.AddSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
+	10,  // 10: firebreak.region.v1.AddSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
+	11,  // 11: firebreak.region.v1.SchemaStatusResponse.pending:type_name -> firebreak.region.v1.SchemaStep
+	18,  // 12: firebreak.region.v1.SchemaStatusResponse.idle:type_name -> firebreak.region.v1.SchemaIdle
+	21,  // 13: firebreak.region.v1.SchemaHistoryResponse.changes:type_name -> firebreak.region.v1.SchemaChange
+	90,  // 14: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
+	6,   // 15: firebreak.region.v1.PublishRequest.machines:type_name -> firebreak.region.v1.Machine
+	34,  // 16: firebreak.region.v1.PublishResponse.written:type_name -> firebreak.region.v1.Written
+	25,  // 17: firebreak.region.v1.PublishResponse.taken:type_name -> firebreak.region.v1.Taken
+	34,  // 18: firebreak.region.v1.MoveResponse.written:type_name -> firebreak.region.v1.Written
+	34,  // 19: firebreak.region.v1.DestroyResponse.written:type_name -> firebreak.region.v1.Written
+	32,  // 20: firebreak.region.v1.InstructionsResponse.list:type_name -> firebreak.region.v1.ListInstruction
+	33,  // 21: firebreak.region.v1.InstructionsResponse.superseded:type_name -> firebreak.region.v1.SupersededInstruction
+	90,  // 22: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
+	90,  // 23: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
+	6,   // 24: firebreak.region.v1.PublishStreamRequest.machine:type_name -> firebreak.region.v1.Machine
+	34,  // 25: firebreak.region.v1.PublishStreamResponse.written:type_name -> firebreak.region.v1.Written
+	2,   // 26: firebreak.region.v1.WithdrawRequest.why:type_name -> firebreak.region.v1.EndWhy
+	34,  // 27: firebreak.region.v1.WithdrawResponse.written:type_name -> firebreak.region.v1.Written
+	40,  // 28: firebreak.region.v1.ReconcileRequest.options:type_name -> firebreak.region.v1.ReconcileOptions
+	6,   // 29: firebreak.region.v1.ReconcileRequest.machine:type_name -> firebreak.region.v1.Machine
+	34,  // 30: firebreak.region.v1.ReconcileResponse.written:type_name -> firebreak.region.v1.Written
+	43,  // 31: firebreak.region.v1.SetHealthRequest.health:type_name -> firebreak.region.v1.Health
+	1,   // 32: firebreak.region.v1.Health.status:type_name -> firebreak.region.v1.HealthStatus
+	34,  // 33: firebreak.region.v1.SetHealthResponse.written:type_name -> firebreak.region.v1.Written
+	34,  // 34: firebreak.region.v1.SetWorkerResponse.written:type_name -> firebreak.region.v1.Written
+	22,  // 35: firebreak.region.v1.GetMachineRequest.after:type_name -> firebreak.region.v1.After
+	6,   // 36: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
+	22,  // 37: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
+	6,   // 38: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
+	91,  // 39: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	22,  // 40: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
+	92,  // 41: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	53,  // 42: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
+	93,  // 43: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	90,  // 44: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
+	3,   // 45: firebreak.region.v1.WaitRequest.scope:type_name -> firebreak.region.v1.WaitScope
+	56,  // 46: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
+	90,  // 47: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
+	58,  // 48: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
+	59,  // 49: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
+	61,  // 50: firebreak.region.v1.WatchRequest.ack:type_name -> firebreak.region.v1.WatchAck
+	60,  // 51: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
+	22,  // 52: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
+	91,  // 53: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
+	64,  // 54: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
+	65,  // 55: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
+	6,   // 56: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	67,  // 57: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	68,  // 58: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
+	68,  // 59: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
+	69,  // 60: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
+	70,  // 61: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
+	71,  // 62: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
+	66,  // 63: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
+	63,  // 64: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
+	92,  // 65: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
+	93,  // 66: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	74,  // 67: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
+	94,  // 68: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	94,  // 69: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
+	94,  // 70: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	79,  // 71: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
+	78,  // 72: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
+	95,  // 73: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	94,  // 74: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
+	91,  // 75: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	22,  // 76: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
+	82,  // 77: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
+	83,  // 78: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
+	85,  // 79: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
+	84,  // 80: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
+	92,  // 81: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
+	4,   // 82: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
+	83,  // 83: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
+	91,  // 84: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
+	86,  // 85: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
+	89,  // 86: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
+	34,  // 87: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
+	92,  // 88: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
+	23,  // 89: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
+	35,  // 90: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
+	37,  // 91: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
+	39,  // 92: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
+	42,  // 93: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
+	45,  // 94: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
+	26,  // 95: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
+	28,  // 96: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
+	30,  // 97: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
+	47,  // 98: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
+	49,  // 99: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
+	51,  // 100: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
+	54,  // 101: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
+	57,  // 102: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
+	80,  // 103: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
+	87,  // 104: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
+	77,  // 105: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
+	72,  // 106: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
+	75,  // 107: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
+	8,   // 108: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
+	12,  // 109: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
+	14,  // 110: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
+	16,  // 111: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
+	19,  // 112: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
+	24,  // 113: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
+	36,  // 114: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
+	38,  // 115: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
+	41,  // 116: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
+	44,  // 117: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
+	46,  // 118: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
+	27,  // 119: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
+	29,  // 120: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
+	31,  // 121: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
+	48,  // 122: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
+	50,  // 123: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
+	52,  // 124: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
+	55,  // 125: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
+	62,  // 126: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
+	81,  // 127: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
+	88,  // 128: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
+	78,  // 129: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
+	73,  // 130: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
+	76,  // 131: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
+	9,   // 132: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
+	13,  // 133: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
+	15,  // 134: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
+	17,  // 135: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
+	20,  // 136: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
+	113, // [113:137] is the sub-list for method output_type
+	89,  // [89:113] is the sub-list for method input_type
+	89,  // [89:89] is the sub-list for extension type_name
+	89,  // [89:89] is the sub-list for extension extendee
+	0,   // [0:89] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_region_v1_region_proto_init() }
@@ -6619,26 +6727,26 @@ func file_firebreak_region_v1_region_proto_init() {
 	if File_firebreak_region_v1_region_proto != nil {
 		return
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[24].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[26].OneofWrappers = []any{
 		(*InstructionsResponse_List)(nil),
 		(*InstructionsResponse_Superseded)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[32].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[34].OneofWrappers = []any{
 		(*ReconcileRequest_Options)(nil),
 		(*ReconcileRequest_Machine)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[50].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[52].OneofWrappers = []any{
 		(*WatchRequest_Hello)(nil),
 		(*WatchRequest_Add)(nil),
 		(*WatchRequest_Remove)(nil),
 		(*WatchRequest_Ack)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[52].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[54].OneofWrappers = []any{
 		(*WatchInterest_App)(nil),
 		(*WatchInterest_Table)(nil),
 		(*WatchInterest_Key)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[55].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[57].OneofWrappers = []any{
 		(*WatchResponse_Snapshot)(nil),
 		(*WatchResponse_Synced)(nil),
 		(*WatchResponse_Machine)(nil),
@@ -6650,9 +6758,9 @@ func file_firebreak_region_v1_region_proto_init() {
 		(*WatchResponse_Refused)(nil),
 		(*WatchResponse_Bookmark)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[71].OneofWrappers = []any{}
 	file_firebreak_region_v1_region_proto_msgTypes[73].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[74].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[75].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[76].OneofWrappers = []any{
 		(*WatchQueryResponse_Opened)(nil),
 		(*WatchQueryResponse_Row)(nil),
 		(*WatchQueryResponse_Synced)(nil),
@@ -6665,7 +6773,7 @@ func file_firebreak_region_v1_region_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_region_v1_region_proto_rawDesc), len(file_firebreak_region_v1_region_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   83,
+			NumMessages:   85,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

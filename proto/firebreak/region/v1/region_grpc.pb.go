@@ -43,6 +43,7 @@ const (
 	RegionService_Reseed_FullMethodName        = "/firebreak.region.v1.RegionService/Reseed"
 	RegionService_PlanSchema_FullMethodName    = "/firebreak.region.v1.RegionService/PlanSchema"
 	RegionService_ApplySchema_FullMethodName   = "/firebreak.region.v1.RegionService/ApplySchema"
+	RegionService_AddSchema_FullMethodName     = "/firebreak.region.v1.RegionService/AddSchema"
 	RegionService_SchemaStatus_FullMethodName  = "/firebreak.region.v1.RegionService/SchemaStatus"
 	RegionService_SchemaHistory_FullMethodName = "/firebreak.region.v1.RegionService/SchemaHistory"
 )
@@ -107,6 +108,10 @@ type RegionServiceClient interface {
 	// loaded. It returns once that is in effect here; the other nodes follow.
 	// FAILED_PRECONDITION: the schema has moved since the plan.
 	ApplySchema(ctx context.Context, in *ApplySchemaRequest, opts ...grpc.CallOption) (*ApplySchemaResponse, error)
+	// AddSchema adds the replicated tables, columns and indexes of the files that the
+	// region lacks. It drops nothing, and is no load: later loads of this node keep
+	// what it has added, as they keep what other nodes have loaded.
+	AddSchema(ctx context.Context, in *AddSchemaRequest, opts ...grpc.CallOption) (*AddSchemaResponse, error)
 	// SchemaStatus says how far this node is with the schema of its region.
 	SchemaStatus(ctx context.Context, in *SchemaStatusRequest, opts ...grpc.CallOption) (*SchemaStatusResponse, error)
 	// SchemaHistory returns the last change of each definition, latest first.
@@ -376,6 +381,16 @@ func (c *regionServiceClient) ApplySchema(ctx context.Context, in *ApplySchemaRe
 	return out, nil
 }
 
+func (c *regionServiceClient) AddSchema(ctx context.Context, in *AddSchemaRequest, opts ...grpc.CallOption) (*AddSchemaResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AddSchemaResponse)
+	err := c.cc.Invoke(ctx, RegionService_AddSchema_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *regionServiceClient) SchemaStatus(ctx context.Context, in *SchemaStatusRequest, opts ...grpc.CallOption) (*SchemaStatusResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SchemaStatusResponse)
@@ -456,6 +471,10 @@ type RegionServiceServer interface {
 	// loaded. It returns once that is in effect here; the other nodes follow.
 	// FAILED_PRECONDITION: the schema has moved since the plan.
 	ApplySchema(context.Context, *ApplySchemaRequest) (*ApplySchemaResponse, error)
+	// AddSchema adds the replicated tables, columns and indexes of the files that the
+	// region lacks. It drops nothing, and is no load: later loads of this node keep
+	// what it has added, as they keep what other nodes have loaded.
+	AddSchema(context.Context, *AddSchemaRequest) (*AddSchemaResponse, error)
 	// SchemaStatus says how far this node is with the schema of its region.
 	SchemaStatus(context.Context, *SchemaStatusRequest) (*SchemaStatusResponse, error)
 	// SchemaHistory returns the last change of each definition, latest first.
@@ -532,6 +551,9 @@ func (UnimplementedRegionServiceServer) PlanSchema(context.Context, *PlanSchemaR
 }
 func (UnimplementedRegionServiceServer) ApplySchema(context.Context, *ApplySchemaRequest) (*ApplySchemaResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ApplySchema not implemented")
+}
+func (UnimplementedRegionServiceServer) AddSchema(context.Context, *AddSchemaRequest) (*AddSchemaResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AddSchema not implemented")
 }
 func (UnimplementedRegionServiceServer) SchemaStatus(context.Context, *SchemaStatusRequest) (*SchemaStatusResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SchemaStatus not implemented")
@@ -877,6 +899,24 @@ func _RegionService_ApplySchema_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RegionService_AddSchema_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AddSchemaRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RegionServiceServer).AddSchema(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RegionService_AddSchema_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RegionServiceServer).AddSchema(ctx, req.(*AddSchemaRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _RegionService_SchemaStatus_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SchemaStatusRequest)
 	if err := dec(in); err != nil {
@@ -975,6 +1015,10 @@ var RegionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ApplySchema",
 			Handler:    _RegionService_ApplySchema_Handler,
+		},
+		{
+			MethodName: "AddSchema",
+			Handler:    _RegionService_AddSchema_Handler,
 		},
 		{
 			MethodName: "SchemaStatus",
