@@ -6,10 +6,7 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -156,41 +153,5 @@ func TestReadBarrierOverRestarts(t *testing.T) {
 	_, err = c.nodes["w2"].daemon.Wait(t.Context(), &regionv1.WaitRequest{Writes: []string{"00000000000040008000000000000000:1"}})
 	if status.Code(err) != codes.NotFound {
 		t.Errorf("wait for a node that never was: %v", err)
-	}
-}
-
-var shellBlock = regexp.MustCompile("(?s) *```sh\n(.*?)```")
-
-func TestCorrosionGuideCommandsWork(t *testing.T) {
-	for _, tool := range []string{"bash", "curl", "sed", "grep", "sha256sum"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("the guide's commands need %s", tool)
-		}
-	}
-	t.Parallel()
-	guide, err := os.ReadFile("../docs/guides/from-corrosion.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := newClusterWith(t, "CREATE TABLE notes (k TEXT NOT NULL PRIMARY KEY, n INTEGER);", "w1", "w2")
-	a, b := c.nodes["w1"], c.nodes["w2"]
-	var out []string
-	blocks := shellBlock.FindAllStringSubmatch(string(guide), -1)
-	slices.Reverse(blocks) // the last element writes the row that the first one compares
-	for _, block := range blocks {
-		cmd := exec.Command("bash", "-euo", "pipefail", "-c", block[1])
-		cmd.Env = append(os.Environ(), "NODE_A="+a.addr.HTTP, "NODE_B="+b.addr.HTTP, "CORROSION="+b.addr.HTTP)
-		text, err := cmd.CombinedOutput()
-		if err != nil {
-			t.Fatalf("%v\n%s\n%s", err, block[1], text)
-		}
-		out = append(out, string(text))
-	}
-	if len(out) != 2 || !strings.Contains(out[0], `"row":[1,["a",1]]`) {
-		t.Fatalf("the commands answer\n%q", out)
-	}
-	sums := strings.Fields(out[1])
-	if len(sums) != 4 || sums[0] != sums[2] {
-		t.Errorf("two equal tables compare as\n%s", out[1])
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cell"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/follow"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/shell"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
@@ -39,7 +40,7 @@ func TestEveryKeyOfTheJSONIsDocumented(t *testing.T) {
 	words := documented(t)
 	for _, v := range []any{
 		nodeStatus{}, trouble.Trouble{}, listedApp{}, listedContext{}, foundRegion{}, whereAnswer{}, explanation{}, aboutBundle{}, overview.Change{}, queryAnswer{}, coverage{}, machine{}, Derived{}, writeAnswer{}, event{}, waitAnswer{}, withheldCells{}, verifyAnswer{}, canaryAnswer{},
-		schemaPlan{}, schemaStatus{}, schemaDifference{}, rolledRegion{}, schemaChange{}, executed{}, queryEvent{}, shell.Printed{}, imported{},
+		schemaPlan{}, schemaStatus{}, schemaDifference{}, rolledRegion{}, schemaChange{}, executed{}, queryEvent{}, shell.Printed{}, imported{}, follow.Event{}, follow.Comparison{},
 		devfile.Dev{}, devfile.Node{},
 	} {
 		for _, key := range jsonKeys(reflect.TypeOf(v)) {

@@ -34,7 +34,10 @@ var examples = map[string]string{
   firebreak template "nginx.conf.tmpl:/etc/nginx/conf.d/firebreak.conf:nginx -s reload" --check "nginx -t"`,
 	"firebreak exec": `  firebreak exec --node iad/iad-1 "UPDATE parts SET stock = stock - 1 WHERE id = ?" a-12
   firebreak exec --node iad/iad-1 --file changes.sql`,
-	"firebreak explain":           `  firebreak explain web`,
+	"firebreak explain": `  firebreak explain web`,
+	"firebreak follow corrosion": `  firebreak follow corrosion --from http://localhost:8080 --node iad/iad-1
+  firebreak follow corrosion --from http://localhost:8080 --node iad/iad-1 --compare
+  firebreak follow corrosion --to http://localhost:8080 --node iad/iad-1 --tables machines --where "machines: region = 'iad'"`,
 	"firebreak import corrosion":  `  firebreak import corrosion --node iad/iad-1 --dry-run corrosion.db`,
 	"firebreak import csv":        `  firebreak import csv --node iad/iad-1 --table parts parts.csv`,
 	"firebreak import ndjson":     `  firebreak import ndjson --node iad/iad-1 --table parts parts.ndjson`,

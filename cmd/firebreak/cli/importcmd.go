@@ -77,11 +77,10 @@ func (e *env) importCorrosion() *cobra.Command {
 		Long: `Import the replicated tables of a Corrosion database, which have a __crsql_clock
 table. Internal tables of Corrosion and cr-sqlite are omitted. The file lacks rows
 that its nodes were still exchanging. Tables that were local to one node are listed,
-and imported if --table names them. Stop the agent first, or write to both systems
-(see docs/guides/from-corrosion.md).
+and imported if --table names them. Stop the agent first; 'firebreak follow corrosion'
+copies from one that runs (see docs/guides/from-corrosion.md).
 
-This was tested with databases that have the layout of Corrosion's files, but not
-with a file that Corrosion itself has written.
+This was tried on a file that the real agent wrote, and took all its rows.
 ` + importHelp,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

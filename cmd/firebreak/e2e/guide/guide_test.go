@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/corrosion"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 )
 
@@ -213,6 +214,23 @@ func TestGuidesForOneHostWorkAsPasted(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c", text)
 	cmd.Dir, cmd.Env = dir, patient(t, dir)
 	run(t, cmd, "+ a | try it\n", "\na|try it|\n", "+ vol-1 | web\n")
+}
+
+// A reader of this page has a region on one host, and a Corrosion agent: here its mock.
+func TestCorrosionGuideWorksAsPasted(t *testing.T) {
+	need(t, "bash", "curl", "sqlite3", "sed")
+	dir := workplace(t)
+	agent := corrosion.Start(t, corrosion.Config{Schema: `CREATE TABLE machines (
+		id TEXT NOT NULL PRIMARY KEY, app TEXT NOT NULL DEFAULT '', region TEXT NOT NULL DEFAULT '')`})
+	agent.Exec("INSERT INTO machines VALUES ('m1', 'web', 'iad'), ('m2', 'web', 'ams')")
+	text := "trap 'kill $(jobs -p); wait' EXIT\n" + script(t, []page{{name: "first-region.md"}, {name: "from-corrosion.md"}})
+	text = strings.NewReplacer("127.0.0.1", loopback.Host(), "--for 1s", "--for 5s", "--grace 5s", "--grace 1m", "http://corrosion.internal:8080", agent.URL()).Replace(text)
+	cmd := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c", text)
+	cmd.Dir, cmd.Env = dir, patient(t, dir)
+	run(t, cmd, "machines: 1 rows in Corrosion; wrote 1", "\nm1|web|iad\n", `{"row":[1,["m4","web","iad"]]}`)
+	if got := agent.Rows("SELECT group_concat(id, ' ' ORDER BY id) FROM machines")[0][0].Data; got != "m1 m2 m3" {
+		t.Errorf("Corrosion has the machines %s", got)
+	}
 }
 
 // A reader of these pages has two terminals: one for dev, one for the rest.

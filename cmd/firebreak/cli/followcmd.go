@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/follow"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/textfile"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+const followHelp = `Keep tables of a region equal to those of a Corrosion agent (--from), or the agent's
+equal to the region's (--to), until Ctrl-C. The command keeps no state, writes only
+rows that differ, and goes on after a restart of either side. It overwrites and
+deletes what others write to the target.
+
+--from also adds the tables, columns and indexes that the region lacks, and drops
+none. For --to, Corrosion's schema files must have the tables.
+
+Changes come from the source's stream. A sweep compares all rows after each connection
+and then periodically, and mends what the stream has missed. A sweep deletes nothing if
+the source's table is empty, or lacks more than ten rows and a tenth of the target's.
+
+--compare writes nothing. It lists the rows that still differ after --grace, and
+exits with 0 if there is none, else with 1.
+
+This was tested against a mock of Corrosion's API. See docs/guides/from-corrosion.md.`
+
+// followFlags are the flags of follow corrosion that need parsing or choose its mode.
+type followFlags struct {
+	from, to, tokenFile, caFile string
+	tables, where               []string
+	once, compare               bool
+	period                      time.Duration
+	limit                       uint
+}
+
+func (e *env) followCommand() *cobra.Command {
+	var in followFlags
+	var cfg follow.Config
+	c := e.withNodeFlags(&cobra.Command{
+		Use: "corrosion", Short: "Copy the rows of a running Corrosion agent and their changes, or copy them back", Long: followHelp, Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if err := errors.Join(in.checkMode(c), in.fill(&cfg, e.timeout)); err != nil {
+				return exit.With(exit.Usage, err)
+			}
+			defer cfg.Agent.Close()
+			return e.follow(c.Context(), in, cfg)
+		},
+	})
+	f := c.Flags()
+	f.StringVar(&in.from, "from", "", "URL of the Corrosion agent to copy from")
+	f.StringVar(&in.to, "to", "", "URL of the Corrosion agent to copy to")
+	f.StringVar(&in.tokenFile, "token-file", "", "file with the bearer token of Corrosion's API")
+	f.StringVar(&in.caFile, "corrosion-ca", "", "certificate authorities for an https URL (default: those of this host)")
+	f.StringSliceVar(&in.tables, "tables", nil, "tables, each NAME or NAME=NAME_IN_FIREBREAK (default: all that Corrosion replicates)")
+	f.StringArrayVar(&in.where, "where", nil, `only these rows of a table, on both sides: "TABLE: CONDITION" (repeatable)`)
+	cmdflag.Positive(f, &cfg.Every, "every", 30*time.Second, "pause between two sweeps, or two comparisons")
+	f.BoolVar(&in.once, "once", false, "sweep once and exit; with 1 if a difference is left")
+	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false, "let the first sweep delete any number of rows")
+	f.BoolVar(&in.compare, "compare", false, "list the rows that differ, and write nothing")
+	cmdflag.Positive(f, &cfg.Grace, "grace", 5*time.Second, "with --compare: how long a row may differ")
+	f.DurationVar(&in.period, "for", 0, "with --compare: repeat it for this long, and add up the time that rows differ")
+	f.UintVar(&in.limit, "limit", 100, "with --compare: how many rows of a table to list")
+	group := &cobra.Command{Use: "follow", Short: "Keep tables equal to those of another system"}
+	group.AddCommand(c)
+	return group
+}
+
+func (in followFlags) checkMode(c *cobra.Command) error {
+	changed := c.Flags().Changed
+	switch {
+	case in.compare && (changed("once") || changed("allow-shrink")):
+		return errors.New("--compare writes nothing: leave out --once and --allow-shrink")
+	case !in.compare && (changed("grace") || changed("for") || changed("limit")):
+		return errors.New("--grace, --for and --limit belong to --compare: add it, or leave them out")
+	}
+	return nil
+}
+
+// fill sets the fields of cfg that need parsing or files.
+func (in followFlags) fill(cfg *follow.Config, timeout time.Duration) (err error) {
+	if (in.from == "") == (in.to == "") {
+		return errors.New("give one direction: --from URL copies from Corrosion, --to URL to it")
+	}
+	cfg.Back = in.to != ""
+	agent := follow.AgentConfig{URL: cmp.Or(in.from, in.to), Timeout: timeout}
+	if in.tokenFile != "" {
+		text, err := textfile.Read(in.tokenFile)
+		if err != nil {
+			return fmt.Errorf("--token-file: %w", err)
+		}
+		agent.Token = strings.TrimSpace(text)
+		if agent.Token == "" || strings.ContainsFunc(agent.Token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+			return fmt.Errorf("--token-file: %s must hold the token and nothing else", in.tokenFile)
+		}
+	}
+	if in.caFile != "" {
+		pem, err := os.ReadFile(in.caFile)
+		if err != nil {
+			return fmt.Errorf("--corrosion-ca: %w", err)
+		}
+		if agent.Roots = x509.NewCertPool(); !agent.Roots.AppendCertsFromPEM(pem) {
+			return fmt.Errorf("--corrosion-ca: %s holds no certificate in PEM format", in.caFile)
+		}
+	}
+	var errs [3]error
+	cfg.Agent, errs[0] = follow.NewAgent(agent)
+	cfg.Tables, errs[1] = follow.ParseNames(in.tables)
+	cfg.Where, errs[2] = follow.ParseFilters(in.where)
+	return errors.Join(errs[:]...)
+}
+
+func (e *env) follow(ctx context.Context, in followFlags, cfg follow.Config) error {
+	var mu sync.Mutex // each table reports from its own goroutines
+	cfg.Report = func(ev follow.Event) {
+		mu.Lock()
+		defer mu.Unlock()
+		e.printFollowEvent(ev)
+	}
+	var result error // not returned to the session, which would try other nodes when Corrosion is down
+	err := e.session(ctx, func(ctx context.Context, n regionpb.RegionServiceClient, _ endpoint) error {
+		switch cfg.Node = follow.NewNode(n, e.timeout); {
+		case in.compare:
+			result = e.compare(ctx, in, cfg)
+		case in.once:
+			result = follow.Once(ctx, cfg)
+		default:
+			result = follow.Run(ctx, cfg)
+		}
+		return nil
+	})
+	if result != nil && ctx.Err() != nil && errors.Is(result, context.Canceled) {
+		return errors.New("interrupted before the end")
+	}
+	return cmp.Or(err, result)
+}
