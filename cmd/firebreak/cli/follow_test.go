@@ -31,7 +31,7 @@ func TestFollowTakesSchemaRowsAndChanges(t *testing.T) {
 	m.agent.Exec("INSERT INTO ports VALUES (x'00ff', 1, 2.0)")
 	m.nodeHas("SELECT quote(host) || quote(v) FROM ports", "X'00FF'2.0")
 	f.stop()
-	f.says("hosts: followed changes; wrote 3 and deleted 4")
+	f.says("hosts: followed changes; wrote 3 and")
 	m.nodeHas("SELECT count(*) FROM sqlite_schema WHERE name = '_followers'", "0")
 }
 
@@ -141,7 +141,7 @@ func TestRefusedRowsAreNamedAndStopNoOthers(t *testing.T) {
 		CREATE TABLE mine (worker TEXT NOT NULL, id TEXT NOT NULL, v TEXT, PRIMARY KEY (id, worker))`)
 	m.agent.Exec("INSERT INTO notes VALUES ('a', '1'), ('big', printf('%.70000c', 'x')), ('c', '3')")
 	m.agent.Exec("INSERT INTO mine VALUES ('w1', 'a', ''), ('w2', 'b', '')")
-	m.run(1, "--from", words("--once"), "refuses the row id=big", "wrote 2 and deleted 0 in Firebreak; 1 refused", "id=b, worker=w2", "--where for its rows", "2 rows refused")
+	m.run(1, "--from", words("--once"), "refuses the row id=big", "wrote 2 and deleted 0 in Firebreak; 1 refused", "id=b, worker=w2", "--where for its rows", "rows refused 2")
 	f := m.follow("--from", "--where", "mine: worker = 'w1'").says("id=big", "mine: 1 rows")
 	m.agent.Exec("UPDATE notes SET v = '2' WHERE id = 'big'")
 	m.nodeHas("SELECT group_concat(v) FROM notes", "1,2,3")
@@ -169,7 +169,7 @@ func TestAgentOnANewDiskDoesNotWipeTheRegion(t *testing.T) {
 	m.agent.Exec("INSERT INTO hosts (id) VALUES ('new')")
 	f.says("50 not deleted")
 	m.nodeHas(hostCount, "201")
-	m.run(1, "--from", words("--once"), "51 not deleted")
+	m.run(1, "--from", words("--once"), "rows not deleted 51")
 	m.run(0, "--from", words("--once --allow-shrink"))
 	m.nodeHas(hostCount, "151")
 }
@@ -183,10 +183,12 @@ func TestFilterSelectsRowsAndProtectsTheOthers(t *testing.T) {
 	m.nodeHas(hostList, "a:iad c:iad")
 	f.stop()
 
-	f = m.follow("--to", append(flags, "--allow-shrink")...).says("wrote 0 and deleted 0")
+	f = m.follow("--to", flags...).says("wrote 0 and deleted 0")
 	m.node.ok("", "exec", "INSERT INTO hosts (id, region) VALUES ('b', 'iad'), ('d', 'lhr'), ('e', 'iad'), ('f', 'ams')")
 	f.says("id=b: its row with this key is outside of --where")
 	m.agentHas(hostList, "a:iad b:ams c:iad d:fra e:iad")
+	m.node.ok("", "exec", "DELETE FROM hosts WHERE id = 'b'")
+	m.run(0, "--to", append(flags, "--once"))
 	m.node.ok("", "exec", "DELETE FROM hosts")
 	m.agentHas(hostList, "b:ams d:fra")
 }

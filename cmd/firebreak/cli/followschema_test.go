@@ -6,7 +6,12 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/firebreak-dev/firebreak/internal/lab/corrosion"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // loadFile adds a file to the node's schema directory, and restarts the node.
@@ -35,6 +40,25 @@ func TestFollowedTablesAndSchemaFilesDoNotDropEachOther(t *testing.T) {
 	m.agent.Migrate("ALTER TABLE machines ADD port INTEGER; ALTER TABLE machines ADD doc TEXT")
 	m.run(0, "--to", words("--once"))
 	m.agentHas("SELECT port FROM machines", "80")
+}
+
+func TestAddSchemaNeitherDropsNorMakesLocalTables(t *testing.T) {
+	n := startNode(t)
+	conn, err := rpc.DialSocket(n.socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	for sql, want := range map[string]codes.Code{
+		"DROP TABLE IF EXISTS pairs":                        codes.OK,
+		"CREATE TABLE types (id TEXT NOT NULL PRIMARY KEY)": codes.OK,
+		"-- firebreak: local\nCREATE TABLE scratch (id)":    codes.InvalidArgument,
+	} {
+		got, err := regionpb.NewRegionServiceClient(conn).AddSchema(t.Context(), &regionpb.AddSchemaRequest{Files: []*regionpb.SchemaFile{{Sql: sql}}})
+		if status.Code(err) != want || len(got.GetPlan().GetSteps()) > 0 {
+			t.Errorf("%s: %v, %v", sql, got, err)
+		}
+	}
 }
 
 func TestFollowTakesTablesColumnsAndIndexesThatComeLater(t *testing.T) {

@@ -21,6 +21,10 @@ type diff struct {
 // diff reads the table on both sides, and calls between after each page. It keeps the
 // key and a hash of each row.
 func (p pair) diff(ctx context.Context, between func() error) (d diff, err error) {
+	// While the source is down, each attempt would read the whole target for nothing.
+	if _, err := p.from.side.query(ctx, sqlOf("SELECT 1")); err != nil {
+		return d, err
+	}
 	seed, buffer := maphash.MakeSeed(), []byte(nil)
 	hash := func(row []record.Value) uint64 {
 		buffer = appendValues(buffer[:0], row)

@@ -3,12 +3,16 @@ package follow
 import (
 	"context"
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
+
+// filePlace matches where a refusal points into the schema file, which the user never sees.
+var filePlace = regexp.MustCompile(`^(load )?schema: |\bline \d+: `)
 
 // extendNode gives the node what it lacks of the agent's tables, and returns the node's
 // definitions afterwards. It adds the node's reasons against a table to refused. Each
@@ -22,7 +26,7 @@ func (l *layout) extendNode(ctx context.Context, cfg Config, names []Name, agent
 		}
 		plan, err := cfg.Node.addSchema(ctx, want.source(n.Node))
 		if r, ok := errors.AsType[*refusal](err); ok {
-			refused[n] = strings.TrimPrefix(r.why, "load schema: ")
+			refused[n] = filePlace.ReplaceAllString(r.why, "")
 			if has != nil && !lacksColumn(has, want) {
 				l.notes = append(l.notes, Event{Kind: "note", Table: n.Agent, Text: "an index of Corrosion is left out: " + refused[n]})
 			}

@@ -134,7 +134,7 @@ func Once(ctx context.Context, cfg Config) error {
 		}
 	}
 	if refused+held+len(l.problems) > 0 {
-		return fmt.Errorf("the sides still differ: %d rows refused, %d not deleted, %d problems with the schema", refused, held, len(l.problems))
+		return fmt.Errorf("the sides still differ: rows refused %d, rows not deleted %d, problems with the schema %d", refused, held, len(l.problems))
 	}
 	return nil
 }

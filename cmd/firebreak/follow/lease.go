@@ -56,7 +56,7 @@ func (l lease) renew(ctx context.Context, pairs []pair) error {
 // release gives up the lease, and drops the table after the last one. If that fails,
 // the lease expires.
 func (l lease) release(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	_, _ = l.node.transact(ctx, []statement{sqlOf("DELETE FROM _followers WHERE id = ? OR until < unixepoch()", record.Of(l.id))}, true)
 	if others, err := l.node.query(ctx, sqlOf("SELECT 1 FROM _followers LIMIT 1")); err == nil && len(others) == 0 {

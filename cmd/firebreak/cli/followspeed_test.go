@@ -1,0 +1,42 @@
+package cli_test
+
+import (
+	"flag"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+)
+
+var measure = flag.Bool("measure", false, "measure the speed of follow corrosion")
+
+// The figures of docs/guides/from-corrosion.md. Mock, follower and node share the process.
+func TestSpeedOfFollow(t *testing.T) {
+	if !*measure {
+		t.Skip("runs with -measure")
+	}
+	m := startMove(t, corrosionSchema)
+	m.agent.Exec(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000)
+		INSERT INTO hosts SELECT hex(randomblob(7)), 'iad', json_object('label', hex(randomblob(70))), i FROM n`)
+	for _, what := range []string{"copy", "sweep without differences"} {
+		began := time.Now()
+		m.run(0, "--from", words("--once"))
+		t.Logf("%s: %v", what, time.Since(began))
+	}
+	m.follow("--from").says("100000 rows")
+	lags := make([]time.Duration, 200)
+	for i := range lags {
+		began := time.Now()
+		m.agent.Exec("INSERT INTO hosts (id, seen) VALUES ('probe', ?) ON CONFLICT DO UPDATE SET seen = excluded.seen", record.Of(i))
+		for !strings.Contains(m.node.ok("", "sql", "SELECT 'yes' || '!' FROM hosts WHERE id = 'probe' AND seen = "+record.Of(i).String()), "yes!") {
+			if time.Since(began) > time.Minute {
+				t.Fatal("the change does not arrive")
+			}
+		}
+		lags[i] = time.Since(began)
+	}
+	slices.Sort(lags)
+	t.Logf("lag, with the query that sees it: median %v, 99th percentile %v", lags[100], lags[197])
+}
