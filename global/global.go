@@ -125,7 +125,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 		Identity: cfg.Identity, Fleet: cfg.Fleet, Cluster: "global", Node: record.Node(cfg.Node),
 		Boot: w.Boot, Bits: w.Bits, Locality: cfg.Locality, Bind: cfg.Gossip, Advertise: cfg.GossipAdvertise, ProbeInterval: cfg.ProbeInterval, Conn: conn,
 		Seeds: cfg.Seeds, PeersFile: filepath.Join(cfg.Data, "peers"), Gateway: cmp.Or(cfg.GRPCAdvertise, n.grpcListener.Addr().String()),
-		Denied: n.control.DenyNode, Logger: cfg.Logger, Metrics: cfg.Registry,
+		Version: cfg.Version, Denied: n.control.DenyNode, Logger: cfg.Logger, Metrics: cfg.Registry,
 	})
 	if err != nil {
 		_ = conn.Close() // closes it a second time, unless the mesh refused its configuration

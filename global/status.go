@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
@@ -21,7 +22,7 @@ func (s *directoryService) Status(ctx context.Context, _ *globalv1.StatusRequest
 	state, w := n.servingState.Load(), n.list.store.Incarnation()
 	alarms := n.alarms()
 	out := &globalv1.StatusResponse{
-		Fleet: n.cfg.Fleet, Node: string(n.cfg.Node), Boot: w.Boot, Bits: w.Bits, Version: n.cfg.Version,
+		Fleet: n.cfg.Fleet, Node: string(n.cfg.Node), Boot: w.Boot, Bits: w.Bits, Version: n.cfg.Version, Protocol: uint32(release.Newest),
 		Serving: state.serving, NotServingBecause: state.because,
 		CertificateEndsUnixMs: n.cfg.Identity.NotAfter().UnixMilli(),
 	}
@@ -34,6 +35,7 @@ func (s *directoryService) Status(ctx context.Context, _ *globalv1.StatusRequest
 		}
 		out.Members = append(out.Members, &globalv1.Member{
 			Node: string(p.Node), State: stateName(p.State), Connected: n.peers.connected(p.Node), Address: p.Address, Grpc: p.Gateway,
+			Version: p.Version, Protocol: p.Protocol,
 		})
 	}
 	out.Lanes = append(out.Lanes, laneStatus(ctx, n.list, 0))

@@ -69,7 +69,7 @@ func (e *engine) openMesh(gateway string) (err error) {
 		Node: w.Node, Boot: w.Boot, Bits: w.Bits, Locality: e.cfg.Locality,
 		Bind: e.cfg.Gossip, Advertise: e.cfg.GossipAdvertise, ProbeInterval: e.cfg.ProbeInterval,
 		Seeds: e.cfg.Seeds, PeersFile: filepath.Join(e.cfg.Data, "peers"),
-		Gateway: gateway, Denied: e.control.DenyNode, Logger: e.log, Metrics: e.cfg.Registry,
+		Gateway: gateway, Version: e.cfg.Version, Denied: e.control.DenyNode, Logger: e.log, Metrics: e.cfg.Registry,
 	}
 	if cfg.Conn, err = e.cfg.Network.ListenPacket(e.cfg.Gossip); err != nil {
 		return fmt.Errorf("mesh: %w", err)

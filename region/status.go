@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -38,7 +39,7 @@ func (n *Node) status(ctx context.Context) (*regionv1.StatusResponse, error) {
 		Fleet: n.cfg.Fleet, Region: string(n.cfg.Region), Node: string(n.cfg.Node),
 		Boot: w.Boot, Bits: w.Bits,
 		Generation: &clusterv1.Generation{Number: n.cfg.Generation.Number, Bits: n.cfg.Generation.Bits},
-		Version:    n.cfg.Version, Locality: n.cfg.Locality,
+		Version:    n.cfg.Version, Protocol: uint32(release.Newest), Locality: n.cfg.Locality,
 		Fit: n.fitness.isFit(), UnfitBecause: n.fitness.unfitReason(),
 		Members:  n.memberList(ctx),
 		Machines: uint64(n.hub.Claims()), Withheld: uint64(stats.Withheld),
@@ -91,7 +92,7 @@ func (n *Node) memberList(ctx context.Context) []*regionv1.Member {
 		out = append(out, &regionv1.Member{
 			Node: string(p.Node), State: memberState(p.State, age), Connected: connected[p.Node],
 			Address: p.Address, Boot: p.Boot, Bits: p.Bits, Behind: behind[p.Node], Gateway: p.Gateway,
-			StateAgeMs: age.Milliseconds(),
+			StateAgeMs: age.Milliseconds(), Version: p.Version, Protocol: p.Protocol,
 		})
 	}
 	known, err := n.knownNodes(ctx)

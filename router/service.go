@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -65,7 +66,7 @@ func (s *service) Status(context.Context, *routerv1.StatusRequest) (*routerv1.St
 	alarms.Add(trouble.BadCertificate, s.cfg.Identity.Unusable())
 	alarms.Add(trouble.Switches, s.control.Alarms()...)
 	resp := &routerv1.StatusResponse{
-		Fleet: s.cfg.Fleet, Node: string(s.cfg.Node), Version: s.cfg.Version, Ready: s.notReady() == nil,
+		Fleet: s.cfg.Fleet, Node: string(s.cfg.Node), Version: s.cfg.Version, Protocol: uint32(release.Newest), Ready: s.notReady() == nil,
 		GlobalNode: s.directory.following(), DirectoryAgeMs: milliseconds(here), FromLastGood: here < 0 && ever >= 0,
 		Regions: s.regionInfos(), Watches: uint64(s.notifiers.count()),
 		CertificateEndsUnixMs: s.cfg.Identity.NotAfter().UnixMilli(), EdgeReports: s.edgeReports(),

@@ -60,6 +60,13 @@ type Peer struct {
 	Address  string // host:port of its UDP port
 	Gateway  string // host:port of its gRPC; empty if it is no gateway
 	State    State
+
+	// Protocol is the newest protocol that the peer named at its last connection, or zero if
+	// there was none. Send a frame or question of a later protocol only to peers that name it.
+	Protocol uint32
+	// Version is that of the peer's program, as of its last connection. Only Peers sets it, and
+	// only for peers of protocol 3 or later.
+	Version string
 }
 
 // State is a peer's state in the membership.

@@ -28,6 +28,7 @@ type Config struct {
 	Boot, Bits uint64           // incarnation of this node
 	Locality   string           // may be empty
 	Gateway    string           // host:port of this node's gRPC; empty if it is no gateway
+	Version    string           // of the program, for the status of peers; may be empty
 
 	Bind      string         // host:port of the UDP port; port 0 picks one
 	Advertise string         // host:port that peers dial; empty means Bind, which must then have an address

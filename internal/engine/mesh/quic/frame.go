@@ -26,7 +26,12 @@ const (
 const (
 	controlHello   byte = 1 // firebreak.cluster.v1.Hello
 	controlLeaving byte = 2 // one byte: mesh.Restarting or mesh.Draining
+	controlVersion byte = 3 // the version of the sender's program, as text
 )
+
+// controlSince has the protocol that added a type of control frame. A peer gets only the types
+// of the protocols that its hello names.
+var controlSince = map[byte]uint32{controlHello: 1, controlLeaving: 1, controlVersion: 3}
 
 const (
 	maxControl  = 4 << 10 // bytes of a control frame

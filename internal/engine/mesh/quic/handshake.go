@@ -30,6 +30,7 @@ const (
 type connector struct {
 	identity   *identity.Source
 	denied     func(record.Node) bool // Config.Denied
+	version    string                 // Config.Version
 	tuning     tuning
 	self       *localNode
 	quic       *quicgo.Transport
@@ -252,6 +253,7 @@ func (c *connector) establish(ctx context.Context, l *link, then func() error) e
 	}
 	c.metrics.connections.WithLabelValues(direction).Inc()
 	c.log.Debug("peer connected", "peer", l.node, "address", about.address.String(), "boot", about.incarnation.boot, "direction", direction)
+	l.sendControl(controlVersion, []byte(c.version[:min(len(c.version), maxVersion)]))
 	c.serve(l)
 	return nil
 }

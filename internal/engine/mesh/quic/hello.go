@@ -103,12 +103,13 @@ type nodeInfo struct {
 	incarnation       incarnation
 	locality, gateway string
 	address           netip.AddrPort
+	protocol          uint32 // the newest that it speaks; only a hello carries it, the membership does not
 }
 
 func (i nodeInfo) peer(s mesh.State) mesh.Peer {
 	return mesh.Peer{
 		Node: i.node, Boot: i.incarnation.boot, Bits: i.incarnation.bits,
-		Locality: i.locality, Address: i.address.String(), Gateway: i.gateway, State: s,
+		Locality: i.locality, Address: i.address.String(), Gateway: i.gateway, State: s, Protocol: i.protocol,
 	}
 }
 
@@ -124,7 +125,7 @@ func encodeHello(c cluster, i nodeInfo) []byte {
 		Fleet: c.fleet, Cluster: c.name,
 		Generation: &clusterv1.Generation{Number: c.generation.Number, Bits: c.generation.Bits},
 		Node:       string(i.node), Boot: i.incarnation.boot, Bits: i.incarnation.bits, Locality: i.locality,
-		ProtocolMin: protocolMin, ProtocolMax: protocolMax,
+		ProtocolMin: protocolMin, ProtocolMax: i.protocol,
 		Address: i.address.String(), Gateway: i.gateway,
 	})
 	if err != nil {
@@ -155,7 +156,7 @@ func decodeHello(c cluster, b []byte) (nodeInfo, bool, *RefusedError) {
 		refused.generation = g
 		return nodeInfo{}, false, refused
 	case !speaks(h.ProtocolMin, h.ProtocolMax):
-		return refuse(closeProtocol, "node %q speaks protocol %d to %d, not %d to %d: all nodes of a cluster must come to run one version", truncate(h.Node), h.ProtocolMin, h.ProtocolMax, protocolMin, protocolMax)
+		return refuse(closeProtocol, "node %q speaks protocol %d to %d, not %d to %d: upgrade a cluster by one release at a time", truncate(h.Node), h.ProtocolMin, h.ProtocolMax, protocolMin, protocolMax)
 	}
 	i, err := decodeInfo(&h)
 	if err != nil {
@@ -168,7 +169,7 @@ func decodeHello(c cluster, b []byte) (nodeInfo, bool, *RefusedError) {
 func decodeInfo(h *clusterv1.Hello) (nodeInfo, error) {
 	i := nodeInfo{
 		node: record.Node(h.Node), incarnation: incarnation{h.Boot, h.Bits},
-		locality: h.Locality, gateway: h.Gateway,
+		locality: h.Locality, gateway: h.Gateway, protocol: h.ProtocolMax,
 	}
 	var errs []error
 	errs = append(errs, fleet.Worker(h.Node).Check())

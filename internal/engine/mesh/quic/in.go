@@ -231,6 +231,8 @@ func (r *receiver) readControl(l *link) {
 				}
 				r.peers.recordLeave(l.node, l.info.Load().incarnation, s)
 			}
+		case controlVersion:
+			r.peers.recordVersion(l, readVersion(body))
 		default:
 			r.metrics.unknown.WithLabelValues("control").Inc()
 		}

@@ -18,6 +18,7 @@ import (
 // peer is the state of one other node. Guarded by peerTable.mu.
 type peer struct {
 	info             nodeInfo // the newest data about the node, from its hello or from the membership
+	version          string   // of its program, as it said on its last link; empty if it did not
 	memberAlive      bool     // membership says that it is alive
 	link             *link    // nil if there is none
 	doubted          *link    // the link at the time when membership called the peer dead; nil once the peer answers
@@ -154,7 +155,9 @@ func (t *peerTable) all() []mesh.Peer {
 	defer t.mu.Unlock()
 	out := make([]mesh.Peer, 0, len(t.peers))
 	for _, p := range t.peers {
-		out = append(out, p.info.peer(p.state()))
+		peer := p.info.peer(p.state())
+		peer.Version = p.version
+		out = append(out, peer)
 	}
 	slices.SortFunc(out, func(a, b mesh.Peer) int { return strings.Compare(string(a.Node), string(b.Node)) })
 	return out
@@ -176,7 +179,7 @@ func (t *peerTable) install(l *link) (*link, error) {
 		l.since.Sub(old.since) < simultaneous && t.preferred(old) && !t.preferred(l) {
 		return nil, &RefusedError{Code: closeExtra, Reason: "another connection of this pair stays"}
 	}
-	p.link, p.info = l, about
+	p.link, p.info, p.version = l, about, ""
 	t.markChanged(l.node)
 	return old, nil
 }
@@ -216,6 +219,15 @@ func (t *peerTable) updateInfo(l *link, about nodeInfo) {
 	}
 }
 
+// recordVersion stores the version of a peer's program.
+func (t *peerTable) recordVersion(l *link, version string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p := t.peers[l.node]; p != nil && p.link == l {
+		p.version = version
+	}
+}
+
 // recordLeave stores that an incarnation of a node announced that it leaves.
 func (t *peerTable) recordLeave(node record.Node, w incarnation, s mesh.State) {
 	t.mu.Lock()
@@ -251,6 +263,7 @@ func (t *peerTable) memberAlive(s mesh.State, about nodeInfo) (dead *link) {
 		if about.address != p.info.address || about.incarnation != p.info.incarnation {
 			p.dial = dialState{}
 		}
+		about.protocol = p.info.protocol
 		p.info = about
 	}
 	if s != mesh.Alive && about.incarnation == p.info.incarnation {

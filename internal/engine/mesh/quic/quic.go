@@ -110,7 +110,7 @@ func newMesh(cfg Config, t tuning, socket net.PacketConn, advertised netip.AddrP
 	saved := loadPeers(cfg.PeersFile, m.log, problems)
 	m.self = newLocalNode(cluster{cfg.Fleet, cfg.Cluster, cfg.Generation}, nodeInfo{
 		node: cfg.Node, incarnation: incarnation{cfg.Boot, cfg.Bits},
-		locality: cfg.Locality, gateway: cfg.Gateway, address: advertised,
+		locality: cfg.Locality, gateway: cfg.Gateway, address: advertised, protocol: protocolMax,
 	})
 	m.peers = newPeerTable(cfg.Node, t)
 	m.mismatches = &mismatches{versions: make(map[record.Node]time.Time)}
@@ -135,7 +135,7 @@ func newMesh(cfg Config, t tuning, socket net.PacketConn, advertised netip.AddrP
 		StatelessResetKey:   saved.resetKey(),
 	}}
 	m.connector = &connector{
-		identity: cfg.Identity, denied: cfg.Denied, tuning: t, self: m.self, quic: m.port.quic,
+		identity: cfg.Identity, denied: cfg.Denied, version: cfg.Version, tuning: t, self: m.self, quic: m.port.quic,
 		peers: m.peers, sender: m.sender, receiver: m.receiver,
 		refusals: m.refusals, mismatches: m.mismatches, log: m.log, metrics: m.metrics, wg: &m.wg,
 	}

@@ -198,7 +198,7 @@ func TestHellosThatDoNotAgreeAreRefusedByCode(t *testing.T) {
 		{"generation", hello(func(h *clusterv1.Hello) { h.Generation.Number = 2 }), closeGeneration, "2-0000000000000007"},
 		{"no generation", hello(func(h *clusterv1.Hello) { h.Generation = nil }), closeGeneration, "0-0000000000000000"},
 		{"protocol", hello(func(h *clusterv1.Hello) { h.ProtocolMin, h.ProtocolMax = 1, 1 }), closeProtocol, "protocol 1 to 1"},
-		{"later protocol", hello(func(h *clusterv1.Hello) { h.ProtocolMin, h.ProtocolMax = protocolMax+1, protocolMax+1 }), closeProtocol, "protocol 3 to 3"},
+		{"later protocol", hello(func(h *clusterv1.Hello) { h.ProtocolMin, h.ProtocolMax = protocolMax+1, protocolMax+1 }), closeProtocol, "protocol 4 to 4"},
 		{"name", hello(func(h *clusterv1.Hello) { h.Node = "w2" }), closeName, "w2"},
 		{"boot", hello(func(h *clusterv1.Hello) { h.Boot = 0 }), closeMalformed, "boot is zero"},
 		{"address", hello(func(h *clusterv1.Hello) { h.Address = "host:1" }), closeMalformed, "no IP literal"},
@@ -415,7 +415,7 @@ func TestUnknownThingsAreSkippedAndCounted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	hello := encodeHello(m.self.cluster, nodeInfo{node: "w1", incarnation: incarnation{5, 5}, address: m.self.info.Load().address})
+	hello := encodeHello(m.self.cluster, nodeInfo{node: "w1", incarnation: incarnation{5, 5}, address: m.self.info.Load().address, protocol: protocolMax})
 	hello = append(hello, 0xfa, 0x01, 0x01, 'x') // field 31, of a later version
 	first := append([]byte{kindControl}, appendFrame(nil, append([]byte{controlHello}, hello...))...)
 	say(append(first, appendFrame(nil, []byte{77, 1, 2, 3})...)) // and a control frame of a later version

@@ -9,19 +9,33 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 )
 
-// Versions of the protocol that this program supports, including the replication frames.
-// Two nodes can connect if both support a common version. For a change that the previous
-// version would misread, raise both numbers. For a version that is supported in addition,
-// raise only the second.
+// The range of protocols in this node's hello. Two nodes connect if their ranges overlap.
 const (
-	protocolMin = 2
-	protocolMax = 2
+	protocolMin = uint32(release.Oldest)
+	protocolMax = uint32(release.Newest)
 )
 
 // speaks reports whether this program supports one of the versions low to high.
 func speaks(low, high uint32) bool { return low <= protocolMax && high >= protocolMin }
+
+// understands reports whether a peer with this newest protocol knows a type of control frame.
+func understands(newest uint32, control byte) bool { return newest >= controlSince[control] }
+
+// maxVersion limits the version of a program, in bytes.
+const maxVersion = 64
+
+// readVersion returns the body of a controlVersion frame as text that is safe to print.
+func readVersion(body []byte) string {
+	return strings.Map(func(r rune) rune {
+		if r < ' ' || r > '~' {
+			return '?'
+		}
+		return r
+	}, string(body[:min(len(body), maxVersion)]))
+}
 
 // otherVersionMemory is how long a node counts as having another version after it last
 // connected. In a large region it can take minutes until two nodes try each other again.
@@ -89,6 +103,6 @@ func versionAlarm(nodes []record.Node) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("another version of the program runs on %s, and does not talk to this one: each half of the cluster shows the rows of the other as they last were, "+
+	return []string{fmt.Sprintf("another version of the program runs on %s, and is too far from this one to talk to it: each half of the cluster shows the rows of the other as they last were, "+
 		"until all run one version: install it on the others, and restart them one after the other (docs/guides/upgrade.md)", strings.Join(names, ", "))}
 }

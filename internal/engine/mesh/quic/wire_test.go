@@ -18,7 +18,7 @@ var (
 	goldenCluster = cluster{"acme", "region/iad", Generation{1, 0xdeadbeef}}
 	goldenInfo    = nodeInfo{
 		node: "w1", incarnation: incarnation{1790000000, 7}, locality: "us-east", gateway: "10.0.0.1:7943",
-		address: netip.MustParseAddrPort("10.0.0.1:7946"),
+		address: netip.MustParseAddrPort("10.0.0.1:7946"), protocol: 2,
 	}
 )
 
@@ -51,6 +51,7 @@ func TestHelloSurvivesTheWire(t *testing.T) {
 		t.Errorf("got %+v, unknown fields %v, %v; want %+v", got, odd, refused, goldenInfo)
 	}
 	s, about, err := decodeMeta("w1", encodeMeta(mesh.Draining, goldenInfo))
+	about.protocol = goldenInfo.protocol // only a hello carries it
 	if err != nil || s != mesh.Draining || about != goldenInfo {
 		t.Errorf("metadata gave %v %+v, %v", s, about, err)
 	}

@@ -1894,6 +1894,7 @@ type StatusResponse struct {
 	CertificateEndsUnixMs int64                  `protobuf:"varint,11,opt,name=certificate_ends_unix_ms,json=certificateEndsUnixMs,proto3" json:"certificate_ends_unix_ms,omitempty"`
 	Checkpoints           *v1.Checkpoints        `protobuf:"bytes,12,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                 // of the list of regions; absent if there are none
 	AlarmKinds            []string               `protobuf:"bytes,13,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"` // of each alarm, in their order; empty from older nodes
+	Protocol              uint32                 `protobuf:"varint,14,opt,name=protocol,proto3" json:"protocol,omitempty"`                      // the newest that it speaks; zero means 2
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -2019,13 +2020,22 @@ func (x *StatusResponse) GetAlarmKinds() []string {
 	return nil
 }
 
+func (x *StatusResponse) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
+}
+
 type Member struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	Connected     bool                   `protobuf:"varint,3,opt,name=connected,proto3" json:"connected,omitempty"`
 	Address       string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
-	Grpc          string                 `protobuf:"bytes,5,opt,name=grpc,proto3" json:"grpc,omitempty"` // host:port that clients dial; empty if it did not tell
+	Grpc          string                 `protobuf:"bytes,5,opt,name=grpc,proto3" json:"grpc,omitempty"`          // host:port that clients dial; empty if it did not tell
+	Version       string                 `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`    // of its program, at its last connection; empty if unknown
+	Protocol      uint32                 `protobuf:"varint,7,opt,name=protocol,proto3" json:"protocol,omitempty"` // the newest that it spoke then; zero if unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2093,6 +2103,20 @@ func (x *Member) GetGrpc() string {
 		return x.Grpc
 	}
 	return ""
+}
+
+func (x *Member) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *Member) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
 }
 
 type LaneStatus struct {
@@ -2810,7 +2834,7 @@ const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"\x04held\x18\a \x03(\tR\x04held\x121\n" +
 	"\x15drained_until_unix_ms\x18\b \x01(\x03R\x12drainedUntilUnixMs\x123\n" +
 	"\x16released_until_unix_ms\x18\t \x01(\x03R\x13releasedUntilUnixMs\"\x0f\n" +
-	"\rStatusRequest\"\xeb\x03\n" +
+	"\rStatusRequest\"\x87\x04\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05fleet\x18\x01 \x01(\tR\x05fleet\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +
@@ -2826,13 +2850,16 @@ const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"\x18certificate_ends_unix_ms\x18\v \x01(\x03R\x15certificateEndsUnixMs\x12C\n" +
 	"\vcheckpoints\x18\f \x01(\v2!.firebreak.cluster.v1.CheckpointsR\vcheckpoints\x12\x1f\n" +
 	"\valarm_kinds\x18\r \x03(\tR\n" +
-	"alarmKinds\"~\n" +
+	"alarmKinds\x12\x1a\n" +
+	"\bprotocol\x18\x0e \x01(\rR\bprotocol\"\xb4\x01\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1c\n" +
 	"\tconnected\x18\x03 \x01(\bR\tconnected\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x12\n" +
-	"\x04grpc\x18\x05 \x01(\tR\x04grpc\"|\n" +
+	"\x04grpc\x18\x05 \x01(\tR\x04grpc\x12\x18\n" +
+	"\aversion\x18\x06 \x01(\tR\aversion\x12\x1a\n" +
+	"\bprotocol\x18\a \x01(\rR\bprotocol\"|\n" +
 	"\n" +
 	"LaneStatus\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +

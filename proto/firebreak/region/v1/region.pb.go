@@ -4957,6 +4957,7 @@ type StatusResponse struct {
 	Draining              []string               `protobuf:"bytes,34,rep,name=draining,proto3" json:"draining,omitempty"`                                 // workers of its region whose machines are listed last
 	AlarmKinds            []string               `protobuf:"bytes,35,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"`           // of each alarm, in their order; empty from older nodes
 	OwnMachines           *uint64                `protobuf:"varint,36,opt,name=own_machines,json=ownMachines,proto3,oneof" json:"own_machines,omitempty"` // of its own worker: what would go with this host; absent from older nodes
+	Protocol              uint32                 `protobuf:"varint,37,opt,name=protocol,proto3" json:"protocol,omitempty"`                                // the newest that it speaks; zero means 2
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -5243,6 +5244,13 @@ func (x *StatusResponse) GetOwnMachines() uint64 {
 	return 0
 }
 
+func (x *StatusResponse) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
+}
+
 type Member struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -5254,6 +5262,8 @@ type Member struct {
 	Behind        uint64                 `protobuf:"varint,7,opt,name=behind,proto3" json:"behind,omitempty"` // versions it has and this node lacks
 	Gateway       string                 `protobuf:"bytes,8,opt,name=gateway,proto3" json:"gateway,omitempty"`
 	StateAgeMs    int64                  `protobuf:"varint,9,opt,name=state_age_ms,json=stateAgeMs,proto3" json:"state_age_ms,omitempty"` // how long this node has seen the state; zero if unknown
+	Version       string                 `protobuf:"bytes,10,opt,name=version,proto3" json:"version,omitempty"`                           // of its program, at its last connection; empty if unknown
+	Protocol      uint32                 `protobuf:"varint,11,opt,name=protocol,proto3" json:"protocol,omitempty"`                        // the newest that it spoke then; zero if unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5347,6 +5357,20 @@ func (x *Member) GetGateway() string {
 func (x *Member) GetStateAgeMs() int64 {
 	if x != nil {
 		return x.StateAgeMs
+	}
+	return 0
+}
+
+func (x *Member) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *Member) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
 	}
 	return 0
 }
@@ -6309,7 +6333,8 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x0eReseedResponse\"9\n" +
 	"\rStatusRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
-	"\x05nodes\x18\x02 \x01(\bR\x05nodes\"\xed\t\n" +
+	"\x05nodes\x18\x02 \x01(\bR\x05nodes\"\x89\n" +
+	"\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05fleet\x18\x01 \x01(\tR\x05fleet\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x12\n" +
@@ -6350,8 +6375,9 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\bdraining\x18\" \x03(\tR\bdraining\x12\x1f\n" +
 	"\valarm_kinds\x18# \x03(\tR\n" +
 	"alarmKinds\x12&\n" +
-	"\fown_machines\x18$ \x01(\x04H\x00R\vownMachines\x88\x01\x01B\x0f\n" +
-	"\r_own_machines\"\xe6\x01\n" +
+	"\fown_machines\x18$ \x01(\x04H\x00R\vownMachines\x88\x01\x01\x12\x1a\n" +
+	"\bprotocol\x18% \x01(\rR\bprotocolB\x0f\n" +
+	"\r_own_machines\"\x9c\x02\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1c\n" +
@@ -6362,7 +6388,10 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x06behind\x18\a \x01(\x04R\x06behind\x12\x18\n" +
 	"\agateway\x18\b \x01(\tR\agateway\x12 \n" +
 	"\fstate_age_ms\x18\t \x01(\x03R\n" +
-	"stateAgeMs\"\xba\x01\n" +
+	"stateAgeMs\x12\x18\n" +
+	"\aversion\x18\n" +
+	" \x01(\tR\aversion\x12\x1a\n" +
+	"\bprotocol\x18\v \x01(\rR\bprotocol\"\xba\x01\n" +
 	"\x11WatchQueryRequest\x12\x10\n" +
 	"\x03sql\x18\x01 \x01(\tR\x03sql\x12/\n" +
 	"\x04args\x18\x02 \x03(\v2\x1b.firebreak.cluster.v1.ValueR\x04args\x12\x0e\n" +

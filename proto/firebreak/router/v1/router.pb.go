@@ -2129,6 +2129,7 @@ type StatusResponse struct {
 	CertificateEndsUnixMs int64                  `protobuf:"varint,12,opt,name=certificate_ends_unix_ms,json=certificateEndsUnixMs,proto3" json:"certificate_ends_unix_ms,omitempty"`
 	AlarmKinds            []string               `protobuf:"bytes,13,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"`    // of each alarm, in their order; empty from older routers
 	EdgeReports           []*EdgeReport          `protobuf:"bytes,14,rep,name=edge_reports,json=edgeReports,proto3" json:"edge_reports,omitempty"` // of the clients that watch here and send one; those with alarms first
+	Protocol              uint32                 `protobuf:"varint,15,opt,name=protocol,proto3" json:"protocol,omitempty"`                         // the newest that it speaks; zero means 2
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -2259,6 +2260,13 @@ func (x *StatusResponse) GetEdgeReports() []*EdgeReport {
 		return x.EdgeReports
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
 }
 
 type FleetRequest struct {
@@ -3216,7 +3224,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06p50_us\x18\x02 \x01(\x03R\x05p50Us\x12\x15\n" +
 	"\x06p99_us\x18\x03 \x01(\x03R\x05p99Us\x12\x18\n" +
 	"\asamples\x18\x04 \x01(\rR\asamples\"\x0f\n" +
-	"\rStatusRequest\"\xfc\x03\n" +
+	"\rStatusRequest\"\x98\x04\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05fleet\x18\x01 \x01(\tR\x05fleet\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
@@ -3234,7 +3242,8 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x18certificate_ends_unix_ms\x18\f \x01(\x03R\x15certificateEndsUnixMs\x12\x1f\n" +
 	"\valarm_kinds\x18\r \x03(\tR\n" +
 	"alarmKinds\x12B\n" +
-	"\fedge_reports\x18\x0e \x03(\v2\x1f.firebreak.router.v1.EdgeReportR\vedgeReports\"\x0e\n" +
+	"\fedge_reports\x18\x0e \x03(\v2\x1f.firebreak.router.v1.EdgeReportR\vedgeReports\x12\x1a\n" +
+	"\bprotocol\x18\x0f \x01(\rR\bprotocol\"\x0e\n" +
 	"\fFleetRequest\"\xa1\x01\n" +
 	"\rFleetResponse\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12:\n" +
