@@ -6,8 +6,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
+
+// confirmSince is the protocol that added the option confirm. An older node ignores the option,
+// and reads the request as a list without machines.
+const confirmSince release.Protocol = 3
 
 // confirmAnswer is the answer of machine confirm.
 type confirmAnswer struct {
@@ -31,6 +36,9 @@ withdraw ID.`,
 				s, err := n.Status(ctx, &regionpb.StatusRequest{})
 				if err != nil {
 					return err
+				}
+				if release.Of(s.GetProtocol()) < confirmSince {
+					return fmt.Errorf("node %s runs version %s, which cannot confirm machines: upgrade it, or send its list with firebreak machine reconcile", s.GetNode(), s.GetVersion())
 				}
 				machines, err := list(ctx, n, &regionpb.ListMachinesRequest{Worker: s.GetNode()})
 				if err != nil {

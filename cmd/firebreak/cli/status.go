@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	fleetcoverage "github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -39,6 +40,8 @@ type nodeStatus struct {
 	state   string   // state according to the router; empty if the process was asked directly
 	asked   string   // address for --node
 	denied  bool     // the process runs but refuses this caller
+
+	Protocol release.Protocol `json:"protocol,omitempty"` // the newest that it speaks
 
 	CertificateEnds int64 `json:"certificate_ends_unix_ms,omitempty"`
 
@@ -104,6 +107,9 @@ type memberStatus struct {
 	Behind    uint64 `json:"behind"`            // changesets that the member had and this node lacked
 	Gateway   string `json:"gateway,omitempty"` // host:port of its gRPC server if it is a gateway
 	StateAge  int64  `json:"state_age_ms,omitempty"`
+
+	Version  string           `json:"version,omitempty"`
+	Protocol release.Protocol `json:"protocol,omitempty"`
 }
 
 type laneStatus struct {
@@ -131,7 +137,8 @@ func (e *env) statusCommand() *cobra.Command {
 		Short: "Show what needs attention, and the state of every process",
 		Long: `Show what needs attention, and the state of every process of the fleet as a router
 knows it (--router, or the dev federation), or what one node knows (--node,
---socket).
+--socket). During an upgrade it also shows which processes run which version, and
+what waits for the older ones.
 
 Exit code 0: all processes answered and are ready, and no region or member is
 missing. 4: something is missing or not ready. 5: no process answered.`,
@@ -334,6 +341,7 @@ func (s *nodeStatus) ask(ctx context.Context, conn *grpc.ClientConn) error {
 	}
 	r, err := regionpb.NewRegionServiceClient(conn).Status(ctx, &regionpb.StatusRequest{})
 	if err == nil {
+		askVersionsOfMembers(ctx, conn, r)
 		s.fillRegion(r)
 	}
 	return err
@@ -342,6 +350,7 @@ func (s *nodeStatus) ask(ctx context.Context, conn *grpc.ClientConn) error {
 func (s *nodeStatus) fillRegion(r *regionpb.StatusResponse) {
 	s.Region, s.Name = r.GetRegion(), r.GetNode()
 	s.Ready, s.Because, s.Version = r.GetFit(), r.GetUnfitBecause(), r.GetVersion()
+	s.Protocol = release.Of(r.GetProtocol())
 	s.Boot, s.Bits = r.GetBoot(), fmt.Sprintf("%016x", r.GetBits())
 	s.Generation = generationText(r.GetGeneration())
 	s.Root, s.Machines, s.Rows, s.Gaps, s.Withheld = r.GetRoot(), r.GetMachines(), r.GetRows(), r.GetGaps(), r.GetWithheld()
@@ -351,17 +360,21 @@ func (s *nodeStatus) fillRegion(r *regionpb.StatusResponse) {
 	s.Checkpoints, s.Draining = copiesOf(r.GetCheckpoints()), r.GetDraining()
 	s.Alarms, s.kinds, s.CertificateEnds = append(s.Alarms, r.GetAlarms()...), r.GetAlarmKinds(), r.GetCertificateEndsUnixMs()
 	for _, m := range r.GetMembers() {
-		s.Members = append(s.Members, memberStatus{m.GetNode(), m.GetState(), m.GetConnected(), m.GetAddress(), m.GetBehind(), m.GetGateway(), m.GetStateAgeMs()})
+		s.Members = append(s.Members, memberStatus{
+			m.GetNode(), m.GetState(), m.GetConnected(), m.GetAddress(), m.GetBehind(), m.GetGateway(), m.GetStateAgeMs(),
+			m.GetVersion(), release.Protocol(m.GetProtocol()),
+		})
 	}
 }
 
 func (s *nodeStatus) fillGlobal(r *globalpb.StatusResponse) {
 	s.Name, s.Checkpoints = r.GetNode(), copiesOf(r.GetCheckpoints())
 	s.Ready, s.Because, s.Version = r.GetServing(), r.GetNotServingBecause(), r.GetVersion()
+	s.Protocol = release.Of(r.GetProtocol())
 	s.Boot, s.Bits = r.GetBoot(), fmt.Sprintf("%016x", r.GetBits())
 	s.Alarms, s.kinds, s.CertificateEnds = append(s.Alarms, r.GetAlarms()...), r.GetAlarmKinds(), r.GetCertificateEndsUnixMs()
 	for _, m := range r.GetMembers() {
-		s.Members = append(s.Members, memberStatus{m.GetNode(), m.GetState(), m.GetConnected(), m.GetAddress(), 0, "", 0})
+		s.Members = append(s.Members, memberStatus{m.GetNode(), m.GetState(), m.GetConnected(), m.GetAddress(), 0, "", 0, m.GetVersion(), release.Protocol(m.GetProtocol())})
 	}
 	for _, l := range r.GetLanes() {
 		s.Lanes = append(s.Lanes, laneStatus{l.GetRegion(), l.GetRoot(), l.GetRows(), l.GetGaps(), l.GetWithheld()})
@@ -372,7 +385,7 @@ func (s *nodeStatus) fillGlobal(r *globalpb.StatusResponse) {
 }
 
 func (s *nodeStatus) fillRouter(r *routerpb.StatusResponse) {
-	s.Name, s.Ready, s.Version = r.GetNode(), r.GetReady(), r.GetVersion()
+	s.Name, s.Ready, s.Version, s.Protocol = r.GetNode(), r.GetReady(), r.GetVersion(), release.Of(r.GetProtocol())
 	s.GlobalNode, s.DirectoryAgeMS, s.FromLastGood = r.GetGlobalNode(), r.GetDirectoryAgeMs(), r.GetFromLastGood()
 	s.Edges, s.Watches = r.GetEdges(), r.GetWatches()
 	s.Alarms, s.kinds, s.CertificateEnds = append(s.Alarms, r.GetAlarms()...), r.GetAlarmKinds(), r.GetCertificateEndsUnixMs()

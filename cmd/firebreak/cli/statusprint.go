@@ -8,16 +8,21 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 )
 
 func (e *env) printStatus(all []nodeStatus, found []trouble.Trouble) error {
+	run := programs(all)
+	versions, waits := release.Versions(run), release.Waits(run)
 	switch e.format {
 	case formatJSON:
 		return e.json(struct {
 			Nodes     []nodeStatus      `json:"nodes"`
 			Attention []trouble.Trouble `json:"attention"`
-		}{all, append([]trouble.Trouble{}, found...)})
+			Versions  []release.Version `json:"versions"`
+			Waiting   []release.Wait    `json:"waiting"`
+		}{all, append([]trouble.Trouble{}, found...), versions, waits})
 	case formatNDJSON:
 		for _, s := range all {
 			if err := e.json(s); err != nil {
@@ -43,7 +48,10 @@ func (e *env) printStatus(all []nodeStatus, found []trouble.Trouble) error {
 	if err := e.table([]string{"ROLE", "REGION", "NAME", "ADDRESS", "STATE", "MACHINES", "ROWS", "BEHIND", "WITHHELD", "ROOT"}, rows); err != nil {
 		return err
 	}
-	return e.printCopies(all)
+	if err := e.printCopies(all); err != nil {
+		return err
+	}
+	return e.printVersions(versions, waits)
 }
 
 // markDraining marks the rows of workers that are being drained. It adds rows
