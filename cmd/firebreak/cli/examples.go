@@ -26,6 +26,7 @@ var examples = map[string]string{
   firebreak context use dev`,
 	"firebreak debug":       `  firebreak debug --node iad/iad-1 -o report.tar.gz`,
 	"firebreak dev compare": `  firebreak dev compare --fault storm`,
+	"firebreak dev upgrade": `  firebreak dev upgrade --from /usr/bin/firebreak`,
 	"firebreak dev ctl":     `  firebreak dev ctl status`,
 	"firebreak events": `  firebreak events --since 10m
   firebreak events --follow --region iad`,

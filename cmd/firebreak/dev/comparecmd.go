@@ -130,7 +130,7 @@ var errInterrupted = errors.New("interrupted")
 
 // measure runs one federation, and returns what the fault did to it.
 func (c *comparison) measure(ctx context.Context, o options, what lab.Command, say *progress) (side, error) {
-	s := &session{options: o, version: c.version, out: io.Discard, say: say}
+	s := &session{options: o, version: c.version, out: io.Discard, say: say, throwAway: true}
 	s.steps = lab.Script{{At: c.exitAfter / 4, Command: what, Line: 1}}
 	if err := s.run(ctx); err != nil {
 		return side{}, err

@@ -54,7 +54,7 @@ The other commands find it by --dev DIR, else $FIREBREAK_DEV, else the default.`
 		},
 	}
 	f.register(cmd.Flags())
-	cmd.AddCommand(ctlCommand(), compareCommand(version))
+	cmd.AddCommand(ctlCommand(), compareCommand(version), upgradeCommand(version))
 	return cmd
 }
 
@@ -117,17 +117,23 @@ func (s *session) run(ctx context.Context) (err error) {
 	if err != nil {
 		return exit.With(exit.Usage, err)
 	}
+	progress := s.say.say
+	if s.drive != nil {
+		progress = nil // each daemon would report each restart of its node
+	}
 	s.federation, err = real.Open(real.Config{
 		Links: links,
-		Dir:   dir, Spec: s.spec, Former: former, Processes: s.processes, Binary: s.binary,
-		Enforce: s.enforce, NoCanary: s.noCanary, BrakeAge: s.ageOfBrake(), Schema: s.schema, Copies: s.checkpoints, CopyChild: checkpointcmd.ChildCommand(), Restore: checkpointcmd.Restore, Version: s.version, Progress: s.say.say, Guest: s.guest,
+		Dir:   dir, Spec: s.spec, Former: former, Processes: s.processes, Binary: s.binary, Portable: s.drive != nil,
+		Enforce: s.enforce, NoCanary: s.noCanary, BrakeAge: s.ageOfBrake(), Schema: s.schema, Copies: s.checkpoints, CopyChild: checkpointcmd.ChildCommand(), Restore: checkpointcmd.Restore, Version: s.version, Progress: progress, Guest: s.guest,
 	})
 	if err != nil {
 		return err
 	}
 	defer func() {
 		err = errors.Join(err, s.federation.Close())
-		s.say.say("stopped; the files stay in " + dir.Path)
+		if !s.throwAway {
+			s.say.say("stopped; the files stay in " + dir.Path)
+		}
 	}()
 	if err := s.listenToOthers(); err != nil {
 		return err

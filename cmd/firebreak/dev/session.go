@@ -36,6 +36,11 @@ type session struct {
 	out     io.Writer // data
 	say     *progress
 
+	// Only subcommands and tests set these.
+	throwAway bool                                  // the caller removes the directory, so nobody is told how to use it
+	binary    string                                // program of the processes; empty for this one
+	drive     func(context.Context, *session) error // runs beside the traffic, which ends with it; nil for none
+
 	// Only tests set these.
 	beforeCheck func(*lab.Truth)                // called before the check; nil for no call
 	checkWithin time.Duration                   // how long checks may fail; zero for the default
@@ -43,7 +48,6 @@ type session struct {
 	aliveWithin time.Duration                   // how long routers wait for an edge's answer; zero for the default
 	brakeAge    time.Duration                   // see ageOfBrake; zero for the default
 	edgeCatalog func(edge.Catalog) edge.Catalog // changes what an edge sees of its catalog; nil for no change
-	binary      string                          // program of the processes; empty for this one
 
 	// Made by run.
 	events     []trace.Event // of the trace
@@ -154,7 +158,9 @@ func (s *session) live(ctx context.Context) error {
 		}
 		defer s.proxyHost.Close()
 	}
-	s.sayReady()
+	if !s.throwAway {
+		s.sayReady()
+	}
 	if err := s.feed(ctx); err != nil {
 		return err
 	}
@@ -255,6 +261,12 @@ func (s *session) feed(ctx context.Context) error {
 	}
 	if s.upgrades > 0 {
 		g.Go(func() error { return s.upgradeNodes(ctx) })
+	}
+	if s.drive != nil {
+		g.Go(func() error {
+			defer end()
+			return s.drive(ctx, s)
+		})
 	}
 	if s.proxyHost != nil {
 		g.Go(func() error { s.sayProxy(ctx, s.exampleApp()); return nil })

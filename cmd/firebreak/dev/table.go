@@ -3,7 +3,8 @@ package dev
 import (
 	"fmt"
 	"io"
-	"text/tabwriter"
+
+	"github.com/firebreak-dev/firebreak/internal/lab"
 )
 
 // side is what a fault did to one federation.
@@ -47,16 +48,15 @@ type row struct {
 
 // write prints the table in the form of Markdown.
 func (t table) write(w io.Writer) error {
-	head, rows := fmt.Sprintf("%s, %d regions × %d workers\t| two levels\t| one flat cluster", t.Fault, t.Regions, t.Workers), t.nodeRows()
+	head, rows := []string{fmt.Sprintf("%s, %d regions × %d workers", t.Fault, t.Regions, t.Workers), "two levels", "one flat cluster"}, t.nodeRows()
 	if t.ofEdges {
-		head, rows = fmt.Sprintf("%s, %d edges\t| two levels, canaries\t| one flat cluster, no canaries", t.Fault, t.TwoLevels.Edges), edgeRows()
+		head, rows = []string{fmt.Sprintf("%s, %d edges", t.Fault, t.TwoLevels.Edges), "two levels, canaries", "one flat cluster, no canaries"}, edgeRows()
 	}
-	tw := tabwriter.NewWriter(w, 0, 0, 1, ' ', 0)
-	fmt.Fprintf(tw, "| %s\t|\n|---\t|---\t|---\t|\n", head)
+	cells := [][]string{head}
 	for _, row := range rows {
-		fmt.Fprintf(tw, "| %s\t| %s\t| %s\t|\n", row.what, row.cell(t.TwoLevels), row.cell(t.Flat))
+		cells = append(cells, []string{row.what, row.cell(t.TwoLevels), row.cell(t.Flat)})
 	}
-	return tw.Flush()
+	return lab.WriteTable(w, cells)
 }
 
 // nodeRows are the rows for a fault of region nodes.

@@ -92,12 +92,14 @@ func (f *Fleet) launchChild(ctx context.Context, r *run) error {
 		return err
 	}
 	defer theirs.Close()
-	cmd := exec.CommandContext(ctx, f.cfg.Binary, "run", "--role", string(r.node.Role), "-c", file)
-	if r.node.Role == lab.Region {
-		cmd.Args = append(cmd.Args, "--bug-file", f.paths.bug())
+	cmd := exec.CommandContext(ctx, f.program(r.node), "run", "--role", string(r.node.Role), "-c", file)
+	if !f.cfg.Portable {
+		if r.node.Role == lab.Region {
+			cmd.Args = append(cmd.Args, "--bug-file", f.paths.bug())
+		}
+		const firstExtra = 3 // after stdin, stdout and stderr
+		cmd.Args, cmd.ExtraFiles = append(cmd.Args, "--links-fd", strconv.Itoa(firstExtra)), []*os.File{theirs}
 	}
-	const firstExtra = 3 // after stdin, stdout and stderr
-	cmd.Args, cmd.ExtraFiles = append(cmd.Args, "--links-fd", strconv.Itoa(firstExtra)), []*os.File{theirs}
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Setpgid:   true, // Ctrl-C in the terminal reaches only this process, which stops its children
@@ -147,6 +149,9 @@ func socketPair() (ours net.Conn, theirs *os.File, err error) {
 // writeConfig writes the configuration file of a child process.
 func (f *Fleet) writeConfig(n lab.Node) (string, error) {
 	text, err := toml.Marshal(f.config(n))
+	if err == nil && f.cfg.Portable {
+		text, err = withoutNewKeys(text)
+	}
 	file := filepath.Join(f.paths.node(n), "config.toml")
 	if err == nil {
 		_, err = config.Parse(config.Role(n.Role), file, text)

@@ -20,10 +20,11 @@ import (
 
 // member is a node of the plan, with its latest run.
 type member struct {
-	node   lab.Node
-	turn   chan struct{}       // held by the caller that starts it
-	run    atomic.Pointer[run] // nil before the first start
-	starts atomic.Int32
+	node    lab.Node
+	turn    chan struct{}       // held by the caller that starts it
+	run     atomic.Pointer[run] // nil before the first start
+	starts  atomic.Int32
+	program atomic.Pointer[string] // see Install; nil means Config.Binary
 }
 
 // run is one start of a node. Its functions may be called more than once.

@@ -1,0 +1,57 @@
+package real
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"reflect"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/firebreak-dev/firebreak/internal/lab"
+)
+
+// Install makes child processes run another program from their next start on.
+func (f *Fleet) Install(program string, nodes ...lab.Node) {
+	for _, n := range nodes {
+		f.members[n.String()].program.Store(&program)
+	}
+}
+
+func (f *Fleet) program(n lab.Node) string {
+	if p := f.members[n.String()].program.Load(); p != nil {
+		return *p
+	}
+	return f.cfg.Binary
+}
+
+// Wipe removes the database of a region node that does not run, as if it had a new disk.
+func (f *Fleet) Wipe(n lab.Node) error {
+	files, err := filepath.Glob(f.DB(n) + "*")
+	for _, file := range files {
+		err = errors.Join(err, os.RemoveAll(file))
+	}
+	return err
+}
+
+// withoutNewKeys removes the keys from a configuration file that the previous release would
+// refuse: the list of routers, and all that have their zero value.
+func withoutNewKeys(text []byte) ([]byte, error) {
+	var keys map[string]any
+	if err := toml.Unmarshal(text, &keys); err != nil {
+		return nil, err
+	}
+	delete(keys, "routers")
+	dropZeros(keys)
+	return toml.Marshal(keys)
+}
+
+func dropZeros(keys map[string]any) {
+	for key, value := range keys {
+		if table, ok := value.(map[string]any); ok {
+			dropZeros(table)
+		} else if reflect.ValueOf(value).IsZero() {
+			delete(keys, key)
+		}
+	}
+}

@@ -1,0 +1,124 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/audit"
+)
+
+// The pauses of each writer and each reader.
+const (
+	writeEvery = 200 * time.Millisecond
+	askEvery   = 250 * time.Millisecond
+)
+
+// witness writes at every region node, and asks every region node and router.
+type witness struct {
+	// Set by startWitness, then constant.
+	book    *audit.Book
+	plan    lab.Plan
+	nodes   map[lab.Node]*watched
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	answers Answers
+}
+
+// watched is the witness's state of one node.
+type watched struct {
+	restarts atomic.Int64  // rises before and after each restart, so it is odd during one
+	writing  chan struct{} // of size 1: held during a write, and by holdWrites
+}
+
+func startWitness(ctx context.Context, book *audit.Book, plan lab.Plan) *witness {
+	w := &witness{book: book, plan: plan, nodes: map[lab.Node]*watched{}}
+	loops, cancel := context.WithCancel(ctx)
+	w.cancel = cancel
+	repeat := func(every time.Duration, n lab.Node, call func(context.Context, lab.Node) (Answers, error)) {
+		w.running.Go(func() {
+			for backoff.Wait(loops, every) == nil {
+				w.count(ctx, n, call) // stop does not cancel a call, which would count as failed
+			}
+		})
+	}
+	for _, n := range plan.Nodes {
+		w.nodes[n] = &watched{writing: make(chan struct{}, 1)}
+	}
+	for _, n := range plan.Of(lab.Region) {
+		repeat(writeEvery, n, w.write)
+		repeat(askEvery, n, w.askNode)
+	}
+	for _, n := range plan.Of(lab.Router) {
+		repeat(askEvery, n, w.askRouter)
+	}
+	return w
+}
+
+// stop waits for the calls that are under way, and returns what was counted.
+func (w *witness) stop() Answers {
+	w.cancel()
+	w.running.Wait()
+	return w.answers
+}
+
+// excuse stops counting the calls to a node until the result is called: a process that does not
+// run cannot answer. Writes go on, so that some are acknowledged while the node stops.
+func (w *witness) excuse(n lab.Node) (over func()) {
+	w.nodes[n].restarts.Add(1)
+	return func() { w.nodes[n].restarts.Add(1) }
+}
+
+// holdWrites stops the writes at a node until the result is called.
+func (w *witness) holdWrites(n lab.Node) (release func()) {
+	w.nodes[n].writing <- struct{}{}
+	return func() { <-w.nodes[n].writing }
+}
+
+// count makes one call and counts its result, unless the node restarted meanwhile.
+func (w *witness) count(ctx context.Context, n lab.Node, call func(context.Context, lab.Node) (Answers, error)) {
+	before := w.nodes[n].restarts.Load()
+	one, err := call(ctx, n)
+	if before%2 == 1 || w.nodes[n].restarts.Load() != before {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	a := &w.answers
+	a.Calls, a.Partial, a.OldestSeconds = a.Calls+1, a.Partial+one.Partial, max(a.OldestSeconds, one.OldestSeconds)
+	if err != nil {
+		a.Failed, a.Failure = a.Failed+1, cmp.Or(a.Failure, err.Error())
+	}
+}
+
+func (w *witness) write(ctx context.Context, n lab.Node) (Answers, error) {
+	defer w.holdWrites(n)()
+	return Answers{}, w.book.Write(ctx, n)
+}
+
+func (w *witness) askNode(ctx context.Context, n lab.Node) (Answers, error) {
+	v, err := w.book.AtNode(ctx, n)
+	return Answers{OldestSeconds: v.Age.Seconds()}, err
+}
+
+// askRouter fails if a region has not contributed to the answer.
+func (w *witness) askRouter(ctx context.Context, n lab.Node) (one Answers, err error) {
+	a, err := w.book.AtRouter(ctx, n, w.plan.Spec.Regions)
+	for region, part := range a.Regions {
+		if part.State != "live" && part.State != "stale" {
+			return one, fmt.Errorf("ask %v: region %s is %q: %s", n, region, part.State, part.Detail)
+		}
+		one.OldestSeconds = max(one.OldestSeconds, part.Age.Seconds())
+	}
+	if err == nil && !a.Complete {
+		one.Partial = 1
+	}
+	return one, err
+}
