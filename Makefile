@@ -48,8 +48,12 @@ test: deps static $(TOOLS)/gotestsum ## Everything CI runs: installs what the te
 	@.ci/flaky $(FLAKY)
 
 .PHONY: deps
-deps: $(TOOLS)/versitygw ## Install what the tests need (Debian packages, if root)
+deps: $(TOOLS)/versitygw previous ## Install what the tests need (Debian packages, if root)
 	@.ci/deps
+
+.PHONY: previous
+previous: compiler ## Build the previous release from the history, into .tools/previous
+	@.ci/previous $(TOOLS)/previous
 
 .PHONY: check
 check: static $(TOOLS)/gotestsum ## The quick part: format, vet, lint, tidy, generated code, short tests

@@ -1,0 +1,104 @@
+package upgrade
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	fleetrelease "github.com/firebreak-dev/firebreak/internal/fleet/release"
+)
+
+// shows waits until status groups the processes like this, the newer version first, and says
+// that these are waited for.
+func (m *mixed) shows(r release, flags []string, versions, waitsFor string) {
+	m.t.Helper()
+	until(m.t, func() error {
+		out, _ := m.run(r, append([]string{"status", "-o", "json"}, flags...)...) // a node may be down
+		var got struct {
+			Versions []fleetrelease.Version
+			Waiting  []fleetrelease.Wait
+		}
+		if err := json.Unmarshal([]byte(out), &got); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		var groups, waits []string
+		for _, v := range got.Versions {
+			groups = append(groups, sorted(v.Processes))
+		}
+		for _, w := range got.Waiting {
+			waits = append(waits, sorted(w.For))
+		}
+		if diff := cmp.Diff([]string{versions, waitsFor}, []string{strings.Join(groups, " | "), strings.Join(waits, " | ")}); diff != "" {
+			return fmt.Errorf("status %v (-want +got):\n%s", flags, diff)
+		}
+		return nil
+	})
+}
+
+func sorted(names []string) string { return strings.Join(slices.Sorted(slices.Values(names)), " ") }
+
+func TestStatusSaysWhichProcessesRunWhatAndWhatWaits(t *testing.T) {
+	previous, this := releases(t)
+	t.Parallel()
+	m := start(t, previous)
+	m.restart(this, m.w1)
+	for _, n := range []string{m.Socket(m.w1), m.Socket(m.w2)} { // a node of either release knows
+		m.shows(this, []string{"--socket", n}, "iad/iad-1 | iad/iad-2", "iad/iad-2")
+	}
+	m.shows(this, nil, "iad/iad-1 | global-1 iad/iad-2 router-1", "iad/iad-2 | global-1 | router-1")
+	t.Log("\n" + m.prints("canaries for every proxy", this, "status"))
+
+	m.restart(this, m.router)
+	m.shows(this, nil, "iad/iad-1 router-1 | global-1 iad/iad-2", "iad/iad-2 | global-1")
+	m.check(m.Stop(t.Context(), m.w2)) // its peer remembers that it is old
+	m.shows(this, []string{"--socket", m.Socket(m.w1)}, "iad/iad-1 | iad/iad-2", "iad/iad-2")
+
+	m.restart(this, m.w2, m.global)
+	m.shows(this, nil, "global-1 iad/iad-1 iad/iad-2 router-1", "")
+	if out := m.prints("ready", this, "status"); strings.Contains(out, "VERSION") {
+		t.Errorf("after the upgrade status still compares versions:\n%s", out)
+	}
+	m.check(m.Stop(t.Context(), m.w2)) // its peer remembers its version
+	m.shows(this, []string{"--socket", m.Socket(m.w1)}, "iad/iad-1 iad/iad-2", "")
+}
+
+func TestTheCommandsOfEachReleaseWorkWithTheOther(t *testing.T) {
+	previous, this := releases(t)
+	for _, pair := range [][2]release{{previous, this}, {this, previous}} {
+		cli, nodes := pair[0], pair[1]
+		t.Run(cli.name+" commands", func(t *testing.T) {
+			t.Parallel()
+			m := start(t, nodes)
+			at := func(args ...string) []string { return append(args, "--socket", m.Socket(m.w1)) }
+			m.prints("", cli, at("machine", "publish", "m-1", "--app", "web", "--address", "10.0.0.7", "--port", "http=80")...)
+			m.prints("m-1", cli, at("machine", "list")...)
+			m.prints("m-1", cli, "machine", "get", "m-1")
+			m.prints("iad", cli, "where", "web")
+			m.prints("iad", cli, "explain", "web")
+			m.prints("web", cli, "app", "list")
+			m.prints("m-1", cli, "query", "SELECT id FROM fleet_current")
+			m.prints("m-1", cli, "watch", "web", "--for", "1s")
+			m.prints("iad", cli, "region", "list")
+			m.prints("iad-2", cli, "status")
+			m.prints("", cli, at("machine", "withdraw", "m-1")...)
+		})
+	}
+}
+
+// An older node would read the request to confirm as a list without machines.
+func TestConfirmRefusesAnOlderNodeAndNamesARemedy(t *testing.T) {
+	previous, this := releases(t)
+	t.Parallel()
+	m := start(t, previous)
+	list := write(t, "machines.ndjson", `{"id":"m-1","app":"web","state":"started","addresses":["10.0.0.7"]}`+"\n")
+	m.prints("", this, "machine", "publish", "-f", list, "--socket", m.Socket(m.w1))
+	if _, err := m.run(this, "machine", "confirm", "--socket", m.Socket(m.w1)); err == nil || !strings.Contains(err.Error(), "firebreak machine reconcile") {
+		t.Errorf("confirm: %v", err)
+	}
+	m.prints("", this, "machine", "reconcile", "-f", list, "--socket", m.Socket(m.w1))
+	m.prints("m-1", this, "machine", "list", "--socket", m.Socket(m.w1))
+}
