@@ -25,9 +25,14 @@ func (f *Fleet) program(n lab.Node) string {
 	return f.cfg.Binary
 }
 
-// Wipe removes the database of a region node that does not run, as if it had a new disk.
+// Wipe removes the database of a region node, or the last-good files of a router, as if it had a
+// new disk. The node must not run.
 func (f *Fleet) Wipe(n lab.Node) error {
-	files, err := filepath.Glob(f.DB(n) + "*")
+	pattern := f.DB(n) + "*"
+	if n.Role != lab.Region {
+		pattern = filepath.Join(f.DB(n), "*.last-good")
+	}
+	files, err := filepath.Glob(pattern)
 	for _, file := range files {
 		err = errors.Join(err, os.RemoveAll(file))
 	}

@@ -84,7 +84,7 @@ func (f *Fleet) Directory(ctx context.Context, n lab.Node) (lab.Directory, error
 		return d, fmt.Errorf("status: %w", err)
 	}
 	for _, lane := range s.Lanes {
-		d.Lanes[fleet.Region(lane.Region)] = lab.View{Root: lane.Root, Withheld: lane.Withheld, Gaps: lane.Gaps}
+		d.Lanes[fleet.Region(lane.Region)] = lab.View{Root: lane.Root, Rows: lane.Rows, Withheld: lane.Withheld, Gaps: lane.Gaps}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

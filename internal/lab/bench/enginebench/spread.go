@@ -142,13 +142,25 @@ func diskBytes(ctx context.Context, r *bench.Run) error {
 
 // StoredBytes returns the size of the used pages in the database file of a store that
 // is closed, without the log of recent changesets, which it deletes.
-func StoredBytes(path string) (size float64, err error) {
+func StoredBytes(path string) (float64, error) {
+	db, err := plain.Open(path, plain.Config{})
+	if err != nil {
+		return 0, err
+	}
+	if err := errors.Join(db.Script("DELETE FROM _fb_log"), db.Close()); err != nil {
+		return 0, err
+	}
+	return UsedBytes(path)
+}
+
+// UsedBytes returns the size of the used pages in a SQLite file, which another process may have
+// open.
+func UsedBytes(path string) (size float64, err error) {
 	db, err := plain.Open(path, plain.Config{})
 	if err != nil {
 		return 0, err
 	}
 	const used = "SELECT (p.page_count - f.freelist_count) * s.page_size FROM pragma_page_count p, pragma_freelist_count f, pragma_page_size s"
-	err = db.Script("DELETE FROM _fb_log")
-	_, failed := db.Stored(used, func(v []record.Value) error { size = float64(v[0].Int); return nil })
-	return size, errors.Join(err, failed, db.Close())
+	_, err = db.Stored(used, func(v []record.Value) error { size = float64(v[0].Int); return nil })
+	return size, errors.Join(err, db.Close())
 }

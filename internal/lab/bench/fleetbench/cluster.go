@@ -1,6 +1,7 @@
 package fleetbench
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,11 +26,12 @@ type agent struct{ name, api string }
 
 // cluster is some agents that replicate the table items.
 type cluster struct {
-	agents  []agent
-	pids    []int
-	client  *http.Client
-	updates atomic.Int64 // so far; also the newest value of n
-	stop    func()       // of the incumbent only
+	agents   []agent
+	pids     []int
+	database string // file of the first agent
+	client   *http.Client
+	updates  atomic.Int64 // so far; also the newest value of n
+	stop     func()       // of the incumbent only
 }
 
 func newCluster(nodes ...lab.Node) *cluster {
@@ -65,8 +67,11 @@ func (c *cluster) insert(ctx context.Context, at, first, count int) error {
 // update changes one row of an agent.
 func (c *cluster) update(ctx context.Context, at int) error {
 	n := c.updates.Add(1)
-	return c.write(ctx, at, 1, `UPDATE items SET n = ?, doc = `+newDocument+` WHERE worker = ? AND id = ?`, n, c.agents[at].name, n/int64(len(c.agents))%rowsEach)
+	return c.write(ctx, at, 1, `UPDATE items SET n = ?, doc = `+newDocument+` WHERE worker = ? AND id = ?`, n, c.agents[at].name, c.rowOf(n))
 }
+
+// rowOf returns the id of the row that update number n changes.
+func (c *cluster) rowOf(n int64) int64 { return n / int64(len(c.agents)) % rowsEach }
 
 // load has the agents make updates at a rate, or as many as they can, and returns how
 // many were made once all agents have them.
@@ -181,7 +186,7 @@ func startIncumbent(ctx context.Context, r *bench.Run, nodes int) (_ *cluster, e
 		if err := cmd.Start(); err != nil {
 			return nil, err
 		}
-		running = append(running, cmd)
+		running, c.database = append(running, cmd), cmp.Or(c.database, own+"/db")
 		c.pids, c.agents = append(c.pids, cmd.Process.Pid), append(c.agents, agent{fmt.Sprint("n", i), api})
 	}
 	return c, c.fill(ctx)

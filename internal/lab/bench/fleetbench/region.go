@@ -105,7 +105,7 @@ func withRegion(ctx context.Context, r *bench.Run, nodes int, fn func(*cluster) 
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	c := newCluster(f.Plan().In("iad")...)
-	c.pids = f.PIDs()
+	c.pids, c.database = f.PIDs(), f.DB(f.Plan().Nodes[0])
 	if err := c.fill(ctx); err != nil {
 		return err
 	}

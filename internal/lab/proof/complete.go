@@ -1,0 +1,142 @@
+package proof
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+)
+
+// farApp runs only in the region that the faults hit.
+const farApp = "far"
+
+// twoRegions is a fleet in which each region has two gateways and one other node.
+var twoRegions = lab.Spec{Regions: []fleet.Region{near, far}, Workers: 3, Globals: 2, Routers: 1}
+
+// Complete shows that no answer is called complete while it lacks a region.
+func Complete(ctx context.Context, cfg Config) (Table, error) {
+	table := Table{{"fault", "answers", "called complete", "falsely"}}
+	err := withStage(ctx, cfg, twoRegions, func(s *stage) error {
+		nodes, router := s.Plan().In(far), s.Plan().Of(lab.Router)[0]
+		edge, stop, err := s.edge(ctx, "", farApp)
+		if err != nil {
+			return err
+		}
+		defer stop()
+		if err := s.publish(ctx, nodes[2], 0, 0, farApp); err != nil {
+			return err
+		}
+		defer s.keepWriting(ctx, 100*time.Millisecond, s.Plan().In(near)[2], nodes[2])()
+		for _, f := range []struct {
+			name string
+			do   func() error
+		}{
+			{"a region is killed", func() error { return s.Kill(ctx, nodes...) }},
+			{"a region is cut off, and writes on", func() error { s.cutOff(nodes...); return nil }},
+			{"a gateway returns with an empty disk, and its region stays down", func() error {
+				return errors.Join(s.Kill(ctx, nodes...), s.Wipe(nodes[0]), s.Start(ctx, nodes[0]))
+			}},
+			{"the global nodes are killed, and the router loses its files", func() error {
+				return errors.Join(s.Kill(ctx, s.Plan().Of(lab.Global)...), s.Kill(ctx, router), s.Wipe(router), s.Start(ctx, router))
+			}},
+		} {
+			cfg.Say(f.name)
+			t, err := s.askThrough(ctx, s.questions(edge), f.do)
+			if err != nil {
+				return fmt.Errorf("%s: %w", f.name, err)
+			}
+			table = append(table, []string{f.name, strconv.Itoa(t.answers), strconv.Itoa(t.complete), strconv.Itoa(t.falsely)})
+			if t.falsely > 0 {
+				return fmt.Errorf("%s: %d answers were falsely called complete", f.name, t.falsely)
+			}
+		}
+		return nil
+	})
+	return table, err
+}
+
+// tally counts answers. A refusal counts as an answer that is not complete.
+type tally struct{ answers, complete, falsely int }
+
+// question asks for an answer. It reports whether the answer was called complete, and whether it
+// lacks the far app or a write that is older than maxAge.
+type question func(ctx context.Context, maxAge time.Duration) (complete, lacks bool)
+
+// questions returns a query at the router, a lookup there, and a lookup in a catalog.
+func (s *stage) questions(edge *catalog.Client) []question {
+	router := s.Plan().Of(lab.Router)[0]
+	return []question{
+		func(ctx context.Context, maxAge time.Duration) (bool, bool) {
+			a, _ := s.book.AtRouter(ctx, router, s.Plan().Spec.Regions)
+			return a.Complete, max(a.Regions[near].Age, a.Regions[far].Age) > maxAge
+		},
+		func(ctx context.Context, _ time.Duration) (bool, bool) {
+			found, _ := s.Lookup(ctx, router, farApp)
+			return found.Complete, !slices.Contains(found.Regions, far)
+		},
+		func(context.Context, time.Duration) (bool, bool) {
+			view, _ := edge.Lookup(farApp)
+			return view.Complete, len(view.Endpoints) == 0
+		},
+	}
+}
+
+// askThrough repeats the questions from before a fault until all is well again. The fault lasts
+// until an answer is not complete, and then for Config.Hold. A complete answer must have every
+// write from before the fault, and every write that is older than 15 seconds.
+func (s *stage) askThrough(ctx context.Context, questions []question, fault func() error) (tally, error) {
+	if err := errors.Join(s.fill(ctx, s.Plan().In(far)[1]), s.spread(ctx, s.Plan().In(near)...), awaitComplete(ctx, questions)); err != nil {
+		return tally{}, err
+	}
+	var answers, complete, falsely, partial atomic.Int64
+	var stops []func()
+	began := time.Now()
+	for _, ask := range questions {
+		stops = append(stops, background(ctx, func(asking context.Context) {
+			for backoff.Wait(asking, 100*time.Millisecond) == nil {
+				answers.Add(1)
+				isComplete, lacks := ask(ctx, min(time.Since(began)+settledFor, coverage.MaxAge))
+				if !isComplete {
+					partial.Add(1)
+				} else if complete.Add(1); lacks {
+					falsely.Add(1)
+				}
+			}
+		}))
+	}
+	err := errors.Join(fault(), await(ctx, patience, func(context.Context) error {
+		if partial.Load()+falsely.Load() == 0 {
+			return errors.New("all answers stay complete, so the fault had no effect")
+		}
+		return nil
+	}), backoff.Wait(ctx, s.cfg.Hold), s.heal(ctx), awaitComplete(ctx, questions))
+	for _, stop := range stops {
+		stop()
+	}
+	return tally{int(answers.Load()), int(complete.Load()), int(falsely.Load())}, err
+}
+
+// settledFor is how long before a fault a write must have been acknowledged to count as a write
+// from before it. A later one may still be on its way to the gateways.
+const settledFor = time.Second
+
+// awaitComplete waits until each question has an answer that is complete and lacks nothing.
+func awaitComplete(ctx context.Context, questions []question) error {
+	return await(ctx, patience, func(ctx context.Context) error {
+		for _, ask := range questions {
+			if complete, lacks := ask(ctx, settledFor); !complete || lacks {
+				return errors.New("the answers do not become complete")
+			}
+		}
+		return nil
+	})
+}

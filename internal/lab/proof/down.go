@@ -1,0 +1,117 @@
+package proof
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+)
+
+// Down shows what still works in one region, and at an edge, while other parts are down.
+func Down(ctx context.Context, cfg Config) (Table, error) {
+	table := Table{{"killed", "a node writes", "its peer gets it", "a router answers", "an edge keeps all machines", "it gets new ones"}}
+	err := withStage(ctx, cfg, twoRegions, func(s *stage) error {
+		p := s.Plan()
+		edge, stop, err := s.edge(ctx, "", downApp)
+		if err != nil {
+			return err
+		}
+		defer stop()
+		for _, n := range p.Of(lab.Region) {
+			err = errors.Join(err, s.publish(ctx, n, 0, 0, downApp))
+		}
+		own := p.In(near)[2]
+		for i, c := range []struct {
+			name  string
+			nodes []lab.Node
+			want  string
+		}{
+			{"one gateway of its region", p.In(near)[:1], "yes yes yes yes yes"},
+			{"all of another region", p.In(far), "yes yes partly yes yes"},
+			{"all global nodes", p.Of(lab.Global), "yes yes yes yes yes"},
+			{"all routers", p.Of(lab.Router), "yes yes no yes no"},
+			{"everything else", slices.DeleteFunc(slices.Clone(p.Nodes), func(n lab.Node) bool { return n == own }), "yes no no yes no"},
+		} {
+			cfg.Say(c.name)
+			known := len(p.Of(lab.Region)) + i
+			if err = errors.Join(err, s.heal(ctx), awaitMachines(ctx, edge, patience, known), s.Kill(ctx, c.nodes...)); err != nil {
+				return fmt.Errorf("%s: %w", c.name, err)
+			}
+			want := strings.Fields(c.want)
+			got := s.probe(ctx, own, edge, known, want)
+			if table = append(table, append([]string{c.name}, got...)); !slices.Equal(got, want) {
+				return fmt.Errorf("%s: got %v, want %v", c.name, got, want)
+			}
+		}
+		return nil
+	})
+	return table, err
+}
+
+// downApp runs on every worker.
+const downApp = "web"
+
+// briefly bounds the wait for something that is not expected to happen.
+const briefly = time.Second
+
+// probe tries what the head of Down's table names. Want decides only how long each try may
+// take. The edge has known machines before.
+func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, known int, want []string) []string {
+	limit := func(column int) time.Duration {
+		if want[column] == "no" {
+			return briefly
+		}
+		return patience
+	}
+	word := func(err error) string {
+		if err != nil {
+			return "no"
+		}
+		return "yes"
+	}
+	shows := func(n lab.Node) func(context.Context) error {
+		return func(ctx context.Context) error {
+			v, err := s.book.AtNode(ctx, n)
+			if err == nil && !v.Current() {
+				err = errors.New("it lacks the write")
+			}
+			return err
+		}
+	}
+	writes := word(errors.Join(s.book.Write(ctx, own), shows(own)(ctx), s.publish(ctx, own, known, 0, downApp)))
+	peer := word(await(ctx, limit(1), shows(s.Plan().In(near)[1])))
+	router := "no"
+	_ = await(ctx, limit(2), func(ctx context.Context) error {
+		a, err := s.book.AtRouter(ctx, s.Plan().Of(lab.Router)[0], s.Plan().Spec.Regions)
+		if part := a.Regions[near]; err == nil && part.Current() && a.Complete {
+			router = "yes"
+		} else if err == nil && part.Current() {
+			router = "partly"
+		}
+		if router != want[2] {
+			return errors.New("not yet")
+		}
+		return nil
+	})
+	gets := word(awaitMachines(ctx, edge, limit(4), known+1))
+	view, _ := edge.Lookup(downApp)
+	keeps := "no"
+	if len(view.Endpoints) >= known {
+		keeps = "yes"
+	}
+	return []string{writes, peer, router, keeps, gets}
+}
+
+func awaitMachines(ctx context.Context, edge *catalog.Client, limit time.Duration, want int) error {
+	return await(ctx, limit, func(context.Context) error {
+		if view, _ := edge.Lookup(downApp); len(view.Endpoints) != want {
+			return fmt.Errorf("the edge has %d machines, want %d", len(view.Endpoints), want)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,85 @@
+package proof
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"reflect"
+	"strconv"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+)
+
+// growthWait is how long Growth waits for a report that should not come: twice the time between
+// two confirmations.
+const growthWait = 4 * time.Second
+
+// Growth shows that the global tier grows with apps and regions, and that neither the number of
+// machines nor their changes add to it.
+func Growth(ctx context.Context, cfg Config) (Table, error) {
+	table := Table{{"step, in each of 2 regions", "machines", "writes of machines", "rows at global", "global wrote"}}
+	err := withStage(ctx, cfg, lab.Spec{Regions: []fleet.Region{near, far}, Workers: 1, Globals: 1, Routers: 1}, func(s *stage) error {
+		var before map[fleet.Region]lab.View
+		for _, step := range []struct {
+			name                    string
+			apps, machines, version int
+			moreRows                int  // at global
+			writes                  bool // at global
+		}{
+			{"500 apps with 2 machines each", 500, 2, 0, 1000, true},
+			{"20 machines each", 500, 20, 0, 0, true},
+			{"every machine changes its address", 500, 20, 1, 0, false},
+			{"1,000 apps", 1000, 20, 1, 1000, true},
+		} {
+			cfg.Say(step.name)
+			written, lanes, err := s.grow(ctx, step.apps, step.machines, step.version)
+			if err != nil {
+				return fmt.Errorf("%s: %w", step.name, err)
+			}
+			wrote := map[bool]string{true: "yes", false: "nothing"}[!reflect.DeepEqual(lanes, before)]
+			table = append(table, []string{step.name, strconv.Itoa(2 * step.apps * step.machines), strconv.Itoa(written), strconv.Itoa(rowsOf(lanes)), wrote})
+			if before != nil && (rowsOf(lanes)-rowsOf(before) != step.moreRows || reflect.DeepEqual(lanes, before) == step.writes) {
+				return fmt.Errorf("%s: want %d more rows at global, and writes there: %v", step.name, step.moreRows, step.writes)
+			}
+			before = lanes
+		}
+		return nil
+	})
+	return table, err
+}
+
+// grow publishes machines in every region. It returns how many of them were new or changed, and
+// the lanes of the global node once that has their counts.
+func (s *stage) grow(ctx context.Context, apps, machines, version int) (written int, lanes map[fleet.Region]lab.View, err error) {
+	written = -s.changed
+	for _, n := range s.Plan().Of(lab.Region) {
+		for i := range machines {
+			if err := s.publish(ctx, n, i, version, appNames(apps)...); err != nil {
+				return 0, nil, err
+			}
+		}
+	}
+	if err := backoff.Wait(ctx, growthWait); err != nil {
+		return 0, nil, err
+	}
+	err = await(ctx, patience, func(ctx context.Context) error {
+		d, err := s.Directory(ctx, s.Plan().Of(lab.Global)[0])
+		maps.DeleteFunc(d.Classes, func(_ lab.Listing, c presence.Class) bool { return c != presence.ClassOf(machines) })
+		if lanes = d.Lanes; err == nil && len(d.Classes) != 2*apps {
+			err = fmt.Errorf("global has the counts of %d of %d apps", len(d.Classes), 2*apps)
+		}
+		return err
+	})
+	return written + s.changed, lanes, err
+}
+
+func rowsOf(lanes map[fleet.Region]lab.View) (rows int) {
+	for _, lane := range lanes {
+		rows += int(lane.Rows)
+	}
+	return rows
+}
