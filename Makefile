@@ -41,6 +41,7 @@ test: deps static $(TOOLS)/gotestsum ## Everything CI runs: installs what the te
 	@rm -rf $(FLAKY)
 	$(call TEST,./...,-timeout 30m)
 	$(MAKE) sim
+	$(MAKE) claims-short
 	$(MAKE) race
 	deploy/examples/node/run
 	$(MAKE) package
@@ -134,6 +135,16 @@ sim-equal: ## The same seeds take one course on one processor, on two, and under
 	  echo "$(SIM_EQUAL) seeds, GOMAXPROCS=$$procs go $$run: $$got"; \
 	  if [ "$$got" != "$${first:=$$got}" ]; then echo "the same seeds took another course"; exit 1; fi; \
 	done
+
+.PHONY: claims
+claims: compiler ## Run every command of docs/claims.md (SHORT=1, ONLY=word, CORROSION=program, REWRITE=1)
+	$(GO) run ./cmd/claims $(if $(SHORT),-short) $(if $(REWRITE),-rewrite) -only '$(ONLY)'
+
+# The same as a test, so that a claim which fails runs once more, alone.
+.PHONY: claims-short
+claims-short: export CLAIMS := 1
+claims-short: build previous $(TOOLS)/gotestsum
+	$(call TEST,./cmd/claims,-count=1 -parallel 3 -timeout 30m)
 
 .PHONY: package
 package: build $(TOOLS)/nfpm ## Build dist/: a tarball, a deb and an rpm

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const thePage = "../../docs/claims.md"
+
+// make test sets the variable, and runs this test by itself: its fleets need the processors.
+func TestEveryClaimHoldsInItsShortForm(t *testing.T) {
+	if os.Getenv("CLAIMS") == "" {
+		t.Skip("takes minutes: CLAIMS=1 runs it")
+	}
+	_, claims, err := read(thePage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range claims {
+		t.Run(c.title, func(t *testing.T) {
+			t.Parallel()
+			output, err := c.run(t.Context(), "../..", true)
+			if t.Log("\n" + output); err != nil || !strings.Contains(output, "|") {
+				t.Errorf("%s: want a table, got %v", c.script(true), err)
+			}
+		})
+	}
+}
+
+func TestEveryClaimOfThePageShowsAnOutput(t *testing.T) {
+	page, claims, err := read(thePage)
+	if err != nil || len(claims) == 0 {
+		t.Fatal(len(claims), err)
+	}
+	for _, c := range claims {
+		if !strings.Contains(page[c.output[0]:c.output[1]], "\nHeld on ") {
+			t.Errorf("%s has no output: run make claims REWRITE=1", c.title)
+		}
+	}
+}
+
+const sample = "# Claims\n\n## True\n\n```sh\necho one\n```\n\nThe short form adds `two`.\n\n```text\nold\n```\n\n" +
+	"## False\n\n```sh\necho why >&2; false | cat\n```\n\n```text\nkept\n```\n"
+
+func runSample(t *testing.T, text string, o options) (page, printed string, err error) {
+	t.Helper()
+	o.page = filepath.Join(t.TempDir(), "claims.md")
+	if err := os.WriteFile(o.page, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	err = o.run(t.Context(), &out)
+	after, _ := os.ReadFile(o.page)
+	return string(after), out.String(), err
+}
+
+func TestAClaimThatFailsFailsTheRunAndKeepsItsOldOutput(t *testing.T) {
+	page, printed, err := runSample(t, sample, options{rewrite: true})
+	if err == nil || !strings.Contains(err.Error(), `"False"`) || !strings.Contains(printed, "why") || !strings.Contains(printed, "1 of 2 claims held") {
+		t.Errorf("%v, and it printed:\n%s", err, printed)
+	}
+	if !strings.Contains(page, "```text\none\n\nHeld on ") || !strings.HasSuffix(page, "```text\nkept\n```\n") {
+		t.Errorf("the page is now:\n%s", page)
+	}
+}
+
+func TestTheShortFormOfOneClaim(t *testing.T) {
+	page, printed, err := runSample(t, sample, options{short: true, only: "true"})
+	if err != nil || page != sample || !strings.Contains(printed, "\none two\n") {
+		t.Errorf("%v, and it printed:\n%s", err, printed)
+	}
+}
+
+func TestARunThatWouldShowNothingFails(t *testing.T) {
+	if _, _, err := runSample(t, sample, options{only: "nothing"}); err == nil || !strings.Contains(err.Error(), `"True"`) {
+		t.Errorf("an unknown title: %v", err)
+	}
+	if _, _, err := runSample(t, sample+"\n## Words\n\nOnly.\n", options{}); err == nil || !strings.Contains(err.Error(), `"Words"`) {
+		t.Errorf("a claim without a command: %v", err)
+	}
+}
