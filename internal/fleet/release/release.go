@@ -65,7 +65,7 @@ var features = []struct {
 	since      Protocol
 	role, what string
 }{
-	{3, "region", "firebreak machine confirm, pages of machine lists, and the key gossip.probe_interval"},
+	{3, "region", "firebreak follow, firebreak machine confirm, pages of machine lists, and the key gossip.probe_interval"},
 	{3, "global", "the key gossip.probe_interval"},
 	{3, "router", "canaries for every proxy, edges that watch all apps, and the keys routers and no_canary"},
 }
