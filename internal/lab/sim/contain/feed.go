@@ -103,7 +103,9 @@ func (f *feed) measure(msg *regionv1.WatchResponse) {
 		w.count(routerRows, 1)
 		w.touch(atRouters, f.router.name, encode(e.Machine))
 	case *regionv1.WatchResponse_Gone:
-		w.count(routerGone, 1)
+		if !e.Gone.GetEnded() {
+			w.count(routerGone, 1)
+		}
 		w.touch(atRouters, f.router.name, encode(e.Gone))
 	case *regionv1.WatchResponse_Status:
 		w.touch(atRouters, f.router.name, encode(e.Status))

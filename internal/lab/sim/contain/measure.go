@@ -45,7 +45,7 @@ const (
 	generationRefused measure = "reports with the maximum generation refused"
 	foreignRefused    measure = "reports for the other region refused"
 	routerRows        measure = "rows at routers"
-	routerGone        measure = "ends of machines at routers"
+	routerGone        measure = "rows that vanished at routers"
 	routerSawBrake    measure = "apps braked"
 	routerGeneration  measure = "generation at the router"
 	toldWithheld      measure = "answers that tell of withheld records"
