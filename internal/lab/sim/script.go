@@ -225,7 +225,7 @@ func (r *replica) do(kind string, with *process, chance *rand.Rand) {
 		r.Changed("evicts")
 	case kind == "forget-nodes":
 		met, all := r.Met()
-		if !all || r.proc.awaitsNewcomer() {
+		if !all || r.proc.awaitsNewcomer(met) {
 			return
 		}
 		before := r.look()

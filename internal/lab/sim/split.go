@@ -94,14 +94,15 @@ func (p *process) joinsLate() bool {
 
 // awaitsNewcomer reports whether p may hear of a newcomer at any moment. Until then p must not
 // forget evicted nodes. Real nodes keep the last 500 evicted names, so they never forget that
-// early; simulated ones may keep none.
-func (p *process) awaitsNewcomer() bool {
+// early; simulated ones may keep none. Met lists the peers that p takes for connected: behind a
+// cut, these may have ended since.
+func (p *process) awaitsNewcomer(met []record.Node) bool {
 	all := p.fed.of(p.Cluster)
 	return slices.ContainsFunc(all, func(n *process) bool {
 		heard := func(o *process) bool {
 			return o != n && o.Up() && o.lanes[0].Store.Received().At(n.Name) != (record.Position{})
 		}
-		return n.joinsLate() && n != p && !heard(p) && (slices.ContainsFunc(p.Peers(), p.Connected) || !slices.ContainsFunc(all, heard))
+		return n.joinsLate() && n != p && !heard(p) && (len(met) > 0 || !slices.ContainsFunc(all, heard))
 	})
 }
 
