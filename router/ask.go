@@ -32,6 +32,15 @@ type answer struct {
 	code      codes.Code
 }
 
+// rank orders answers that are not live, the most useful first: rows, then an error in the
+// request, then failures.
+func (a answer) rank() coverage.State {
+	if a.code == codes.InvalidArgument {
+		return coverage.Stale + 1
+	}
+	return a.part.State
+}
+
 // request sends a request to one gateway and reads the response.
 type request func(ctx context.Context, g gateway) (answer, error)
 
@@ -72,7 +81,8 @@ func (c *regionClient) ask(ctx context.Context, try request) (a answer) {
 // askGateways asks one gateway after the other until one gives a live answer. It asks the
 // next gateway if one fails or answers from stale state, and once more (a hedged request)
 // if an answer takes longer than usual for this region. Without a live answer it returns
-// the best one.
+// the best one. An error in the SQL is no exception: a gateway on an empty disk lacks tables
+// that the others have.
 func (c *regionClient) askGateways(ctx context.Context, ask request) answer {
 	list, err := c.gateways()
 	if err != nil {
@@ -97,10 +107,10 @@ func (c *regionClient) askGateways(ctx context.Context, ask request) answer {
 		select {
 		case a := <-results:
 			pending--
-			if a.part.State == coverage.Live || a.code == codes.InvalidArgument {
+			if a.part.State == coverage.Live {
 				return a
 			}
-			if best.part.State == 0 || a.part.State < best.part.State {
+			if best.part.State == 0 || a.rank() < best.rank() {
 				best = a
 			}
 			if ctx.Err() == nil {

@@ -13,8 +13,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -67,7 +69,13 @@ func (s *Server) Query(req *regionv1.QueryRequest, stream regionv1.RegionService
 			return err
 		}
 	}
-	return queryError(stream.Context(), <-ended, limit)
+	err := queryError(stream.Context(), <-ended, limit)
+	id, _ := rpc.PeerID(stream.Context())
+	if id.Role == identity.Router && status.Code(err) == codes.InvalidArgument && end.Coverage.GetState() != clusterv1.CoverageState_COVERAGE_STATE_LIVE {
+		// This node may lack a table. After InvalidArgument a router of protocol 2 asks no other gateway.
+		return status.Error(codes.FailedPrecondition, status.Convert(err).Message())
+	}
+	return err
 }
 
 // caller returns the identity of the client, for the log and for status.
