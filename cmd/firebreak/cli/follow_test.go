@@ -199,6 +199,7 @@ func TestFollowersInOppositeDirectionsExcludeEachOther(t *testing.T) {
 	m.run(2, "--to", words("--once"), "table hosts: another follower", "stop that one first")
 	m.run(0, "--to", []string{"--once", "--where", "hosts: region = 'iad'"})
 	f.stop()
+	m.run(0, "--from", words("--once"))
 	m.run(0, "--to", words("--once"))
 	m.node.ok("", "exec", "--local", `CREATE TABLE _followers (id, name, back, filter, until);
 		INSERT INTO _followers VALUES ('killed', 'hosts', 0, '', unixepoch() - 1)`)

@@ -68,7 +68,7 @@ func (e *env) followCommand() *cobra.Command {
 	f.StringArrayVar(&in.where, "where", nil, `only these rows of a table, on both sides: "TABLE: CONDITION" (repeatable)`)
 	cmdflag.Positive(f, &cfg.Every, "every", 30*time.Second, "pause between two sweeps, or two comparisons")
 	f.BoolVar(&in.once, "once", false, "sweep once and exit; with 1 if a difference is left")
-	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false, "let the first sweep delete any number of rows")
+	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false, "with --once: let the sweep delete any number of rows")
 	f.BoolVar(&in.compare, "compare", false, "list the rows that differ, and write nothing")
 	cmdflag.Positive(f, &cfg.Grace, "grace", 5*time.Second, "with --compare: how long a row may differ")
 	f.DurationVar(&in.period, "for", 0, "with --compare: repeat it for this long, and add up the time that rows differ")
@@ -83,6 +83,8 @@ func (in followFlags) checkMode(c *cobra.Command) error {
 	switch {
 	case in.compare && (changed("once") || changed("allow-shrink")):
 		return errors.New("--compare writes nothing: leave out --once and --allow-shrink")
+	case !in.once && changed("allow-shrink"):
+		return errors.New("--allow-shrink would apply at every restart: add --once, or leave it out")
 	case !in.compare && (changed("grace") || changed("for") || changed("limit")):
 		return errors.New("--grace, --for and --limit belong to --compare: add it, or leave them out")
 	}

@@ -36,7 +36,7 @@ type Config struct {
 	Where  map[string]string // filters, as ParseFilters returns them
 
 	Every       time.Duration // pause between two sweeps of a table; zero means 30 s
-	AllowShrink bool          // the first sweep of each table may delete any number of rows
+	AllowShrink bool          // for Once: the sweep may delete any number of rows
 	Report      func(Event)   // gets progress, from several goroutines; nil discards
 
 	Grace time.Duration                              // a difference of this age is lasting; zero means 5 s

@@ -114,3 +114,6 @@ func (l look) stale() bool {
 }
 
 func (l look) extra() bool { return l.target.inside && !l.source.inside }
+
+// left reports whether the source still has an extra row, but outside of the filter.
+func (l look) left() bool { return l.extra() && l.source.cells != nil }

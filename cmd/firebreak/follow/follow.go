@@ -1,10 +1,12 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
@@ -30,6 +32,11 @@ func (f *follower) begin(ctx context.Context) (layout, error) {
 	}
 	if err == nil {
 		err = f.lease.renew(ctx, l.pairs)
+	}
+	if err == nil && f.cfg.Back {
+		err = checkWhole(ctx, f.cfg.Node, l.pairs)
+	} else if err == nil {
+		err = recordFilters(ctx, f.cfg.Node, l.pairs)
 	}
 	if err == nil {
 		f.tell(l.events())
@@ -68,7 +75,6 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	f.adapt(ctx, l.pairs)
-	f.cfg.AllowShrink = false // not for mirrors that start later
 	for backoff.Wait(ctx, min(f.cfg.Every, schemaEvery)) == nil {
 		next, err := readLayout(ctx, f.cfg, !f.cfg.Back)
 		if err == nil {
@@ -122,16 +128,19 @@ func Once(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
+	ctx, end := context.WithCancelCause(ctx)
+	var keeping sync.WaitGroup
+	defer keeping.Wait()
+	defer end(nil)
+	keeping.Go(func() { f.lease.keep(ctx, l.pairs, end) })
 	refused, held := 0, 0
 	for _, p := range l.pairs {
 		m := newMirror(f.cfg, p)
+		m.allowShrink = cfg.AllowShrink
 		if _, err := m.sweep(ctx); err != nil {
-			return fmt.Errorf("table %s: %w", p.name.Agent, err)
+			return fmt.Errorf("table %s: %w", p.name.Agent, cmp.Or(context.Cause(ctx), err))
 		}
 		refused, held = refused+len(m.refused), held+m.held
-		if err := f.lease.renew(ctx, l.pairs); err != nil {
-			return err
-		}
 	}
 	if refused+held+len(l.problems) > 0 {
 		return fmt.Errorf("the sides still differ: rows refused %d, rows not deleted %d, problems with the schema %d", refused, held, len(l.problems))

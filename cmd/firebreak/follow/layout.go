@@ -75,7 +75,7 @@ func (l *layout) allNames(cfg Config, agent, node map[string]*definition) (names
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(node)) {
-		if cfg.Back && agent[name] == nil && name != "_followers" {
+		if cfg.Back && agent[name] == nil && name != "_followers" && name != "_followed" {
 			l.notes = append(l.notes, Event{Kind: "note", Table: name, Text: "left out, because Corrosion has no such table"})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
@@ -37,7 +38,7 @@ func (l lease) renew(ctx context.Context, pairs []pair) error {
 	}
 	for _, p := range pairs {
 		statements = append(statements, sqlOf(`INSERT INTO _followers SELECT ?1, ?2, ?3, ?4, unixepoch() + ?5 WHERE NOT EXISTS
-			(SELECT 1 FROM _followers WHERE name = ?2 AND back <> ?3 AND (filter IN ('', ?4) OR ?4 = ''))`,
+			(SELECT 1 FROM _followers WHERE name = ?2 AND back <> ?3 AND (lower(filter) IN ('', 'true') OR lower(?4) IN ('', 'true') OR filter = ?4))`,
 			record.Of(l.id), record.Of(p.name.Node), record.Of(l.back), record.Of(p.from.filter), record.Int(int64(leaseTime/time.Second))))
 	}
 	answer, err := l.node.transact(ctx, statements, true)
@@ -51,6 +52,22 @@ func (l lease) renew(ctx context.Context, pairs []pair) error {
 		}
 	}
 	return nil
+}
+
+// keep renews the lease until ctx ends, and calls lost if a follower in the opposite
+// direction has taken it.
+func (l lease) keep(ctx context.Context, pairs []pair, lost func(error)) {
+	for backoff.Wait(ctx, schemaEvery) == nil {
+		if err := l.renew(ctx, pairs); errors.Is(err, errOpposite) {
+			lost(err)
+		}
+	}
+}
+
+// copiedBack reports whether a follower at the node copies rows of a table to Corrosion.
+func copiedBack(ctx context.Context, node side, n Name) (bool, error) {
+	rows, err := node.query(ctx, sqlOf("SELECT 1 FROM _followers WHERE name = ? AND back AND until >= unixepoch()", record.Of(n.Node)))
+	return len(rows) > 0, err
 }
 
 // release gives up the lease, and drops the table after the last one. If that fails,

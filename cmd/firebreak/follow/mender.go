@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cell"
@@ -35,10 +36,16 @@ type write struct {
 // source lacks only if gone allows it: the source may have lost its disk since the
 // key was marked.
 func (m *mender) mend(ctx context.Context, looks []look, gone func(key) bool) error {
+	handOver, err := m.handsOver(ctx, looks)
+	if err != nil {
+		return err
+	}
 	var deletes, upserts []write
 	for _, l := range looks {
 		switch {
-		case l.extra() && (l.source.cells != nil || gone(l.key)):
+		case l.left() && handOver:
+			upserts = append(upserts, write{m.to.upsert(l.source.cells, true), l.key, false})
+		case l.left() || l.extra() && gone(l.key):
 			deletes = append(deletes, write{m.to.remove(l.key), l.key, true})
 		case !l.stale():
 			delete(m.refused, l.key)
@@ -58,6 +65,16 @@ func (m *mender) mend(ctx context.Context, looks []look, gone func(key) bool) er
 	return nil
 }
 
+// handsOver reports whether rows that have left the filter stay in the target, with their
+// new values. Corrosion keeps them, because they belong to another region now. A node keeps
+// them if a follower copies from it: that one would repeat a delete in Corrosion.
+func (m *mender) handsOver(ctx context.Context, looks []look) (bool, error) {
+	if m.back || !slices.ContainsFunc(looks, look.left) {
+		return m.back, nil
+	}
+	return copiedBack(ctx, m.to.side, m.name)
+}
+
 // send writes a batch. If the target refuses it, send halves it until it has found
 // the rows that are the cause.
 func (m *mender) send(ctx context.Context, batch []write) error {
@@ -67,6 +84,12 @@ func (m *mender) send(ctx context.Context, batch []write) error {
 	}
 	err := m.to.side.exec(ctx, statements)
 	r, refused := errors.AsType[*refusal](err)
+	if refused && !r.slow {
+		// A locked database refuses every transaction in the same way as a bad row.
+		if err := m.to.side.exec(ctx, []statement{sqlOf("DELETE FROM " + m.to.name() + " WHERE 0")}); err != nil {
+			return fmt.Errorf("%v takes no writes: %w", m.to.side, err)
+		}
+	}
 	switch {
 	case refused && len(batch) > 1:
 		if err := m.send(ctx, batch[:len(batch)/2]); err != nil {

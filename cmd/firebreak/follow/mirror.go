@@ -35,7 +35,7 @@ type mirror struct {
 
 func newMirror(cfg Config, p pair) *mirror {
 	return &mirror{
-		every: cfg.Every, backlog: newBacklog(), reconnect: make(chan struct{}, 1), allowShrink: cfg.AllowShrink,
+		every: cfg.Every, backlog: newBacklog(), reconnect: make(chan struct{}, 1),
 		mender: mender{pair: p, back: cfg.Back, report: cfg.Report, refused: map[key]bool{}},
 	}
 }

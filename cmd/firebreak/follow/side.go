@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/serve/jsonvalue"
 )
 
 // side is a database that can be the source or the target. Its methods are safe for
@@ -37,13 +38,9 @@ func (s *statement) add(text string, args ...record.Value) {
 	s.sql, s.args = append(s.sql, text...), append(s.args, args...)
 }
 
-// size estimates the bytes of a statement in a request.
+// size returns about the bytes of a statement in a request of JSON, which is the larger form.
 func (s statement) size() int {
-	n := len(s.sql)
-	for _, v := range s.args {
-		n += 16 + len(v.Data)
-	}
-	return n
+	return len(s.sql) + len(jsonvalue.AppendRow(nil, s.args)) + 16*len(s.args)
 }
 
 // refusal says that a side has understood a request and refused it.

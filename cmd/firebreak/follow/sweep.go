@@ -34,7 +34,7 @@ func (m *mirror) sweep(ctx context.Context) (changed int, err error) {
 		gone[k] = true
 	}
 	keys := m.withoutMostRefused(slices.Concat(extra, d.stale))
-	done, said := 0, time.Now()
+	done, said, untried := 0, time.Now(), len(m.refused)-retriedRows
 	err = m.lookAt(ctx, keys, func(looks []look) error {
 		before := m.written + m.deleted
 		if err := m.mend(ctx, looks, func(k key) bool { return gone[k] }); err != nil {
@@ -54,8 +54,12 @@ func (m *mirror) sweep(ctx context.Context) (changed int, err error) {
 		m.say("held", "%v lacks %d of the %d rows that %v has, and they are not deleted: %[1]v may be on a new disk. If they are to go, run this command with --once --allow-shrink",
 			m.from.side, held, d.targetRows, m.to.side)
 	}
+	if waiting := len(m.refused); waiting > 0 && waiting == untried {
+		clear(m.refused) // the target took every row that was tried again, so it may take all
+		m.backlog.askSweep()
+	}
 	news := !m.swept || changed > 0 || held != m.held || len(m.refused) != m.lastRefused
-	m.rows, m.held, m.swept, m.allowShrink = d.sourceRows, held, true, false
+	m.rows, m.held, m.swept = d.sourceRows, held, true
 	if news {
 		m.reportCounts("swept", fmt.Sprintf("%d rows in %v; ", m.rows, m.from.side))
 	}
@@ -84,10 +88,10 @@ func (m *mirror) guard(ctx context.Context, d diff) (extra []key, held int, err 
 }
 
 // suspicious reports whether a source that lacks n rows may have lost them: it is empty,
-// or lacks more than ten rows and a tenth. After that it stays suspicious while n
-// changes, because an agent on a new disk gets its rows back bit by bit.
+// or lacks more than ten rows and a tenth. After that it stays suspicious until it lacks
+// none, because an agent on a new disk gets its rows back bit by bit.
 func (m *mirror) suspicious(n int, d diff) bool {
-	return n > 0 && (d.sourceRows == 0 || n > 10 && n > d.targetRows/10 || m.held > 0 && n != m.held)
+	return n > 0 && (d.sourceRows == 0 || n > 10 && n > d.targetRows/10 || m.held > 0)
 }
 
 // withoutMostRefused removes from the keys that differ all but some that the target has

@@ -39,7 +39,7 @@ func TestSweepWaitsWhileASourceGetsItsRowsBack(t *testing.T) {
 	source, from := mockTable(t, 0)
 	_, to := mockTable(t, 200)
 	m := newMirror(Config{}.withDefaults(), pair{from: from, to: to})
-	for _, step := range []struct{ rows, held int }{{0, 200}, {100, 100}, {100, 100}, {190, 10}, {195, 5}, {195, 0}} {
+	for _, step := range []struct{ rows, held int }{{0, 200}, {100, 100}, {100, 100}, {190, 10}, {195, 5}, {195, 5}, {200, 0}} {
 		fill(source, step.rows)
 		changed, err := m.sweep(t.Context())
 		if err != nil || m.held != step.held || changed+m.held != 200-step.rows {
@@ -104,4 +104,48 @@ func FuzzDefinition(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(_ *testing.T, sql string) { parseDefinition("t", sql).source("u") })
+}
+
+// refusing is a side that refuses the transactions for which refuses returns true.
+type refusing struct {
+	side
+	refuses func([]statement) bool
+}
+
+func (r refusing) exec(ctx context.Context, statements []statement) error {
+	if r.refuses(statements) {
+		return &refusal{why: "not now"}
+	}
+	return r.side.exec(ctx, statements)
+}
+
+func TestATargetThatTakesNoWritesRefusesNoRow(t *testing.T) {
+	_, from := mockTable(t, 50)
+	_, to := mockTable(t, 0)
+	requests := 0
+	to.side = refusing{to.side, func([]statement) bool { requests++; return true }}
+	m := newMirror(Config{}.withDefaults(), pair{from: from, to: to})
+	if _, err := m.sweep(t.Context()); err == nil || len(m.refused) > 0 || requests > 2 {
+		t.Errorf("%d rows are refused after %d requests, %v", len(m.refused), requests, err)
+	}
+}
+
+func TestAllRefusedRowsFollowOnceTheTargetTakesSome(t *testing.T) {
+	_, from := mockTable(t, 3*retriedRows)
+	target, to := mockTable(t, 0)
+	full := true
+	to.side = refusing{to.side, func(s []statement) bool { return full && len(s[0].args) > 0 }}
+	m := newMirror(Config{}.withDefaults(), pair{from: from, to: to})
+	if _, err := m.sweep(t.Context()); err != nil || len(m.refused) != 3*retriedRows {
+		t.Fatalf("%d rows are refused, %v", len(m.refused), err)
+	}
+	full = false
+	for due := true; due; due = m.backlog.takeSweep() {
+		if _, err := m.sweep(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if rows := target.Rows("SELECT count(*) FROM services")[0][0].Int; rows != 3*retriedRows {
+		t.Errorf("the target has %d rows", rows)
+	}
 }
