@@ -269,6 +269,10 @@ func (r *region) Query(req *regionv1.QueryRequest, stream regionv1.RegionService
 		return stream.Context().Err()
 	case "refuse":
 		return status.Error(codes.PermissionDenied, "go away")
+	case "bad SQL":
+		return status.Error(codes.InvalidArgument, "syntax error")
+	case "bad SQL, not fit":
+		return status.Error(codes.FailedPrecondition, "syntax error")
 	case "bad row":
 		rows = append(rows, &clusterv1.Row{})
 	}

@@ -196,7 +196,7 @@ func (u *queryResult) add(a answer) error {
 	} else {
 		a.rows = nil
 	}
-	if a.code == codes.InvalidArgument {
+	if a.code == codes.InvalidArgument || a.code == codes.FailedPrecondition { // the latter from a gateway that is not fit
 		u.invalid = append(u.invalid, a)
 	}
 	if u.reduce != "" && len(u.rows)+len(a.rows) > reduce.MaxRows {

@@ -265,6 +265,22 @@ func TestSecondGatewayTakesOver(t *testing.T) {
 	}
 }
 
+func TestAnErrorInTheSQLStaysOneWithGatewaysThatAreDownOrNotFit(t *testing.T) {
+	w := newWorld(t, "ams", "iad")
+	for name, mode := range map[string]string{"ams": "bad SQL", "iad": "bad SQL, not fit"} {
+		r := w.regions[name]
+		r.change(func() { r.mode = mode })
+		w.global.report(name, "web")
+	}
+	ams := w.regions["ams"]
+	ams.gateways = append(ams.gateways, &globalv1.Gateway{Node: "ams-w9", Address: nobody(t)})
+	c, _, _ := w.router(t.TempDir(), w.global.addr)
+	ready(t, c, 2)
+	if _, err := query(t.Context(), c, &routerv1.QueryRequest{Sql: "SELEC", TimeoutMs: 60_000}); status.Code(err) != codes.InvalidArgument {
+		t.Errorf("got %v", err)
+	}
+}
+
 // If the newest machine of the app ended after a region was ruled out, that region is not
 // ruled out any more: the app may have moved there. Machines of other apps do not matter.
 func TestOnlyEndsOfTheAppItselfMakeAPrunedRegionDoubtful(t *testing.T) {
