@@ -47,7 +47,7 @@ func (o options) run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	var ran int
+	var ran, open int
 	var titles, failed []string
 	for i, c := range claims {
 		if titles = append(titles, c.title); !strings.Contains(strings.ToLower(c.title), strings.ToLower(o.only)) {
@@ -65,7 +65,11 @@ func (o options) run(ctx context.Context, out io.Writer) error {
 			failed = append(failed, c.title)
 			continue
 		}
-		output += "\n" + stamp(begun) + "\n"
+		verdict := "Held"
+		if strings.Contains(output, notMeasured) {
+			verdict, open = "Not decided", open+1
+		}
+		output += "\n" + stamp(verdict, begun) + "\n"
 		fmt.Fprintln(out, output)
 		if o.rewrite {
 			if err := rewrite(o.page, i, output); err != nil {
@@ -76,7 +80,7 @@ func (o options) run(ctx context.Context, out io.Writer) error {
 	if ran == 0 {
 		return fmt.Errorf("no title contains %q: there are %q", o.only, titles)
 	}
-	if fmt.Fprintf(out, "%d of %d claims held.\n", ran-len(failed), ran); len(failed) > 0 {
+	if fmt.Fprintf(out, "%d of %d claims held; %d failed, %d not decided.\n", ran-len(failed)-open, ran, len(failed), open); len(failed) > 0 {
 		return fmt.Errorf("these did not hold: %q", failed)
 	}
 	return nil
@@ -116,8 +120,12 @@ func (c claim) run(ctx context.Context, dir string, short bool) (string, error) 
 	return stdout.String(), nil
 }
 
-// stamp says when and where a claim held, and how long that took.
-func stamp(begun time.Time) string {
+// notMeasured in an output says that the command lacked something that it needs to decide its
+// claim.
+const notMeasured = "not measured"
+
+// stamp says when and where a claim was checked, and how long that took.
+func stamp(verdict string, begun time.Time) string {
 	processor, _ := bench.ThisMachine()
-	return fmt.Sprintf("Held on %s, in %.0f s on %d CPUs (%s).", begun.UTC().Format(time.DateOnly), time.Since(begun).Seconds(), runtime.NumCPU(), processor)
+	return fmt.Sprintf("%s on %s, in %.0f s on %d CPUs (%s).", verdict, begun.UTC().Format(time.DateOnly), time.Since(begun).Seconds(), runtime.NumCPU(), processor)
 }

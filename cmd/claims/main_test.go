@@ -35,7 +35,7 @@ func TestEveryClaimOfThePageShowsAnOutput(t *testing.T) {
 		t.Fatal(len(claims), err)
 	}
 	for _, c := range claims {
-		if !strings.Contains(page[c.output[0]:c.output[1]], "\nHeld on ") {
+		if !strings.Contains(page[c.output[0]:c.output[1]], " CPUs (") {
 			t.Errorf("%s has no output: run make claims REWRITE=1", c.title)
 		}
 	}
@@ -63,6 +63,13 @@ func TestAClaimThatFailsFailsTheRunAndKeepsItsOldOutput(t *testing.T) {
 	}
 	if !strings.Contains(page, "```text\none\n\nHeld on ") || !strings.HasSuffix(page, "```text\nkept\n```\n") {
 		t.Errorf("the page is now:\n%s", page)
+	}
+}
+
+func TestAClaimThatWasNotMeasuredDoesNotCountAsHeld(t *testing.T) {
+	_, printed, err := runSample(t, strings.Replace(sample, "echo one", "echo not measured", 1), options{only: "true"})
+	if err != nil || strings.Contains(printed, "Held on") || !strings.Contains(printed, "0 of 1 claims held; 0 failed, 1 not decided") {
+		t.Errorf("%v, and it printed:\n%s", err, printed)
 	}
 }
 

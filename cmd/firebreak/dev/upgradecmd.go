@@ -169,6 +169,7 @@ func (r *rehearsal) report(out io.Writer, final report) error {
 		{"processes restarted", func(r upgrade.Result) string { return fmt.Sprintf("%d in %.0f s", r.Restarts, r.Seconds) }},
 		{"longest restart", func(r upgrade.Result) string { return fmt.Sprintf("%.1f s", r.AwaySeconds) }},
 		{"requests that failed", func(r upgrade.Result) string { return lab.OutOf(r.Requests.Failed, r.Requests.Sent) }},
+		{"requests lost to a stall of this machine", func(r upgrade.Result) string { return fmt.Sprint(r.Requests.Excused) }},
 		{"requests to a wrong machine", func(r upgrade.Result) string { return lab.OutOf(r.Requests.WrongMachine, r.Requests.Sent) }},
 		{"writes and queries that failed", func(r upgrade.Result) string { return lab.OutOf(r.Answers.Failed, r.Answers.Calls) }},
 		{"answers marked as partial", func(r upgrade.Result) string { return fmt.Sprint(r.Answers.Partial) }},

@@ -63,11 +63,13 @@ func Versions(all []Process) []Version {
 // docs/guides/upgrade.md has the same list.
 var features = []struct {
 	since      Protocol
-	role, what string
+	role, what string // an empty role means all
 }{
-	{3, "region", "firebreak follow, firebreak machine confirm, pages of machine lists, and the key gossip.probe_interval"},
-	{3, "global", "the key gossip.probe_interval"},
-	{3, "router", "canaries for every proxy, edges that watch all apps, and the keys routers and no_canary"},
+	{3, "region", "firebreak follow and machine confirm, pages of machine lists, the key gossip.probe_interval"},
+	{3, "region", "the refusal of a machine list that takes the addresses of running machines"},
+	{3, "global", "the key gossip.probe_interval, and the refusal to remove a region that reported within a day"},
+	{3, "router", "canaries for every proxy, edges that watch all apps, the keys routers and no_canary"},
+	{3, "", "stale lookups while half of a region's nodes are silent"},
 }
 
 // Wait is something that does not work everywhere until some processes are upgraded.
@@ -83,7 +85,7 @@ func Waits(all []Process) []Wait {
 	for _, f := range features {
 		w := Wait{What: f.what}
 		for _, p := range all {
-			if p.Role == f.role && p.Protocol != 0 && p.Protocol < f.since {
+			if (f.role == "" || p.Role == f.role) && p.Protocol != 0 && p.Protocol < f.since {
 				w.For = append(w.For, p.Name)
 			}
 		}

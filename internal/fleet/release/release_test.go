@@ -1,6 +1,7 @@
 package release
 
 import (
+	stdcmp "cmp"
 	"os"
 	"strings"
 	"testing"
@@ -26,7 +27,8 @@ func TestVersionsListTheNewestProtocolFirstAndUnknownOnesLast(t *testing.T) {
 }
 
 func TestAFeatureWaitsForTheOlderProcessesOfItsRole(t *testing.T) {
-	want := []Wait{{features[0].what, []string{"iad/w1", "iad/w4"}}, {features[2].what, []string{"r1"}}}
+	nodes := []string{"iad/w1", "iad/w4"}
+	want := []Wait{{features[0].what, nodes}, {features[1].what, nodes}, {features[3].what, []string{"r1"}}, {features[4].what, append(nodes, "r1")}}
 	if diff := cmp.Diff(want, Waits(halfway)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -41,7 +43,7 @@ func TestTheGuideListsWhatWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, f := range features {
-		if !strings.Contains(strings.ReplaceAll(string(guide), "`", ""), "| "+f.role+" | "+f.what+" |") {
+		if !strings.Contains(strings.ReplaceAll(string(guide), "`", ""), "| "+stdcmp.Or(f.role, "all three")+" | "+f.what+" |") {
 			t.Errorf("the guide lacks, for role %s: %s", f.role, f.what)
 		}
 		if f.since <= Oldest {

@@ -172,3 +172,12 @@ func (b *Book) Settle(ctx context.Context, nodes ...lab.Node) (sum Verdict, err 
 	}
 	return sum, ctx.Err()
 }
+
+// Spread is Settle for callers that cannot go on unless the nodes show every write.
+func (b *Book) Spread(ctx context.Context, nodes ...lab.Node) error {
+	v, err := b.Settle(ctx, nodes...)
+	if err == nil && !v.Current() {
+		err = fmt.Errorf("%v lack %d rows, and show %d deleted ones", nodes, v.Missing, v.Returned)
+	}
+	return err
+}

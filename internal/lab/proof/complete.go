@@ -16,8 +16,12 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-// farApp runs only in the region that the faults hit.
-const farApp = "far"
+// These apps run only in the region that the faults hit. While that is cut off, farApp gets a
+// second machine, and lateApp its first.
+const (
+	farApp  = "far"
+	lateApp = "late"
+)
 
 // twoRegions is a fleet in which each region has two gateways and one other node.
 var twoRegions = lab.Spec{Regions: []fleet.Region{near, far}, Workers: 3, Globals: 2, Routers: 1}
@@ -36,12 +40,18 @@ func Complete(ctx context.Context, cfg Config) (Table, error) {
 			return err
 		}
 		defer s.keepWriting(ctx, 100*time.Millisecond, s.Plan().In(near)[2], nodes[2])()
+		var late atomic.Pointer[time.Time]
 		for _, f := range []struct {
 			name string
 			do   func() error
 		}{
 			{"a region is killed", func() error { return s.Kill(ctx, nodes...) }},
-			{"a region is cut off, and writes on", func() error { s.cutOff(nodes...); return nil }},
+			{"a region is cut off, and writes on", func() error {
+				s.cutOff(nodes...)
+				err := s.publish(ctx, nodes[2], 1, 0, farApp, lateApp)
+				late.Store(new(time.Now()))
+				return err
+			}},
 			{"a gateway returns with an empty disk, and its region stays down", func() error {
 				return errors.Join(s.Kill(ctx, nodes...), s.Wipe(nodes[0]), s.Start(ctx, nodes[0]))
 			}},
@@ -50,7 +60,7 @@ func Complete(ctx context.Context, cfg Config) (Table, error) {
 			}},
 		} {
 			cfg.Say(f.name)
-			t, err := s.askThrough(ctx, s.questions(edge), f.do)
+			t, err := s.askThrough(ctx, s.questions(edge, &late), f.do)
 			if err != nil {
 				return fmt.Errorf("%s: %w", f.name, err)
 			}
@@ -68,24 +78,31 @@ func Complete(ctx context.Context, cfg Config) (Table, error) {
 type tally struct{ answers, complete, falsely int }
 
 // question asks for an answer. It reports whether the answer was called complete, and whether it
-// lacks the far app or a write that is older than maxAge.
+// lacks a write or a machine that is older than maxAge.
 type question func(ctx context.Context, maxAge time.Duration) (complete, lacks bool)
 
-// questions returns a query at the router, a lookup there, and a lookup in a catalog.
-func (s *stage) questions(edge *catalog.Client) []question {
+// questions returns a query at the router, a lookup there, and a lookup in a catalog. Late has the
+// time at which the late machines were published, or nil before.
+func (s *stage) questions(edge *catalog.Client, late *atomic.Pointer[time.Time]) []question {
+	isDue := func(maxAge time.Duration) bool { at := late.Load(); return at != nil && time.Since(*at) > maxAge }
 	router := s.Plan().Of(lab.Router)[0]
 	return []question{
 		func(ctx context.Context, maxAge time.Duration) (bool, bool) {
 			a, _ := s.book.AtRouter(ctx, router, s.Plan().Spec.Regions)
 			return a.Complete, max(a.Regions[near].Age, a.Regions[far].Age) > maxAge
 		},
-		func(ctx context.Context, _ time.Duration) (bool, bool) {
-			found, _ := s.Lookup(ctx, router, farApp)
+		func(ctx context.Context, maxAge time.Duration) (bool, bool) {
+			app := fleet.App(farApp)
+			if isDue(maxAge) {
+				app = lateApp
+			}
+			found, _ := s.Lookup(ctx, router, app)
 			return found.Complete, !slices.Contains(found.Regions, far)
 		},
-		func(context.Context, time.Duration) (bool, bool) {
+		func(_ context.Context, maxAge time.Duration) (bool, bool) {
+			due := isDue(maxAge)
 			view, _ := edge.Lookup(farApp)
-			return view.Complete, len(view.Endpoints) == 0
+			return view.Complete, len(view.Endpoints) == 0 || due && len(view.Endpoints) < 2
 		},
 	}
 }
@@ -94,7 +111,7 @@ func (s *stage) questions(edge *catalog.Client) []question {
 // until an answer is not complete, and then for Config.Hold. A complete answer must have every
 // write from before the fault, and every write that is older than 15 seconds.
 func (s *stage) askThrough(ctx context.Context, questions []question, fault func() error) (tally, error) {
-	if err := errors.Join(s.fill(ctx, s.Plan().In(far)[1]), s.spread(ctx, s.Plan().In(near)...), awaitComplete(ctx, questions)); err != nil {
+	if err := errors.Join(s.fill(ctx, s.Plan().In(far)[1]), s.book.Spread(ctx, s.Plan().In(near)...), awaitComplete(ctx, questions)); err != nil {
 		return tally{}, err
 	}
 	var answers, complete, falsely, partial atomic.Int64

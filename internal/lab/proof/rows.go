@@ -56,7 +56,7 @@ func Deleted(ctx context.Context, cfg Config) (Table, error) {
 			s.cutOff(b)
 			err = errors.Join(err, s.deleteAndSpread(ctx, a, c), s.Kill(ctx, a))
 			s.Mend()
-			return errors.Join(err, s.spread(ctx, b, c))
+			return errors.Join(err, s.book.Spread(ctx, b, c))
 		}},
 		{"both peers get their disks from before the delete", func(ctx context.Context, s *stage, a, b, c lab.Node) error {
 			return s.withOldDisks(ctx, a, b, c)
@@ -136,23 +136,14 @@ func (s *stage) fill(ctx context.Context, nodes ...lab.Node) error {
 			}
 		}
 	}
-	return s.spread(ctx, s.Plan().In(nodes[0].Region)...)
-}
-
-// spread waits until the nodes show every acknowledged write.
-func (s *stage) spread(ctx context.Context, nodes ...lab.Node) error {
-	v, err := s.book.Settle(ctx, nodes...)
-	if err == nil && !v.Current() {
-		err = fmt.Errorf("%v lack %d rows, and show %d deleted ones", nodes, v.Missing, v.Returned)
-	}
-	return err
+	return s.book.Spread(ctx, s.Plan().In(nodes[0].Region)...)
 }
 
 func (s *stage) deleteAndSpread(ctx context.Context, deleter lab.Node, to ...lab.Node) error {
 	if err := await(ctx, patience, func(ctx context.Context) error { return s.book.DeleteHalf(ctx, deleter) }); err != nil {
 		return err
 	}
-	return s.spread(ctx, to...)
+	return s.book.Spread(ctx, to...)
 }
 
 // withOldDisks copies the disks of some nodes, lets the whole region learn of a delete, and

@@ -28,6 +28,7 @@ type Result struct {
 type Requests struct {
 	Sent         int    `json:"sent"`
 	Failed       int    `json:"failed"`
+	Excused      int    `json:"excused"` // timed out while this process itself hardly ran
 	WrongMachine int    `json:"wrong_machine"`
 	Failure      string `json:"-"` // describes the first that failed
 }

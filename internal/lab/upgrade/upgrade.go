@@ -57,7 +57,10 @@ func (r *Rehearsal) Roll(ctx context.Context, program string) (Result, error) {
 	rows, err := r.book.Settle(ctx, plan.Of(lab.Region)...)
 	out.Rows = Rows{rows.Live, rows.Missing, rows.Deleted, rows.Returned}
 	after := r.cfg.Requests.Report()
-	out.Requests = Requests{after.Requests - before.Requests, after.Errors + after.Excused - before.Errors - before.Excused, after.WrongMachine - before.WrongMachine, after.Failure}
+	out.Requests = Requests{
+		Sent: after.Requests - before.Requests, Failed: after.Errors - before.Errors, Excused: after.Excused - before.Excused,
+		WrongMachine: after.WrongMachine - before.WrongMachine, Failure: after.Failure,
+	}
 	out.To, out.Seconds = r.cfg.Fleet.Version(ctx, plan.Nodes[0]), time.Since(begun).Seconds()
 	return out, err
 }
@@ -114,7 +117,7 @@ func (r *Rehearsal) restart(ctx context.Context, w *witness, n lab.Node, d disk,
 	f := r.cfg.Fleet
 	if d != kept { // a write that only this disk has would be lost by right
 		defer w.holdWrites(n)()
-		if _, err := r.book.Settle(ctx, f.Plan().In(n.Region)...); err != nil {
+		if err := r.book.Spread(ctx, f.Plan().In(n.Region)...); err != nil {
 			return 0, err
 		}
 	}

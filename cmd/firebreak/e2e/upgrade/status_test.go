@@ -30,16 +30,18 @@ func (m *mixed) shows(r release, flags []string, versions, waitsFor string) {
 			groups = append(groups, sorted(v.Processes))
 		}
 		for _, w := range got.Waiting {
-			waits = append(waits, sorted(w.For))
+			waits = append(waits, w.For...)
 		}
-		if diff := cmp.Diff([]string{versions, waitsFor}, []string{strings.Join(groups, " | "), strings.Join(waits, " | ")}); diff != "" {
+		if diff := cmp.Diff([]string{versions, waitsFor}, []string{strings.Join(groups, " | "), sorted(waits)}); diff != "" {
 			return fmt.Errorf("status %v (-want +got):\n%s", flags, diff)
 		}
 		return nil
 	})
 }
 
-func sorted(names []string) string { return strings.Join(slices.Sorted(slices.Values(names)), " ") }
+func sorted(names []string) string {
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), " ")
+}
 
 func TestStatusSaysWhichProcessesRunWhatAndWhatWaits(t *testing.T) {
 	previous, this := releases(t)
@@ -49,11 +51,11 @@ func TestStatusSaysWhichProcessesRunWhatAndWhatWaits(t *testing.T) {
 	for _, n := range []string{m.Socket(m.w1), m.Socket(m.w2)} { // a node of either release knows
 		m.shows(this, []string{"--socket", n}, "iad/iad-1 | iad/iad-2", "iad/iad-2")
 	}
-	m.shows(this, nil, "iad/iad-1 | global-1 iad/iad-2 router-1", "iad/iad-2 | global-1 | router-1")
+	m.shows(this, nil, "iad/iad-1 | global-1 iad/iad-2 router-1", "global-1 iad/iad-2 router-1")
 	t.Log("\n" + m.prints("canaries for every proxy", this, "status"))
 
 	m.restart(this, m.router)
-	m.shows(this, nil, "iad/iad-1 router-1 | global-1 iad/iad-2", "iad/iad-2 | global-1")
+	m.shows(this, nil, "iad/iad-1 router-1 | global-1 iad/iad-2", "global-1 iad/iad-2")
 	m.check(m.Stop(t.Context(), m.w2)) // its peer remembers that it is old
 	m.shows(this, []string{"--socket", m.Socket(m.w1)}, "iad/iad-1 | iad/iad-2", "iad/iad-2")
 
