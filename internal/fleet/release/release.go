@@ -65,7 +65,7 @@ var features = []struct {
 	since      Protocol
 	role, what string // an empty role means all
 }{
-	{3, "region", "firebreak follow and machine confirm, pages of machine lists, the key gossip.probe_interval"},
+	{3, "region", "the commands follow and machine confirm, pages of machine lists, the key gossip.probe_interval"},
 	{3, "region", "the refusal of a machine list that takes the addresses of running machines"},
 	{3, "global", "the key gossip.probe_interval, and the refusal to remove a region that reported within a day"},
 	{3, "router", "canaries for every proxy, edges that watch all apps, the keys routers and no_canary"},

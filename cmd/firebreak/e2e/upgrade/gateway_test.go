@@ -34,7 +34,7 @@ func TestAGatewayOnAnEmptyDiskFailsNoQuery(t *testing.T) {
 						t.Fatalf("while %v is empty: %v", emptied, err)
 					}
 				}
-				if _, err := m.run(this, "query", "SELECT * FROM no_table"); err == nil || !strings.Contains(err.Error(), "exit status 1") {
+				if _, err := m.run(this, "query", "SELECT * FROM no_table"); err == nil || !strings.Contains(err.Error(), "no such table: no_table") {
 					t.Errorf("a table that no gateway has: %v", err)
 				}
 				m.check(os.Remove(control))

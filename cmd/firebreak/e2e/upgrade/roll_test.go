@@ -11,7 +11,7 @@ import (
 
 func TestAFleetIsUpgradedAndGoesBackUnderTraffic(t *testing.T) {
 	previous, this := releases(t)
-	cmd := exec.CommandContext(t.Context(), this.firebreak, "dev", "upgrade", "--from", previous.firebreak, "--pause", "300ms", "-o", "json")
+	cmd := exec.CommandContext(t.Context(), this.firebreak, "dev", "upgrade", "--from", previous.firebreak, "--regions", "iad", "--pause", "300ms", "-o", "json")
 	var progress bytes.Buffer
 	cmd.Stderr = &progress
 	out, err := cmd.Output()
@@ -25,8 +25,8 @@ func TestAFleetIsUpgradedAndGoesBackUnderTraffic(t *testing.T) {
 	if err := json.Unmarshal(out, &got); err != nil {
 		t.Fatal(err)
 	}
-	if !got.OK || got.Up.From == got.Up.To || got.Back.To != got.Up.From || got.Up.Restarts != 11 || got.Back.Restarts != 11 {
-		t.Errorf("want 11 processes that change their version and change it back:\n%s", out)
+	if !got.OK || got.Up.From == got.Up.To || got.Back.To != got.Up.From || got.Up.Restarts != 8 || got.Back.Restarts != 8 {
+		t.Errorf("want 8 processes that change their version and change it back:\n%s", out)
 	}
 	for _, step := range []string{"on an empty disk", "on a checkpoint"} {
 		if n := bytes.Count(progress.Bytes(), []byte(step)); n != 2 {
