@@ -19,6 +19,7 @@ type Start struct {
 	answers map[record.Node]record.Position // of the copies that peers have
 	asked   map[record.Node]bool
 	failed  map[record.Node]record.Position // answers of peers that then did not send their copy
+	lost    record.Position                 // the latest copy that a peer had when it disconnected
 }
 
 // startWait is how long a node waits for peers that do not answer.
@@ -40,10 +41,19 @@ func (s *Start) Ask(n record.Node) bool {
 
 // Lost removes a peer that has disconnected.
 func (s *Start) Lost(n record.Node) {
+	for _, at := range []record.Position{s.answers[n], s.failed[n]} {
+		if !at.Evicted() && s.lost.Before(at) {
+			s.lost = at
+		}
+	}
 	delete(s.asked, n)
 	delete(s.answers, n)
 	delete(s.failed, n)
 }
+
+// Missed reports whether a peer has disconnected with a later copy than this node has taken.
+// If the node began now, its older copy would replace that one everywhere.
+func (s *Start) Missed() bool { return s.mine.Before(s.lost) }
 
 // Took reports that the node has taken the copy of a peer. Only later copies matter from
 // then on.

@@ -15,6 +15,59 @@ import (
 // lets the store write.
 func (r *Runner) begin(ctx context.Context) error {
 	start := r.start
+	var known record.Position
+	var missed time.Time
+	for took := false; ; {
+		if err := r.awaitPositions(ctx, start); err != nil {
+			return err
+		}
+		if err := r.takeLatestCopy(ctx, start, &known, &took); err != nil {
+			return fmt.Errorf("begin: %w", err)
+		}
+		if !r.missedCopy(start, &missed) {
+			if took {
+				r.cfg.OnTaken()
+			}
+			break
+		}
+		if err := backoff.Wait(ctx, missedPause); err != nil {
+			return err
+		}
+	}
+	if err := r.cfg.Store.Begin(ctx, known); err != nil {
+		return fmt.Errorf("begin: %w", err)
+	}
+	r.announce()
+	r.mu.Lock()
+	r.start = nil
+	r.mu.Unlock()
+	return nil
+}
+
+// The peer with the latest copy may disconnect before it has sent that. Mostly it is back at
+// once: two nodes that dial each other replace their first connection.
+const (
+	missedTime  = 5 * time.Second // for how long the peers are asked again
+	missedPause = 50 * time.Millisecond
+)
+
+// missedCopy reports whether to ask the peers again. Since is set when that first happens.
+func (r *Runner) missedCopy(start *replica.Start, since *time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !start.Missed() {
+		return false
+	}
+	if since.IsZero() {
+		*since = time.Now()
+	}
+	start.Again()
+	return time.Since(*since) < missedTime
+}
+
+// awaitPositions asks each connected peer for the position of its copy, and waits for as long
+// as start wants.
+func (r *Runner) awaitPositions(ctx context.Context, start *replica.Start) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	changed := make(chan struct{}, 1)
@@ -30,7 +83,7 @@ func (r *Runner) begin(ctx context.Context) error {
 		r.mu.Unlock()
 		r.waits.Store(waits)
 		if over {
-			break
+			return nil
 		}
 		timer.Reset(min(again-r.now(), 50*time.Millisecond))
 		select {
@@ -40,18 +93,6 @@ func (r *Runner) begin(ctx context.Context) error {
 		case <-timer.C:
 		}
 	}
-	known, err := r.takeLatestCopy(ctx, start)
-	if err == nil {
-		err = r.cfg.Store.Begin(ctx, known)
-	}
-	if err != nil {
-		return fmt.Errorf("begin: %w", err)
-	}
-	r.announce()
-	r.mu.Lock()
-	r.start = nil
-	r.mu.Unlock()
-	return nil
 }
 
 func (r *Runner) askPosition(ctx context.Context, start *replica.Start, n record.Node, changed chan<- struct{}) {
@@ -69,45 +110,42 @@ func (r *Runner) askPosition(ctx context.Context, start *replica.Start, n record
 	}
 }
 
-// The peer with the latest copy may be busy, or fail once. It is asked again unless it
-// disconnects.
+// The peer with the latest copy may be busy, or fail once. It is asked again while it
+// is connected.
 const (
 	copyTime  = 30 * time.Second // for how long, from the first failure
 	copyPause = time.Second      // between two attempts
 )
 
 // takeLatestCopy fetches the latest copy of this node's rows that a peer has, if it is later
-// than the one on the disk. It returns the highest position that any peer knows.
-func (r *Runner) takeLatestCopy(ctx context.Context, start *replica.Start) (known record.Position, err error) {
-	took := false
+// than the one on the disk. It raises known to the highest position that any peer knows, and sets
+// took if it has taken a copy.
+func (r *Runner) takeLatestCopy(ctx context.Context, start *replica.Start, known *record.Position, took *bool) error {
 	var failed time.Time
 	for {
 		r.mu.Lock()
 		from, latest := start.Latest()
 		r.mu.Unlock()
 		if known.Before(latest) {
-			known = latest
+			*known = latest
 		}
 		if from == "" && r.tryAgain(start, failed) {
 			if err := backoff.Wait(ctx, copyPause); err != nil {
-				return known, err
+				return err
 			}
 			continue
 		}
 		if from == "" {
-			if took {
-				r.cfg.OnTaken()
-			}
-			return known, nil
+			return nil
 		}
 		err := r.sync(ctx, from, store.Question{Node: r.cfg.Node}, store.Sync)
 		if ctx.Err() != nil {
-			return known, ctx.Err()
+			return ctx.Err()
 		}
 		r.logFailure("take this node's rows", from, err)
 		r.mu.Lock()
 		if err == nil {
-			took = true
+			*took = true
 			start.Took(from)
 		} else {
 			start.Failed(from)

@@ -24,6 +24,9 @@ type peers struct {
 	busy    time.Duration
 	begun   time.Time
 	own     int // times that the node's own rows were asked for
+
+	asker    *runner.Runner
+	replaces bool // the first question for the node's own rows fails, because its connection is replaced
 }
 
 func (p *peers) Ask(ctx context.Context, to record.Node, question []byte) ([]byte, error) {
@@ -34,6 +37,12 @@ func (p *peers) Ask(ctx context.Context, to record.Node, question []byte) ([]byt
 		}
 		_, size := binary.Uvarint(question[2:]) // the id; the page's number follows
 		if q, err := replica.ReadQuestion(question[2+size+1:]); err == nil && q.Node == "a" {
+			if p.replaces {
+				p.replaces = false
+				p.asker.PeerChanged(mesh.Peer{Node: to, Boot: 1}, false)
+				p.asker.PeerChanged(mesh.Peer{Node: to, Boot: 1, State: mesh.Alive}, true)
+				return nil, errors.New("another connection replaced it")
+			}
 			p.own++
 		}
 	}
@@ -50,6 +59,16 @@ func (p *peers) Peers() (out []mesh.Peer) {
 // A node whose disk is lost gets its rows from peers that are busy at first, and
 // from one of them alone.
 func TestAStartWaitsForABusyPeerThatHasItsRows(t *testing.T) {
+	startOnAnEmptyDisk(t, peers{busy: 3 * time.Second}, "b", "c", "d")
+}
+
+// Two nodes that dial each other at once replace their first connection.
+func TestAStartAsksAgainIfItsConnectionIsReplaced(t *testing.T) {
+	startOnAnEmptyDisk(t, peers{replaces: true}, "b")
+}
+
+// startOnAnEmptyDisk checks that node a gets its row back from the named peers, and asks one.
+func startOnAnEmptyDisk(t *testing.T, behaviour peers, names ...record.Node) {
 	synctest.Test(t, func(t *testing.T) {
 		open := func(n record.Node, waits bool) *memory.Store {
 			s, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: n, Tables: tables(), Peers: waits})
@@ -71,8 +90,9 @@ func TestAStartWaitsForABusyPeerThatHasItsRows(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		net := &peers{runners: map[record.Node]*runner.Runner{}, busy: 3 * time.Second, begun: time.Now()}
-		for _, n := range []record.Node{"b", "c", "d"} {
+		net := &behaviour
+		net.runners, net.begun = map[record.Node]*runner.Runner{}, time.Now()
+		for _, n := range names {
 			s := open(n, false)
 			answer, err := snap.Answer(store.Question{Have: s.Received()})
 			if err != nil {
@@ -92,6 +112,7 @@ func TestAStartWaitsForABusyPeerThatHasItsRows(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		net.asker = r
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- r.Run(ctx) }()
