@@ -132,7 +132,7 @@ func (r *rehearsal) run(cmd *cobra.Command) error {
 
 // drive rolls the federation to the newer program and back.
 func (r *rehearsal) drive(ctx context.Context, s *session) error {
-	u := upgrade.New(upgrade.Config{Fleet: s.federation, Copies: s.checkpoints, Requests: s.tally, Pause: r.pause, Say: s.say.say})
+	u := upgrade.New(upgrade.Config{Fleet: s.world, Copies: s.checkpoints, Requests: s.tally, Pause: r.pause, Say: s.say.say})
 	for s.tally.Report().Requests == 0 { // users ask for an app once it has run for some seconds
 		if backoff.Wait(ctx, 100*time.Millisecond) != nil {
 			return nil

@@ -8,6 +8,7 @@ package upgrade
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -24,7 +25,7 @@ import (
 
 // Config of a Rehearsal. All fields are required.
 type Config struct {
-	Fleet    *real.Fleet   // of processes that are ready, with the schema of package audit
+	Fleet    *real.World   // of processes that are ready, with the schema of package audit
 	Copies   string        // its directory for checkpoints
 	Requests *edge.Tally   // counts the requests that the caller sends through edges
 	Pause    time.Duration // after each restart, so that each mixture of versions carries traffic
@@ -65,6 +66,10 @@ func (r *Rehearsal) Roll(ctx context.Context, program string) (Result, error) {
 	return out, err
 }
 
+// A router dials a gateway again after a pause that grows with the gateway's absence, up to
+// maxRedial. The region's other gateway must run until then.
+const maxRedial = 8 * time.Second
+
 func (r *Rehearsal) restartAll(ctx context.Context, w *witness, program string, out *Result) error {
 	f := r.cfg.Fleet
 	for _, n := range slices.Concat(f.Plan().Of(lab.Region), f.Plan().Of(lab.Global), f.Plan().Of(lab.Router)) {
@@ -85,6 +90,11 @@ func (r *Rehearsal) restartAll(ctx context.Context, w *witness, program string, 
 		}
 		r.cfg.Say(fmt.Sprintf("%v runs %s%s, ready after %.1f s", n, f.Version(ctx, n), d, away.Seconds()))
 		out.Restarts, out.Unknown, out.AwaySeconds = out.Restarts+1, out.Unknown+unknown, max(out.AwaySeconds, away.Seconds())
+		if n.Gateway {
+			if err := backoff.Wait(ctx, min(away, maxRedial)); err != nil {
+				return err
+			}
+		}
 	}
 	return backoff.Wait(ctx, r.cfg.Pause)
 }
@@ -117,7 +127,13 @@ func (r *Rehearsal) restart(ctx context.Context, w *witness, n lab.Node, d disk,
 	f := r.cfg.Fleet
 	if d != kept { // a write that only this disk has would be lost by right
 		defer w.holdWrites(n)()
-		if err := r.book.Spread(ctx, f.Plan().In(n.Region)...); err != nil {
+		daemon := f.Daemons[n.Place()]
+		if err := daemon.Hold(ctx); err != nil {
+			return 0, err
+		}
+		defer daemon.Release()
+		// A peer that shows this write has the daemon's earlier ones too.
+		if err := errors.Join(r.book.Write(ctx, n), r.book.Spread(ctx, f.Plan().In(n.Region)...)); err != nil {
 			return 0, err
 		}
 	}

@@ -51,6 +51,7 @@ var hostPages = []page{
 	{name: "operate.md"},
 	{name: "../runbooks/region-gone.md"},
 	{name: "upgrade.md", means: []string{ // from this version: there is no copy of before
+		"sleep 8", ":",
 		"firebreak checkpoint discard", "'touch /var/lib/firebreak/region/node.db.format5 && firebreak checkpoint discard'",
 	}},
 }
