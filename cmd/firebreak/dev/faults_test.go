@@ -58,7 +58,6 @@ func TestFaultsTouchTheirRegionAloneFailNoRequestAndHeal(t *testing.T) {
 				s.binary = nodeBinary(t)
 			}
 			s.requests, s.exitAfter, s.latency = 60, 0, writeFile(t, "* * 1ms\n")
-			s.foundWithin = settledByOthers // on a busy machine a new app needs over 2 s to an edge, also without any fault
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
 			done := launch(ctx, t, s)

@@ -23,7 +23,6 @@ func TestAPoisonedRowIsWithheldInItsRegionAlone(t *testing.T) {
 			t.Parallel()
 			s := small(t, filepath.Join(t.TempDir(), "dev"))
 			s.spec.Regions, s.spec.Workers, s.rate, s.requests = []fleet.Region{"iad", "ams"}, 3, 20, 20
-			s.foundWithin = settledByOthers // as in the test of all faults
 			reason, ends := "panic", int64(0)
 			if s.processes = processes; processes {
 				s.binary = nodeBinary(t)
