@@ -62,13 +62,13 @@ func (t table) write(w io.Writer) error {
 // nodeRows are the rows for a fault of region nodes.
 func (t table) nodeRows() []row {
 	rows := []row{
-		{"region nodes touched", func(s side) string { return fmt.Sprintf("%d of %d", s.Touched, s.Nodes) }},
+		{"region nodes touched", func(s side) string { return lab.OutOf(s.Touched, s.Nodes) }},
 		{"rows written", func(s side) string { return fmt.Sprint(s.Rows) }},
 		{"bytes between region nodes", func(s side) string { return size(s.Bytes) }},
 		{"restarts", func(s side) string { return fmt.Sprint(s.Restarts) }},
 	}
 	if t.TwoLevels.Withheld+t.Flat.Withheld > 0 {
-		rows = append(rows, row{"nodes that withhold a row", func(s side) string { return fmt.Sprintf("%d of %d", s.Withheld, s.Nodes) }})
+		rows = append(rows, row{"nodes that withhold a row", func(s side) string { return lab.OutOf(s.Withheld, s.Nodes) }})
 	}
 	return append(rows, row{"failed requests", served})
 }
@@ -76,7 +76,7 @@ func (t table) nodeRows() []row {
 // edgeRows are the rows for a fault of edges. The last two show the price of a hold.
 func edgeRows() []row {
 	return []row{
-		{"edges lost", func(s side) string { return fmt.Sprintf("%d of %d", s.Lost, s.Edges) }},
+		{"edges lost", func(s side) string { return lab.OutOf(s.Lost, s.Edges) }},
 		{"failed requests", served},
 		{"of them at edges that still ran", func(s side) string { return fmt.Sprint(s.Failed - s.AtLost) }},
 		{"tries of machines that had stopped", func(s side) string { return fmt.Sprint(s.Stopped) }},
@@ -88,7 +88,7 @@ func served(s side) string {
 	if s.Requests == 0 {
 		return "nothing was served"
 	}
-	return fmt.Sprintf("%d of %d", s.Failed, s.Requests)
+	return lab.OutOf(s.Failed, s.Requests)
 }
 
 // size is a number of bytes that is easy to read.
