@@ -34,8 +34,11 @@ func TestAGatewayOnAnEmptyDiskFailsNoQuery(t *testing.T) {
 						t.Fatalf("while %v is empty: %v", emptied, err)
 					}
 				}
-				if _, err := m.run(this, "query", "SELECT * FROM no_table"); err == nil || !strings.Contains(err.Error(), "no such table: no_table") {
+				_, err := m.run(this, "query", "SELECT * FROM no_table")
+				if err == nil || !strings.Contains(err.Error(), "no such table: no_table") {
 					t.Errorf("a table that no gateway has: %v", err)
+				} else if router == this && !strings.Contains(err.Error(), "exit status 1") { // an older router calls it partial if no gateway is fit
+					t.Errorf("an error in the SQL does not fail the query: %v", err)
 				}
 				m.check(os.Remove(control))
 				m.check(m.WaitReady(t.Context(), emptied))
