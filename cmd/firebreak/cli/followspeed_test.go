@@ -15,7 +15,7 @@ var measure = flag.Bool("measure", false, "measure the speed of follow corrosion
 // The figures of docs/guides/from-corrosion.md. Mock, follower and node share the process.
 func TestSpeedOfFollow(t *testing.T) {
 	if !*measure {
-		t.Skip("runs with -measure")
+		t.Skip("measures speed with 100,000 rows: -measure runs it")
 	}
 	m := startMove(t, corrosionSchema)
 	m.agent.Exec(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000)

@@ -119,8 +119,8 @@ func (a *Agent) locked(fn func()) {
 // Forget drops all subscriptions, as a stopped agent does after a crash.
 func (a *Agent) Forget() { a.locked(func() { clear(a.subscriptions) }) }
 
-// Miss makes subscriptions miss changes, or notice them again. What they have missed is
-// also absent from the rows that they send to a new reader.
+// Miss makes subscriptions skip changes while on is true. A skipped change is also absent
+// from the rows that a subscription sends to a new reader.
 func (a *Agent) Miss(on bool) { a.locked(func() { a.missing = on }) }
 
 // Silence makes the open streams send nothing more, as behind a firewall that has
