@@ -27,6 +27,7 @@ var pure = []string{
 	"internal/host/varint",
 	"internal/fleet",
 	"internal/fleet/claim",
+	"internal/fleet/endpoint",
 	"internal/fleet/presence",
 	"internal/fleet/coverage",
 	"internal/engine/replica",

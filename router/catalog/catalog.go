@@ -22,8 +22,9 @@
 //	                 may have one does not answer
 //	true   true      the app has no machine anywhere            answer 404
 //
-// Machines whose health checks fail are among the endpoints only while no healthy machine
-// is sure to answer.
+// Machines whose health checks fail are among the endpoints only while one of their services
+// has no healthy machine that is sure to answer. Machines may share an IP address. A machine
+// that only repeats the addresses and ports of a better one is left out.
 //
 // An app must be watched before it can be looked up. Its regions answer one after the
 // other; Wait returns once all have. If no router answers, Err returns the reason. Get does
@@ -127,13 +128,14 @@ func (c Config) withDefaults() Config {
 //	type Endpoint struct {
 //		Region, Worker, Machine, App string
 //		Locality                     string
-//		Addresses                    []string // IP addresses, without those of earlier endpoints of the app
+//		Addresses                    []string // IP addresses; other machines may have them too, with other ports
 //		Services                     []Service
 //		Warning                      bool   // its health checks give a warning
 //		Suspect                      bool   // its node is dead or restarting, or its worker is being drained; listed after the others
 //		Contested                    bool   // another worker claims this machine too
 //		Moving                       bool   // it is being handed over, so it may run in two places
 //		Failing                      bool   // its health checks fail; listed last, and only while no healthy endpoint is sure to answer
+//		Silent                       bool   // its region does not answer; it keeps its rank, but is not sure to answer
 //		Metadata                     string // a JSON object or empty; always empty unless the catalog keeps metadata
 //	}
 type Endpoint = core.Endpoint
@@ -152,11 +154,12 @@ type View struct {
 	Age       time.Duration // age of the oldest part of the answer; zero if everything is current
 	Complete  bool          // every region is accounted for; if there are no endpoints, the app has no machine
 	Whole     bool          // every region has answered once, or did not answer in time: see Wait
-	Idle      uint32        // number of current machines that get no traffic: they are starting or stopping, fail their checks, have no address, or the router holds them
+	Idle      uint32        // number of current machines that get no traffic: they are starting or stopping, fail their checks, have no address and port of their own, or the router holds them
 
 	Covered    bool       // every region is accounted for; unlike Complete, also if all machines are idle
 	WasCovered bool       // Covered was true once, or the answer is from the last-good file
 	Unhealthy  []Endpoint // the idle machines that only their checks keep from getting traffic; shared, must not be modified
+	Candidates []Endpoint // all machines of which Endpoints were chosen, the best first: also the Unhealthy, and those that repeat an address and port; shared
 }
 
 // AllApps is the name under which a catalog with Config.AllApps describes its list of apps.
@@ -222,10 +225,10 @@ func New(cfg Config) (*Client, error) {
 func (c *Client) Lookup(app string) (view View, known bool) {
 	e, stale := c.table.get(app), c.table.stale.Load()
 	if e != nil {
-		view.Endpoints, view.Idle = e.endpoints, e.idle
+		view.Endpoints, view.Candidates, view.Idle = e.endpoints, e.endpoints, e.idle
 		view.Complete, view.Whole, view.Covered, view.WasCovered = e.complete, e.whole, e.covered, e.wasCovered
-		if e.unhealthy != nil {
-			view.Unhealthy = *e.unhealthy
+		if e.leftOut != nil {
+			view.Unhealthy, view.Candidates = e.leftOut.unhealthy, e.leftOut.candidates
 		}
 		if e.stale != 0 {
 			view.Age = age(e.stale)

@@ -148,7 +148,7 @@ func TestTheDocumentationHasTheFieldsOfAnEndpoint(t *testing.T) {
 		}
 		return string(b)
 	}
-	source, doc := read("core/core.go"), read("catalog.go")
+	source, doc := read("../../internal/fleet/endpoint/endpoint.go")+read("../../internal/fleet/endpoint/service.go"), read("catalog.go")
 	for _, name := range []string{"Endpoint", "Service"} {
 		_, fields, _ := strings.Cut(source, "type "+name+" struct {")
 		fields, _, _ = strings.Cut(fields, "\n}")

@@ -39,12 +39,15 @@ type page struct {
 type entry struct {
 	name      string
 	endpoints []Endpoint
-	unhealthy *[]Endpoint // nil for none
-	stale     int64       // since when the oldest part is outdated, in Unix nanoseconds; zero if all are current
+	leftOut   *leftOut // nil if the endpoints are all candidates
+	stale     int64    // since when the oldest part is outdated, in Unix nanoseconds; zero if all are current
 	idle      uint32
 
 	complete, whole, covered, wasCovered bool
 }
+
+// leftOut holds the lists of an app that has candidates without traffic.
+type leftOut struct{ unhealthy, candidates []Endpoint }
 
 func newTable() *table {
 	t := &table{seed: maphash.MakeSeed()}
@@ -153,8 +156,8 @@ func show(name string, app *core.App) entry {
 		name: name, endpoints: app.Endpoints, idle: app.Idle,
 		complete: app.Complete, whole: app.Whole, covered: app.Covered, wasCovered: app.WasCovered,
 	}
-	if len(app.Unhealthy) > 0 {
-		out.unhealthy = &app.Unhealthy
+	if app.Candidates != nil {
+		out.leftOut = &leftOut{app.Unhealthy, app.Candidates}
 	}
 	if !app.StaleSince.IsZero() {
 		out.stale = app.StaleSince.UnixNano()

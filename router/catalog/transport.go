@@ -8,15 +8,15 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 )
 
 const (
@@ -53,13 +53,13 @@ type Transport struct {
 	catalog *Client
 
 	mu      sync.Mutex
-	avoided map[string]time.Time // when an address could not be reached
+	avoided map[netip.AddrPort]time.Time // when an address could not be reached
 }
 
 // Transport returns a Transport for the watched apps.
 func (c *Client) Transport() *Transport {
 	return &Transport{
-		App: appOf, Service: "http", catalog: c, avoided: map[string]time.Time{},
+		App: appOf, Service: "http", catalog: c, avoided: map[netip.AddrPort]time.Time{},
 		Base: &http.Transport{
 			DialContext:  (&net.Dialer{Timeout: connectTime}).DialContext,
 			MaxIdleConns: maxIdle, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTime,
@@ -117,7 +117,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 		t.avoid(m)
 		if !errors.Is(tryErr, syscall.ECONNREFUSED) { // its host may be down, or its region unreachable
-			slices.SortStableFunc(machines[i+1:], func(a, b *Endpoint) int { return proximity(a, m) - proximity(b, m) })
+			slices.SortStableFunc(machines[i+1:], func(a, b endpoint.Target) int { return proximity(a, m) - proximity(b, m) })
 		}
 		if time.Since(begun) > retryTime {
 			break
@@ -138,7 +138,7 @@ func repeatable(req *http.Request) bool {
 
 // proximity returns how close two machines are: 2 on the same worker, 1 in the same region, 0
 // otherwise.
-func proximity(a, b *Endpoint) int {
+func proximity(a, b endpoint.Target) int {
 	switch {
 	case a.Region != b.Region:
 		return 0
@@ -150,7 +150,7 @@ func proximity(a, b *Endpoint) int {
 
 // machines returns the machines of an app in the order in which to try them. It returns at
 // least one, or an error.
-func (t *Transport) machines(ctx context.Context, app string) ([]*Endpoint, error) {
+func (t *Transport) machines(ctx context.Context, app string) ([]endpoint.Target, error) {
 	view, known := t.catalog.Lookup(app)
 	if !view.Whole && t.catalog.watches(app) {
 		ctx, cancel := context.WithTimeout(ctx, firstAnswerTimeout)
@@ -158,12 +158,7 @@ func (t *Transport) machines(ctx context.Context, app string) ([]*Endpoint, erro
 		cancel()
 		_, known = t.catalog.Lookup(app)
 	}
-	var out []*Endpoint
-	for i := range view.Endpoints {
-		if e := &view.Endpoints[i]; len(e.Addresses) > 0 && t.port(e) != "" {
-			out = append(out, e)
-		}
-	}
+	out := endpoint.Select(view.Candidates, endpoint.Named(t.Service, endpoint.HTTP))
 	switch {
 	case len(out) > 0:
 		t.order(out)
@@ -184,61 +179,44 @@ func (t *Transport) machines(ctx context.Context, app string) ([]*Endpoint, erro
 
 // order shuffles equally good machines, and puts those that could not be reached recently
 // last.
-func (t *Transport) order(list []*Endpoint) {
-	for rest := list; len(rest) > 0; {
-		n := 1
-		for n < len(rest) && core.Compare(rest[0], rest[n], t.catalog.cfg.Locality) == 0 {
-			n++
-		}
-		rand.Shuffle(n, func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
-		rest = rest[n:]
-	}
+func (t *Transport) order(list []endpoint.Target) {
+	endpoint.Shuffle(list, t.catalog.cfg.Locality, rand.Shuffle)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.avoided) == 0 {
 		return
 	}
 	now := time.Now()
-	last := func(e *Endpoint) int {
-		if at, ok := t.avoided[e.Addresses[0]]; ok && now.Sub(at) < avoidFor {
+	last := func(e endpoint.Target) int {
+		if at, ok := t.avoided[e.Addr]; ok && now.Sub(at) < avoidFor {
 			return 1
 		}
 		return 0
 	}
-	slices.SortStableFunc(list, func(a, b *Endpoint) int { return last(a) - last(b) })
+	slices.SortStableFunc(list, func(a, b endpoint.Target) int { return last(a) - last(b) })
 }
 
-func (t *Transport) avoid(m *Endpoint) {
+func (t *Transport) avoid(m endpoint.Target) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
 	if len(t.avoided) >= maxAvoided {
 		clear(t.avoided)
 	}
-	t.avoided[m.Addresses[0]] = now
-}
-
-// port returns the port of the machine's service, or "" if it has none.
-func (t *Transport) port(e *Endpoint) string {
-	for _, s := range e.Services {
-		if s.Name == t.Service {
-			return strconv.FormatUint(uint64(s.Port), 10)
-		}
-	}
-	return ""
+	t.avoided[m.Addr] = now
 }
 
 // try sends a request to one machine, at the first of its addresses that can be reached.
 // arrived reports whether the machine may have received part of it.
-func (t *Transport) try(req *http.Request, body *sharedBody, m *Endpoint) (resp *http.Response, arrived bool, err error) {
-	for _, address := range m.Addresses {
+func (t *Transport) try(req *http.Request, body *sharedBody, m endpoint.Target) (resp *http.Response, arrived bool, err error) {
+	for address := range endpoint.Addresses(m.Endpoint) {
 		var asked, connected atomic.Bool
 		out := req.WithContext(httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
 			GetConn: func(string) { asked.Store(true) },
 			GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
 		}))
 		to := *req.URL
-		to.Scheme, to.Host = "http", net.JoinHostPort(address, t.port(m))
+		to.Scheme, to.Host = "http", netip.AddrPortFrom(address, m.Addr.Port()).String()
 		out.URL, out.Body = &to, body.next()
 		if out.Host == "" {
 			out.Host = req.URL.Host

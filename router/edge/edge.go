@@ -6,7 +6,7 @@
 // An update of a machine takes this path through an edge:
 //
 //	catalog.Client.Run    takes it from a router, and replaces the app's endpoints
-//	backend.Select        gives each endpoint an address, a port and a rank
+//	endpoint.Select       gives each endpoint an address, a port and a rank
 //	template, nameserver, xds
 //
 // The edge reports its alarms to the router that it follows, for `firebreak status`. As a

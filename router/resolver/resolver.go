@@ -25,6 +25,7 @@ import (
 	"google.golang.org/grpc/attributes"
 	"google.golang.org/grpc/resolver"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
@@ -60,7 +61,7 @@ func (b builder) Build(t resolver.Target, conn resolver.ClientConn, _ resolver.B
 		return nil, fmt.Errorf("target %s: %w", t.URL.String(), err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	r := &appResolver{catalog: b.catalog, conn: conn, app: app, service: backend.Named(service, backend.GRPC), stop: cancel, ended: make(chan struct{})}
+	r := &appResolver{catalog: b.catalog, conn: conn, app: app, service: endpoint.Named(service, endpoint.GRPC), stop: cancel, ended: make(chan struct{})}
 	go func() {
 		defer close(r.ended)
 		defer release()
@@ -75,7 +76,7 @@ type appResolver struct {
 	catalog *catalog.Client
 	conn    resolver.ClientConn
 	app     string
-	service backend.Selector
+	service endpoint.Selector
 	stop    context.CancelFunc
 	ended   chan struct{}
 }
@@ -116,9 +117,9 @@ func (r *appResolver) run(ctx context.Context) {
 // tell gives the client the endpoints of an answer, or the reason why there are none.
 func (r *appResolver) tell(view catalog.View) {
 	state := resolver.State{ServiceConfig: r.conn.ParseServiceConfig(`{"loadBalancingConfig": [{"` + Policy + `": {}}]}`)}
-	for _, b := range backend.Select(view.Endpoints, r.service) {
-		e := resolver.Endpoint{Attributes: attributes.New(rankKey{}, backend.Rank(b.Endpoint, r.catalog.Locality()))}
-		for addr := range backend.Addresses(b.Endpoint) {
+	for _, b := range endpoint.Select(view.Candidates, r.service) {
+		e := resolver.Endpoint{Attributes: attributes.New(rankKey{}, endpoint.Rank(b.Endpoint, r.catalog.Locality()))}
+		for addr := range endpoint.Addresses(b.Endpoint) {
 			e.Addresses = append(e.Addresses, resolver.Address{Addr: netip.AddrPortFrom(addr, b.Addr.Port()).String()})
 		}
 		state.Endpoints, state.Addresses = append(state.Endpoints, e), append(state.Addresses, e.Addresses...)

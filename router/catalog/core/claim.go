@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	fleetclaim "github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -32,11 +33,11 @@ const (
 )
 
 func claimOf(m *regionv1.Machine, withMetadata bool) string {
-	flags, failing := uint64(0), fleetclaim.OnlyChecksFail(m)
+	e, candidate := endpoint.Of(m)
+	flags := uint64(0)
 	for i, set := range []bool{
-		m.GetRoutable(), m.GetHealth() == regionv1.HealthStatus_HEALTH_STATUS_WARNING, m.GetSuspect(), m.GetContested(),
-		m.GetMovedTo() != "" || m.GetState() == regionv1.MachineState_MACHINE_STATE_MOVED, // sent by older regions
-		failing, m.GetCurrent() && !m.GetRoutable() && !failing, withMetadata && m.GetMetadata() != "",
+		m.GetRoutable(), e.Warning, e.Suspect, e.Contested, e.Moving,
+		e.Failing, m.GetCurrent() && !candidate, withMetadata && m.GetMetadata() != "",
 	} {
 		if set {
 			flags |= 1 << i
@@ -134,9 +135,10 @@ func (f *fields) string() string {
 func (p *part) endpoints(out []Endpoint, app, region, locality string) (_ []Endpoint, idle uint32) {
 	var services []Service
 	var said fields // the encoded form of services
+	silent := p.state != clusterv1.CoverageState_COVERAGE_STATE_UNSPECIFIED && !covered(p.state)
 	for _, c := range p.claims {
 		f := fields(c.data)
-		e := Endpoint{Region: region, Locality: locality, App: app, Worker: f.string(), Machine: f.string()}
+		e := Endpoint{Region: region, Locality: locality, App: app, Worker: f.string(), Machine: f.string(), Silent: silent}
 		flags := f.number()
 		if flags&(flagRoutable|flagFailing) == 0 {
 			if flags&flagIdle != 0 {

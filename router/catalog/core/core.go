@@ -8,41 +8,27 @@
 package core
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // Service is one port of a machine.
-type Service struct {
-	Name, Protocol string
-	Port           uint32
-}
+type Service = endpoint.Service
 
-// Endpoint is one machine that can take traffic. Its slices are shared and must not be
-// modified.
-type Endpoint struct {
-	Region, Worker, Machine, App string
-	Locality                     string
-	Addresses                    []string // IP addresses, without those of earlier endpoints of the app
-	Services                     []Service
-	Warning                      bool   // its health checks give a warning
-	Suspect                      bool   // its node is dead or restarting, or its worker is being drained; listed after the others
-	Contested                    bool   // another worker claims this machine too
-	Moving                       bool   // it is being handed over, so it may run in two places
-	Failing                      bool   // its health checks fail; listed last, and only while no healthy endpoint is sure to answer
-	Metadata                     string // a JSON object or empty; always empty unless the catalog keeps metadata
-}
+// Endpoint is one machine that can take traffic.
+type Endpoint = endpoint.Endpoint
 
 // App is the result for one app. It is never modified.
 type App struct {
 	Endpoints  []Endpoint
 	Unhealthy  []Endpoint // machines that are not among them because their checks fail
+	Candidates []Endpoint // all machines of which Endpoints were chosen, the best first; nil if Endpoints has them all
 	Idle       uint32     // current machines that are not among them, held ones included
 	Complete   bool       // every region is accounted for; if there are no endpoints, the app has no machine
 	Covered    bool       // every region is accounted for
@@ -354,31 +340,23 @@ func (c *Core) build(name string) *App {
 		p.claims = shrink(p.claims)
 		claims += len(p.claims)
 	}
-	out.Endpoints = slices.Grow(out.Endpoints, claims)
+	candidates := slices.Grow([]Endpoint(nil), claims)
 	for _, region := range regions {
 		var idle uint32
-		out.Endpoints, idle = a.parts[region].endpoints(out.Endpoints, name, region, c.localities[region])
+		candidates, idle = a.parts[region].endpoints(candidates, name, region, c.localities[region])
 		out.Idle += idle + a.parts[region].held
 	}
-	c.order(out.Endpoints)
-	out.Endpoints = shrink(eachAddressOnce(out.Endpoints))
-	if slices.ContainsFunc(out.Endpoints, a.sureToAnswer) {
-		if i := slices.IndexFunc(out.Endpoints, func(e Endpoint) bool { return e.Failing }); i >= 0 { // they are last
-			out.Endpoints, out.Unhealthy = out.Endpoints[:i:i], out.Endpoints[i:]
-			out.Idle += uint32(len(out.Unhealthy))
-		}
+	candidates = shrink(candidates)
+	endpoint.Sort(candidates, c.locality)
+	out.Endpoints, out.Unhealthy = endpoint.Offered(candidates)
+	out.Idle += uint32(len(candidates) - len(out.Endpoints))
+	if len(out.Endpoints) < len(candidates) || len(candidates) > 0 && &out.Endpoints[0] != &candidates[0] {
+		out.Candidates = candidates
 	}
 	out.Covered = c.complete(a) || name == fleet.AllApps && a.wasCovered && a.announced && a.announcedComplete
 	a.wasCovered = a.wasCovered || out.Covered
 	out.WasCovered, out.Complete = a.wasCovered, out.Covered && (len(out.Endpoints) > 0 || out.Idle == 0)
 	return out
-}
-
-// sureToAnswer reports whether e is sure to answer: it is healthy, its node is alive, and its
-// region is not lost.
-func (a *app) sureToAnswer(e Endpoint) bool {
-	state := a.parts[e.Region].state
-	return !e.Failing && !e.Suspect && (state == clusterv1.CoverageState_COVERAGE_STATE_UNSPECIFIED || covered(state))
 }
 
 // shrink returns s without much spare capacity, because most apps change rarely.
@@ -389,51 +367,8 @@ func shrink[T any](s []T) []T {
 	return s
 }
 
-// order sorts the endpoints in the order in which to try them.
-func (c *Core) order(list []Endpoint) {
-	slices.SortFunc(list, func(a, b Endpoint) int {
-		return cmp.Or(
-			Compare(&a, &b, c.locality),
-			cmp.Compare(a.Region, b.Region), cmp.Compare(a.Worker, b.Worker), cmp.Compare(a.Machine, b.Machine),
-		)
-	})
-}
-
 // Compare orders two endpoints by their Rank.
 func Compare(a, b *Endpoint, locality string) int { return Rank(a, locality) - Rank(b, locality) }
 
 // Rank returns how early a proxy in locality tries an endpoint: from 0, the best, to 15.
-// Healthy checks count most, then a living node, then checks without a warning, then the
-// same locality.
-func Rank(e *Endpoint, locality string) (rank int) {
-	for _, worse := range [...]bool{e.Failing, e.Suspect, e.Warning, locality != "" && e.Locality != locality} {
-		if rank *= 2; worse {
-			rank++
-		}
-	}
-	return rank
-}
-
-// eachAddressOnce keeps each address only at the first endpoint that has it, and removes
-// endpoints that have none left.
-func eachAddressOnce(list []Endpoint) []Endpoint {
-	seen := make(map[string]struct{}, len(list))
-	out := list[:0]
-	for _, e := range list {
-		mine := e.Addresses[:0:0]
-		for _, addr := range e.Addresses {
-			if _, ok := seen[addr]; !ok {
-				seen[addr] = struct{}{}
-				mine = append(mine, addr)
-			}
-		}
-		if len(mine) == 0 && len(e.Addresses) > 0 {
-			continue
-		}
-		if len(mine) < len(e.Addresses) {
-			e.Addresses = mine
-		}
-		out = append(out, e)
-	}
-	return out
-}
+func Rank(e *Endpoint, locality string) int { return endpoint.Rank(e, locality) }

@@ -124,9 +124,9 @@ func TestNamesOfAppsRegionsServicesAndMachines(t *testing.T) {
 		qtype uint16
 		want  string
 	}{
-		{"web", dns.TypeA, "NOERROR 10.0.0.1 10.0.0.2 10.0.0.3"},
-		{"WeB", dns.TypeA, "NOERROR 10.0.0.1 10.0.0.2 10.0.0.3"},
-		{"web", dns.TypeANY, "NOERROR 10.0.0.1 10.0.0.2 10.0.0.3"},
+		{"web", dns.TypeA, "NOERROR 10.0.0.1"},
+		{"WeB", dns.TypeA, "NOERROR 10.0.0.1"},
+		{"web", dns.TypeANY, "NOERROR 10.0.0.1"},
 		{"web", dns.TypeAAAA, "NOERROR fd00::1"},
 		{"ams.web", dns.TypeA, "NOERROR 10.0.0.2"},
 		{"ams.web", dns.TypeAAAA, "NOERROR"},
@@ -180,8 +180,8 @@ func TestItAnswersOnIPv6(t *testing.T) {
 func TestEquallyGoodMachinesTakeTurns(t *testing.T) {
 	f := start(t, unlimited)
 	f.Set("web", healthy("iad", "a", "10.0.0.1"), healthy("iad", "b", "10.0.0.2"), healthy("iad", "c", "10.0.0.3", routertest.Suspect))
-	f.await("web", dns.TypeA, "NOERROR 10.0.0.1 10.0.0.2 10.0.0.3")
-	f.await("web", dns.TypeA, "NOERROR 10.0.0.2 10.0.0.1 10.0.0.3")
+	f.await("web", dns.TypeA, "NOERROR 10.0.0.1 10.0.0.2")
+	f.await("web", dns.TypeA, "NOERROR 10.0.0.2 10.0.0.1")
 }
 
 func TestANameIsDeniedOnlyIfEveryRegionIsCovered(t *testing.T) {
@@ -260,7 +260,7 @@ func TestNoAnswerIsLargerThanItsQuestionAllows(t *testing.T) {
 		{"many", "udp", dns.TypeSRV, 0, 512, 0, true},
 		{"many", "udp", dns.TypeANY, 100, 512, 0, true},
 		{"many", "udp", dns.TypeA, 1232, 1232, 0, true},
-		{"many", "udp", dns.TypeA, 4096, 4096, 200, false},
+		{"many", "udp", dns.TypeA, 4096, 4096, 199, false},
 		{"many", "udp", dns.TypeSRV, 65535, 65000, 200, false},
 		{"few", "udp", dns.TypeSRV, 0, 512, 7, false}, // only additional records are left out
 		{"many", "tcp", dns.TypeSRV, 512, 65535, 200, false},
@@ -278,7 +278,7 @@ func TestNoAnswerIsLargerThanItsQuestionAllows(t *testing.T) {
 			return strings.Contains(s, "10.9.9.9") || strings.Contains(s, "suspect")
 		})
 		if size > c.limit || reply.Truncated != c.truncated || c.all > 0 && len(reply.Answer) != c.all || c.all == 0 && size < c.limit-100 ||
-			hasSuspect != (c.all > 0) || (reply.IsEdns0() != nil) != (c.edns > 0) {
+			hasSuspect != (c.all > 0 && c.qtype == dns.TypeSRV) || (reply.IsEdns0() != nil) != (c.edns > 0) {
 			t.Errorf("%+v: %d bytes, %d records, truncated %v, suspect machine %v", c, size, len(reply.Answer), reply.Truncated, hasSuspect)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 
@@ -21,7 +21,8 @@ const (
 // scratch is preallocated memory for a usual answer. An exchange that is used again and again answers
 // nearly without allocations.
 type scratch struct {
-	endpoints     [usualRecords]*catalog.Endpoint
+	endpoints     [usualRecords]endpoint.Target
+	hosts         [usualRecords]netip.Addr
 	answer, extra [usualRecords]dns.RR
 	records       [usualRecords]dns.A
 	addresses     [usualRecords][4]byte
@@ -44,7 +45,7 @@ func (r *scratch) newA(header dns.RR_Header, addr netip.Addr) *dns.A {
 
 // addRecords adds the records of the asked type. ANY gets one type that the name has (RFC
 // 8482).
-func (z *zone) addRecords(x *exchange, n name, endpoints []*catalog.Endpoint) {
+func (z *zone) addRecords(x *exchange, n name, endpoints []endpoint.Target) {
 	q := x.reply.Question[0]
 	x.reply.Answer = x.scratch.answer[:0]
 	asked := func(t uint16) bool { return q.Qtype == t || q.Qtype == dns.TypeANY && len(x.reply.Answer) == 0 }
@@ -52,11 +53,7 @@ func (z *zone) addRecords(x *exchange, n name, endpoints []*catalog.Endpoint) {
 		if n.protocol != "" || !asked(t) {
 			continue
 		}
-		for _, e := range endpoints {
-			if x.reply.Answer = z.appendAddresses(x, x.reply.Answer, q.Name, t, e); len(x.reply.Answer)*minRecord > x.size {
-				break // more than fit
-			}
-		}
+		x.reply.Answer = z.appendAddresses(x, x.reply.Answer, q.Name, t, endpoints)
 	}
 	if asked(dns.TypeSRV) && (n.protocol == "" || n.service != "") {
 		z.addSRV(x, n, endpoints)
@@ -64,21 +61,18 @@ func (z *zone) addRecords(x *exchange, n name, endpoints []*catalog.Endpoint) {
 }
 
 // addSRV adds an SRV record for each machine, and the addresses of the targets.
-func (z *zone) addSRV(x *exchange, n name, endpoints []*catalog.Endpoint) {
-	selector := n.selector()
+func (z *zone) addSRV(x *exchange, n name, endpoints []endpoint.Target) {
 	x.reply.Extra = x.scratch.extra[:0]
-	for _, e := range endpoints {
-		service, ok := selector.Of(e)
-		if !ok {
-			continue
+	for i, e := range endpoints {
+		if e.Service.Port == 0 {
+			return // no machine has the service
 		}
-		target := backend.Label(e) + "." + e.Region + "." + n.app + "." + z.domain
-		before := len(x.reply.Extra)
-		if x.reply.Extra = z.appendAddresses(x, z.appendAddresses(x, x.reply.Extra, target, dns.TypeA, e), target, dns.TypeAAAA, e); len(x.reply.Extra) == before {
-			continue
+		target := backend.Label(e.Endpoint) + "." + e.Region + "." + n.app + "." + z.domain
+		for _, t := range []uint16{dns.TypeA, dns.TypeAAAA} {
+			x.reply.Extra = z.appendAddresses(x, x.reply.Extra, target, t, endpoints[i:i+1])
 		}
 		x.reply.Answer = append(x.reply.Answer, &dns.SRV{
-			Hdr: z.header(x.reply.Question[0].Name, dns.TypeSRV), Priority: uint16(z.rank(e)), Weight: srvWeight, Port: uint16(service.Port), Target: target,
+			Hdr: z.header(x.reply.Question[0].Name, dns.TypeSRV), Priority: uint16(endpoint.Rank(e.Endpoint, z.catalog.Locality())), Weight: srvWeight, Port: e.Addr.Port(), Target: target,
 		})
 		if len(x.reply.Answer)*minSRV > x.size {
 			return // more than fit
@@ -86,20 +80,13 @@ func (z *zone) addSRV(x *exchange, n name, endpoints []*catalog.Endpoint) {
 	}
 }
 
-// maxAddresses is how many addresses of one type a machine has in an answer, so that one
-// machine cannot crowd out the others.
-const maxAddresses = 8
-
-// appendAddresses appends a machine's records of type A or AAAA.
-func (z *zone) appendAddresses(x *exchange, records []dns.RR, owner string, t uint16, e *catalog.Endpoint) []dns.RR {
-	limit := len(records) + maxAddresses
-	for addr := range backend.Addresses(e) {
-		switch {
-		case len(records) == limit:
-			return records
-		case t == dns.TypeA && addr.Is4():
+// appendAddresses appends the records of type A or AAAA that stand for some machines.
+func (z *zone) appendAddresses(x *exchange, records []dns.RR, owner string, t uint16, machines []endpoint.Target) []dns.RR {
+	hosts := endpoint.AppendHosts(x.scratch.hosts[:0], machines, z.catalog.Locality(), t == dns.TypeAAAA)
+	for _, addr := range hosts[:min(len(hosts), x.size/minRecord+1)] { // one more than fit
+		if t == dns.TypeA {
 			records = append(records, x.scratch.newA(z.header(owner, t), addr))
-		case t == dns.TypeAAAA && addr.Is6():
+		} else {
 			records = append(records, &dns.AAAA{Hdr: z.header(owner, t), AAAA: addr.AsSlice()})
 		}
 	}

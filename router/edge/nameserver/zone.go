@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
@@ -84,25 +85,11 @@ func (z *zone) parse(question string) (n name, _ place) {
 	return n, inApp
 }
 
-// selector returns the service of the name's SRV records.
-func (n name) selector() backend.Selector {
-	s := backend.Named(strings.TrimPrefix(n.service, "_"), backend.HTTP)
-	s.UDP = n.protocol == "_udp"
+// selector returns the machines and the service of the name's SRV records.
+func (n name) selector() endpoint.Selector {
+	s := endpoint.Named(strings.TrimPrefix(n.service, "_"), endpoint.HTTP)
+	s.UDP, s.Region = n.protocol == "_udp", n.region
 	return s
-}
-
-// has reports whether a machine belongs to the name.
-func (n name) has(e *catalog.Endpoint) bool {
-	switch {
-	case n.region != "" && e.Region != n.region:
-		return false
-	case n.machine != "":
-		return backend.Label(e) == n.machine
-	case n.service != "":
-		_, ok := n.selector().Of(e)
-		return ok
-	}
-	return true
 }
 
 // answer fills in the reply, unless it is done. It waits for the first answer about an app
@@ -151,28 +138,21 @@ func (z *zone) answerApp(ctx context.Context, x *exchange, n name) {
 }
 
 // endpoints returns the machines of a name, the best first. Equally good ones are shuffled.
-// Machines whose checks fail count only for a name that has no other.
-func (z *zone) endpoints(x *exchange, view catalog.View, n name) []*catalog.Endpoint {
-	out := x.scratch.endpoints[:0]
-	for _, list := range [][]catalog.Endpoint{view.Endpoints, view.Unhealthy} {
-		for i := range list {
-			if n.has(&list[i]) {
-				out = append(out, &list[i])
-			}
+// A name without a service has the machines with the service http. If there are none, it has
+// all machines, with port 0.
+func (z *zone) endpoints(x *exchange, view catalog.View, n name) []endpoint.Target {
+	candidates := view.Candidates
+	if n.machine != "" {
+		i := slices.IndexFunc(candidates, func(e catalog.Endpoint) bool { return e.Region == n.region && backend.Label(&e) == n.machine })
+		if i < 0 {
+			return nil
 		}
-		if len(out) > 0 {
-			break
-		}
+		candidates = candidates[i : i+1]
 	}
-	for rest := out; len(rest) > 1; {
-		equal := slices.IndexFunc(rest, func(e *catalog.Endpoint) bool { return z.rank(e) != z.rank(rest[0]) })
-		if equal < 0 {
-			equal = len(rest)
-		}
-		rand.Shuffle(equal, func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
-		rest = rest[equal:]
+	out := endpoint.AppendSelected(x.scratch.endpoints[:0], candidates, n.selector())
+	if len(out) == 0 && n.service == "" {
+		out = endpoint.AppendSelected(out, candidates, endpoint.Selector{Region: n.region})
 	}
+	endpoint.Shuffle(out, z.catalog.Locality(), rand.Shuffle)
 	return out
 }
-
-func (z *zone) rank(e *catalog.Endpoint) int { return backend.Rank(e, z.catalog.Locality()) }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
@@ -149,24 +150,22 @@ func (e Endpoint) Meta(key any) Text {
 }
 
 func (p *pass) endpoints(app any, service ...any) ([]Endpoint, error) {
-	selector := backend.HTTP
+	selector := endpoint.HTTP
 	if len(service) > 1 {
 		return nil, errors.New("want an app, and at most one service")
 	} else if len(service) == 1 {
-		name, udp := strings.CutSuffix(raw(service[0]), "/udp")
-		selector = backend.Named(name, backend.HTTP)
-		selector.UDP = udp
+		selector = endpoint.Parse(raw(service[0]))
 	}
 	view, err := p.view(app)
-	backends := backend.Select(view.Endpoints, selector)
+	backends := endpoint.Select(view.Candidates, selector)
 	if name, literal := app.(string); literal && len(backends) == 0 { // perhaps a typing error
 		if view.Complete && len(view.Endpoints) == 0 {
 			p.hints = append(p.hints, "app "+name+" has no machine")
 		} else if len(view.Endpoints) > 0 {
-			p.hints = append(p.hints, fmt.Sprintf("app %s has no service %q; it has %v", name, selector.Names[0], texts(backend.Services(view.Endpoints))))
+			p.hints = append(p.hints, fmt.Sprintf("app %s has no service %q; it has %v", name, selector.Names[0], texts(endpoint.Services(view.Endpoints))))
 		}
 	}
-	rank := func(b backend.Backend) int { return backend.Rank(b.Endpoint, p.inputs.cfg.Catalog.Locality()) }
+	rank := func(b endpoint.Target) int { return endpoint.Rank(b.Endpoint, p.inputs.cfg.Catalog.Locality()) }
 	out := make([]Endpoint, len(backends))
 	for i, b := range backends {
 		out[i] = Endpoint{
@@ -180,7 +179,7 @@ func (p *pass) endpoints(app any, service ...any) ([]Endpoint, error) {
 
 func (p *pass) services(app any) ([]Text, error) {
 	view, err := p.view(app)
-	return texts(backend.Services(view.Endpoints)), err
+	return texts(endpoint.Services(view.Endpoints)), err
 }
 
 func toJSON(v any) (string, error) {

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
@@ -75,7 +76,7 @@ func clusterNames(app string, view catalog.View) []string {
 	machines := map[string]int{}
 	for _, list := range [][]catalog.Endpoint{view.Endpoints, view.Unhealthy} {
 		for i := range list {
-			for _, service := range backend.Services(list[i : i+1]) {
+			for _, service := range endpoint.Services(list[i : i+1]) {
 				if service != "http" && fleet.App(service).Check() == nil {
 					machines[service]++
 				}
@@ -91,12 +92,12 @@ func clusterNames(app string, view catalog.View) []string {
 }
 
 // selector returns the service of a resource.
-func (c *client) selector(name string) backend.Selector {
+func (c *client) selector(name string) endpoint.Selector {
 	_, service := splitName(name)
 	if c.grpc {
-		return backend.Named(service, backend.GRPC)
+		return endpoint.Named(service, endpoint.GRPC)
 	}
-	return backend.Named(service, backend.HTTP)
+	return endpoint.Named(service, endpoint.HTTP)
 }
 
 // listener returns the listener with which a gRPC client finds the cluster of the same name.
@@ -143,9 +144,9 @@ func (c *client) cluster(name string, view catalog.View) *clusterv3.Cluster {
 }
 
 // usesHTTP2 reports whether most machines that have a service say that it speaks HTTP/2.
-func usesHTTP2(view catalog.View, selector backend.Selector) bool {
+func usesHTTP2(view catalog.View, selector endpoint.Selector) bool {
 	lead := 0
-	for _, b := range append(backend.Select(view.Endpoints, selector), backend.Select(view.Unhealthy, selector)...) {
+	for _, b := range append(endpoint.Select(view.Endpoints, selector), endpoint.Select(view.Unhealthy, selector)...) {
 		if strings.EqualFold(b.Service.Name, "grpc") || slices.Contains([]string{"grpc", "h2c", "http2"}, strings.ToLower(b.Service.Protocol)) {
 			lead++
 		} else {
@@ -162,16 +163,20 @@ func usesHTTP2(view catalog.View, selector backend.Selector) bool {
 // have otherwise; its own threshold decides whether they get traffic. gRPC has no such
 // threshold, so it gets those that the catalog offers, in the last priority.
 func (c *client) endpoints(name string, view catalog.View) *endpointv3.ClusterLoadAssignment {
-	backends := backend.Select(view.Endpoints, c.selector(name))
+	backends := endpoint.Select(view.Candidates, c.selector(name))
 	if !c.grpc {
-		backends = append(backends, backend.Select(view.Unhealthy, c.selector(name))...)
+		for _, b := range endpoint.Select(view.Unhealthy, c.selector(name)) {
+			if !slices.ContainsFunc(backends, func(other endpoint.Target) bool { return other.Addr == b.Addr }) {
+				backends = append(backends, b)
+			}
+		}
 	}
-	rank := func(b backend.Backend) int {
+	rank := func(b endpoint.Target) int {
 		e := *b.Endpoint
 		e.Failing = e.Failing && c.grpc
-		return backend.Rank(&e, c.server.cfg.Catalog.Locality())
+		return endpoint.Rank(&e, c.server.cfg.Catalog.Locality())
 	}
-	slices.SortStableFunc(backends, func(a, b backend.Backend) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Region, b.Region)) })
+	slices.SortStableFunc(backends, func(a, b endpoint.Target) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Region, b.Region)) })
 	out := &endpointv3.ClusterLoadAssignment{ClusterName: name}
 	var group *endpointv3.LocalityLbEndpoints
 	priority := uint32(0) // gRPC refuses a gap between priorities

@@ -1,0 +1,79 @@
+// Package endpoint decides which machines of an app get traffic, and in which order. The
+// catalog, its Transport, the gRPC resolver, templates, DNS, xDS, /api/v1/where and explain
+// all call it, so they agree.
+//
+//  1. The candidates are the current machines that have started and have an address: see Of.
+//  2. They are ordered by Rank, then by region, worker and id: see Sort.
+//  3. For a service, only the candidates that have it count.
+//  4. An address, port and protocol belong to the first of these machines that has them.
+//  5. Machines whose checks fail get traffic only while none of these is sure to answer.
+//
+// Select applies steps 3 to 5 for one service, and Offered for a client that chooses the
+// service itself. All functions are pure. A region is not trusted to send valid addresses
+// and ports: Select leaves out invalid ones.
+package endpoint
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// Endpoint is one machine that can take traffic. Its slices are shared and must not be
+// modified. Package catalog exports this type, so it has no methods.
+type Endpoint struct {
+	Region, Worker, Machine, App string
+	Locality                     string
+	Addresses                    []string // IP addresses; other machines may have them too, with other ports
+	Services                     []Service
+	Warning                      bool   // its health checks give a warning
+	Suspect                      bool   // its node is dead or restarting, or its worker is being drained; listed after the others
+	Contested                    bool   // another worker claims this machine too
+	Moving                       bool   // it is being handed over, so it may run in two places
+	Failing                      bool   // its health checks fail; listed last, and only while no healthy endpoint is sure to answer
+	Silent                       bool   // its region does not answer; it keeps its rank, but is not sure to answer
+	Metadata                     string // a JSON object or empty; always empty unless the catalog keeps metadata
+}
+
+// Of returns a machine as an endpoint, and whether it is a candidate. The caller sets
+// Region, Locality and Silent.
+func Of(m *regionv1.Machine) (_ Endpoint, candidate bool) {
+	e := Endpoint{
+		Worker: m.GetWorker(), Machine: m.GetId(), App: m.GetApp(), Addresses: m.GetAddresses(), Metadata: m.GetMetadata(),
+		Warning: m.GetHealth() == regionv1.HealthStatus_HEALTH_STATUS_WARNING, Failing: claim.OnlyChecksFail(m),
+		Suspect: m.GetSuspect(), Contested: m.GetContested(),
+		Moving: m.GetMovedTo() != "" || m.GetState() == regionv1.MachineState_MACHINE_STATE_MOVED, // older regions send that state
+	}
+	for _, s := range m.GetServices() {
+		e.Services = append(e.Services, Service{Name: s.GetName(), Protocol: s.GetProtocol(), Port: s.GetPort()})
+	}
+	return e, m.GetRoutable() || e.Failing
+}
+
+// Rank returns how early a proxy in locality tries an endpoint: from 0, the best, to 15.
+// Healthy checks count most, then a living node, then checks without a warning, then the
+// same locality. Endpoints of one rank share the load.
+func Rank(e *Endpoint, locality string) (rank int) {
+	for _, worse := range [...]bool{e.Failing, e.Suspect, e.Warning, locality != "" && e.Locality != locality} {
+		if rank *= 2; worse {
+			rank++
+		}
+	}
+	return rank
+}
+
+// Sort puts candidates in the order in which a proxy in locality tries them.
+func Sort(candidates []Endpoint, locality string) {
+	slices.SortFunc(candidates, func(a, b Endpoint) int {
+		return cmp.Or(
+			Rank(&a, locality)-Rank(&b, locality),
+			cmp.Compare(a.Region, b.Region), cmp.Compare(a.Worker, b.Worker), cmp.Compare(a.Machine, b.Machine),
+		)
+	})
+}
+
+// sure reports whether e is sure to answer: it is healthy, its node is alive, and its region
+// answers.
+func sure(e *Endpoint) bool { return !e.Failing && !e.Suspect && !e.Silent }

@@ -1,0 +1,97 @@
+package endpoint
+
+import "slices"
+
+// Offered returns the machines that get traffic for at least one service, for a client that
+// chooses the service itself. unhealthy are the machines that only their failing checks keep
+// out. The candidates must be sorted; the results may share their memory.
+func Offered(candidates []Endpoint) (offered, unhealthy []Endpoint) {
+	list := withoutRepeats(candidates)
+	failing := slices.IndexFunc(list, func(e Endpoint) bool { return e.Failing })
+	if failing < 0 {
+		return list, nil
+	}
+	anySure, served := false, map[portKey]bool{} // services that have a machine which is sure to answer
+	for i := range candidates {
+		if e := &candidates[i]; sure(e) {
+			anySure = true
+			for _, s := range e.Services {
+				served[serviceKey(s)] = true
+			}
+		}
+	}
+	needed := func(e Endpoint) bool {
+		return !anySure || slices.ContainsFunc(e.Services, func(s Service) bool { return !served[serviceKey(s)] })
+	}
+	offered, unhealthy = list[:failing:failing], list[failing:]
+	switch {
+	case !anySure:
+		return list, nil
+	case !slices.ContainsFunc(unhealthy, needed):
+		return offered, unhealthy
+	}
+	unhealthy = nil
+	for _, e := range list[failing:] {
+		if needed(e) {
+			offered = append(offered, e)
+		} else {
+			unhealthy = append(unhealthy, e)
+		}
+	}
+	return offered, unhealthy
+}
+
+// portKey identifies a service, or, with address and port, one place where it is served.
+type portKey struct {
+	name    string
+	udp     bool
+	address string
+	port    uint32
+}
+
+func serviceKey(s Service) portKey { return portKey{name: nameOf(s), udp: isUDP(s)} }
+
+// withoutRepeats removes an address from a machine if better machines have all of its
+// services there, on the same ports. It removes machines that have no address left.
+func withoutRepeats(candidates []Endpoint) []Endpoint {
+	if !shareAnAddress(candidates) {
+		return candidates
+	}
+	out, taken := make([]Endpoint, 0, len(candidates)), map[portKey]struct{}{}
+	trimmed := false
+	for _, e := range candidates {
+		var own []string
+		for _, address := range e.Addresses {
+			before := len(taken)
+			taken[portKey{address: address}] = struct{}{} // for machines without a service
+			for _, s := range e.Services {
+				taken[portKey{nameOf(s), isUDP(s), address, s.Port}] = struct{}{}
+			}
+			if len(taken) > before {
+				own = append(own, address)
+			}
+		}
+		if len(own) < len(e.Addresses) {
+			trimmed, e.Addresses = true, own
+			if len(own) == 0 {
+				continue
+			}
+		}
+		out = append(out, e)
+	}
+	if !trimmed {
+		return candidates
+	}
+	return out
+}
+
+func shareAnAddress(list []Endpoint) bool {
+	seen, n := make(map[string]struct{}, len(list)), 0
+	for i := range list {
+		for _, address := range list[i].Addresses {
+			seen[address] = struct{}{}
+			n++
+		}
+	}
+	return len(seen) < n
+}
