@@ -28,7 +28,7 @@ type client struct {
 	merged func(to ltx.TXID) // called after files up to a transaction were merged
 	// removed is called with the result of each removal of old copies, and returns
 	// it.
-	removed func(context.Context, error) error
+	removed func(context.Context, removal, error) error
 
 	mu    sync.Mutex
 	files map[int][]*ltx.FileInfo // by level, sorted; nil until listed
@@ -156,11 +156,14 @@ func (c *client) WriteLTXFile(ctx context.Context, level int, from, to ltx.TXID,
 }
 
 func (c *client) DeleteLTXFiles(ctx context.Context, files []*ltx.FileInfo) error {
+	if len(files) == 0 { // Litestream asks for this too; its success must not end an alarm
+		return nil
+	}
 	names := make([]string, len(files))
 	for i, f := range files {
 		names[i] = c.nameOf(f)
 	}
-	if err := c.removed(ctx, c.in.Remove(ctx, names...)); err != nil {
+	if err := c.removed(ctx, oldFiles, c.in.Remove(ctx, names...)); err != nil {
 		return err
 	}
 	c.mu.Lock()

@@ -1,6 +1,7 @@
 package child
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -47,6 +48,7 @@ type copier struct {
 	mu          sync.Mutex // guards the fields below
 	copiedUntil time.Time  // everything written before this time is on the local disk
 	status      checkpoint.ChildStatus
+	kept        [2]string // by kind of removal: why the last one failed; empty if it did not
 }
 
 func newCopier(o checkpoint.Order, to storage.Storage) *copier {
@@ -206,24 +208,33 @@ func (c *copier) send(ctx context.Context) error {
 		}
 		if !prune.IsZero() && !time.Now().Before(prune) {
 			prune = time.Time{}
-			if c.recordRemoval(ctx, chain.Prune(ctx, c.to, c.order.Writer.Node)) != nil {
+			if c.recordRemoval(ctx, oldChains, chain.Prune(ctx, c.to, c.order.Writer.Node)) != nil {
 				prune = time.Now().Add(pruneRetry)
 			}
 		}
 	}
 }
 
+// removal is a kind of old copies. A success with one kind says nothing about the other.
+type removal int
+
+const (
+	oldChains removal = iota // of earlier incarnations
+	oldFiles                 // of this incarnation's chain
+)
+
 // recordRemoval records the result of removing old copies, and returns it.
-func (c *copier) recordRemoval(ctx context.Context, err error) error {
+func (c *copier) recordRemoval(ctx context.Context, of removal, err error) error {
 	if ctx.Err() != nil {
 		return err // not a failure of the storage
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.status.Kept = ""
+	c.kept[of] = ""
 	if err != nil {
-		c.status.Kept = err.Error()
+		c.kept[of] = err.Error()
 	}
+	c.status.Kept = cmp.Or(c.kept[oldChains], c.kept[oldFiles])
 	return err
 }
 

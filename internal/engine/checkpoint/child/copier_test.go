@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/superfly/ltx"
+
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
@@ -112,6 +114,22 @@ func TestTheLogIsMovedBeforeWritesWaitForIt(t *testing.T) {
 	if _, err := files.Restore(t.Context(), time.Time{}, filepath.Join(t.TempDir(), "x.db"), nil); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestOnlyARemovalOfTheSameKindEndsTheAlarm(t *testing.T) {
+	c, refused := start(t), errors.New("refused")
+	expect := func(files []*ltx.FileInfo, want string) {
+		t.Helper()
+		if err := c.db.Replica.Client.DeleteLTXFiles(t.Context(), files); err != nil || c.status.Kept != want {
+			t.Errorf("after the removal of %d files: %q, %v", len(files), c.status.Kept, err)
+		}
+	}
+	one := []*ltx.FileInfo{{MinTXID: 99, MaxTXID: 99}}
+	_ = c.recordRemoval(t.Context(), oldFiles, refused)
+	expect(nil, "refused")
+	expect(one, "")
+	_ = c.recordRemoval(t.Context(), oldChains, refused)
+	expect(one, "refused")
 }
 
 // The first copy of a large database takes long.
