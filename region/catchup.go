@@ -123,17 +123,7 @@ func (e *engine) waitForReports(ctx context.Context, reports []runner.Report) (m
 		}
 		out[r.Node] = fitness.Answer{Fit: r.Fit, CaughtUp: err == nil}
 	}
-	return out, e.waitIndexed(ctx)
-}
-
-// waitIndexed waits until the hub's index contains everything that the store has.
-func (e *engine) waitIndexed(ctx context.Context) error {
-	snap, err := e.db.Snapshot(ctx)
-	if err != nil {
-		return err
-	}
-	defer snap.Close()
-	return e.hub.WaitPosition(ctx, snap.Position())
+	return out, e.hub.CatchUp(ctx)
 }
 
 // countWithheld counts the withheld records, and those of them that could be claims of

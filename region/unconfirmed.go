@@ -123,7 +123,7 @@ func (u *unconfirmedMachines) run(ctx context.Context) error {
 			// At a start this node learns of the change before the rows are applied.
 			err := u.n.db.Begun(ctx)
 			if err == nil {
-				err = u.n.waitIndexed(ctx)
+				err = u.n.hub.CatchUp(ctx)
 			}
 			if err != nil && ctx.Err() == nil {
 				u.n.log.Error("could not wait for the rows of this worker: some may miss their mark", "err", err)

@@ -107,7 +107,7 @@ func (s *Server) WaitAfter(ctx context.Context, after *regionv1.After) error {
 			return &behindError{point: p, err: err}
 		}
 	}
-	return s.waitIndexed(ctx)
+	return s.Hub.CatchUp(ctx)
 }
 
 // indexWait limits how long a read without points waits for the index.
@@ -122,7 +122,7 @@ func (s *Server) waitAfterIndexed(ctx context.Context, after *regionv1.After) er
 	}
 	wait, cancel := context.WithTimeout(ctx, indexWait)
 	defer cancel()
-	if err := s.waitIndexed(wait); err != nil && wait.Err() == nil {
+	if err := s.Hub.CatchUp(wait); err != nil && wait.Err() == nil {
 		return err
 	}
 	return ctx.Err()
@@ -137,19 +137,6 @@ func (s *Server) waitLoaded(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("this node still reads its database: %w", ctx.Err())
 	}
-}
-
-// waitIndexed waits until the index contains everything that the store has.
-func (s *Server) waitIndexed(ctx context.Context) error {
-	snap, err := s.Reader.Store.Snapshot(ctx)
-	if err != nil {
-		return err
-	}
-	at := snap.Position()
-	if err := snap.Close(); err != nil {
-		return err
-	}
-	return s.Hub.WaitPosition(ctx, at)
 }
 
 // timeout converts a timeout from milliseconds, with an upper limit of one hour. If ms

@@ -32,11 +32,17 @@ type node struct {
 
 func start(t *testing.T, disk *memory.Disk) *node {
 	t.Helper()
+	return startWith(t, disk, nil)
+}
+
+// startWith starts a node whose hub calls onEntry.
+func startWith(t *testing.T, disk *memory.Disk, onEntry func(store.Entry)) *node {
+	t.Helper()
 	st, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/iad", Node: "w1", Tables: table.All(), Disk: disk})
 	if err != nil {
 		t.Fatal(err)
 	}
-	hub, err := watch.New(watch.Config{Region: "iad", Store: st})
+	hub, err := watch.New(watch.Config{Region: "iad", Store: st, OnEntry: onEntry})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,12 +101,7 @@ func (n *node) put(ms ...table.Machine) {
 
 func (n *node) settle() {
 	n.t.Helper()
-	snap, err := n.store.Snapshot(n.t.Context())
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	defer snap.Close()
-	if err := n.hub.WaitPosition(n.t.Context(), snap.Position()); err != nil {
+	if err := n.hub.CatchUp(n.t.Context()); err != nil {
 		n.t.Fatal(err)
 	}
 }

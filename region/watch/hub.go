@@ -5,9 +5,10 @@
 // Guarantees: After an event, the client has the state that the node had at the event's
 // position. No change is lost, but several changes of one key may arrive as one event.
 // A machine is sent again if derived fields change (suspect, contested, routable), and
-// is not sent if nothing changed. A slow client only fills its own bounded queue; if
-// that overflows, it gets a new snapshot. A position remains valid after a restart of
-// the node. A position of another store requires a snapshot.
+// is not sent if nothing changed. A row of a table that is written during its snapshot
+// may be sent twice. A slow client only fills its own bounded queue; if that overflows,
+// it gets a new snapshot. A position remains valid after a restart of the node. A
+// position of another store requires a snapshot.
 package watch
 
 import (
@@ -222,6 +223,17 @@ func (h *Hub) wakeSessions(wake wakeups) {
 		default: // a wakeup is pending already
 		}
 	}
+}
+
+// CatchUp returns once the hub has applied everything that the store has now.
+func (h *Hub) CatchUp(ctx context.Context) error {
+	snap, err := h.cfg.Store.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	p := snap.Position()
+	snap.Close()
+	return h.WaitPosition(ctx, p)
 }
 
 // WaitPosition returns once the hub has applied everything up to p, which must be a

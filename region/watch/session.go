@@ -221,6 +221,13 @@ func (s *session) add(ctx context.Context, req *regionv1.WatchInterest) error {
 	if err != nil {
 		return s.refuse(req, err)
 	}
+	if what.Table != "" {
+		// The rows come from the store. If the hub lags behind it, an earlier write would
+		// be in the snapshot and then come again as a change.
+		if err := s.Hub.CatchUp(ctx); err != nil {
+			return err
+		}
+	}
 	in := &interest{id: req.GetId(), subscription: s.Hub.subscribe(what, s.inbox), syncing: true}
 	s.interests[in.id] = in
 	s.subscriptions[in.subscription] = in

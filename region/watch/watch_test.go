@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -122,6 +123,24 @@ func TestTableAndKeyWatch(t *testing.T) {
 	if ev := c.next(); say(ev) != "deleted" {
 		t.Errorf("event = %v, want deleted", say(ev))
 	}
+}
+
+func TestAWriteBeforeAWatchComesOnceThoughTheHubLags(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startWith(t, &memory.Disk{}, func(store.Entry) { time.Sleep(time.Second) })
+		put := func(value int) func(store.Tx) error {
+			return func(tx store.Tx) error { return tx.Put(table.Probe, store.Row{record.Of("w1"), record.Of(value)}) }
+		}
+		n.write(put(1))
+		if _, err := n.store.Update(t.Context(), put(2)); err != nil {
+			t.Fatal(err)
+		}
+		c := n.watch(&regionv1.WatchInterest{Id: 1, What: &regionv1.WatchInterest_Table{Table: table.Probe}})
+		got, _ := c.until(synced)
+		time.Sleep(time.Minute)
+		n.write(put(3))
+		want(t, append(got, say(c.next())), "snapshot", "row 2", "synced", "row 3")
+	})
 }
 
 // A watch of an invalid app, table or key is refused, and the other interests of the
