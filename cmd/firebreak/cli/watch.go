@@ -99,6 +99,13 @@ those of where.`,
 	return c
 }
 
+// timeIsUp reports whether ctx has ended or its deadline has passed. gRPC sends the deadline to
+// the server, which may end the stream before the timer of ctx fires.
+func timeIsUp(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ctx.Err() != nil || ok && !time.Now().Before(deadline)
+}
+
 // errSynced ends a watch with --once successfully.
 var errSynced = errors.New("synced")
 
@@ -114,9 +121,9 @@ func (w *watcher) run(ctx context.Context) error {
 		before := w.events
 		err := w.env.askFirst(ctx, "router", endpoints, d, w.follow)
 		switch {
-		case ctx.Err() != nil && w.once:
+		case timeIsUp(ctx) && w.once:
 			return exit.With(exit.Partial, errors.New("not synced in time"))
-		case ctx.Err() != nil:
+		case timeIsUp(ctx):
 			return nil
 		case errors.Is(err, errSynced):
 			return nil

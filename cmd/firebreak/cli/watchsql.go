@@ -56,9 +56,9 @@ func (w *queryWatcher) run(ctx context.Context) error {
 		before := w.events
 		err := w.env.session(ctx, w.follow)
 		switch {
-		case ctx.Err() != nil && w.once:
+		case timeIsUp(ctx) && w.once:
 			return exit.With(exit.Partial, errors.New("not synced in time"))
-		case ctx.Err() != nil, errors.Is(err, errSynced):
+		case timeIsUp(ctx), errors.Is(err, errSynced):
 			return nil
 		case w.events == 0 || !w.canRetry(err):
 			return err
