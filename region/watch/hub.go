@@ -232,7 +232,9 @@ func (h *Hub) CatchUp(ctx context.Context) error {
 		return err
 	}
 	p := snap.Position()
-	snap.Close()
+	if err := snap.Close(); err != nil {
+		return err
+	}
 	return h.WaitPosition(ctx, p)
 }
 

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -31,6 +34,7 @@ type templateFlags struct {
 	check, locality, example string
 	once, partial            bool
 	commandTimeout, wait     time.Duration
+	minInterval              time.Duration
 }
 
 func (e *env) templateCommand() *cobra.Command {
@@ -40,8 +44,9 @@ func (e *env) templateCommand() *cobra.Command {
 		Short: "Keep a proxy's configuration file up to date",
 		Long: `Render the template FROM into the file TO whenever machines or rows change, and run
 the shell command RELOAD after each change of the file, until you interrupt it. A TO
-of - prints the text. After any failure the old file stays. The role edge does the
-same from a configuration file, and also keeps its answers over a restart.
+of - prints the text. After any failure the old file stays. Files with the same RELOAD,
+or with a --check without {}, change together. The role edge does the same from a
+configuration file, and also keeps its answers over a restart.
 
 With --once the exit code is 4 if a region is not covered, and 5 if nobody answers.`,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -66,6 +71,7 @@ With --once the exit code is 4 if a region is not covered, and 5 if nobody answe
 	cmdflag.Offer(c, "example", example.Names()...)
 	cmdflag.Positive(flags, &f.wait, "timeout", defaultTimeout, "with --once: how long to wait for answers")
 	cmdflag.Positive(flags, &f.commandTimeout, "command-timeout", template.DefaultTimeout, "time after which the check or the reload is killed")
+	cmdflag.Positive(flags, &f.minInterval, "min-interval", 0, "least time between two reloads (default none)")
 	return c
 }
 
@@ -99,7 +105,7 @@ func (f templateFlags) config(args []string) (cfg template.Config, all template.
 			errs = append(errs, fmt.Errorf("%q: want FROM:TO or FROM:TO:RELOAD; a TO of - prints the text", arg))
 			continue
 		}
-		cfg.Templates = append(cfg.Templates, template.Spec{From: parts[0], To: parts[1], Reload: parts[2], Check: f.check, Timeout: f.commandTimeout})
+		cfg.Templates = append(cfg.Templates, template.Spec{From: parts[0], To: parts[1], Reload: parts[2], Check: f.check, Timeout: f.commandTimeout, MinInterval: f.minInterval})
 		needs, err := template.Inspect(parts[0])
 		all, errs = template.Needs{Catalog: all.Catalog || needs.Catalog, Apps: all.Apps || needs.Apps, Node: all.Node || needs.Node}, append(errs, err)
 	}
@@ -112,6 +118,11 @@ func (f templateFlags) config(args []string) (cfg template.Config, all template.
 func (e *env) runTemplates(ctx context.Context, f templateFlags, cfg template.Config, needs template.Needs) (err error) {
 	e.target.givenFlags = nil // a template may need a router and a node
 	cfg.Stdout, cfg.Logger = e.out, slog.New(slog.NewTextHandler(e.err, nil))
+	if !f.once { // SIGHUP asks a daemon to read its files again, which this one does by itself
+		hangups := make(chan os.Signal, 1)
+		signal.Notify(hangups, syscall.SIGHUP) // with signal.Ignore the commands would ignore it too
+		defer signal.Stop(hangups)
+	}
 	var r *template.Renderer // set before the catalog runs
 	if needs.Catalog {
 		alive := func(ctx context.Context) error { return r.Alive(ctx) }

@@ -18,7 +18,11 @@ func Templates(f *config.Edge) (specs []template.Spec, err error) {
 		if err != nil {
 			return nil, err
 		}
-		specs = append(specs, template.Spec{From: t.From, To: t.To, Check: t.Check, Reload: t.Reload, Timeout: timeout})
+		interval, err := t.ParseMinInterval()
+		if err != nil {
+			return nil, err
+		}
+		specs = append(specs, template.Spec{From: t.From, To: t.To, Check: t.Check, Reload: t.Reload, Timeout: timeout, MinInterval: interval})
 	}
 	return specs, template.Config{Templates: specs}.Validate()
 }
@@ -31,7 +35,9 @@ func checkTemplates(f *config.Edge) (notes []string, err error) {
 		if _, err := os.Stat(filepath.Dir(t.To)); err != nil {
 			notes = append(notes, "the directory of "+t.To+" is not on this host")
 		}
-		switch needs, err := template.Inspect(t.From); {
+		needs, err := template.Inspect(t.From)
+		notes = append(notes, needs.Warnings...)
+		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			notes = append(notes, "template "+t.From+" is not on this host")
 		case err != nil:

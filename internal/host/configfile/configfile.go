@@ -150,13 +150,12 @@ func Decode(file string, data []byte, into any) error {
 // unknownKeys lists the keys of the document that the struct does not have,
 // each with the nearest key that it has.
 func unknownKeys(file string, missing *toml.StrictMissingError, into any) Problems {
-	known := keysOf(into)
 	var out Problems
 	for i := range missing.Errors {
 		e := &missing.Errors[i]
 		line, column := e.Position()
 		key := strings.Join(e.Key(), ".")
-		text, near := "unknown key", nearest(key, known)
+		text, near := "unknown key", nearest(key, into)
 		if near != "" {
 			text += fmt.Sprintf("; did you mean %q?", near)
 		}

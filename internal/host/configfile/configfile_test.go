@@ -15,8 +15,11 @@ type sample struct {
 	Seeds  []string `toml:"seeds"`
 	Port   int      `toml:"port"`
 	TLS    struct {
-		Cert string `toml:"cert"`
+		Cert string `toml:"cert" aka:"pem,public"`
 	} `toml:"tls"`
+	Template struct {
+		To string `toml:"to"`
+	} `toml:"template"`
 }
 
 // An unknown key or a value of a wrong type is named with file, line and
@@ -26,6 +29,8 @@ func TestDecodeNamesTheLineAndTheFix(t *testing.T) {
 		{"unknown key", "region = \"iad\"\nregoin = \"iad\"\n", `f.toml:2:1: regoin: unknown key; did you mean "region"?`},
 		{"unknown key far from any", "colour = 1\n", `f.toml:1:1: colour: unknown key`},
 		{"unknown key in a table", "[tls]\ncrt = \"x\"\n", `f.toml:2:1: tls.crt: unknown key; did you mean "tls.cert"?`},
+		{"unknown key in a table with a long name", "[template]\nsource = 1\n", `f.toml:2:1: template.source: unknown key`},
+		{"key of another program", "[tls]\npublic = 1\n", `f.toml:2:1: tls.public: unknown key; did you mean "tls.cert"?`},
 		{"key outside its table", "cert = \"x\"\n", `f.toml:1:1: cert: unknown key; did you mean "tls.cert"?`},
 		{"two unknown keys", "regoin = \"a\"\nsedes = []\n", "f.toml:1:1: regoin: unknown key; did you mean \"region\"?\nf.toml:2:1: sedes: unknown key; did you mean \"seeds\"?"},
 		{"wrong type", "\nport = \"80\"\n", `f.toml:2:8: port: want an integer`},

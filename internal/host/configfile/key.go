@@ -14,6 +14,8 @@ type Field struct {
 	Kind    string // "string", "integer", "number", "boolean", "list of strings", "list of tables"
 	Comment string // from the tag doc
 	Value   reflect.Value
+
+	aka []string // from the tag aka: the key's names in other programs, which are suggestions only
 }
 
 // Table returns the keys of the tables in a list of tables, with zero values. For other
@@ -57,7 +59,7 @@ func appendFields(out []Field, prefix string, v reflect.Value) []Field {
 			out = appendFields(out, prefix+name+".", v.Field(i))
 			continue
 		}
-		out = append(out, Field{Key: prefix + name, Kind: kindOf(f.Type), Comment: f.Tag.Get("doc"), Value: v.Field(i)})
+		out = append(out, Field{Key: prefix + name, Kind: kindOf(f.Type), Comment: f.Tag.Get("doc"), Value: v.Field(i), aka: strings.Split(f.Tag.Get("aka"), ",")})
 	}
 	return out
 }
@@ -112,11 +114,17 @@ func expectedKind(key []string, into any) string {
 	return ""
 }
 
-// nearest returns the known key with the smallest edit distance to key, or ""
-// if every distance is above spelling.Limit.
-func nearest(key string, known []string) string {
-	best, distance := "", spelling.Limit(key)+1
-	for _, k := range known {
+// nearest returns the key of v that other programs call key, or else the one with the
+// smallest edit distance. It returns "" if every distance is above spelling.Limit.
+func nearest(key string, v any) string {
+	table := strings.TrimSuffix(key, lastPart(key))
+	for _, f := range withTables(Fields(v)) {
+		if f.Key == table+lastPart(f.Key) && lastPart(key) != "" && slices.Contains(f.aka, lastPart(key)) {
+			return f.Key
+		}
+	}
+	best, distance := "", spelling.Limit(lastPart(key))+1 // a long name of the table makes no key more alike
+	for _, k := range keysOf(v) {
 		d := min(spelling.Distance(key, k), spelling.Distance(lastPart(key), lastPart(k))+1)
 		if d < distance {
 			best, distance = k, d

@@ -53,6 +53,31 @@ func (f *findings) shellPath(key, text string) {
 	}
 }
 
+// sharedPorts reports TCP listeners that cannot both be opened.
+func sharedPorts(file File) (out findings) {
+	type listener struct{ key, host string }
+	byPort := map[uint16][]listener{}
+	for _, x := range configfile.Fields(file) {
+		if x.Key != "admin" && !strings.HasSuffix(x.Key, ".listen") || x.Key == "gossip.listen" { // gossip uses UDP
+			continue
+		}
+		host, port, err := splitAddress(x.Value.String())
+		if err != nil || port == 0 {
+			continue
+		}
+		if host == "localhost" {
+			host = "127.0.0.1"
+		} else if unspecified(host) {
+			host = ""
+		}
+		if i := slices.IndexFunc(byPort[port], func(l listener) bool { return l.host == host || l.host == "" || host == "" }); i >= 0 {
+			out.add(x.Key, fmt.Errorf("%s has port %d too: give each its own port", byPort[port][i].key, port))
+		}
+		byPort[port] = append(byPort[port], listener{x.Key, host})
+	}
+	return out
+}
+
 // dialable checks a host:port to which others connect.
 func (f *findings) dialable(key, value string) { f.add(key, CheckDialable(value)) }
 

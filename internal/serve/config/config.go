@@ -186,7 +186,7 @@ func Parse(role Role, file string, data []byte) (File, error) {
 	if err := configfile.Decode(file, data, f); err != nil && !errors.As(err, &problems) {
 		return nil, err
 	}
-	if problems = problems.Merge(configfile.Locate(file, data, append(f.check(), shellPaths(f)...))); len(problems) > 0 {
+	if problems = problems.Merge(configfile.Locate(file, data, slices.Concat(f.check(), shellPaths(f), sharedPorts(f)))); len(problems) > 0 {
 		return nil, problems
 	}
 	return f, nil

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -37,11 +38,13 @@ type XDS struct {
 
 // Template configures one file of an edge.
 type Template struct {
-	From    string `toml:"from" doc:"the template; it is read again when it changes"`
-	To      string `toml:"to" doc:"the file to write"`
-	Check   string `toml:"check" doc:"shell command that fails for a bad file; {} stands for the new file, and without {} that is already in its place; empty for none"`
-	Reload  string `toml:"reload" doc:"shell command that makes the proxy read the file; empty for none"`
-	Timeout string `toml:"timeout" doc:"time after which a command is killed; empty means 30s"`
+	From    string `toml:"from" aka:"source,src" doc:"the template; it is read again when it changes"`
+	To      string `toml:"to" aka:"destination,dest" doc:"the file to write"`
+	Check   string `toml:"check" aka:"check_cmd" doc:"shell command that fails for a bad file; {} stands for the new file, and without {} that is already in its place; empty for none"`
+	Reload  string `toml:"reload" aka:"command,exec,reload_cmd" doc:"shell command that makes the proxy read the file; empty for none"`
+	Timeout string `toml:"timeout" aka:"command_timeout" doc:"time after which a command is killed; empty means 30s"`
+
+	MinInterval string `toml:"min_interval" aka:"wait" doc:"least time between two reloads; empty for none"`
 }
 
 // ParseTimeout parses timeout. It returns zero if the key is empty.
@@ -52,6 +55,15 @@ func (t Template) ParseTimeout() (time.Duration, error) {
 	d, err := time.ParseDuration(t.Timeout)
 	if err != nil || d <= 0 {
 		return 0, fmt.Errorf("%q: want a time above 0, such as 30s", t.Timeout)
+	}
+	return d, nil
+}
+
+// ParseMinInterval parses min_interval. It returns zero if the key is empty.
+func (t Template) ParseMinInterval() (time.Duration, error) {
+	d, err := time.ParseDuration(cmp.Or(t.MinInterval, "0"))
+	if err != nil || d < 0 {
+		return 0, fmt.Errorf("%q: want a time of 0 or more, such as 5s", t.MinInterval)
 	}
 	return d, nil
 }
@@ -105,4 +117,6 @@ func (t Template) check(f *findings, table string) {
 	}
 	_, err := t.ParseTimeout()
 	f.add(table+".timeout", err)
+	_, err = t.ParseMinInterval()
+	f.add(table+".min_interval", err)
 }

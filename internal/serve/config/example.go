@@ -41,7 +41,7 @@ func sample(role Role) File {
 		f.Routers, f.Apps = []string{"203.0.113.1:7601", "203.0.113.2:7601"}, []string{"*"}
 		f.DNS.Listen, f.XDS.Listen = "127.0.0.1:7753", "127.0.0.1:7701"
 		f.Templates = []Template{{
-			From: "/etc/firebreak/nginx.conf.tmpl", To: "/etc/nginx/conf.d/firebreak.conf", Check: "nginx -t", Reload: "sh /usr/share/firebreak/reload.sh HUP /run/nginx.pid", Timeout: "30s",
+			From: "/etc/firebreak/nginx.conf.tmpl", To: "/etc/nginx/conf.d/firebreak.conf", Check: "nginx -t", Reload: "sh /usr/share/firebreak/reload.sh HUP /run/nginx.pid", Timeout: "30s", MinInterval: "0s",
 		}}
 	}
 	return f

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
@@ -21,14 +22,17 @@ const AliveWithin = maxDelay + 3*time.Second
 //
 // It waits for the first rendering, or a restart would let a held change through. It never waits
 // for an answer that a template lacks: the router may send that only after Alive has returned.
+// It does not wait for a reload that Spec.MinInterval postpones, or that would delay other proxies.
 func (r *Renderer) Alive(ctx context.Context) error {
 	if r.catalog == nil {
 		return nil
 	}
 	installed := progress.Installed(r.catalog)
 	for _, j := range r.jobs {
-		if _, err := j.done.Wait(ctx, installed); err != nil {
-			return fmt.Errorf("%s: %w", filepath.Base(j.file.To), err) // the router gets only the start of the text
+		if reached, err := j.done.Wait(ctx, installed); !reached {
+			return fmt.Errorf("%s: %w", filepath.Base(j.files[0].To), err)
+		} else if err != nil {
+			return err
 		}
 	}
 	return nil
@@ -36,21 +40,27 @@ func (r *Renderer) Alive(ctx context.Context) error {
 
 // markDone tells Alive that the changes up to the job's cursor are dealt with.
 func (j *job) markDone() {
-	if waits(j.err) {
-		j.done.Set(j.cursor, nil)
-	} else {
-		j.done.Set(j.cursor, j.err)
+	for _, t := range j.targets {
+		if t.err != nil && !waits(t.err) {
+			j.done.Set(j.cursor, fmt.Errorf("%s: %w", filepath.Base(t.To), t.err)) // the router gets only the start of the text
+			return
+		}
 	}
+	j.done.Set(j.cursor, nil)
 }
 
-// waitsForFirstAnswers reports whether the first file still lacks what its last rendering
-// lacked. Then there is nothing to try on the proxy.
+// waitsForFirstAnswers reports whether each file still lacks what its last rendering lacked, and
+// has never been rendered. Then there is nothing to try on the proxy.
 func (j *job) waitsForFirstAnswers() bool {
-	if j.inputs.complete {
+	return !slices.ContainsFunc(j.targets, func(t *target) bool { return !t.waitsForFirstAnswers() })
+}
+
+func (t *target) waitsForFirstAnswers() bool {
+	if t.inputs.complete {
 		return false
 	}
-	if wait, ok := errors.AsType[*backend.WaitError](j.err); ok {
-		return backend.Ready(j.cfg.Catalog, !j.cfg.Partial, wait.App) != nil
+	if wait, ok := errors.AsType[*backend.WaitError](t.err); ok {
+		return backend.Ready(t.cfg.Catalog, !t.cfg.Partial, wait.App) != nil
 	}
-	return waits(j.err)
+	return waits(t.err)
 }

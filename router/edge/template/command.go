@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"slices"
@@ -31,15 +32,13 @@ func run(ctx context.Context, what, command string, timeout time.Duration, path 
 	if len(path) > 0 { // as an argument, so that the shell does not read the path
 		script = strings.NewReplacer(`'`+NewFile+`'`, `"$1"`, `"`+NewFile+`"`, `"$1"`, NewFile, `"$1"`).Replace(command)
 	}
-	var output tail
 	cmd := exec.CommandContext(limited, "/bin/sh", append([]string{"-c", script, "sh"}, path...)...)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &output, &output, outputWait
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "NOTIFY_SOCKET=") }) // only the edge speaks to systemd
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	err := cmd.Run()
+	output, err := collect(cmd)
 	switch {
-	case err == nil || errors.Is(err, exec.ErrWaitDelay):
+	case err == nil:
 		return nil
 	case ctx.Err() == nil && limited.Err() != nil:
 		err = fmt.Errorf("killed after %v", timeout)
@@ -48,6 +47,40 @@ func run(ctx context.Context, what, command string, timeout time.Duration, path 
 		return fmt.Errorf("%s %q: %w: %s", what, command, err, said)
 	}
 	return fmt.Errorf("%s %q: %w", what, command, err)
+}
+
+// collect runs a command, and returns the end of its output. A process that the command leaves
+// running can go on writing.
+func collect(cmd *exec.Cmd) (output tail, err error) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	read := make(chan error)
+	go func() {
+		_, err := io.Copy(&output, r)
+		read <- err
+	}()
+	cmd.Stdout, cmd.Stderr = w, w
+	err = errors.Join(cmd.Run(), w.Close(), r.SetReadDeadline(time.Now().Add(outputWait)))
+	if errors.Is(<-read, os.ErrDeadlineExceeded) {
+		err = errors.Join(err, discard(r))
+	}
+	return output, err
+}
+
+// discard starts a process that reads a pipe until its last writer has ended. Without a reader,
+// a proxy that a command has started would die of SIGPIPE at its next line of log. A goroutine
+// cannot do this, because the proxy outlives this process.
+func discard(pipe *os.File) error {
+	cat := exec.Command("/bin/sh", "-c", "command -p cat")
+	cat.Stdin, cat.Dir, cat.SysProcAttr = pipe, "/", &syscall.SysProcAttr{Setsid: true}
+	if err := cat.Start(); err != nil {
+		return fmt.Errorf("start a reader for the output of its processes: %w", err)
+	}
+	go func() { _ = cat.Wait() }() // leaves no zombie
+	return nil
 }
 
 // tail keeps the last bytes that were written to it.

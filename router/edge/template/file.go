@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,115 +14,24 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// file installs the texts of one template.
+// change replaces the text of one file.
 //
 // From the start of a change until the proxy has taken it, a hidden backup beside the file
 // has the text from before; it is empty if there was no file. So a backup that exists says
 // that the proxy may not have the file's text, also after a crash.
-type file struct {
-	Spec
-	turn    chan struct{} // held during a change; shared by files with one check command, which may read them all
-	printed []byte        // the last text for Stdout
-	stamp   string        // stampOf the file after the last install
-}
-
-// install makes text the content of the file, and has the proxy take it. It reports whether
-// there was anything to do.
-func (f *file) install(ctx context.Context, text []byte, stdout io.Writer) (written bool, err error) {
-	if f.To == Stdout {
-		if f.printed != nil && bytes.Equal(f.printed, text) {
-			return false, nil
-		}
-		f.printed = append([]byte{}, text...)
-		_, err := stdout.Write(text)
-		return true, err
-	}
-	defer func() { f.stamp = stampOf(f.To) }()
-	c, err := f.open()
-	if err != nil || c.existed && !c.unfinished && bytes.Equal(c.old, text) {
-		return false, err
-	}
-	select {
-	case f.turn <- struct{}{}:
-		defer func() { <-f.turn }()
-	case <-ctx.Done():
-		return false, ctx.Err()
-	}
-	return true, f.change(ctx, c, text)
-}
-
-func (f *file) change(ctx context.Context, c *change, text []byte) error {
-	aside := strings.Contains(f.Check, NewFile)
-	if aside {
-		if err := f.checkAside(ctx, text); err != nil {
-			return err
-		}
-	}
-	if f.Reload == "" && (aside || f.Check == "") { // nothing can fail afterwards
-		return errors.Join(c.write(c.path, text), c.finish())
-	}
-	if err := c.write(c.backup, c.old); err != nil {
-		return err
-	}
-	if err := c.write(c.path, text); err != nil {
-		return errors.Join(err, c.abandon())
-	}
-	if !aside {
-		if err := run(ctx, "check", f.Check, f.Timeout); err != nil {
-			return errors.Join(err, c.undo(), c.abandon())
-		}
-	}
-	if err := run(ctx, "reload", f.Reload, f.Timeout); err != nil {
-		if !c.existed { // the proxy may need the file to start
-			return errors.Join(err, c.write(c.backup, text))
-		}
-		return errors.Join(err, c.undo())
-	}
-	return c.finish()
-}
-
-// checkAside checks a text in a temporary file with the name of the real one: some proxies
-// choose the format by it.
-func (f *file) checkAside(ctx context.Context, text []byte) error {
-	dir, err := os.MkdirTemp("", "firebreak-")
-	if err != nil {
-		return fmt.Errorf("check: %w", err)
-	}
-	defer os.RemoveAll(dir)
-	path := filepath.Join(dir, filepath.Base(f.To))
-	if err := os.WriteFile(path, text, 0o600); err != nil {
-		return fmt.Errorf("check: %w", err)
-	}
-	if err := run(ctx, "check", f.Check, f.Timeout, path); err != nil {
-		return errors.New(strings.ReplaceAll(err.Error(), dir+"/", "")) // the same fault has the same text each time
-	}
-	return nil
-}
-
-// recover brings the old file back if a crash has left an unchecked one.
-func (f *file) recover() error {
-	if f.To == Stdout {
-		return nil
-	}
-	c, err := f.open()
-	if err != nil || !c.unfinished || !c.existed {
-		return nil // install reports the error
-	}
-	return c.undo()
-}
-
-// change is the state of a file before a change.
 type change struct {
-	path, backup string
+	Spec
+	path, backup string      // path is To without symbolic links
 	like         fs.FileInfo // of the file, for its mode and owner; nil if there is none
-	old          []byte      // the last text that the proxy took
-	existed      bool        // there is such a text
+	old, text    []byte      // the last text that the proxy took, and the new one
+	existed      bool        // there is an old text
 	unfinished   bool        // an earlier change has not reached the proxy
 }
 
-func (f *file) open() (c *change, err error) {
-	c = &change{path: f.To}
-	if target, err := filepath.EvalSymlinks(f.To); err == nil {
+// newChange reads the state of a file. It changes nothing yet.
+func newChange(spec Spec, text []byte) (c *change, err error) {
+	c = &change{Spec: spec, path: spec.To, text: text}
+	if target, err := filepath.EvalSymlinks(spec.To); err == nil {
 		c.path = target
 	}
 	c.backup = filepath.Join(filepath.Dir(c.path), "."+filepath.Base(c.path)+".old")
@@ -144,7 +52,53 @@ func (f *file) open() (c *change, err error) {
 	return c, nil
 }
 
-// write replaces a file atomically. It gets the mode and owner of the old file.
+// needed reports whether the proxy may lack the new text.
+func (c *change) needed() bool { return !c.existed || c.unfinished || !bytes.Equal(c.old, c.text) }
+
+// recoverFile brings the old file back if a crash has left an unchecked one.
+func recoverFile(spec Spec) error {
+	if spec.To == Stdout {
+		return nil
+	}
+	c, err := newChange(spec, nil)
+	if err != nil || !c.unfinished || !c.existed {
+		return nil // the next update reports the error
+	}
+	return c.undo()
+}
+
+// checkCopy checks the new text in a copy beside the file, where the check finds the files that
+// the text includes by relative paths.
+func (c *change) checkCopy(ctx context.Context) error {
+	to, _ := filepath.Abs(c.To) // fails only without a working directory
+	name := copyName(filepath.Base(to))
+	path := filepath.Join(filepath.Dir(to), name)
+	err := c.write(path, c.text)
+	if err != nil && c.path != c.To { // only the directory of the link's target must be writable
+		path = filepath.Join(filepath.Dir(c.path), name)
+		err = c.write(path, c.text)
+	}
+	if err != nil {
+		return err
+	}
+	defer os.Remove(path)
+	if err := run(ctx, "check", c.Check, c.Timeout, path); err != nil {
+		return errors.New(strings.ReplaceAll(err.Error(), name, filepath.Base(to))) // the copy is gone when a person looks
+	}
+	return nil
+}
+
+// copyName returns the name of a file's copy. Patterns such as *.conf skip it, and a proxy still
+// sees the format: most by the end of the name, Caddy by its start.
+func copyName(name string) string {
+	if rest, ok := strings.CutPrefix(name, "Caddyfile"); ok {
+		return "Caddyfile.firebreak-new" + rest
+	}
+	return ".firebreak-new." + name
+}
+
+// write replaces a file atomically. It gets the mode and owner of the old file; a first file
+// gets 0644 less the umask.
 func (c *change) write(path string, text []byte) error {
 	if err := c.replace(path, text); err != nil {
 		if at, ok := errors.AsType[*fs.PathError](err); ok {
@@ -156,11 +110,11 @@ func (c *change) write(path string, text []byte) error {
 }
 
 func (c *change) replace(path string, text []byte) error {
-	mode := fs.FileMode(0o644)
+	mode := renameio.WithPermissions(0o644)
 	if c.like != nil {
-		mode = c.like.Mode().Perm()
+		mode = renameio.WithStaticPermissions(c.like.Mode().Perm())
 	}
-	pending, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithStaticPermissions(mode))
+	pending, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), mode)
 	if err != nil {
 		return err
 	}
@@ -176,10 +130,16 @@ func (c *change) replace(path string, text []byte) error {
 	return pending.CloseAtomicallyReplace()
 }
 
+func (c *change) apply() error   { return c.write(c.path, c.text) }
+func (c *change) saveOld() error { return c.write(c.backup, c.old) }
+
+// saveNew makes the new text the one that a later failure brings back.
+func (c *change) saveNew() error { return c.write(c.backup, c.text) }
+
 // undo brings the old file back.
 func (c *change) undo() error {
 	if !c.existed {
-		return os.Remove(c.path)
+		return remove(c.path)
 	}
 	return c.write(c.path, c.old)
 }
@@ -192,9 +152,20 @@ func (c *change) abandon() error {
 	return c.finish()
 }
 
-func (c *change) finish() error {
-	if err := os.Remove(c.backup); !errors.Is(err, fs.ErrNotExist) {
+func (c *change) finish() error { return remove(c.backup) }
+
+func remove(path string) error {
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
+}
+
+// stampOf returns a text that changes when a file does.
+func stampOf(path string) string {
+	info, err := os.Stat(path)
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprint(info.Size(), info.ModTime().UnixNano())
 }

@@ -23,16 +23,49 @@ import (
 // pass is one rendering of a template. It notes what the template uses.
 type pass struct {
 	inputs     *inputs
+	seen       *snapshot
+	literals   map[string]bool // the apps that the template's own text names
 	apps       map[string]bool
 	listed     []Text // result of the function apps; nil if it was not called
 	queries    map[string]bool
 	missing    error    // the first answer that it lacked
 	unanswered error    // the first app that it has rendered without an answer
-	hints      []string // why lists of endpoints are empty
+	hints      []string // probable mistakes, such as why a list of endpoints is empty
 }
 
-func newPass(in *inputs) *pass {
-	return &pass{inputs: in, apps: map[string]bool{}, queries: map[string]bool{}}
+// snapshot keeps what the passes of one update have read from the catalog. So all parts of a
+// proxy's files show the same machines, although the catalog changes meanwhile.
+type snapshot struct {
+	listed []string // nil until a pass has listed the apps
+	views  map[string]catalog.View
+}
+
+func newSnapshot() *snapshot { return &snapshot{views: map[string]catalog.View{}} }
+
+// lookup returns the answer about an app. A pass that lacks an answer adds nothing to the
+// snapshot, because the next pass may find that answer.
+func (p *pass) lookup(app string) catalog.View {
+	view, ok := p.seen.views[app]
+	if !ok {
+		view, _ = p.inputs.cfg.Catalog.Lookup(app)
+		if p.missing == nil && view.Whole {
+			p.seen.views[app] = view
+		}
+	}
+	return view
+}
+
+// maxHints bounds the hints of one pass, because every machine could cause one.
+const maxHints = 100
+
+func (p *pass) hint(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); len(p.hints) < maxHints && !slices.Contains(p.hints, text) {
+		p.hints = append(p.hints, text)
+	}
+}
+
+func newPass(in *inputs, seen *snapshot) *pass {
+	return &pass{inputs: in, seen: seen, apps: map[string]bool{}, queries: map[string]bool{}}
 }
 
 // functions returns the functions of templates. docs/reference/edge.md describes them.
@@ -47,6 +80,8 @@ func (p *pass) functions(ctx context.Context) template.FuncMap {
 		"split":     split,
 		"matches":   matches,
 		"int":       toInt,
+		"index":     index,
+		"slice":     slice,
 		"env":       os.Getenv,
 		"hostname":  os.Hostname,
 	}
@@ -77,7 +112,14 @@ func (p *pass) appNames() ([]Text, error) {
 	case p.listed == nil:
 		p.await(cfg.Apps...)
 		p.listed = []Text{}
-		for _, app := range cfg.Apps.List(cfg.Catalog) {
+		names := p.seen.listed
+		if names == nil {
+			names = append([]string{}, cfg.Apps.List(cfg.Catalog)...)
+		}
+		if p.missing == nil {
+			p.seen.listed = names
+		}
+		for _, app := range names {
 			p.apps[app], p.listed = true, append(p.listed, Text(app))
 		}
 	}
@@ -87,25 +129,21 @@ func (p *pass) appNames() ([]Text, error) {
 // view returns the answer about an app, and watches the app from now on.
 func (p *pass) view(name any) (catalog.View, error) {
 	in, app := p.inputs, raw(name)
-	_, literal := name.(string) // otherwise it is from a row or from metadata
+	literal := p.isLiteral(name)
 	if in.cfg.Catalog == nil {
 		return catalog.View{}, errNoCatalog
 	}
 	if err := fleet.App(app).Check(); err != nil {
-		if !literal { // one bad row must not stop the file
-			err = nil
-		}
-		return catalog.View{}, err
+		return catalog.View{}, p.badName(name, err)
 	}
-	view, _ := in.cfg.Catalog.Lookup(app)
 	if _, listed := slices.BinarySearch(p.listed, Text(app)); listed {
-		return view, nil
+		return p.lookup(app), nil
 	}
 	held, ok := in.held[app]
 	if !ok {
 		release, err := in.cfg.Catalog.Hold(app)
 		if err != nil {
-			return catalog.View{}, err
+			return catalog.View{}, p.badName(name, err)
 		}
 		held = heldApp{release, time.Now()}
 		in.held[app] = held
@@ -115,8 +153,26 @@ func (p *pass) view(name any) (catalog.View, error) {
 	} else {
 		p.await(app)
 	}
-	view, _ = in.cfg.Catalog.Lookup(app) // not older than what await saw
-	return view, nil
+	return p.lookup(app), nil // not older than what await saw
+}
+
+// isLiteral reports whether the template's own text names an app. Any other name may come from a
+// row or from metadata, also a string: printf makes one of a Text.
+func (p *pass) isLiteral(name any) bool {
+	app, ok := name.(string)
+	return ok && p.literals[app]
+}
+
+// badName returns the error about an app that cannot be watched, if the template names it. A
+// computed name only causes a hint, because one bad row must not stop the file.
+func (p *pass) badName(name any, err error) error {
+	if p.isLiteral(name) {
+		return err
+	}
+	if raw(name) != "" {
+		p.hint("a computed name has no endpoints: %.200s", err)
+	}
+	return nil
 }
 
 // Endpoint is one port of a machine, as templates see it.
@@ -158,11 +214,11 @@ func (p *pass) endpoints(app any, service ...any) ([]Endpoint, error) {
 	}
 	view, err := p.view(app)
 	backends := endpoint.Select(view.Candidates, selector)
-	if name, literal := app.(string); literal && len(backends) == 0 { // perhaps a typing error
+	if name := raw(app); p.isLiteral(app) && len(backends) == 0 { // perhaps a typing error
 		if view.Complete && len(view.Endpoints) == 0 {
-			p.hints = append(p.hints, "app "+name+" has no machine")
+			p.hint("app %s has no machine", name)
 		} else if len(view.Endpoints) > 0 {
-			p.hints = append(p.hints, fmt.Sprintf("app %s has no service %q; it has %v", name, selector.Names[0], texts(endpoint.Services(view.Endpoints))))
+			p.hint("app %s has no service %q; it has %v", name, selector.Names[0], texts(endpoint.Services(view.Endpoints)))
 		}
 	}
 	rank := func(b endpoint.Target) int { return endpoint.Rank(b.Endpoint, p.inputs.cfg.Catalog.Locality()) }

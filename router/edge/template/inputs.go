@@ -20,7 +20,7 @@ const maxText = 256 << 20
 // template is rendered until it asks for nothing that is missing. Not safe for concurrent use.
 type inputs struct {
 	cfg         Config
-	rowsChanged chan struct{} // of size 1: a query has news
+	rowsChanged chan<- struct{} // of size 1: a query has news
 
 	held     map[string]heldApp // the apps that the template names
 	queries  map[string]*query  // by statement and arguments
@@ -33,19 +33,20 @@ type heldApp struct {
 	since   time.Time
 }
 
-func newInputs(cfg Config) *inputs {
-	return &inputs{cfg: cfg, rowsChanged: make(chan struct{}, 1), held: map[string]heldApp{}, queries: map[string]*query{}, last: &pass{}}
+func newInputs(cfg Config, rowsChanged chan<- struct{}) *inputs {
+	return &inputs{cfg: cfg, rowsChanged: rowsChanged, held: map[string]heldApp{}, queries: map[string]*query{}, last: &pass{}}
 }
 
 // render returns the text of a template. If an answer is missing, the error is a
 // *backend.WaitError or a *RowsError. New queries run until ctx ends.
-func (in *inputs) render(ctx context.Context, from string) ([]byte, error) {
-	p := newPass(in)
+func (in *inputs) render(ctx context.Context, from string, seen *snapshot) ([]byte, error) {
+	p := newPass(in, seen)
 	t, err := load(from, p.functions(ctx))
 	if err != nil {
 		return nil, err
 	}
-	in.last = p
+	source := survey(t)
+	in.last, p.literals, p.hints = p, source.apps, source.warnings
 	var out limitedBuffer
 	err = t.Execute(&out, nil)
 	in.release(p)
@@ -79,12 +80,15 @@ type Needs struct {
 	Catalog bool // it calls apps, endpoints or services
 	Apps    bool // it calls apps
 	Node    bool // it calls sql
+
+	Warnings []string // probable mistakes, each with its line
 }
 
 // Inspect parses a template, and returns what it needs.
 func Inspect(from string) (Needs, error) {
 	all := (&pass{}).functions(context.Background())
-	if _, err := load(from, all); err != nil {
+	t, err := load(from, all)
+	if err != nil {
 		return Needs{}, err
 	}
 	calls := func(names ...string) bool { // the parser refuses a function that it does not know
@@ -95,7 +99,7 @@ func Inspect(from string) (Needs, error) {
 		_, err := load(from, others)
 		return err != nil
 	}
-	return Needs{Catalog: calls("apps", "endpoints", "services"), Apps: calls("apps"), Node: calls("sql")}, nil
+	return Needs{Catalog: calls("apps", "endpoints", "services"), Apps: calls("apps"), Node: calls("sql"), Warnings: survey(t).warnings}, nil
 }
 
 // concerns reports whether a change of an app may change the text.

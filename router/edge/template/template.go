@@ -9,9 +9,12 @@
 //     write and no reload.
 //   - The first file is written only from answers that have covered every region, or that
 //     come from the last-good file.
-//   - After any failure the old file stays or comes back, and the attempt is repeated.
+//   - The files of one proxy are rendered from the same machines, and are written, checked and
+//     reloaded together. Files belong to one proxy if they have the same reload, or the same
+//     check without NewFile.
+//   - After any failure the old files stay or come back, and the attempt is repeated.
 //   - Text from the fleet never becomes syntax: see Text.
-//   - A template that fails delays no other, except those with the same check command.
+//   - A template that fails delays no file of another proxy.
 package template
 
 import (
@@ -21,7 +24,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -48,6 +53,9 @@ type Spec struct {
 	Check   string        // fails if the new file is bad; without NewFile it runs with the file in its place; empty for none
 	Reload  string        // tells the proxy; empty for none
 	Timeout time.Duration // of each command; zero means DefaultTimeout
+	// MinInterval is the least time between two reloads, or between two writes if there is no
+	// reload. Zero means no limit. The longest one of a proxy's files counts.
+	MinInterval time.Duration
 }
 
 // Config configures a Renderer.
@@ -74,6 +82,9 @@ func (c Config) Validate() error {
 			errs = append(errs, errors.New("a template needs the file that it comes from, and the one that it goes to"))
 		case t.To == Stdout && (c.Stdout == nil || t.Check+t.Reload != ""):
 			errs = append(errs, fmt.Errorf("template %s: want a file to write, not %q", t.From, Stdout))
+		case t.To != Stdout && isDirectory(t.To):
+			errs = append(errs, fmt.Errorf("template %s: %s is a directory: name a file in it, such as %s", t.From, t.To,
+				filepath.Join(t.To, strings.TrimSuffix(filepath.Base(t.From), ".tmpl"))))
 		case from == to:
 			errs = append(errs, fmt.Errorf("template %s would overwrite itself", t.From))
 		case written[to] && t.To != Stdout:
@@ -84,11 +95,17 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
+func isDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return strings.HasSuffix(path, "/") || err == nil && info.IsDir()
+}
+
 // Renderer keeps the files of some templates up to date. Call Run or Once, one time; the
 // other methods are safe for concurrent use.
 type Renderer struct {
 	catalog *catalog.Client // nil for none
 	jobs    []*job
+	targets []*target // of all jobs
 }
 
 // New returns a Renderer. It reads no template yet.
@@ -97,13 +114,10 @@ func New(cfg Config) (*Renderer, error) {
 		return nil, err
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	r, m, turns := &Renderer{catalog: cfg.Catalog}, newMetrics(cfg.Metrics), map[string]chan struct{}{}
-	for _, spec := range cfg.Templates {
-		spec.Timeout = cmp.Or(spec.Timeout, DefaultTimeout)
-		if turns[spec.Check] == nil || spec.Check == "" {
-			turns[spec.Check] = make(chan struct{}, 1)
-		}
-		r.jobs = append(r.jobs, newJob(cfg, &file{Spec: spec, turn: turns[spec.Check]}, m))
+	r, m := &Renderer{catalog: cfg.Catalog}, newMetrics(cfg.Metrics)
+	for _, files := range byProxy(cfg.Templates) {
+		j := newJob(cfg, files, m)
+		r.jobs, r.targets = append(r.jobs, j), append(r.targets, j.targets...)
 	}
 	return r, nil
 }
@@ -119,21 +133,19 @@ func (r *Renderer) Run(ctx context.Context) error {
 }
 
 // Once brings each file up to date one time. It waits at most so long for the answers of each
-// template; if they do not come, its error wraps a *backend.WaitError or a *RowsError.
+// proxy's templates; if they do not come, its error wraps a *backend.WaitError or a *RowsError.
 func (r *Renderer) Once(ctx context.Context, wait time.Duration) error {
 	var errs []error
 	for _, j := range r.jobs {
-		if err := j.once(ctx, wait); err != nil {
-			errs = append(errs, j.explain(err))
-		}
+		errs = append(errs, j.once(ctx, wait))
 	}
 	return errors.Join(errs...)
 }
 
 // Alarms returns the templates that need a person, each with the reason.
 func (r *Renderer) Alarms() (out []string) {
-	for _, j := range r.jobs {
-		if text := j.alarm.Load(); text != nil {
+	for _, t := range r.targets {
+		if text := t.alarm.Load(); text != nil {
 			out = append(out, *text)
 		}
 	}
@@ -142,9 +154,9 @@ func (r *Renderer) Alarms() (out []string) {
 
 // Ready returns an error until every file has been up to date once.
 func (r *Renderer) Ready() error {
-	for _, j := range r.jobs {
-		if !j.wasCurrent.Load() {
-			return fmt.Errorf("%s is not up to date yet", j.file.To)
+	for _, t := range r.targets {
+		if !t.wasCurrent.Load() {
+			return fmt.Errorf("%s is not up to date yet", t.To)
 		}
 	}
 	return nil

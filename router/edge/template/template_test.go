@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 	"unicode/utf16"
@@ -101,6 +103,7 @@ func TestFunctionsGiveAppsEndpointsAndMetadata(t *testing.T) {
 		`{{services "web"}} {{range endpoints "web" "admin"}}{{.Port}}{{end}} {{range endpoints "web" "dns/udp"}}{{.Port}}{{end}}`:                            "[admin http] 81 53",
 		`{{with index (endpoints "web") 0}}{{.Meta "hosts" | split ","}} {{.Meta "weight"}} [{{.Meta "off"}}{{.Meta "none"}}] {{eq .Region "iad"}}{{end}}`:    "[a.example b.example] 5 [] true",
 		`{{with index (endpoints "web") 0}}{{.Meta "weight" | int 1}} {{.Meta "hosts" | int 1}}{{end}} {{matches "[a-z*.]+" "*.a"}} {{matches "a|b" "a\nb"}}`: "5 1 true false",
+		`{{range endpoints "web" "admin/tcp"}}{{.Port}}{{end}} {{len (endpoints "web" "dns/tcp")}} {{len (endpoints "web" "DNS/udp")}}`:                       "81 0 1",
 		`{{len (endpoints "absent")}} {{env "WORD"}} {{apps | json}}`:                                                                                         `0 a b ["starts","web"]`,
 	} {
 		if got := f.render(text); got != want {
@@ -108,12 +111,14 @@ func TestFunctionsGiveAppsEndpointsAndMetadata(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"line one\n{{range apps}}":                    "from:2",
-		`{{endpionts "web"}}`:                         `"endpionts" not defined`,
-		`{{range endpoints "web"}}{{.Adress}}{{end}}`: "Adress",
-		`{{endpoints "Web"}}`:                         "lower-case",
-		`{{sql "SELECT 1"}}`:                          "--socket",
-		" \n":                                         "is empty",
+		"line one\n{{range apps}}":                     "from:2",
+		`{{endpionts "web"}}`:                          `"endpionts" not defined`,
+		`{{range endpoints "web"}}{{.Adress}}{{end}}`:  "Adress",
+		`{{endpoints "Web"}}`:                          "lower-case",
+		`{{if true}}{{len ("Web" | services)}}{{end}}`: "lower-case",
+		`{{index (endpoints "absent") 0}}`:             "may be empty",
+		`{{sql "SELECT 1"}}`:                           "--socket",
+		" \n":                                          "is empty",
 	} {
 		if got := f.render(text); !strings.Contains(got, want) || !strings.Contains(got, f.path("from")) {
 			t.Errorf("%s: %s; want an error with %q", text, got, want)
@@ -135,7 +140,7 @@ func TestATemplateMayBeSavedOnWindows(t *testing.T) {
 	}
 }
 
-var oneWord = regexp.MustCompile(`^([A-Za-z0-9._:/%][A-Za-z0-9._:/%-]*)?$`)
+var oneWord = regexp.MustCompile(`^([A-Za-z0-9._:/][A-Za-z0-9._:/-]*)?$`)
 
 func TestTextOfTheFleetStaysOneWordHoweverItIsPrinted(t *testing.T) {
 	const evil = "x\";\n} server { $a `b` #'"
@@ -158,13 +163,56 @@ func TestTextOfTheFleetStaysOneWordHoweverItIsPrinted(t *testing.T) {
 	}
 }
 
+func TestNoTextOfAMachineStopsARendering(t *testing.T) {
+	f := start(t)
+	f.Set("web", healthy("iad", "a", "10.0.0.1", func(m *regionv1.Machine) { m.Metadata = `{"color": "blue", "team": "red team"}` }))
+	f.Set("web-blue", healthy("iad", "b", "10.0.0.2"))
+	for action, want := range map[string]string{
+		`endpoints (printf "web-%s" (.Meta "color"))`:             "[10.0.0.2:80]",
+		`endpoints (printf "web-%s" (.Meta "none"))`:              "[]",
+		`endpoints (print "web-" (.Meta "none"))`:                 "[]",
+		`.Meta "team" | raw | endpoints`:                          "[]",
+		`services (printf "%s" (.Meta "team"))`:                   "[]",
+		`endpoints "web" (printf "%s/udp" (.Meta "team"))`:        "[]",
+		`$app := printf "%s-" .Machine}}{{endpoints $app "admin"`: "[]",
+		`.Meta "team"`:                        "red_X20team",
+		`index (.Meta "team" | split " ") 1`:  "team",
+		`index (.Meta "color" | split " ") 1`: "",
+		`slice .Machine 0 8`:                  "a",
+		`slice (.Meta "color") 1 3`:           "lu",
+		`slice (.Meta "none" | split ",") 1`:  "[]",
+	} {
+		if got := f.render(`{{range endpoints "web"}}{{` + action + `}}{{end}}`); got != want {
+			t.Errorf("%s: %s, want %s", action, got, want)
+		}
+	}
+}
+
+func TestAPortAfterAnAddressIsAWarning(t *testing.T) {
+	for text, want := range map[string]bool{
+		`{{range endpoints "web"}}{{.Address}}:{{.Port}}{{end}}`:                   true,
+		`{{range $e := endpoints "web"}}{{ $e.Address }}:8080{{end}}`:              true,
+		`{{range endpoints "web"}}{{printf "%s:%d" .Address .Port}}{{end}}`:        true,
+		`{{range endpoints "web"}}{{.IP}}:{{.Port}} {{.Address}}: true{{end}}`:     false,
+		`{{range sql "SELECT Address, Port FROM t"}}{{.Address}}:{{.Port}}{{end}}`: false,
+	} {
+		needs, err := Inspect(write(t, filepath.Join(t.TempDir(), "from"), "\n"+text))
+		if got := strings.Contains(fmt.Sprint(needs.Warnings), "from:2:"); err != nil || got != want {
+			t.Errorf("%s: %q, %v", text, needs.Warnings, err)
+		}
+	}
+}
+
 func FuzzText(f *testing.F) {
 	f.Add("a\";\n{{ $b }}\u0085\u2028\x7f😀%41")
 	f.Add("\xff\x00")
 	f.Add("-f:")
+	f.Add(strings.Repeat("a b", 2000))
 	f.Fuzz(func(t *testing.T, text string) {
-		if got := fmt.Sprint(Text(text)); !oneWord.MatchString(got) || strings.HasSuffix(got, ":") {
+		if got := fmt.Sprint(Text(text)); !oneWord.MatchString(got) || strings.HasSuffix(got, ":") || len(got) > maxWord {
 			t.Errorf("printed as %q", got)
+		} else if got != text && Text(got).String() == got && len(got) < maxWord || Text(text+"x").String() == got {
+			t.Errorf("another text is printed as %q too", got)
 		}
 		quoted, err := toJSON(Text(text))
 		var byJSON string
@@ -197,12 +245,12 @@ func TestOnlyAnotherTextIsWrittenAndReloaded(t *testing.T) {
 	routertest.Run(t, r.Run)
 	f.await("reloads", "48 ")
 	f.Set("web", append(machines[1:48:48], healthy("iad", "m0", "10.0.9.9"))...)
-	routertest.Eventually(t, true, func() bool { return testutil.ToFloat64(r.jobs[0].metrics.unchanged) > 0 })
+	routertest.Eventually(t, true, func() bool { return testutil.ToFloat64(r.targets[0].metrics.unchanged) > 0 })
 	f.Set("web")
 	f.await("reloads", "48 0 ")
 	write(t, f.path("from"), "edited")
 	f.await("reloads", "48 0 edited")
-	routertest.Eventually(t, 3.0, func() float64 { return testutil.ToFloat64(r.jobs[0].metrics.written) })
+	routertest.Eventually(t, 3.0, func() float64 { return testutil.ToFloat64(r.targets[0].metrics.written) })
 	if err := os.Remove(f.path("to")); err != nil {
 		t.Fatal(err)
 	}
@@ -253,7 +301,7 @@ func TestAnAppThatAMachineNamesAndNobodyKnowsStopsNoFile(t *testing.T) {
 func TestWaitingIsAnAlarmOnlyIfItLasts(t *testing.T) {
 	f := start(t)
 	r := f.renderer(Config{}, addresses, Spec{To: f.path("to")})
-	j, now := r.jobs[0], time.Unix(100, 0)
+	j, now := r.targets[0], time.Unix(100, 0)
 	if j.setErr(&backend.WaitError{App: "web"}, now); r.Alarms() != nil || r.Ready() == nil {
 		t.Errorf("at first: %q", r.Alarms())
 	}
@@ -271,19 +319,21 @@ func TestAFailureIsAnAlarmUntilItIsMendedAndStopsNoOtherFile(t *testing.T) {
 	routertest.Run(t, r.Run)
 	routertest.Eventually(t, 1, func() int { return len(r.Alarms()) })
 	if alarm := r.Alarms()[0]; !strings.Contains(alarm, f.path("to")) || !strings.Contains(alarm, "permit: No such file") || read(f.path("to")) != "old" ||
-		testutil.ToFloat64(r.jobs[1].metrics.failing) != 1 {
+		testutil.ToFloat64(r.targets[1].metrics.failing) != 1 {
 		t.Errorf("%s; the file has %q", alarm, read(f.path("to")))
 	}
 	write(t, f.path("permit"), "")
 	f.await("to", "web: 10.0.0.1:80;")
-	routertest.Eventually(t, 0, func() int { return len(r.Alarms()) + int(testutil.ToFloat64(r.jobs[1].metrics.failing)) })
+	routertest.Eventually(t, 0, func() int { return len(r.Alarms()) + int(testutil.ToFloat64(r.targets[1].metrics.failing)) })
 }
 
 func TestBadPathsAreRefusedAtTheStart(t *testing.T) {
 	for want, specs := range map[string][]Spec{
 		"overwrite itself": {{From: "a", To: "./a"}},
 		"two templates":    {{From: "a", To: "c"}, {From: "b", To: "./c"}},
-		"want a file":      {{From: "a", To: Stdout}},
+		"is a directory: name a file in it, such as /a.conf": {{From: "a.conf.tmpl", To: "/"}},
+		"is a directory": {{From: "a", To: t.TempDir()}},
+		"want a file":    {{From: "a", To: Stdout}},
 	} {
 		if _, err := New(Config{Templates: specs}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v", specs, err)
@@ -291,10 +341,24 @@ func TestBadPathsAreRefusedAtTheStart(t *testing.T) {
 	}
 }
 
+// file is the only file of its proxy.
+type file struct{ Spec }
+
+// install makes text the content of the file. It reports whether there was anything to do.
+func (f *file) install(ctx context.Context, text string) (written bool, err error) {
+	c, err := newChange(f.Spec, []byte(text))
+	if err != nil || !c.needed() {
+		return false, err
+	}
+	errs := []error{nil}
+	newJob(Config{Logger: slog.New(slog.DiscardHandler)}, []Spec{f.Spec}, newMetrics(nil)).install(ctx, []*change{c}, errs, time.Now())
+	return true, errs[0]
+}
+
 // installer returns a file with commands in which TO is its path.
 func installer(to, check, reload string) *file {
 	at := strings.NewReplacer("TO", "'"+to+"'")
-	return &file{Spec: Spec{To: to, Check: at.Replace(check), Reload: at.Replace(reload), Timeout: time.Minute}, turn: make(chan struct{}, 1)}
+	return &file{Spec{To: to, Check: at.Replace(check), Reload: at.Replace(reload), Timeout: time.Minute}}
 }
 
 func TestTheOldFileStaysUnlessTheProxyTakesTheNewOne(t *testing.T) {
@@ -302,23 +366,24 @@ func TestTheOldFileStaysUnlessTheProxyTakesTheNewOne(t *testing.T) {
 		old, check, reload string
 		file, told, err    string
 	}{
-		"check aside":               {"old", "grep -q new {} && grep -q old TO", "cat TO >TO.told", "new", "new", ""},
-		"check in place":            {"old", "grep -q new TO", "cat TO >TO.told", "new", "new", ""},
-		"quoted placeholder":        {"old", `grep -q new '{}' && grep -q new "{}"`, "", "new", "absent", ""},
-		"the same text":             {"new", "false", "cat TO >TO.told", "new", "absent", ""},
-		"check aside fails":         {"old", "echo bad {}; false", "cat TO >TO.told", "old", "absent", "bad a $b.conf"},
-		"check in place fails":      {"old", "echo line 3 >&2; exit 7", "cat TO >TO.told", "old", "absent", "exit status 7: line 3"},
-		"check of the first fails":  {"absent", "false", "cat TO >TO.told", "absent", "absent", "check"},
-		"reload fails":              {"old", "", "no-such-program", "old", "absent", "not found"},
-		"reload of the first fails": {"absent", "true", "false", "new", "absent", "reload"},
-		"reload starts a daemon":    {"old", "", "(timeout 5 tail -f /dev/null &); cat TO >TO.told", "new", "new", ""},
+		"check aside":                 {"old", "grep -q new {} && grep -q old TO", "cat TO >TO.told", "new", "new", ""},
+		"check in place":              {"old", "grep -q new TO", "cat TO >TO.told", "new", "new", ""},
+		"quoted placeholder":          {"old", `grep -q new '{}' && grep -q new "{}"`, "", "new", "absent", ""},
+		"the same text":               {"new", "false", "cat TO >TO.told", "new", "absent", ""},
+		"check aside fails":           {"old", "echo {} is bad; false", "cat TO >TO.told", "old", "absent", "/a $b.conf is bad"},
+		"the copy is beside the file": {"old", `test "$(dirname {})" = "$(dirname TO)" && test {} != TO`, "", "new", "absent", ""},
+		"check in place fails":        {"old", "echo line 3 >&2; exit 7", "cat TO >TO.told", "old", "absent", "exit status 7: line 3"},
+		"check of the first fails":    {"absent", "false", "cat TO >TO.told", "absent", "absent", "check"},
+		"reload fails":                {"old", "", "no-such-program", "old", "absent", "not found"},
+		"reload of the first fails":   {"absent", "true", "false", "new", "absent", "reload"},
+		"reload starts a daemon":      {"old", "", "(timeout 5 tail -f /dev/null &); cat TO >TO.told", "new", "new", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			to := filepath.Join(t.TempDir(), "a $b.conf")
 			if c.old != "absent" {
 				write(t, to, c.old)
 			}
-			_, err := installer(to, c.check, c.reload).install(t.Context(), []byte("new"), nil)
+			_, err := installer(to, c.check, c.reload).install(t.Context(), "new")
 			if (err == nil) != (c.err == "") || !strings.Contains(fmt.Sprint(err), c.err) || read(to) != c.file || read(to+".told") != c.told {
 				t.Errorf("error %v, file %q, the proxy was told %q", err, read(to), read(to+".told"))
 			}
@@ -334,7 +399,7 @@ func TestACommandThatHangsIsKilledWithItsChildren(t *testing.T) {
 	f := installer(to, "", "tail -f /dev/null & echo $! >TO.pid; wait")
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
-	go func() { _, err := f.install(ctx, []byte("new"), nil); ended <- err }()
+	go func() { _, err := f.install(ctx, "new"); ended <- err }()
 	routertest.Eventually(t, true, func() bool { return strings.HasSuffix(read(to+".pid"), "\n") })
 	cancel()
 	if err := <-ended; err == nil || read(to) != "old" {
@@ -344,20 +409,39 @@ func TestACommandThatHangsIsKilledWithItsChildren(t *testing.T) {
 		return strings.HasPrefix(read("/proc/"+strings.TrimSpace(read(to+".pid"))+"/cmdline"), "tail")
 	})
 	f.Timeout = time.Millisecond
-	if _, err := f.install(t.Context(), []byte("new"), nil); err == nil || !strings.Contains(err.Error(), "killed after 1ms") || read(to) != "old" {
+	if _, err := f.install(t.Context(), "new"); err == nil || !strings.Contains(err.Error(), "killed after 1ms") || read(to) != "old" {
 		t.Errorf("error %v, file %q", err, read(to))
+	}
+}
+
+func TestAProxyThatTheReloadHasStartedCanWriteItsLog(t *testing.T) {
+	to := filepath.Join(t.TempDir(), "to")
+	proxy := `(timeout 60 sh -c 'until test -e "$0.go"; do sleep 0.01; done' TO; head -c 1000000 /dev/zero; echo $? >TO.code) &`
+	if _, err := installer(to, "", proxy).install(t.Context(), "new"); err != nil {
+		t.Fatal(err)
+	}
+	write(t, to+".go", "")
+	routertest.Eventually(t, "0\n", func() string { return read(to + ".code") })
+}
+
+func TestAFirstFileObeysTheUmask(t *testing.T) {
+	to := filepath.Join(t.TempDir(), "to")
+	defer syscall.Umask(syscall.Umask(0o077))
+	_, err := installer(to, "", "").install(t.Context(), "new")
+	if info, statErr := os.Stat(to); errors.Join(err, statErr) != nil || info.Mode() != 0o600 {
+		t.Errorf("%v: %v", info, errors.Join(err, statErr))
 	}
 }
 
 // A reload that fails may have loaded the new text all the same.
 func TestAfterAFailedReloadEvenTheOldTextIsReloaded(t *testing.T) {
 	to := write(t, filepath.Join(t.TempDir(), "to"), "old")
-	if _, err := installer(to, "", "cat TO >TO.told; false").install(t.Context(), []byte("new"), nil); err == nil {
+	if _, err := installer(to, "", "cat TO >TO.told; false").install(t.Context(), "new"); err == nil {
 		t.Fatal("no error")
 	}
 	restarted := installer(to, "", "cat TO >TO.told")
 	for _, want := range []bool{true, false} {
-		if written, err := restarted.install(t.Context(), []byte("old"), nil); written != want || err != nil || read(to+".told") != "old" {
+		if written, err := restarted.install(t.Context(), "old"); written != want || err != nil || read(to+".told") != "old" {
 			t.Errorf("written %v, %v; the proxy has %q", written, err, read(to+".told"))
 		}
 	}
@@ -367,7 +451,7 @@ func TestAFirstFileThatPassedItsCheckOutlivesABadOne(t *testing.T) {
 	to := filepath.Join(t.TempDir(), "to")
 	f := installer(to, "grep -q good TO", "false")
 	for _, text := range []string{"good", "bad"} {
-		if _, err := f.install(t.Context(), []byte(text), nil); err == nil || read(to) != "good" {
+		if _, err := f.install(t.Context(), text); err == nil || read(to) != "good" {
 			t.Errorf("after %s: file %q, error %v", text, read(to), err)
 		}
 	}
@@ -376,9 +460,9 @@ func TestAFirstFileThatPassedItsCheckOutlivesABadOne(t *testing.T) {
 func TestAnUncheckedFileIsUndoneAfterACrash(t *testing.T) {
 	dir, crashed := t.TempDir(), t.TempDir()
 	to := write(t, filepath.Join(dir, "to"), "old")
-	_, _ = installer(to, "cp -a "+dir+"/. "+crashed, "").install(t.Context(), []byte("bad"), nil) // the disk as it is during the check
+	_, _ = installer(to, "cp -a "+dir+"/. "+crashed, "").install(t.Context(), "bad") // the disk as it is during the check
 	after := filepath.Join(crashed, "to")
-	if before, err := read(after), installer(after, "", "").recover(); before != "bad" || err != nil || read(after) != "old" {
+	if before, err := read(after), recoverFile(Spec{To: after}); before != "bad" || err != nil || read(after) != "old" {
 		t.Errorf("%q became %q: %v", before, read(after), err)
 	}
 }
@@ -387,13 +471,13 @@ func TestTheFileKeepsItsModeAndItsLink(t *testing.T) {
 	dir := t.TempDir()
 	target, link := write(t, filepath.Join(dir, "target"), "old"), filepath.Join(dir, "link")
 	err := os.Symlink("target", link)
-	_, installErr := installer(link, "true", "true").install(t.Context(), []byte("new"), nil)
+	_, installErr := installer(link, "true", "true").install(t.Context(), "new")
 	info, statErr := os.Stat(target)
 	if err = errors.Join(err, installErr, statErr); err != nil || read(target) != "new" || info.Mode() != 0o640 {
 		t.Errorf("%q, %v: %v", read(target), info, err)
 	}
 	for to, want := range map[string]string{filepath.Join(dir, "absent", "to"): "cannot write in directory " + dir + "/absent", dir: "no regular file"} {
-		if _, err := installer(to, "", "").install(t.Context(), []byte("new"), nil); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := installer(to, "", "").install(t.Context(), "new"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", to, err)
 		}
 	}

@@ -3,30 +3,47 @@ package template
 import (
 	"fmt"
 	"reflect"
+	"regexp"
 	"strings"
 	"unicode/utf16"
+
+	"github.com/zeebo/xxh3"
 )
 
 // Text is text that others wrote: a machine's id, a service's name, metadata, a value of SQL.
 // However a template prints it, it is at most one word: each byte other than letters, digits and
-// . _ - : / is written as %XX. A leading - and a trailing : are escaped too, because they would
-// make an option or a key of YAML. Comparisons see the text itself. The function json quotes it,
-// and only the function raw gives it unchanged.
+// . _ - : / is written as _X and two hexadecimal digits. A leading - and a trailing : are escaped
+// too, because they would make an option or a key of YAML. Comparisons see the text itself. The
+// function json quotes it, and only the function raw gives it unchanged.
+//
+// The escape has only characters that every proxy allows in names and values. A % would be
+// syntax in the headers of HAProxy and Envoy.
 type Text string
+
+// maxWord is the length in bytes beyond which a printed Text is cut. nginx refuses a word of
+// 4,096 bytes.
+const maxWord = 4000
+
+var escapePattern = regexp.MustCompile(`^_X[0-9A-F]{2}`)
 
 func plain(r rune) bool {
 	return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("._-:/", r)
 }
 
-// String returns the escaped text.
+// String returns the escaped text. Different texts stay different, because proxies refuse two
+// things with one name: text that looks like an escape is escaped, and a cut one ends in a hash.
 func (t Text) String() string {
 	b := make([]byte, 0, 64)
 	for i, c := range []byte(t) {
-		if plain(rune(c)) && (c != '-' || i > 0) && (c != ':' || i < len(t)-1) {
-			b = append(b, c)
+		if !plain(rune(c)) || c == '-' && i == 0 || c == ':' && i == len(t)-1 || c == '_' && escapePattern.MatchString(string(t[i:])) {
+			b = fmt.Appendf(b, "_X%02X", c)
 		} else {
-			b = fmt.Appendf(b, "%%%02X", c)
+			b = append(b, c)
 		}
+	}
+	if len(b) > maxWord {
+		hash := fmt.Sprintf("_%016x", xxh3.HashString(string(t)))
+		return string(b[:maxWord-len(hash)]) + hash
 	}
 	return string(b)
 }

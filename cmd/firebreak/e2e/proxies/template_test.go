@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -70,7 +71,7 @@ func TestTheCommandRendersAppsAndRowsAndOutlivesTheirNodes(t *testing.T) {
 	}
 	w.contains(once("apps:-"), "db=1 web=2 (exit 0)")
 	w.contains(once("apps:-", "--apps", "web,absent"), "absent=0 web=2 (exit 0)")
-	w.contains(once("rows:-", "--node", "iad/iad-1"), "b%3B a (exit 0)")
+	w.contains(once("rows:-", "--node", "iad/iad-1"), "b_X3B a (exit 0)")
 	w.write("typo", `{{endpoints "web" "htpp"}}`)
 	w.contains(once("typo:-"), "htpp", "it has [http]", "(exit 0)")
 	w.write("wrong", `{{sql "SELECT colour FROM fleet_current"}}`)
@@ -83,19 +84,20 @@ func TestTheCommandRendersAppsAndRowsAndOutlivesTheirNodes(t *testing.T) {
 	follows.Stderr = t.Output()
 	w.must(follows.Start())
 	t.Cleanup(func() { _ = follows.Wait() })
-	w.contains(func() string { return w.read("told") + w.read("rows.out") }, "db=1 web=2 b%3B a ")
+	w.contains(func() string { return w.read("told") + w.read("rows.out") }, "db=1 web=2 b_X3B a ")
+	w.must(follows.Process.Signal(syscall.SIGHUP))
 	w.change(iad, start("z", "web"), start("y", "api"))
-	w.contains(func() string { return w.read("told") + w.read("rows.out") }, "api=1 db=1 web=3 y z b%3B a ")
+	w.contains(func() string { return w.read("told") + w.read("rows.out") }, "api=1 db=1 web=3 y z b_X3B a ")
 
 	w.must(w.Kill(ctx, slices.DeleteFunc(plan.All(), func(n lab.Node) bool { return n.Region != "iad" })...))
 	w.contains(once("apps:-"), "--partial", fmt.Sprintf("(exit %d)", exit.Partial))
 	w.contains(once("apps:-", "--partial"), "api=1 db=1 web=3 (exit 0)")
 	w.contains(once("rows:-", "--socket", socket), "region node does not answer", fmt.Sprintf("(exit %d)", exit.Unanswered))
 	w.change(1-iad, start("d", "db"))
-	w.contains(func() string { return w.read("apps.out") + w.read("rows.out") }, "api=1 db=2 web=3 y z b%3B a ")
+	w.contains(func() string { return w.read("apps.out") + w.read("rows.out") }, "api=1 db=2 web=3 y z b_X3B a ")
 	w.must(w.Start(ctx, plan.All()...))
 	w.change(iad, lab.Change{ID: "z", Gone: true})
-	w.contains(func() string { return w.read("apps.out") + w.read("rows.out") }, "api=1 db=2 web=2 y b%3B a ")
+	w.contains(func() string { return w.read("apps.out") + w.read("rows.out") }, "api=1 db=2 web=2 y b_X3B a ")
 
 	w.must(w.Kill(ctx, plan.Of(lab.Router)...))
 	w.contains(once("apps:apps.out"), "nothing is known", fmt.Sprintf("(exit %d)", exit.Unanswered))

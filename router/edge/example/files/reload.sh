@@ -5,15 +5,18 @@
 # 'nginx -s reload' and 'systemctl reload' only send the signal. They succeed although the
 # proxy cannot use the file, and HAProxy ignores a signal that comes during a reload.
 set -eu
-master=$(cat "$2")
-newest() { pgrep -n -P "$master" || true; }
-before=$(newest)
+if [ $# -ne 2 ]; then echo "usage: reload.sh SIGNAL PIDFILE" >&2; exit 2; fi
+if [ ! -s "$2" ]; then echo "$2 is missing or empty: start the proxy, or name its pid file" >&2; exit 1; fi
+read -r master <"$2" || true
+workers() { grep -ls "^PPid:[[:space:]]*$master\$" /proc/[0-9]*/status || true; }
+before=$(workers)
 for _ in 1 2 3; do
   kill -"$1" "$master"
   end=$(($(date +%s) + 6))
   while [ "$(date +%s)" -lt "$end" ]; do
-    now=$(newest)
-    if [ -n "$now" ] && [ "$now" != "$before" ]; then exit 0; fi
+    for worker in $(workers); do
+      case $before in *"$worker"*) ;; *) exit 0 ;; esac
+    done
     sleep 0.1
   done
 done

@@ -1,0 +1,90 @@
+package template
+
+import (
+	"regexp"
+	"slices"
+	"text/template"
+	"text/template/parse"
+)
+
+// source is what the text of a template shows without a rendering.
+type source struct {
+	apps     map[string]bool // the names that it passes to endpoints or services as literals
+	warnings []string        // probable mistakes, each with its line
+
+	hasEndpoints bool // it calls endpoints; otherwise .Address is a column
+}
+
+func survey(t *template.Template) source {
+	s := source{apps: map[string]bool{}}
+	for _, part := range t.Templates() {
+		s.visit(part.Tree, part.Root)
+	}
+	if !s.hasEndpoints {
+		s.warnings = nil
+	}
+	slices.Sort(s.warnings)
+	return s
+}
+
+func (s *source) visit(tree *parse.Tree, nodes ...parse.Node) {
+	for i, node := range nodes {
+		switch n := node.(type) {
+		case *parse.ListNode:
+			if n != nil {
+				s.visit(tree, n.Nodes...)
+			}
+		case *parse.IfNode:
+			s.visit(tree, n.Pipe, n.List, n.ElseList)
+		case *parse.RangeNode:
+			s.visit(tree, n.Pipe, n.List, n.ElseList)
+		case *parse.WithNode:
+			s.visit(tree, n.Pipe, n.List, n.ElseList)
+		case *parse.TemplateNode:
+			s.visit(tree, n.Pipe)
+		case *parse.ChainNode:
+			s.visit(tree, n.Node)
+		case *parse.ActionNode:
+			if addsPort(nodes[i:]) {
+				line, _ := tree.ErrorContext(n)
+				s.warnings = append(s.warnings, line+": .Address has its port already: write {{.Address}} alone, or {{.IP}} before another port")
+			}
+			s.visit(tree, n.Pipe)
+		case *parse.PipeNode:
+			if n != nil {
+				s.visitPipe(tree, n)
+			}
+		}
+	}
+}
+
+func (s *source) visitPipe(tree *parse.Tree, pipe *parse.PipeNode) {
+	for i, command := range pipe.Cmds {
+		s.visit(tree, command.Args...)
+		function, ok := command.Args[0].(*parse.IdentifierNode)
+		if !ok || function.Ident != "endpoints" && function.Ident != "services" {
+			continue
+		}
+		s.hasEndpoints = s.hasEndpoints || function.Ident == "endpoints"
+		var app parse.Node
+		if len(command.Args) > 1 {
+			app = command.Args[1]
+		} else if i > 0 { // as in "web" | endpoints
+			app = pipe.Cmds[i-1].Args[0]
+		}
+		if name, ok := app.(*parse.StringNode); ok {
+			s.apps[name.Text] = true
+		}
+	}
+}
+
+var addressAndPort = regexp.MustCompile(`^\{\{(\$\w*)?\.Address\}\}:(\d|\{\{)|^\{\{printf "[^"]*%[sv]:%[dsv][^"]*" (\$\w*)?\.Address (\$\w*)?\.Port\}\}`)
+
+// addsPort reports whether the nodes begin by printing an endpoint's address and another port.
+func addsPort(nodes []parse.Node) bool {
+	text := ""
+	for _, n := range nodes[:min(3, len(nodes))] {
+		text += n.String()
+	}
+	return addressAndPort.MatchString(text)
+}

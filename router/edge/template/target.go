@@ -1,0 +1,151 @@
+package template
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unicode"
+
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
+)
+
+const waitAlarmAfter = 10 * time.Second // of waiting for answers
+
+// target is one template with its file, and what is reported about them.
+type target struct {
+	// Set by newJob, then constant.
+	Spec
+	cfg     Config
+	metrics fileMetrics
+
+	alarm      atomic.Pointer[string] // nil for none
+	wasCurrent atomic.Bool            // the file has been up to date once
+
+	// Owned by the job.
+	inputs             *inputs
+	fromStamp, toStamp string    // stampOf the template and the file at the last look
+	printed            []byte    // the last text for Stdout
+	hints              []string  // of the last text; they are logged
+	err                error     // of the last update
+	errSince           time.Time // when the updates began to fail
+}
+
+// render returns the change that the file needs, or nil. It prints a text for Stdout itself.
+func (t *target) render(ctx context.Context, seen *snapshot) (*change, error) {
+	text, err := t.inputs.render(ctx, t.From, seen)
+	if err != nil {
+		return nil, err
+	}
+	for _, hint := range t.inputs.last.hints {
+		if !slices.Contains(t.hints, hint) {
+			t.cfg.Logger.Warn("template may have a mistake", "from", t.From, "because", hint)
+		}
+	}
+	t.hints = t.inputs.last.hints
+	if t.To == Stdout {
+		return nil, t.print(text)
+	}
+	c, err := newChange(t.Spec, text)
+	if err != nil || c.needed() {
+		return c, err
+	}
+	t.setCurrent(false)
+	return nil, nil
+}
+
+func (t *target) print(text []byte) error {
+	differs := t.printed == nil || !bytes.Equal(t.printed, text)
+	if differs {
+		t.printed = append([]byte{}, text...)
+		if _, err := t.cfg.Stdout.Write(text); err != nil {
+			return err
+		}
+	}
+	t.setCurrent(differs)
+	return nil
+}
+
+// setCurrent records that the proxy has the last text.
+func (t *target) setCurrent(written bool) {
+	t.wasCurrent.Store(true)
+	if !written {
+		t.metrics.unchanged.Inc()
+		return
+	}
+	t.metrics.written.Inc()
+	t.cfg.Logger.Debug("template written", "to", t.To)
+}
+
+// edited reports whether somebody has changed the template or the file since the last look.
+func (t *target) edited() bool {
+	from, to := stampOf(t.From), stampOf(t.To)
+	edited := from != t.fromStamp || to != t.toStamp
+	t.fromStamp, t.toStamp = from, to
+	return edited
+}
+
+func (t *target) setErr(err error, now time.Time) {
+	if t.err == nil {
+		t.errSince = now
+	}
+	if t.err = err; err != nil && !waits(err) {
+		t.metrics.failed.Inc()
+	}
+	t.updateAlarm(now)
+}
+
+// updateAlarm raises or ends the alarm, and logs a change of it. Waiting for answers is an
+// alarm only if it lasts.
+func (t *target) updateAlarm(now time.Time) {
+	var err error
+	if t.err != nil && (!waits(t.err) || now.Sub(t.errSince) >= waitAlarmAfter) {
+		err = t.explain(t.err)
+	} else if old := t.inputs.oldRows(now.Add(-waitAlarmAfter)); old != nil {
+		err = fmt.Errorf("template %s goes on with old rows: %w", t.From, old)
+	} else if app := t.inputs.last.unanswered; app != nil {
+		err = fmt.Errorf("template %s goes on without an app: %w", t.From, app)
+	}
+	if err == nil {
+		if t.err == nil && t.alarm.Swap(nil) != nil {
+			t.metrics.failing.Set(0)
+			t.cfg.Logger.Info("template works again", "from", t.From, "to", t.To)
+		}
+		return
+	}
+	text := err.Error()
+	t.metrics.failing.Set(1)
+	if before := t.alarm.Swap(&text); before == nil || withoutDigits(*before) != withoutDigits(text) {
+		t.cfg.Logger.Error("template needs attention", "from", t.From, "to", t.To, "err", err)
+	}
+}
+
+// withoutDigits removes the process ids and times from the output of a command.
+func withoutDigits(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
+}
+
+// explain adds the names of the files to an error, and the remedy for a partial answer.
+func (t *target) explain(err error) error {
+	remedy := ""
+	apps, _ := errors.AsType[*backend.WaitError](err)
+	rows, _ := errors.AsType[*RowsError](err)
+	if apps != nil && apps.Partial || rows != nil && rows.Partial {
+		remedy = "; to go on with what is known, set partial = true, or give --partial"
+	}
+	if t.To == Stdout {
+		return fmt.Errorf("template %s: %w%s", t.From, err, remedy)
+	}
+	return fmt.Errorf("template %s does not update %s: %w%s", t.From, t.To, err, remedy)
+}
+
+// waits reports whether an error only says that an answer has not come yet.
+func waits(err error) bool {
+	_, apps := errors.AsType[*backend.WaitError](err)
+	_, rows := errors.AsType[*RowsError](err)
+	return apps || rows
+}
