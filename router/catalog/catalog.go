@@ -214,7 +214,7 @@ func New(cfg Config) (*Client, error) {
 	c.core.KeepMetadata = cfg.Metadata
 	first := make(chan struct{})
 	c.changed.Store(&first)
-	c.err.Store(&errNoRouter)
+	c.err.Store(&ErrConnecting)
 	c.table.stale.Store(c.staleSince.UnixNano())
 	c.load()
 	return c, nil
@@ -250,7 +250,8 @@ func (c *Client) Apps() []string {
 // Locality returns Config.Locality.
 func (c *Client) Locality() string { return c.cfg.Locality }
 
-var errNoRouter = errors.New("no router has answered yet")
+// ErrConnecting is the result of Err until the first attempt to connect has ended.
+var ErrConnecting = errors.New("no router has answered yet")
 
 // Err returns why no router is connected: the error of the last one that was tried. It is
 // nil while a router is connected.

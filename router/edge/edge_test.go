@@ -2,6 +2,7 @@ package edge_test
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -83,9 +84,10 @@ func TestAnEdgeThatKnowsNothingIsNotReadyAndLeavesTheFileAlone(t *testing.T) {
 	}
 	cfg.Apps, cfg.Templates = []string{"*"}, []template.Spec{{From: from, To: to}}
 	e, _ := run(t, cfg)
-	if got := resolver(e)(); got != "none" { // it waits for a router for longer than a template is quiet
+	if got := resolver(e)(); got != "none" {
 		t.Errorf("answer %s", got)
 	}
+	routertest.Eventually(t, true, func() bool { return strings.Contains(fmt.Sprint(e.Ready()), r.Addr) })
 	if text, _ := os.ReadFile(to); string(text) != "old" || e.Ready() == nil || !strings.Contains(e.Ready().Error(), r.Addr) {
 		t.Errorf("file %q; ready: %v", text, e.Ready())
 	}

@@ -1,7 +1,10 @@
 package nameserver
 
 import (
+	"cmp"
 	"encoding/binary"
+	"math/rand/v2"
+	"slices"
 
 	"github.com/miekg/dns"
 )
@@ -22,6 +25,7 @@ type exchange struct {
 	size    int      // bytes that the reply may have
 	tcp     bool
 	done    bool // the reply is final
+	cut     bool // pack has left machines out
 	scratch scratch
 }
 
@@ -32,7 +36,7 @@ func (x *exchange) read(message []byte, from source) bool {
 	if len(message) < headerSize || message[2]&responseBit != 0 { // a reply to a reply could start a loop
 		return false
 	}
-	x.reply, x.opt, x.size, x.tcp, x.done, x.scratch.used = dns.Msg{}, nil, dns.MinMsgSize, from.tcp, false, 0
+	x.reply, x.opt, x.size, x.tcp, x.done, x.cut = dns.Msg{}, nil, dns.MinMsgSize, from.tcp, false, false
 	var q dns.Msg
 	err := q.Unpack(message[:min(len(message), maxQuestion)])
 	x.reply.MsgHdr = dns.MsgHdr{
@@ -97,7 +101,20 @@ func (x *exchange) waits(z *zone) bool {
 	}
 	n, _ := z.parse(x.reply.Question[0].Name)
 	view, _ := z.catalog.Lookup(n.app)
-	return n.app != "" && !view.Whole
+	return n.app != "" && !view.Whole && z.routerMayAnswer()
+}
+
+// fits reports whether the reply needs no cut.
+func (x *exchange) fits() bool {
+	room := x.size
+	if x.opt != nil {
+		room -= dns.Len(x.opt)
+	}
+	if x.reply.Compress = false; x.reply.Len() <= room { // this needs no allocation
+		return true
+	}
+	x.reply.Compress = true
+	return x.reply.Len() <= room
 }
 
 // pack encodes the reply within its size. It drops additional records first, which is no
@@ -114,7 +131,22 @@ func (x *exchange) pack(buffer []byte) ([]byte, error) {
 	}
 	answers, authority := len(m.Answer), len(m.Ns)
 	m.Truncate(x.size)
-	m.Truncated = !x.tcp && (len(m.Answer) < answers || len(m.Ns) < authority) // TC sends the client to TCP
+	if x.cut = len(m.Answer) < answers; x.cut {
+		takeTurns(m.Answer)
+	}
+	m.Truncated = !x.tcp && (x.cut || len(m.Ns) < authority) // TC sends the client to TCP
 	m.Compress = true
 	return m.PackBuffer(buffer)
+}
+
+// takeTurns shuffles the records of equal priority, for clients that use only the first one.
+func takeTurns(records []dns.RR) {
+	priority := func(rr dns.RR) uint16 {
+		if srv, ok := rr.(*dns.SRV); ok {
+			return srv.Priority
+		}
+		return 0
+	}
+	rand.Shuffle(len(records), func(i, j int) { records[i], records[j] = records[j], records[i] })
+	slices.SortStableFunc(records, func(a, b dns.RR) int { return cmp.Compare(priority(a), priority(b)) })
 }

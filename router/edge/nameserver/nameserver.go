@@ -11,8 +11,9 @@
 //   - Records are in the catalog's order, so suspect machines are last. Equally good ones
 //     take turns at being first. The priority of an SRV record is the machine's rank.
 //   - It says that a name does not exist only if every region is covered. Otherwise it gives
-//     the last known machines, and without any, SERVFAIL.
-//   - No answer is larger than the question allows.
+//     the last known machines, and without any, SERVFAIL. SRV questions have one exception:
+//     see zone.emptiesPool.
+//   - No answer is larger than the question allows. Cut answers have the same machines.
 //   - A question that waits for the first answer about its app delays no other question of
 //     another connection or datagram.
 package nameserver

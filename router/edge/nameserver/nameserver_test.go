@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -138,7 +139,8 @@ func TestNamesOfAppsRegionsServicesAndMachines(t *testing.T) {
 		{"_tcp.web", dns.TypeSRV, "NOERROR"}, // names below it exist
 		{"_admin._tcp.web", dns.TypeA, "NOERROR"},
 		{"my_db", dns.TypeA, "NOERROR 10.0.1.1"},
-		{"starts", dns.TypeA, "NOERROR"},
+		{"starts", dns.TypeA, "NXDOMAIN"},
+		{"_http._tcp.starts", dns.TypeSRV, "NXDOMAIN"},
 		{"_dns._tcp.web", dns.TypeSRV, "NXDOMAIN"},
 		{"_admin._tcp.ams.web", dns.TypeSRV, "NXDOMAIN"},
 		{"nrt.web", dns.TypeA, "NXDOMAIN"},
@@ -208,6 +210,60 @@ func TestANameIsDeniedOnlyIfEveryRegionIsCovered(t *testing.T) {
 	f.Stop()
 	routertest.Eventually(t, true, func() bool { return f.catalog.Err() != nil })
 	lastGood()
+}
+
+func TestASilentRegionKeepsNoEndedMachineInAPool(t *testing.T) {
+	f := start(t, unlimited)
+	f.Set("web", healthy("iad", "a", "10.0.0.1"))
+	f.await("web", dns.TypeA, "NOERROR 10.0.0.1")
+	f.Silence("ams")
+	f.Set("web")
+	f.await("web", dns.TypeA, "SERVFAIL")
+	f.await("_http._tcp.web", dns.TypeSRV, "NXDOMAIN")
+	f.await("_http._tcp.unknown", dns.TypeSRV, "SERVFAIL")
+	f.Stop()
+	f.await("_http._tcp.web", dns.TypeSRV, "SERVFAIL")
+}
+
+func TestWithoutARouterNoQuestionWaits(t *testing.T) {
+	f := start(t, unlimited)
+	f.await("absent", dns.TypeA, "NXDOMAIN")
+	x, q := &exchange{}, packed(t, question("new.fleet.test.", dns.TypeA))
+	if x.read(q, source{}); !x.waits(f.server.zone) {
+		t.Error("with a router it does not wait")
+	}
+	f.Stop()
+	routertest.Eventually(t, false, func() bool { return x.waits(f.server.zone) })
+	for _, network := range []string{"udp", "tcp"} {
+		if reply, _ := f.send(network, q); reply.Rcode != dns.RcodeServerFailure {
+			t.Errorf("%s: %v", network, reply)
+		}
+	}
+}
+
+func TestCutAnswersHaveTheSameMachinesWhichTakeTurns(t *testing.T) {
+	f := start(t, unlimited)
+	var machines []routertest.Machine
+	for i := range 40 {
+		machines = append(machines, healthy("iad", fmt.Sprint("m", i), fmt.Sprint("10.0.0.", i+1)))
+	}
+	f.Set("web", machines...)
+	routertest.Located(t, f.catalog, "web")
+	const questions = 30
+	for _, qtype := range []uint16{dns.TypeA, dns.TypeSRV} {
+		sets, orders := map[string]bool{}, map[string]bool{}
+		for range questions {
+			answer := f.ask("web", qtype)
+			sets[fmt.Sprint(slices.Sorted(strings.FieldsSeq(answer)))], orders[answer] = true, true
+		}
+		if len(sets) != 1 || len(orders) == 1 {
+			t.Errorf("%s: %d sets of machines in %d orders", dns.Type(qtype), len(sets), len(orders))
+		}
+	}
+	f.send("tcp", packed(t, question("web.fleet.test.", dns.TypeSRV)))
+	if got := testutil.ToFloat64(f.server.metrics.truncated); got != 2*questions {
+		t.Errorf("%v answers are counted as cut", got)
+	}
 }
 
 func TestALostRouterEndsDenials(t *testing.T) {
@@ -357,7 +413,7 @@ func TestAQuestionOverTheLimitGetsNoRecords(t *testing.T) {
 	q := packed(t, question("fleet.test.", dns.TypeSOA))
 	routertest.Eventually(t, true, func() bool {
 		reply, size := f.send("udp", q)
-		return reply.Truncated && size <= len(q)
+		return reply.Truncated && reply.Authoritative && size <= len(q)
 	})
 	routertest.Eventually(t, dns.RcodeRefused, func() int {
 		reply, _ := f.send("tcp", q)

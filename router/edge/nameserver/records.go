@@ -47,7 +47,7 @@ func (r *scratch) newA(header dns.RR_Header, addr netip.Addr) *dns.A {
 // 8482).
 func (z *zone) addRecords(x *exchange, n name, endpoints []endpoint.Target) {
 	q := x.reply.Question[0]
-	x.reply.Answer = x.scratch.answer[:0]
+	x.reply.Answer, x.scratch.used = x.scratch.answer[:0], 0
 	asked := func(t uint16) bool { return q.Qtype == t || q.Qtype == dns.TypeANY && len(x.reply.Answer) == 0 }
 	for _, t := range []uint16{dns.TypeA, dns.TypeAAAA} {
 		if n.protocol != "" || !asked(t) {

@@ -152,6 +152,9 @@ func (s *Server) exchangeTCP(ctx context.Context, conn net.Conn, from netip.Addr
 func (s *Server) awaitAnswer(ctx context.Context, x *exchange) {
 	ctx, cancel := context.WithTimeout(ctx, firstAnswerTimeout)
 	defer cancel()
+	if !x.waits(s.zone) {
+		cancel()
+	}
 	s.zone.answer(ctx, x)
 }
 
@@ -168,7 +171,7 @@ func (s *Server) begin(x *exchange, message []byte, from source) bool {
 	default: // the address may be forged, so its real owner is sent to TCP
 		s.metrics.limited.Inc()
 		x.fail(dns.RcodeSuccess)
-		x.reply.Truncated = true
+		x.reply.Truncated, x.reply.Authoritative = true, true // without AA, glibc takes it for a failure of the server
 	}
 	return true
 }
@@ -180,6 +183,9 @@ func (s *Server) finish(x *exchange, buffer []byte) []byte {
 		s.log.Error("DNS answer cannot be encoded", "question", x.reply.Question, "err", err)
 		x.reply = dns.Msg{MsgHdr: dns.MsgHdr{Id: x.reply.Id, Response: true, Rcode: dns.RcodeServerFailure}}
 		out, _ = x.reply.PackBuffer(buffer) // a header alone always fits
+	}
+	if x.cut {
+		s.metrics.truncated.Inc()
 	}
 	s.metrics.answered(x.reply.Rcode)
 	return out

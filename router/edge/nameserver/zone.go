@@ -2,9 +2,11 @@ package nameserver
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -19,6 +21,7 @@ type zone struct {
 	domain  string // in lower case, with a dot at its end
 	ttl     uint32
 	catalog *catalog.Client
+	opened  time.Time
 }
 
 func newZone(domain string, ttl uint32, c *catalog.Client) (*zone, error) {
@@ -26,7 +29,14 @@ func newZone(domain string, ttl uint32, c *catalog.Client) (*zone, error) {
 		return nil, err
 	}
 	domain = dns.CanonicalName(domain)
-	return &zone{domain, ttl, c}, nil
+	return &zone{domain, ttl, c, time.Now()}, nil
+}
+
+// routerMayAnswer reports whether it is worth waiting for the first answer about an app: a
+// router is connected, or the edge has just started to connect.
+func (z *zone) routerMayAnswer() bool {
+	err := z.catalog.Err()
+	return err == nil || errors.Is(err, catalog.ErrConnecting) && time.Since(z.opened) < firstAnswerTimeout
 }
 
 // name is a parsed name in the zone. An empty part does not restrict the machines.
@@ -119,25 +129,36 @@ func (z *zone) answer(ctx context.Context, x *exchange) {
 func (z *zone) answerApp(ctx context.Context, x *exchange, n name) {
 	view, _ := z.catalog.Get(ctx, n.app) // after an error it has what is known, which is not covered
 	endpoints := z.endpoints(x, view, n)
-	if z.addRecords(x, n, endpoints); len(x.reply.Answer) > 0 {
-		return
+	endpoint.Shuffle(endpoints, z.catalog.Locality(), rand.Shuffle)
+	if z.addRecords(x, n, endpoints); !x.fits() {
+		// Each cut answer gets the same machines. HAProxy removes a server that one answer lacks.
+		z.addRecords(x, n, z.endpoints(x, view, n))
 	}
 	switch {
-	case len(endpoints) > 0 && view.WasCovered: // the last good answer has no record of this type
+	case len(x.reply.Answer) > 0:
+	case len(endpoints) > 0 && view.WasCovered: // the name has no record of this type
 		z.deny(x, dns.RcodeSuccess)
-	case !view.Covered:
+	case len(endpoints) == 0 && (view.Covered || z.emptiesPool(x, view)):
+		// Also while the app's machines start or stop. After an empty answer HAProxy would keep
+		// their old addresses, which may belong to another app by now.
+		z.deny(x, dns.RcodeNameError)
+	default:
 		x.fail(dns.RcodeServerFailure)
 		if x.opt != nil {
 			x.opt.Option = []dns.EDNS0{&dns.EDNS0_EDE{InfoCode: dns.ExtendedErrorCodeNoReachableAuthority, ExtraText: "not every region is covered"}}
 		}
-	case len(view.Endpoints) == 0 && view.Idle > 0: // the app exists, and its machines start or stop
-		z.deny(x, dns.RcodeSuccess)
-	default:
-		z.deny(x, dns.RcodeNameError)
 	}
 }
 
-// endpoints returns the machines of a name, the best first. Equally good ones are shuffled.
+// emptiesPool reports whether a name without machines is denied although a region is silent.
+// A proxy fills a pool from SRV records, and keeps it after SERVFAIL. The view has the last
+// machines of the silent region, so that pool has only machines that have ended. Templates and
+// xDS remove them too.
+func (z *zone) emptiesPool(x *exchange, view catalog.View) bool {
+	return x.reply.Question[0].Qtype == dns.TypeSRV && backend.Known(view) && z.catalog.Err() == nil
+}
+
+// endpoints returns the machines of a name, the best first.
 // A name without a service has the machines with the service http. If there are none, it has
 // all machines, with port 0.
 func (z *zone) endpoints(x *exchange, view catalog.View, n name) []endpoint.Target {
@@ -153,6 +174,5 @@ func (z *zone) endpoints(x *exchange, view catalog.View, n name) []endpoint.Targ
 	if len(out) == 0 && n.service == "" {
 		out = endpoint.AppendSelected(out, candidates, endpoint.Selector{Region: n.region})
 	}
-	endpoint.Shuffle(out, z.catalog.Locality(), rand.Shuffle)
 	return out
 }
