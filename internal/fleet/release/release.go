@@ -17,7 +17,7 @@ type Protocol uint32
 // raises Oldest only up to the Newest of the release before it.
 const (
 	Oldest Protocol = 2 // of release b727739
-	Newest Protocol = 3
+	Newest Protocol = 3 // since release 72471ec
 )
 
 // Of returns the protocol of a process from the number in its status. A process of protocol

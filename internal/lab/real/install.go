@@ -39,8 +39,8 @@ func (f *Fleet) Wipe(n lab.Node) error {
 	return err
 }
 
-// withoutNewKeys removes the keys from a configuration file that the previous release would
-// refuse: the list of routers, and all that have their zero value.
+// withoutNewKeys removes the keys from a configuration file that an older release may
+// refuse: the list of routers, which b727739 lacks, and all that have their zero value.
 func withoutNewKeys(text []byte) ([]byte, error) {
 	var keys map[string]any
 	if err := toml.Unmarshal(text, &keys); err != nil {

@@ -55,7 +55,7 @@ type Config struct {
 	Guest     bool          // adds a worker without a daemon
 	Enforce   bool          // brakes hold mass withdrawals; otherwise they only observe
 	BrakeAge  time.Duration // apps that leave a region sooner never trip a brake; child processes have their own
-	Portable  bool          // child processes get only the keys and flags that the previous release has too, so links and the bug have no effect
+	Portable  bool          // child processes get only the keys and flags that older releases have too, so links and the bug have no effect
 	NoCanary  bool          // routers send each change to all proxies at once
 	Schema    string        // directory of schema files of every region node; empty for none
 	Copies    string        // directory for checkpoints of each region's gateways; empty makes none

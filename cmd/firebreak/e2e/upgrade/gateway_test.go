@@ -37,7 +37,7 @@ func TestAGatewayOnAnEmptyDiskFailsNoQuery(t *testing.T) {
 				_, err := m.run(this, "query", "SELECT * FROM no_table")
 				if err == nil || !strings.Contains(err.Error(), "no such table: no_table") {
 					t.Errorf("a table that no gateway has: %v", err)
-				} else if router == this && !strings.Contains(err.Error(), "exit status 1") { // an older router calls it partial if no gateway is fit
+				} else if !strings.Contains(err.Error(), "exit status 1") {
 					t.Errorf("an error in the SQL does not fail the query: %v", err)
 				}
 				m.check(os.Remove(control))

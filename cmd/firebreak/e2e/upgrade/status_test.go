@@ -12,9 +12,9 @@ import (
 	fleetrelease "github.com/firebreak-dev/firebreak/internal/fleet/release"
 )
 
-// shows waits until status groups the processes like this, the newer version first, and says
-// that these are waited for.
-func (m *mixed) shows(r release, flags []string, versions, waitsFor string) {
+// shows waits until status groups the processes by their versions like this. Both releases speak
+// one protocol, so no feature may wait for an upgrade.
+func (m *mixed) shows(r release, flags []string, versions ...string) {
 	m.t.Helper()
 	until(m.t, func() error {
 		out, _ := m.run(r, append([]string{"status", "-o", "json"}, flags...)...) // a node may be down
@@ -25,47 +25,43 @@ func (m *mixed) shows(r release, flags []string, versions, waitsFor string) {
 		if err := json.Unmarshal([]byte(out), &got); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
-		var groups, waits []string
+		var groups []string
 		for _, v := range got.Versions {
-			groups = append(groups, sorted(v.Processes))
+			groups = append(groups, strings.Join(slices.Sorted(slices.Values(v.Processes)), " "))
 		}
-		for _, w := range got.Waiting {
-			waits = append(waits, w.For...)
+		if len(got.Waiting) > 0 {
+			return fmt.Errorf("status %v says that these wait: %v", flags, got.Waiting)
 		}
-		if diff := cmp.Diff([]string{versions, waitsFor}, []string{strings.Join(groups, " | "), sorted(waits)}); diff != "" {
+		if diff := cmp.Diff(slices.Sorted(slices.Values(versions)), slices.Sorted(slices.Values(groups))); diff != "" {
 			return fmt.Errorf("status %v (-want +got):\n%s", flags, diff)
 		}
 		return nil
 	})
 }
 
-func sorted(names []string) string {
-	return strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), " ")
-}
-
-func TestStatusSaysWhichProcessesRunWhatAndWhatWaits(t *testing.T) {
+func TestStatusSaysWhichProcessesRunWhichVersion(t *testing.T) {
 	previous, this := releases(t)
 	t.Parallel()
 	m := start(t, previous)
 	m.restart(this, m.w1)
 	for _, n := range []string{m.Socket(m.w1), m.Socket(m.w2)} { // a node of either release knows
-		m.shows(this, []string{"--socket", n}, "iad/iad-1 | iad/iad-2", "iad/iad-2")
+		m.shows(this, []string{"--socket", n}, "iad/iad-1", "iad/iad-2")
 	}
-	m.shows(this, nil, "iad/iad-1 | global-1 iad/iad-2 router-1", "global-1 iad/iad-2 router-1")
-	t.Log("\n" + m.prints("canaries for every proxy", this, "status"))
+	m.shows(this, nil, "iad/iad-1", "global-1 iad/iad-2 router-1")
+	t.Log("\n" + m.prints("RUNS ON", this, "status"))
 
 	m.restart(this, m.router)
-	m.shows(this, nil, "iad/iad-1 router-1 | global-1 iad/iad-2", "global-1 iad/iad-2")
+	m.shows(this, nil, "iad/iad-1 router-1", "global-1 iad/iad-2")
 	m.check(m.Stop(t.Context(), m.w2)) // its peer remembers that it is old
-	m.shows(this, []string{"--socket", m.Socket(m.w1)}, "iad/iad-1 | iad/iad-2", "iad/iad-2")
+	m.shows(this, []string{"--socket", m.Socket(m.w1)}, "iad/iad-1", "iad/iad-2")
 
 	m.restart(this, m.w2, m.global)
-	m.shows(this, nil, "global-1 iad/iad-1 iad/iad-2 router-1", "")
+	m.shows(this, nil, "global-1 iad/iad-1 iad/iad-2 router-1")
 	if out := m.prints("ready", this, "status"); strings.Contains(out, "VERSION") {
 		t.Errorf("after the upgrade status still compares versions:\n%s", out)
 	}
 	m.check(m.Stop(t.Context(), m.w2)) // its peer remembers its version
-	m.shows(this, []string{"--socket", m.Socket(m.w1)}, "iad/iad-1 iad/iad-2", "")
+	m.shows(this, []string{"--socket", m.Socket(m.w1)}, "iad/iad-1 iad/iad-2")
 }
 
 func TestTheCommandsOfEachReleaseWorkWithTheOther(t *testing.T) {
@@ -78,6 +74,8 @@ func TestTheCommandsOfEachReleaseWorkWithTheOther(t *testing.T) {
 			at := func(args ...string) []string { return append(args, "--socket", m.Socket(m.w1)) }
 			m.prints("", cli, at("machine", "publish", "m-1", "--app", "web", "--address", "10.0.0.7", "--port", "http=80")...)
 			m.prints("m-1", cli, at("machine", "list")...)
+			m.prints("1 machines", cli, at("machine", "confirm")...)
+			m.prints("", cli, "canary", "list")
 			m.prints("m-1", cli, "machine", "get", "m-1")
 			m.prints("iad", cli, "where", "web")
 			m.prints("iad", cli, "explain", "web")
@@ -89,18 +87,4 @@ func TestTheCommandsOfEachReleaseWorkWithTheOther(t *testing.T) {
 			m.prints("", cli, at("machine", "withdraw", "m-1")...)
 		})
 	}
-}
-
-// An older node would read the request to confirm as a list without machines.
-func TestConfirmRefusesAnOlderNodeAndNamesARemedy(t *testing.T) {
-	previous, this := releases(t)
-	t.Parallel()
-	m := start(t, previous)
-	list := write(t, "machines.ndjson", `{"id":"m-1","app":"web","state":"started","addresses":["10.0.0.7"]}`+"\n")
-	m.prints("", this, "machine", "publish", "-f", list, "--socket", m.Socket(m.w1))
-	if _, err := m.run(this, "machine", "confirm", "--socket", m.Socket(m.w1)); err == nil || !strings.Contains(err.Error(), "firebreak machine reconcile") {
-		t.Errorf("confirm: %v", err)
-	}
-	m.prints("", this, "machine", "reconcile", "-f", list, "--socket", m.Socket(m.w1))
-	m.prints("m-1", this, "machine", "list", "--socket", m.Socket(m.w1))
 }
