@@ -17,7 +17,7 @@ export GOFLAGS := -trimpath $(filter-out -trimpath,$(GOFLAGS))
 # so more of them run at once than there are processors.
 FLAKY := $(TOOLS)/flaky
 TEST = mkdir -p $(FLAKY) && $(TOOLS)/gotestsum --format pkgname --format-hide-empty-pkg --hide-summary skipped \
-  --rerun-fails=1 --rerun-fails-report=$(FLAKY)/$@ --packages="$(1)" -- -vet=off -p 6 $(2)
+  --rerun-fails=1 --rerun-fails-report=$(FLAKY)/$@ --packages="$(1)" -- -vet=off $(2)
 
 .PHONY: help
 help: ## Print this help
@@ -39,18 +39,35 @@ demo: build ## Run a whole federation with a little traffic until Ctrl-C (EXIT_A
 .PHONY: test
 test: deps static $(TOOLS)/gotestsum ## Everything CI runs: installs what the tests need, then runs them
 	@rm -rf $(FLAKY)
-	$(call TEST,./...,-timeout 30m)
-	$(MAKE) sim
-	$(MAKE) claims-short
+	$(call TEST,./...,-p 6 -timeout 30m)
+	$(MAKE) alone
+	$(MAKE) -j2 --output-sync=recurse computing waiting
 	$(MAKE) race
-	deploy/examples/node/run
-	$(MAKE) package
-	deploy/package/test
 	@.ci/flaky $(FLAKY)
 
-.PHONY: deps
-deps: $(TOOLS)/versitygw previous ## Install what the tests need (Debian packages, if root)
+# The simulator only computes, and these fleets mostly wait, so they share the machine.
+.PHONY: computing waiting
+computing:
+	$(MAKE) -j1 sim
+waiting:
+	$(MAKE) -j1 claims-short package
+	deploy/examples/node/run
+	deploy/package/test
+
+# With -p 1, go test does not compile while a test runs.
+.PHONY: alone
+alone: export ALONE := 1
+alone: $(TOOLS)/gotestsum ## The tests that judge time, one after the other: run nothing beside them
+	@.ci/alone tests >/dev/null
+	$(call TEST,$$(.ci/alone packages),-p 1 -parallel 1 -count=1 -timeout 30m -run "$$(.ci/alone tests)")
+
+.PHONY: deps downloads programs
+deps: ## Install what the tests need (Debian packages, if root)
+	$(MAKE) -j2 --output-sync=recurse downloads programs
+downloads:
 	@.ci/deps
+programs:
+	$(MAKE) -j1 $(TOOLS)/versitygw previous
 
 .PHONY: previous
 previous: compiler ## Build the previous release from the history, into .tools/previous
@@ -58,7 +75,7 @@ previous: compiler ## Build the previous release from the history, into .tools/p
 
 .PHONY: check
 check: static $(TOOLS)/gotestsum ## The quick part: format, vet, lint, tidy, generated code, short tests
-	$(call TEST,./...,-short -timeout 5m)
+	$(call TEST,./...,-p 6 -short -timeout 5m)
 	@.ci/flaky $(FLAKY)
 
 .PHONY: static
@@ -106,7 +123,7 @@ $(TOOLS)/stamp: internal/tools/go.mod internal/tools/go.sum go.mod
 
 .PHONY: race
 race: $(TOOLS)/gotestsum ## Short tests of the packages with goroutines, under the race detector
-	$(call TEST,./internal/host/... ./internal/engine/... ./internal/serve/... ./region/... ./global/... ./router/...,-race -short -timeout 20m)
+	$(call TEST,./internal/host/... ./internal/engine/... ./internal/serve/... ./region/... ./global/... ./router/...,-p 6 -race -short -timeout 20m)
 
 # With SEED, one seed again: make sim SEED=157 (and SIM='-nodes 128 …' as the failure says).
 SIMULATE := $(GO) run ./cmd/sim
@@ -140,11 +157,12 @@ sim-equal: ## The same seeds take one course on one processor, on two, and under
 claims: compiler ## Run every command of docs/claims.md (SHORT=1, ONLY=word, CORROSION=program, REWRITE=1)
 	$(GO) run ./cmd/claims $(if $(SHORT),-short) $(if $(REWRITE),-rewrite) -only '$(ONLY)'
 
-# The same as a test, so that a claim which fails runs once more, alone.
+# The same as a test, so that a claim which fails runs once more. The target alone has the
+# claims that judge time.
 .PHONY: claims-short
 claims-short: export CLAIMS := 1
-claims-short: build previous $(TOOLS)/gotestsum
-	$(call TEST,./cmd/claims,-count=1 -parallel 3 -timeout 30m)
+claims-short: $(TOOLS)/gotestsum
+	$(call TEST,./cmd/claims,-count=1 -parallel 3 -timeout 30m -run ShortForm)
 
 .PHONY: package
 package: build $(TOOLS)/nfpm ## Build dist/: a tarball, a deb and an rpm

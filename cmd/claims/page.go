@@ -12,6 +12,7 @@ type claim struct {
 	title   string
 	command string
 	short   string // arguments that are appended to the command in its short form
+	timed   bool   // the command judges time
 	output  [2]int // where the last output begins and ends in the page
 }
 
@@ -38,6 +39,7 @@ func parse(page string) (claims []claim, err error) {
 		if m := short.FindStringSubmatch(section); m != nil {
 			c.short = m[1]
 		}
+		c.timed = strings.Contains(section, "It judges time")
 		claims = append(claims, c)
 	}
 	return claims, nil

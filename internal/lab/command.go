@@ -2,6 +2,7 @@ package lab
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab/link"
 )
 
@@ -316,7 +318,7 @@ func (c Command) spared(p Plan, nodes []Node) string {
 
 // Step is a line of a script.
 type Step struct {
-	At      time.Duration // since the fleet was ready
+	At      time.Duration // since the fleet was ready, without the time that earlier commands took
 	Command Command
 	Line    int
 }
@@ -337,6 +339,22 @@ func ParseScript(r io.Reader) (Script, error) {
 	}
 	slices.SortStableFunc(s, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	return s, nil
+}
+
+// Run carries out the commands until ctx ends. The pause before a command counts from the end of
+// the one before, so a slow heal does not shorten the next fault.
+func (s Script) Run(ctx context.Context, do func(Command) error) error {
+	var at time.Duration
+	for _, step := range s {
+		if backoff.Wait(ctx, step.At-at) != nil {
+			return nil
+		}
+		at = step.At
+		if err := do(step.Command); err != nil && ctx.Err() == nil {
+			return fmt.Errorf("script line %d: %s: %w", step.Line, step.Command, err)
+		}
+	}
+	return nil
 }
 
 // ReadScript reads lines that begin with a time, and calls take with the words after it.

@@ -1,8 +1,10 @@
 package lab
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -113,6 +115,27 @@ func FuzzParseScript(f *testing.F) {
 			if err != nil || again.Kind != step.Command.Kind || again.Target.String() != step.Command.Target.String() {
 				t.Errorf("%q was read as %q, which is read as %v, %v", text, step.Command, again, err)
 			}
+		}
+	})
+}
+
+func TestASlowStepDoesNotShortenTheNextFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		script, err := ParseScript(strings.NewReader("1s heal\n1s partition region iad\n3s heal\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		start := time.Now()
+		var began []float64
+		err = script.Run(t.Context(), func(c Command) error {
+			began = append(began, time.Since(start).Seconds())
+			if c.Kind == Heal {
+				time.Sleep(5 * time.Second)
+			}
+			return nil
+		})
+		if want := []float64{1, 6, 8}; err != nil || !slices.Equal(began, want) {
+			t.Errorf("the steps began after %v s, want %v; error %v", began, want, err)
 		}
 	})
 }

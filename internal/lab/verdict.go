@@ -135,6 +135,10 @@ func (f *Faults) Heard(r fleet.Region, now time.Time) time.Time {
 	return heard
 }
 
+// HeardOfAll is the earliest Heard of any region. A verdict compares regions only by the machines
+// that ran before this time.
+func (f *Faults) HeardOfAll(now time.Time) time.Time { return f.Heard(FlatRegion, now) }
+
 // delays reports whether the fault may delay news of a region. The hold that follows PoisonEdge
 // does so too, but users make no allowance for it: the requests that it fails are its price.
 func (f *Fault) delays(r fleet.Region) bool {

@@ -69,6 +69,9 @@ func TestNewsIsLateOnlyWhereAndWhileSomethingHoldsItUp(t *testing.T) {
 		if late("iad", now) != c.iad || late("ams", now) != c.ams {
 			t.Errorf("%s: news of iad is late: %v, of ams: %v", c.command, late("iad", now), late("ams", now))
 		}
+		if got := w.HeardOfAll(now).Before(now); got != (c.iad || c.ams) {
+			t.Errorf("%s: news of some region is late: %v", c.command, got)
+		}
 		ends := c.command == "upgrade region iad"
 		if after := now.Add(recovery + time.Minute); late("iad", after) != (c.iad && !ends) {
 			t.Errorf("%s: news is late for ever: %v", c.command, late("iad", after))

@@ -99,11 +99,14 @@ func (s *session) users() edge.UsersConfig {
 	if s.processes {
 		within = settledByOthers
 	}
+	before := func(heard time.Time) time.Time { return heard.Add(-within - s.pulse.Lost(heard.Add(-within), heard)) }
 	found := func(at time.Time) map[fleet.App][]fleet.Region {
-		return s.world.Hosts.Serving(func(r fleet.Region) time.Time {
-			heard := s.faults.Heard(r, at)
-			return heard.Add(-within - s.pulse.Lost(heard.Add(-within), heard))
-		})
+		return s.world.Hosts.Serving(func(r fleet.Region) time.Time { return before(s.faults.Heard(r, at)) })
+	}
+	// Users do not ask for the new apps of a faulted region. If those of other regions counted
+	// against them, a slow machine would look like a fault that spreads.
+	judged := func(at time.Time) map[fleet.App][]fleet.Region {
+		return s.world.Hosts.Serving(func(fleet.Region) time.Time { return before(s.faults.HeardOfAll(at)) })
 	}
 	edges := map[string]*edge.Program{}
 	var addresses []string
@@ -111,5 +114,5 @@ func (s *session) users() edge.UsersConfig {
 		edges[e.Addr()], addresses = e, append(addresses, e.Addr())
 	}
 	lost := func(address string) bool { return edges[address].Lost() }
-	return edge.UsersConfig{Rate: s.requests, Edges: addresses, Lost: lost, Found: found, Tally: s.tally, Pulse: &s.pulse, Seed: s.seed}
+	return edge.UsersConfig{Rate: s.requests, Edges: addresses, Lost: lost, Found: found, Judged: judged, Tally: s.tally, Pulse: &s.pulse, Seed: s.seed}
 }

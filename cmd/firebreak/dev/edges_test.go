@@ -8,12 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/edge"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
 func TestEveryRequestIsAnsweredByARightMachineWhileNodesAreUpgraded(t *testing.T) {
-	t.Parallel()
+	alone.Require(t)
 	s := small(t, filepath.Join(t.TempDir(), "dev"))
 	s.version, s.rate, s.requests, s.upgrades = "test", 40, 100, 2*time.Second
 	ends := func() (n int) {

@@ -116,16 +116,21 @@ func (s *session) inject(ctx context.Context, c lab.Command, say func(string)) e
 
 // runScript carries out the script, until ctx ends.
 func (s *session) runScript(ctx context.Context) error {
-	start := time.Now()
-	for _, step := range s.steps {
-		if backoff.Wait(ctx, time.Until(start.Add(step.At))) != nil {
-			return nil
-		}
-		if err := s.inject(ctx, step.Command, func(string) {}); err != nil && ctx.Err() == nil {
-			return fmt.Errorf("script line %d: %s: %w", step.Line, step.Command, err)
+	if s.warm && !s.awaitRequests(ctx) {
+		return nil
+	}
+	return s.steps.Run(ctx, func(c lab.Command) error { return s.inject(ctx, c, func(string) {}) })
+}
+
+// awaitRequests waits until users have sent a request, which they do once an app has run for some
+// seconds. It returns false if ctx ends first.
+func (s *session) awaitRequests(ctx context.Context) bool {
+	for s.tally.Report().Requests == 0 {
+		if backoff.Wait(ctx, 100*time.Millisecond) != nil {
+			return false
 		}
 	}
-	return nil
+	return true
 }
 
 // mendWithin bounds the heal before the check.

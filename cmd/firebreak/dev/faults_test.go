@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 )
 
 // two is a session of two small regions under traffic.
@@ -25,35 +26,31 @@ func two(t *testing.T, script string) *session {
 	return s
 }
 
-// everyFault is what a region and the tiers above it go through. Those that hold
-// up news wait until edges know machines: only such are asked for meanwhile.
+// everyFault is what a region and the tiers above it go through.
 const everyFault = `
-1s     storm region iad
-2s     heal
-4s     kill region iad
+0s     storm region iad
+1s     heal
+2s     kill region iad
+3500ms heal
+3500ms upgrade region iad at-once
+4s     delay globals 20ms
+4s     loss region iad 5%
+4500ms heal
+4500ms partition region iad
 5500ms heal
-5500ms upgrade region iad at-once
-7s     delay globals 20ms
-7s     loss region iad 5%
-7500ms heal
-7500ms partition region iad
-8500ms heal
-8500ms stop node iad/iad-2
-9s     mass-delete node iad/iad-1
-9500ms kill globals
+5500ms stop node iad/iad-2
+6s     mass-delete node iad/iad-1
+6500ms kill globals
 ` // the end heals the last ones
 
 // A node is not its host: edges that know a region's machines go on reaching
 // them while every node of it is dead, and while all are upgraded at once.
 func TestFaultsTouchTheirRegionAloneFailNoRequestAndHeal(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a federation through every fault, twice")
-	}
-	t.Parallel()
+	alone.Require(t)
 	for name, processes := range map[string]bool{"in one process": false, "processes": true} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			s := two(t, everyFault)
+			s.warm = true
 			if s.processes = processes; processes {
 				s.binary = nodeBinary(t)
 			}
@@ -94,6 +91,9 @@ func checkVerdicts(t *testing.T, faults []lab.Verdict) {
 		if got := byName[name].Regions["iad"].Restarts; got != restarts {
 			t.Errorf("%s: %d nodes ended, want %d", name, got, restarts)
 		}
+	}
+	if v := byName["partition region iad"]; v.Healed-v.Began < 1 {
+		t.Errorf("the partition lasted %.3f s, want 1 s", v.Healed-v.Began)
 	}
 	if storm := byName["storm region iad"]; storm.Written < 50 || storm.Nodes != 2 {
 		t.Errorf("the storm wrote %d rows at %d nodes", storm.Written, storm.Nodes)
@@ -188,7 +188,7 @@ func TestCompareShowsThatOneRegionKeepsItsMassDelete(t *testing.T) {
 		t.Skip("runs two federations one after the other, 20 s")
 	}
 	t.Parallel()
-	out, code, errText := command(t, "compare", "--fault", "mass-delete", "--regions", "iad,ams", "--workers", "1", "--duration", "4s", "--traffic", "60/s", "-o", "json")
+	out, code, errText := command(t, "compare", "--fault", "mass-delete", "--regions", "iad,ams", "--workers", "1", "--duration", "4s", "--traffic", "60/s", "--requests", "off", "-o", "json")
 	if code != 0 {
 		t.Fatalf("exit %d: %s", code, errText)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev/ctl"
+	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 )
 
 var migrations = flag.Int("migrations", 100, "machines that move in TestMachinesMoveWhileTheyServe, up to 10 a second")
@@ -20,11 +21,11 @@ var movingFaults = []string{"loss region iad 5%", "kill node iad/iad-2", "heal",
 // through the edges, and nodes, links and a host fail: no request fails, none reaches a
 // copy that has stopped, and at rest every machine has one place.
 func TestMachinesMoveWhileTheyServe(t *testing.T) {
-	t.Parallel()
+	alone.Require(t)
 	s := two(t, "")
 	s.spec.Workers = 3
-	s.requests, s.moves, s.exitAfter = 100, 10, 0
-	s.foundWithin = 10 * time.Second // as is promised: every app has a machine that moved just now, and this machine may be busy
+	s.requests, s.moves, s.exitAfter, s.warm = 100, 10, 0, true
+	s.foundWithin = 10 * time.Second // as is promised: every app has a machine that moved just now
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	done := begin(ctx, t, s, s.ready)

@@ -12,7 +12,8 @@ import (
 
 // A row on which every other node of a region fails is withheld by each of
 // them alone. Where that ends processes, each ends three times and no more.
-// The other region has no part in it, and a release shows the row.
+// The other region has no part in it, and a release shows the row. Requests would judge
+// time, so TestAPoisonedRegionIsReseededWhileItServes has those.
 func TestAPoisonedRowIsWithheldInItsRegionAlone(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs two federations, one of processes that end six times")
@@ -22,7 +23,7 @@ func TestAPoisonedRowIsWithheldInItsRegionAlone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := small(t, filepath.Join(t.TempDir(), "dev"))
-			s.spec.Regions, s.spec.Workers, s.rate, s.requests = []fleet.Region{"iad", "ams"}, 3, 20, 20
+			s.spec.Regions, s.spec.Workers, s.rate = []fleet.Region{"iad", "ams"}, 3, 20
 			reason, ends := "panic", int64(0)
 			if s.processes = processes; processes {
 				s.binary = nodeBinary(t)
@@ -47,11 +48,8 @@ func TestAPoisonedRowIsWithheldInItsRegionAlone(t *testing.T) {
 			if iad.Restarts != ends || iad.Withheld != 2 || iad.Unasked != 0 {
 				t.Errorf("iad: %+v, want %d ends", iad, ends)
 			}
-			if ams.Restarts+ams.Withheld+ams.Unasked+ams.Unexplained+ams.Errors != 0 {
+			if ams.Restarts+ams.Withheld+ams.Unasked+ams.Unexplained != 0 {
 				t.Errorf("ams: %+v", ams)
-			}
-			if n := r.Edges.Regions["ams"].Errors; n != 0 {
-				t.Errorf("%d requests to ams failed", n)
 			}
 		})
 	}

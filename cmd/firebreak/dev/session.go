@@ -42,6 +42,7 @@ type session struct {
 	drive     func(context.Context, *session) error // runs beside the traffic, which ends with it; nil for none
 
 	// Only tests set these.
+	warm        bool                            // the invented fleet is complete at the start, and the script waits until users ask for its apps
 	beforeCheck func(*lab.Truth)                // called before the check; nil for no call
 	checkWithin time.Duration                   // how long checks may fail; zero for the default
 	foundWithin time.Duration                   // how long after its start edges must know a machine; zero for settled or settledByOthers
@@ -231,6 +232,9 @@ func (s *session) sayReady() {
 	}
 }
 
+// warmChanges is how many invented changes for each worker give a fleet its apps.
+const warmChanges = 100
+
 // feed makes traffic until it is time to end.
 func (s *session) feed(ctx context.Context) error {
 	if s.exitAfter > 0 {
@@ -243,6 +247,12 @@ func (s *session) feed(ctx context.Context) error {
 	defer end()
 	if s.rate > 0 {
 		model := traffic.NewModel(s.seed, len(s.world.Daemons), fmt.Sprintf("dev-%d", time.Now().UnixMilli()))
+		for i := 0; s.warm && i < warmChanges*len(s.world.Daemons); i++ {
+			worker, change := model.Next()
+			if err := s.world.Offer(ctx, worker, change); err != nil {
+				return err
+			}
+		}
 		g.Go(func() error { return traffic.Invent(ctx, model, s.rate, s.world) })
 	}
 	if s.requests > 0 {

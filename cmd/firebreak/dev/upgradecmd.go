@@ -15,7 +15,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/audit"
@@ -133,10 +132,8 @@ func (r *rehearsal) run(cmd *cobra.Command) error {
 // drive rolls the federation to the newer program and back.
 func (r *rehearsal) drive(ctx context.Context, s *session) error {
 	u := upgrade.New(upgrade.Config{Fleet: s.world, Copies: s.checkpoints, Requests: s.tally, Pause: r.pause, Say: s.say.say})
-	for s.tally.Report().Requests == 0 { // users ask for an app once it has run for some seconds
-		if backoff.Wait(ctx, 100*time.Millisecond) != nil {
-			return nil
-		}
+	if !s.awaitRequests(ctx) {
+		return nil
 	}
 	for _, program := range []string{r.to, r.from} {
 		result, err := u.Roll(ctx, program)

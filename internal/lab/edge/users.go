@@ -36,6 +36,10 @@ type UsersConfig struct {
 	Found func(at time.Time) map[fleet.App][]fleet.Region // apps with a machine that should be found at a time, and its regions
 	Pulse *Pulse                                          // of this process
 	Seed  uint64
+
+	// Judged is the part of Found against whose regions a failed request counts. Any other
+	// failure counts only in the sum. Nil means Found.
+	Judged func(at time.Time) map[fleet.App][]fleet.Region
 }
 
 // users send requests for random apps through the edges of a fleet. When a request is sent
@@ -97,6 +101,9 @@ func (u *users) ask(ctx context.Context, app fleet.App, at string) {
 	regions, lost := u.Found(begun)[app], lost || u.Lost(at)
 	if len(regions) == 0 && !lost {
 		return
+	}
+	if u.Judged != nil {
+		regions = u.Judged(begun)[app]
 	}
 	now, c := time.Now(), Counts{Requests: 1, Errors: 1}
 	waited := now.Sub(begun)

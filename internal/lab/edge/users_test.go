@@ -63,13 +63,13 @@ func (p *proxy) seen() int {
 }
 
 // send runs a generator until the proxy has seen n requests.
-func send(t *testing.T, all map[fleet.App]bool, n int) (*proxy, edge.Report) {
+func send(t *testing.T, all map[fleet.App]bool, n int, judged func(time.Time) map[fleet.App][]fleet.Region) (*proxy, edge.Report) {
 	t.Helper()
 	p := &proxy{hold: make(chan struct{}), asked: map[string]int{}}
 	srv := httptest.NewServer(p)
 	defer srv.Close()
 	tally := edge.NewTally([]fleet.Region{"iad"})
-	cfg := edge.UsersConfig{Rate: 500, Edges: []string{srv.Listener.Addr().String()}, Found: (&apps{all: all}).Found, Tally: tally, Pulse: &edge.Pulse{}, Seed: 1}
+	cfg := edge.UsersConfig{Rate: 500, Edges: []string{srv.Listener.Addr().String()}, Found: (&apps{all: all}).Found, Tally: tally, Pulse: &edge.Pulse{}, Seed: 1, Judged: judged}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	done := make(chan error, 1)
@@ -88,7 +88,7 @@ func send(t *testing.T, all map[fleet.App]bool, n int) (*proxy, edge.Report) {
 }
 
 func TestFailedRequestsAreErrorsUnlessTheirAppIsOver(t *testing.T) {
-	p, r := send(t, map[fleet.App]bool{"web": true, "bad": true, "bad-over": false}, 60)
+	p, r := send(t, map[fleet.App]bool{"web": true, "bad": true, "bad-over": false}, 60, nil)
 	if want := p.asked["web"] + p.asked["bad"]; r.Requests != want || r.Errors != p.asked["bad"] || r.Regions["iad"].Requests != want {
 		t.Errorf("asked %v, counted %+v", p.asked, r)
 	}
@@ -97,8 +97,15 @@ func TestFailedRequestsAreErrorsUnlessTheirAppIsOver(t *testing.T) {
 	}
 }
 
+func TestAFailureOfAnAppThatIsNotJudgedCountsAgainstNoRegion(t *testing.T) {
+	p, r := send(t, map[fleet.App]bool{"bad": true}, 10, func(time.Time) map[fleet.App][]fleet.Region { return nil })
+	if r.Errors != p.asked["bad"] || r.Regions["iad"].Errors != 0 {
+		t.Errorf("asked %v, counted %+v", p.asked, r)
+	}
+}
+
 func TestRequestsAreSentWhetherOthersAreAnsweredOrNot(t *testing.T) {
-	p, r := send(t, map[fleet.App]bool{"slow": true}, 100)
+	p, r := send(t, map[fleet.App]bool{"slow": true}, 100, nil)
 	if r.Requests < 100 || r.Errors != 0 || p.asked["slow"] != r.Requests {
 		t.Errorf("asked %v, counted %+v", p.asked, r)
 	}
