@@ -3,6 +3,7 @@ package template
 import (
 	"regexp"
 	"slices"
+	"strings"
 	"text/template"
 	"text/template/parse"
 )
@@ -13,6 +14,7 @@ type source struct {
 	warnings []string        // probable mistakes, each with its line
 
 	hasEndpoints bool // it calls endpoints; otherwise .Address is a column
+	conditions   int  // number of if and with around the node that is visited
 }
 
 func survey(t *template.Template) source {
@@ -35,19 +37,21 @@ func (s *source) visit(tree *parse.Tree, nodes ...parse.Node) {
 				s.visit(tree, n.Nodes...)
 			}
 		case *parse.IfNode:
-			s.visit(tree, n.Pipe, n.List, n.ElseList)
+			s.visitCondition(tree, &n.BranchNode)
 		case *parse.RangeNode:
 			s.visit(tree, n.Pipe, n.List, n.ElseList)
 		case *parse.WithNode:
-			s.visit(tree, n.Pipe, n.List, n.ElseList)
+			s.visitCondition(tree, &n.BranchNode)
 		case *parse.TemplateNode:
 			s.visit(tree, n.Pipe)
 		case *parse.ChainNode:
 			s.visit(tree, n.Node)
 		case *parse.ActionNode:
 			if addsPort(nodes[i:]) {
-				line, _ := tree.ErrorContext(n)
-				s.warnings = append(s.warnings, line+": .Address has its port already: write {{.Address}} alone, or {{.IP}} before another port")
+				s.warn(tree, n, ".Address has its port already: write {{.Address}} alone, or {{.IP}} before another port")
+			}
+			if s.conditions == 0 && i > 0 && isBareLabel(nodes[i-1], n) {
+				s.warn(tree, n, `a machine without this key leaves a word out, so the proxy may refuse the file: write {{or (.Meta KEY) "none"}}, or use with`)
 			}
 			s.visit(tree, n.Pipe)
 		case *parse.PipeNode:
@@ -56,6 +60,17 @@ func (s *source) visit(tree *parse.Tree, nodes ...parse.Node) {
 			}
 		}
 	}
+}
+
+func (s *source) warn(tree *parse.Tree, at parse.Node, text string) {
+	line, _ := tree.ErrorContext(at)
+	s.warnings = append(s.warnings, line+": "+text)
+}
+
+func (s *source) visitCondition(tree *parse.Tree, n *parse.BranchNode) {
+	s.conditions++
+	s.visit(tree, n.Pipe, n.List, n.ElseList)
+	s.conditions--
 }
 
 func (s *source) visitPipe(tree *parse.Tree, pipe *parse.PipeNode) {
@@ -87,4 +102,11 @@ func addsPort(nodes []parse.Node) bool {
 		text += n.String()
 	}
 	return addressAndPort.MatchString(text)
+}
+
+var label = regexp.MustCompile(`^\{\{(\$\w*)?\.Meta "[^"]*"\}\}$`)
+
+// isBareLabel reports whether an action prints a value of metadata as a word of its own.
+func isBareLabel(before parse.Node, action *parse.ActionNode) bool {
+	return strings.HasSuffix(before.String(), " ") && label.MatchString(action.String())
 }

@@ -188,13 +188,15 @@ func TestNoTextOfAMachineStopsARendering(t *testing.T) {
 	}
 }
 
-func TestAPortAfterAnAddressIsAWarning(t *testing.T) {
+func TestProbableMistakesAreWarnings(t *testing.T) {
 	for text, want := range map[string]bool{
-		`{{range endpoints "web"}}{{.Address}}:{{.Port}}{{end}}`:                   true,
-		`{{range $e := endpoints "web"}}{{ $e.Address }}:8080{{end}}`:              true,
-		`{{range endpoints "web"}}{{printf "%s:%d" .Address .Port}}{{end}}`:        true,
-		`{{range endpoints "web"}}{{.IP}}:{{.Port}} {{.Address}}: true{{end}}`:     false,
-		`{{range sql "SELECT Address, Port FROM t"}}{{.Address}}:{{.Port}}{{end}}`: false,
+		`{{range endpoints "web"}}{{.Address}}:{{.Port}}{{end}}`:                                                          true,
+		`{{range $e := endpoints "web"}}{{ $e.Address }}:8080{{end}}`:                                                     true,
+		`{{range endpoints "web"}}{{printf "%s:%d" .Address .Port}}{{end}}`:                                               true,
+		`{{range endpoints "web"}}{{.IP}}:{{.Port}} {{.Address}}: true{{end}}`:                                            false,
+		`{{range endpoints "web"}}set-header Team {{.Meta "team"}}{{end}}`:                                                true,
+		`{{range endpoints "web"}}{{if .Meta "a"}} {{.Meta "a"}}{{end}} {{or (.Meta "b") "none"}} "{{.Meta "c"}}"{{end}}`: false,
+		`{{range sql "SELECT Address, Port FROM t"}}{{.Address}}:{{.Port}}{{end}}`:                                        false,
 	} {
 		needs, err := Inspect(write(t, filepath.Join(t.TempDir(), "from"), "\n"+text))
 		if got := strings.Contains(fmt.Sprint(needs.Warnings), "from:2:"); err != nil || got != want {
