@@ -158,6 +158,7 @@ type View struct {
 
 	Covered    bool       // every region is accounted for; unlike Complete, also if all machines are idle
 	WasCovered bool       // Covered was true once, or the answer is from the last-good file
+	Coming     bool       // there is no endpoint, but the router has announced a machine in the last 5 s: Get waits for it
 	Unhealthy  []Endpoint // the idle machines that only their checks keep from getting traffic; shared, must not be modified
 	Candidates []Endpoint // all machines of which Endpoints were chosen, the best first: also the Unhealthy, and those that repeat an address and port; shared
 }
@@ -227,8 +228,9 @@ func (c *Client) Lookup(app string) (view View, known bool) {
 	if e != nil {
 		view.Endpoints, view.Candidates, view.Idle = e.endpoints, e.endpoints, e.idle
 		view.Complete, view.Whole, view.Covered, view.WasCovered = e.complete, e.whole, e.covered, e.wasCovered
-		if e.leftOut != nil {
-			view.Unhealthy, view.Candidates = e.leftOut.unhealthy, e.leftOut.candidates
+		if r := e.rare; r != nil {
+			view.Unhealthy, view.Candidates = r.unhealthy, r.candidates
+			view.Coming = !r.comingUntil.IsZero() && time.Now().Before(r.comingUntil)
 		}
 		if e.stale != 0 {
 			view.Age = age(e.stale)

@@ -39,15 +39,22 @@ type page struct {
 type entry struct {
 	name      string
 	endpoints []Endpoint
-	leftOut   *leftOut // nil if the endpoints are all candidates
-	stale     int64    // since when the oldest part is outdated, in Unix nanoseconds; zero if all are current
+	rare      *rare // nil for most apps
+	stale     int64 // since when the oldest part is outdated, in Unix nanoseconds; zero if all are current
 	idle      uint32
 
 	complete, whole, covered, wasCovered bool
 }
 
-// leftOut holds the lists of an app that has candidates without traffic.
-type leftOut struct{ unhealthy, candidates []Endpoint }
+// rare is the part of a View that most apps do not have.
+type rare struct {
+	unhealthy, candidates []Endpoint // nil if the endpoints are all candidates
+	comingUntil           time.Time  // until when Get waits for a machine that is on its way; zero for none
+}
+
+// comingWait is how long Get waits for a machine that is on its way. It counts from the router's
+// word, so that a long hold does not delay every request.
+const comingWait = 5 * time.Second
 
 func newTable() *table {
 	t := &table{seed: maphash.MakeSeed()}
@@ -157,7 +164,9 @@ func show(name string, app *core.App) entry {
 		complete: app.Complete, whole: app.Whole, covered: app.Covered, wasCovered: app.WasCovered,
 	}
 	if app.Candidates != nil {
-		out.leftOut = &leftOut{app.Unhealthy, app.Candidates}
+		out.rare = &rare{unhealthy: app.Unhealthy, candidates: app.Candidates}
+	} else if !app.ComingSince.IsZero() { // it has no endpoints, so no candidates
+		out.rare = &rare{comingUntil: app.ComingSince.Add(comingWait)}
 	}
 	if !app.StaleSince.IsZero() {
 		out.stale = app.StaleSince.UnixNano()

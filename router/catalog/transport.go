@@ -1,18 +1,17 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"net/http"
-	"net/http/httptrace"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -21,12 +20,10 @@ import (
 
 const (
 	firstAnswerTimeout = 5 * time.Second  // how long a request waits until all regions have answered for its app
-	connectTime        = time.Second      // for connecting to one machine
 	retryTime          = 10 * time.Second // then no further machine is tried
+	maxArrivals        = 2                // how often one request may reach a machine: it may be what crashes them
 	avoidFor           = 5 * time.Second  // a machine that could not be reached is tried last for this time
 	maxAvoided         = 10_000           // addresses that are remembered for that
-	maxIdle            = 256              // idle connections that are kept
-	idleTime           = 30 * time.Second
 )
 
 // ErrNoMachine means that the app has no machine anywhere. Answer with status 404.
@@ -40,43 +37,45 @@ var ErrUnavailable = errors.New("no machine of this app can take the request now
 // good machines share the load. If a machine refuses the connection or cannot be reached,
 // the next one is tried.
 //
-// A request that may have reached a machine is sent to another one only if it has no
-// effect: a GET, HEAD, OPTIONS or TRACE request without a body.
+// A request that may have reached a machine is sent again only if it has no effect: a GET,
+// HEAD, OPTIONS or TRACE request without a body. It is sent again once, on a new connection.
+//
+// A request for an https URL is sent with TLS, to the service https if the machine has one
+// and Service is the default. The certificate must be valid for the request's host.
 //
 // Fields must not be changed after the first request. Otherwise a Transport is safe for
 // concurrent use.
 type Transport struct {
-	App     func(*http.Request) string // returns the app of a request; the default is the first label of the host, such as web of web.example.com
-	Service string                     // name of the machines' port; the default is "http"
-	Base    http.RoundTripper          // sends requests to machines; the default gives up connecting after a second
+	App     func(*http.Request) string // returns the app of a request; the default is the first label of the host in lower case, such as web of Web.example.com
+	Service string                     // name of the machines' port; the default is "http", which includes a port without a name
 
-	catalog *Client
+	// Base sends requests to machines. The default is an *http.Transport that gives up
+	// connecting after a second, and closes a connection whose host is silent for 4 s. A Base
+	// of another type must set the TLS server name itself, and should repeat no request.
+	Base http.RoundTripper
 
-	mu      sync.Mutex
-	avoided map[netip.AddrPort]time.Time // when an address could not be reached
+	catalog  *Client
+	variants variants
+
+	mu         sync.Mutex
+	avoided    map[netip.AddrPort]time.Time // when a port could not be reached; port 0 stands for a silent host
+	avoidUntil time.Time                    // when the newest entry of avoided expires
 }
 
 // Transport returns a Transport for the watched apps.
 func (c *Client) Transport() *Transport {
-	return &Transport{
-		App: appOf, Service: "http", catalog: c, avoided: map[netip.AddrPort]time.Time{},
-		Base: &http.Transport{
-			DialContext:  (&net.Dialer{Timeout: connectTime}).DialContext,
-			MaxIdleConns: maxIdle, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTime,
-		},
-	}
+	return &Transport{App: appOf, Service: "http", Base: newBase(), catalog: c, avoided: map[netip.AddrPort]time.Time{}}
 }
 
 func appOf(req *http.Request) string {
-	host := req.Host
-	if host == "" {
-		host = req.URL.Host
-	}
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	app, _, _ := strings.Cut(host, ".")
+	app, _, _ := strings.Cut(hostOf(req), ".")
 	return app
+}
+
+// hostOf returns the host of a request in lower case, without a port or a dot at its end.
+func hostOf(req *http.Request) string {
+	host := url.URL{Host: cmp.Or(req.Host, req.URL.Host)}
+	return strings.ToLower(strings.TrimSuffix(host.Hostname(), "."))
 }
 
 // Refuse answers a request for which Transport returned an error. Use it as the
@@ -101,29 +100,46 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	body := newSharedBody(req.Body)
 	defer body.release()
 	app := t.App(req)
-	machines, err := t.machines(req.Context(), app)
+	machines, err := t.machines(req.Context(), app, t.selector(req))
 	if err != nil {
 		return nil, fmt.Errorf("app %q: %w", app, err)
 	}
-	begun := time.Now()
-	for i, m := range machines {
-		resp, arrived, tryErr := t.try(req, body, m)
-		if tryErr == nil {
-			return resp, nil
+	begun, arrivals := time.Now(), 0
+	for len(machines) > 0 && time.Since(begun) <= retryTime {
+		m := machines[0]
+		machines = machines[1:]
+		a := t.try(req, body, m, arrivals > 0)
+		if a.err == nil {
+			return a.resp, nil
 		}
-		err = fmt.Errorf("machine %s/%s/%s: %w", m.Region, m.Worker, m.Machine, tryErr)
-		if req.Context().Err() != nil || arrived && !repeatable(req) {
+		err = fmt.Errorf("machine %s/%s/%s: %w", m.Region, m.Worker, m.Machine, a.err)
+		if a.arrived {
+			arrivals++
+		}
+		if req.Context().Err() != nil || a.arrived && (!repeatable(req) || arrivals == maxArrivals) {
 			return nil, fmt.Errorf("app %q: %w", app, err)
 		}
-		t.avoid(m)
-		if !errors.Is(tryErr, syscall.ECONNREFUSED) { // its host may be down, or its region unreachable
-			slices.SortStableFunc(machines[i+1:], func(a, b endpoint.Target) int { return proximity(a, m) - proximity(b, m) })
+		if !errors.Is(a.err, syscall.ECONNREFUSED) { // its host may be down, or its region unreachable
+			slices.SortStableFunc(machines, func(a, b endpoint.Target) int { return proximity(a, m) - proximity(b, m) })
 		}
-		if time.Since(begun) > retryTime {
-			break
+		if a.reused { // perhaps only the old connection was broken
+			machines = append(machines, m)
 		}
 	}
+	if arrivals > 0 {
+		return nil, fmt.Errorf("app %q: %w", app, err)
+	}
 	return nil, fmt.Errorf("app %q: %w: %w", app, ErrUnavailable, err)
+}
+
+var https = endpoint.Selector{Names: []string{"https", "http", ""}}
+
+// selector returns the service to which a request goes.
+func (t *Transport) selector(req *http.Request) endpoint.Selector {
+	if req.URL.Scheme == "https" && cmp.Or(t.Service, "http") == "http" {
+		return https
+	}
+	return endpoint.Named(t.Service, endpoint.HTTP)
 }
 
 // repeatable reports whether a request may be sent again after it may have reached a
@@ -136,10 +152,12 @@ func repeatable(req *http.Request) bool {
 	return false
 }
 
-// proximity returns how close two machines are: 2 on the same worker, 1 in the same region, 0
-// otherwise.
+// proximity returns how close two machines are: 3 at the same address, 2 on the same worker, 1
+// in the same region, 0 otherwise.
 func proximity(a, b endpoint.Target) int {
 	switch {
+	case a.Addr.Addr() == b.Addr.Addr():
+		return 3
 	case a.Region != b.Region:
 		return 0
 	case a.Worker != b.Worker:
@@ -150,15 +168,15 @@ func proximity(a, b endpoint.Target) int {
 
 // machines returns the machines of an app in the order in which to try them. It returns at
 // least one, or an error.
-func (t *Transport) machines(ctx context.Context, app string) ([]endpoint.Target, error) {
+func (t *Transport) machines(ctx context.Context, app string, service endpoint.Selector) ([]endpoint.Target, error) {
 	view, known := t.catalog.Lookup(app)
-	if !view.Whole && t.catalog.watches(app) {
+	if (!view.Whole || view.Coming) && t.catalog.watches(app) {
 		ctx, cancel := context.WithTimeout(ctx, firstAnswerTimeout)
 		view, _ = t.catalog.Get(ctx, app) // if it times out, use what is known
 		cancel()
 		_, known = t.catalog.Lookup(app)
 	}
-	out := endpoint.Select(view.Candidates, endpoint.Named(t.Service, endpoint.HTTP))
+	out := endpoint.Select(view.Candidates, service)
 	switch {
 	case len(out) > 0:
 		t.order(out)
@@ -168,7 +186,7 @@ func (t *Transport) machines(ctx context.Context, app string) ([]endpoint.Target
 	case !known:
 		return nil, fmt.Errorf("%w: nothing was heard of the app yet: %v", ErrUnavailable, t.catalog.Err())
 	case len(view.Endpoints) > 0:
-		return nil, fmt.Errorf("%w: none has an address and a port %q", ErrUnavailable, t.Service)
+		return nil, fmt.Errorf("%w: none has an address and the service %q; they have %q", ErrUnavailable, t.Service, endpoint.Services(view.Candidates))
 	case view.Idle > 0:
 		return nil, fmt.Errorf("%w: all %d start, stop or lack an address", ErrUnavailable, view.Idle)
 	case !view.Complete:
@@ -183,49 +201,35 @@ func (t *Transport) order(list []endpoint.Target) {
 	endpoint.Shuffle(list, t.catalog.cfg.Locality, rand.Shuffle)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.avoided) == 0 {
+	now := time.Now()
+	if now.After(t.avoidUntil) {
+		clear(t.avoided)
 		return
 	}
-	now := time.Now()
-	last := func(e endpoint.Target) int {
-		if at, ok := t.avoided[e.Addr]; ok && now.Sub(at) < avoidFor {
+	recent := func(at netip.AddrPort) bool { return now.Sub(t.avoided[at]) < avoidFor }
+	lateness := func(m endpoint.Target) int {
+		switch {
+		case recent(m.Addr):
+			return 2
+		case recent(netip.AddrPortFrom(m.Addr.Addr(), 0)):
 			return 1
 		}
 		return 0
 	}
-	slices.SortStableFunc(list, func(a, b endpoint.Target) int { return last(a) - last(b) })
+	slices.SortStableFunc(list, func(a, b endpoint.Target) int { return lateness(a) - lateness(b) })
 }
 
-func (t *Transport) avoid(m endpoint.Target) {
+// avoid notes that a port has failed. If its host did not answer at all, the other machines at
+// that address are tried late too.
+func (t *Transport) avoid(at netip.AddrPort, hostSilent bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
 	if len(t.avoided) >= maxAvoided {
 		clear(t.avoided)
 	}
-	t.avoided[m.Addr] = now
-}
-
-// try sends a request to one machine, at the first of its addresses that can be reached.
-// arrived reports whether the machine may have received part of it.
-func (t *Transport) try(req *http.Request, body *sharedBody, m endpoint.Target) (resp *http.Response, arrived bool, err error) {
-	for address := range endpoint.Addresses(m.Endpoint) {
-		var asked, connected atomic.Bool
-		out := req.WithContext(httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
-			GetConn: func(string) { asked.Store(true) },
-			GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
-		}))
-		to := *req.URL
-		to.Scheme, to.Host = "http", netip.AddrPortFrom(address, m.Addr.Port()).String()
-		out.URL, out.Body = &to, body.next()
-		if out.Host == "" {
-			out.Host = req.URL.Host
-		}
-		resp, err = t.Base.RoundTrip(out)
-		arrived = connected.Load() || !asked.Load() // a Base that does not report connections may have sent it
-		if err == nil || arrived || req.Context().Err() != nil {
-			break
-		}
+	t.avoided[at], t.avoidUntil = now, now.Add(avoidFor)
+	if hostSilent {
+		t.avoided[netip.AddrPortFrom(at.Addr(), 0)] = now
 	}
-	return resp, arrived, err
 }

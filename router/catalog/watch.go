@@ -42,18 +42,40 @@ func (c *Client) Wait(ctx context.Context, app string) (View, error) {
 // Get is Wait for names that users choose, such as those in requests. It watches the app
 // until nobody has asked for it for an hour, or for a minute if it has no machine. While no
 // router answers, every app stays. At most 10,000 apps are watched this way; beyond that
-// the error is ErrTooManyApps.
+// the error is ErrTooManyApps. Get also waits while the View says Coming; if ctx ends
+// meanwhile, that is no error.
 func (c *Client) Get(ctx context.Context, app string) (View, error) {
 	if err := fleet.App(app).Check(); err != nil {
 		return View{}, err
 	}
 	err := c.wanted.ask(app, time.Now(), c.hasMachines)
 	if view, _ := c.Lookup(app); view.Whole && (err == nil || c.cfg.AllApps) {
-		return view, nil
+		return c.awaitComing(ctx, app, view), nil
 	} else if err != nil {
 		return View{}, err
 	}
-	return c.await(ctx, app)
+	view, err := c.await(ctx, app)
+	if err != nil {
+		return view, err
+	}
+	return c.awaitComing(ctx, app, view), nil
+}
+
+// awaitComing returns the first view of an app that does not say Coming, or the last one when
+// ctx ends.
+func (c *Client) awaitComing(ctx context.Context, app string, view View) View {
+	for view.Coming && ctx.Err() == nil {
+		changed := c.Changed()
+		if e := c.table.get(app); e != nil && e.rare != nil {
+			select {
+			case <-changed:
+			case <-time.After(time.Until(e.rare.comingUntil)):
+			case <-ctx.Done():
+			}
+		}
+		view, _ = c.Lookup(app)
+	}
+	return view
 }
 
 // Hold watches an app until release is called, and from then on as Get does. Several

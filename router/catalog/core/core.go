@@ -26,28 +26,30 @@ type Endpoint = endpoint.Endpoint
 
 // App is the result for one app. It is never modified.
 type App struct {
-	Endpoints  []Endpoint
-	Unhealthy  []Endpoint // machines that are not among them because their checks fail
-	Candidates []Endpoint // all machines of which Endpoints were chosen, the best first; nil if Endpoints has them all
-	Idle       uint32     // current machines that are not among them, held ones included
-	Complete   bool       // every region is accounted for; if there are no endpoints, the app has no machine
-	Covered    bool       // every region is accounted for
-	WasCovered bool       // Covered was true once, or the app is from the last-good file
-	Whole      bool       // every region has answered once, or did not answer in time
-	StaleSince time.Time  // since when the data of some region is outdated; zero if none is
+	Endpoints   []Endpoint
+	Unhealthy   []Endpoint // machines that are not among them because their checks fail
+	Candidates  []Endpoint // all machines of which Endpoints were chosen, the best first; nil if Endpoints has them all
+	Idle        uint32     // current machines that are not among them, held ones included
+	Complete    bool       // every region is accounted for; if there are no endpoints, the app has no machine
+	Covered     bool       // every region is accounted for
+	WasCovered  bool       // Covered was true once, or the app is from the last-good file
+	Whole       bool       // every region has answered once, or did not answer in time
+	ComingSince time.Time  // since when a machine is known to be on its way; zero if none is, or if there are endpoints
+	StaleSince  time.Time  // since when the data of some region is outdated; zero if none is
 }
 
 // Core stores what the router sent. Not safe for concurrent use.
 type Core struct {
 	KeepMetadata bool // endpoints have their metadata; set it before the first Step
 
-	locality     string
-	localities   map[string]string // region → locality
-	apps         map[string]*app
-	otherStates  map[string]clusterv1.CoverageState // state of each region for apps that it is not known to run
-	listOutdated bool                               // the list of regions is outdated
-	dirty        map[string]struct{}                // apps that changed since the last call of Ready
-	trial        trial
+	locality          string
+	localities        map[string]string // region → locality
+	apps              map[string]*app
+	otherStates       map[string]clusterv1.CoverageState // state of each region for apps that it is not known to run
+	uncoveredSince    map[string]time.Time               // since when a region is not covered for such apps
+	listOutdatedSince time.Time                          // zero while the list of regions is current
+	dirty             map[string]struct{}                // apps that changed since the last call of Ready
+	trial             trial
 }
 
 type app struct {
@@ -61,12 +63,14 @@ type app struct {
 
 // part holds the machines of an app in one region.
 type part struct {
-	claims     []claim // sorted by key
-	state      clusterv1.CoverageState
-	staleSince time.Time // when it was last current; zero while it is
-	listNumber uint32    // number of the last list that the region began
-	listed     bool      // that list began on this stream
-	held       uint32    // machines that the router keeps out of the list
+	claims       []claim // sorted by key
+	state        clusterv1.CoverageState
+	staleSince   time.Time // when it was last current; zero while it is
+	listNumber   uint32    // number of the last list that the region began
+	listed       bool      // that list began on this stream
+	held         uint32    // machines that the router keeps out of the list
+	heldSince    time.Time // when held last rose from zero
+	awaitedSince time.Time // when the region appeared in an announced app; zero once its first list has come or failed
 
 	position []byte // from which the next stream can resume with exactly these claims; nil if it cannot
 }
@@ -75,15 +79,16 @@ type part struct {
 func New(locality string) *Core {
 	return &Core{
 		locality: locality, localities: map[string]string{}, apps: map[string]*app{},
-		otherStates: map[string]clusterv1.CoverageState{}, dirty: map[string]struct{}{},
+		otherStates: map[string]clusterv1.CoverageState{}, uncoveredSince: map[string]time.Time{}, dirty: map[string]struct{}{},
 	}
 }
 
 // Connected must be called when a stream to a router begins.
 func (c *Core) Connected() {
 	clear(c.otherStates)
+	clear(c.uncoveredSince)
 	c.trial = trial{unproven: c.OnTrial()}
-	c.setListCurrent(true)
+	c.setListOutdated(time.Time{})
 }
 
 // Lost must be called when the stream ended. All data counts as outdated from now on.
@@ -95,7 +100,7 @@ func (c *Core) Lost(now time.Time) {
 		}
 		for _, region := range slices.Sorted(maps.Keys(a.parts)) {
 			p := a.parts[region]
-			p.listed = false
+			p.listed, p.awaitedSince, p.heldSince = false, time.Time{}, time.Time{}
 			if p.staleSince.IsZero() {
 				p.staleSince = now
 			}
@@ -130,10 +135,12 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 	c.trial.step(resp)
 	if resp.GetApp() == "" {
 		if st := resp.GetStatus(); st != nil {
-			c.setRegionState(st.GetCoverage())
+			c.setRegionState(st.GetCoverage(), now)
 		}
-		if l := resp.GetList(); l != nil {
-			c.setListCurrent(l.GetCurrent())
+		if l := resp.GetList(); l.GetCurrent() {
+			c.setListOutdated(time.Time{})
+		} else if l != nil {
+			c.setListOutdated(ago(now, l.GetAgeMs()))
 		}
 		return
 	}
@@ -154,12 +161,15 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 	}
 	c.dirty[resp.GetApp()] = struct{}{}
 	if e := resp.GetAppSynced(); e != nil {
-		c.appSynced(a, e)
+		c.appSynced(a, e, now)
 		return
 	}
 	p := a.parts[resp.GetRegion()]
 	if p == nil {
 		p = &part{staleSince: now}
+		if a.announced {
+			p.awaitedSince = now
+		}
 		a.parts[resp.GetRegion()] = p
 	}
 	switch e := resp.GetEvent().(type) {
@@ -174,10 +184,14 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 			p.claims[i].listNumber = p.listNumber
 		}
 	case *routerv1.WatchResponse_Synced:
+		p.awaitedSince = time.Time{}
 		if p.state == clusterv1.CoverageState_COVERAGE_STATE_LIVE && p.listed {
 			p.claims = slices.DeleteFunc(p.claims, func(cl claim) bool { return cl.listNumber != p.listNumber })
 		}
 	case *routerv1.WatchResponse_Status:
+		if p.held == 0 {
+			p.heldSince = now
+		}
 		p.held = e.Status.GetHeld()
 		c.setStatus(a, p, resp.GetRegion(), e.Status.GetCoverage(), now)
 	}
@@ -223,26 +237,41 @@ func (c *Core) setStatus(a *app, p *part, region string, cov *clusterv1.Coverage
 	case clusterv1.CoverageState_COVERAGE_STATE_LIVE:
 		p.staleSince = time.Time{}
 	default:
-		if p.staleSince.IsZero() {
-			p.staleSince = now
-		}
-		if ms := cov.GetAgeMs(); ms > 0 && ms < int64(1<<40) {
-			if at := now.Add(-time.Duration(ms) * time.Millisecond); at.Before(p.staleSince) {
-				p.staleSince = at
-			}
+		p.staleSince = earlier(p.staleSince, ago(now, cov.GetAgeMs()))
+		if p.state != clusterv1.CoverageState_COVERAGE_STATE_STALE { // no list is on its way
+			p.awaitedSince = time.Time{}
 		}
 	}
 }
 
+// ago returns the time that has an age which a router sent. An unknown age counts as zero.
+func ago(now time.Time, ms int64) time.Time {
+	if ms <= 0 || ms >= 1<<40 {
+		return now
+	}
+	return now.Add(-time.Duration(ms) * time.Millisecond)
+}
+
+// earlier returns the earlier of two times. A zero time does not count.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
 // appSynced processes AppSynced. It removes the parts of regions that provably do not run the
 // app or no longer exist.
-func (c *Core) appSynced(a *app, e *routerv1.AppSynced) {
+func (c *Core) appSynced(a *app, e *routerv1.AppSynced, now time.Time) {
 	a.announced, a.everAnnounced, a.announcedComplete = true, true, e.GetComplete()
 	a.regions = nil
 	for _, cov := range e.GetCoverage() {
 		a.regions = append(a.regions, cov.GetRegion())
 		if cov.GetState() == clusterv1.CoverageState_COVERAGE_STATE_PRUNED {
 			delete(a.parts, cov.GetRegion())
+		}
+		if _, told := c.otherStates[cov.GetRegion()]; !told && !covered(cov.GetState()) && a.parts[cov.GetRegion()] == nil {
+			c.setUncovered(cov, now)
 		}
 	}
 	if a.announcedComplete && len(a.regions) > 0 {
@@ -251,7 +280,12 @@ func (c *Core) appSynced(a *app, e *routerv1.AppSynced) {
 }
 
 // setRegionState stores a region's state for all apps that it is not known to run.
-func (c *Core) setRegionState(cov *clusterv1.Coverage) {
+func (c *Core) setRegionState(cov *clusterv1.Coverage, now time.Time) {
+	if covered(cov.GetState()) {
+		delete(c.uncoveredSince, cov.GetRegion())
+	} else {
+		c.setUncovered(cov, now)
+	}
 	old, known := c.otherStates[cov.GetRegion()]
 	c.otherStates[cov.GetRegion()] = cov.GetState()
 	if known && covered(old) == covered(cov.GetState()) {
@@ -262,12 +296,16 @@ func (c *Core) setRegionState(cov *clusterv1.Coverage) {
 	}
 }
 
-// setListCurrent sets whether the list of regions is current.
-func (c *Core) setListCurrent(current bool) {
-	if c.listOutdated == !current {
+func (c *Core) setUncovered(cov *clusterv1.Coverage, now time.Time) {
+	c.uncoveredSince[cov.GetRegion()] = earlier(c.uncoveredSince[cov.GetRegion()], ago(now, cov.GetAgeMs()))
+}
+
+// setListOutdated sets since when the list of regions is outdated; zero means that it is current.
+func (c *Core) setListOutdated(since time.Time) {
+	if c.listOutdatedSince.IsZero() == since.IsZero() {
 		return
 	}
-	c.listOutdated = !current
+	c.listOutdatedSince = since
 	for name := range maps.Keys(c.apps) {
 		c.dirty[name] = struct{}{}
 	}
@@ -280,7 +318,7 @@ func covered(s clusterv1.CoverageState) bool {
 // complete reports whether every region is accounted for: by its part of the app, or by its
 // state for apps that it does not run.
 func (c *Core) complete(a *app) bool {
-	if !a.announced || len(a.regions) == 0 || c.listOutdated {
+	if !a.announced || len(a.regions) == 0 || !c.listOutdatedSince.IsZero() {
 		return false
 	}
 	for _, region := range a.regions {
@@ -334,9 +372,7 @@ func (c *Core) build(name string) *App {
 	regions, claims := slices.Sorted(maps.Keys(a.parts)), 0
 	for _, region := range regions {
 		p := a.parts[region]
-		if !p.staleSince.IsZero() && (out.StaleSince.IsZero() || p.staleSince.Before(out.StaleSince)) {
-			out.StaleSince = p.staleSince
-		}
+		out.StaleSince = earlier(out.StaleSince, p.staleSince)
 		p.claims = shrink(p.claims)
 		claims += len(p.claims)
 	}
@@ -354,9 +390,41 @@ func (c *Core) build(name string) *App {
 		out.Candidates = candidates
 	}
 	out.Covered = c.complete(a) || name == fleet.AllApps && a.wasCovered && a.announced && a.announcedComplete
+	if len(out.Endpoints) == 0 && name != fleet.AllApps {
+		out.ComingSince = a.comingSince()
+		if !out.Covered {
+			out.StaleSince = earlier(out.StaleSince, c.unprovenSince(a))
+		}
+	}
 	a.wasCovered = a.wasCovered || out.Covered
 	out.WasCovered, out.Complete = a.wasCovered, out.Covered && (len(out.Endpoints) > 0 || out.Idle == 0)
 	return out
+}
+
+// comingSince returns when the router last showed that a machine is on its way: it began to
+// watch a new region for the app, or to keep a machine out of the list. It is zero if none is.
+func (a *app) comingSince() (since time.Time) {
+	for _, p := range a.parts { // in any order
+		if p.awaitedSince.After(since) {
+			since = p.awaitedSince
+		}
+		if p.held > 0 && p.heldSince.After(since) {
+			since = p.heldSince
+		}
+	}
+	return since
+}
+
+// unprovenSince returns since when nothing proves that the app's other regions do not run it.
+// An answer without endpoints is as old as that.
+func (c *Core) unprovenSince(a *app) time.Time {
+	since := c.listOutdatedSince
+	for _, region := range a.regions {
+		if a.parts[region] == nil {
+			since = earlier(since, c.uncoveredSince[region])
+		}
+	}
+	return since
 }
 
 // shrink returns s without much spare capacity, because most apps change rarely.

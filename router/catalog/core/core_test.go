@@ -298,3 +298,74 @@ func FuzzLoad(f *testing.F) {
 		c.Ready()
 	})
 }
+
+// empty returns a core whose app provably has no machine.
+func empty() *catalog {
+	c := &catalog{Core: core.New("")}
+	c.Connected()
+	c.feed(in("", announced(true, map[string]clusterv1.CoverageState{"ams": pruned, "iad": pruned})))
+	return c
+}
+
+func TestAMachineIsComingUntilItsRegionHasAnswered(t *testing.T) {
+	type msgs = []*routerv1.WatchResponse
+	begins, ends := in("ams", &routerv1.RegionReset{}), in("ams", &routerv1.RegionSynced{})
+	held := in("ams", live)
+	held.GetStatus().Held = 1
+	for name, tc := range map[string]struct {
+		msgs   msgs
+		coming bool
+	}{
+		"nothing":                  {nil, false},
+		"the router asks a region": {msgs{in("ams", stale)}, true},
+		"its list begins":          {msgs{begins, in("ams", live)}, true},
+		"the machine has come":     {msgs{begins, in("ams", machine("a", "10.0.0.1"))}, false},
+		"the list is empty":        {msgs{begins, in("ams", live), ends}, false},
+		"then the region is lost":  {msgs{begins, in("ams", live), ends, in("ams", stale)}, false},
+		"it cannot be reached":     {msgs{in("ams", stale), in("ams", clusterv1.CoverageState_COVERAGE_STATE_UNREACHABLE)}, false},
+		"it is not ruled out":      {msgs{in("ams", prunedStale)}, false},
+		"the router holds it":      {msgs{begins, held, ends}, true},
+	} {
+		c := empty()
+		if c.feed(tc.msgs...); c.app.ComingSince.Equal(now) != tc.coming {
+			t.Errorf("%s: coming since %v", name, c.app.ComingSince)
+		}
+		c.Lost(now)
+		if c.feed(); !c.app.ComingSince.IsZero() {
+			t.Errorf("%s: it is coming without a router", name)
+		}
+	}
+}
+
+func TestAnEmptyAnswerIsAsOldAsItsOldestProof(t *testing.T) {
+	region := func(s clusterv1.CoverageState) *routerv1.WatchResponse {
+		m := in("nrt", s)
+		m.App, m.GetStatus().Coverage.AgeMs = "", 3000
+		return m
+	}
+	list := func(current bool) *routerv1.WatchResponse {
+		return &routerv1.WatchResponse{Event: &routerv1.WatchResponse_List{List: &routerv1.ListStatus{Current: current, AgeMs: 3000}}}
+	}
+	all := func(nrt clusterv1.CoverageState) *routerv1.WatchResponse {
+		synced := announced(nrt == pruned, map[string]clusterv1.CoverageState{"ams": live, "iad": live, "nrt": nrt})
+		synced.Coverage[2].AgeMs = 3000
+		return in("", synced)
+	}
+	for name, tc := range map[string]struct{ outdated, current *routerv1.WatchResponse }{
+		"a region falls silent": {region(prunedStale), region(pruned)},
+		"it was silent at once": {all(prunedStale), region(pruned)},
+		"the list of regions":   {list(false), list(true)},
+	} {
+		c := served()
+		if c.feed(all(pruned), tc.outdated); !c.app.StaleSince.IsZero() {
+			t.Errorf("%s: machines of other regions have aged", name)
+		}
+		c.feed(in("ams", &regionv1.MachineGone{Worker: "w1", Id: "a"}), in("iad", &regionv1.MachineGone{Worker: "w1", Id: "i"}))
+		if age := now.Sub(c.app.StaleSince); age != 3*time.Second {
+			t.Errorf("%s: age %v", name, age)
+		}
+		if c.feed(tc.current); !c.app.StaleSince.IsZero() {
+			t.Errorf("%s: it stays old", name)
+		}
+	}
+}

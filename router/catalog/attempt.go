@@ -1,0 +1,164 @@
+package catalog
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/netip"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+)
+
+// attempt is the result of sending a request to one machine.
+type attempt struct {
+	resp    *http.Response
+	err     error
+	arrived bool // the machine may have received part of the request
+	reused  bool // it was sent on a connection from the pool
+}
+
+// try sends a request to one machine, at the first of its addresses that can be reached. With
+// fresh, it uses a new connection.
+func (t *Transport) try(req *http.Request, body *sharedBody, m endpoint.Target, fresh bool) (a attempt) {
+	for address := range endpoint.Addresses(m.Endpoint) {
+		at := netip.AddrPortFrom(address, m.Addr.Port())
+		a = t.send(req, body.next(), at, fresh)
+		if a.err == nil || req.Context().Err() != nil || body.broken.Load() {
+			break
+		}
+		if !wrongTLS(a.err) {
+			t.avoid(at, hostIsSilent(a.err))
+		}
+		if a.arrived {
+			break
+		}
+	}
+	return a
+}
+
+// wrongTLS reports whether a machine answered, but not with TLS for the request's host. Any
+// client can cause that, so it does not count against the machine.
+func wrongTLS(err error) bool {
+	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
+	_, plain := errors.AsType[tls.RecordHeaderError](err)
+	return certificate || plain
+}
+
+// hostIsSilent reports whether an error means that no packet came back from a host.
+func hostIsSilent(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial" && op.Timeout() || errors.Is(err, syscall.ETIMEDOUT) || errors.Is(err, syscall.EHOSTUNREACH)
+}
+
+// send sends a request to one address.
+func (t *Transport) send(req *http.Request, body io.ReadCloser, at netip.AddrPort, fresh bool) attempt {
+	var asked, connected, reused atomic.Bool
+	lease := &lease{}
+	out := req.WithContext(httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
+		GetConn: func(string) { asked.Store(true) },
+		GotConn: func(info httptrace.GotConnInfo) {
+			connected.Store(true)
+			reused.Store(info.Reused)
+			lease.begin(info.Conn, sendsMuch(req))
+		},
+		PutIdleConn: func(error) { lease.end() },
+	}))
+	to, kind := *req.URL, variant{fresh: fresh}
+	if to.Host = at.String(); to.Scheme == "https" {
+		kind.serverName = hostOf(req)
+	} else {
+		to.Scheme = "http"
+	}
+	out.URL, out.Host, out.Body = &to, cmp.Or(req.Host, req.URL.Host), body
+	base := t.Base
+	if standard, ok := base.(*http.Transport); ok {
+		base = t.variants.of(standard, kind)
+		if repeatable(req) {
+			forbidReplay(out)
+		}
+	}
+	resp, err := base.RoundTrip(out)
+	if err == nil && (resp.ContentLength < 0 || resp.ContentLength > smallBody) {
+		lease.bePatient()
+	}
+	// A Base that does not report connections may have sent the request.
+	return attempt{resp: resp, err: err, arrived: connected.Load() || !asked.Load(), reused: reused.Load()}
+}
+
+// smallBody is a size that every machine receives into its socket's buffer, even if it does not
+// read.
+const smallBody = 32 << 10
+
+// sendsMuch reports whether a machine that reads slowly could stall the request.
+func sendsMuch(req *http.Request) bool {
+	hasBody := req.Body != nil && req.Body != http.NoBody
+	return hasBody && (req.ContentLength <= 0 || req.ContentLength > smallBody) || req.Header.Get("Upgrade") != ""
+}
+
+// forbidReplay keeps an http.Transport from repeating a request without a body by itself. It
+// would do so on every pooled connection to the machine, one after the other. It repeats no
+// request that has a Body, and this empty one adds nothing on the wire.
+func forbidReplay(req *http.Request) {
+	req.Body, req.GetBody, req.ContentLength = io.NopCloser(strings.NewReader("")), nil, 0
+	req.TransferEncoding = []string{"identity"}
+}
+
+// variant says how a copy of an http.Transport differs from it.
+type variant struct {
+	serverName string // for TLS; the URL has the machine's address instead
+	fresh      bool   // it uses each connection once
+}
+
+// maxVariants bounds the copies, because clients choose the server names. Beyond it, a random
+// one is dropped.
+const maxVariants = 1024
+
+// variants holds the copies of one http.Transport. Each has its own pool, so a connection that
+// was verified for one name serves no other. Safe for concurrent use.
+type variants struct {
+	mu     sync.Mutex
+	copies map[variant]*http.Transport
+}
+
+func (v *variants) of(base *http.Transport, kind variant) *http.Transport {
+	if kind == (variant{}) {
+		return base
+	}
+	var dropped *http.Transport
+	defer func() {
+		if dropped != nil {
+			dropped.CloseIdleConnections()
+		}
+	}()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if known := v.copies[kind]; known != nil {
+		return known
+	}
+	if v.copies == nil {
+		v.copies = map[variant]*http.Transport{}
+	}
+	for old := range v.copies {
+		if len(v.copies) >= maxVariants {
+			dropped = v.copies[old]
+			delete(v.copies, old)
+		}
+		break
+	}
+	out := base.Clone()
+	out.DisableKeepAlives = out.DisableKeepAlives || kind.fresh
+	if out.TLSClientConfig == nil {
+		out.TLSClientConfig = &tls.Config{}
+	}
+	out.TLSClientConfig.ServerName = cmp.Or(out.TLSClientConfig.ServerName, kind.serverName)
+	v.copies[kind] = out
+	return out
+}
