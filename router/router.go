@@ -117,7 +117,7 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 			return nil, err
 		}
 	}
-	api, page := web.New(web.Config{Router: webRouter{r.service, r.monitor}, Data: cfg.Data, Logger: cfg.Logger})
+	api, page := web.New(web.Config{Router: webRouter{r.service, r.monitor}, Locality: cfg.Locality, Data: cfg.Data, Logger: cfg.Logger})
 	if err := r.openHTTP(api, page); err != nil {
 		if r.admin != nil {
 			_ = r.admin.Close()

@@ -4,13 +4,12 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"slices"
 	"strconv"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -40,7 +39,7 @@ func (h *handler) routes() []httpapi.Route {
 			Response: &regionv1.ListMachinesResponse{}, Serve: h.machines},
 		{Method: "GET", Path: "/api/v1/machines/{id}", Summary: "Every claim of one machine",
 			Response: &regionv1.GetMachineResponse{}, Serve: httpapi.Unary(func(r *http.Request, m *regionv1.GetMachineRequest) error { m.Id = r.PathValue("id"); return nil }, api.GetMachine)},
-		{Method: "GET", Path: "/api/v1/where/{app}", Summary: "The machines of an app in this region that can take requests, those to prefer first",
+		{Method: "GET", Path: "/api/v1/where/{app}", Summary: "The machines of an app in this region that can take requests, those to prefer first", Query: []string{"service"},
 			Response: whereabouts{}, Serve: h.where},
 		{Method: "POST", Path: "/api/v1/wait", Summary: "Wait until this node, or the region, has received writes",
 			Request: &regionv1.WaitRequest{}, Response: &regionv1.WaitResponse{}, Serve: httpapi.UnaryPost(h.API, api.Wait)},
@@ -118,7 +117,7 @@ func (h *handler) machines(w http.ResponseWriter, r *http.Request) {
 type whereabouts struct {
 	Machines []*regionv1.Machine `json:"machines"` // machines whose checks fail are included only if no other machine is sure to answer
 	After    string              `json:"after"`    // always empty
-	Idle     int                 `json:"idle"`     // number of other machines: they start, stop, fail their checks or have no address
+	Idle     int                 `json:"idle"`     // number of other machines: they start, stop, fail their checks, lack the service, or have no address and port of their own
 }
 
 func (h *handler) where(w http.ResponseWriter, r *http.Request) {
@@ -127,24 +126,16 @@ func (h *handler) where(w http.ResponseWriter, r *http.Request) {
 		httpapi.Fail(w, err)
 		return
 	}
-	var sure, suspect, failing []*regionv1.Machine
-	idle := 0
+	var machines []endpoint.Machine
 	for _, m := range all.GetMachines() {
-		switch {
-		case m.GetRoutable() && !m.GetSuspect():
-			sure = append(sure, m)
-		case m.GetRoutable():
-			suspect = append(suspect, m)
-		case claim.OnlyChecksFail(m):
-			failing = append(failing, m)
-		case m.GetCurrent():
-			idle++
-		}
+		machines = append(machines, endpoint.Machine{Machine: m})
 	}
-	if len(sure) > 0 {
-		failing, idle = nil, idle+len(failing)
+	chosen, idle := endpoint.Choose(machines, "", r.URL.Query().Get("service"))
+	list := &regionv1.ListMachinesResponse{}
+	for _, m := range chosen {
+		list.Machines = append(list.Machines, m.Machine)
 	}
-	whole, err := httpapi.JSON(&regionv1.ListMachinesResponse{Machines: slices.Concat(sure, suspect, failing)})
+	whole, err := httpapi.JSON(list)
 	out := map[string]json.RawMessage{}
 	if err == nil {
 		err = json.Unmarshal(whole, &out)

@@ -80,7 +80,7 @@ func (h *handler) routes() []httpapi.Route {
 		{Method: "GET", Path: "/api/v1/changes/watch", Summary: "The same, and then what changes", Query: []string{"since"}, Stream: `{"change": …}` + live, Serve: h.watchChanges},
 		{Method: "GET", Path: "/api/v1/apps", Summary: "Apps by a part of their name, as the directory has them", Query: []string{"name", "limit", "after", "lost"}, Response: Apps{}, Serve: h.cached(h.apps)},
 		{Method: "GET", Path: "/api/v1/apps/{app}", Summary: "Every machine of an app, with why it gets traffic or not", Serve: h.cached(h.app)},
-		{Method: "GET", Path: "/api/v1/where/{app}", Summary: "The machines of an app that can take requests, those to prefer first; idle counts the others", Serve: h.cached(h.where)},
+		{Method: "GET", Path: "/api/v1/where/{app}", Summary: "The machines of an app that can take requests, those to prefer first; idle counts the others", Query: []string{"service"}, Serve: h.cached(h.where)},
 		{Method: "GET", Path: "/api/v1/machines", Summary: "The machines of one worker, or every claim of one machine", Query: []string{"region", "worker", "id"}, Serve: h.cached(h.machines)},
 		{Method: "GET", Path: "/api/v1/machines/{id}", Summary: "Every claim of one machine", Serve: h.cached(h.machine)},
 		{Method: "POST", Path: "/api/v1/query", Summary: "Run one SELECT in every region, or in some", SQL: true, Query: []string{"region", "app", "max_rows"},

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
@@ -207,55 +207,47 @@ func (h *handler) explain(ctx context.Context, r *http.Request, routable bool) (
 	if err != nil {
 		return nil, err
 	}
-	regions, order := []found{}, map[string]int{}
-	for i, f := range l.GetRegions() {
+	regions, localities := []found{}, map[string]string{}
+	for _, f := range l.GetRegions() {
 		low, _ := presence.Class(f.GetClass()).Bounds()
 		regions = append(regions, found{f.GetRegion(), f.GetLocality(), low, f.GetHeld(), f.GetDraining()})
-		order[f.GetRegion()] = i - len(l.GetRegions())
+		localities[f.GetRegion()] = f.GetLocality()
 	}
-	more := map[string]any{"app": app, "regions": regions, "directory_age_ms": l.GetDirectoryAgeMs()}
-	c := Claims{Found: slices.Collect(maps.Values(g.found)), Coverage: g.parts, Complete: g.complete}
-	if routable {
-		var idle int
-		c.Found, idle = endpoints(c.Found, g.parts)
-		c.Complete, more["idle"] = c.Complete && (len(c.Found) > 0 || idle == 0), idle
-	}
-	last := func(c Claim) int {
-		switch {
-		case routable && !c.GetRoutable():
-			return 2 // its health checks fail
-		case c.GetSuspect():
-			return 1
-		}
-		return 0
-	}
-	slices.SortFunc(c.Found, func(a, b Claim) int {
-		return cmp.Or(cmp.Compare(last(a), last(b)), cmp.Compare(order[a.Region], order[b.Region]), cmp.Compare(a.Region, b.Region), cmp.Compare(a.GetId(), b.GetId()), cmp.Compare(a.GetWorker(), b.GetWorker()))
-	})
+	more := map[string]any{"app": app, "regions": regions, "locality": h.locality, "directory_age_ms": l.GetDirectoryAgeMs()}
 	if len(g.found) == 0 {
 		more["near"] = h.NearApps(app)
+	}
+	c := Claims{Coverage: g.parts, Complete: g.complete}
+	chosen, idle := endpoint.Choose(g.machines(localities), h.locality, r.URL.Query().Get("service"))
+	for _, m := range chosen {
+		key := [3]string{m.Region, m.GetWorker(), m.GetId()}
+		if routable {
+			c.Found = append(c.Found, Claim{m.Region, m.Machine})
+		} else {
+			c.Found = append(c.Found, g.found[key]) // with all its addresses
+		}
+		delete(g.found, key)
+	}
+	if routable {
+		c.Complete, more["idle"] = c.Complete && (len(c.Found) > 0 || idle == 0), idle
+	} else {
+		c.Found = append(c.Found, slices.SortedFunc(maps.Values(g.found), func(a, b Claim) int {
+			return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.GetWorker(), b.GetWorker()), cmp.Compare(a.GetId(), b.GetId()))
+		})...)
 	}
 	return claims(c, more, nil)
 }
 
-// endpoints returns the machines that can take traffic, and counts the other current ones.
-// Like package catalog, it includes machines with failing checks only while no healthy
-// machine is sure to answer.
-func endpoints(all []Claim, parts []coverage.Part) (out []Claim, idle int) {
+// machines returns the machines with what is known of their regions, in no order.
+func (g *appState) machines(localities map[string]string) (out []endpoint.Machine) {
 	covered := map[string]bool{}
-	for _, p := range parts {
+	for _, p := range g.parts {
 		covered[string(p.Region)] = p.State.Covered()
 	}
-	sure := slices.ContainsFunc(all, func(c Claim) bool { return c.GetRoutable() && !c.GetSuspect() && covered[c.Region] })
-	for _, c := range all {
-		switch {
-		case c.GetRoutable(), !sure && claim.OnlyChecksFail(c.Machine):
-			out = append(out, c)
-		case c.GetCurrent():
-			idle++
-		}
+	for _, c := range g.found {
+		out = append(out, endpoint.Machine{Machine: c.Machine, Region: c.Region, Locality: localities[c.Region], Silent: !covered[c.Region]})
 	}
-	return out, idle
+	return out
 }
 
 // query streams the rows of a SELECT.

@@ -71,9 +71,10 @@ type App struct {
 
 // Config configures the handlers.
 type Config struct {
-	Router Router       // required
-	Data   string       // directory for the last known targets; empty for none
-	Logger *slog.Logger // nil discards
+	Router   Router       // required
+	Locality string       // machines of this locality are listed first
+	Data     string       // directory for the last known targets; empty for none
+	Logger   *slog.Logger // nil discards
 }
 
 // Limits on the requests to regions for all HTTP clients together. Requests that share an
@@ -88,10 +89,11 @@ const (
 type handler struct {
 	*httpapi.API
 	Router
-	log     *slog.Logger
-	budget  *rate.Limiter
-	answers answerCache
-	targets *targetCache
+	locality string
+	log      *slog.Logger
+	budget   *rate.Limiter
+	answers  answerCache
+	targets  *targetCache
 }
 
 // New returns the handlers of the API and of the page. The page needs no token: it loads
@@ -102,7 +104,7 @@ func New(cfg Config) (api, page http.Handler) {
 	}
 	h := &handler{
 		API:    httpapi.New(httpapi.Config{Title: "Firebreak router", MaxBody: maxBody, Logger: cfg.Logger}),
-		Router: cfg.Router, log: cfg.Logger, budget: rate.NewLimiter(askRate, askBurst),
+		Router: cfg.Router, locality: cfg.Locality, log: cfg.Logger, budget: rate.NewLimiter(askRate, askBurst),
 		targets: newTargetCache(cfg.Data, cfg.Logger),
 	}
 	h.Handle(h.routes())

@@ -67,8 +67,10 @@ func TestExplainSaysThatMachinesWhoseChecksFailAreTried(t *testing.T) {
 		return explainedMachine{machine: machine{ID: health, State: "started", Health: health, Addresses: []string{"10.0.0.1"}, Derived: &Derived{Current: true, Routable: routable}}}
 	}
 	bad, good := one("failing", false), one("passing", true)
+	tried := bad
+	tried.Traffic, good.Traffic = true, true
 	for want, x := range map[string]explanation{
-		"0 of 1 machines of web get traffic; as there is no better one, edges try those whose checks fail, says": {Machines: []explainedMachine{bad}},
+		"0 of 1 machines of web get traffic; as there is no better one, edges try those whose checks fail, says": {Machines: []explainedMachine{tried}},
 		"1 of 2 machines of web get traffic, says":                                                               {Machines: []explainedMachine{good, bad}, Regions: []explainedRegion{{Machines: 2, Routable: 1}}},
 	} {
 		var out strings.Builder

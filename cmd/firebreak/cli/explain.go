@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	rule "github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -25,10 +26,11 @@ import (
 // explanation says which machines of an app get traffic, and why.
 type explanation struct {
 	App            string             `json:"app"`
+	Service        string             `json:"service"`          // whose traffic is explained; empty if no machine has a port
 	Router         string             `json:"router"`           // name of the router that was asked
 	DirectoryAgeMS int64              `json:"directory_age_ms"` // age of the router's list of apps and regions; negative if it never had one
 	Regions        []explainedRegion  `json:"regions"`
-	Machines       []explainedMachine `json:"machines"`  // machines that get traffic come first
+	Machines       []explainedMachine `json:"machines"`  // machines that get traffic come first, the best first
 	Attention      []trouble.Trouble  `json:"attention"` // problems that keep traffic away, each with the next command
 	Coverage       coverages          `json:"coverage"`
 	Complete       bool               `json:"complete"`
@@ -49,18 +51,26 @@ type explainedRegion struct {
 // explainedMachine is a machine with the reason why it gets traffic or not.
 type explainedMachine struct {
 	machine
+	Traffic bool   `json:"traffic"` // proxies have it in their list for the service
 	Because string `json:"because"`
 	AgeMS   int64  `json:"age_ms,omitempty"` // how long the reason has applied; zero if unknown
+
+	listed       rule.Machine
+	lacksService bool // only that keeps traffic away
 }
 
 func (e *env) explainCommand() *cobra.Command {
-	return e.withTargetFlags(&cobra.Command{
+	var service string
+	c := e.withTargetFlags(&cobra.Command{
 		Use:   "explain APP",
 		Short: "Explain which machines of an app get traffic, and why",
 		Long: `Explain which machines of an app get traffic, and why. The answer shows what each
 region answered, whether each machine is "routable" or why not, how old these facts
 are, and the next command for each problem. It also names the holds by which the
 router that answers keeps changes of the app from its proxies.
+
+Machines are listed in the order in which a proxy near that router tries them for
+the service http, or for the one that --service names.
 
 Exit codes are those of where.`,
 		Args:              cobra.ExactArgs(1),
@@ -71,18 +81,21 @@ Exit codes are those of where.`,
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), e.timeout)
 			defer cancel()
-			return e.withRouterView(ctx, func(ctx context.Context, w routerView) error { return e.explain(ctx, w, args[0]) })
+			return e.withRouterView(ctx, func(ctx context.Context, w routerView) error { return e.explain(ctx, w, args[0], service) })
 		},
 	}, aRouter)
+	c.Flags().StringVar(&service, "service", "", "the service whose traffic to explain, as `NAME` or NAME/udp (default http)")
+	return c
 }
 
-func (e *env) explain(ctx context.Context, w routerView, app string) error {
+func (e *env) explain(ctx context.Context, w routerView, app, service string) error {
 	var told struct {
-		DirectoryAgeMS int64 `json:"directory_age_ms"`
+		Locality       string // of the router; older ones do not say
+		DirectoryAgeMS int64  `json:"directory_age_ms"`
 		Machines       []json.RawMessage
 		Regions        []struct {
-			Region  string
-			AtLeast int `json:"at_least"`
+			Region, Locality string
+			AtLeast          int `json:"at_least"`
 		}
 		Coverage coverages
 		Complete bool
@@ -104,18 +117,19 @@ func (e *env) explain(ctx context.Context, w routerView, app string) error {
 		App: app, Router: w.at.name, DirectoryAgeMS: told.DirectoryAgeMS, Coverage: told.Coverage, Complete: told.Complete, Near: told.Near,
 		Regions: []explainedRegion{}, Machines: []explainedMachine{}, Attention: []trouble.Trouble{},
 	}
+	reported, localities := map[string]int{}, map[string]string{}
+	for _, r := range told.Regions {
+		reported[r.Region], localities[r.Region] = r.AtLeast, r.Locality
+	}
 	for _, raw := range told.Machines {
 		m, err := explainMachine(raw, around.Nodes, told.Coverage)
 		if err != nil {
 			return fmt.Errorf("%v: %w", w.at, err)
 		}
+		m.listed.Locality = localities[m.Region]
 		x.Machines = append(x.Machines, m)
 	}
-	slices.SortStableFunc(x.Machines, func(a, b explainedMachine) int { return cmp.Compare(a.rank(), b.rank()) })
-	reported := map[string]int{}
-	for _, r := range told.Regions {
-		reported[r.Region] = r.AtLeast
-	}
+	x.chooseMachines(told.Locality, service)
 	x.explainRegions(reported, time.Now())
 	for i, r := range x.Regions {
 		if a := alarmOf(around, "region "+r.Region); r.AgeMS < 0 && a != nil && a.AgeMS > 0 {
@@ -199,7 +213,7 @@ func explainMachine(raw json.RawMessage, nodes []overview.Node, regions coverage
 		return explainedMachine{}, fmt.Errorf("a machine: %w", err)
 	}
 	m := explainedMachine{machine: fromMachine(&p), Because: "routable"}
-	m.Region = of.Region
+	m.Region, m.listed = of.Region, rule.Machine{Machine: &p, Region: of.Region, Silent: !regions[of.Region].covered()}
 	switch {
 	case !m.Routable:
 		m.Because = cmp.Or(strings.Join(m.WhyNot[:min(1, len(m.WhyNot))], ""), "its region does not say why")
@@ -213,24 +227,17 @@ func explainMachine(raw json.RawMessage, nodes []overview.Node, regions coverage
 		if i := slices.IndexFunc(nodes, func(n overview.Node) bool { return n.Region == m.Region && n.Name == m.Worker }); i >= 0 && nodes[i].State != "alive" {
 			m.Because, m.AgeMS = "routable, after the others: its node is "+nodes[i].State, nodes[i].StateAgeMS
 		}
+	case m.Health == "warning":
+		m.Because = "routable, after the others: its health checks give a warning"
+		if m.HealthSince > 0 {
+			m.AgeMS = time.Since(time.UnixMilli(m.HealthSince)).Milliseconds()
+		}
 	case m.Contested:
 		m.Because = "routable, and contested: another worker runs it too"
 	case !regions[m.Region].covered():
 		m.Because, m.AgeMS = "routable, as its region was last heard", regions[m.Region].AgeMS
 	}
 	return m, nil
-}
-
-// rank sorts machines by preference for traffic. Machines without traffic are
-// last.
-func (m explainedMachine) rank() int {
-	switch {
-	case !m.Routable:
-		return 2
-	case m.Suspect:
-		return 1
-	}
-	return 0
 }
 
 // coverageWords describes each coverage state.
@@ -305,7 +312,7 @@ func (x *explanation) findAttention(around overview.Fleet) {
 		}
 		if m.Contested {
 			twice[m.ID] = append(twice[m.ID], m.machine)
-		} else if m.State == "started" && !m.Routable {
+		} else if m.State == "started" && (!m.Routable || !m.Traffic && !m.lacksService) {
 			if odd[m.Because] == nil {
 				reasons = append(reasons, m.Because)
 			}
@@ -318,6 +325,9 @@ func (x *explanation) findAttention(around overview.Fleet) {
 			ids, places = append(ids, m.ID), append(places, nodePath(m.Region, m.Worker))
 		}
 		add(trouble.Machines, places, "machine %s: %s; what comes next: %s", abbreviate(ids), reason, fleet.Command("machine", "get", ids[0]))
+	}
+	if what, places := x.lackingService(); what != "" {
+		add(trouble.Machines, places, "%s", what)
 	}
 	for _, id := range slices.Sorted(maps.Keys(twice)) {
 		var places []string

@@ -30,7 +30,6 @@ func (e *env) printExplanation(x explanation) error {
 			count, routes = fmt.Sprintf("%d or more", r.AtLeast), "unknown"
 		}
 		regions = append(regions, []string{r.Region, count, routes, r.Because, age})
-		routable += r.Routable
 	}
 	for _, m := range x.Machines {
 		since := ""
@@ -38,7 +37,10 @@ func (e *env) printExplanation(x explanation) error {
 			since = ageText(m.AgeMS)
 		}
 		machines = append(machines, []string{m.ID, nodePath(m.Region, m.Worker), m.Because, since})
-		failing = failing || m.onlyFailing()
+		if m.Traffic && m.Routable {
+			routable++
+		}
+		failing = failing || m.Traffic && !m.Routable
 	}
 	directory := "no global node has answered it since its start"
 	if x.DirectoryAgeMS >= 0 {

@@ -54,12 +54,6 @@ type Derived struct {
 	WhyNot      []string `json:"why_not,omitempty"`
 }
 
-// onlyFailing reports whether the machine gets no traffic only because its
-// health checks fail. Catalogs offer such a machine if there is no better one.
-func (m machine) onlyFailing() bool {
-	return m.Current && !m.Routable && m.State == "started" && m.Health == "failing" && len(m.Addresses) > 0
-}
-
 func fromMachine(m *regionpb.Machine) machine {
 	out := machine{
 		Worker: m.GetWorker(), ID: m.GetId(), App: m.GetApp(), Image: m.GetImage(),

@@ -17,12 +17,18 @@ import (
 // worker is the only node of a region. Its daemon has not published a full list
 // yet.
 type worker struct {
+	http         string // empty for none
 	t            *testing.T
 	socket, grpc string
 	stop         func()
 }
 
 func (f *fleet) worker(regionName, name string, globals ...string) *worker {
+	f.t.Helper()
+	return f.workerWith(regionName, name, func(c *region.Config) { c.Globals = globals })
+}
+
+func (f *fleet) workerWith(regionName, name string, change func(*region.Config)) *worker {
 	f.t.Helper()
 	dir, err := os.MkdirTemp("", "fb") // a unix socket's path must be short
 	if err != nil {
@@ -34,15 +40,17 @@ func (f *fleet) worker(regionName, name string, globals ...string) *worker {
 		f.t.Fatal(err)
 	}
 	w := &worker{t: f.t, socket: filepath.Join(dir, "s")}
-	n, err := region.New(f.t.Context(), region.Config{
+	cfg := region.Config{
 		Fleet: "acme", Region: names.Region(regionName), Node: names.Worker(name), Generation: quic.Generation{Number: 1, Bits: 7}, Data: filepath.Join(dir, "d"),
 		Identity: source, Gossip: "127.0.0.1:0", GRPC: "127.0.0.1:0", Socket: w.socket, Gateway: true, Durability: sqlite.OS,
-		Globals: globals, Version: "test",
-	})
+		Version: "test",
+	}
+	change(&cfg)
+	n, err := region.New(f.t.Context(), cfg)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	w.grpc = n.Addresses().GRPC
+	w.grpc, w.http = n.Addresses().GRPC, n.Addresses().HTTP
 	w.stop = f.goes(n.Run)
 	w.says("reconcile -f -", 0, "0 changed")
 	return w

@@ -9,8 +9,8 @@
 //  5. Machines whose checks fail get traffic only while none of these is sure to answer.
 //
 // Select applies steps 3 to 5 for one service, and Offered for a client that chooses the
-// service itself. All functions are pure. A region is not trusted to send valid addresses
-// and ports: Select leaves out invalid ones.
+// service itself. Choose applies all steps to a list of machines. All functions are pure. A
+// region is not trusted to send valid addresses and ports: Select leaves out invalid ones.
 package endpoint
 
 import (

@@ -1,6 +1,9 @@
 package endpoint
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Offered returns the machines that get traffic for at least one service, for a client that
 // chooses the service itself. unhealthy are the machines that only their failing checks keep
@@ -20,14 +23,14 @@ func Offered(candidates []Endpoint) (offered, unhealthy []Endpoint) {
 			}
 		}
 	}
+	if !anySure {
+		return list, nil
+	}
 	needed := func(e Endpoint) bool {
-		return !anySure || slices.ContainsFunc(e.Services, func(s Service) bool { return !served[serviceKey(s)] })
+		return slices.ContainsFunc(e.Services, func(s Service) bool { return !served[serviceKey(s)] })
 	}
 	offered, unhealthy = list[:failing:failing], list[failing:]
-	switch {
-	case !anySure:
-		return list, nil
-	case !slices.ContainsFunc(unhealthy, needed):
+	if !slices.ContainsFunc(unhealthy, needed) {
 		return offered, unhealthy
 	}
 	unhealthy = nil
@@ -52,22 +55,23 @@ type portKey struct {
 func serviceKey(s Service) portKey { return portKey{name: nameOf(s), udp: isUDP(s)} }
 
 // withoutRepeats removes an address from a machine if better machines have all of its
-// services there, on the same ports. It removes machines that have no address left.
+// services there, on the same ports. A machine without services may share its host, so it
+// loses an address only to another region. Machines that have no address left are removed.
 func withoutRepeats(candidates []Endpoint) []Endpoint {
 	if !shareAnAddress(candidates) {
 		return candidates
 	}
 	out, taken := make([]Endpoint, 0, len(candidates)), map[portKey]struct{}{}
-	trimmed := false
+	regions, trimmed := map[string]string{}, false // address → region of its best machine
 	for _, e := range candidates {
 		var own []string
 		for _, address := range e.Addresses {
 			before := len(taken)
-			taken[portKey{address: address}] = struct{}{} // for machines without a service
+			regions[address] = cmp.Or(regions[address], e.Region)
 			for _, s := range e.Services {
 				taken[portKey{nameOf(s), isUDP(s), address, s.Port}] = struct{}{}
 			}
-			if len(taken) > before {
+			if len(taken) > before || len(e.Services) == 0 && regions[address] == e.Region {
 				own = append(own, address)
 			}
 		}

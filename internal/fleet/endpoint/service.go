@@ -55,6 +55,14 @@ func Parse(service string) Selector {
 	return s
 }
 
+// Format returns the name of a service as Parse reads it.
+func Format(s Service) string {
+	if isUDP(s) {
+		return nameOf(s) + "/udp"
+	}
+	return nameOf(s)
+}
+
 // Of returns the selected service of a machine. Letter case does not matter, as in DNS.
 func (s Selector) Of(e *Endpoint) (Service, bool) {
 	if s.Region != "" && e.Region != s.Region {

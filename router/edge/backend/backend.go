@@ -9,24 +9,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/catalog"
-)
-
-// Names of package endpoint.
-type (
-	Backend  = endpoint.Target
-	Selector = endpoint.Selector
-)
-
-// Names of package endpoint.
-var (
-	HTTP, GRPC = endpoint.HTTP, endpoint.GRPC
-	Named      = endpoint.Named
-	Select     = endpoint.Select
-	Addresses  = endpoint.Addresses
-	Services   = endpoint.Services
-	Rank       = endpoint.Rank
 )
 
 // maxLabelID is how many bytes of a machine's id its label shows.

@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	rule "github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+)
+
+// chooseMachines marks the machines that get the traffic of a service, as proxies in a
+// locality choose them, and puts them first in that order. It says why a routable machine gets
+// none. An empty service means http, unless no machine has a port.
+func (x *explanation) chooseMachines(locality, service string) {
+	var all []rule.Machine
+	var candidates []rule.Endpoint
+	for _, m := range x.Machines {
+		all = append(all, m.listed)
+		if e, ok := m.listed.Endpoint(); ok {
+			candidates = append(candidates, e)
+		}
+	}
+	if x.Service = service; service == "" && slices.ContainsFunc(candidates, func(e rule.Endpoint) bool { return len(e.Services) > 0 }) {
+		x.Service = "http"
+	}
+	selector := rule.Parse(x.Service)
+	chosen, _ := rule.Choose(all, locality, x.Service)
+	places := map[[3]string]int{} // from 1
+	owners := map[string]string{} // address and port → machine
+	for i, m := range chosen {
+		places[[3]string{m.Region, m.GetWorker(), m.GetId()}] = i + 1
+		for _, socket := range sockets(m, selector) {
+			owners[socket] = m.GetId()
+		}
+	}
+	place := func(m explainedMachine) int {
+		return cmp.Or(places[[3]string{m.Region, m.Worker, m.ID}], len(chosen)+1)
+	}
+	for i := range x.Machines {
+		m := &x.Machines[i]
+		e, _ := m.listed.Endpoint()
+		_, hasService := selector.Of(&e)
+		switch m.Traffic = place(*m) <= len(chosen); {
+		case m.Traffic && e.Failing:
+			m.Because += "; it is tried last, because no healthy machine is sure to answer"
+		case m.Traffic || !m.Routable:
+		case !hasService && x.Service != "":
+			m.Because, m.AgeMS, m.lacksService = fmt.Sprintf("it has no service %s%s", x.Service, onlyText(e.Services)), 0, true
+		default:
+			socket := cmp.Or(sockets(m.listed, selector)...)
+			m.Because, m.AgeMS = fmt.Sprintf("machine %s has %s too, and comes first", owners[socket], socket), 0
+		}
+	}
+	slices.SortStableFunc(x.Machines, func(a, b explainedMachine) int { return place(a) - place(b) })
+}
+
+// sockets returns a machine's addresses, with the port of the service if it has one.
+func sockets(m rule.Machine, selector rule.Selector) (out []string) {
+	e, _ := m.Endpoint()
+	service, ok := selector.Of(&e)
+	for addr := range rule.Addresses(&e) {
+		if ok {
+			out = append(out, netip.AddrPortFrom(addr, uint16(service.Port)).String())
+		} else {
+			out = append(out, addr.String())
+		}
+	}
+	return out
+}
+
+// onlyText names the services that a machine has instead of the wanted one.
+func onlyText(services []rule.Service) string {
+	if len(services) == 0 {
+		return ", and no other port"
+	}
+	var names []string
+	for _, s := range services {
+		names = append(names, rule.Format(s))
+	}
+	slices.Sort(names)
+	return ", only " + strings.Join(slices.Compact(names), ", ")
+}
+
+// lackingService returns what to tell if routable machines exist and no machine has the service,
+// with the workers of those machines. Otherwise it returns "".
+func (x *explanation) lackingService() (what string, places []string) {
+	other := ""
+	for _, m := range x.Machines {
+		if m.Traffic && x.Service != "" {
+			return "", nil
+		}
+		if m.lacksService || m.Traffic {
+			places = append(places, nodePath(m.Region, m.Worker))
+			if e, _ := m.listed.Endpoint(); other == "" && len(e.Services) > 0 {
+				other = rule.Format(e.Services[0])
+			}
+		}
+	}
+	switch {
+	case len(places) == 0:
+		return "", nil
+	case x.Service == "":
+		return "no machine has a port, so only A and AAAA records lead to them. Proxies that need the service http answer 503: publish the machines with that service", places
+	}
+	what = fmt.Sprintf("no machine that is ready has the service %s, so proxies that need it answer 503: publish the machines with that service", x.Service)
+	if other != "" {
+		what += ", or ask about another one: " + fleet.Command("explain", x.App, "--service", other)
+	}
+	return what, places
+}
