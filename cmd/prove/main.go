@@ -26,7 +26,7 @@ import (
 
 var experiments = map[string]func(context.Context, proof.Config) (proof.Table, error){
 	"lost": proof.Lost, "deleted": proof.Deleted, "complete": proof.Complete, "down": proof.Down,
-	"speed": proof.Speed, "growth": proof.Growth, "cold": proof.Cold,
+	"speed": proof.Speed, "growth": proof.Growth, "cold": proof.Cold, "canaries": proof.Canaries, "starved": proof.Starved,
 }
 
 func main() {
@@ -44,7 +44,8 @@ func run(ctx context.Context, args []string) (err error) {
 	f.StringVar(&cfg.Binary, "program", "", "the program firebreak, for all but speed (default: built from this source)")
 	f.StringVar(&cfg.Incumbent, "incumbent", "", "the program of Corrosion, for speed")
 	f.IntVar(&cfg.Rounds, "rounds", 5, "of each fault of lost and deleted; speed times 20 writes for each")
-	f.DurationVar(&cfg.Hold, "hold", 20*time.Second, "how long each fault of complete lasts")
+	f.DurationVar(&cfg.Hold, "hold", 20*time.Second, "how long each fault of complete, canaries and starved lasts")
+	f.StringVar(&cfg.Only, "only", "", "play the days of canaries whose name contains this `text`")
 	if len(args) == 0 || experiments[args[0]] == nil {
 		f.Usage()
 		return exit.With(exit.Usage, fmt.Errorf("want one of %s", strings.Join(slices.Sorted(maps.Keys(experiments)), ", ")))

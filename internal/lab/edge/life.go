@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/link"
 	"github.com/firebreak-dev/firebreak/internal/lab/poison"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
@@ -15,7 +16,7 @@ type life struct {
 	// Set by newLife, then constant.
 	client *catalog.Client
 	sees   Catalog // the same catalog, except in tests
-	relays []*relay
+	relays []*link.Relay
 	kill   func()        // cuts the connections to routers, and then closes killed
 	killed chan struct{} // the process is gone
 
@@ -27,19 +28,19 @@ func newLife(ctx context.Context, cfg ProgramConfig) (_ *life, err error) {
 	l := &life{killed: make(chan struct{})}
 	l.kill = sync.OnceFunc(func() {
 		for _, r := range l.relays {
-			r.cut()
+			r.Close()
 		}
 		close(l.killed)
 	})
 	routers := cfg.Catalog.Routers
 	cfg.Catalog.Routers = nil
 	for _, router := range routers {
-		r, err := openRelay(ctx, router)
+		r, err := link.OpenRelay(ctx, router, 0)
 		if err != nil {
 			l.kill()
 			return nil, err
 		}
-		l.relays, cfg.Catalog.Routers = append(l.relays, r), append(cfg.Catalog.Routers, r.listener.Addr().String())
+		l.relays, cfg.Catalog.Routers = append(l.relays, r), append(cfg.Catalog.Routers, r.Addr())
 	}
 	if l.client, err = catalog.New(cfg.Catalog); err != nil {
 		l.kill()
@@ -62,7 +63,7 @@ func (l *life) run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	for _, r := range l.relays {
-		g.Go(func() { r.run(ctx) })
+		g.Go(func() { r.Run(ctx) })
 	}
 	g.Go(func() {
 		defer stop()

@@ -20,12 +20,13 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-// Config of an experiment. All fields but Incumbent are required.
+// Config of an experiment. All fields but Incumbent and Only are required.
 type Config struct {
 	Binary    string        // the program firebreak
 	Incumbent string        // the program of Corrosion, for Speed
 	Rounds    int           // how often Lost and Deleted repeat each fault; Speed times 20 writes for each
-	Hold      time.Duration // how long Complete lets each fault last
+	Hold      time.Duration // how long each fault of Complete, Canaries and Starved lasts
+	Only      string        // Canaries plays the days whose name contains this text
 	Say       func(line string)
 }
 

@@ -188,6 +188,19 @@ func (f *Fleet) Pause(n lab.Node, on bool) error {
 	return r.pause(on)
 }
 
+// PID returns the process of a node that was started.
+func (f *Fleet) PID(n lab.Node) int { return f.members[n.String()].run.Load().pid }
+
+// Starve suspends a process for 200 ms and lets it run for 4 ms, in turns, until ctx ends. So its
+// timers fire late and together, as on a host that is short of processor.
+func Starve(ctx context.Context, pid int) {
+	for ctx.Err() == nil && syscall.Kill(pid, syscall.SIGSTOP) == nil {
+		_ = backoff.Wait(ctx, 200*time.Millisecond) // the loop checks ctx
+		_ = syscall.Kill(pid, syscall.SIGCONT)      // fails only if the process is gone
+		_ = backoff.Wait(ctx, 4*time.Millisecond)
+	}
+}
+
 // Down returns the nodes that have ended or were asked to, except those that a person has
 // started since.
 func (f *Fleet) Down() []lab.Node {

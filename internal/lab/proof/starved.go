@@ -1,0 +1,108 @@
+package proof
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/devfile"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
+)
+
+// afterStarving is how long Starved keeps asking once the process runs freely again.
+const afterStarving = 2 * time.Second
+
+// Starved shows that make demo blames nobody while it gets a fiftieth of the time.
+func Starved(ctx context.Context, cfg Config) (Table, error) {
+	dir, err := os.MkdirTemp("", "firebreak-proof-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	var log bytes.Buffer
+	demo := exec.Command(cfg.Binary, "dev", "--traffic", "20/s", "--data", dir)
+	demo.Stderr, demo.SysProcAttr = &log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := demo.Start(); err != nil {
+		return nil, err
+	}
+	table, err := starve(ctx, cfg, dir, demo.Process.Pid)
+	if ended := errors.Join(demo.Process.Signal(os.Interrupt), demo.Wait()); ended != nil {
+		err = errors.Join(err, fmt.Errorf("firebreak dev: %w\n%s", ended, &log))
+	}
+	return table, err
+}
+
+func starve(ctx context.Context, cfg Config, dir string, pid int) (Table, error) {
+	var page string
+	err := await(ctx, patience, func(ctx context.Context) error {
+		dev, err := devfile.Read(dir)
+		if err != nil {
+			return err
+		}
+		page = "http://" + dev.Of("router")[0].HTTP
+		var where struct{ Machines []any }
+		if err := getJSON(ctx, page+"/api/v1/where/web", &where); err != nil || len(where.Machines) > 0 {
+			return err
+		}
+		return errors.New("the app web has no machine")
+	})
+	if err != nil {
+		return nil, err
+	}
+	var answers int
+	var slowest time.Duration
+	troubles := map[string]string{}
+	stop := background(ctx, func(asking context.Context) {
+		for backoff.Wait(asking, 100*time.Millisecond) == nil {
+			var got struct{ Alarms []struct{ Kind, What string } }
+			begun := time.Now()
+			if getJSON(asking, page+"/api/v1/alarms", &got) == nil {
+				answers, slowest = answers+1, max(slowest, time.Since(begun))
+			}
+			for _, a := range got.Alarms {
+				troubles[a.Kind] = a.What
+			}
+		}
+	})
+	starving, cancel := context.WithTimeout(ctx, cfg.Hold)
+	defer cancel()
+	real.Starve(starving, pid)
+	err = backoff.Wait(ctx, afterStarving)
+	stop()
+	if answers == 0 || len(troubles) > 0 {
+		err = errors.Join(err, fmt.Errorf("the page answered %d times, and named %v", answers, troubles))
+	}
+	names := cmp.Or(strings.Join(slices.Sorted(maps.Keys(troubles)), ", "), "nothing")
+	return Table{
+		{"make demo is starved for", "answers of the page", "the slowest", "it names"},
+		{cfg.Hold.String(), fmt.Sprint(answers), fmt.Sprintf("%.1f s", slowest.Seconds()), names},
+	}, err
+}
+
+func getJSON(ctx context.Context, url string, into any) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", url, resp.Status)
+	}
+	return json.NewDecoder(resp.Body).Decode(into)
+}
