@@ -60,6 +60,8 @@ type monitor struct {
 	regions map[fleet.Region]*trackedRegion
 	globals []overview.Global
 	peers   []overview.Peer
+
+	starvedAt time.Time // the end of the last round in which this process hardly ran
 }
 
 // newMonitor initializes l, whose constant fields are set.
@@ -177,6 +179,7 @@ func (l *monitor) round(ctx context.Context, whole bool) {
 	if err != nil {
 		return // cannot happen: Status needs no other process
 	}
+	starved := measureStalls(ctx)
 	answers := make([]answer, len(self.GetRegions()))
 	var all sync.WaitGroup
 	for i, info := range self.GetRegions() {
@@ -192,6 +195,9 @@ func (l *monitor) round(ctx context.Context, whole bool) {
 	}
 	l.askOthers(ctx, &all)
 	all.Wait()
+	if starved() {
+		l.starvedAt = time.Now()
+	}
 	if ctx.Err() != nil && context.Cause(ctx) == context.Canceled {
 		return // the router is stopping
 	}
@@ -218,6 +224,9 @@ func (l *monitor) round(ctx context.Context, whole bool) {
 	others := slices.DeleteFunc(slices.Clone(l.peers), func(r overview.Peer) bool { return r.Address == l.address || r.Last.Name == self.GetNode() })
 	f := overview.Summarize(self, said, l.globals, time.Now(), others...)
 	f.Nodes[len(f.Nodes)-1].GRPC = l.address // this router
+	if time.Since(l.starvedAt) < doubtFor {
+		f.DoubtSilence()
+	}
 	if whole {
 		select {
 		case l.members <- l.encodeMembers(self):

@@ -18,6 +18,7 @@ const (
 	GlobalSilent     Kind = "global-silent"     // no global node answers
 	GlobalUnlisted   Kind = "global-unlisted"   // no region reports to a global node: none has it in its configuration
 	NodeSilent       Kind = "node-silent"       // a process does not answer
+	RouterStarved    Kind = "router-starved"    // a router has hardly run, so it cannot tell which processes answer
 	NodeDenied       Kind = "node-denied"       // a process runs, but refuses the caller's requests
 	NodeUnready      Kind = "node-unready"      // a process runs, but is not ready
 	NodeMissed       Kind = "node-missed"       // a node may lack rows of a node that is silent
@@ -47,7 +48,7 @@ const (
 // knownKinds are all kinds of this version. They are metric labels, so kinds that other
 // processes send are accepted only if they are in this list.
 var knownKinds = []Kind{
-	RegionSilent, RegionUnknown, RegionUnreported, RegionRemoved, GlobalSilent, GlobalUnlisted, NodeSilent, NodeDenied, NodeUnready,
+	RegionSilent, RegionUnknown, RegionUnreported, RegionRemoved, GlobalSilent, GlobalUnlisted, NodeSilent, RouterStarved, NodeDenied, NodeUnready,
 	NodeMissed, Alone, Certificate, BadCertificate, Disk, Copies, Clock, Schema, Withheld,
 	Switches, Apps, List, Ended, Contested, Machines, Reseed, Reports, TooManyApps, Held, Template, XDS, Other,
 }

@@ -29,7 +29,7 @@ type Trouble struct {
 // the next failure does more harm.
 func (t Trouble) Uncovered() bool {
 	switch t.Kind {
-	case RegionSilent, RegionUnknown, RegionUnreported, GlobalSilent, NodeSilent:
+	case RegionSilent, RegionUnknown, RegionUnreported, GlobalSilent, NodeSilent, RouterStarved:
 		return true
 	}
 	return false

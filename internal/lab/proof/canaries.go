@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 )
 
@@ -130,7 +131,8 @@ func (o outcome) check(d day) error {
 	broken(o.tooMany != "", "%s", o.tooMany)
 	broken(d.badRow && o.shownAge < o.lasted-maxOtherAge, "after %v, a proxy showed the waiting app with an Age of %v", o.lasted, o.shownAge)
 	for kind, text := range o.troubles {
-		broken(!d.badRow || kind != "held" || !strings.Contains(text, dayApps[0]), "status names %s: %s", kind, text)
+		isSo := d.badRow && kind == string(trouble.Held) && strings.Contains(text, dayApps[0]) || d.starved && kind == string(trouble.RouterStarved)
+		broken(!isSo, "status names %s: %s", kind, text)
 	}
 	return errors.Join(errs...)
 }
