@@ -31,11 +31,11 @@ func (t *Transport) try(req *http.Request, body *sharedBody, m endpoint.Target, 
 	for address := range endpoint.Addresses(m.Endpoint) {
 		at := netip.AddrPortFrom(address, m.Addr.Port())
 		a = t.send(req, body.next(), at, fresh)
-		if a.err == nil || req.Context().Err() != nil || body.broken.Load() {
+		if a.err == nil || req.Context().Err() != nil {
 			break
 		}
-		if !wrongTLS(a.err) {
-			t.avoid(at, hostIsSilent(a.err))
+		if silent := hostIsSilent(a.err); silent || !a.arrived && !wrongTLS(a.err) {
+			t.avoid(at, silent)
 		}
 		if a.arrived {
 			break
@@ -56,6 +56,12 @@ func wrongTLS(err error) bool {
 func hostIsSilent(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	return ok && op.Op == "dial" && op.Timeout() || errors.Is(err, syscall.ETIMEDOUT) || errors.Is(err, syscall.EHOSTUNREACH)
+}
+
+// notConnected reports whether an error is that of a dial.
+func notConnected(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial" || errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // send sends a request to one address.
@@ -90,7 +96,8 @@ func (t *Transport) send(req *http.Request, body io.ReadCloser, at netip.AddrPor
 		lease.bePatient()
 	}
 	// A Base that does not report connections may have sent the request.
-	return attempt{resp: resp, err: err, arrived: connected.Load() || !asked.Load(), reused: reused.Load()}
+	arrived := connected.Load() || !asked.Load() && !notConnected(err)
+	return attempt{resp: resp, err: err, arrived: arrived, reused: reused.Load()}
 }
 
 // smallBody is a size that every machine receives into its socket's buffer, even if it does not

@@ -149,6 +149,7 @@ func TestHTTPSIsSentWithTLSForTheHostOfTheRequest(t *testing.T) {
 // dialing stands for machines of which some cannot be connected to. It lists the attempts.
 type dialing struct {
 	fail  map[string]error
+	cut   func(*http.Request) bool // the machine takes the request and closes the connection; nil for never
 	tried []string
 }
 
@@ -158,7 +159,33 @@ func (d *dialing) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err := d.fail[req.URL.Host]; err != nil {
 		return nil, &net.OpError{Op: "dial", Err: err}
 	}
+	httptrace.ContextClientTrace(req.Context()).GotConn(httptrace.GotConnInfo{})
+	if d.cut != nil && d.cut(req) {
+		return nil, io.EOF
+	}
 	return answers(req)
+}
+
+func TestALostAnswerCountsAgainstAMachineOnlyIfAnotherOneAnswers(t *testing.T) {
+	for _, tc := range []struct {
+		name string
+		cut  func(*http.Request) bool
+		want string
+	}{
+		{"a bad request", func(r *http.Request) bool { return r.URL.Path == "/first" }, "10.0.0.1:80 10.0.0.2:80 10.0.0.1:80"},
+		{"a bad machine", func(r *http.Request) bool { return r.URL.Host == "10.0.0.1:80" }, "10.0.0.1:80 10.0.0.2:80 10.0.0.2:80"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			list := at("10.0.0.1:80", "10.0.0.2:80", "10.0.0.3:80")
+			list[1].Warning, list[2].Suspect = true, true
+			tr, d := holding(&core.App{Endpoints: list}).Transport(), &dialing{cut: tc.cut}
+			tr.Base = d
+			_, _ = fetch(t, tr, "http://web/first")
+			if _, err := fetch(t, tr, "http://web/second"); err != nil || strings.Join(d.tried, " ") != tc.want {
+				t.Errorf("%s: tried %v: %v", tc.name, d.tried, err)
+			}
+		})
+	}
 }
 
 func TestEverySpellingOfAHostNamesItsApp(t *testing.T) {

@@ -4,15 +4,13 @@ import (
 	"io"
 	"net/http"
 	"sync"
-	"sync/atomic"
 )
 
 // sharedBody is the body of a request that may be sent to several machines in turn. An
 // attempt closes the body even if it read nothing. So Close only closes the real body once
 // no other attempt follows.
 type sharedBody struct {
-	body   io.ReadCloser // nil for none
-	broken atomic.Bool   // reading it has failed, which is no fault of a machine
+	body io.ReadCloser // nil for none
 
 	mu     sync.Mutex
 	closed bool // by the current attempt
@@ -37,13 +35,7 @@ func (h *sharedBody) next() io.ReadCloser {
 	return h
 }
 
-func (h *sharedBody) Read(p []byte) (int, error) {
-	n, err := h.body.Read(p)
-	if err != nil && err != io.EOF {
-		h.broken.Store(true)
-	}
-	return n, err
-}
+func (h *sharedBody) Read(p []byte) (int, error) { return h.body.Read(p) }
 
 func (h *sharedBody) Close() error {
 	h.mu.Lock()
