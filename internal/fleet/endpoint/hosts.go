@@ -15,7 +15,7 @@ const MaxHosts = 8
 // rank are in silent regions, it also gets the ranks down to the first machine that is not.
 func AppendHosts(out []netip.Addr, targets []Target, locality string, ipv6 bool) []netip.Addr {
 	inFamily := func(t Target) bool {
-		for addr := range Addresses(t.Endpoint) {
+		for addr := range t.addresses {
 			if addr.Is6() == ipv6 {
 				return true
 			}
@@ -32,11 +32,24 @@ func AppendHosts(out []netip.Addr, targets []Target, locality string, ipv6 bool)
 	var seen socketSet
 	for _, t := range targets[:ofRank(targets, last, locality)] {
 		limit := len(out) + MaxHosts
-		for addr := range Addresses(t.Endpoint) {
+		for addr := range t.addresses {
 			if addr.Is6() == ipv6 && len(out) < limit && seen.add(netip.AddrPortFrom(addr, 0)) {
 				out = append(out, addr)
 			}
 		}
 	}
 	return out
+}
+
+// addresses yields the target's addresses. It parses none if there is only one.
+func (t Target) addresses(yield func(netip.Addr) bool) {
+	if len(t.Addresses) == 1 {
+		yield(t.Addr.Addr())
+		return
+	}
+	for addr := range Addresses(t.Endpoint) {
+		if !yield(addr) {
+			return
+		}
+	}
 }
