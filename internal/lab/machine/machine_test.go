@@ -1,0 +1,65 @@
+package machine_test
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/machine"
+)
+
+func start(t *testing.T) *machine.Machine {
+	m, err := machine.Open("m", "127.0.0.1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error)
+	go func() { ended <- m.Run(t.Context()) }()
+	t.Cleanup(func() {
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
+	return m
+}
+
+func get(ctx context.Context, c *http.Client, m *machine.Machine, path string) error {
+	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+m.Addr.String()+path, nil)
+	resp, err := c.Do(req)
+	if err != nil {
+		return err
+	}
+	return resp.Body.Close()
+}
+
+func TestAMachineThatDropsPacketsIsSilentOnOldAndNewConnections(t *testing.T) {
+	m, c := start(t), &http.Client{Transport: &http.Transport{}}
+	if err := errors.Join(get(t.Context(), c, m, "/"), m.DropPackets()); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if err := get(ctx, c, m, "/"); !errors.Is(err, context.DeadlineExceeded) || m.Requests("/") != 1 {
+		t.Errorf("on the open connection: %v, after %d requests", err, m.Requests("/"))
+	}
+	_, err := net.DialTimeout("tcp", m.Addr.String(), 200*time.Millisecond)
+	if timeout, ok := errors.AsType[net.Error](err); !ok || !timeout.Timeout() {
+		t.Errorf("new connection: %v", err)
+	}
+}
+
+func TestAMachineOutlivesAHangUpButNotACrash(t *testing.T) {
+	m, c := start(t), &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	for _, path := range []string{machine.HangUp, machine.Crash} {
+		if err := get(t.Context(), c, m, path); err == nil || m.Requests(path) != 1 {
+			t.Errorf("%s: %v, after %d requests", path, err, m.Requests(path))
+		}
+	}
+	if err := get(t.Context(), c, m, "/"); !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Errorf("after the crash: %v", err)
+	}
+}
