@@ -55,7 +55,9 @@ type Config struct {
 	DNSTTL    uint32 // in seconds
 	DNSRate   int    // questions a second of one address
 
-	XDS   string // host:port; empty for none
+	XDS       string // host:port; empty for none
+	XDSLimits xds.Limits
+
 	Admin string // host:port on loopback; empty for none
 
 	Version  string
@@ -160,7 +162,7 @@ func (e *Edge) openXDS() (_ io.Closer, err error) {
 	if e.cfg.XDS == "" {
 		return nil, nil
 	}
-	e.xds, err = xds.Open(xds.Config{Listen: e.cfg.XDS, Apps: e.cfg.Apps, Partial: e.cfg.Partial, Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry})
+	e.xds, err = xds.Open(xds.Config{Listen: e.cfg.XDS, Limits: e.cfg.XDSLimits, Apps: e.cfg.Apps, Partial: e.cfg.Partial, Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry})
 	return e.xds, err
 }
 

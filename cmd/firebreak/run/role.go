@@ -19,6 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/router"
 	"github.com/firebreak-dev/firebreak/router/edge"
+	"github.com/firebreak-dev/firebreak/router/edge/xds"
 )
 
 // open opens the role that a configuration file describes.
@@ -105,7 +106,8 @@ func openEdge(f *config.Edge, s process) (role, error) {
 	dns, _ := netip.ParseAddrPort(f.DNS.Listen) // the zero value if the key is empty
 	return edge.New(edge.Config{
 		Identity: s.identity, Routers: f.Routers, Locality: f.Locality, Data: f.Data, Apps: f.Apps, Partial: f.Partial,
-		Templates: templates, Socket: f.Socket, XDS: f.XDS.Listen, Admin: f.Admin,
+		Templates: templates, Socket: f.Socket, Admin: f.Admin,
+		XDS: f.XDS.Listen, XDSLimits: xds.Limits{Connections: uint32(f.XDS.MaxConnections), Requests: uint32(f.XDS.MaxRequests)},
 		DNS: dns, DNSDomain: f.DNS.Domain, DNSTTL: uint32(f.DNS.TTL), DNSRate: f.DNS.Rate,
 		Logger: s.log, Registry: s.registry, Version: s.version,
 	})

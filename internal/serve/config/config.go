@@ -164,7 +164,7 @@ func defaults(role Role) File {
 	case RoleGlobal:
 		return &Global{Common: common, Durability: "fsync", Brake: "enforce"}
 	case RoleEdge:
-		return &Edge{Common: common, DNS: DNS{Domain: "firebreak.internal", TTL: 1, Rate: 20_000}}
+		return &Edge{Common: common, DNS: DNS{Domain: "firebreak.internal", TTL: 1, Rate: 20_000}, XDS: XDS{MaxConnections: 100_000, MaxRequests: 100_000}}
 	}
 	return &Router{Common: common}
 }

@@ -107,6 +107,7 @@ func TestBadValuesAreRefusedWithTheirPlace(t *testing.T) {
 		{"edge", "dns.domain", `domain = "a..b"`, "dots between"},
 		{"edge", "dns.ttl", `ttl = -1`, "0 to 3600"},
 		{"edge", "dns.rate", `rate = 0`, "at least 1"},
+		{"edge", "xds.max_requests", `max_requests = -1`, "want 1 to"},
 		{"edge", "xds.listen", `listen = "0.0.0.0:7701"`, "loopback"},
 	} {
 		text := change(t, c.role, c.key, c.line)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"net/netip"
 	"time"
 
@@ -33,7 +34,9 @@ type DNS struct {
 
 // XDS configures the xDS server of an edge.
 type XDS struct {
-	Listen string `toml:"listen" doc:"host:port of loopback for Envoy and proxyless gRPC; empty for none"`
+	Listen         string `toml:"listen" doc:"host:port of loopback for Envoy and proxyless gRPC; empty for none"`
+	MaxConnections int    `toml:"max_connections" doc:"connections that one Envoy may open to the machines of a cluster; 0 means the default"`
+	MaxRequests    int    `toml:"max_requests" doc:"requests that one Envoy or gRPC client may have open to a cluster; 0 means the default"`
 }
 
 // Template configures one file of an edge.
@@ -83,7 +86,7 @@ func (e *Edge) check() []configfile.Problem {
 		}
 	}
 	e.DNS.check(&f)
-	f.loopback("xds.listen", e.XDS.Listen)
+	e.XDS.check(&f)
 	for i, t := range e.Templates {
 		t.check(&f, fmt.Sprintf("template[%d]", i+1))
 	}
@@ -106,6 +109,17 @@ func (d DNS) check(f *findings) {
 	if d.Rate < 1 {
 		f.add("dns.rate", fmt.Errorf("%d: want at least 1", d.Rate))
 	}
+}
+
+func (x XDS) check(f *findings) {
+	f.loopback("xds.listen", x.Listen)
+	limit := func(key string, n int) {
+		if n < 0 || n > math.MaxInt32 {
+			f.add(key, fmt.Errorf("%d: want 1 to %d, or 0 for the default", n, math.MaxInt32))
+		}
+	}
+	limit("xds.max_connections", x.MaxConnections)
+	limit("xds.max_requests", x.MaxRequests)
 }
 
 func (t Template) check(f *findings, table string) {

@@ -15,6 +15,7 @@ import (
 	routerv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/router/v3"
 	managerv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	upstreamv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -122,17 +123,21 @@ func (c *client) cluster(name string, view catalog.View) *clusterv3.Cluster {
 		EdsClusterConfig: &clusterv3.Cluster_EdsClusterConfig{EdsConfig: &corev3.ConfigSource{
 			ResourceApiVersion: corev3.ApiVersion_V3, ConfigSourceSpecifier: &corev3.ConfigSource_Ads{Ads: &corev3.AggregatedConfigSource{}},
 		}},
+		CircuitBreakers: c.server.cfg.Limits.circuitBreakers(),
 	}
 	if c.grpc {
 		return out
 	}
-	// The machines of a silent region stay in the list. Envoy avoids those that do not take
-	// connections; the status of a response counts for nothing.
+	// The machines of a silent region stay in the list. Envoy avoids a machine after one
+	// failed connection, as a request has few tries; the status of a response counts for nothing.
 	out.OutlierDetection = &clusterv3.OutlierDetection{
-		SplitExternalLocalOriginErrors: true, ConsecutiveLocalOriginFailure: wrapperspb.UInt32(2), MaxEjectionPercent: wrapperspb.UInt32(100),
-		Interval: durationpb.New(time.Second), BaseEjectionTime: durationpb.New(5 * time.Second), MaxEjectionTime: durationpb.New(30 * time.Second),
+		SplitExternalLocalOriginErrors: true, ConsecutiveLocalOriginFailure: wrapperspb.UInt32(1), MaxEjectionPercent: wrapperspb.UInt32(100),
+		Interval: durationpb.New(time.Second), BaseEjectionTime: durationpb.New(2 * time.Second), MaxEjectionTime: durationpb.New(30 * time.Second),
 		EnforcingConsecutive_5Xx: wrapperspb.UInt32(0), EnforcingSuccessRate: wrapperspb.UInt32(0),
 	}
+	// In a panic, Envoy uses ejected machines again. By default that begins when half are
+	// ejected. It must remain for when all are: one bad request can cause that.
+	out.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{HealthyPanicThreshold: &typev3.Percent{Value: 1}}
 	if usesHTTP2(view, c.selector(name)) {
 		out.TypedExtensionProtocolOptions = map[string]*anypb.Any{"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": packed(&upstreamv3.HttpProtocolOptions{
 			UpstreamProtocolOptions: &upstreamv3.HttpProtocolOptions_ExplicitHttpConfig_{ExplicitHttpConfig: &upstreamv3.HttpProtocolOptions_ExplicitHttpConfig{
@@ -141,6 +146,15 @@ func (c *client) cluster(name string, view catalog.View) *clusterv3.Cluster {
 		})}
 	}
 	return out
+}
+
+// circuitBreakers returns the limits as a cluster has them. Every request may be a retry, because
+// a dead host fails many at once.
+func (l Limits) circuitBreakers() *clusterv3.CircuitBreakers {
+	requests := wrapperspb.UInt32(cmp.Or(l.Requests, defaultLimit))
+	return &clusterv3.CircuitBreakers{Thresholds: []*clusterv3.CircuitBreakers_Thresholds{{
+		MaxConnections: wrapperspb.UInt32(cmp.Or(l.Connections, defaultLimit)), MaxRequests: requests, MaxPendingRequests: requests, MaxRetries: requests,
+	}}}
 }
 
 // usesHTTP2 reports whether most machines that have a service say that it speaks HTTP/2.
@@ -156,28 +170,18 @@ func usesHTTP2(view catalog.View, selector endpoint.Selector) bool {
 	return lead > 0
 }
 
-// endpoints returns the machines of a cluster. Each rank is a priority, and each region a
-// locality.
-//
-// A proxy gets machines whose checks fail as unhealthy ones, in the priority that they would
-// have otherwise; its own threshold decides whether they get traffic. gRPC has no such
-// threshold, so it gets those that the catalog offers, in the last priority.
+// overprovisioning makes Envoy use a priority alone while one of 100 machines in it works. By
+// default, the next priority gets a share once three of ten are ejected.
+const overprovisioning = 100 * 100 // percent
+
+// endpoints returns the machines of a cluster that may get traffic. Each rank is a priority, and
+// each region a locality. None is marked as unhealthy: in a panic, Envoy would use it all the same.
 func (c *client) endpoints(name string, view catalog.View) *endpointv3.ClusterLoadAssignment {
 	backends := endpoint.Select(view.Candidates, c.selector(name))
-	if !c.grpc {
-		for _, b := range endpoint.Select(view.Unhealthy, c.selector(name)) {
-			if !slices.ContainsFunc(backends, func(other endpoint.Target) bool { return other.Addr == b.Addr }) {
-				backends = append(backends, b)
-			}
-		}
+	rank := func(b endpoint.Target) int { return endpoint.Rank(b.Endpoint, c.server.cfg.Catalog.Locality()) }
+	out := &endpointv3.ClusterLoadAssignment{
+		ClusterName: name, Policy: &endpointv3.ClusterLoadAssignment_Policy{OverprovisioningFactor: wrapperspb.UInt32(overprovisioning)},
 	}
-	rank := func(b endpoint.Target) int {
-		e := *b.Endpoint
-		e.Failing = e.Failing && c.grpc
-		return endpoint.Rank(&e, c.server.cfg.Catalog.Locality())
-	}
-	slices.SortStableFunc(backends, func(a, b endpoint.Target) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Region, b.Region)) })
-	out := &endpointv3.ClusterLoadAssignment{ClusterName: name}
 	var group *endpointv3.LocalityLbEndpoints
 	priority := uint32(0) // gRPC refuses a gap between priorities
 	for i, b := range backends {
@@ -189,13 +193,9 @@ func (c *client) endpoints(name string, view catalog.View) *endpointv3.ClusterLo
 			group = &endpointv3.LocalityLbEndpoints{Locality: &corev3.Locality{Region: b.Region}, Priority: priority, LoadBalancingWeight: wrapperspb.UInt32(0)}
 			out.Endpoints = append(out.Endpoints, group)
 		}
-		health := corev3.HealthStatus_HEALTHY
-		if b.Failing && !c.grpc {
-			health = corev3.HealthStatus_UNHEALTHY
-		}
 		group.LoadBalancingWeight.Value++
 		group.LbEndpoints = append(group.LbEndpoints, &endpointv3.LbEndpoint{
-			HealthStatus: health,
+			HealthStatus: corev3.HealthStatus_HEALTHY,
 			HostIdentifier: &endpointv3.LbEndpoint_Endpoint{Endpoint: &endpointv3.Endpoint{Address: &corev3.Address{Address: &corev3.Address_SocketAddress{
 				SocketAddress: &corev3.SocketAddress{Address: b.Addr.Addr().String(), PortSpecifier: &corev3.SocketAddress_PortValue{PortValue: uint32(b.Addr.Port())}},
 			}}}},

@@ -59,9 +59,15 @@ func newSubscription(t resourceType, hadVersion bool) *subscription {
 	}
 }
 
-// splitName splits APP/SERVICE. The service of APP is empty.
+// splitName splits APP/SERVICE. The service of APP is empty. It drops the port of APP:PORT,
+// which targets of gRPC often have: each machine says on which port it listens.
 func splitName(name string) (app, service string) {
 	app, service, _ = strings.Cut(name, "/")
+	if host, port, found := strings.Cut(app, ":"); found {
+		if _, err := strconv.ParseUint(port, 10, 16); err == nil {
+			app = host
+		}
+	}
 	return app, service
 }
 
@@ -83,7 +89,7 @@ func (s *subscription) request(names []string, cfg Config) error {
 	}
 	if i := slices.IndexFunc(names, isInvalid); i >= 0 && !s.warned {
 		s.warned = true
-		cfg.Logger.Warn("xDS client asks for a name that no app can have: want APP or APP/SERVICE, in lower case and without a port", "type", s.plural, "name", shorten(names[i]))
+		cfg.Logger.Warn("xDS client asks for a name that no app can have: want APP or APP/SERVICE, in lower case", "type", s.plural, "name", shorten(names[i]))
 	}
 	was := s.wildcard
 	s.named, s.wildcard = hash, s.whole && (first && len(names) == 0 || slices.Contains(names, "*"))

@@ -1,8 +1,9 @@
 // Package xds serves the apps of a catalog to Envoy and to proxyless gRPC, by the
 // state-of-the-world variant of the xDS protocol, version 3.
 //
-// A resource has the name APP or APP/SERVICE. There are three types: clusters (CDS), their
-// endpoints (EDS), and the listeners (LDS) with which a gRPC client begins.
+// A resource has the name APP or APP/SERVICE; a port after APP is ignored. There are three
+// types: clusters (CDS), their endpoints (EDS), and the listeners (LDS) with which a gRPC client
+// begins.
 //
 // It guarantees:
 //
@@ -49,10 +50,20 @@ type Config struct {
 	Listen  string                // host:port; the server has no TLS and authenticates nobody
 	Apps    backend.Apps          // that a client gets if it asks for all clusters
 	Partial bool                  // the first list of clusters does not wait until every region is covered
+	Limits  Limits                // of each cluster, in each client
 	Catalog *catalog.Client       // run by the caller; required
 	Logger  *slog.Logger          // nil discards
 	Metrics prometheus.Registerer // nil leaves metrics unregistered
 }
+
+// Limits are the circuit breakers of a cluster: a client fails the requests beyond them. Zero
+// means 100,000. The clients' own default of 1,024 is too low for an edge.
+type Limits struct {
+	Connections uint32 // to its machines
+	Requests    uint32 // open ones; also those that wait for a connection, and retries
+}
+
+const defaultLimit = 100_000
 
 // Server is an xDS server. Safe for concurrent use.
 type Server struct {

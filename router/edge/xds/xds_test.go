@@ -148,9 +148,7 @@ func describe(m *endpointv3.ClusterLoadAssignment) string {
 		text += fmt.Sprintf(" %d/%s", group.GetPriority(), group.GetLocality().GetRegion())
 		for _, e := range group.GetLbEndpoints() {
 			at := e.GetEndpoint().GetAddress().GetSocketAddress()
-			if text += fmt.Sprintf(" %s:%d", at.GetAddress(), at.GetPortValue()); e.GetHealthStatus() == corev3.HealthStatus_UNHEALTHY {
-				text += "!"
-			}
+			text += fmt.Sprintf(" %s:%d", at.GetAddress(), at.GetPortValue())
 		}
 	}
 	return text
@@ -197,7 +195,7 @@ func TestRanksArePrioritiesAndRegionsAreLocalities(t *testing.T) {
 	f := start(t, r, false, "web", "sick")
 	envoy, library := f.connect("envoy"), f.connect("gRPC Go")
 	envoy.ask(endpoints, "web", "sick")
-	envoy.take(endpoints, "sick: 0/iad 10.0.1.1:80!; web: 0/iad 10.0.0.1:80 10.0.0.2:80! 1/ams 10.0.0.3:80 2/iad 10.0.0.4:80")
+	envoy.take(endpoints, "sick: 0/iad 10.0.1.1:80; web: 0/iad 10.0.0.1:80 1/ams 10.0.0.3:80 2/iad 10.0.0.4:80")
 	library.ask(endpoints, "web", "sick")
 	library.take(endpoints, "sick: 0/iad 10.0.1.1:80; web: 0/iad 10.0.0.1:80 1/ams 10.0.0.3:80 2/iad 10.0.0.4:80")
 }
@@ -219,6 +217,34 @@ func TestEachPlainServiceIsACluster(t *testing.T) {
 	library.take(clusters, "web")
 	library.ask(endpoints, "web")
 	library.take(endpoints, "web: 0/iad 10.0.0.1:81")
+}
+
+func TestAPortInANameIsIgnored(t *testing.T) {
+	r := routertest.Start(t)
+	r.Set("rpc", healthy("iad", "a", "10.0.0.1"))
+	c := start(t, r, false, "rpc").connect("gRPC Go")
+	c.ask(endpoints, "rpc:8080", "rpc:8080/http", "rpc:port")
+	c.take(endpoints, "rpc:8080: 0/iad 10.0.0.1:80; rpc:8080/http: 0/iad 10.0.0.1:80")
+}
+
+func TestClustersCarryTheLimits(t *testing.T) {
+	cat, _ := routertest.Start(t).Catalog(catalog.Config{})
+	for limits, want := range map[xds.Limits][4]uint32{{}: {100_000, 100_000, 100_000, 100_000}, {Connections: 5, Requests: 7}: {5, 7, 7, 7}} {
+		f := serve(&fixture{t: t, catalog: cat}, xds.Config{Limits: limits})
+		for _, agent := range []string{"envoy", "gRPC Go"} {
+			c, cluster := f.connect(agent), &clusterv3.Cluster{}
+			c.ask(clusters, "web")
+			resp, err := c.stream.Recv()
+			if err != nil || resp.GetResources()[0].UnmarshalTo(cluster) != nil {
+				t.Fatal(resp, err)
+			}
+			b := cluster.GetCircuitBreakers().GetThresholds()[0]
+			got := [4]uint32{b.GetMaxConnections().GetValue(), b.GetMaxRequests().GetValue(), b.GetMaxPendingRequests().GetValue(), b.GetMaxRetries().GetValue()}
+			if got != want {
+				t.Errorf("%s with %+v: connections, requests, pending requests and retries are %v, want %v", agent, limits, got, want)
+			}
+		}
+	}
 }
 
 func TestOneMachineTakesNoClusterAway(t *testing.T) {
