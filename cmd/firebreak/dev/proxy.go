@@ -25,7 +25,7 @@ func (s *session) startProxy(ctx context.Context) error {
 	s.world.Hosts.HangUpStopped()
 	s.proxyHost, err = proxy.Start(ctx, proxy.Config{
 		Fleet: s.federation, Binary: s.binary, Dir: filepath.Join(s.federation.Dir(), "edge_host"), // no region has such a name
-		Locality: string(s.federation.Plan().Spec.Regions[0]), MachinePort: s.world.Hosts.Port(), Proxies: map[proxy.Kind]string{kind: listen},
+		Locality: string(s.federation.Plan().Spec.Regions[0]), Proxies: map[proxy.Kind]string{kind: listen},
 	})
 	return err
 }

@@ -115,12 +115,16 @@ func (s *setup) reload(signal string) string {
 	return command("sh", s.write("reload.sh", s.example("reload")), signal, s.pidFile)
 }
 
+// maxConnections bounds the clients of HAProxy, which otherwise takes memory for as many as it
+// could have file descriptors.
+const maxConnections = "2000"
+
 const haproxyUser = "    user haproxy\n    group haproxy\n" // only root could change to it
 
 func (s *setup) haproxy() {
 	file := s.write("haproxy.cfg", "defaults\n  timeout client 1s\nfrontend apps\n  mode http\n  bind "+s.listen+"\n")
 	s.pidFile = filepath.Join(s.dir, "pid")
-	s.args = []string{"-W", "-db", "-n", "1024", "-f", file, "-p", s.pidFile}
+	s.args = []string{"-W", "-db", "-n", maxConnections, "-f", file, "-p", s.pidFile}
 	s.templates = []config.Template{{
 		From: s.write("haproxy.cfg.tmpl", s.example("haproxy", "bind :8080", "bind "+s.listen, haproxyUser, "")), To: file,
 		Check: command(s.program, "-c", "-f") + " {}", Reload: s.reload("USR2"),
@@ -128,14 +132,15 @@ func (s *setup) haproxy() {
 }
 
 func (s *setup) haproxyDNS() {
-	s.args = []string{"-db", "-n", "1024", "-f", s.write("haproxy.cfg", s.example("haproxy-dns", "bind :8080", "bind "+s.listen, "127.0.0.1:7753", s.DNS, haproxyUser, ""))}
+	s.args = []string{"-db", "-n", maxConnections, "-f", s.write("haproxy.cfg", s.example("haproxy-dns", "bind :8080", "bind "+s.listen, "127.0.0.1:7753", s.DNS, haproxyUser, ""))}
 }
 
 func (s *setup) nginx() {
 	s.pidFile = filepath.Join(s.dir, "pid")
 	main := s.write("nginx.conf", `daemon off;
 pid pid;
-events {}
+worker_rlimit_nofile 8192;
+events { worker_connections 8192; }
 http {
     access_log off;
     client_body_temp_path temp;
@@ -154,6 +159,10 @@ http {
 	}}
 }
 
+// NamedRoute is the path of a route that names the cluster web. The lab adds it to Envoy's
+// example, as a user would.
+const NamedRoute = "/named"
+
 func (s *setup) envoy() { s.envoyWith() }
 
 func (s *setup) envoyFile() {
@@ -167,13 +176,15 @@ func (s *setup) envoyWith(pairs ...string) {
 		host, port, _ := net.SplitHostPort(address)
 		return "address: " + host + ", port_value: " + port
 	}
+	const routes = "              routes:\n"
+	pairs = append(pairs, routes, routes+"              - {match: {path: "+NamedRoute+"}, route: {cluster: web}}\n")
 	text := s.example("envoy", append(pairs, socket("0.0.0.0:8080"), socket(s.listen), socket("127.0.0.1:7701"), socket(s.XDS))...)
 	s.args = []string{"-c", s.write("envoy.yaml", text), "--disable-hot-restart", "--concurrency", "1", "--log-level", "warn"}
 }
 
 func (s *setup) caddy() {
 	host, port, _ := net.SplitHostPort(s.listen)
-	text := s.example("caddy", ":8080 {", ":"+port+" {\n\tbind "+host, "\tport 80", fmt.Sprint("\tport ", s.cfg.MachinePort), "127.0.0.1:7753", s.DNS)
+	text := s.example("caddy", ":8080 {", ":"+port+" {\n\tbind "+host, "127.0.0.1:7753", s.DNS)
 	s.args = []string{"run", "--adapter", "caddyfile", "--config", s.write("Caddyfile", "{\n\tadmin off\n}\n"+text)}
 	s.env = []string{"XDG_CONFIG_HOME=" + s.dir, "XDG_DATA_HOME=" + s.dir}
 }

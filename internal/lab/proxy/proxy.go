@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pelletier/go-toml/v2"
@@ -34,15 +35,15 @@ const startWithin = 2 * time.Minute
 
 // Config of a Host. Fleet, Binary and Dir are required.
 type Config struct {
-	Fleet       *real.Fleet     // whose routers the edge follows
-	Binary      string          // the program firebreak
-	Dir         string          // for the files and logs of the edge and the proxies
-	Name        string          // in the edge's certificate; empty means EdgeName
-	Proxies     map[Kind]string // host:port where each listens; empty picks a free one
-	MachinePort uint16          // of every machine, for proxies that ask DNS for addresses only
-	Locality    string
-	DNS         string             // host:port of the edge's name server; empty picks a free one
-	Change      func(*config.Edge) // changes the edge's configuration; nil for no change
+	Fleet    *real.Fleet     // whose routers the edge follows
+	Binary   string          // the program firebreak
+	Dir      string          // for the files and logs of the edge and the proxies
+	Name     string          // in the edge's certificate; empty means EdgeName
+	Proxies  map[Kind]string // host:port where each listens; empty picks a free one
+	Routers  []string        // host:port that the edge dials, such as a Relay's; nil means the routers of the fleet
+	Locality string
+	DNS      string             // host:port of the edge's name server; empty picks a free one
+	Change   func(*config.Edge) // changes the edge's configuration; nil for no change
 }
 
 // Host is a host at the edge of a fleet: an edge, and the proxies that route by it. Not safe
@@ -51,14 +52,18 @@ type Host struct {
 	Dir             string
 	DNS, XDS, Admin string // host:port of the edge's listeners
 
-	cfg     Config
-	edge    *process // nil while it is down
-	proxies []*process
+	cfg       Config
+	templates []config.Template
+	edge      *process // nil while it is down
+	proxies   []*process
 }
 
 // Start starts the proxies and the edge, and returns once the edge is ready.
 func Start(ctx context.Context, cfg Config) (_ *Host, err error) {
 	cfg.Name = cmp.Or(cfg.Name, EdgeName)
+	if cfg.Routers == nil {
+		cfg.Routers = cfg.Fleet.Plan().Addresses(lab.Router)
+	}
 	h := &Host{DNS: cfg.DNS, cfg: cfg}
 	defer func() {
 		if err != nil {
@@ -72,7 +77,6 @@ func Start(ctx context.Context, cfg Config) (_ *Host, err error) {
 		return nil, err
 	}
 	h.cfg.Proxies = map[Kind]string{}
-	var templates []config.Template
 	for _, kind := range slices.Sorted(maps.Keys(cfg.Proxies)) {
 		listen := cfg.Proxies[kind]
 		if err := pick(&listen); err != nil {
@@ -83,9 +87,9 @@ func Start(ctx context.Context, cfg Config) (_ *Host, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("start %s: %w", kind, err)
 		}
-		templates = append(templates, t...)
+		h.templates = append(h.templates, t...)
 	}
-	if err := h.writeEdgeConfig(templates); err != nil {
+	if err := h.writeEdgeConfig(); err != nil {
 		return nil, fmt.Errorf("configuration of the edge: %w", err)
 	}
 	if err := h.StartEdge(ctx); err != nil {
@@ -138,7 +142,9 @@ func (h *Host) startProxy(ctx context.Context, kind Kind) ([]config.Template, er
 
 func (h *Host) configFile() string { return filepath.Join(h.Dir, "edge.toml") }
 
-func (h *Host) writeEdgeConfig(templates []config.Template) error {
+func (h *Host) dataDir() string { return filepath.Join(h.Dir, "data") }
+
+func (h *Host) writeEdgeConfig() error {
 	id, err := h.cfg.Fleet.Issue(identity.ID{Role: identity.Client, Name: h.cfg.Name})
 	if err != nil {
 		return err
@@ -146,10 +152,10 @@ func (h *Host) writeEdgeConfig(templates []config.Template) error {
 	files := id.Files()
 	f := &config.Edge{
 		Common: config.Common{
-			Fleet: lab.FleetName, Node: h.cfg.Name, Locality: h.cfg.Locality, Data: filepath.Join(h.Dir, "data"), Admin: h.Admin,
+			Fleet: lab.FleetName, Node: h.cfg.Name, Locality: h.cfg.Locality, Data: h.dataDir(), Admin: h.Admin,
 			TLS: config.TLS{Cert: files.Cert, Key: files.Key, CA: files.CA}, Log: config.Log{Level: "info", Format: "text"},
 		},
-		Routers: h.cfg.Fleet.Plan().Addresses(lab.Router), Apps: []string{"*"}, Templates: templates,
+		Routers: h.cfg.Routers, Apps: []string{"*"}, Templates: h.templates,
 		DNS: config.DNS{Listen: h.DNS, Domain: "firebreak.internal", TTL: 1, Rate: 20_000}, XDS: config.XDS{Listen: h.XDS},
 	}
 	if h.cfg.Change != nil {
@@ -162,6 +168,16 @@ func (h *Host) writeEdgeConfig(templates []config.Template) error {
 	return os.WriteFile(h.configFile(), text, 0o600)
 }
 
+// StartEdgeAs is StartEdge with a new name, certificate and data directory, as a new container
+// has them.
+func (h *Host) StartEdgeAs(ctx context.Context, name string) error {
+	h.cfg.Name = name
+	if err := errors.Join(os.RemoveAll(h.dataDir()), h.writeEdgeConfig()); err != nil {
+		return fmt.Errorf("configuration of the edge: %w", err)
+	}
+	return h.StartEdge(ctx)
+}
+
 // StartEdge starts the edge, and returns once it is ready.
 func (h *Host) StartEdge(ctx context.Context) (err error) {
 	if h.edge, err = start(h.Dir, nil, h.cfg.Binary, "run", "--role", "edge", "-c", h.configFile()); err != nil {
@@ -172,6 +188,24 @@ func (h *Host) StartEdge(ctx context.Context) (err error) {
 		status, _, err := get(ctx, h.Admin, "", "/readyz")
 		return err == nil && status == http.StatusOK
 	})
+}
+
+// StartGo starts the program deploy/examples/proxy for some apps, and returns its host:port. It
+// follows the routers itself, without the edge.
+func (h *Host) StartGo(ctx context.Context, program string, apps ...string) (listen string, err error) {
+	dir := filepath.Join(h.Dir, "go")
+	id, err := h.cfg.Fleet.Issue(identity.ID{Role: identity.Client, Name: h.cfg.Name + "-go"})
+	if err = errors.Join(err, os.MkdirAll(dir, 0o700), pick(&listen)); err != nil {
+		return "", err
+	}
+	files := id.Files()
+	p, err := start(dir, nil, program, "--listen", listen, "--routers", strings.Join(h.cfg.Routers, ","), "--apps", strings.Join(apps, ","),
+		"--cert", files.Cert, "--key", files.Key, "--ca", files.CA)
+	if err != nil {
+		return "", fmt.Errorf("start %s: %w", program, err)
+	}
+	h.proxies = append(h.proxies, p)
+	return listen, p.await(ctx, listens(listen))
 }
 
 // KillEdge ends the edge at once.

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -71,21 +72,31 @@ func (w *world) clients(kinds map[proxy.Kind]string) (all []client) {
 	} else {
 		all = append(all, client{name: "dig", byDNS: true, every: 3 * often, request: w.dig})
 	}
-	if _, err := os.Stat(filepath.Join(proxy.Tools(), "python", "grpc")); err != nil {
-		missing(w.t, err)
+	call := w.proxyless()
+	if call == nil {
 		return all
 	}
-	bootstrap, _ := example.Text("grpc-xds")
-	cmd := exec.Command("python3", "testdata/client.py", "grpc")
-	cmd.Env = append(os.Environ(), "PYTHONPATH="+filepath.Join(proxy.Tools(), "python"),
-		"GRPC_XDS_BOOTSTRAP="+w.write("bootstrap.json", strings.Replace(bootstrap, "127.0.0.1:7701", w.host.XDS, 1)))
-	all = append(all, client{name: "proxyless gRPC in Python", every: often, request: w.script(cmd)})
+	all = append(all, client{name: "proxyless gRPC in Python", every: often, request: call})
 	if host, port, _ := net.SplitHostPort(w.host.DNS); port == "53" {
 		cmd := exec.Command("unshare", "--mount", "sh", "-c", `mount --bind "$0" /etc/resolv.conf && exec python3 testdata/client.py libc "$1"`,
 			w.write("resolv.conf", "nameserver "+host+"\n"), fmt.Sprint(w.Hosts.Port()))
 		all = append(all, client{name: "libc", byDNS: true, every: often, request: w.script(cmd)})
 	}
 	return all
+}
+
+// proxyless starts a gRPC client with the example grpc-xds, and returns its calls. It returns nil
+// if the library is not installed.
+func (w *world) proxyless() func(context.Context, fleet.App) (string, error) {
+	if _, err := os.Stat(filepath.Join(proxy.Tools(), "python", "grpc")); err != nil {
+		missing(w.t, err)
+		return nil
+	}
+	bootstrap, _ := example.Text("grpc-xds")
+	cmd := exec.Command("python3", "testdata/client.py", "grpc")
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+filepath.Join(proxy.Tools(), "python"),
+		"GRPC_XDS_BOOTSTRAP="+w.write("bootstrap.json", strings.Replace(bootstrap, "127.0.0.1:7701", w.host.XDS, 1)))
+	return w.script(cmd)
 }
 
 // dig asks for the SRV records of an app, and calls the first target at the address in the
@@ -105,7 +116,7 @@ func (w *world) dig(ctx context.Context, app fleet.App) (string, error) {
 	return "", fmt.Errorf("dig: %v: %s", err, out)
 }
 
-// script starts testdata/client.py, and returns its requests.
+// script starts testdata/client.py, and returns its requests. They take turns.
 func (w *world) script(cmd *exec.Cmd) func(context.Context, fleet.App) (string, error) {
 	in, err := cmd.StdinPipe()
 	w.must(err)
@@ -115,7 +126,13 @@ func (w *world) script(cmd *exec.Cmd) func(context.Context, fleet.App) (string, 
 	w.must(cmd.Start())
 	w.t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	lines := bufio.NewReader(out)
-	return func(_ context.Context, app fleet.App) (string, error) {
+	var turn sync.Mutex
+	return func(ctx context.Context, app fleet.App) (string, error) {
+		turn.Lock()
+		defer turn.Unlock()
+		if ctx.Err() != nil {
+			return "", ctx.Err()
+		}
 		fmt.Fprintln(in, app)
 		line, err := lines.ReadString('\n')
 		switch result, machine, _ := strings.Cut(strings.TrimSpace(line), " "); result {

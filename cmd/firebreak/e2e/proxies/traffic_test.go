@@ -58,8 +58,8 @@ func TestEveryProxyRoutesWhileTheFleetChangesAndFails(t *testing.T) {
 	})
 	u.change("machines change beside a dead region", iad, func() { w.change(iad+1, lab.Change{ID: "api-b", Gone: true}) })
 	u.only(func(c client) bool { return c.retries })
-	u.steady("a host of the dead region is lost too", func() { w.Hosts.SetLost(plan.Places()[ams], true) })
-	w.Hosts.SetLost(plan.Places()[ams], false)
+	u.steady("a machine of the dead region hangs up on every request", func() { w.Hosts.SetLost(plan.Places()[ams+1], true) })
+	w.Hosts.SetLost(plan.Places()[ams+1], false)
 	u.only(everybody)
 
 	u.steady("every process restarts in turn", func() {

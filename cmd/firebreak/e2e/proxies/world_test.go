@@ -60,7 +60,7 @@ func (w *world) background(run func(context.Context) error) {
 // startHost starts an edge with its proxies. If the test fails, it prints their logs.
 // The files of an edge with a name are in the directory of that name.
 func (w *world) startHost(cfg proxy.Config) {
-	cfg.Fleet, cfg.Binary, cfg.Dir, cfg.MachinePort = w.Fleet, w.binary, filepath.Join(w.dir, cfg.Name), w.Hosts.Port()
+	cfg.Fleet, cfg.Binary, cfg.Dir = w.Fleet, w.binary, filepath.Join(w.dir, cfg.Name)
 	w.t.Cleanup(func() {
 		logs, _ := filepath.Glob(filepath.Join(cfg.Dir, "*", "log"))
 		for _, path := range append(logs, filepath.Join(cfg.Dir, "log")) {

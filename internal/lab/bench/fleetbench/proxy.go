@@ -61,7 +61,7 @@ func proxies(ctx context.Context, r *bench.Run) (err error) {
 	defer func() { stop(); err = errors.Join(err, background.Wait()) }()
 	background.Go(func() error { return c.world.Run(ctx) })
 	withHost := func(kinds []proxy.Kind, measure func(*proxy.Host, []probe) error) error {
-		cfg := proxy.Config{Fleet: f.Fleet, Binary: f.binary, Dir: filepath.Join(f.Dir(), "host_"+string(kinds[0])), MachinePort: c.world.Hosts.Port(), Proxies: map[proxy.Kind]string{}}
+		cfg := proxy.Config{Fleet: f.Fleet, Binary: f.binary, Dir: filepath.Join(f.Dir(), "host_"+string(kinds[0])), Proxies: map[proxy.Kind]string{}}
 		for _, kind := range kinds {
 			if _, err := kind.Program(); err != nil {
 				r.Note("%s is not measured: %v", kind, err)
@@ -191,14 +191,14 @@ func (c *replacer) measureDrain(ctx context.Context, r *bench.Run, host *proxy.H
 	if err := c.world.Offer(ctx, 0, changes...); err != nil {
 		return err
 	}
-	before, err := settled("server 127.", machines+1)
+	before, err := settled(" max_fails=0;", machines+1)
 	if err != nil {
 		return err
 	}
 	if _, err := c.world.Daemon(c.world.Plan().In("iad")[0]).SetWorker(ctx, &regionv1.SetWorkerRequest{Draining: true, OnlyDraining: true}); err != nil {
 		return err
 	}
-	after, err := settled(" backup;", machines)
+	after, err := settled(" backup weight=", machines)
 	if err == nil && after == before {
 		err = errors.New("no reload was counted")
 	}

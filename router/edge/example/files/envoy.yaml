@@ -4,6 +4,15 @@
 
 node: {id: envoy, cluster: edge}
 
+# Close a connection 5 s after its host has died. These numbers are those of Linux.
+cluster_manager:
+  upstream_bind_config:
+    socket_options:
+    - {description: SO_KEEPALIVE, level: 1, name: 9, int_value: 1}
+    - {description: TCP_KEEPIDLE, level: 6, name: 4, int_value: 2}
+    - {description: TCP_KEEPINTVL, level: 6, name: 5, int_value: 1}
+    - {description: TCP_USER_TIMEOUT, level: 6, name: 18, int_value: 5000}
+
 dynamic_resources:
   ads_config: {api_type: GRPC, set_node_on_first_message_only: true, grpc_services: [{envoy_grpc: {cluster_name: firebreak.xds}}]}
   cds_config: {ads: {}}
@@ -30,7 +39,13 @@ static_resources:
         typed_config:
           "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
           stat_prefix: apps
+          use_remote_address: true # trust no x-envoy header of a client
+          upgrade_configs: [{upgrade_type: websocket}]
           route_config:
+            validate_clusters: false # the clusters come after the start
+            request_headers_to_add:
+            - {header: {key: x-forwarded-for, value: "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"}, append_action: OVERWRITE_IF_EXISTS_OR_ADD}
+            - {header: {key: x-forwarded-host, value: "%REQ(:authority)%"}, append_action: OVERWRITE_IF_EXISTS_OR_ADD}
             virtual_hosts:
             - name: apps
               domains: ["*"]
@@ -39,10 +54,12 @@ static_resources:
                 request_headers_to_remove: [x-app]
                 route:
                   cluster_header: x-app
+                  timeout: 0s # a response may stream for any time
+                  idle_timeout: 60s
                   # The machines of a silent region stay in the cluster: try others.
                   retry_policy:
                     retry_on: connect-failure,refused-stream,reset-before-request
-                    num_retries: 5
+                    num_retries: 10
                     host_selection_retry_max_attempts: 5
                     retry_host_predicate:
                     - name: previous_hosts
@@ -62,8 +79,11 @@ static_resources:
                   function envoy_on_request(request)
                     local headers = request:headers()
                     headers:replace("x-app", headers:get(":authority"):lower():match("^[%w_-]*"))
-                    if headers:get(":method") == "GET" then -- it may be sent twice
+                    -- A GET may be sent again after it has arrived. Three tries at most: it
+                    -- may be what crashes the machines.
+                    if headers:get(":method") == "GET" then
                       headers:replace("x-envoy-retry-on", "reset")
+                      headers:replace("x-envoy-max-retries", "2")
                     end
                   end
           - name: router

@@ -1,7 +1,8 @@
 """Reads the name of an app from each line, calls the app, and prints the result as a line:
 "ok MACHINE", "stopped MACHINE" or "failed REASON".
 
-client.py grpc       proxyless gRPC; GRPC_XDS_BOOTSTRAP names the edge
+client.py grpc       proxyless gRPC; GRPC_XDS_BOOTSTRAP names the edge. The path of a
+                     method may follow the name
 client.py libc PORT  HTTP, to an address that getaddrinfo returns
 """
 import http.client
@@ -10,16 +11,17 @@ import socket
 import sys
 
 HEADER = "firebreak-machine"
+OPTIONS = [("grpc.enable_http_proxy", 0), ("grpc.keepalive_time_ms", 300_000), ("grpc.keepalive_timeout_ms", 5_000)]
 channels = {}
 
 
-def by_grpc(app):
+def by_grpc(app, method="/lab.Machine/Hello"):
     import grpc
 
     if app not in channels:
-        channels[app] = grpc.insecure_channel("xds:///" + app, options=[("grpc.enable_http_proxy", 0)])
+        channels[app] = grpc.insecure_channel("xds:///" + app, options=OPTIONS)
     try:
-        _, call = channels[app].unary_unary("/lab.Machine/Hello").with_call(b"", timeout=30)
+        _, call = channels[app].unary_unary(method).with_call(b"", timeout=30)
         return "ok " + dict(call.initial_metadata())[HEADER]
     except grpc.RpcError as e:
         if e.code() != grpc.StatusCode.NOT_FOUND:
@@ -38,7 +40,7 @@ def by_libc(app):
 
 for line in sys.stdin:
     try:
-        result = {"grpc": by_grpc, "libc": by_libc}[sys.argv[1]](line.strip())
+        result = {"grpc": by_grpc, "libc": by_libc}[sys.argv[1]](*line.split())
     except Exception as e:
         result = "failed " + " ".join(repr(e).split())
     print(result, flush=True)
