@@ -119,6 +119,7 @@ func TestEveryInterfaceGivesTheSameMachines(t *testing.T) {
 			check("Transport", c.ranked(f.attempts(t, c)), c.want)
 			check("resolver", f.resolve(t, c), inOrder)
 			check("xDS for gRPC", f.priorities(t, c, "gRPC Go"), c.want)
+			check("xDS for Envoy", f.priorities(t, c, "envoy"), c.want)
 		})
 	}
 	if got := f.hosts(t, "ams.two-regions") + ", " + strings.Join(f.srv(t, trafficCase{app: "ams.two-regions"}), " "); got != "10.0.0.1, 10.0.0.1:80 10.0.0.1:81" {
