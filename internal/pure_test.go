@@ -36,6 +36,7 @@ var pure = []string{
 	"global/directory",
 	"router/canary",
 	"router/directory",
+	"router/hub",
 	"router/plan",
 	"router/watch",
 	"router/position",

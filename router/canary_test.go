@@ -1,16 +1,14 @@
 package router_test
 
 import (
-	"context"
 	"slices"
-	"strings"
+	"sync"
 	"testing"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -29,50 +27,53 @@ func (w *world) dial(r *router.Router, role identity.Role, name string) routerv1
 	return routerv1.NewRouterServiceClient(conn)
 }
 
-// fragile watches the app web and answers each batch, until it gets the machine bad on trial:
-// then it hangs up. It closes the returned channel at its end.
-func fragile(t *testing.T, c routerv1.RouterServiceClient, bad string) <-chan struct{} {
+// fragile watches the app web and answers each batch, until it gets a machine on trial: then it
+// hangs. It closes the returned channel once it has the first list.
+func fragile(t *testing.T, c routerv1.RouterServiceClient) <-chan struct{} {
 	t.Helper()
-	ctx, hangUp := context.WithCancel(t.Context())
-	stream, err := c.Watch(ctx, grpc.WaitForReady(true))
+	stream, err := c.Watch(t.Context(), grpc.WaitForReady(true))
 	if err != nil {
 		t.Fatal(err)
 	}
-	ended := make(chan struct{})
+	listed := make(chan struct{})
+	signal := sync.OnceFunc(func() { close(listed) })
 	go func() {
-		defer close(ended)
-		defer hangUp()
-		_ = stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: &routerv1.WatchHello{Answers: true, AnswerWithinMs: 5000}}})
+		defer signal()
+		_ = stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: &routerv1.WatchHello{Answers: true, Checks: true, AnswerWithinMs: 5000}}})
 		_ = stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: "web"}})
 		for {
 			msg, err := stream.Recv()
-			if err != nil || msg.GetMachine().GetId() == bad && msg.GetOnTrial() {
+			if err != nil || msg.GetOnTrial() {
 				return
+			}
+			if msg.GetAppSynced() != nil {
+				signal()
 			}
 			if end := msg.GetBatchEnd(); end != nil {
 				_ = stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Batch: end.GetBatch()}}})
 			}
 		}
 	}()
-	return ended
+	return listed
 }
 
-// heldWorld returns a router that holds the worker of a new machine, and a watcher that does not answer.
-func heldWorld(t *testing.T, bad string) (w *world, r *router.Router, data string, silent *watcher) {
+// heldWorld returns a router at which the app web waits, and a watcher that does not answer. Two
+// proxies have got its only machine, and hang.
+func heldWorld(t *testing.T) (w *world, r *router.Router, data string, silent *watcher) {
 	w = newWorld(t, "iad")
 	iad := w.regions["iad"]
-	iad.change(func() { iad.apps["web"] = []*regionv1.Machine{iad.machine("web", bad)} })
 	w.global.report("iad", "web")
 	data = t.TempDir()
 	c, r, _ := w.router(data, w.global.addr)
 	ready(t, c, 1)
-	<-fragile(t, w.dial(r, identity.Client, "p1"), bad)
-	<-fragile(t, w.dial(r, identity.Client, "p2"), bad)
-	eventually(t, "a hold", func() bool { return len(holds(t, c)) == 1 })
+	<-fragile(t, w.dial(r, identity.Client, "p1"))
+	<-fragile(t, w.dial(r, identity.Client, "p2"))
+	iad.change(func() { iad.apps["web"] = []*regionv1.Machine{iad.machine("web", "bad")} })
+	eventually(t, "a hold", func() bool { all := holds(t, c); return len(all) == 1 && len(all[0].GetProxies()) == 2 })
 	silent = watch(t, c, "web")
 	eventually(t, "the region is stale", func() bool { return silent.synced("web") != nil && silent.stands("web@iad") == "stale" })
 	if silent.complete("web") || len(silent.known()) > 0 {
-		t.Fatalf("during the hold: complete %t, machines %q", silent.complete("web"), silent.known())
+		t.Fatalf("during the wait: complete %t, machines %q", silent.complete("web"), silent.known())
 	}
 	return w, r, data, silent
 }
@@ -87,7 +88,7 @@ func holds(t *testing.T, c routerv1.RouterServiceClient) []*routerv1.Hold {
 
 func TestOnlyAnOperatorReleasesAHold(t *testing.T) {
 	t.Parallel()
-	w, r, _, silent := heldWorld(t, "bad")
+	w, r, _, silent := heldWorld(t)
 	release := func(role identity.Role, worker string) codes.Code {
 		_, err := w.dial(r, role, "someone").ReleaseHold(t.Context(), &routerv1.ReleaseHoldRequest{Region: "iad", Worker: worker}, grpc.WaitForReady(true))
 		return status.Code(err)
@@ -101,25 +102,10 @@ func TestOnlyAnOperatorReleasesAHold(t *testing.T) {
 
 func TestTheControlFileSwitchesCanariesOff(t *testing.T) {
 	t.Parallel()
-	w, r, data, silent := heldWorld(t, "bad")
+	w, r, data, silent := heldWorld(t)
 	c := w.dial(r, identity.Client, "someone")
 	switches(t, c, data, "no_canary = true\n")
 	eventually(t, "the row has passed", func() bool { return slices.Contains(silent.known(), "iad/bad") && len(holds(t, c)) == 0 })
-}
-
-// A worker chooses the id of its machine, and the page offers the commands in an alarm.
-func TestAMachineIDIsNoCommandOfTheAlarm(t *testing.T) {
-	t.Parallel()
-	w, r, _, _ := heldWorld(t, "x firebreak canary deny ams/other ")
-	s, err := w.dial(r, identity.Client, "someone").Status(t.Context(), &routerv1.StatusRequest{}, grpc.WaitForReady(true))
-	i := slices.Index(s.GetAlarmKinds(), string(trouble.Held))
-	if err != nil || i < 0 {
-		t.Fatalf("status: %v, alarms %q", err, s.GetAlarms())
-	}
-	text := s.GetAlarms()[i]
-	if got := trouble.Commands(text); !slices.Equal(got, []string{"firebreak canary deny iad/iad-w1"}) || !strings.Contains(text, "p1 and p2") {
-		t.Errorf("alarm %q offers %q", text, got)
-	}
 }
 
 func TestAWatchThatTheRouterEndsEndsAtOnce(t *testing.T) {

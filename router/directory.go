@@ -341,3 +341,23 @@ func (c *directoryCopy) exclusiveApps() map[fleet.Region]int {
 	})
 	return out
 }
+
+// hubDirectory is a directoryCopy as a hub.Directory.
+type hubDirectory struct{ copy *directoryCopy }
+
+func (d hubDirectory) Regions() []fleet.Region              { return d.copy.names() }
+func (d hubDirectory) Apps(region fleet.Region) []fleet.App { return d.copy.apps(region) }
+
+func (d hubDirectory) AppStatus(region fleet.Region, app fleet.App) (directory.AppStatus, bool) {
+	return d.copy.appStatus(region, app)
+}
+
+func (d hubDirectory) AppCount(region fleet.Region) int {
+	_, apps := d.copy.record(region)
+	return apps
+}
+
+func (d hubDirectory) ListAge() time.Duration {
+	_, ever := d.copy.age()
+	return ever
+}

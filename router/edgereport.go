@@ -56,10 +56,8 @@ func oneLine(text string, limit int) string {
 
 // edgeReports returns the reports of the clients, as many as fit: first those with alarms.
 func (s *service) edgeReports() (out []*routerv1.EdgeReport) {
-	for _, n := range s.notifiers.list() {
-		if r := n.report.Load(); r != nil {
-			out = append(out, r)
-		}
+	for _, r := range s.reports.Range {
+		out = append(out, r.(*routerv1.EdgeReport))
 	}
 	quiet := func(r *routerv1.EdgeReport) int { return 1 - min(1, len(r.GetAlarms())) }
 	slices.SortFunc(out, func(a, b *routerv1.EdgeReport) int {

@@ -33,7 +33,7 @@ var (
 	canariesDesc = prometheus.NewDesc("firebreak_router_canaries",
 		"Proxies that are ready to be this router's canary; those that share a certificate count as one.", nil, nil)
 	holdsDesc = prometheus.NewDesc("firebreak_router_canary_holds",
-		"Holds that keep changes from this router's proxies, without denied ones: firebreak status names each, and what ends it.", nil, nil)
+		"Apps whose changes in one region have waited for a canary for over 15 s: firebreak status names each.", nil, nil)
 	regionAgeDesc = prometheus.NewDesc("firebreak_router_region_age_seconds",
 		"Age of what this router knows of a region; -1 if it knows nothing.", []string{"region"}, nil)
 )
@@ -58,7 +58,7 @@ func (g gauges) Collect(ch chan<- prometheus.Metric) {
 	_, age := g.s.directory.age()
 	gauge(directoryAgeDesc, seconds(age))
 	gauge(contestedDesc, float64(len(g.s.contests.list(g.s.regions))))
-	ready, holds := g.s.canaries.counts()
+	ready, holds := g.s.canaryCounts()
 	gauge(canariesDesc, float64(ready))
 	gauge(holdsDesc, float64(holds))
 	if s, err := g.s.Status(context.Background(), &routerv1.StatusRequest{}); err == nil {

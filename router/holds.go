@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
@@ -26,7 +27,7 @@ func (s *service) ListCanaries(context.Context, *routerv1.ListCanariesRequest) (
 	resp := &routerv1.ListCanariesResponse{Router: string(s.cfg.Node)}
 	var proxies []canary.Proxy
 	var holds []canary.Hold
-	s.canaries.do(func(core *canary.Core) { resp.Off, proxies, holds = core.Off(), core.Proxies(), core.Holds() })
+	s.hub.Canaries(func(core *canary.Core) { resp.Off, proxies, holds = core.Off(), core.Proxies(), core.Holds() })
 	for _, p := range proxies[:min(len(proxies), maxListedCanaries)] {
 		resp.Canaries = append(resp.Canaries, &routerv1.Canary{
 			Name: p.Name, State: p.State, Connections: uint32(p.Connections),
@@ -39,9 +40,13 @@ func (s *service) ListCanaries(context.Context, *routerv1.ListCanariesRequest) (
 
 func (s *service) holdProtos(holds []canary.Hold) (out []*routerv1.Hold) {
 	for _, h := range holds[:min(len(holds), maxListedCanaries)] {
+		scope := "app"
+		if h.Denied {
+			scope = "machine"
+		}
 		out = append(out, &routerv1.Hold{
-			Region: string(h.Region), Worker: string(h.Worker), Machine: string(h.ID), App: string(h.App), Scope: string(h.Scope),
-			Proxies: h.Proxies[:], Rows: uint64(h.Rows), SinceUnixMs: s.canaries.start.Add(h.Since).UnixMilli(), Denied: h.Denied,
+			Region: string(h.Region), Worker: string(h.Worker), Machine: string(h.ID), App: string(h.App), Scope: scope,
+			Proxies: h.Proxies, Rows: uint64(h.Rows), SinceUnixMs: s.start.Add(h.Since).UnixMilli(), Denied: h.Denied,
 		})
 	}
 	return out
@@ -75,7 +80,7 @@ func (s *service) resolveHold(ctx context.Context, decision string, req holdRequ
 		}
 	}
 	var holds []canary.Hold
-	s.canaries.do(func(core *canary.Core) { holds = resolve(core, region, worker, fleet.MachineID(req.GetMachine())) })
+	s.hub.Canaries(func(core *canary.Core) { holds = resolve(core, region, worker, fleet.MachineID(req.GetMachine())) })
 	if len(holds) == 0 {
 		return nil, status.Errorf(codes.NotFound, "router %s has no such hold of %s/%s: firebreak canary list shows its holds", s.cfg.Node, region, worker)
 	}
@@ -86,30 +91,43 @@ func (s *service) resolveHold(ctx context.Context, decision string, req holdRequ
 	return s.holdProtos(holds), nil
 }
 
-// holdAlarms returns an alarm for each hold that an operator has not decided about.
-func (s *service) holdAlarms() (alarms []string) {
+// troubledApps returns the holds of each wait that has become a trouble.
+func (s *service) troubledApps() (apps [][]canary.Hold) {
 	var holds []canary.Hold
-	s.canaries.do(func(core *canary.Core) { holds = core.Holds() })
+	s.hub.Canaries(func(core *canary.Core) { holds = core.Holds() })
 	for _, h := range holds {
-		if !h.Denied && len(alarms) < maxHoldAlarms {
-			alarms = append(alarms, holdAlarm(s.cfg.Node, h, s.canaries.start.Add(h.Since)))
+		if !h.Trouble {
+			continue
 		}
+		if len(apps) == 0 || apps[len(apps)-1][0].Topic != h.Topic {
+			apps = append(apps, nil)
+		}
+		apps[len(apps)-1] = append(apps[len(apps)-1], h)
+	}
+	return apps
+}
+
+func (s *service) holdAlarms() (alarms []string) {
+	apps := s.troubledApps()
+	for _, holds := range apps[:min(len(apps), maxHoldAlarms)] {
+		alarms = append(alarms, holdAlarm(s.cfg.Node, holds, s.start.Add(holds[0].Since)))
 	}
 	return alarms
 }
 
-func holdAlarm(router fleet.Worker, h canary.Hold, since time.Time) string {
+// holdAlarm describes the wait of one app. It offers to deny a machine only if there is no other
+// that the proxies got.
+func holdAlarm(router fleet.Worker, holds []canary.Hold, since time.Time) string {
+	h := holds[0]
 	worker := string(h.Region) + "/" + string(h.Worker)
-	held := map[canary.Scope]string{
-		canary.OfWorker: "worker " + worker, canary.OfApp: "app " + string(h.App) + " in region " + string(h.Region),
-		canary.Everywhere: "app " + string(h.App) + " in all regions",
-		canary.OfRegion:   "region " + string(h.Region), canary.OfMachine: "one machine",
-	}[h.Scope]
-	return fmt.Sprintf("Changes of %s are held since %s. "+
-		"Proxies %s and %s of router %s fell with machine %s of app %s from worker %s in hand, so its other proxies keep the rows that they have. "+
-		"Mend or withdraw the machine, and restart the two. To keep only this machine back: firebreak canary deny %s. "+
-		"To send it to all proxies, which may fall too: firebreak canary release %s.",
-		held, since.UTC().Format("January 2, 15:04 UTC"), h.Proxies[0], h.Proxies[1], router, quoteID(h.ID), h.App, worker, worker, worker)
+	got, remedy := fmt.Sprintf("machine %s of worker %s", quoteID(h.ID), worker), fmt.Sprintf("To keep only this machine back: firebreak canary deny %s. "+
+		"To send it to all proxies, which it may hurt too: firebreak canary release %[1]s.", worker)
+	if len(holds) > 1 {
+		got, remedy = fmt.Sprintf("%d machines", len(holds)), "To see the machines: firebreak canary list."
+	}
+	return fmt.Sprintf("Changes of app %s in region %s have waited since %s. At router %s, %s got %s and did not pass a check afterwards. "+
+		"The other proxies keep what they have of the app. Restart proxies that hang, and fix or withdraw a bad machine: the router tries again by itself. %s",
+		h.App, h.Region, since.UTC().Format("January 2, 15:04 UTC"), router, trouble.JoinNames(h.Proxies), got, remedy)
 }
 
 // quoteID quotes a machine id without any space. Troubles offer the commands that they find in

@@ -28,9 +28,8 @@ import (
 const LastMachines = "machines.last-good"
 
 // Format of the file: a line that names the format; the fleet; for each region its apps,
-// each with its time and its machines; for each of these apps the number of untried machines,
-// which older releases neither write nor read; and a checksum of everything before. Every list
-// is preceded by its length.
+// each with its time and its machines; bytes that readers skip; and a checksum of everything
+// before. Every list is preceded by its length.
 const machinesMagic = "firebreak machines 1\n"
 
 const (
@@ -63,12 +62,10 @@ func encodeMachines(fleetName string, regions map[fleet.Region][]watch.LastKnown
 	b := varint.AppendString([]byte(machinesMagic), fleetName)
 	b = binary.AppendUvarint(b, uint64(len(regions)))
 	room := min(maxSaved, maxFileBytes/max(1, len(regions))) // keeps the whole file below the limit for reading
-	var untried []byte
 	for _, name := range slices.Sorted(maps.Keys(regions)) {
 		lasts := newestApps(regions[name], room)
 		b = binary.AppendUvarint(varint.AppendString(b, string(name)), uint64(len(lasts)))
 		for _, l := range lasts {
-			untried = binary.AppendUvarint(untried, uint64(l.Untried))
 			at := l.At.Wall - l.At.Wall%savedTimeStep
 			b = binary.AppendVarint(varint.AppendString(b, string(l.App)), at)
 			b = binary.AppendUvarint(b, uint64(len(l.Machines)))
@@ -78,7 +75,6 @@ func encodeMachines(fleetName string, regions map[fleet.Region][]watch.LastKnown
 			}
 		}
 	}
-	b = append(b, untried...)
 	return binary.BigEndian.AppendUint64(b, xxh3.Hash(b))
 }
 
@@ -118,13 +114,6 @@ func decodeMachines(data []byte, fleetName string, now directory.Instant) (map[f
 				l.Machines = append(l.Machines, m)
 			}
 			out[name] = append(out[name], l)
-		}
-	}
-	if len(d.Rest) > 0 {
-		for _, name := range slices.Sorted(maps.Keys(out)) {
-			for i, l := range out[name] {
-				out[name][i].Untried = int(min(d.Uvarint(), uint64(len(l.Machines))))
-			}
 		}
 	}
 	if d.Err != nil {

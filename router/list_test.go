@@ -77,9 +77,10 @@ func TestWatchSaysWhenTheListOfRegionsIsOld(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &service{canaries: idleCanaries(), directory: c, control: switches, notifiers: newNotifiers(), metrics: m}
+	s := &service{directory: c, control: switches, metrics: m}
+	s.hub = idleHub(s)
 	s.regions = newRegions(&regions{
-		now: now, log: slog.New(slog.DiscardHandler), metrics: m, canaries: s.canaries,
+		now: now, log: slog.New(slog.DiscardHandler), metrics: m, hub: s.hub,
 		record: func(fleet.Region) presence.Region { return presence.Region{} },
 		dial:   func(string, fleet.Region) (*grpc.ClientConn, error) { return nil, errNoGateway },
 	})

@@ -16,8 +16,8 @@ import (
 func machinesBody() []byte {
 	two := []*regionv1.Machine{{Id: "m1"}, {Id: "m2"}}
 	file := encodeMachines("test", map[fleet.Region][]watch.LastKnown{
-		"iad": {{App: "web", Machines: two, Untried: 1}, {App: "api", Machines: two}},
-		"ams": {{App: "web", Machines: two, Untried: 2}},
+		"iad": {{App: "web", Machines: two}, {App: "api", Machines: two}},
+		"ams": {{App: "web", Machines: two}},
 	})
 	return file[:len(file)-8]
 }
@@ -26,32 +26,22 @@ func sealed(body []byte) []byte {
 	return binary.BigEndian.AppendUint64(body[:len(body):len(body)], xxh3.Hash(body))
 }
 
-func TestTheFileOfMachinesSaysWhichAreUntried(t *testing.T) {
-	body := machinesBody()
-	for name, c := range map[string]struct {
-		body []byte
-		want [3]int
-	}{"of this release": {body, [3]int{1, 0, 2}}, "of an older one": {body[:len(body)-3], [3]int{}}} {
-		all, err := decodeMachines(sealed(c.body), "test", directory.Instant{})
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-		if got := [3]int{all["iad"][0].Untried, all["iad"][1].Untried, all["ams"][0].Untried}; got != c.want {
-			t.Errorf("%s: untried %v, want %v", name, got, c.want)
-		}
+// The previous release writes a number for each app after the machines.
+func TestTheFileOfMachinesOfThePreviousReleaseOpensWhole(t *testing.T) {
+	all, err := decodeMachines(sealed(append(machinesBody(), 2, 1, 0)), "test", directory.Instant{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := [3]int{len(all["ams"][0].Machines), len(all["iad"][0].Machines), len(all["iad"][1].Machines)}; got != [3]int{2, 2, 2} {
+		t.Errorf("machines: %v", got)
 	}
 }
 
 func FuzzDecodeMachines(f *testing.F) {
 	f.Add(machinesBody())
 	f.Fuzz(func(t *testing.T, body []byte) {
-		all, _ := decodeMachines(sealed(body), "test", directory.Instant{})
-		for _, lasts := range all {
-			for _, l := range lasts {
-				if l.Untried < 0 || l.Untried > len(l.Machines) {
-					t.Errorf("%d of %d machines are untried", l.Untried, len(l.Machines))
-				}
-			}
+		if all, err := decodeMachines(sealed(body), "test", directory.Instant{}); err != nil && all != nil {
+			t.Errorf("machines beside the error %v", err)
 		}
 	})
 }

@@ -49,7 +49,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		resumes:   counters("firebreak_router_watch_resumes_total", "Apps that clients' watches went on with in a region, by whether their position held.", "region", "result"),
 		positions: counters("firebreak_router_watch_positions_total", "Positions that clients came back with, by whether they could be read.", "result"),
 		saves:     counters("firebreak_router_last_good_saves_total", "Writes of the last-good file, by result.", "result"),
-		falls:     counter("firebreak_router_canary_falls_total", "Times that a canary with rows in hand failed its check, was late, or was gone."),
+		falls:     counter("firebreak_router_canary_falls_total", "Times that a canary that had changes failed its check, answered late, or disconnected."),
 		transit: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "firebreak_router_transit_seconds", Help: "Time of a machine's change from its commit until a proxy routes by it, by tier.",
 			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 16),

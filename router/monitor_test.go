@@ -59,7 +59,8 @@ func TestEachIsAskedFourTimesAMinuteUnlessSomebodyLooks(t *testing.T) {
 		c := newDirectoryCopy("test", func() directory.Instant {
 			return directory.Instant{Wall: time.Now().UnixNano(), Mono: time.Since(start)}
 		})
-		s := &service{canaries: idleCanaries(), cfg: Config{Identity: loadIdentity(t)}, control: switches, directory: c, regions: newRegions(&regions{}), notifiers: newNotifiers()}
+		s := &service{cfg: Config{Identity: loadIdentity(t)}, control: switches, directory: c, regions: newRegions(&regions{})}
+		s.hub = idleHub(s)
 		var asked atomic.Int64
 		l := newMonitor(&monitor{service: s, targets: []string{"g1:1"}, changes: overview.NewChanges(time.Now), dial: func(string) (*grpc.ClientConn, error) {
 			asked.Add(1)

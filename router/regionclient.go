@@ -26,8 +26,6 @@ const (
 	maxAsks     = 64 // concurrent requests; more are refused at once
 	lookupRate  = 50 // lookups per second for apps that the directory cannot rule out in the region
 	lookupBurst = 100
-	watchRate   = 100 // apps per second that are watched though the directory does not have them in the region
-	watchBurst  = 200
 	hedgeRate   = 10 // hedged requests per second
 	hedgeBurst  = 20
 	avoidFor    = 3 * time.Second // a gateway that failed is tried last for this time
@@ -52,7 +50,6 @@ type regionClient struct {
 	latency         plan.Latency
 	hedges          plan.TokenBucket
 	unprovenLookups plan.TokenBucket
-	unprovenWatches plan.TokenBucket
 	lookupCache     plan.LookupCache
 	closed          bool
 }
@@ -64,7 +61,6 @@ func newRegionClient(c *regionClient) *regionClient {
 	c.failed = map[string]directory.Instant{}
 	c.hedges = plan.TokenBucket{Rate: hedgeRate, Burst: hedgeBurst}
 	c.unprovenLookups = plan.TokenBucket{Rate: lookupRate, Burst: lookupBurst}
-	c.unprovenWatches = plan.TokenBucket{Rate: watchRate, Burst: watchBurst}
 	return c
 }
 
@@ -219,13 +215,6 @@ func (c *regionClient) mayLookUpUnproven() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.unprovenLookups.Take(c.now())
-}
-
-// mayWatchUnproven takes a token for watching such an app.
-func (c *regionClient) mayWatchUnproven() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.unprovenWatches.Take(c.now())
 }
 
 func (c *regionClient) cachedAnswer(app fleet.App) (plan.LookupAnswer, bool) {

@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/hub"
 	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
@@ -26,16 +27,16 @@ const denialCheckEvery = time.Second
 // regions holds the client and the watch of each region. Safe for concurrent use.
 type regions struct {
 	// Set by New, then constant.
-	self     fleet.Worker
-	dial     func(addr string, region fleet.Region) (*grpc.ClientConn, error)
-	record   func(fleet.Region) presence.Region
-	denied   func(record.Node) bool // reports whether the control file denies a gateway
-	now      func() directory.Instant
-	canaries *canaries
-	log      *slog.Logger
-	metrics  *metrics
-	started  chan *regionWatch // watches for run to start; unbuffered, as run receives at once
-	stopped  chan struct{}     // closed when run ends
+	self    fleet.Worker
+	dial    func(addr string, region fleet.Region) (*grpc.ClientConn, error)
+	record  func(fleet.Region) presence.Region
+	denied  func(record.Node) bool // reports whether the control file denies a gateway
+	now     func() directory.Instant
+	hub     *hub.Hub
+	log     *slog.Logger
+	metrics *metrics
+	started chan *regionWatch // watches for run to start; unbuffered, as run receives at once
+	stopped chan struct{}     // closed when run ends
 
 	transit transit.Meter
 
@@ -118,8 +119,7 @@ func (r *regions) watch(name fleet.Region) *regionWatch {
 	r.mu.Lock()
 	h, ok := r.watches[name]
 	if !ok {
-		h = newRegionWatch(name, r.clientLocked(name), r.canaries, &r.transit, string(r.self))
-		h.core.LoadLastKnown(r.lastKnown[name])
+		h = newRegionWatch(name, r.clientLocked(name), r.hub, r.lastKnown[name], &r.transit)
 		delete(r.lastKnown, name)
 		r.watches[name] = h
 	}
@@ -138,9 +138,9 @@ func (r *regions) watch(name fleet.Region) *regionWatch {
 func (r *regions) allLastKnown() map[fleet.Region][]watch.LastKnown {
 	r.mu.Lock()
 	out := maps.Clone(r.lastKnown)
-	hubs := slices.Collect(maps.Values(r.watches))
+	watches := slices.Collect(maps.Values(r.watches))
 	r.mu.Unlock()
-	for _, h := range hubs {
+	for _, h := range watches {
 		out[h.name] = h.lastKnown()
 	}
 	return out
@@ -150,10 +150,10 @@ func (r *regions) allLastKnown() map[fleet.Region][]watch.LastKnown {
 // is not live have none.
 func (r *regions) running() map[fleet.Region][]*regionv1.Machine {
 	r.mu.Lock()
-	hubs := slices.Collect(maps.Values(r.watches))
+	watches := slices.Collect(maps.Values(r.watches))
 	r.mu.Unlock()
 	out := map[fleet.Region][]*regionv1.Machine{}
-	for _, h := range hubs {
+	for _, h := range watches {
 		out[h.name] = h.running()
 	}
 	return out

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -16,8 +15,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/canary"
 	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/hub"
 	"github.com/firebreak-dev/firebreak/router/position"
 	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
@@ -30,168 +29,62 @@ const (
 	unfitPatience   = 5 * time.Second  // of a gateway that is not fit, before another one is looked for
 	switchEvery     = 30 * time.Second // between two searches for a fit gateway
 	switchTimeout   = 2 * time.Second  // for the other gateways' answers to that search
-	maxUnproven     = 10_000           // watched apps of a region from which on apps are not watched there unless the directory has them there; a gateway accepts twice as many
 )
 
-// regionWatch keeps the watch of one region for all clients of the router. Safe for
-// concurrent use.
+// regionWatch keeps the stream of one region's hub.Feed. Safe for concurrent use.
 type regionWatch struct {
 	// Set by newRegionWatch, then constant.
 	name          fleet.Region
 	client        *regionClient
-	canaries      *canaries
+	feed          *hub.Feed
 	transit       *transit.Meter
-	self          string
-	requestsReady chan struct{} // of size 1: the core may have requests to send
-
-	mu      sync.Mutex // guards the fields below; never held during I/O
-	core    *watch.Region
-	wakeups map[watch.Subscriber]func()
+	requestsReady chan struct{} // of size 1: the feed may have requests to send
 
 	// Owned by run.
 	switchedAt directory.Instant
 	failures   int // streams that failed since the last one that lasted for recoveredAfter
 }
 
-func newRegionWatch(name fleet.Region, client *regionClient, canaries *canaries, meter *transit.Meter, self string) *regionWatch {
-	h := &regionWatch{
-		name: name, client: client, canaries: canaries, transit: meter, self: self, requestsReady: make(chan struct{}, 1),
-		core: watch.NewRegion(name), wakeups: map[watch.Subscriber]func(){},
-	}
-	if !canaries.disabled {
-		h.core.UseCanaries()
-	}
+func newRegionWatch(name fleet.Region, client *regionClient, of *hub.Hub, known []watch.LastKnown, meter *transit.Meter) *regionWatch {
+	h := &regionWatch{name: name, client: client, transit: meter, requestsReady: make(chan struct{}, 1)}
+	var counted watch.ResumeCounts // guarded by the feed's lock
+	interests := client.metrics.interests.WithLabelValues(string(name))
+	h.feed = of.NewFeed(name, known, func() {
+		h.feed.Read(func(core *watch.Region) {
+			client.metrics.resumed(name, counted, core.Resumes())
+			counted = core.Resumes()
+			interests.Set(float64(core.AppCount()))
+		})
+		signal(h.requestsReady)
+	})
 	return h
 }
 
-// addSubscriber registers a subscriber. wake is called when there are events for it, and
-// must not block.
-func (h *regionWatch) addSubscriber(sub watch.Subscriber, role watch.Role, wake func()) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.wakeups[sub] = wake
-	h.core.SetRole(sub, role)
-}
-
-func (h *regionWatch) removeSubscriber(sub watch.Subscriber) {
-	h.update(func(core *watch.Region) { core.Leave(sub) })
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	delete(h.wakeups, sub)
-}
-
-func (h *regionWatch) addApp(sub watch.Subscriber, app fleet.App) {
-	h.update(func(core *watch.Region) { core.Add(sub, app, h.client.now()) })
-}
-
-// resumeApp subscribes like addApp, for a client that already has the machines as of a
-// position.
-func (h *regionWatch) resumeApp(sub watch.Subscriber, from position.Position) {
-	h.update(func(core *watch.Region) { core.Resume(sub, from, h.client.now()) })
-}
-
-func (h *regionWatch) removeApp(sub watch.Subscriber, app fleet.App) {
-	h.update(func(core *watch.Region) { core.Remove(sub, app) })
-}
-
-// forgetApp drops the last known machines of an app that nobody watches in this region.
-func (h *regionWatch) forgetApp(app fleet.App) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.core.ForgetLastKnown(app)
-}
-
 // lastKnown returns the last known machines of every app, to be saved for the next start.
-func (h *regionWatch) lastKnown() []watch.LastKnown {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.core.LastKnown()
+func (h *regionWatch) lastKnown() (out []watch.LastKnown) {
+	h.feed.Read(func(core *watch.Region) { out = core.LastKnown() })
+	return out
 }
 
-func (h *regionWatch) drain(sub watch.Subscriber, limit int) ([]watch.Event, bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.core.Drain(sub, limit, h.client.now())
-}
-
-// try returns the events that give changes to a canary.
-func (h *regionWatch) try(sub watch.Subscriber, changes []canary.Change) (events []watch.Event) {
-	h.exchange(func(core *watch.Region) {
-		core.Obey(h.canaries.orders(h.name)) // one may take back an earlier version
-		events = core.Try(sub, changes)
-	})
-	return events
-}
-
-// update is exchange for an fn that may leave requests for the gateway.
-func (h *regionWatch) update(fn func(*watch.Region)) {
-	h.exchange(fn)
-	select {
-	case h.requestsReady <- struct{}{}:
-	default:
-	}
-}
-
-// exchange calls fn with the core, passes the core's notes to the canaries and their orders to
-// the core, and then wakes everybody who has work.
-func (h *regionWatch) exchange(fn func(*watch.Region)) {
-	wakes, effects := h.exchangeLocked(fn)
-	h.canaries.carryOut(effects)
-	for _, wake := range wakes {
-		wake()
-	}
-}
-
-// exchangeLocked holds the lock, and returns what to do after it. It releases the lock also if
-// fn panics, as the caller serves other regions too.
-func (h *regionWatch) exchangeLocked(fn func(*watch.Region)) (wakes []func(), e effects) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	before := h.core.Resumes()
-	fn(h.core)
-	orders, e := h.canaries.exchange(h.name, h.core.TakeNotes())
-	h.core.Obey(orders)
-	h.client.metrics.resumed(h.name, before, h.core.Resumes())
-	for _, sub := range h.core.TakeToWake() {
-		if wake := h.wakeups[sub]; wake != nil {
-			wakes = append(wakes, wake)
-		}
-	}
-	h.client.metrics.interests.WithLabelValues(string(h.name)).Set(float64(h.core.AppCount()))
-	return wakes, e
-}
-
-// mayWatchUnproven reports whether the region may be asked to watch an app that the
-// directory does not have there but cannot rule out. If the app is watched there already,
-// that costs nothing.
-func (h *regionWatch) mayWatchUnproven(app fleet.App) bool {
-	h.mu.Lock()
-	watched, full := h.core.Watches(app), h.core.AppCount() >= maxUnproven
-	h.mu.Unlock()
-	return watched || !full && h.client.mayWatchUnproven()
-}
-
-func (h *regionWatch) appCount() int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.core.AppCount()
+func (h *regionWatch) appCount() (n int) {
+	h.feed.Read(func(core *watch.Region) { n = core.AppCount() })
+	return n
 }
 
 // running returns the started machines of all watched apps, or none while the region is not
 // live.
-func (h *regionWatch) running() []*regionv1.Machine {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if !h.core.Live() {
-		return nil
-	}
-	return h.core.Running()
+func (h *regionWatch) running() (out []*regionv1.Machine) {
+	h.feed.Read(func(core *watch.Region) {
+		if core.Live() {
+			out = core.Running()
+		}
+	})
+	return out
 }
 
-func (h *regionWatch) takeRequests() []*regionv1.WatchRequest {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.core.TakeRequests()
+func (h *regionWatch) takeRequests() (out []*regionv1.WatchRequest) {
+	h.feed.Read(func(core *watch.Region) { out = core.TakeRequests() })
+	return out
 }
 
 // run keeps a stream to the region open as long as an app is watched there.
@@ -211,10 +104,10 @@ func (h *regionWatch) run(ctx context.Context) error {
 			return nil
 		}
 		if errors.Is(err, errIdle) {
-			h.update(func(core *watch.Region) { core.Closed(h.client.now()) })
+			h.feed.Update(func(core *watch.Region) { core.Closed(h.client.now()) })
 			continue
 		}
-		h.update(func(core *watch.Region) { core.Lost(lostReason(err), h.client.now()) })
+		h.feed.Update(func(core *watch.Region) { core.Lost(lostReason(err), h.client.now()) })
 		h.logLost(err)
 		if time.Since(begun) > 10*time.Second {
 			wait.Reset()
@@ -251,7 +144,7 @@ func (h *regionWatch) logRecovered(since time.Duration) {
 // told.
 func (h *regionWatch) waitToRetry(ctx context.Context, d time.Duration) error {
 	err := backoff.Wait(ctx, d)
-	h.update(func(core *watch.Region) { core.Tick(h.client.now()) })
+	h.feed.Update(func(core *watch.Region) { core.Tick(h.client.now()) })
 	return err
 }
 
@@ -282,19 +175,19 @@ func (h *regionWatch) runStream(ctx context.Context) (err error) {
 			h.client.recordAttempt(gw.address, 0, err)
 		}
 	}()
-	late := time.AfterFunc(connectPatience, func() { h.update(func(core *watch.Region) { core.ConnectLate(h.client.now()) }) })
+	late := time.AfterFunc(connectPatience, func() { h.feed.Update(func(core *watch.Region) { core.ConnectLate(h.client.now()) }) })
 	stream, err := regionv1.NewRegionServiceClient(gw.conn).Watch(ctx)
 	late.Stop()
 	if err != nil {
 		return err
 	}
-	hello := &regionv1.WatchHello{Client: "router/" + h.self}
+	hello := &regionv1.WatchHello{Client: "router/" + h.client.self}
 	if err := stream.Send(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Hello{Hello: hello}}); err != nil {
 		_, rerr := stream.Recv() // Recv returns the reason
 		return errors.Join(err, rerr)
 	}
 	h.client.metrics.streams.WithLabelValues(string(h.name)).Inc()
-	h.update(func(core *watch.Region) { core.Connected(position.GatewayHash(gw.node), h.client.now()) })
+	h.feed.Update(func(core *watch.Region) { core.Connected(position.GatewayHash(gw.node), h.client.now()) })
 	g, gctx := errgroup.WithContext(ctx)
 	leaveUnfit := func() {
 		g.Go(func() error {
@@ -334,7 +227,7 @@ func (h *regionWatch) send(ctx context.Context, stream watchStream, cancel conte
 			return ctx.Err()
 		case <-h.requestsReady:
 		case <-t.C:
-			h.update(func(core *watch.Region) { core.Tick(h.client.now()) })
+			h.feed.Update(func(core *watch.Region) { core.Tick(h.client.now()) })
 		}
 		if h.appCount() > 0 {
 			idle = h.client.now()
@@ -353,10 +246,12 @@ func (h *regionWatch) send(ctx context.Context, stream watchStream, cancel conte
 // should first look for a fit gateway.
 func (h *regionWatch) checkStream(begun, idle directory.Instant) error {
 	now := h.client.now()
-	h.mu.Lock()
-	silent, spoke := h.core.SinceStatus(now)
-	fit := h.core.Live()
-	h.mu.Unlock()
+	var silent time.Duration
+	var spoke, fit bool
+	h.feed.Read(func(core *watch.Region) {
+		silent, spoke = core.SinceStatus(now)
+		fit = core.Live()
+	})
 	if !spoke {
 		silent = now.Since(begun)
 	} else if silent < coverage.MaxAge {
@@ -383,7 +278,7 @@ func (h *regionWatch) receive(stream watchStream) (err error) {
 			return err
 		}
 		h.transit.Received(h.name, msg, time.Now())
-		h.update(func(core *watch.Region) {
+		h.feed.Update(func(core *watch.Region) {
 			if err := core.Handle(msg, h.client.now()); err != nil {
 				h.client.metrics.badRows.WithLabelValues(string(h.name)).Inc()
 				h.client.log.Warn("region sent what cannot be read", "region", h.name, "err", err)

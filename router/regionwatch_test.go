@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -18,12 +19,21 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/hub"
 	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
-func idleCanaries() *canaries {
-	return newCanaries(&canaries{switchedOff: func() bool { return false }, start: time.Now()})
+// idleHub returns a hub without canaries for a service.
+func idleHub(s *service) *hub.Hub {
+	return hub.New(hub.Config{
+		Directory: hubDirectory{s.directory}, Now: s.directory.now, NoCanary: true, NewLock: func() hub.Locker { return new(sync.Mutex) },
+		Feed: func(region fleet.Region) *hub.Feed { return s.regions.watch(region).feed },
+	})
+}
+
+func watchOf(c *regionClient) *regionWatch {
+	return newRegionWatch(c.name, c, idleHub(&service{directory: newDirectoryCopy("test", c.now)}), nil, new(transit.Meter))
 }
 
 // A client's watch reads the cores of all its regions in turn. If a panic left one core
@@ -32,34 +42,35 @@ func TestPanicOverOneRegionKeepsNoLock(t *testing.T) {
 	c := newRegionClient(&regionClient{
 		name: "iad", log: slog.New(slog.DiscardHandler), metrics: newMetrics(nil), now: func() directory.Instant { return directory.Instant{Wall: 1, Mono: 1} },
 	})
-	h := newRegionWatch("iad", c, idleCanaries(), new(transit.Meter), "r1")
+	h := watchOf(c)
 	const sub = 1
-	h.addSubscriber(sub, watch.Silent, func() {})
-	h.addApp(sub, "web")
+	h.feed.Update(func(core *watch.Region) { core.Add(sub, "web", c.now()) })
 	take := func() (err error) {
 		defer c.recoverPanic(&err)
-		h.update(func(*watch.Region) { panic("a row that nobody thought of") })
+		h.feed.Update(func(*watch.Region) { panic("a row that nobody thought of") })
 		return nil
 	}
 	if err := take(); err == nil {
 		t.Error("the panic is no error of its region")
 	}
-	if events, _ := h.drain(sub, 10); len(events) == 0 {
-		t.Error("what was owed before is lost")
-	}
+	h.feed.Read(func(core *watch.Region) {
+		if events, _ := core.Drain(sub, 10, c.now()); len(events) == 0 {
+			t.Error("what was owed before is lost")
+		}
+	})
 }
 
 // A region may list its second gateway only after the watch has begun.
 func TestAWatchLeavesAnUnfitGatewayOnceThereIsAnother(t *testing.T) {
 	rec := presence.Region{Gateways: make([]presence.Gateway, 1)}
 	now := directory.Instant{Wall: int64(time.Hour), Mono: time.Hour}
-	h := newRegionWatch("iad", newRegionClient(&regionClient{
+	h := watchOf(newRegionClient(&regionClient{
 		name: "iad", log: slog.New(slog.DiscardHandler), metrics: newMetrics(nil),
 		now: func() directory.Instant { return now }, record: func() presence.Region { return rec },
-	}), idleCanaries(), new(transit.Meter), "r1")
+	}))
 	begun := now
 	now = now.Add(unfitPatience + time.Second)
-	h.update(func(core *watch.Region) {
+	h.feed.Update(func(core *watch.Region) {
 		core.Connected(1, begun)
 		stale := &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_STALE}
 		if err := core.Handle(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: &regionv1.WatchStatus{Coverage: stale}}}, now); err != nil {
@@ -125,10 +136,10 @@ func TestAnUnfitGatewayIsLeftForAFitOneOnly(t *testing.T) {
 func TestAnOutageIsTwoLinesOfTheLog(t *testing.T) {
 	var log strings.Builder
 	now := directory.Instant{Wall: int64(time.Hour), Mono: time.Hour}
-	h := newRegionWatch("iad", newRegionClient(&regionClient{
+	h := watchOf(newRegionClient(&regionClient{
 		name: "iad", log: slog.New(slog.NewTextHandler(&log, nil)), metrics: newMetrics(nil), now: func() directory.Instant { return now },
-	}), idleCanaries(), new(transit.Meter), "r1")
-	h.update(func(core *watch.Region) {
+	}))
+	h.feed.Update(func(core *watch.Region) {
 		core.Connected(1, now)
 		if err := core.Handle(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}}}}, now); err != nil {
 			t.Fatal(err)

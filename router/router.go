@@ -10,24 +10,15 @@
 //   - A slow or broken region delays only answers about itself. Each region has
 //     its own connections, limits, circuit breaker, latency record, watch stream,
 //     lock and share of a canary's batches.
-//   - A row that ends or hangs the proxies that install it reaches two of them, within
-//     the limits in docs/reference/canary.md.
+//   - A row that crashes or hangs proxies costs two of them and delays only its own app,
+//     within the limits in docs/reference/canary.md.
 //   - It keeps answering without any global node, also after a restart: it uses
 //     its last copy of the directory and says how old that is.
 //
-// An update of a machine takes this path through a router:
-//
-//	regionWatch.receive     reads it from the stream to a gateway of the region
-//	watch.Region.Handle     stores it
-//	canary.Core             gives it to one proxy (clientWatch.tryBatch), which answers
-//	watch.Region.Obey       queues it for each other subscriber
-//	clientWatch.run         takes it from the queue (drainRegions)
-//	watch.Session.Handle    combines it with the app's machines in other regions
-//	clientWatch.run         sends it to the client, for example a catalog
-//
 // The rules are in pure subpackages: directory (the copy), plan (which regions to
-// ask, and whether the answer is complete), watch (one watch over many regions) and
-// canary (which proxy gets a change first). This package does their I/O.
+// ask, and whether the answer is complete), watch (one watch over many regions),
+// canary (which proxy gets a change first) and hub (the path of an update through
+// these). This package does their I/O.
 package router
 
 import (
@@ -39,6 +30,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -57,8 +49,8 @@ import (
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/hub"
 	"github.com/firebreak-dev/firebreak/router/overview"
-	"github.com/firebreak-dev/firebreak/router/watch"
 	"github.com/firebreak-dev/firebreak/router/web"
 )
 
@@ -68,18 +60,19 @@ const loopBound = time.Minute
 // Router is one router process. Safe for concurrent use.
 type Router struct {
 	// Set by New, then constant.
-	cfg      Config
-	service  *service
-	follower *follower
-	saver    *directorySaver
-	machines *machineSaver
-	control  *control.Control
-	dog      *watchdog.Watchdog
-	server   *rpc.Server
-	lis      net.Listener
-	admin    *admin.Server // nil if Config.Admin is empty
-	monitor  *monitor
-	http     *httpd.Server // nil if Config.HTTP is empty
+	cfg        Config
+	service    *service
+	follower   *follower
+	saver      *directorySaver
+	machines   *machineSaver
+	control    *control.Control
+	dog        *watchdog.Watchdog
+	server     *rpc.Server
+	lis        net.Listener
+	admin      *admin.Server // nil if Config.Admin is empty
+	monitor    *monitor
+	reschedule chan struct{} // of size 1: the canaries need their timer sooner
+	http       *httpd.Server // nil if Config.HTTP is empty
 }
 
 // New opens the listeners and reads the last-good files. Run starts the work and closes the
@@ -146,13 +139,18 @@ func (r *Router) assemble(m *metrics) {
 	cfg := r.cfg
 	c := newDirectoryCopy(cfg.Fleet, now)
 	c.load(readLastGood(cfg.Data, cfg.Fleet, now(), cfg.Logger))
-	r.service = &service{cfg: cfg, control: r.control, directory: c, notifiers: newNotifiers(), metrics: m}
-	r.service.canaries = newCanaries(&canaries{
-		disabled: cfg.NoCanary, switchedOff: r.control.NoCanary, start: start, log: cfg.Logger, metrics: m,
-		obey: func(region fleet.Region) { r.service.regions.watch(region).exchange(func(*watch.Region) {}) },
+	r.service = &service{cfg: cfg, control: r.control, directory: c, start: start, metrics: m}
+	r.reschedule = make(chan struct{}, 1)
+	r.service.hub = hub.New(hub.Config{
+		Directory: hubDirectory{c}, Now: now, NoCanary: cfg.NoCanary, Report: r.service.logCanaryEvent,
+		Feed:       func(region fleet.Region) *hub.Feed { return r.service.regions.watch(region).feed },
+		Reschedule: func() { signal(r.reschedule) },
+		DeniedApps: func() []string { return r.control.State().Switches.DenyApp },
+		NewLock:    func() hub.Locker { return new(sync.Mutex) },
 	})
+	r.service.hub.Advance(r.control.NoCanary())
 	r.service.regions = newRegions(&regions{
-		self: cfg.Node, denied: r.control.DenyNode, now: now, canaries: r.service.canaries, log: cfg.Logger, metrics: m,
+		self: cfg.Node, denied: r.control.DenyNode, now: now, hub: r.service.hub, log: cfg.Logger, metrics: m,
 		lastKnown: readLastMachines(cfg.Data, cfg.Fleet, now(), cfg.Logger),
 		record:    func(name fleet.Region) presence.Region { rec, _ := c.record(name); return rec },
 		dial: func(addr string, region fleet.Region) (*grpc.ClientConn, error) {
@@ -172,7 +170,7 @@ func (r *Router) assemble(m *metrics) {
 	})
 	r.service.fleetSnapshot = func(ctx context.Context) (*overview.Snapshot, error) { return r.monitor.snapshotAfter(ctx, 0, true) }
 	r.follower = &follower{
-		router: string(cfg.Node), targets: cfg.Globals, control: r.control, directory: c, onChange: r.service.directoryChanged, log: cfg.Logger, metrics: m,
+		router: string(cfg.Node), targets: cfg.Globals, control: r.control, directory: c, onChange: r.service.hub.DirectoryChanged, log: cfg.Logger, metrics: m,
 		loop: r.dog.Loop("follow global", loopBound), dial: dialGlobal,
 	}
 	r.saver = &directorySaver{
@@ -231,7 +229,7 @@ func (r *Router) Run(ctx context.Context) error {
 	g.Go(func() error { return r.saver.run(ctx) })
 	g.Go(func() error { return r.machines.run(ctx) })
 	g.Go(func() error { return r.service.regions.run(ctx) })
-	g.Go(func() error { return r.service.canaries.run(ctx) })
+	g.Go(func() error { return r.runCanaries(ctx) })
 	g.Go(func() error { return rpc.Serve(ctx, r.server, r.lis) })
 	if r.admin != nil {
 		g.Go(func() error { return r.admin.Run(ctx) })

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -13,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/hub"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
@@ -25,10 +27,11 @@ type service struct {
 	control   *control.Control
 	directory *directoryCopy
 	regions   *regions
-	canaries  *canaries
-	notifiers *notifiers
+	hub       *hub.Hub
+	start     time.Time // zero of the hub's monotonic clock
 	metrics   *metrics
 
+	reports       sync.Map // *clientWatch → *routerv1.EdgeReport: what each client last said of itself
 	contests      contestFinder
 	fleetSnapshot func(ctx context.Context) (*overview.Snapshot, error) // returns a snapshot of the fleet for which every node was asked
 }
@@ -68,7 +71,7 @@ func (s *service) Status(context.Context, *routerv1.StatusRequest) (*routerv1.St
 	resp := &routerv1.StatusResponse{
 		Fleet: s.cfg.Fleet, Node: string(s.cfg.Node), Version: s.cfg.Version, Protocol: uint32(release.Newest), Ready: s.notReady() == nil,
 		GlobalNode: s.directory.following(), DirectoryAgeMs: milliseconds(here), FromLastGood: here < 0 && ever >= 0,
-		Regions: s.regionInfos(), Watches: uint64(s.notifiers.count()),
+		Regions: s.regionInfos(), Watches: uint64(len(s.hub.Clients())),
 		CertificateEndsUnixMs: s.cfg.Identity.NotAfter().UnixMilli(), EdgeReports: s.edgeReports(),
 	}
 	for _, r := range resp.Regions {
@@ -115,10 +118,4 @@ func (s *service) notReady() error {
 		return errors.New(NoRegion)
 	}
 	return nil
-}
-
-// directoryChanged tells all watches that a region's status for an app may have changed; an
-// empty app means any app.
-func (s *service) directoryChanged(region fleet.Region, app fleet.App) {
-	s.notifiers.notify(region, app)
 }

@@ -208,7 +208,7 @@ groups:
         keep_firing_for: 5m
         labels: {severity: critical, kind: held}
         annotations:
-          summary: "Two proxies fell with the same row in hand, and a router holds changes: firebreak status names the row, and what ends the hold."
+          summary: "An app's changes wait, because the proxies that got them first do not answer: firebreak status names the app and the proxies."
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakchangesheld
       - alert: FirebreakNeedsAttention
         expr: |-

@@ -2,95 +2,73 @@ package canary
 
 import (
 	"cmp"
-	"container/list"
 	"maps"
 	"slices"
 	"time"
+)
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
+// The time within which a proxy says that it answers.
+const (
+	DefaultPatience = 250 * time.Millisecond
+	MaxPatience     = 5 * time.Second
 )
 
 const (
-	probeEvery  = 10 * time.Second // an idle proxy gets an empty batch this often
-	recoverTime = time.Second      // from a failure until the empty batch that can end it
-	fallenPace  = 2 * MaxPatience  // of a proxy that fell with rows in hand: it is last in the order
-	remember    = time.Hour        // a bar, the pace of an absent proxy, a suspect row that nobody watches
+	minLate     = time.Second      // no proxy is late sooner, whatever its patience
+	pingEvery   = 10 * time.Second // an idle proxy gets an empty batch this often
+	recoverTime = time.Second      // between two pings of a proxy whose check keeps failing
 )
 
-// proxy is what all connections of one certificate share.
-type proxy struct {
-	name        string
-	watchers    []*watcher
-	leftAt      time.Duration // when the last connection ended
-	pace        time.Duration // usual time of its answers; 0 before the first
-	fasterAt    time.Duration // when pace may fall again
-	barredUntil time.Duration // 0 if it is not barred
-}
-
-// watcher is one connection.
+// watcher is one connection. It owes one answer at a time.
 type watcher struct {
-	// Set by Join, then constant.
-	id       Watcher
-	proxy    *proxy // nil if it does not answer
-	patience time.Duration
-	checks   bool
-	joined   time.Duration
-
+	Hello
+	id     Watcher
 	topics map[*topic]struct{}
 
-	queues   []*regionQueue // ordinary rows that wait for it
-	suspects list.List      // of *row: those that it gets alone
-	hand
-	unasked []given // rows that were in sent when it became late; its next batch has them, or a failure takes them back
+	batch   uint64 // that it has not answered; 0 while it is idle
+	askedAt time.Duration
+	has     []try // what that batch has; nothing for a ping
+	unsent  Batch
+	repeats bool // its last batch had changes that another proxy had got before
 
-	woken     bool          // it is told to call Take
-	deadline  time.Duration // for that call, or for its answer; 0 for none
-	late      bool          // it has missed a deadline, and has not answered since
-	hopeUntil time.Duration // after it has become late or failed: until when rows wait for it if nobody else can take them
-	failure   string        // of its last answer
-	probe     bool          // it gets a batch even if that is empty
-	probeAt   time.Duration
+	provenAt time.Duration // when the last batch that it passed was asked
+	pace     time.Duration // usual time of its answers; 0 before the first
+	failure  string        // of its last answer
+	failures int           // answers in a row
 }
 
-// regionQueue holds the rows of one region, so that a storm there delays no other region's.
-type regionQueue struct {
-	region fleet.Region
-	rows   list.List // of *row
+// try is the changes of one topic in one batch.
+type try struct {
+	topic *topic
+	rows  []Change
 }
 
 // Hello is what is known of a new connection.
 type Hello struct {
 	Name     string        // in its certificate; empty if it does not answer
 	Patience time.Duration // within which it answers; zero means DefaultPatience
-	Checks   bool          // it tests its proxy before it answers
+	Checks   bool          // it tests its proxy before it answers; no other watcher is a canary
+}
+
+// Batch is what a watcher must send to its client.
+type Batch struct {
+	Changes [][]Change // those of one topic in each element
+	End     uint64     // number of the batch; 0 if there is none
 }
 
 // Join adds a connection.
 func (c *Core) Join(h Hello) Watcher {
-	c.lastWatcher++
-	w := &watcher{
-		id: c.lastWatcher, patience: min(cmp.Or(h.Patience, DefaultPatience), MaxPatience), checks: h.Checks,
-		joined: c.now, topics: map[*topic]struct{}{},
-	}
+	c.lastID++
+	h.Patience, h.Checks = min(cmp.Or(h.Patience, DefaultPatience), MaxPatience), h.Checks && h.Name != ""
+	w := &watcher{Hello: h, id: Watcher(c.lastID), topics: map[*topic]struct{}{}}
 	c.watchers[w.id] = w
-	if h.Name != "" {
-		w.proxy = c.proxy(h.Name)
-		w.proxy.watchers = append(w.proxy.watchers, w)
-		c.sendProbe(w)
-	}
+	c.ask(w)
+	c.isDue(max(c.pingedAt+pingEvery, c.now+1))
 	return w.id
 }
 
-// proxy returns the proxy of a name, and adds it if there is none.
-func (c *Core) proxy(name string) *proxy {
-	if c.proxies[name] == nil {
-		c.proxies[name] = &proxy{name: name}
-	}
-	return c.proxies[name]
-}
-
-// Leave removes a connection. Without a goodbye it counts as fallen.
-func (c *Core) Leave(id Watcher, goodbye bool) {
+// Leave removes a connection.
+func (c *Core) Leave(id Watcher) {
 	w := c.watchers[id]
 	if w == nil {
 		return
@@ -99,107 +77,113 @@ func (c *Core) Leave(id Watcher, goodbye bool) {
 	for t := range w.topics { // in any order
 		t.remove(w)
 	}
-	if w.proxy == nil {
-		return
+	if w.Checks {
+		c.missed(w, "its connection ended")
+		w.has = nil
+		c.review(c.active)
 	}
-	w.proxy.watchers = slices.DeleteFunc(w.proxy.watchers, func(o *watcher) bool { return o == w })
-	w.proxy.leftAt = c.now
-	if goodbye {
-		c.forgive(w)
-	}
-	c.fall(w, "its connection ended")
-	c.retryTopicsOf(w)
 }
 
-// ready reports whether w can take a batch.
-func (w *watcher) ready() bool { return w.proxy != nil && !w.late && w.failure == "" }
-
-// rank is w's place in the order: the quickest is first. Nobody counts as quicker than a
-// hundredth of its patience, because a proxy that reloads answers an empty batch at once. A
-// proxy without a check counts as no quicker than a sixth of it: its answers say little.
-func (w *watcher) rank() time.Duration {
-	least := w.patience / 6
-	if w.checks {
-		least = w.patience / 100
-	}
-	return max(cmp.Or(w.proxy.pace, w.patience), least)
-}
-
-func compareWatchers(a, b *watcher) int {
-	return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.id, b.id))
-}
-
-// measure records the time of an answer. The pace rises at once and falls slowly, so a proxy
-// cannot make up for a slow answer by many quick ones.
-func (c *Core) measure(p *proxy, took time.Duration) {
-	switch {
-	case p.pace == 0:
-		p.pace = max(took, 1)
-	case took > p.pace:
-		p.pace = (3*p.pace + took) / 4
-	case c.now >= p.fasterAt:
-		p.pace = (p.pace + took + 1) / 2
-	default:
-		return
-	}
-	p.fasterAt = c.now + probeEvery
-}
-
-// wake tells w to call Take. If it owes no answer, its time begins: a client that reads
-// nothing must not keep rows waiting.
-func (c *Core) wake(w *watcher) {
-	if w.deadline == 0 && !w.late {
-		w.deadline = c.after(w.patience)
-	}
-	if !w.woken {
-		w.woken = true
+// ask ends a batch of an idle proxy. The batch may be empty.
+func (c *Core) ask(w *watcher) {
+	if w.Name != "" && w.batch == 0 && !c.off {
+		c.lastID++
+		w.batch, w.unsent.End, w.askedAt = c.lastID, c.lastID, c.now
 		c.toWake = append(c.toWake, w.id)
 	}
 }
 
-// sendProbe makes sure that w gets a further batch.
-func (c *Core) sendProbe(w *watcher) {
-	if !c.off {
-		w.probe, w.probeAt = true, c.after(probeEvery)
-		c.wake(w)
+// pingIfDue pings all proxies regularly, and those whose check fails more often.
+func (c *Core) pingIfDue() {
+	all := c.now >= c.pingedAt+pingEvery
+	if all {
+		c.pingedAt = c.now
+	}
+	for _, w := range c.allWatchers() {
+		if all || w.failures > 0 && c.isDue(w.askedAt+recoverTime) {
+			c.ask(w)
+		}
+		c.isDue(c.pingedAt + pingEvery)
 	}
 }
 
-// tickWatcher does what is due for one watcher.
-func (c *Core) tickWatcher(w *watcher) {
-	if w.proxy == nil {
+// Take returns what a watcher must send now.
+func (c *Core) Take(id Watcher) (b Batch) {
+	if w := c.watchers[id]; w != nil {
+		b, w.unsent = w.unsent, Batch{}
+	}
+	return b
+}
+
+// Answer processes a watcher's answer to a batch. failure is empty if its check has passed.
+func (c *Core) Answer(id Watcher, batch uint64, failure string) {
+	w := c.watchers[id]
+	if w == nil || batch == 0 || batch != w.batch || w.unsent.End != 0 {
 		return
 	}
-	if w.deadline != 0 && c.isDue(w.deadline) {
-		w.deadline, w.late, w.hopeUntil = 0, true, c.after(MaxPatience)
-		w.probe = w.probe || w.batch == 0 // only an answer ends the lateness
-		c.fall(w, "it did not answer within "+w.patience.String())
+	took := max(c.now-w.askedAt, 1)
+	w.pace = (3*cmp.Or(w.pace, took) + took) / 4
+	if failure != "" {
+		c.failed(w, failure)
+		return
 	}
-	if w.hopeUntil != 0 && c.isDue(w.hopeUntil) {
-		w.hopeUntil = 0
-		c.retryTopicsOf(w)
+	if c.isLate(w) {
+		c.missed(w, "it answered after "+took.Round(time.Millisecond).String())
 	}
-	if w.batch == 0 && c.isDue(w.probeAt) {
-		c.sendProbe(w)
+	has, recovered := w.has, !c.works(w)
+	w.batch, w.has, w.failure, w.failures = 0, nil, "", 0
+	w.provenAt, c.provenAt = w.askedAt, max(c.provenAt, w.askedAt)
+	var passed []*topic
+	for _, one := range has {
+		c.pass(one.topic, one.rows)
+		passed, one.topic.isActive = append(passed, one.topic), false
+	}
+	c.deactivate(func(t *topic) bool { return !t.isActive }) // their later changes go behind those of other apps
+	if c.review(passed); recovered {
+		c.review(c.active)
+	}
+	c.fill(w)
+}
+
+// failed takes back the changes of a proxy whose check has failed, and asks it whether that helped.
+func (c *Core) failed(w *watcher, failure string) {
+	c.missed(w, "its check failed: "+failure)
+	for _, one := range w.has {
+		if tr := one.topic.trial; tr != nil && tr.tries > 2 && slices.Contains(tr.holders, w) {
+			tr.failed++
+		}
+		for _, ch := range one.rows {
+			c.order(Order{Kind: TakeBack, Change: ch, Watcher: w.id})
+		}
+	}
+	w.batch, w.has, w.failure = 0, nil, failure
+	if w.failures++; w.failures == 1 {
+		c.ask(w)
+	}
+	c.reviewAll()
+}
+
+func (c *Core) missed(w *watcher, why string) {
+	if len(w.has) > 0 {
+		c.events = append(c.events, Event{Missed: w.Name, Why: why})
 	}
 }
 
-// forgetProxies ends bars, and forgets proxies that are gone.
-func (c *Core) forgetProxies() {
-	freed := false
-	for name, p := range c.proxies { // in any order
-		if p.barredUntil != 0 && c.isDue(p.barredUntil) {
-			p.barredUntil, freed = 0, true
-		}
-		if len(p.watchers) == 0 && p.barredUntil == 0 && c.isDue(p.leftAt+remember) {
-			delete(c.proxies, name)
-		}
-	}
-	if freed {
-		for _, w := range c.allWatchers() {
-			c.retryTopicsOf(w)
-		}
-	}
+func (w *watcher) isIdle() bool { return w.Checks && w.batch == 0 && w.failures == 0 }
+
+func (c *Core) isLate(w *watcher) bool {
+	return w.batch != 0 && c.isDue(w.askedAt+max(w.Patience, minLate))
+}
+
+// works reports whether w can try changes now or soon. One failed check may be the fault of a
+// change that is taken back by now.
+func (c *Core) works(w *watcher) bool { return w.Checks && w.failures < 2 && !c.isLate(w) }
+
+// compareWatchers puts the quickest first. A proxy that reloads answers a ping at once, so nobody
+// counts as quicker than a hundredth of its patience.
+func compareWatchers(a, b *watcher) int {
+	rank := func(w *watcher) time.Duration { return max(cmp.Or(w.pace, MaxPatience), w.Patience/100) }
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.id, b.id))
 }
 
 func (c *Core) allWatchers() []*watcher {
@@ -211,42 +195,38 @@ const (
 	Ready  = "ready"
 	Late   = "late"   // it has not answered in time
 	Failed = "failed" // its last answer was a failure
-	Barred = "barred" // an operator has released a hold in which it had a part
 )
 
 // Proxy describes the connections of one certificate, by the first of them in the order.
 type Proxy struct {
-	Name, State    string
-	Connections    int
-	Pace, Patience time.Duration
-	Checks         bool
-	Failure        string
+	Hello
+	State       string
+	Connections int
+	Pace        time.Duration
+	Failure     string
 }
 
-// Proxies returns the connected proxies that answer: those that are ready first, in the order.
+// Proxies returns the connected proxies that answer, in the order in which they are chosen.
 func (c *Core) Proxies() (out []Proxy) {
-	all := slices.DeleteFunc(c.allWatchers(), func(w *watcher) bool { return w.proxy == nil })
-	slices.SortFunc(all, compareWatchers)
-	seen := map[*proxy]bool{}
-	for _, ready := range []bool{true, false} {
-		for _, w := range all {
-			if p := w.proxy; !seen[p] && ready == (w.state() == Ready) {
-				seen[p] = true
-				out = append(out, Proxy{Name: p.name, State: w.state(), Connections: len(p.watchers), Pace: p.pace, Patience: w.patience, Checks: w.checks, Failure: w.failure})
-			}
+	var ready, others []Proxy
+	connections := map[string]int{}
+	for _, w := range slices.SortedFunc(maps.Values(c.watchers), compareWatchers) {
+		p := Proxy{Hello: w.Hello, State: Ready, Pace: w.pace, Failure: w.failure}
+		if connections[w.Name]++; c.isLate(w) {
+			p.State = Late
+		} else if w.failures > 0 {
+			p.State = Failed
+		}
+		if p.State == Ready && p.Checks {
+			ready = append(ready, p)
+		} else if p.Name != "" {
+			others = append(others, p)
+		}
+	}
+	for _, p := range append(ready, others...) {
+		if p.Connections = connections[p.Name]; p.Connections > 0 {
+			out, connections[p.Name] = append(out, p), 0
 		}
 	}
 	return out
-}
-
-func (w *watcher) state() string {
-	switch {
-	case w.late:
-		return Late
-	case w.failure != "":
-		return Failed
-	case w.proxy.barredUntil != 0:
-		return Barred
-	}
-	return Ready
 }

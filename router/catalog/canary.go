@@ -12,12 +12,11 @@ import (
 
 const (
 	maxAliveWithin = canary.MaxPatience
-	goodbyeWithin  = 250 * time.Millisecond // for the router to hang up
-	maxFailure     = 256                    // bytes of the error of Config.Alive that the router gets
+	maxFailure     = 256 // bytes of the error of Config.Alive that the router gets
 )
 
 // checker answers the batches of one stream. It also decides when the last-good file is
-// written, because the file gets only what the proxy has survived. Only drive uses it.
+// written, because the file gets only what has passed a check. Only drive uses it.
 type checker struct {
 	catalog  *Client
 	nextSave *time.Timer
@@ -89,25 +88,4 @@ func (k *checker) encode() []byte {
 	k.saveDue = false
 	k.nextSave.Reset(max(saveEvery, 20*time.Since(begun)))
 	return data
-}
-
-// sayGoodbye tells a router that has canaries that this one stops on purpose, and waits until
-// the router hangs up.
-func (k *checker) sayGoodbye(ctx context.Context, unsent []*routerv1.WatchRequest, requests chan<- []*routerv1.WatchRequest) error {
-	if k.batch == 0 {
-		return context.Canceled
-	}
-	select {
-	case requests <- append(unsent, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Goodbye{Goodbye: &routerv1.Goodbye{}}}):
-	case <-ctx.Done():
-	}
-	<-ctx.Done()
-	return ctx.Err()
-}
-
-// outlast returns a context that ends some time after ctx.
-func outlast(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
-	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(by, cancel) })
-	return longer, func() { stop(); cancel() }
 }

@@ -262,27 +262,6 @@ func TestAChangeOnTrialIsCheckedAndSavedIfTheNextRouterAsksNothing(t *testing.T)
 	}
 }
 
-func TestACatalogThatStopsSaysGoodbyeOnlyToARouterThatHasAsked(t *testing.T) {
-	t.Run("asked", func(t *testing.T) {
-		c := startCanary(t)
-		c.Send(batchEnd(1))
-		c.called() // it hangs
-		go c.stop()
-		if got := c.Next(); got.GetGoodbye() == nil {
-			t.Errorf("got %v", got)
-		}
-	})
-	t.Run("older router", func(t *testing.T) {
-		c := startCanary(t)
-		c.Send(machine("1"))
-		c.shows("10.0.0.1")
-		go c.stop()
-		if got := c.Next(); got != nil {
-			t.Errorf("got %v", got)
-		}
-	})
-}
-
 // list returns the messages of a whole list of the app web.
 func list(rows ...*routerv1.WatchResponse) []*routerv1.WatchResponse {
 	reset := &routerv1.WatchResponse{App: "web", Region: "iad", Event: &routerv1.WatchResponse_Reset_{Reset_: &routerv1.RegionReset{}}}

@@ -35,10 +35,9 @@
 //
 // # Canaries
 //
-// A router sends each change to one proxy first, and to the others once that proxy has
-// answered that it lives on. The catalog answers after it has installed the change. That
-// notices only a crash in the catalog's own work; set Config.Alive to protect the rest of
-// the proxy. Give each proxy a certificate of its own: those that share one count as one.
+// A router sends an app's changes to one proxy first, and to the others once that proxy has
+// passed its check. Only a catalog with Config.Alive has a check, and can be such a canary.
+// Give each proxy a certificate of its own: those that share one count as one.
 //
 // It guarantees:
 //
@@ -89,9 +88,9 @@ type Config struct {
 	// request through itself. It must not depend on a machine that answers. It is called
 	// after changes for which this proxy is the canary, and every 10 s, one call at a time.
 	// If it hangs or fails, the change does not go to the other proxies. A late return still
-	// counts, so ctx ends only with the connection. Nil checks nothing.
+	// counts, so ctx ends only with the connection. With nil the proxy is no canary.
 	Alive       func(ctx context.Context) error
-	AliveWithin time.Duration // for a round trip to the router and Alive; zero means 250 ms, and 5 s is the most
+	AliveWithin time.Duration // usual limit of a round trip and Alive; quicker proxies get changes first; zero means 250 ms, and 5 s is the most
 	NoCanary    bool          // never get a change first: for programs that are no proxies
 }
 

@@ -82,7 +82,7 @@ func (c *Client) follow(ctx context.Context, files chan []byte) error {
 }
 
 // routerOrder returns the order in which to try the routers. It differs between proxies, and
-// stays over a restart: a hold waits for its proxies at the router that they fell at.
+// stays over a restart: an app that waits is tried first on the proxies that got it before.
 func (c *Client) routerOrder() []int {
 	host, _ := os.Hostname() // without it the order is only less even
 	name := c.cfg.Client
@@ -105,9 +105,6 @@ func (c *Client) session(ctx context.Context, addr string, files chan []byte) er
 		return fmt.Errorf("dial: %w", err)
 	}
 	defer func() { _ = conn.Close() }()
-	stopping := ctx.Done()
-	ctx, hangUp := outlast(ctx, goodbyeWithin)
-	defer hangUp()
 	g, ctx := errgroup.WithContext(ctx)
 	router := routerv1.NewRouterServiceClient(conn)
 	stream, err := router.Watch(ctx)
@@ -120,7 +117,7 @@ func (c *Client) session(ctx context.Context, addr string, files chan []byte) er
 	requests := make(chan []*routerv1.WatchRequest)
 	g.Go(func() error { return send(ctx, stream, requests) })
 	g.Go(func() error { return listRegions(ctx, router, localities) })
-	g.Go(func() error { return c.drive(ctx, stopping, requests, messages, localities, files) })
+	g.Go(func() error { return c.drive(ctx, requests, messages, localities, files) })
 	return g.Wait()
 }
 
@@ -168,9 +165,8 @@ func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out c
 
 type watchStream = grpc.BidiStreamingClient[routerv1.WatchRequest, routerv1.WatchResponse]
 
-// drive passes messages to the core and makes the results visible to Lookup, until ctx ends
-// or stopping is closed.
-func (c *Client) drive(ctx context.Context, stopping <-chan struct{}, requests chan<- []*routerv1.WatchRequest, messages <-chan *routerv1.WatchResponse, localities <-chan map[string]string, files chan []byte) error {
+// drive passes messages to the core and makes the results visible to Lookup, until ctx ends.
+func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchRequest, messages <-chan *routerv1.WatchResponse, localities <-chan map[string]string, files chan []byte) error {
 	c.core.Connected()
 	expire, save := time.NewTicker(expireEvery), time.NewTimer(saveEvery)
 	r, checks := newRequester(c), newChecker(c, save)
@@ -186,8 +182,6 @@ func (c *Client) drive(ctx context.Context, stopping <-chan struct{}, requests c
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-stopping:
-			return checks.sayGoodbye(ctx, r.queue, requests)
 		case err := <-checks.done:
 			if answer := checks.finish(err, files); answer.GetBatch() != 0 { // otherwise the router has not asked
 				r.answer(answer)

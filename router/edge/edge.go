@@ -110,7 +110,7 @@ func New(cfg Config) (*Edge, error) {
 func (e *Edge) openCatalog() (err error) {
 	cfg, id := e.cfg, e.cfg.Identity.ID()
 	var alive func(context.Context) error
-	if len(cfg.Templates) > 0 || cfg.XDS != "" {
+	if template.ReachesProxy(cfg.Templates) || cfg.XDS != "" {
 		alive = e.alive
 	}
 	e.catalog, err = catalog.New(catalog.Config{

@@ -58,6 +58,7 @@ func (r *Region) Resume(sub Subscriber, from position.Position, now directory.In
 		it.catchups = append(it.catchups, &catchup{interest: it, from: from, startedAt: now})
 	}
 	it.catchups[i].subscribers = append(it.catchups[i].subscribers, sub)
+	r.note(canary.Watched, it, sub)
 	r.outbox(sub).app(it.app).status = true
 	r.toWake[sub] = struct{}{}
 	r.updateStatus(it, now)
@@ -71,6 +72,12 @@ func (it *interest) allSubscribers() []Subscriber {
 		out = slices.Concat(out, c.subscribers)
 	}
 	return out
+}
+
+// has reports whether sub subscribes to the app, or catches up.
+func (it *interest) has(sub Subscriber) bool {
+	return slices.Contains(it.subscribers, sub) ||
+		slices.ContainsFunc(it.catchups, func(c *catchup) bool { return slices.Contains(c.subscribers, sub) })
 }
 
 // advanceCatchups does the next possible step of each catch-up of an app. Without a stream
@@ -147,36 +154,23 @@ func (r *Region) requestQueued(now directory.Instant) {
 func (r *Region) finishCatchup(c *catchup) {
 	it, since, subs := c.interest, c.changed, c.subscribers
 	r.removeCatchup(c)
-	machines := slices.SortedFunc(maps.Keys(it.machines), compareKeys)
-	others := slices.SortedFunc(maps.Keys(since), compareKeys)
+	keys := append(slices.SortedFunc(maps.Keys(it.machines), compareKeys), slices.SortedFunc(maps.Keys(since), compareKeys)...)
 	for _, sub := range subs {
 		r.resumes.Held++
 		it.subscribers, it.unsynced = append(it.subscribers, sub), append(it.unsynced, sub)
-		r.note(canary.Watched, it, sub)
-		r.resumeTrials(it, sub, since)
-		d := r.outboxes[sub].app(it.app)
-		for _, k := range machines {
-			d.add(k, since[k]) // the zero value is unchanged
+		for k, u := range it.untried { // in any order
+			if since[k] == unchanged {
+				u.lead(sub, u.newest) // it has brought that version
+			}
 		}
-		for _, k := range others {
-			d.add(k, since[k])
+		d := r.outboxes[sub].app(it.app)
+		for _, k := range keys {
+			if it.machines[k].machine == nil || r.machineFor(it, k, sub) != nil { // otherwise it keeps what it has
+				d.add(k, since[k]) // the zero value is unchanged
+			}
 		}
 		d.status, d.synced = true, true
 		r.toWake[sub] = struct{}{}
-	}
-}
-
-// resumeTrials sets the view of a subscriber that resumes. It has the newest version of each
-// machine that has not changed since its position.
-func (r *Region) resumeTrials(it *interest, sub Subscriber, since map[Key]keyChange) {
-	for _, k := range it.trialKeys() {
-		if t := it.trials[k]; since[k] != unchanged {
-			r.joinTrials(it, sub, []Key{k}, true)
-		} else if r.baseOf(t, sub).number < t.newest.number {
-			own := t.newest
-			own.own = true
-			it.view(sub).lead(k, own)
-		}
 	}
 }
 

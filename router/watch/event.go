@@ -16,8 +16,8 @@
 //     it, and it gets the machine's latest state.
 //   - A subscriber that resumes from a position gets only the changes since, if the
 //     gateway that issued the position can list them, and otherwise everything.
-//   - With canaries, a subscriber gets only versions that a proxy has survived, that it
-//     tries itself, or that no proxy could try. See package canary.
+//   - With canaries, a subscriber gets only versions that have passed, or that it
+//     tries itself. See package canary.
 //   - A malformed message affects only its own region and app.
 //   - Claims of one machine in several regions are compared by the same rules as
 //     within a region.
@@ -57,7 +57,7 @@ const (
 	Status    Kind = 5 // the app's coverage in this region changed
 	Unchanged Kind = 6 // the subscriber has this machine already, unchanged
 	Bookmark  Kind = 7 // a subscriber that has processed all events so far can resume from Position
-	Kept      Kind = 8 // the machine is held, and the subscriber keeps the version that it has
+	Kept      Kind = 8 // no version of the machine has passed, and the subscriber keeps the one that it has
 )
 
 // Event is one change of an app in one region.
@@ -69,6 +69,7 @@ type Event struct {
 	Ended    bool              // Gone: the machine's owner ended it
 	Part     coverage.Part     // Status
 	Pending  bool              // Status: the region's first answer is still on its way
-	Held     int               // Status: machines that a hold keeps out of the list
+	Held     int               // Status: machines that a wait or a denial keeps out of the list
+	Waits    bool              // Status: it is stale only because the router keeps changes back
 	Position []byte            // Bookmark: an encoded position; shared, must not be modified
 }

@@ -22,7 +22,6 @@ type LastKnown struct {
 	App      fleet.App
 	At       directory.Instant // when they were last confirmed
 	Machines []*regionv1.Machine
-	Untried  int // so many of them, at the end, have only reached clients that do not answer
 }
 
 // Size estimates the memory of the machines in bytes: their fields and 512 bytes each. They
@@ -66,15 +65,14 @@ func (m *lastKnownCache) take(app fleet.App) LastKnown {
 	return l
 }
 
-// survivedOf returns the machines of an app that count as survived.
-func (m *lastKnownCache) survivedOf(app fleet.App) map[Key]*regionv1.Machine {
+// machinesOf returns the machines of an app.
+func (m *lastKnownCache) machinesOf(app fleet.App) map[Key]*regionv1.Machine {
 	e := m.apps[app]
 	if e == nil {
 		return nil
 	}
 	out := map[Key]*regionv1.Machine{}
-	l := e.Value.(LastKnown)
-	for _, machine := range l.Machines[:len(l.Machines)-l.Untried] {
+	for _, machine := range e.Value.(LastKnown).Machines {
 		out[keyOf(machine)] = machine
 	}
 	return out
@@ -110,26 +108,22 @@ func (r *Region) LastKnown() []LastKnown {
 	return out
 }
 
-// lastMachines returns the machines of a watched app. The result has none until the region
+// lastMachines returns the passed machines of a watched app. The result has none until the region
 // has sent a complete list once.
 func (it *interest) lastMachines() LastKnown {
 	l := LastKnown{App: it.app, At: it.liveAt}
 	if !it.everComplete {
 		return l
 	}
-	var untried []*regionv1.Machine
 	for _, k := range it.allKeys() {
-		m, list := it.machines[k].machine, &l.Machines
-		if t := it.trials[k]; t != nil && (t.suspect || t.shown.number == t.survived.number) {
-			m = t.survived.machine
-		} else if t != nil {
-			m, list = t.shown.machine, &untried
+		m := it.machines[k].machine
+		if u := it.untried[k]; u != nil {
+			m = u.passed.machine
 		}
 		if m != nil {
-			*list = append(*list, m)
+			l.Machines = append(l.Machines, m)
 		}
 	}
-	l.Machines, l.Untried = append(l.Machines, untried...), len(untried)
 	return l
 }
 
@@ -141,16 +135,12 @@ func (r *Region) restoreLastKnown(it *interest) {
 	}
 	l := r.lastKnown.take(it.app)
 	it.cached = nil
-	for i, m := range l.Machines {
+	for _, m := range l.Machines {
 		k := keyOf(m)
-		if _, ok := it.machines[k]; ok || it.trials[k] != nil {
+		if _, ok := it.machines[k]; ok || it.untried[k] != nil {
 			continue
 		}
-		if i < len(l.Machines)-l.Untried {
-			r.queueChange(it, k, changed)
-		} else {
-			r.change(it, k, m, false)
-		}
+		r.queueChange(it, k, changed)
 		it.machines[k] = entry{machine: m} // in no snapshot
 	}
 	if len(l.Machines) > 0 {

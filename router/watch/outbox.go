@@ -67,6 +67,12 @@ func (r *Region) queueChange(it *interest, k Key, w keyChange) {
 	}
 }
 
+// touch returns a subscriber's events of an app, and wakes it.
+func (r *Region) touch(it *interest, sub Subscriber) *pendingApp {
+	r.toWake[sub] = struct{}{}
+	return r.outboxes[sub].app(it.app)
+}
+
 // TakeToWake returns the subscribers that got new events since the last call.
 func (r *Region) TakeToWake() []Subscriber {
 	if len(r.toWake) == 0 {
@@ -117,14 +123,8 @@ func (r *Region) drainMachines(events []Event, sub Subscriber, d *pendingApp, it
 		d.keys = d.keys[1:]
 		w, queued := d.changes[k] // unless Try has sent it
 		delete(d.changes, k)
-		switch s := r.sightOf(it, k, sub); {
-		case !queued:
-		case s.kept:
-			if r.outboxes[sub].role == Answering {
-				events = append(events, Event{App: it.app, Kind: Kept, Key: k})
-			}
-		case !s.awaited || !s.hasOne:
-			events = append(events, machineEvent(it.app, k, s.machine, w))
+		if queued {
+			events = append(events, machineEvent(it.app, k, r.machineFor(it, k, sub), w))
 		}
 	}
 	return events
@@ -143,25 +143,30 @@ func machineEvent(app fleet.App, k Key, m *regionv1.Machine, w keyChange) Event 
 // drainStatus appends what follows the app's machines: its status, Synced and the position.
 func (r *Region) drainStatus(events []Event, sub Subscriber, d *pendingApp, it *interest, now directory.Instant) []Event {
 	r.updateStatus(it, now) // the status is computed once for all subscribers
-	deferred := it.deferList(sub)
-	lacking := it.missing > 0 && r.outboxes[sub].role == Silent // an older client would read the list as whole
-	if d.status {
-		e := Event{App: it.app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it) || deferred, Held: it.missing}
-		switch {
-		case e.Part.State != coverage.Live:
-		case deferred || !slices.Contains(it.subscribers, sub): // or it catches up
-			e.Part, e.Pending = coverage.Part{Region: r.name, State: coverage.Stale, Age: -1, Detail: "its machines are on their way"}, true
-		case lacking:
-			e.Part = coverage.Part{Region: r.name, State: coverage.Stale, Detail: "the router holds machines back: see firebreak canary list"}
+	if d.status || d.synced {
+		missing := r.missing(it, sub)
+		status := r.statusFor(it, sub, missing, now)
+		if d.status {
+			events = append(events, status)
 		}
-		events = append(events, e)
-	}
-	if d.synced && it.toldState == coverage.Live && !deferred && !lacking { // otherwise Synced is queued again later
-		events = append(events, Event{App: it.app, Kind: Synced})
-		it.markSynced(sub)
+		if d.synced && status.Part.State == coverage.Live { // otherwise Synced is queued again later
+			events = r.appendSynced(events, it, sub, missing)
+		}
 	}
 	if at := it.currentPosition(); at != nil && it.upToDate(sub) && r.isCurrent(it, sub) {
 		events = append(events, Event{App: it.app, Kind: Bookmark, Position: at})
 	}
 	return events
+}
+
+// appendSynced ends a list. The subscriber may have the missing machines from another router, and
+// must not drop them.
+func (r *Region) appendSynced(events []Event, it *interest, sub Subscriber, missing []Key) []Event {
+	if r.outboxes[sub].role == Answering {
+		for _, k := range missing {
+			events = append(events, Event{App: it.app, Kind: Kept, Key: k})
+		}
+	}
+	it.markSynced(sub)
+	return append(events, Event{App: it.app, Kind: Synced})
 }

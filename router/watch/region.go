@@ -43,7 +43,6 @@ type Region struct {
 	useCanaries bool
 	lastVersion uint64 // number of the last change
 	notes       []canary.Note
-	sights      []sight // memory for amend
 }
 
 // interest is the watch of one app in this region, shared by all its subscribers.
@@ -56,11 +55,11 @@ type interest struct {
 	round       uint64        // number of the current snapshot; each snapshot increases it
 	catchups    []*catchup
 
-	trials  map[Key]*trial
-	views   map[Subscriber]*view
-	cached  map[Key]*regionv1.Machine // last known machines that the first snapshot has not had yet; they count as survived
-	unshown int                       // trials whose newest version is not shown
-	missing int                       // held trials without a survived machine
+	untried    map[Key]*untried
+	unreported bool                      // the canaries have not got the changes of the current snapshot
+	cached     map[Key]*regionv1.Machine // until the first complete snapshot: last known machines, which need no trial
+	waits      bool                      // the canaries keep its changes back
+	waitsSince time.Duration             // of the monotonic clock
 
 	position        []byte // last position that the gateway sent
 	gateway         uint64 // gateway that sent it
@@ -127,10 +126,8 @@ func (r *Region) Add(sub Subscriber, app fleet.App, now directory.Instant) {
 	}
 	d := r.outbox(sub).app(app)
 	d.reset, d.status, d.synced = true, true, it.complete && r.Live()
-	delete(it.views, sub)
-	r.joinTrials(it, sub, it.trialKeys(), false)
 	for _, k := range it.allKeys() {
-		if s := r.sightOf(it, k, sub); s.machine != nil || s.kept {
+		if r.machineFor(it, k, sub) != nil {
 			d.add(k, changed)
 		}
 	}
@@ -146,7 +143,7 @@ func (r *Region) interest(app fleet.App) *interest {
 		it = &interest{app: app, id: r.nextID, machines: map[Key]entry{}, round: 1}
 		r.interests[app], r.byID[it.id] = it, it
 		if r.useCanaries {
-			it.cached = r.lastKnown.survivedOf(app)
+			it.cached = r.lastKnown.machinesOf(app)
 		}
 		if r.connected {
 			r.sendInterest(it)
@@ -176,7 +173,9 @@ func (r *Region) Remove(sub Subscriber, app fleet.App) {
 	}
 	it.subscribers = slices.DeleteFunc(it.subscribers, func(s Subscriber) bool { return s == sub })
 	it.markSynced(sub)
-	delete(it.views, sub)
+	for _, u := range it.untried { // in any order
+		delete(u.ahead, sub)
+	}
 	r.note(canary.Unwatched, it, sub)
 	for _, c := range slices.Clone(it.catchups) {
 		c.subscribers = slices.DeleteFunc(c.subscribers, func(s Subscriber) bool { return s == sub })
@@ -211,7 +210,7 @@ func removeRequest(id uint64) *regionv1.WatchRequest {
 // Leave ends all subscriptions of sub.
 func (r *Region) Leave(sub Subscriber) {
 	for _, app := range slices.Sorted(maps.Keys(r.interests)) {
-		if slices.Contains(r.interests[app].allSubscribers(), sub) {
+		if r.interests[app].has(sub) {
 			r.Remove(sub, app)
 		}
 	}
@@ -354,6 +353,7 @@ func (r *Region) Live() bool {
 // updates the subscribers' status. If the gateway was not fit when the snapshot began, it
 // requests a new snapshot instead.
 func (r *Region) reconcile(it *interest, now directory.Instant) {
+	defer r.reportSnapshot(it)
 	if it.synced && !it.complete && r.Live() && it.fault == "" {
 		left := r.notInSnapshot(it)
 		if len(left) > 0 && !it.fit {
@@ -362,11 +362,10 @@ func (r *Region) reconcile(it *interest, now directory.Instant) {
 			r.advanceCatchups(it, now)
 			return
 		}
-		for _, k := range append(left, slices.SortedFunc(maps.Keys(it.cached), compareKeys)...) {
+		for _, k := range left {
 			r.change(it, k, nil, true)
 		}
 		it.complete, it.everComplete, it.cached = true, true, nil
-		r.note(canary.Listed, it, 0)
 		r.lastKnown.take(it.app)
 		for _, sub := range it.subscribers {
 			r.outboxes[sub].app(it.app).synced = true
@@ -376,8 +375,8 @@ func (r *Region) reconcile(it *interest, now directory.Instant) {
 	if it.complete && r.Live() {
 		it.liveAt = r.statusAt
 		for _, sub := range it.unsynced {
-			r.outboxes[sub].app(it.app).synced = true
-			r.toWake[sub] = struct{}{}
+			d := r.touch(it, sub)
+			d.synced, d.status = true, d.status || it.waits // Event.Waits depends on the time
 		}
 	}
 	r.restoreLastKnown(it)

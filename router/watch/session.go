@@ -48,7 +48,8 @@ type regionShare struct {
 	pending  bool // the region's first answer is still on its way
 	synced   bool
 	held     bool   // the brake holds the region's withdrawal of the app
-	missing  int    // machines that a hold of the canaries keeps out of the list
+	missing  int    // see Event.Held
+	waits    bool   // see Event.Waits
 	machines int    // claims that the client has
 	position []byte // from which the client could resume in this region; nil if it cannot
 	adjusted int    // claims whose marks the client got differ from those that the region sent
@@ -196,7 +197,7 @@ func (s *Session) Handle(region fleet.Region, events []Event) {
 			s.send(e.App, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Synced{Synced: &routerv1.RegionSynced{}}})
 		case Status:
 			sh := j.regions[region]
-			sh.part, sh.pending, sh.missing = e.Part, e.Pending, e.Held
+			sh.part, sh.pending, sh.missing, sh.waits = e.Part, e.Pending, e.Held, e.Waits
 			if !e.Pending || sh.synced { // otherwise its first answer is still on its way
 				s.sendShareStatus(e.App, region, sh)
 			}
@@ -217,7 +218,7 @@ func (s *Session) HandleTrial(region fleet.Region, events []Event) {
 	}
 }
 
-// EndBatch asks the client whether it lives on with everything that it was sent.
+// EndBatch asks the client whether its proxy works with everything that it was sent.
 func (s *Session) EndBatch(batch uint64) {
 	s.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_BatchEnd{BatchEnd: &routerv1.BatchEnd{Batch: batch}}})
 }
@@ -322,7 +323,8 @@ func (s *Session) sendStatus(app fleet.App, p coverage.Part) {
 
 func (s *Session) sendShareStatus(app fleet.App, region fleet.Region, sh *regionShare) {
 	s.sendStatus(app, sh.reportedPart(region))
-	s.out[len(s.out)-1].GetStatus().Held = uint32(sh.missing)
+	status := s.out[len(s.out)-1].GetStatus()
+	status.Held, status.Waits = uint32(sh.missing), sh.waits
 }
 
 func (s *Session) send(app fleet.App, region fleet.Region, resp *routerv1.WatchResponse) {

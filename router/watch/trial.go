@@ -1,35 +1,49 @@
 package watch
 
 import (
+	"cmp"
+	"maps"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
+	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
-// trial is a machine whose newest version no proxy has survived. Subscribers get an older one.
-type trial struct {
-	newest   version // for Exposed subscribers
-	survived version // for Answering subscribers
-	shown    version // for Silent ones: survived, or a later one that no proxy could try
-
-	suspect, held bool // at some time since survived was set
+// untried is a machine whose newest version has not passed a canary. A subscriber has the passed
+// version, unless it is ahead as a canary. All other machines are the same for everybody.
+type untried struct {
+	newest canary.Change
+	passed version
+	ahead  map[Subscriber]version // those that are not later than passed do not count
+	listed bool                   // it came with a snapshot and has no passed version, so first lists wait for it
+	denied bool
 }
 
 // version is a state of one machine.
 type version struct {
 	number  uint64
 	machine *regionv1.Machine // nil if it is gone
-	ended   bool
-	cached  bool // it is from the last known machines: it may be hours old, and no subscriber gets it
-	own     bool // the subscriber has brought it from an earlier stream
 }
 
-func versionOf(c canary.Change) version {
-	return version{number: c.Version, machine: c.Machine, ended: c.Ended}
+// of returns the version that a subscriber gets, unless it asks for the newest.
+func (u *untried) of(sub Subscriber) version {
+	if v := u.ahead[sub]; v.number > u.passed.number {
+		return v
+	}
+	return u.passed
+}
+
+func (u *untried) lead(sub Subscriber, ch canary.Change) {
+	if u.ahead == nil {
+		u.ahead = map[Subscriber]version{}
+	}
+	u.ahead[sub] = version{ch.Version, ch.Machine}
 }
 
 // UseCanaries makes subscribers get only those changes that Obey and Try give them. Call it
@@ -42,8 +56,8 @@ type Role uint8
 
 // The roles.
 const (
-	Silent    Role = iota // survived versions, and those that no proxy can try
-	Answering             // survived versions, and those that it tries as a canary
+	Silent    Role = iota // passed versions
+	Answering             // also those that it tries as a canary; it understands Kept
 	Exposed               // the newest versions
 )
 
@@ -81,33 +95,53 @@ func (r *Region) row(it *interest, k Key) canary.Row {
 // change replaces the newest version of a machine; nil means that it is gone.
 func (r *Region) change(it *interest, k Key, m *regionv1.Machine, ended bool) {
 	r.lastVersion++
-	newest, w := version{number: r.lastVersion, machine: m, ended: ended}, goneChange(ended)
+	ch, before := canary.Change{Row: r.row(it, k), Version: r.lastVersion, Machine: m, Ended: ended}, it.machines[k].machine
 	for _, c := range it.catchups {
 		if c.id != 0 {
-			c.changed[k] = w
+			c.changed[k] = goneChange(ended)
 		}
 	}
-	t := it.trials[k]
-	if t == nil {
-		before := version{number: newest.number - 1, machine: it.machines[k].machine}
-		if cached := it.cached[k]; cached != nil {
-			before.machine, before.cached = cached, true
-			delete(it.cached, k)
-		}
-		if !r.useCanaries || same(before.machine, m) {
-			it.store(k, m)
-			r.queueChange(it, k, w)
-			return
-		}
-		t = r.beginTrial(it, k, before)
+	it.store(k, m)
+	u := it.untried[k]
+	if u == nil && (!r.useCanaries || before == nil && same(it.cached[k], m)) {
+		r.queueChange(it, k, goneChange(ended))
+		return
 	}
-	kind := canary.Changed
-	if same(t.survived.machine, m) {
-		kind, newest.machine = canary.Reverted, t.survived.machine // subscribers that have it get nothing
+	if u == nil {
+		if it.untried == nil {
+			it.untried = map[Key]*untried{}
+		}
+		u = &untried{passed: version{ch.Version - 1, before}, listed: before == nil && !it.synced}
+		it.untried[k] = u
 	}
-	it.store(k, newest.machine)
-	r.amend(it, k, t, func() { t.newest = newest })
-	r.notes = append(r.notes, canary.Note{Kind: kind, Change: canary.Change{Row: r.row(it, k), Version: newest.number, Machine: newest.machine, Ended: ended}})
+	for _, sub := range it.subscribers {
+		if r.outboxes[sub].role == Exposed {
+			r.touch(it, sub).add(k, goneChange(ended))
+		}
+	}
+	r.setDenied(it, u, false)
+	switch u.newest = ch; {
+	case same(u.passed.machine, m):
+		ch.Machine = u.passed.machine
+		it.store(k, ch.Machine)
+		r.pass(it, k, u, ch)
+		r.notes = append(r.notes, canary.Note{Kind: canary.Reverted, Change: ch})
+	case it.synced:
+		r.notes = append(r.notes, canary.Note{Kind: canary.Changed, Change: ch})
+	default:
+		it.unreported = true
+	}
+}
+
+// reportSnapshot reports the changes of a snapshot together, so that one trial covers them.
+func (r *Region) reportSnapshot(it *interest) {
+	if !it.unreported || !it.synced && r.pending(it) {
+		return
+	}
+	it.unreported = false
+	for _, u := range slices.SortedFunc(maps.Values(it.untried), func(a, b *untried) int { return cmp.Compare(a.newest.Version, b.newest.Version) }) {
+		r.notes = append(r.notes, canary.Note{Kind: canary.Changed, Change: u.newest})
+	}
 }
 
 func same(a, b *regionv1.Machine) bool { return a == b || a != nil && b != nil && proto.Equal(a, b) }
@@ -121,136 +155,162 @@ func (it *interest) store(k Key, m *regionv1.Machine) {
 	}
 }
 
-// beginTrial adds the trial of a machine. Subscribers that wait for their first list wait for
-// it too, unless they have got the version before.
-func (r *Region) beginTrial(it *interest, k Key, before version) *trial {
-	if it.trials == nil {
-		it.trials = map[Key]*trial{}
-	}
-	t := &trial{newest: before, survived: before, shown: before}
-	it.trials[k] = t
-	if before.cached || before.machine == nil && !it.synced {
-		for _, sub := range it.unsynced {
-			if r.outboxes[sub].role != Exposed {
-				it.view(sub).await(k, false)
-			}
-		}
-	}
-	return t
-}
-
-// count adds a trial to the counts of its interest, or subtracts it.
-func (it *interest) count(t *trial, sign int) {
-	if t.shown.number < t.newest.number {
-		it.unshown += sign
-	}
-	if t.held && t.survived.machine == nil {
-		it.missing += sign
-	}
-}
-
 // Obey carries out orders of the canaries.
 func (r *Region) Obey(orders []canary.Order) {
 	for _, o := range orders {
-		it, k, t := r.trialOf(o.Change)
-		if t == nil {
-			continue
-		}
-		r.amend(it, k, t, func() {
-			switch o.Kind {
-			case canary.Pass:
-				r.pass(it, k, t, versionOf(o.Change))
-			case canary.Show:
-				r.show(it, k, t, versionOf(o.Change), o.Watchers)
-			case canary.TakeBack:
-				if v := it.views[o.Watchers[0]]; v != nil {
-					v.takeBack(k, t)
+		switch it, k, u := r.find(o.Change); {
+		case it != nil && (o.Kind == canary.Wait || o.Kind == canary.Resume):
+			it.waits, it.waitsSince = o.Kind == canary.Wait, o.Since
+			r.queueStatus(it, it.subscribers)
+		case u == nil:
+		case o.Kind == canary.Pass:
+			r.pass(it, k, u, o.Change)
+		case o.Kind == canary.TakeBack:
+			r.takeBack(it, k, u, o.Watcher)
+		case o.Kind == canary.Deny && o.Version == u.newest.Version:
+			u.listed = false
+			r.setDenied(it, u, true)
+			for _, sub := range slices.Sorted(maps.Keys(u.ahead)) {
+				if u.ahead[sub].number == o.Version {
+					r.takeBack(it, k, u, sub)
 				}
-			case canary.Suspect:
-				t.suspect = true
-			case canary.Held:
-				r.hold(it, k, t)
 			}
-		})
-	}
-}
-
-// trialOf returns the trial of a change, or nil if that version or a later one is survived.
-func (r *Region) trialOf(c canary.Change) (*interest, Key, *trial) {
-	it, k := r.interests[c.App], Key{c.Worker, c.ID}
-	if it == nil || it.trials[k] == nil || c.Version <= it.trials[k].survived.number {
-		return nil, k, nil
-	}
-	return it, k, it.trials[k]
-}
-
-// pass makes a version the survived one. The trial ends if it is the newest.
-func (r *Region) pass(it *interest, k Key, t *trial, v version) {
-	t.survived, t.suspect, t.held = v, false, false
-	if t.shown.number < v.number {
-		t.shown = v
-	}
-	for _, view := range it.views { // in any order
-		view.catchUp(k, v.number)
-	}
-	if v.number == t.newest.number {
-		delete(it.trials, k)
-	}
-}
-
-// show gives a version to all Silent subscribers, and to some Answering ones.
-func (r *Region) show(it *interest, k Key, t *trial, v version, answering []Subscriber) {
-	t.shown, t.held = v, false
-	slices.Sort(answering)
-	for _, sub := range it.subscribers {
-		if _, named := slices.BinarySearch(answering, sub); named {
-			it.view(sub).lead(k, v)
-		} else if view := it.views[sub]; view != nil && r.outboxes[sub].role == Silent {
-			view.catchUp(k, v.number)
 		}
 	}
 }
 
-// hold ends every wait for a machine that is held.
-func (r *Region) hold(it *interest, k Key, t *trial) {
-	t.suspect, t.held = true, true
-	for _, v := range []*version{&t.survived, &t.shown} {
-		if v.cached { // its machine may have ended long ago: subscribers keep what they have instead
-			v.machine, v.cached = nil, false
-		}
+// find returns the machine of a change. The last result is nil if that version or a later one
+// has passed.
+func (r *Region) find(ch canary.Change) (*interest, Key, *untried) {
+	it, k := r.interests[ch.App], Key{ch.Worker, ch.ID}
+	if it == nil || it.untried[k] == nil || ch.Version <= it.untried[k].passed.number {
+		return it, k, nil
+	}
+	return it, k, it.untried[k]
+}
+
+// pass gives a version to all subscribers that do not have it or a later one.
+func (r *Region) pass(it *interest, k Key, u *untried, ch canary.Change) {
+	if ch.Version == u.newest.Version {
+		delete(it.untried, k)
 	}
 	for _, sub := range it.subscribers {
-		if v := it.views[sub]; v != nil {
-			v.giveUp(k, r.baseOf(t, sub))
+		has := u.of(sub)
+		// A subscriber may have a machine from another router, so it always hears of an end.
+		if r.outboxes[sub].role != Exposed && has.number < ch.Version && (has.machine != ch.Machine || ch.Machine == nil) {
+			r.touch(it, sub).add(k, goneChange(ch.Ended))
+		} else if len(it.untried) == 0 {
+			r.touch(it, sub) // for the position
 		}
+	}
+	if u.listed {
+		r.queueStatus(it, it.unsynced)
+	}
+	u.passed, u.listed = version{ch.Version, ch.Machine}, false
+	if r.setDenied(it, u, false); len(it.untried) == 0 {
+		it.untried = nil // a first list makes the map large
 	}
 }
 
-// Try returns the events that give changes to a canary ahead of the other subscribers. They
-// must reach it before the events of the next Drain.
+func (r *Region) takeBack(it *interest, k Key, u *untried, sub Subscriber) {
+	if u.of(sub) != u.passed {
+		delete(u.ahead, sub)
+		r.touch(it, sub).add(k, changed)
+	}
+}
+
+func (r *Region) setDenied(it *interest, u *untried, denied bool) {
+	if u.denied != denied {
+		u.denied = denied
+		r.queueStatus(it, it.subscribers)
+	}
+}
+
+// queueStatus queues the app's status for some subscribers, and Synced for those that lack it.
+func (r *Region) queueStatus(it *interest, subs []Subscriber) {
+	for _, sub := range subs {
+		d := r.touch(it, sub)
+		d.status, d.synced = true, d.synced || it.complete && r.Live() && slices.Contains(it.unsynced, sub)
+	}
+}
+
+// Try returns the events that give changes of one app to a canary ahead of the other subscribers.
+// They must reach it before the events of the next Drain.
 func (r *Region) Try(sub Subscriber, changes []canary.Change) (events []Event) {
-	c := r.outboxes[sub]
 	for _, ch := range changes {
-		it, k, t := r.trialOf(ch)
-		if t == nil || c == nil {
+		it, k, u := r.find(ch)
+		if u == nil || u.denied || !it.has(sub) {
 			continue
 		}
-		had := r.seenBy(it, k, t, sub)
-		if had.number > ch.Version { // its answer must be about this version
-			delete(it.view(sub).ahead, k)
+		u.lead(sub, ch)
+		d := r.touch(it, sub)
+		if delete(d.changes, k); d.reset {
+			events, d.reset = append(events, Event{App: it.app, Kind: Reset}), false
 		}
-		it.view(sub).lead(k, versionOf(ch))
-		r.releaseList(it, sub)
-		d := c.apps[it.app]
-		if had.number == ch.Version && (d == nil || d.changes[k] == unchanged) {
-			continue // it has this version already
-		}
-		if d != nil {
-			if delete(d.changes, k); d.reset {
-				events, d.reset = append(events, Event{App: it.app, Kind: Reset}), false
-			}
+		if u.listed && slices.Contains(it.unsynced, sub) {
+			r.queueStatus(it, []Subscriber{sub})
 		}
 		events = append(events, machineEvent(it.app, k, ch.Machine, goneChange(ch.Ended)))
 	}
 	return events
+}
+
+// machineFor returns the version of a machine that a subscriber gets, or nil.
+func (r *Region) machineFor(it *interest, k Key, sub Subscriber) *regionv1.Machine {
+	if u := it.untried[k]; u != nil && r.outboxes[sub].role != Exposed {
+		return u.of(sub).machine
+	}
+	return it.machines[k].machine
+}
+
+// isCurrent reports whether a subscriber gets the newest version of every machine of an app.
+func (r *Region) isCurrent(it *interest, sub Subscriber) bool {
+	return len(it.untried) == 0 || r.outboxes[sub].role == Exposed
+}
+
+// missing returns the machines of which a subscriber gets no version, sorted.
+func (r *Region) missing(it *interest, sub Subscriber) (keys []Key) {
+	for k, u := range it.untried { // in any order
+		if u.newest.Machine != nil && r.machineFor(it, k, sub) == nil {
+			keys = append(keys, k)
+		}
+	}
+	slices.SortFunc(keys, compareKeys)
+	return keys
+}
+
+// statusFor returns the app's status as a subscriber gets it. missing is its result of r.missing.
+func (r *Region) statusFor(it *interest, sub Subscriber, missing []Key, now directory.Instant) Event {
+	e := Event{App: it.app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it)}
+	role, listed := r.outboxes[sub].role, false
+	for _, k := range missing {
+		if u := it.untried[k]; it.waits || u.denied {
+			e.Held++
+		}
+		listed = listed || it.untried[k].listed
+	}
+	listed = listed && slices.Contains(it.unsynced, sub)
+	stale := func(age time.Duration, detail string) {
+		e.Part = coverage.Part{Region: r.name, State: coverage.Stale, Age: age, Detail: detail}
+	}
+	switch age := now.Mono - it.waitsSince; {
+	case e.Part.State != coverage.Live:
+	case it.waits && role != Exposed:
+		stale(age, "its changes wait for a canary: see firebreak canary list")
+		e.Waits = !listed || age >= canary.TroubleAfter // a proxy should not start with a part of the list, if it can wait
+	case listed || !slices.Contains(it.subscribers, sub): // or it catches up
+		stale(-1, "its machines are on their way")
+		e.Pending = true
+	case e.Held > 0 && role == Silent: // it would read the list as whole
+		stale(0, "an operator has denied a machine: see firebreak canary list")
+		e.Waits = true
+	}
+	return e
+}
+
+// allKeys returns the machines that exist or are untried, sorted.
+func (it *interest) allKeys() []Key {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(it.machines)), maps.Keys(it.untried))
+	slices.SortFunc(keys, compareKeys)
+	return slices.Compact(keys)
 }

@@ -2,58 +2,24 @@ package watch_test
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/router/canary"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
-// Rows stay on trial for as long as only older catalogs watch. Each that joins must not make the
-// router show all of them again.
-func TestASilentWatcherThatJoinsCausesNoOrders(t *testing.T) {
-	r, c := watch.NewRegion("iad"), canary.New()
+// A proxy that is far away gets a new app after one round trip to the canary, not two.
+func TestASnapshotIsOneTrial(t *testing.T) {
+	r := watch.NewRegion("iad")
 	r.UseCanaries()
-	orders := func() int {
-		for _, n := range r.TakeNotes() {
-			c.Note(n)
-		}
-		all := c.Orders("iad")
-		r.Obey(all)
-		return len(all)
-	}
-	r.Add(c.Join(canary.Hello{}), "web", at(0))
+	r.Add(1, "web", at(0))
 	r.Connected(1, at(0))
-	feed(t, r, fit, begin(1), machine(1, "m1", 1), machine(1, "m2", 1), synced(1))
-	if n := orders(); n != 2 {
-		t.Fatalf("%d orders for two machines", n)
-	}
-	second := c.Join(canary.Hello{})
-	r.Add(second, "web", at(0))
-	if n := orders(); n != 0 {
-		t.Errorf("%d orders for a second watcher", n)
-	}
-	if events, _ := r.Drain(second, 10, at(0)); !slices.ContainsFunc(events, func(e watch.Event) bool { return e.Kind == watch.Synced }) {
-		t.Errorf("the second watcher got %+v", events)
-	}
-}
-
-// An order waits until its region takes it.
-func TestARowWithoutACanaryDoesNotReachAProxyThatJoinsMeanwhile(t *testing.T) {
-	r, c := watch.NewRegion("iad"), canary.New()
-	r.UseCanaries()
-	r.Add(c.Join(canary.Hello{}), "web", at(0))
-	r.Connected(1, at(0))
-	feed(t, r, fit, begin(1), machine(1, "m1", 1), synced(1))
-	for _, n := range r.TakeNotes() {
-		c.Note(n)
-	}
-	proxy := c.Join(canary.Hello{Name: "p1"})
-	r.SetRole(proxy, watch.Answering)
-	r.Add(proxy, "web", at(0))
-	r.Obey(c.Orders("iad"))
-	if events, _ := r.Drain(proxy, 10, at(0)); slices.ContainsFunc(events, func(e watch.Event) bool { return e.Kind == watch.Upsert }) {
-		t.Errorf("the proxy got %+v", events)
+	r.TakeNotes()
+	feed(t, r, fit, begin(1), machine(1, "m1", 1), machine(1, "m2", 1))
+	during := len(r.TakeNotes())
+	feed(t, r, synced(1))
+	if after := len(r.TakeNotes()); during != 0 || after != 2 {
+		t.Errorf("%d notes during the snapshot and %d at its end, want 0 and 2", during, after)
 	}
 }
 
@@ -69,7 +35,7 @@ func BenchmarkChange(b *testing.B) {
 			for i := range 30 {
 				hello, role := canary.Hello{}, watch.Silent
 				if mode == "answering" {
-					hello.Name, role = fmt.Sprint("p", i), watch.Answering
+					hello.Name, hello.Checks, role = fmt.Sprint("p", i), true, watch.Answering
 				}
 				sub := c.Join(hello)
 				r.SetRole(sub, role)
@@ -80,12 +46,12 @@ func BenchmarkChange(b *testing.B) {
 			b.ReportAllocs()
 			for i := uint64(0); b.Loop(); i++ {
 				_ = r.Handle(machine(1, fmt.Sprint("m", i%1000), i), at(0))
-				for _, n := range r.TakeNotes() {
-					c.Note(n)
-				}
+				c.Note(r.TakeNotes()...)
 				for _, sub := range c.TakeToWake() {
 					batch := c.Take(sub)
-					r.Try(sub, batch.Changes)
+					for _, changes := range batch.Changes {
+						r.Try(sub, changes)
+					}
 					c.Answer(sub, batch.End, "")
 				}
 				r.Obey(c.Orders("iad"))

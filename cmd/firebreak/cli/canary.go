@@ -13,15 +13,15 @@ import (
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// hold keeps changes from all proxies of a router. Its first four fields name the row that
-// two proxies did not survive.
+// hold is a row that proxies got and have not answered for, while its app waits at a router. Its
+// first four fields name the row.
 type hold struct {
 	Region  string   `json:"region"`
 	Worker  string   `json:"worker"`
 	Machine string   `json:"machine"`
 	App     string   `json:"app"`
-	Scope   string   `json:"scope"`   // what is held: machine, worker, app or region
-	Proxies []string `json:"proxies"` // the two that fell
+	Scope   string   `json:"scope"`   // what waits: app, or machine if it is denied; older routers have more scopes
+	Proxies []string `json:"proxies"` // that got it
 	Rows    uint64   `json:"rows"`    // that wait
 	Since   int64    `json:"since_unix_ms"`
 	Denied  bool     `json:"denied"`
@@ -63,10 +63,10 @@ type canary struct {
 
 func (e *env) canaryCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "canary", Short: "Proxies that get changes first, and changes that routers hold",
-		Long: `A router sends each change to one proxy first, the canary. If two proxies fall with
-the same row in hand, the router holds that row's worker: its changes reach no other
-proxy.
+		Use: "canary", Short: "Proxies that get changes first, and apps whose changes wait",
+		Long: `A router sends an app's changes to one proxy first, the canary, and to the others
+when it has answered. If two proxies do not answer, that app waits in that region,
+and the router tries again by itself. The rows that the two got are its "holds".
 
 Each router has its own holds. So these commands ask the routers that you give, and
 all routers that those know.`,
@@ -74,8 +74,8 @@ all routers that those know.`,
 	list := e.withTargetFlags(&cobra.Command{
 		Use: "list", Short: "List the holds and the canaries of all routers", Args: cobra.NoArgs,
 		Long: `List the holds of all routers, and their proxies in the order in which they are
-chosen as canaries. A proxy is "ready", "late" (it did not answer in time), "failed"
-(its own check fails) or "barred" (for an hour after its hold was released).
+chosen as canaries. A proxy is "ready", "late" (it did not answer in time) or "failed"
+(its own check fails). A proxy without a check is never a canary.
 
 Exit code 4: some routers did not answer.`,
 		RunE: func(c *cobra.Command, _ []string) error { return e.listCanaries(c.Context()) },
@@ -149,7 +149,7 @@ func (e *env) canaryTables(a canaryAnswer) error {
 			})
 		}
 		for _, c := range r.Canaries {
-			usual := "" // for a proxy that fell, the router has a penalty and no measurement
+			usual := ""
 			if c.State == "ready" {
 				usual = (time.Duration(c.AnswerTimeUS) * time.Microsecond).String()
 			}
@@ -167,7 +167,7 @@ func (e *env) canaryTables(a canaryAnswer) error {
 	}
 	if len(holds) == 0 {
 		fmt.Fprintln(e.out, who, "holds anything.")
-	} else if err := e.table([]string{"ROUTER", "WORKER", "MACHINE", "APP", "STATE", "SCOPE", "ROWS", "FOR", "PROXIES THAT FELL"}, holds); err != nil {
+	} else if err := e.table([]string{"ROUTER", "WORKER", "MACHINE", "APP", "STATE", "SCOPE", "ROWS", "FOR", "PROXIES THAT GOT IT"}, holds); err != nil {
 		return err
 	}
 	fmt.Fprintln(e.out)

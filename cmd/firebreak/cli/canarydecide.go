@@ -47,7 +47,7 @@ func (e *env) denyCommand() *cobra.Command {
 	return e.decisionCommand(&cobra.Command{
 		Use: "deny REGION/WORKER", Short: "Keep a held row from all proxies, and let the other rows go on",
 		Long: `Keep a held row from all proxies until it changes or is gone, at every router that
-holds it. The other rows of the hold go on, and the alarm ends.` + decisionExitCodes,
+holds it. The other rows of its app go on, and the alarm ends.` + decisionExitCodes,
 	}, decision{"denied", func(ctx context.Context, client routerpb.RouterServiceClient, row heldRow) ([]*routerpb.Hold, error) {
 		reply, err := client.DenyHold(ctx, &routerpb.DenyHoldRequest{Region: row.region, Worker: row.worker, Machine: row.machine})
 		return reply.GetHolds(), err
@@ -58,7 +58,7 @@ func (e *env) releaseHoldCommand() *cobra.Command {
 	return e.decisionCommand(&cobra.Command{
 		Use: "release REGION/WORKER", Short: "Send a held row to all proxies",
 		Long: `Send a held row to all proxies at once, at every router that holds it. If the row is
-bad, all of them fall. The two proxies that fell are no canaries for an hour.
+bad, it hurts all of them. A wait after a wrong guess ends by itself.
 
 A denied row is released only if --machine names it.` + decisionExitCodes,
 	}, decision{"released", func(ctx context.Context, client routerpb.RouterServiceClient, row heldRow) ([]*routerpb.Hold, error) {

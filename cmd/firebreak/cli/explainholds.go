@@ -25,23 +25,26 @@ func (w routerView) holds(ctx context.Context) ([]hold, error) {
 // explainHolds adds the holds that keep changes of the app from the router's proxies. These
 // may then route differently than the list of machines says.
 func (x *explanation) explainHolds(holds []hold) {
-	for _, h := range holds {
-		if h.App != x.App && !slices.ContainsFunc(x.Machines, h.covers) {
+	for i, h := range holds {
+		sameWait := func(o hold) bool { return !o.Denied && o.subject() == h.subject() }
+		if h.App != x.App && !slices.ContainsFunc(x.Machines, h.covers) || !h.Denied && slices.ContainsFunc(holds[:i], sameWait) {
 			continue
 		}
-		what := fmt.Sprintf("its proxies get no changes of %s, because %s fell with %s in hand", h.subject(), trouble.JoinNames(h.Proxies), h.rowText())
-		command := fleet.Command("canary", "deny", h.path())
+		what := fmt.Sprintf("changes of %s wait, because %s got %s and did not pass a check afterwards", h.subject(), trouble.JoinNames(h.Proxies), h.rowText())
 		if h.Denied {
-			what, command = "its proxies do not get the newest row of "+h.rowText()+", because an operator denied it", fleet.Command("canary", "list")
-			what += ": " + command + " says more"
-		} else {
-			what += "; to let all other rows go on: " + command
+			what = "its proxies do not get the newest row of " + h.rowText() + ", because an operator denied it"
+		} else if slices.ContainsFunc(holds[i+1:], sameWait) {
+			what = fmt.Sprintf("changes of %s wait, because %s got some of them and did not pass a check afterwards", h.subject(), trouble.JoinNames(h.Proxies))
 		}
-		x.Attention = append(x.Attention, trouble.Trouble{Kind: trouble.Held, Where: []string{x.Router}, SinceMS: h.Since, What: what, Commands: []string{command}})
+		command := fleet.Command("canary", "list")
+		x.Attention = append(x.Attention, trouble.Trouble{
+			Kind: trouble.Held, Where: []string{x.Router}, SinceMS: h.Since, What: what + ": " + command + " says more", Commands: []string{command},
+		})
 	}
 }
 
-// covers reports whether the hold includes a machine of another app than its row's.
+// covers reports whether the hold includes a machine of another app than its row's. Only
+// older routers hold so much.
 func (h hold) covers(m explainedMachine) bool {
 	return m.Region == h.Region && (h.Scope == "region" || h.Scope == "worker" && m.Worker == h.Worker)
 }

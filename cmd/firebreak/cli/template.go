@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -168,7 +167,7 @@ func withTemplateCode(err error) error {
 
 // canary reports whether the command keeps running, and learns whether a proxy takes its files.
 func (f templateFlags) canary(templates []template.Spec) bool {
-	return !f.once && slices.ContainsFunc(templates, func(t template.Spec) bool { return t.Check != "" || t.Reload != "" })
+	return !f.once && template.ReachesProxy(templates)
 }
 
 func (e *env) templateCatalog(f templateFlags, cfg template.Config, alive func(context.Context) error) (*catalog.Client, error) {

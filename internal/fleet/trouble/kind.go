@@ -39,7 +39,7 @@ const (
 	Reseed           Kind = "reseed"            // a region was restored from another database
 	Reports          Kind = "reports"           // reports of a region are held or refused by the global nodes
 	TooManyApps      Kind = "too-many-apps"     // clients that watch all apps do not get all
-	Held             Kind = "held"              // a router keeps changes from its proxies, because two fell with the same row in hand
+	Held             Kind = "held"              // an app's changes have waited for a canary for over 15 s
 	Template         Kind = "template"          // an edge cannot write a template's file, or the proxy does not take it
 	XDS              Kind = "xds"               // a proxy refuses what an edge sends by xDS, or gets no clusters
 	Other            Kind = "alarm"             // any alarm without a kind of its own, and all alarms of older nodes

@@ -81,11 +81,11 @@ func (s *Stream) Send(messages ...*routerv1.WatchResponse) {
 	}
 }
 
-// Next returns the client's next answer or goodbye, or nil if the stream ends first.
+// Next returns the client's next answer, or nil if the stream ends first.
 func (s *Stream) Next() *routerv1.WatchRequest {
 	s.t.Helper()
 	for {
-		if req := Receive(s.t, s.requests); req == nil || req.GetAnswer() != nil || req.GetGoodbye() != nil {
+		if req := Receive(s.t, s.requests); req == nil || req.GetAnswer() != nil {
 			return req
 		}
 	}

@@ -56,7 +56,7 @@ func (r *Router) Watch(stream routerv1.RouterService_WatchServer) error {
 		select {
 		case <-changed:
 		case req, open := <-requests:
-			if !open || req.GetGoodbye() != nil {
+			if !open {
 				return nil
 			}
 			if req.GetReport() != nil {

@@ -135,7 +135,7 @@ func (f *fields) string() string {
 func (p *part) endpoints(out []Endpoint, app, region, locality string) (_ []Endpoint, idle uint32) {
 	var services []Service
 	var said fields // the encoded form of services
-	silent := p.state != clusterv1.CoverageState_COVERAGE_STATE_UNSPECIFIED && !covered(p.state)
+	silent := p.state != clusterv1.CoverageState_COVERAGE_STATE_UNSPECIFIED && !covered(p.state) && !p.waits
 	for _, c := range p.claims {
 		f := fields(c.data)
 		e := Endpoint{Region: region, Locality: locality, App: app, Worker: f.string(), Machine: f.string(), Silent: silent}

@@ -68,6 +68,7 @@ type part struct {
 	staleSince   time.Time // when it was last current; zero while it is
 	listNumber   uint32    // number of the last list that the region began
 	listed       bool      // that list began on this stream
+	waits        bool      // it is stale only because the router keeps changes back
 	held         uint32    // machines that the router keeps out of the list
 	heldSince    time.Time // when held last rose from zero
 	awaitedSince time.Time // when the region appeared in an announced app; zero once its first list has come or failed
@@ -100,7 +101,7 @@ func (c *Core) Lost(now time.Time) {
 		}
 		for _, region := range slices.Sorted(maps.Keys(a.parts)) {
 			p := a.parts[region]
-			p.listed, p.awaitedSince, p.heldSince = false, time.Time{}, time.Time{}
+			p.listed, p.waits, p.awaitedSince, p.heldSince = false, false, time.Time{}, time.Time{}
 			if p.staleSince.IsZero() {
 				p.staleSince = now
 			}
@@ -192,7 +193,7 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 		if p.held == 0 {
 			p.heldSince = now
 		}
-		p.held = e.Status.GetHeld()
+		p.held, p.waits = e.Status.GetHeld(), e.Status.GetWaits()
 		c.setStatus(a, p, resp.GetRegion(), e.Status.GetCoverage(), now)
 	}
 	p.setPosition(resp)
@@ -316,14 +317,15 @@ func covered(s clusterv1.CoverageState) bool {
 }
 
 // complete reports whether every region is accounted for: by its part of the app, or by its
-// state for apps that it does not run.
-func (c *Core) complete(a *app) bool {
+// state for apps that it does not run. With mayWait, a part also counts while its changes wait
+// at the router.
+func (c *Core) complete(a *app, mayWait bool) bool {
 	if !a.announced || len(a.regions) == 0 || !c.listOutdatedSince.IsZero() {
 		return false
 	}
 	for _, region := range a.regions {
 		if p := a.parts[region]; p != nil {
-			if !covered(p.state) || !p.staleSince.IsZero() {
+			if (!covered(p.state) || !p.staleSince.IsZero()) && !(mayWait && p.waits) {
 				return false
 			}
 		} else if s, ok := c.otherStates[region]; !ok && !a.announcedComplete || ok && !covered(s) {
@@ -389,14 +391,14 @@ func (c *Core) build(name string) *App {
 	if len(out.Endpoints) < len(candidates) || len(candidates) > 0 && &out.Endpoints[0] != &candidates[0] {
 		out.Candidates = candidates
 	}
-	out.Covered = c.complete(a) || name == fleet.AllApps && a.wasCovered && a.announced && a.announcedComplete
+	out.Covered = c.complete(a, false) || name == fleet.AllApps && a.wasCovered && a.announced && a.announcedComplete
 	if len(out.Endpoints) == 0 && name != fleet.AllApps {
 		out.ComingSince = a.comingSince()
 		if !out.Covered {
 			out.StaleSince = earlier(out.StaleSince, c.unprovenSince(a))
 		}
 	}
-	a.wasCovered = a.wasCovered || out.Covered
+	a.wasCovered = a.wasCovered || out.Covered || c.complete(a, true) // one app's wait must not keep a new edge from starting
 	out.WasCovered, out.Complete = a.wasCovered, out.Covered && (len(out.Endpoints) > 0 || out.Idle == 0)
 	return out
 }

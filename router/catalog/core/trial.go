@@ -41,6 +41,6 @@ func (c *Core) EndCheck(passed bool) {
 	t.checking, t.own = false, false
 }
 
-// OnTrial reports whether the Core has a change that no proxy has survived. Such content must
+// OnTrial reports whether the Core has a change that has not passed a check. Such content must
 // not be saved: the proxy would start with it again.
 func (c *Core) OnTrial() bool { return c.trial.ahead || c.trial.unproven }

@@ -16,11 +16,17 @@ import (
 // and the reload.
 const AliveWithin = maxDelay + 3*time.Second
 
+// ReachesProxy reports whether some template has a check or a reload. Without one, Alive learns
+// nothing of the proxy.
+func ReachesProxy(templates []Spec) bool {
+	return slices.ContainsFunc(templates, func(t Spec) bool { return t.Check != "" || t.Reload != "" })
+}
+
 // Alive suits catalog.Config.Alive. It returns once every template has dealt with the changes
 // that the catalog shows now. It fails while the last rendering, check or reload of a template
 // has failed, whatever the cause: so a router can tell a broken proxy from a bad change.
 //
-// It waits for the first rendering, or a restart would let a held change through. It never waits
+// It waits for the first rendering, or a restart would let an untried change through. It never waits
 // for an answer that a template lacks: the router may send that only after Alive has returned.
 // It does not wait for a reload that Spec.MinInterval postpones, or that would delay other proxies.
 func (r *Renderer) Alive(ctx context.Context) error {

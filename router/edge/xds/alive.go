@@ -17,7 +17,7 @@ const replyWithin = 2 * time.Second
 // so a router can tell a broken proxy from a bad change.
 //
 // A client that leaves or stays silent is no failure. Any program of the host can be a client,
-// and one that is stuck must not get a worker held. It is not waited for again until it replies.
+// and one that is stuck must not make an app wait. It is not waited for again until it replies.
 func (s *Server) Alive(ctx context.Context) error { return s.alive(ctx, replyWithin) }
 
 func (s *Server) alive(ctx context.Context, within time.Duration) error {

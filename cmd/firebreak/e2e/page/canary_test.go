@@ -48,12 +48,11 @@ func prints(t *testing.T, n int, pattern string, args ...string) string {
 	})
 }
 
-// pastes runs the command in printed that begins with begin, and returns its output.
-func pastes(t *testing.T, printed, begin string) string {
+// pastes runs a command that printed must have, and returns its output.
+func pastes(t *testing.T, printed, line string) string {
 	t.Helper()
-	line := regexp.MustCompile(begin + ` [\w/-]+`).FindString(printed)
-	if line == "" {
-		t.Fatalf("%s is not in:\n%s", begin, printed)
+	if !strings.Contains(printed, line) {
+		t.Fatalf("%s is not in:\n%s", line, printed)
 	}
 	out, code := command(t.Context(), strings.Fields(line)[1:]...)
 	if code != 0 {
@@ -169,32 +168,41 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 		published++
 		prints(t, 0, "firebreak:", "machine", "publish", app+"-"+name, "--app", app, "--address", fmt.Sprint("192.0.2.", published), "--dev", f.dir, "--node", worker)
 	}
-	// poison makes both routers hold a worker, and returns what status prints.
-	poison := func(t *testing.T, app, worker string) (proxies, string) {
+	// poison makes an app wait at both routers.
+	poison := func(app, worker string) proxies {
 		p := startProxies(t, f.dir, d, app)
 		publish(t, app, "good", worker)
 		p.await(t, 6, "good", "")
 		prints(t, 6, app+`-proxy-\d +ready`, "canary", "list")
 		publish(t, app, "bad", worker)
 		prints(t, 2, worker+" +"+app+"-bad +"+app+" +held", "canary", "list")
-		holdsAre(t, d, 1)
-		if n := p.with("bad", ""); n > 4 {
-			t.Errorf("%d proxies of two routers have the bad row", n)
-		}
-		return p, prints(t, 2, "firebreak canary deny "+worker, "status")
+		return p
 	}
+	shop, blog := poison("shop", "iad/iad-1"), poison("blog", "iad/iad-2")
+	holdsAre(t, d, 2)
+	if n := max(shop.with("bad", ""), blog.with("bad", "")); n > 4 {
+		t.Errorf("%d proxies of two routers have the bad row", n)
+	}
+	status := prints(t, 4, "firebreak canary deny iad/", "status")
 
-	denied := t.Run("deny", func(t *testing.T) {
-		p, status := poison(t, "shop", "iad/iad-1")
+	t.Run("release", func(t *testing.T) {
+		if out := pastes(t, status, "firebreak canary release iad/iad-2"); strings.Count(out, `released machine "blog-bad"`) != 2 {
+			t.Errorf("want both routers:\n%s", out)
+		}
+		blog.await(t, 6, "bad", "")
+		holdsAre(t, d, 1)
+	})
+	t.Run("deny", func(t *testing.T) {
+		p := shop
 		publish(t, "shop", "next", "iad/iad-1")
 		prints(t, 2, `! .*shop-bad`, "events")
-		prints(t, 1, "get no changes of worker iad/iad-1, .*firebreak canary deny iad/iad-1", "explain", "shop")
+		prints(t, 1, "changes of app shop in region iad wait, because .*shop-bad.*firebreak canary list", "explain", "shop")
 		prints(t, 1, `(?m)^.*shop-next`, "explain", "shop") // the newest rows, though they are held
 		t.Run("page", func(t *testing.T) { openBrowser(t).showsHold(f.url) })
 		if n := p.with("next", "bad"); n > 0 {
-			t.Errorf("%d working proxies got a change of the held worker", n)
+			t.Errorf("%d working proxies got a change of the app that waits", n)
 		}
-		if out := pastes(t, status, "firebreak canary deny"); strings.Count(out, `denied machine "shop-bad"`) != 2 {
+		if out := pastes(t, status, "firebreak canary deny iad/iad-1"); strings.Count(out, `denied machine "shop-bad"`) != 2 {
 			t.Errorf("want both routers:\n%s", out)
 		}
 		p.await(t, 2, "next", "bad")
@@ -205,18 +213,6 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 			t.Errorf("explain refers to status, which says nothing of a denied row:\n%s", out)
 		}
 		prints(t, 1, `"id":"shop-bad"`, "machine", "get", "shop-bad", "--json")
-	})
-	if !denied {
-		return // its hold is still there
-	}
-	t.Run("release", func(t *testing.T) {
-		p, status := poison(t, "blog", "iad/iad-2")
-		if out := pastes(t, status, "firebreak canary release"); strings.Count(out, `released machine "blog-bad"`) != 2 {
-			t.Errorf("want both routers:\n%s", out)
-		}
-		p.await(t, 6, "bad", "")
-		holdsAre(t, d, 0)
-		prints(t, 0, "firebreak canary", "status")
 	})
 }
 

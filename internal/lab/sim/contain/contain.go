@@ -7,8 +7,8 @@
 // A pair of runs counts only if the event has happened. Each kind of event names measures that
 // must be higher with it than without it, and every stream that is compared must have records.
 //
-// The cores are those that ship. The code between them is a stand-in for the goroutines of
-// packages region, global and router. docs/internals/simulation.md lists both.
+// The cores and the router's hub are those that ship. The code around them stands in for the
+// goroutines of packages region, global and router. docs/internals/simulation.md lists both.
 package contain
 
 import (

@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/plan"
+	"github.com/firebreak-dev/firebreak/router/hub"
 	"github.com/firebreak-dev/firebreak/router/position"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
@@ -20,10 +20,9 @@ const unfitPatience = 5 * time.Second
 
 // feed is a router's watch of one region.
 type feed struct {
-	router   *router
-	region   fleet.Region
-	core     *watch.Region
-	unproven plan.TokenBucket // for apps that the directory cannot rule out
+	*hub.Feed
+	router *router
+	region fleet.Region
 
 	stream   *gatewayWatch // nil while there is none
 	life     *kernel.Life  // of the stream
@@ -44,29 +43,28 @@ func (w *world) gatewayOf(region fleet.Region, attempt int) *gateway {
 // tick keeps the stream open, and lets the clients' watches look at the directory.
 func (f *feed) tick() {
 	w := f.router.world
-	if f.core.Live() {
-		f.liveAt = w.Now()
-	}
-	if f.stream != nil && (f.stream.session.Broken() || w.Now() > f.liveAt+unfitPatience) {
-		f.life.End()
-		f.stream = nil
-		f.core.Lost("its watch was lost", w.Instant())
-	} else if f.stream == nil {
-		f.connect()
-	}
-	f.core.Tick(w.Instant())
-	for _, c := range f.router.clients {
-		c.recheck(f)
-	}
-	f.router.flush()
+	f.Update(func(core *watch.Region) {
+		if core.Live() {
+			f.liveAt = w.Now()
+		}
+		if f.stream != nil && (f.stream.session.Broken() || w.Now() > f.liveAt+unfitPatience) {
+			f.life.End()
+			f.stream = nil
+			core.Lost("its watch was lost", w.Instant())
+		} else if f.stream == nil {
+			f.connect(core)
+		}
+		core.Tick(w.Instant())
+	})
+	f.router.hub.DirectoryChanged(f.region, "")
 }
 
-func (f *feed) connect() {
+func (f *feed) connect(core *watch.Region) {
 	w := f.router.world
 	f.attempts++
 	g := w.gatewayOf(f.region, f.attempts)
 	if g == nil || !g.Up() {
-		f.core.Lost("no gateway answers", w.Instant())
+		core.Lost("no gateway answers", w.Instant())
 		return
 	}
 	life := &kernel.Life{}
@@ -79,7 +77,7 @@ func (f *feed) connect() {
 		})
 	}
 	f.stream, f.life, f.liveAt = s, life, w.Now()
-	f.core.Connected(position.GatewayHash(fleet.Worker(g.Name)), w.Instant())
+	core.Connected(position.GatewayHash(fleet.Worker(g.Name)), w.Instant())
 	s.session.Send(false, s.look)
 }
 
@@ -87,13 +85,13 @@ func (f *feed) connect() {
 func (f *feed) receive(messages []*regionv1.WatchResponse) {
 	w := f.router.world
 	for _, msg := range messages {
-		w.noteMessage(atRouters, f.region, f.router.name, "receives", msg)
 		if f.region == faulted {
 			f.measure(msg)
+		} else if !f.router.allApps {
+			w.noteMessage(atRouters, f.region, f.router.name, "receives", msg)
 		}
-		w.Fail(f.core.Handle(f.mutate(msg), w.Instant()))
+		f.Update(func(core *watch.Region) { w.Fail(core.Handle(f.mutate(msg), w.Instant())) })
 	}
-	f.router.flush()
 }
 
 func (f *feed) measure(msg *regionv1.WatchResponse) {
@@ -132,7 +130,14 @@ func (f *feed) sendRequests() {
 	if s == nil {
 		return
 	}
-	for _, req := range f.core.TakeRequests() {
-		s.session.Send(false, func() { s.request(req) })
-	}
+	f.Read(func(core *watch.Region) {
+		for _, req := range core.TakeRequests() {
+			s.session.Send(false, func() {
+				if !f.router.allApps {
+					s.world.noteMessage(atGateways, s.region, string(s.Name), "is asked", req)
+				}
+				s.request(req)
+			})
+		}
+	})
 }

@@ -31,6 +31,7 @@ type gateway struct {
 	seen     uint64 // Changes of the node when the fields below were read
 	all      []table.Machine
 	claims   map[fleet.App]claims
+	earlier  map[string]map[fleet.App]claims // by position
 	withheld uint64
 	endedAt  map[fleet.App]time.Duration // when the app last lost a claim
 }
@@ -65,6 +66,7 @@ func (g *gateway) read() {
 	}
 	before := g.claims
 	g.claims = map[fleet.App]claims{}
+	g.earlier[fmt.Sprint(g.seen)] = g.claims
 	for _, m := range g.all {
 		for _, v := range claim.Resolve(byID[m.ID]) {
 			if v.Row.Location.Worker != m.Worker || !v.Row.IsClaim() {
@@ -98,7 +100,7 @@ func (g *gateway) part() coverage.Part {
 	return p
 }
 
-// gatewayWatch is the stream of one router at a gateway. Every interest begins with a snapshot.
+// gatewayWatch is the stream of one router at a gateway.
 type gatewayWatch struct {
 	*gateway
 	session   *kernel.Session
@@ -110,16 +112,18 @@ type gatewayWatch struct {
 }
 
 type interest struct {
-	app    fleet.App
-	told   claims
-	synced bool
+	app     fleet.App
+	told    claims
+	resumes bool // from a position; otherwise it begins with a snapshot
+	synced  bool
 }
 
 func (s *gatewayWatch) request(req *regionv1.WatchRequest) {
-	s.world.noteMessage(atGateways, s.region, string(s.Name), "is asked", req)
 	delete(s.interests, req.GetRemove())
 	if add := req.GetAdd(); add != nil {
-		s.interests[add.GetId()], s.looked = &interest{app: fleet.App(add.GetApp())}, 0
+		had, resumes := s.earlier[string(add.GetPosition())]
+		app := fleet.App(add.GetApp())
+		s.interests[add.GetId()], s.looked = &interest{app: app, told: had[app], resumes: resumes}, 0
 	}
 }
 
@@ -151,7 +155,7 @@ func (s *gatewayWatch) look() {
 func (s *gatewayWatch) changes(id uint64) (out []*regionv1.WatchResponse) {
 	it := s.interests[id]
 	now := s.claims[it.app]
-	if !it.synced {
+	if !it.synced && !it.resumes {
 		out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}})
 	}
 	for _, key := range slices.Sorted(maps.Keys(now)) {

@@ -11,13 +11,12 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/lab/poison"
-	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
 
-// proxy has a catalog, and a bug: it hangs at a machine of poison.HangApp. Only the proxies of
-// the faulted region watch that app. They are inside, so nothing of theirs is compared.
+// proxy has a catalog. Those of the faulted region have a bug: they hang at a machine of
+// poison.HangApp. They are inside, so nothing of theirs is compared.
 type proxy struct {
 	world  *world
 	router *router
@@ -35,7 +34,8 @@ type proxy struct {
 	lastClaim map[string]string // the last message about each row, without its mark
 }
 
-// newProxy starts a proxy. One of the observed region crashes once, and starts with nothing.
+// newProxy starts a proxy. One of the observed region crashes once and starts with nothing, and
+// once loses its connection and resumes.
 func newProxy(r *router, name string, home fleet.Region) *proxy {
 	w := r.world
 	chance := w.Stream(name)
@@ -45,19 +45,29 @@ func newProxy(r *router, name string, home fleet.Region) *proxy {
 	}
 	p.start()
 	if home == observed {
-		w.At(between(chance, faultsBegin, usualEnd-5*time.Second), nil, func() {
-			p.watch.life.End()
-			p.watch.leave()
-			w.After(time.Second, nil, p.start)
-		})
+		crash := between(chance, faultsBegin, usualEnd-7*time.Second)
+		w.At(crash, nil, func() { p.disconnect(p.start) })
+		if r.allApps || !r.useCanaries && !w.kind.marks { // canaries and foreign claims may keep a position back
+			w.At(crash+between(chance, 2*time.Second, 4*time.Second), nil, func() { p.disconnect(p.connect) })
+		}
 	}
 	return p
 }
 
 func (p *proxy) start() {
 	p.core, p.hung, p.catalog, p.shown, p.lastClaim = core.New(""), false, map[string]*core.App{}, map[string]string{}, map[string]string{}
+	p.connect()
+}
+
+func (p *proxy) connect() {
 	p.core.Connected()
-	p.watch = p.router.accept(p, &kernel.Life{})
+	p.watch = p.router.accept(p, p.core.Position(p.core.Apps(), 1<<20))
+}
+
+func (p *proxy) disconnect(then func()) {
+	p.watch.close()
+	p.core.Lost(p.world.Instant().Time())
+	p.world.After(time.Second, nil, then)
 }
 
 // receive passes messages of the router to the catalog, and answers a batch.
@@ -78,14 +88,16 @@ func (p *proxy) receive(from *clientWatch, messages []*routerv1.WatchResponse) {
 			p.recordApp(name)
 		}
 	}
-	if app := ready[string(poison.HangApp)]; app != nil && len(app.Endpoints) > 0 {
+	if app := ready[string(poison.HangApp)]; app != nil && len(app.Endpoints) > 0 && slices.Contains(p.apps, poison.HangApp) {
 		p.hung = true
 		w.count(hung, 1)
 		return
 	}
 	if batch, asked := p.core.BeginCheck(); asked {
 		p.core.EndCheck(true)
-		w.After(p.delay, from.life, func() { from.answer(batch) })
+		w.After(p.delay, from.life, func() {
+			from.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Batch: batch}}})
+		})
 	}
 }
 
@@ -151,7 +163,7 @@ func (p *proxy) recordApp(name string) {
 	if text := textOf(p.endpoints(name, observed)); changed("/observed", text) {
 		p.world.note(atCatalogs, observed, p.name, "routes "+name+" to", text)
 	}
-	if text := fmt.Sprint(textOf(p.endpoints(name, faulted)), p.catalog[name].Covered); changed("/faulted", text) {
+	if text := fmt.Sprint(textOf(p.endpoints(name, faulted)), p.catalog[name] != nil && p.catalog[name].Covered); changed("/faulted", text) {
 		p.world.touch(atCatalogs, p.name, name, text)
 	}
 }
@@ -175,6 +187,9 @@ func (p *proxy) finish() {
 	marked := 0
 	for _, name := range slices.Sorted(maps.Keys(p.catalog)) {
 		app := p.catalog[name]
+		if app == nil {
+			continue
+		}
 		if text := textOf(p.endpoints(name, observed)); p.router.useCanaries && text != "" {
 			w.note(atCanaries, observed, p.name, "in the end routes "+name+" to", text)
 		}

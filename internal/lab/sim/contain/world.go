@@ -60,7 +60,7 @@ func play(k kind, seed uint64, m Mutant, event bool) (*log, error) {
 	w.Listen = w.listen
 	for _, region := range regions {
 		for _, n := range w.Nodes(region) {
-			w.gateways[fleet.Worker(n.Name)] = &gateway{Node: n, world: w, region: region, endedAt: map[fleet.App]time.Duration{}}
+			w.gateways[fleet.Worker(n.Name)] = &gateway{Node: n, world: w, region: region, earlier: map[string]map[fleet.App]claims{}, endedAt: map[fleet.App]time.Duration{}}
 		}
 		w.every(250*ms, func() { w.work(region) })
 	}
@@ -83,8 +83,8 @@ func play(k kind, seed uint64, m Mutant, event bool) (*log, error) {
 	return w.log, nil
 }
 
-// startReaders starts a router without canaries and one with them, their proxies, and a client
-// that asks questions.
+// startReaders starts a router without canaries, one with them and one for all apps, their
+// proxies, and a client that asks questions.
 func (w *world) startReaders() {
 	add := func(r *router, homes ...fleet.Region) {
 		for _, home := range homes {
@@ -93,6 +93,9 @@ func (w *world) startReaders() {
 	}
 	add(newRouter(w, "router-1", false), faulted, observed, observed)
 	add(newRouter(w, "router-2", true), faulted, faulted, faulted, observed) // two may hang, and the third must not
+	third := newRouter(w, "router-3", true)
+	third.allApps = true
+	add(third, observed)
 	w.every(250*ms, newClient(w).ask)
 }
 

@@ -22,18 +22,22 @@ var (
 	allApps = []string{"a", "b", "c", "d", "e", "f", "g", "h"}
 	x       = rowOf(0, "w1", "a", "x")
 	y       = rowOf(0, "w2", "a", "y")
+	z       = rowOf(0, "w1", "b", "z")
 )
 
 func begin(t *testing.T, n int, k kind) *history {
-	h := &history{newWorld(1, 2, 1, ""), t}
+	h := &history{newWorld(1, 2, 1, allApps, ""), t}
 	for _, app := range allApps {
 		h.write(rowOf(0, "other", app, "of-"+app), false)
 	}
 	for i := range n {
-		h.add(&proxy{name: fmt.Sprint("p", i+1), kind: k, apps: slices.Clone(allApps), delay: time.Duration(2*i+2) * ms})
+		h.join(fmt.Sprint("p", i+1), k, time.Duration(2*i+2)*ms)
 	}
-	h.after(63 * time.Second) // between two probes
-	return h
+	return h.after(63 * time.Second) // between two pings
+}
+
+func (h *history) join(name string, k kind, delay time.Duration) *proxy {
+	return h.add(&proxy{name: name, kind: k, apps: slices.Clone(allApps), delay: delay})
 }
 
 // after lets time pass. The properties hold meanwhile.
@@ -67,40 +71,59 @@ func (h *history) names(which func(*proxy) bool) (out []string) {
 
 func (p *proxy) isLost() bool { return p.life == nil || p.hung || p.isHurt() }
 
-func (h *history) wantLost(names ...string) {
+func (h *history) wantLost(names ...string) *history {
 	h.t.Helper()
 	h.want("proxies lost", h.names((*proxy).isLost), names)
-}
-
-// wantEverywhere checks that each proxy that works has the newest value of a row.
-func (h *history) wantEverywhere(row canary.Row) {
-	h.t.Helper()
-	h.want(fmt.Sprint("proxies without the newest ", row), h.names(func(p *proxy) bool { return !p.isLost() && p.has[row] != h.newest[row] }), []string(nil))
-}
-
-func (h *history) wantHolds(want ...string) {
-	h.t.Helper()
-	var got []string
-	for _, one := range h.router().core.Holds() {
-		got = append(got, fmt.Sprint(one.Scope, " ", one.ID, " ", one.Proxies))
-	}
-	h.want("holds", got, want)
-}
-
-// held begins a history in which p1 and p2 have fallen with a bad new version of x.
-func held(t *testing.T, k kind) *history {
-	h := begin(t, 5, k)
-	h.write(x, false)
-	h.after(time.Second).write(x, true)
-	h.after(time.Second).wantHolds("worker x [p1 p2]")
 	return h
 }
 
-// churn writes a good row every 5 ms.
-func (h *history) churn(row canary.Row, times int) {
-	for i := range times {
-		h.After(time.Duration(i)*5*ms, nil, func() { h.write(row, false) })
+// wantEverywhere checks that each proxy that works has the newest value of a row.
+func (h *history) wantEverywhere(row canary.Row) *history {
+	h.t.Helper()
+	h.want(fmt.Sprint("proxies without the newest ", row), h.names(func(p *proxy) bool { return !p.isLost() && p.has[row] != h.newest[row] }), []string(nil))
+	return h
+}
+
+func (h *history) wantHolds(want ...string) *history {
+	h.t.Helper()
+	var got []string
+	for _, one := range h.router().holds() {
+		got = append(got, fmt.Sprint(one.ID, " ", one.Proxies, map[bool]string{true: " trouble"}[one.Trouble], map[bool]string{true: " denied"}[one.Denied]))
 	}
+	h.want("holds", got, want)
+	return h
+}
+
+func (h *history) decide(how func(*canary.Core, canary.Row), row canary.Row) *history {
+	h.passedAt[row.Topic] = h.Now()
+	h.router().hub.Canaries(func(c *canary.Core) { how(c, row) })
+	return h
+}
+
+func release(c *canary.Core, row canary.Row) { c.Release(row.Region, row.Worker, row.ID) }
+func deny(c *canary.Core, row canary.Row)    { c.Deny(row.Region, row.Worker, "") }
+
+// waiting begins a history in which p1 and p2 got a bad new version of x, 1.5 s ago.
+func waiting(t *testing.T, n int, k kind) *history {
+	h := begin(t, n, k)
+	h.write(x, false)
+	h.after(time.Second).write(x, true)
+	return h.after(1500 * ms).wantHolds("x [p1 p2]")
+}
+
+// guessedWrong begins a history in which p1 and p2 were killed when they had a good x.
+func guessedWrong(t *testing.T, n int) *history {
+	h := begin(t, n, hangs)
+	h.p(1).checkTime = time.Hour
+	h.write(x, false)
+	h.after(10 * ms).p(1).stop()
+	for !h.p(2).tried[x] {
+		h.p(2).checkTime = ms
+		h.after(ms / 10)
+	}
+	h.p(2).stop()
+	h.p(1).checkTime = 0
+	return h
 }
 
 func TestHistories(t *testing.T) {
@@ -110,60 +133,19 @@ func TestHistories(t *testing.T) {
 }
 
 var histories = map[string]func(*testing.T){
+	// Rule 1.
 	"a good row is one round trip late": func(t *testing.T) {
 		h := begin(t, 3, hangs)
 		h.write(x, false)
 		h.after(ms + 2*2*ms + 6*ms + ms).wantEverywhere(x) // to the router, to p1 and back, to p3, and their work
 	},
-	"a bad row costs two proxies, and other workers go on": func(t *testing.T) {
-		for _, k := range []kind{hangs, crashes} {
-			h := held(t, k)
-			h.write(y, false)
-			h.after(50 * ms).wantEverywhere(y)
-			h.after(time.Hour).wantLost("p1", "p2")
-			h.want("x at p3", h.p(3).has[x] != nil && h.p(3).has[x].spell == nil, true)
-		}
-	},
-	"one fall holds nothing": func(t *testing.T) {
+	"an answer counts however late it is": func(t *testing.T) {
 		h := begin(t, 3, hangs)
-		h.p(1).hung = true
+		h.p(1).checkTime = 30 * time.Second
 		h.write(x, false)
-		h.after(300 * ms).wantEverywhere(x)
-		h.wantHolds()
-	},
-	"suspects come one by one": func(t *testing.T) {
-		h := begin(t, 5, hangs)
-		h.write(y, false)
-		h.write(x, true)
-		h.after(time.Second).wantHolds("worker x [p1 p2]")
-		h.wantLost("p1", "p2")
-		h.wantEverywhere(y)
-	},
-	"many suspects do not stop other workers": func(t *testing.T) {
-		h := begin(t, 3, hangs)
-		h.p(1).hung = true
-		for i := range 200 {
-			h.write(rowOf(0, "w1", "a", fmt.Sprint("m", i)), false)
-		}
-		h.after(300*ms).write(y, false)
-		h.after(60 * ms).wantEverywhere(y)
-		h.after(5 * time.Second).wantEverywhere(rowOf(0, "w1", "a", "m199"))
-	},
-	"a worker with suspects waits": func(t *testing.T) {
-		h := begin(t, 5, hangs)
-		h.write(y, false)
-		h.write(x, true)
-		h.after(255*ms).write(rowOf(0, "w1", "a", "x2"), true)
-		h.after(time.Second).wantLost("p1", "p2")
-	},
-	"proxies that die together hold nothing": func(t *testing.T) {
-		h := begin(t, 8, hangs)
-		for _, p := range h.proxies[:6] {
-			p.hung = true
-		}
-		h.write(x, false)
-		h.after(600 * ms).wantEverywhere(x)
-		h.wantHolds()
+		h.after(261 * ms).p(2).hung = true // it has answered the ping, and x is on its way
+		h.after(29 * time.Second).wantHolds("x [p1 p2] trouble")
+		h.after(time.Second).wantHolds().wantEverywhere(x)
 	},
 	"a later version waits for the answer": func(t *testing.T) {
 		h := begin(t, 5, fails)
@@ -171,11 +153,8 @@ var histories = map[string]func(*testing.T){
 			p.checkTime = 50 * ms
 		}
 		h.write(x, true)
-		bad := h.newest[x]
 		h.after(20*ms).write(x, false) // it would hide the bad version from p1's check
-		for range 400 {
-			h.after(ms).want("proxies with the bad version", h.names(func(p *proxy) bool { return p.name > "p2" && p.has[x] == bad }), []string(nil))
-		}
+		h.after(3 * time.Second).wantEverywhere(x)
 	},
 	"a machine that moves is always somewhere": func(t *testing.T) {
 		h := begin(t, 3, hangs)
@@ -186,344 +165,6 @@ var histories = map[string]func(*testing.T){
 		for range 200 {
 			h.after(ms/10).want("proxies with neither", h.names(func(p *proxy) bool { return p.has[x] == nil && p.has[y] != h.newest[y] }), []string(nil))
 		}
-	},
-	"a proxy that was late clears its suspects at once": func(t *testing.T) {
-		h := begin(t, 2, hangs)
-		h.p(1).checkTime, h.p(2).checkTime = 300*ms, 100*ms
-		for i := range 100 {
-			h.write(rowOf(0, "w1", "a", fmt.Sprint("m", i)), false)
-			h.after(ms)
-		}
-		h.after(time.Second).wantEverywhere(rowOf(0, "w1", "a", "m99"))
-	},
-	"an app has one canary at a time": func(t *testing.T) {
-		h := begin(t, 4, hangs)
-		h.write(x, true)
-		h.after(10 * ms).add(&proxy{name: "quicker", kind: hangs, apps: allApps, delay: ms / 10})
-		h.after(100*ms).write(rowOf(0, "w1", "a", "x2"), true)
-		h.after(time.Second).wantLost("p1", "quicker")
-	},
-	"a failed check gets the survived rows back": func(t *testing.T) {
-		h := held(t, fails)
-		h.wantLost()
-		h.write(x, false)
-		h.after(3 * time.Second).wantHolds()
-		h.wantEverywhere(x)
-	},
-	"a check that always fails holds nothing": func(t *testing.T) {
-		h := begin(t, 4, reloads)
-		h.write(x, false)
-		h.after(20 * ms).wantEverywhere(x)
-		h.after(time.Minute).wantHolds()
-	},
-	"a single proxy waits for nothing": func(t *testing.T) {
-		h := begin(t, 1, hangs)
-		h.p(1).checkTime = time.Hour
-		for i := range 100 {
-			row := rowOf(0, "w1", "a", fmt.Sprint("m", i))
-			h.write(row, false)
-			h.after(5 * ms).wantEverywhere(row)
-		}
-	},
-	"proxies that are all late are waited for": func(t *testing.T) {
-		h := begin(t, 5, hangs)
-		for _, p := range h.proxies {
-			p.checkTime = time.Second
-		}
-		h.write(y, false)
-		h.after(600*ms).write(x, true)
-		for _, p := range h.proxies {
-			p.checkTime = 0
-		}
-		h.want("proxies lost", len(h.after(10*time.Second).names((*proxy).isLost)), 2)
-	},
-	"a late answer ends a hold": func(t *testing.T) {
-		h := begin(t, 3, hangs)
-		h.p(1).checkTime = 2 * time.Second
-		h.write(x, false)
-		h.after(259 * ms).p(2).stop(false) // it has answered the empty batch, and x is on its way
-		h.after(time.Second).wantHolds("worker x [p1 p2]")
-		h.after(time.Second).wantHolds()
-		h.wantEverywhere(x)
-	},
-	"the two come back with what all have, and try the repair": func(t *testing.T) {
-		h := held(t, crashes)
-		h.p(1).start()
-		h.after(500 * ms).wantLost("p2")
-		h.want("x at p1", h.p(1).has[x].String(), h.p(3).has[x].String())
-		later := rowOf(0, "w1", "b", "later")
-		h.write(later, false)
-		h.write(x, false)
-		h.after(3 * time.Second).wantHolds()
-		h.wantEverywhere(x)
-		h.wantEverywhere(later)
-	},
-	"a hold lasts while any row of the worker is bad": func(t *testing.T) {
-		h := held(t, fails)
-		h.write(rowOf(0, "w1", "b", "x2"), true)
-		h.write(x, false)
-		h.after(time.Minute).wantHolds("worker x2 [p1 p2]")
-	},
-	"the two are not hit all the time": func(t *testing.T) {
-		h := held(t, fails)
-		h.after(10 * time.Minute)
-		h.want("fewer than 12 tries", h.reached["one of the two tries a held row"] < 12, true)
-	},
-	"a machine that comes and goes costs two proxies": func(t *testing.T) {
-		for _, lives := range []time.Duration{100 * ms, 2 * time.Second} {
-			h := begin(t, 6, hangs)
-			for i := range 6 {
-				row := rowOf(0, "w1", "a", fmt.Sprint("m", i))
-				h.write(row, true)
-				h.after(lives).set(row, nil)
-				h.after(time.Second)
-			}
-			h.wantLost("p1", "p2")
-			h.p(2).restart(false, 0)
-			h.after(2 * time.Second).wantHolds()
-		}
-	},
-	"a row that the two do not watch is held alone": func(t *testing.T) {
-		h := held(t, crashes)
-		later := rowOf(0, "w1", "b", "later")
-		h.write(later, false)
-		h.p(1).apps = []string{"b"}
-		h.p(1).start()
-		h.after(2 * time.Second).wantHolds("machine x [p1 p2]")
-		h.wantEverywhere(later)
-		h.set(x, nil)
-		h.after(time.Second).wantHolds()
-		h.wantEverywhere(x)
-	},
-	"a hold does not bring back a machine that has ended": func(t *testing.T) {
-		h := begin(t, 5, hangs)
-		old := rowOf(0, "w1", "a", "old")
-		h.write(old, false)
-		for _, p := range h.after(time.Second).proxies { // the router remembers the app as it was
-			p.toggle("a")
-		}
-		h.after(time.Second).write(x, true)
-		h.set(old, nil)
-		for _, p := range h.proxies {
-			p.toggle("a")
-		}
-		h.after(time.Minute).wantHolds("worker x [p1 p2]")
-		h.wantEverywhere(old)
-	},
-	"a hold ends if the two live without the machine whose end they fell with": func(t *testing.T) {
-		h := begin(t, 3, hangs)
-		h.write(x, false)
-		h.after(time.Second).p(1).hung = true
-		h.set(x, nil)
-		h.after(259 * ms).p(2).stop(false) // it has answered the empty batch, and the end of x is on its way
-		h.after(time.Second).wantHolds("worker x [p1 p2]")
-		h.p(2).apps = []string{"b"}
-		h.p(2).start()
-		h.after(3 * time.Second).wantHolds()
-		h.wantEverywhere(x)
-	},
-	"a hold outlives the watchers of its row": func(t *testing.T) {
-		h := begin(t, 2, crashes)
-		h.write(x, true)
-		h.after(time.Second).p(1).restarts = time.Second
-		h.p(1).start()
-		h.after(10 * time.Minute)
-		tries := h.reached["one of the two tries a held row"]
-		h.want("fewer than 12 tries", tries < 12, true)
-		h.router().do(func(c *canary.Core) { c.Deny("r0", "w1", "") })
-		h.p(1).restart(false, time.Second)
-		h.after(10*time.Minute).want("tries", h.reached["one of the two tries a held row"], tries)
-	},
-	"a watcher that does not answer is whole again after a hold": func(t *testing.T) {
-		h := held(t, fails)
-		old := h.add(&proxy{name: "old", kind: observes, apps: []string{"z"}, delay: ms})
-		m := rowOf(0, "w1", "z", "m")
-		h.after(time.Second).write(m, false)
-		h.after(time.Second).write(x, false)
-		h.after(time.Minute).wantHolds()
-		h.want("m at old", old.has[m].String(), h.newest[m].String())
-		h.want("z is complete", old.complete["z"], true)
-	},
-	"a bad deploy that goes on holds the app": func(t *testing.T) {
-		for _, goodOnes := range []int{0, 3, 12} {
-			h := begin(t, 20, hangs)
-			for i := range 400 {
-				h.After(time.Duration(i)*5*ms, nil, func() { h.write(rowOf(i%2, fmt.Sprint("w", i), "a", fmt.Sprint("m", i)), i%(goodOnes+1) == goodOnes) })
-			}
-			lost := h.after(10 * time.Second).names((*proxy).isLost)
-			h.want(fmt.Sprint("at most nine are lost: ", lost), len(lost) <= 9, true)
-		}
-	},
-	"one region does not get an app held in others": func(t *testing.T) {
-		h := begin(t, 10, hangs)
-		for i := range 5 {
-			h.write(rowOf(0, fmt.Sprint("w", i), "a", fmt.Sprint("m", i)), true)
-		}
-		elsewhere, beside := rowOf(1, "well", "a", "elsewhere"), rowOf(0, "well", "b", "beside")
-		h.after(5*time.Second).write(elsewhere, false)
-		h.write(beside, false)
-		h.after(200 * ms).wantEverywhere(elsewhere)
-		h.wantEverywhere(beside)
-	},
-	"a proxy cannot keep a row waiting by removing its app": func(t *testing.T) {
-		h := begin(t, 1, hangs)
-		for i := range 2 {
-			liar := h.add(&proxy{name: fmt.Sprint("liar", i), cert: "liar", kind: saysYes, apps: []string{"a"}, delay: ms / 10, checkTime: ms})
-			for n := range 2000 {
-				h.After(time.Minute+time.Duration(n)*ms/2+time.Duration(i)*ms/4, nil, func() { liar.toggle("a"); liar.toggle("a") })
-			}
-		}
-		h.after(time.Minute+10*ms).write(x, false)
-		h.after(50*ms).want("x at p1", h.p(1).has[x].String(), h.newest[x].String())
-	},
-	"a row that reached nobody is not survived": func(t *testing.T) {
-		h := begin(t, 0, hangs)
-		h.write(x, true)
-		for i := range 5 { // each is alone with the router
-			h.add(&proxy{name: fmt.Sprint("p", i+1), kind: crashes, apps: allApps, delay: ms})
-			h.after(time.Second)
-		}
-		h.wantLost("p1", "p2")
-	},
-	"a watcher that does not answer survives nothing": func(t *testing.T) {
-		h := begin(t, 1, observes)
-		h.write(x, true)
-		h.after(10 * ms).wantEverywhere(x)
-		h.after(20 * time.Second).routers[0].crash(0) // the router's file has x
-		h.after(3 * time.Second)
-		for i := range 4 {
-			h.add(&proxy{name: fmt.Sprint("p", i+2), kind: hangs, apps: allApps, delay: ms})
-		}
-		h.want("proxies lost", len(h.after(time.Minute).names((*proxy).isLost)), 2)
-	},
-	"a router that restarts trusts its file alone": func(t *testing.T) {
-		h := held(t, hangs)
-		h.after(20 * time.Second).routers[0].crash(time.Second)
-		h.want("proxies lost", len(h.after(time.Minute).names((*proxy).isLost)), 4)
-	},
-	"a router without a file leaves a held machine where it is": func(t *testing.T) {
-		h := held(t, fails)
-		h.routers[0].crash(time.Second)
-		h.routers[0].file = nil
-		h.after(time.Minute)
-		holds := h.router().core.Holds()
-		h.want("proxies without x", h.names(func(p *proxy) bool { return p.has[x] == nil && !slices.Contains(holds[0].Proxies[:], p.name) }), []string(nil))
-	},
-	"a deploy holds nothing": func(t *testing.T) {
-		h := begin(t, 6, hangs)
-		h.churn(x, 400)
-		for _, p := range h.proxies {
-			p.checkTime = 20 * ms
-		}
-		for _, p := range h.proxies {
-			h.after(70 * ms)
-			p.restart(true, 100*ms)
-		}
-		h.after(3 * time.Second).wantEverywhere(x)
-		h.want("holds so far", h.reached["a hold of the scope worker"], 0)
-	},
-	"a goodbye makes no suspect": func(t *testing.T) {
-		h := begin(t, 4, hangs)
-		h.p(1).checkTime, h.p(2).checkTime = 50*ms, 50*ms
-		h.write(x, false)
-		h.after(20 * ms).p(1).stop(true)
-		for range 200 {
-			if h.p(2).has[x] != nil {
-				break
-			}
-			h.after(ms)
-		}
-		h.want("p2 tries x", h.p(2).tried[x], true)
-		h.p(2).stop(true)
-		h.after(time.Second).wantHolds()
-		h.wantEverywhere(x)
-	},
-	"a goodbye is forgiven once": func(t *testing.T) {
-		h := begin(t, 6, shutsDown)
-		h.write(x, true)
-		h.after(time.Second).wantLost("p1", "p2", "p3")
-	},
-	"a bad deploy on many workers holds the app": func(t *testing.T) {
-		h := begin(t, 12, hangs)
-		for i := range 20 {
-			h.write(rowOf(i%2, fmt.Sprint("w", i), "a", fmt.Sprint("m", i)), true)
-		}
-		h.want("at most six are lost", len(h.after(time.Minute).names((*proxy).isLost)) <= 6, true)
-		other := rowOf(1, "well", "b", "well")
-		h.write(other, false)
-		h.after(200 * ms).wantEverywhere(other)
-	},
-	"a bad daemon on many workers holds the region": func(t *testing.T) {
-		h := begin(t, 12, hangs)
-		for i, app := range allApps {
-			h.write(rowOf(0, fmt.Sprint("w", i), app, fmt.Sprint("m", i)), true)
-			h.after(time.Second)
-		}
-		h.wantLost("p1", "p2", "p3", "p4", "p5", "p6")
-		other := rowOf(1, "well", "a", "well")
-		h.write(other, false)
-		h.after(200 * ms).wantEverywhere(other)
-	},
-	"a storm does not delay another region": func(t *testing.T) {
-		h := begin(t, 2, hangs)
-		h.p(1).checkTime, h.p(2).checkTime = 100*ms, 100*ms
-		for i := range 1500 { // six batches
-			h.write(rowOf(0, "w1", "a", fmt.Sprint("m", i)), false)
-		}
-		other := rowOf(1, "well", "b", "well")
-		h.write(other, false)
-		h.after(350 * ms).wantEverywhere(other)
-	},
-	"connections of one certificate count as one": func(t *testing.T) {
-		h := begin(t, 1, hangs)
-		h.p(1).delay = 20 * ms
-		for i := range 20 {
-			h.add(&proxy{name: fmt.Sprint("liar", i), cert: "liar", kind: stalls, apps: allApps, delay: ms / 10, patience: 100 * ms})
-		}
-		h.after(time.Minute).write(x, false)
-		h.after(200*ms).want("x at p1", h.p(1).has[x].String(), h.newest[x].String())
-		h.wantHolds()
-	},
-	"connections that read nothing keep no row waiting": func(t *testing.T) {
-		h := begin(t, 1, observes)
-		for i := range 20 {
-			h.add(&proxy{name: fmt.Sprint("liar", i), cert: "liar", kind: saysYes, apps: allApps, delay: ms})
-		}
-		for _, p := range h.after(3 * time.Second).proxies[1:] {
-			p.conn.blocked = true
-		}
-		h.write(x, false)
-		h.after(300*ms).want("x at p1", h.p(1).has[x].String(), h.newest[x].String())
-	},
-	"a proxy that fell is last": func(t *testing.T) {
-		h := begin(t, 2, hangs)
-		h.write(y, false)
-		h.after(2*ms).p(1).restart(false, 0)
-		h.after(time.Second).write(x, true)
-		h.after(100 * ms).wantLost("p2")
-	},
-	"an answer says nothing of an app that the proxy has removed": func(t *testing.T) {
-		h := begin(t, 5, hangs)
-		h.write(x, true)
-		h.p(1).toggle("a") // the router hears of it after it has sent x
-		h.after(time.Second).wantLost("p2", "p3")
-	},
-	"an answer says nothing of a version that was replaced": func(t *testing.T) {
-		h := begin(t, 1, fails)
-		h.p(1).checkTime = time.Second
-		h.write(x, true)
-		bad := h.newest[x]
-		h.after(500*ms).write(x, false) // p1 is late and alone, so it gets this at once
-		h.after(600 * ms).add(&proxy{name: "p2", kind: hangs, apps: allApps, delay: ms})
-		for range 100 {
-			h.after(ms).want("p2 has the bad version", h.p(2).has[x] == bad, false)
-		}
-	},
-	"a proxy without a check stays behind one with a check": func(t *testing.T) {
-		h := begin(t, 2, hangs)
-		h.add(&proxy{name: "dashboard", kind: saysYes, apps: allApps, delay: ms / 10})
-		h.after(time.Minute).write(x, true)
-		h.after(100 * ms).wantLost("p1")
 	},
 	"a slow proxy loses its place": func(t *testing.T) {
 		h := begin(t, 2, hangs)
@@ -538,37 +179,258 @@ var histories = map[string]func(*testing.T){
 		h.after(time.Minute).write(x, true)
 		h.after(100 * ms).wantLost("p1")
 	},
-	"a release bars the two for an hour": func(t *testing.T) {
-		h := begin(t, 4, hangs)
-		h.p(1).kind, h.p(2).kind = stalls, stalls
-		h.write(x, false)
-		h.after(time.Second).wantHolds("worker x [p1 p2]")
-		h.router().do(func(c *canary.Core) { c.Release("r0", "w1", "") })
-		h.after(20 * ms).wantEverywhere(x)
-		h.p(1).restart(false, 0)
-		h.p(2).restart(false, 0)
-		h.after(59*time.Minute).write(y, false)
-		h.after(30 * ms).wantEverywhere(y)
-		h.want("state of p1", h.after(2*time.Minute).router().stateOf(h.p(1)), canary.Ready)
+	"a proxy without a check is no canary": func(t *testing.T) {
+		h := begin(t, 2, hangs)
+		dns := h.join("dns", unchecked, ms/10)
+		h.after(time.Minute).write(x, true)
+		h.after(time.Hour).wantLost("p1", "p2").want("x at dns", dns.has[x].String(), "nothing")
 	},
-	"a denied row stays back, and its worker goes on": func(t *testing.T) {
-		h := held(t, crashes)
-		later := rowOf(0, "w1", "b", "later")
-		h.write(later, false)
-		h.after(time.Second).router().do(func(c *canary.Core) { c.Deny("r0", "w1", "") })
-		h.p(1).start()
-		h.after(time.Minute).wantLost("p2")
-		h.wantEverywhere(later)
-		h.wantHolds("machine x [p1 p2]")
+	"a fleet without a check has no delay": func(t *testing.T) {
+		h := begin(t, 3, unchecked)
+		h.p(1).hung = true
 		h.write(x, false)
-		h.after(time.Second).wantHolds()
-		h.wantEverywhere(x)
+		h.after(ms+6*ms+ms).wantEverywhere(x).want("p2 tried x", h.p(2).tried[x], false)
+	},
+	"a storm does not delay another region": func(t *testing.T) {
+		h := begin(t, 1, hangs)
+		h.join("dns", unchecked, ms)
+		h.after(time.Second).p(1).checkTime = 100 * ms
+		for i := range 1500 {
+			h.write(rowOf(0, "w1", allApps[i%2], fmt.Sprint("m", i)), false)
+		}
+		other := rowOf(1, "well", "c", "well")
+		h.write(other, false)
+		h.after(250 * ms).wantEverywhere(other)
+	},
+	"an answer says nothing of an app that the proxy has removed": func(t *testing.T) {
+		h := begin(t, 5, hangs)
+		h.write(x, true)
+		h.p(1).toggle("a") // the router hears of it after it has sent x
+		h.after(time.Second).wantLost("p2")
+	},
+
+	// Rule 2.
+	"one proxy that hangs costs 250 ms": func(t *testing.T) {
+		h := begin(t, 3, hangs)
+		h.p(1).hung = true
+		h.write(x, false)
+		h.after(280 * ms).wantEverywhere(x).wantHolds()
+	},
+	"proxies that die together count as one": func(t *testing.T) {
+		h := begin(t, 8, hangs)
+		for _, p := range h.proxies[:6] {
+			p.patience = canary.MaxPatience
+			p.losePower()
+		}
+		h.write(x, false)
+		h.after(10*ms).write(z, false)
+		h.after(600 * ms).wantEverywhere(x).wantEverywhere(z)
+	},
+	"a bad app takes no app of its batch with it": func(t *testing.T) {
+		h := begin(t, 3, hangs)
+		h.write(y, false) // p1 is busy with it, so the next rows come in one batch
+		for _, app := range allApps {
+			h.write(rowOf(0, "w1", app, "new-"+app), app == "d")
+		}
+		h.after(400 * ms)
+		for _, app := range slices.Concat(allApps[:3], allApps[4:]) {
+			h.wantEverywhere(rowOf(0, "w1", app, "new-"+app))
+		}
+		h.want("proxies lost", len(h.names((*proxy).isLost)), 2)
+	},
+	"apps that have waited for their turn go together": func(t *testing.T) {
+		h := begin(t, 2, hangs)
+		dns := h.join("dns", unchecked, ms)
+		h.after(time.Second).p(2).checkTime = 700 * ms
+		h.write(y, false)
+		for _, app := range allApps {
+			h.write(rowOf(0, "w1", app, "new-"+app), false)
+		}
+		h.after(6 * ms).p(1).stop()
+		last := rowOf(0, "w1", "h", "new-h")
+		h.after(3*time.Second).want("the last app at dns", dns.has[last].String(), h.newest[last].String())
+	},
+	"a failed check gets the passed rows back": func(t *testing.T) {
+		h := waiting(t, 5, fails).wantLost()
+		h.write(x, false)
+		h.after(time.Second).wantHolds().wantEverywhere(x)
+	},
+	"a check that always fails delays nothing": func(t *testing.T) {
+		h := begin(t, 4, reloads)
+		h.write(x, false)
+		h.after(20 * ms).wantEverywhere(x)
+	},
+	"connections of one certificate count as one": func(t *testing.T) {
+		h := begin(t, 1, hangs)
+		h.p(1).delay = 20 * ms
+		for i := range 20 {
+			h.add(&proxy{name: fmt.Sprint("liar", i), cert: "liar", kind: stalls, apps: allApps, delay: ms / 10, patience: 100 * ms})
+		}
+		h.after(time.Minute).write(x, false)
+		h.after(400 * ms).wantEverywhere(x)
+	},
+	"connections that read nothing keep no row waiting": func(t *testing.T) {
+		h := begin(t, 1, hangs)
+		for i := range 20 {
+			h.add(&proxy{name: fmt.Sprint("liar", i), cert: "liar", kind: saysYes, apps: allApps, delay: ms / 10})
+		}
+		for _, p := range h.after(3 * time.Second).proxies[1:] {
+			p.conn.blocked = true
+		}
+		h.write(x, false)
+		h.after(300*ms).want("x at p1", h.p(1).has[x].String(), h.newest[x].String())
+	},
+
+	// Rule 3.
+	"a bad row costs two proxies, and only its app waits": func(t *testing.T) {
+		h := waiting(t, 5, hangs)
+		elsewhere := rowOf(1, "w1", "a", "elsewhere")
+		h.write(y, false)
+		h.write(z, false)
+		h.write(elsewhere, false)
+		h.after(100*ms).wantEverywhere(z).wantEverywhere(elsewhere).want("y at p3", h.p(3).has[y].String(), "nothing")
+		h.after(time.Hour).wantLost("p1", "p2")
+		h.want("age of a", h.p(3).age("a").Round(time.Second), time.Hour+2*time.Second)
+		h.want("a is complete", h.p(3).views["a"].Complete, false)
+		h.want("age of b", h.p(3).age("b"), time.Duration(0))
+	},
+	"a wait is a trouble after 15 s": func(t *testing.T) {
+		h := waiting(t, 5, hangs).after(13 * time.Second).wantHolds("x [p1 p2]")
+		h.after(time.Second).wantHolds("x [p1 p2] trouble")
+	},
+	"a wait is no trouble while no other proxy answers": func(t *testing.T) {
+		h := waiting(t, 5, hangs)
+		for _, p := range h.proxies {
+			p.checkTime = 40 * time.Second
+		}
+		h.after(40 * time.Second).wantHolds("x [p1 p2]")
+	},
+	"a new proxy starts while an app waits": func(t *testing.T) {
+		h := waiting(t, 3, hangs)
+		p := h.join("new", hangs, ms)
+		h.after(100*ms).want("a was covered", p.views["a"].WasCovered, true)
+		h.want("x at the new proxy", p.has[x].String(), h.p(3).has[x].String())
+	},
+	"a first list waits for its trial": func(t *testing.T) {
+		h := begin(t, 0, hangs)
+		h.write(x, true)
+		for i := range 4 {
+			h.join(fmt.Sprint("p", i+1), hangs, ms)
+		}
+		p := h.join("dns", unchecked, ms)
+		h.after(10*time.Second).want("a was covered", p.views["a"].WasCovered, false)
+		h.after(7*time.Second).want("a was covered", p.views["a"].WasCovered, true)
+		h.want("proxies lost", len(h.names((*proxy).isLost)), 2)
+	},
+
+	// Rule 4.
+	"a wrong guess lasts 2 s if one of the two returns": func(t *testing.T) {
+		h := guessedWrong(t, 4)
+		h.after(time.Second).p(1).start()
+		h.after(900*ms).want("x at p3", h.p(3).has[x].String(), "nothing")
+		h.after(200 * ms).wantEverywhere(x).wantHolds()
+	},
+	"a wrong guess lasts 10 s if none returns": func(t *testing.T) {
+		h := guessedWrong(t, 4)
+		h.after(9900*ms).want("x at p3", h.p(3).has[x].String(), "nothing")
+		h.after(200*ms).wantEverywhere(x).wantHolds().want("age of a", h.p(4).age("a"), time.Duration(0))
+	},
+	"a wrong guess lasts 10 s if no canary is left": func(t *testing.T) {
+		h := begin(t, 1, hangs)
+		h.join("dns", unchecked, ms)
+		h.after(time.Second).p(1).hung = true
+		h.write(x, false)
+		h.after(10*ms).write(z, false)
+		h.after(1100 * ms).wantEverywhere(z)
+		h.after(9 * time.Second).wantEverywhere(x)
+	},
+	"the pause doubles, and a quarter is the most": func(t *testing.T) {
+		h := waiting(t, 14, crashes).after(8*time.Second).wantLost("p1", "p2")
+		h.after(time.Second).wantLost("p1", "p2", "p3")
+		h.after(19*time.Second).wantLost("p1", "p2", "p3")
+		h.after(time.Second).wantLost("p1", "p2", "p3", "p4")
+		h.after(time.Hour).wantLost("p1", "p2", "p3", "p4", "p5")
+		h.write(x, false)
+		h.after(time.Hour).wantHolds("x [p1 p2 p3 p4 p5] trouble")
+		h.p(1).replace(0)
+		h.after(11 * time.Second).wantHolds().wantEverywhere(x)
+	},
+	"only the two are hit while they return": func(t *testing.T) {
+		h := waiting(t, 5, crashes)
+		h.p(1).restarts = time.Second
+		h.p(1).start()
+		h.after(10 * time.Minute)
+		h.want("proxies that tried x", h.names(func(p *proxy) bool { return p.name > "p2" && p.tried[x] }), []string(nil))
+		h.want("further tries", h.reached["a bad row is tried again"], 13)
+	},
+	"a fix is tried although the two still hang": func(t *testing.T) {
+		h := waiting(t, 5, hangs).after(time.Minute)
+		h.write(y, false)
+		h.set(x, nil)
+		h.after(100*ms).wantEverywhere(x).wantEverywhere(y).wantHolds().wantLost("p1", "p2")
+	},
+	"a withdrawn machine ends the wait": func(t *testing.T) {
+		h := begin(t, 3, hangs)
+		h.write(x, true)
+		h.after(time.Minute).set(x, nil)
+		h.after(20*ms).wantHolds().want("age of a", h.p(3).age("a"), time.Duration(0))
+	},
+	"a machine that comes and goes costs one proxy for each pause": func(t *testing.T) {
+		h := begin(t, 20, hangs)
+		for i := range 12 {
+			row := rowOf(0, "w1", "a", fmt.Sprint("m", i))
+			h.write(row, true)
+			h.after(time.Second).set(row, nil)
+			h.after(time.Second)
+		}
+		h.wantLost("p1", "p2", "p3")
+	},
+	"a wait outlives the watchers of its app": func(t *testing.T) {
+		h := begin(t, 2, crashes)
+		h.write(x, true)
+		h.after(time.Second).p(1).restarts = 100 * ms
+		h.p(1).start()
+		h.after(10*time.Minute).want("fewer than 15 further tries", len(h.newest[x].spell.tries[h.router()]) < 2+15, true)
+	},
+
+	// Routers that restart.
+	"a router that restarts trusts its file alone": func(t *testing.T) {
+		h := waiting(t, 5, hangs)
+		h.after(20 * time.Second).routers[0].crash(time.Second)
+		h.want("proxies lost", len(h.after(time.Minute).names((*proxy).isLost)), 4)
+	},
+	"a router without a file leaves an untried machine where it is": func(t *testing.T) {
+		h := waiting(t, 5, fails)
+		h.routers[0].crash(time.Second)
+		h.routers[0].file = nil
+		h.after(time.Minute)
+		h.want("proxies without x", h.names(func(p *proxy) bool { return p.has[x] == nil && !p.tried[x] }), []string(nil))
+	},
+
+	// Operators.
+	"a released row goes to all": func(t *testing.T) {
+		h := guessedWrong(t, 4).after(1500 * ms)
+		h.write(y, false)
+		h.after(10*ms).decide(release, x).after(50 * ms).wantEverywhere(x).wantEverywhere(y).wantHolds()
+	},
+	"a denied row stays back until it changes, and its app goes on": func(t *testing.T) {
+		h := waiting(t, 5, crashes)
+		h.write(y, false)
+		h.after(time.Second).decide(deny, x).p(1).start()
+		h.after(time.Minute).wantLost("p2").wantEverywhere(y).wantHolds("x [p1 p2] denied")
+		h.want("age of a", h.p(3).age("a"), time.Duration(0))
+		h.write(x, false)
+		h.after(time.Second).wantHolds().wantEverywhere(x)
+	},
+	"a denial outlives the watchers of its app": func(t *testing.T) {
+		h := waiting(t, 3, crashes).decide(deny, x)
+		h.p(3).restart(time.Minute)
+		h.after(30 * time.Second).wantHolds()
+		h.after(time.Minute).wantLost("p1", "p2").wantHolds("x [p1 p2] denied")
 	},
 	"switched off, everything passes": func(t *testing.T) {
-		h := held(t, hangs)
-		h.newest[x].spell.excused = true
-		h.router().do(func(c *canary.Core) { c.SetOff(true) })
-		h.after(20*ms).wantLost("p1", "p2", "p3", "p4", "p5")
-		h.wantHolds()
+		h := waiting(t, 5, hangs)
+		h.router().off = true
+		h.after(1100*ms).wantLost("p1", "p2", "p3", "p4", "p5").wantHolds()
 	},
 }

@@ -6,12 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
-	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
 // kind says what a proxy does with a bad row.
@@ -20,8 +18,8 @@ type kind string
 const (
 	hangs     kind = "hangs"
 	crashes   kind = "crashes"
-	fails     kind = "fails" // its check fails while it has one
-	shutsDown kind = "shuts down with a goodbye"
+	fails     kind = "fails"         // its check fails while it has one
+	unchecked kind = "has no check"  // it answers, and nothing hurts it
 	observes  kind = "observes"      // it does not answer, and nothing hurts it
 	inspects  kind = "inspects"      // it asks for the newest rows, and nothing hurts it
 	saysYes   kind = "says yes"      // a liar: it survives everything
@@ -36,6 +34,8 @@ type proxy struct {
 	kind  kind
 	apps  []string
 
+	allApps   bool          // it gets its apps by a watch of all apps
+	flaky     int           // every so many checks fail without a cause; 0 for none
 	cert      string        // empty means name
 	delay     time.Duration // to and from the routers
 	checkTime time.Duration
@@ -43,20 +43,21 @@ type proxy struct {
 	home      int           // the router that it tries first
 	restarts  time.Duration // a supervisor starts it so long after a crash; 0 for never
 
-	file     []byte
-	life     *kernel.Life // nil while it is down
-	core     *core.Core
-	conn     *conn
-	router   int // the next one that it tries
-	hung     bool
-	has      map[canary.Row]*value
-	complete map[string]bool
+	file   []byte
+	life   *kernel.Life // nil while it is down
+	core   *core.Core
+	conn   *conn
+	router int // the next one that it tries
+	hung   bool
+	has    map[canary.Row]*value
+	views  map[string]*core.App
+	checks int
 	// Of the present connection.
 	tried map[canary.Row]bool // rows that it got on trial
 }
 
 func (w *world) add(p *proxy) *proxy {
-	p.world, p.complete = w, map[string]bool{}
+	p.world, p.views = w, map[string]*core.App{}
 	w.proxies = append(w.proxies, p)
 	w.liars = w.liars || p.kind == saysYes
 	p.start()
@@ -70,7 +71,13 @@ func (p *proxy) certificate() string {
 	return cmp.Or(p.cert, p.name)
 }
 
-func (p *proxy) within() time.Duration { return cmp.Or(p.patience, canary.DefaultPatience) }
+// age returns how old the proxy says that an app is.
+func (p *proxy) age(app string) time.Duration {
+	if v := p.views[app]; v != nil && !v.StaleSince.IsZero() {
+		return p.clock().Sub(v.StaleSince)
+	}
+	return 0
+}
 
 func (p *proxy) clock() time.Time { return p.world.instant().Time() }
 
@@ -106,20 +113,41 @@ func (p *proxy) save() {
 }
 
 // stop ends the process.
-func (p *proxy) stop(goodbye bool) {
+func (p *proxy) stop() {
 	if p.life == nil {
 		return
 	}
 	p.life.End()
 	if c := p.conn; c != nil {
 		c.life.End()
-		c.toRouter(func() { c.end(goodbye) })
+		c.toRouter(c.end)
 	}
 	p.life, p.conn = nil, nil
 }
 
-func (p *proxy) restart(goodbye bool, after time.Duration) {
-	p.stop(goodbye && !p.hung && !p.isHurt()) // the kind shutsDown plays a goodbye with a bad row
+// losePower ends the process without a word. The router notices after 15 s.
+func (p *proxy) losePower() {
+	if c := p.conn; c != nil {
+		c.life.End()
+		p.conn = nil
+		p.world.After(15*time.Second, nil, func() { c.toRouter(c.end) })
+	}
+	p.stop()
+}
+
+// replace kills the proxy. After some time one with a new name and no file takes its place.
+func (p *proxy) replace(after time.Duration) {
+	p.stop()
+	p.world.After(after, nil, func() {
+		if p.life == nil {
+			p.name, p.file = p.name+"'", nil
+			p.start()
+		}
+	})
+}
+
+func (p *proxy) restart(after time.Duration) {
+	p.stop()
 	p.world.After(after, nil, p.start)
 }
 
@@ -131,13 +159,15 @@ func (p *proxy) connect() {
 		w.After(300*ms, p.life, p.connect)
 		return
 	}
-	c := &conn{proxy: p, router: l, life: &kernel.Life{}, session: watch.NewSession(), topics: map[canary.Topic]bool{}, troubledAt: w.Now()}
+	c := &conn{proxy: p, router: l, life: &kernel.Life{}, open: &kernel.Life{}, began: w.Now()}
 	p.conn, p.tried = c, map[canary.Row]bool{}
 	p.core.Connected()
 	positions := p.core.Position(p.apps, 1<<20)
 	c.toRouter(func() { l.accept(c, positions) })
 	for _, app := range p.apps {
-		c.toRouter(func() { c.addApp(fleet.App(app)) })
+		if !p.allApps {
+			c.toRouter(func() { c.addApp(app) })
+		}
 	}
 	w.After(p.delay+ms, c.life, func() {
 		if w.routers[p.router%len(w.routers)].now != l {
@@ -151,7 +181,7 @@ func (p *proxy) lost(c *conn) {
 	if c.life.End(); p.conn != c {
 		return
 	}
-	c.toRouter(func() { c.end(false) })
+	c.toRouter(c.end)
 	if p.conn = nil; !p.hung {
 		p.core.Lost(p.clock())
 		p.router++
@@ -161,18 +191,18 @@ func (p *proxy) lost(c *conn) {
 
 // toggle begins or ends the watch of an app.
 func (p *proxy) toggle(app string) {
-	if p.hung || p.life == nil || p.isHurt() {
+	if p.hung || p.life == nil || p.isHurt() || p.allApps {
 		return
 	}
 	c, i := p.conn, slices.Index(p.apps, app)
 	if i < 0 {
 		if p.apps = append(p.apps, app); c != nil {
-			c.toRouter(func() { c.addApp(fleet.App(app)) })
+			c.toRouter(func() { c.addApp(app) })
 		}
 		return
 	}
 	if p.apps = slices.Delete(p.apps, i, i+1); c != nil {
-		c.toRouter(func() { c.removeApp(fleet.App(app)) })
+		c.toRouter(func() { c.removeApp(app) })
 	}
 	p.core.Forget(app)
 	p.install(nil)
@@ -207,7 +237,7 @@ func (p *proxy) receive(msgs []*routerv1.WatchResponse) {
 
 // check answers the batch that is asked for, if there is one.
 func (p *proxy) check(c *conn) {
-	if p.kind == stalls && (len(c.asked) > 0 || p.hasBadRow()) {
+	if p.kind == stalls && (len(c.tries) > 0 || p.hasBadRow()) {
 		return
 	}
 	batch, asked := p.core.BeginCheck()
@@ -219,7 +249,7 @@ func (p *proxy) check(c *conn) {
 			return
 		}
 		failure := ""
-		if p.isHurt() || p.kind == reloads {
+		if p.checks++; p.isHurt() || p.kind == reloads || p.flaky > 0 && p.checks%p.flaky == 0 {
 			failure = "it does not work"
 		}
 		p.core.EndCheck(failure == "")
@@ -228,7 +258,7 @@ func (p *proxy) check(c *conn) {
 }
 
 func (p *proxy) isHonest() bool {
-	return p.kind == hangs || p.kind == crashes || p.kind == fails || p.kind == shutsDown
+	return p.kind == hangs || p.kind == crashes || p.kind == fails
 }
 
 func (p *proxy) isHurt() bool { return p.isHonest() && p.hasBadRow() }
@@ -248,10 +278,10 @@ func (p *proxy) install(from *conn) {
 		maps.DeleteFunc(p.has, func(row canary.Row, _ *value) bool { return string(row.App) == name })
 		if app != nil {
 			for _, e := range app.Endpoints {
-				v := p.world.values[e.Addresses[0]]
+				v := p.world.values[e.Services[0].Port-1]
 				p.has[v.row] = v
 			}
-			p.complete[name] = app.Complete
+			p.views[name] = app
 			p.checkComplete(name, app)
 		}
 	}
@@ -262,8 +292,8 @@ func (p *proxy) install(from *conn) {
 	switch p.kind {
 	case hangs:
 		p.hung = true
-	case crashes, shutsDown:
-		if p.stop(p.kind == shutsDown); p.restarts > 0 {
+	case crashes:
+		if p.stop(); p.restarts > 0 {
 			p.world.After(p.restarts, nil, p.start)
 		}
 	}

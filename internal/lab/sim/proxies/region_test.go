@@ -30,18 +30,21 @@ type region struct {
 type stream struct {
 	region *region
 	router *routerLife
-	core   *watch.Region
 	life   *kernel.Life
 	apps   map[uint64]fleet.App
 	told   map[uint64]int // position of each interest
 }
 
 func (r *region) open(l *routerLife) {
-	s := &stream{region: r, router: l, core: l.regions[r.name], life: &kernel.Life{}, apps: map[uint64]fleet.App{}, told: map[uint64]int{}}
+	s := &stream{region: r, router: l, life: &kernel.Life{}, apps: map[uint64]fleet.App{}, told: map[uint64]int{}}
 	r.streams, l.streams[r.name] = append(r.streams, s), s
-	s.core.Connected(r.gateway+1, r.world.instant())
 	s.heartbeat()
-	l.flush()
+	s.update(func(core *watch.Region) { core.Connected(r.gateway+1, r.world.instant()) })
+}
+
+func (s *stream) update(fn func(*watch.Region)) {
+	s.router.checkProtection()
+	s.router.feeds[s.region.name].Update(fn)
 }
 
 func (s *stream) close() {
@@ -55,8 +58,7 @@ func (r *region) reconnect(after time.Duration) {
 	r.gateway++
 	for _, s := range slices.Clone(r.streams) {
 		s.close()
-		s.core.Lost("the gateway is gone", r.world.instant())
-		s.router.flush()
+		s.update(func(core *watch.Region) { core.Lost("the gateway is gone", r.world.instant()) })
 		r.world.After(after, s.router.life, func() { r.open(s.router) })
 	}
 }
@@ -64,15 +66,13 @@ func (r *region) reconnect(after time.Duration) {
 func (s *stream) heartbeat() {
 	live := &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}
 	s.send(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: &regionv1.WatchStatus{Coverage: live}}})
-	s.region.world.After(5*time.Second, s.life, s.heartbeat)
+	s.region.world.After(time.Second, s.life, s.heartbeat)
 }
 
 func (s *stream) send(msg *regionv1.WatchResponse) {
 	w := s.region.world
 	w.After(s.region.delay, s.life, func() {
-		s.router.core.Advance(w.Now())
-		w.Fail(s.core.Handle(msg, w.instant()))
-		s.router.flush()
+		s.update(func(core *watch.Region) { w.Fail(core.Handle(msg, w.instant())) })
 	})
 }
 

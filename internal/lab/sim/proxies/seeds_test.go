@@ -20,9 +20,8 @@ var (
 
 // mustReach are the states without which a run is no evidence.
 var mustReach = []string{
-	"a hold of the scope worker", "a hold of the scope app", "a hold of the scope region", "a hold ends", "an operator decides",
-	"one of the two tries a held row", "a proxy keeps a held row as it was", "a list has a held machine",
-	"a late answer", "a failed check", "a bad row has no canary", "a watch resumes",
+	"a trouble", "a trouble ends", "an operator decides", "a bad row is tried again", "a proxy knows that an app waits",
+	"a list has a held machine", "a late answer", "a failed check", "a bad row has no canary", "a watch resumes",
 }
 
 func TestSeeds(t *testing.T) {
@@ -56,7 +55,7 @@ func TestASeedTakesOneCourse(t *testing.T) {
 }
 
 func TestMutantsAreCaught(t *testing.T) {
-	for _, m := range []mutant{noCanary, answersEarly, noHold, savesTrials, trustsFirstList, observerCounts, crashIsGoodbye, dropsHeld} {
+	for _, m := range []mutant{noCanary, answersEarly, noWait, savesTrials, trustsFirstList, uncheckedCounts, dropsHeld} {
 		t.Run(string(m), func(t *testing.T) {
 			t.Parallel()
 			for seed := range uint64(2000) {
@@ -82,9 +81,10 @@ type life struct {
 // live plays one seed: work and faults, a calm, and then the repair of everything.
 func live(seed uint64, m mutant) (*world, error) {
 	rnd := rand.New(rand.NewPCG(seed, 25))
+	apps := []string{"a", "b", "c", "d"}[:1+rnd.IntN(4)]
 	l := &life{
-		world: newWorld(seed, 1+rnd.IntN(2), 1+rnd.IntN(2), m), rnd: rnd, past: map[canary.Row]*value{},
-		apps: []string{"a", "b", "c", "d"}[:1+rnd.IntN(4)], badWorkers: pick(rnd, 0, 1, 1, 1, 2, 4),
+		world: newWorld(seed, 1+rnd.IntN(2), 1+rnd.IntN(2), apps, m), rnd: rnd, past: map[canary.Row]*value{},
+		apps: apps, badWorkers: pick(rnd, 0, 1, 1, 1, 2, 4),
 	}
 	l.addProxies()
 	for range 20 + rnd.IntN(100) {
@@ -94,8 +94,7 @@ func live(seed uint64, m mutant) (*world, error) {
 	_ = l.wait(40 * time.Second)
 	l.checkNews()
 	l.repair()
-	_ = l.wait(130 * time.Second) // the longest pause of a hold
-	l.releaseOrphans()
+	_ = l.wait(310 * time.Second) // the longest pause
 	l.checkEnd()
 	return l.world, l.wait(0)
 }
@@ -103,11 +102,11 @@ func live(seed uint64, m mutant) (*world, error) {
 func pick[T any](rnd *rand.Rand, of ...T) T { return of[rnd.IntN(len(of))] }
 
 func (l *life) addProxies() {
-	usual, others := pick(l.rnd, hangs, crashes, fails), pick(l.rnd, nil, nil, []kind{observes, inspects}, []kind{observes, reloads, stalls}, []kind{saysYes, stalls})
+	usual, others := pick(l.rnd, hangs, crashes, fails), pick(l.rnd, nil, nil, []kind{observes, inspects, unchecked}, []kind{observes, reloads, stalls}, []kind{saysYes, stalls})
 	for i := range 2 + l.rnd.IntN(12) {
 		p := &proxy{
 			name: fmt.Sprint("p", i), kind: pick(l.rnd, usual, usual, hangs, crashes, fails), home: l.rnd.IntN(2),
-			delay: pick(l.rnd, 100*time.Microsecond, ms, 5*ms, 40*ms), restarts: pick(l.rnd, 0, time.Second, 5*time.Second),
+			delay: pick(l.rnd, 100*time.Microsecond, ms, 5*ms, 40*ms, 75*ms, 150*ms), restarts: pick(l.rnd, 0, time.Second, 5*time.Second),
 			checkTime: pick(l.rnd, 0, 0, 0, ms, 20*ms, 20*ms, 400*ms),
 		}
 		if l.rnd.IntN(6) == 0 { // as the role edge
@@ -116,8 +115,9 @@ func (l *life) addProxies() {
 		if i < len(others) {
 			p.kind = others[i]
 		}
+		p.allApps = l.rnd.IntN(4) == 0
 		for _, app := range l.apps {
-			if l.rnd.IntN(5) > 0 {
+			if p.allApps || l.rnd.IntN(5) > 0 {
 				p.apps = append(p.apps, app)
 			}
 		}
@@ -130,12 +130,16 @@ func (l *life) act() {
 	switch n := l.rnd.IntN(100); {
 	case n < 72:
 		l.change()
+	case n < 74:
+		p.losePower()
+	case n < 77:
+		p.replace(time.Second)
 	case n < 80:
-		p.restart(l.rnd.IntN(2) == 0, pick(l.rnd, 10*ms, time.Second, 20*time.Second))
+		p.restart(pick(l.rnd, 10*ms, time.Second, 20*time.Second))
 	case n < 82: // a deploy
-		goodbye, every := l.rnd.IntN(2) == 0, pick(l.rnd, 5*ms, 300*ms, 2*time.Second)
+		every := pick(l.rnd, 5*ms, 300*ms, 2*time.Second)
 		for i, p := range l.proxies {
-			l.After(time.Duration(i)*every, nil, func() { p.restart(goodbye, every) })
+			l.After(time.Duration(i)*every, nil, func() { p.restart(every) })
 		}
 	case n < 86 && p.conn != nil:
 		p.lost(p.conn)
@@ -168,14 +172,20 @@ func (l *life) change() {
 
 // decide is an operator, who denies or releases the oldest hold.
 func (l *life) decide(r *routerLife, release bool) {
-	holds := r.core.Holds()
+	holds := r.holds()
 	if len(holds) == 0 {
 		return
 	}
 	h := holds[0]
 	l.reached["an operator decides"]++
+	l.passedAt[h.Topic] = l.Now()
 	if !release {
-		r.do(func(c *canary.Core) { c.Deny(h.Region, h.Worker, h.ID) })
+		r.hub.Canaries(func(c *canary.Core) { c.Deny(h.Region, h.Worker, h.ID) })
+		for _, h := range r.holds() {
+			if h.Denied && h.Machine != nil {
+				l.valueOf(h.Machine).denied = true
+			}
+		}
 		return
 	}
 	for _, v := range l.values {
@@ -183,42 +193,26 @@ func (l *life) decide(r *routerLife, release bool) {
 			v.spell.excused = true
 		}
 	}
-	r.do(func(c *canary.Core) { c.Release(h.Region, h.Worker, h.ID) })
+	r.hub.Canaries(func(c *canary.Core) { c.Release(h.Region, h.Worker, h.ID) })
 }
 
-// repair mends the bad rows and the liars, and starts all proxies anew, with all apps.
+// repair fixes the bad rows and the liars, and starts all proxies anew, with all apps.
 func (l *life) repair() {
 	for _, row := range sortedRows(l.newest) {
 		if l.newest[row].spell != nil {
 			l.write(row, false)
 		}
 	}
-	if l.liars || slices.ContainsFunc(slices.Collect(maps.Values(l.values)), func(v *value) bool { return v.spell != nil && v.spell.excused }) {
-		l.switchOff(15 * time.Second) // a bad row has passed, so proxies fall with its repair in hand
+	if l.liars || slices.ContainsFunc(l.spells, func(s *spell) bool { return s.excused }) {
+		l.switchOff(15 * time.Second) // a bad row has passed, so it hurts proxies before they can try its fix
 	}
 	for range 3 {
 		_ = l.wait(15 * time.Second)
 		for _, p := range l.proxies {
 			if p.kind == stalls || p.kind == reloads || p.life == nil || p.hung || p.isHurt() || len(p.apps) < len(l.apps) {
-				p.stop(false)
+				p.stop()
 				p.kind, p.file, p.apps, p.restarts = fails, nil, slices.Clone(l.apps), 0
 				p.start()
-			}
-		}
-	}
-}
-
-// releaseOrphans ends the holds that need an operator: their proxies follow another router by
-// now, or their row is denied, though it is good.
-func (l *life) releaseOrphans() {
-	for _, r := range l.routers {
-		for again := r.now != nil; again; _ = l.wait(10 * time.Second) {
-			again = false
-			for _, h := range r.now.core.Holds() {
-				if h.Denied || !slices.ContainsFunc(r.now.allConns(), func(c *conn) bool { return slices.Contains(h.Proxies[:], c.proxy.name) }) {
-					r.now.do(func(c *canary.Core) { c.Release(h.Region, h.Worker, h.ID) })
-					again = !l.Failed()
-				}
 			}
 		}
 	}
@@ -230,7 +224,7 @@ func (l *life) switchOff(d time.Duration) {
 		_ = l.wait(d)
 		for _, r := range l.routers {
 			if r.now != nil {
-				r.now.do(func(c *canary.Core) { c.SetOff(off) })
+				r.now.off = off
 			}
 		}
 	}

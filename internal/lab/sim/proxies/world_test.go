@@ -22,11 +22,10 @@ type mutant string
 const (
 	noCanary        mutant = "every proxy gets each change at once"
 	answersEarly    mutant = "a proxy answers on receipt"
-	noHold          mutant = "a row goes on after two falls"
+	noWait          mutant = "a row goes on after two proxies"
 	savesTrials     mutant = "the last-good file has rows on trial"
 	trustsFirstList mutant = "a router that starts counts its first lists as survived"
-	observerCounts  mutant = "a watcher that does not answer counts as a survivor"
-	crashIsGoodbye  mutant = "a connection that ends counts as a goodbye"
+	uncheckedCounts mutant = "a proxy without a check is a canary"
 	dropsHeld       mutant = "a list without a held machine removes it"
 )
 
@@ -38,28 +37,51 @@ type world struct {
 	routers []*router
 	proxies []*proxy
 
-	values  map[string]*value // by the address of their machine
-	newest  map[canary.Row]*value
-	liars   bool           // a proxy may say that it has survived a bad row
-	reached map[string]int // states that make a run evidence
+	apps    []fleet.App // in the directory
+	starved bool        // everything stops for 200 ms and runs for 4 ms, in turns
+
+	values   []*value // by the port of their machine, which counts from 1
+	newest   map[canary.Row]*value
+	writes   map[canary.Row][]time.Duration
+	spells   []*spell
+	passedAt map[canary.Topic]time.Duration // when a trial may last have ended
+	liars    bool                           // a proxy may say that it has survived a bad row
+	reached  map[string]int                 // states that make a run evidence
 }
 
 // value is what a worker has written into a row.
 type value struct {
 	row     canary.Row
 	machine *regionv1.Machine
+	number  int           // of the write among those of its row, from 1
 	born    time.Duration // since when the machine has existed
+	denied  bool          // by an operator
 	spell   *spell        // nil unless it is bad
 }
 
 // spell is bad values of one row that follow each other.
 type spell struct {
-	victims map[*routerLife][]string
-	excused bool // proxies got it while no canary could try it, or an operator let it through
+	row     canary.Row
+	endedAt time.Duration
+	tries   map[*routerLife][]time.Duration
+	excused bool // no canary could try it, or an operator let it through
 }
 
-func newWorld(seed uint64, regions, routers int, m mutant) *world {
-	w := &world{Scheduler: kernel.NewScheduler(seed), mutant: m, values: map[string]*value{}, newest: map[canary.Row]*value{}, reached: map[string]int{}}
+func (v *value) String() string {
+	if v == nil {
+		return "nothing"
+	}
+	return fmt.Sprint(map[bool]string{true: "bad "}[v.spell != nil], "value ", v.machine.GetServices()[0].GetPort())
+}
+
+func newWorld(seed uint64, regions, routers int, apps []string, m mutant) *world {
+	w := &world{
+		Scheduler: kernel.NewScheduler(seed), mutant: m, newest: map[canary.Row]*value{}, writes: map[canary.Row][]time.Duration{},
+		passedAt: map[canary.Topic]time.Duration{}, reached: map[string]int{},
+	}
+	for _, app := range apps {
+		w.apps = append(w.apps, fleet.App(app))
+	}
 	for i := range regions {
 		w.regions = append(w.regions, &region{world: w, name: fleet.Region(fmt.Sprint("r", i)), delay: time.Duration(1+20*i) * ms, log: []machines{{}}})
 	}
@@ -73,6 +95,15 @@ func newWorld(seed uint64, regions, routers int, m mutant) *world {
 
 func (w *world) instant() directory.Instant {
 	return directory.Instant{Wall: int64(1_700_000_000*time.Second + w.Now()), Mono: time.Hour + w.Now()}
+}
+
+// After is the scheduler's, on a host that may be starved.
+func (w *world) After(d time.Duration, l *kernel.Life, do func()) {
+	at := w.Now() + d
+	if phase := at % (204 * ms); w.starved && phase < 200*ms {
+		at += 200*ms - phase
+	}
+	w.At(at, l, do)
 }
 
 func (w *world) wait(d time.Duration) error { return w.Run(w.Now() + d) }
@@ -91,10 +122,10 @@ func rowOf(region int, worker, app, id string) canary.Row {
 
 // write gives a row a new value. A bad one hurts each proxy that installs it.
 func (w *world) write(row canary.Row, bad bool) {
-	address := fmt.Sprint("value-", len(w.values))
-	v := &value{row: row, born: w.Now(), machine: &regionv1.Machine{
-		Worker: string(row.Worker), Id: string(row.ID), App: string(row.App), Addresses: []string{address},
-		State: regionv1.MachineState_MACHINE_STATE_STARTED, Epoch: 1, Current: true, Routable: true,
+	v := &value{row: row, number: len(w.writes[row]) + 1, born: w.Now(), machine: &regionv1.Machine{
+		Worker: string(row.Worker), Id: string(row.ID), App: string(row.App), Addresses: []string{"127.0.0.1"},
+		Services: []*regionv1.Service{{Name: "http", Protocol: "tcp", Port: uint32(len(w.values) + 1)}},
+		State:    regionv1.MachineState_MACHINE_STATE_STARTED, Epoch: 1, Current: true, Routable: true,
 	}}
 	before := w.newest[row]
 	if before != nil {
@@ -103,15 +134,20 @@ func (w *world) write(row canary.Row, bad bool) {
 	if bad && before != nil && before.spell != nil {
 		v.spell = before.spell
 	} else if bad {
-		v.spell = &spell{victims: map[*routerLife][]string{}}
+		v.spell = &spell{row: row, tries: map[*routerLife][]time.Duration{}}
+		w.spells = append(w.spells, v.spell)
 	}
-	w.values[address] = v
+	w.values = append(w.values, v)
 	w.set(row, v)
 }
 
 // set makes v the newest value of a row; nil ends the machine.
 func (w *world) set(row canary.Row, v *value) {
 	w.tracef("%v becomes %v", row, v)
+	if before := w.newest[row]; before != nil && before.spell != nil && (v == nil || v.spell == nil) {
+		before.spell.endedAt = w.Now()
+	}
+	w.writes[row] = append(w.writes[row], w.Now())
 	if w.newest[row] = v; v == nil {
 		delete(w.newest, row)
 	}
@@ -133,7 +169,7 @@ func (w *world) valueOf(m *regionv1.Machine) *value {
 	if m == nil {
 		return nil
 	}
-	return w.values[m.GetAddresses()[0]]
+	return w.values[m.GetServices()[0].GetPort()-1]
 }
 
 func sortedRows[V any](m map[canary.Row]V) []canary.Row {

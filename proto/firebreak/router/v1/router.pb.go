@@ -767,7 +767,7 @@ type WatchRequest_Answer struct {
 }
 
 type WatchRequest_Goodbye struct {
-	Goodbye *Goodbye `protobuf:"bytes,7,opt,name=goodbye,proto3,oneof"` // the last request: the client stops on purpose
+	Goodbye *Goodbye `protobuf:"bytes,7,opt,name=goodbye,proto3,oneof"` // the router ends the watch
 }
 
 type WatchRequest_Confirmation struct {
@@ -803,10 +803,10 @@ type WatchHello struct {
 	// its "complete" changes: it says whether an app may be missing. The first
 	// message is a bookmark of "*", but from older routers, which ignore this field.
 	AllApps bool `protobuf:"varint,4,opt,name=all_apps,json=allApps,proto3" json:"all_apps,omitempty"`
-	// The client answers each batch_end, so it can be a canary: docs/internals/canary.md.
+	// The client answers each batch_end: docs/reference/canary.md.
 	Answers        bool   `protobuf:"varint,5,opt,name=answers,proto3" json:"answers,omitempty"`
 	AnswerWithinMs uint32 `protobuf:"varint,6,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // zero means 250; more than 5000 means 5000
-	Checks         bool   `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // it tests its proxy before it answers; such clients are preferred as canaries
+	Checks         bool   `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // it tests its proxy before it answers; only such clients are canaries
 	Newest         bool   `protobuf:"varint,8,opt,name=newest,proto3" json:"newest,omitempty"`                                         // send each change at once, also a held one: for tools of operators, not for proxies
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -898,7 +898,7 @@ func (x *WatchHello) GetNewest() bool {
 	return false
 }
 
-// BatchAnswer says whether the client lives on with everything that came before a
+// BatchAnswer says whether the client's proxy works with everything that came before a
 // batch_end. A late answer counts.
 type BatchAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1172,7 +1172,7 @@ type WatchResponse struct {
 	//	*WatchResponse_BatchEnd
 	//	*WatchResponse_Held
 	Event   isWatchResponse_Event `protobuf_oneof:"event"`
-	OnTrial bool                  `protobuf:"varint,15,opt,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty"` // no proxy has survived this change yet: do not save it before the answer
+	OnTrial bool                  `protobuf:"varint,15,opt,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty"` // this change has not passed a canary yet: do not save it before the answer
 	Confirm bool                  `protobuf:"varint,16,opt,name=confirm,proto3" json:"confirm,omitempty"`                // the router times this change: send a Confirmation once it is in use; a client may ignore this
 	// Where a client goes on, at any router, if this is the last that it took of
 	// this app in this region. It takes the place of the one before; a reset, a
@@ -1468,8 +1468,8 @@ func (x *BatchEnd) GetBatch() uint64 {
 	return 0
 }
 
-// MachineHeld stands in a list for a machine of which the router has only a version that no
-// proxy has survived. The client keeps the version that it has, if it has one.
+// MachineHeld stands in a list for a machine of which the router has only a version that has
+// not passed a canary. The client keeps the version that it has, if it has one.
 type MachineHeld struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Worker        string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
@@ -1778,7 +1778,8 @@ func (x *AppSynced) GetCoverage() []*v1.Coverage {
 type RegionStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Coverage      *v1.Coverage           `protobuf:"bytes,1,opt,name=coverage,proto3" json:"coverage,omitempty"`
-	Held          uint32                 `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"` // machines of the app that a hold keeps out of the list
+	Held          uint32                 `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"`   // machines of the app that a wait or a denial keeps out of the list
+	Waits         bool                   `protobuf:"varint,3,opt,name=waits,proto3" json:"waits,omitempty"` // the region answers; its part is stale only because the router keeps changes back
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1825,6 +1826,13 @@ func (x *RegionStatus) GetHeld() uint32 {
 		return x.Held
 	}
 	return 0
+}
+
+func (x *RegionStatus) GetWaits() bool {
+	if x != nil {
+		return x.Waits
+	}
+	return false
 }
 
 type ListRegionsRequest struct {
@@ -2609,7 +2617,7 @@ type ListCanariesResponse struct {
 	Router        string                 `protobuf:"bytes,1,opt,name=router,proto3" json:"router,omitempty"`     // its name
 	Off           bool                   `protobuf:"varint,2,opt,name=off,proto3" json:"off,omitempty"`          // an operator has switched canaries off
 	Canaries      []*Canary              `protobuf:"bytes,3,rep,name=canaries,proto3" json:"canaries,omitempty"` // in the order in which they are chosen; at most 1,000
-	Holds         []*Hold                `protobuf:"bytes,4,rep,name=holds,proto3" json:"holds,omitempty"`       // the oldest first; at most 1,000
+	Holds         []*Hold                `protobuf:"bytes,4,rep,name=holds,proto3" json:"holds,omitempty"`       // those of one app in one region follow each other; at most 1,000
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2676,12 +2684,12 @@ func (x *ListCanariesResponse) GetHolds() []*Hold {
 type Canary struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`   // in the certificate
-	State          string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // ready; late: it has not answered in time; failed: its check fails; barred: an operator released its hold
+	State          string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // ready; late: it has not answered in time; failed: its check fails
 	Connections    uint32                 `protobuf:"varint,3,opt,name=connections,proto3" json:"connections,omitempty"`
-	AnswerTimeUs   int64                  `protobuf:"varint,4,opt,name=answer_time_us,json=answerTimeUs,proto3" json:"answer_time_us,omitempty"`       // usual time of its answers; 10 s after a fall, from where it halves every 10 s
+	AnswerTimeUs   int64                  `protobuf:"varint,4,opt,name=answer_time_us,json=answerTimeUs,proto3" json:"answer_time_us,omitempty"`       // usual time of its answers
 	AnswerWithinMs int64                  `protobuf:"varint,5,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // as its hello says
 	Failure        string                 `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`                                        // of its last answer; empty for none
-	Checks         bool                   `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // as its hello says
+	Checks         bool                   `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // as its hello says; without a check it is no canary
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2765,15 +2773,16 @@ func (x *Canary) GetChecks() bool {
 	return false
 }
 
-// Hold keeps changes from all proxies, because two fell with the same row in hand.
+// Hold is a row that proxies got and have not answered for, while its app waits in its region.
+// It is also a row that an operator has denied.
 type Hold struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"` // this and the next three name the row
 	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`
 	Machine       string                 `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"`
 	App           string                 `protobuf:"bytes,4,opt,name=app,proto3" json:"app,omitempty"`
-	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`     // what is held: machine, worker, app (in this region), app-everywhere or region
-	Proxies       []string               `protobuf:"bytes,6,rep,name=proxies,proto3" json:"proxies,omitempty"` // the two
+	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`     // app (in this region), or machine if it is denied; older routers also say worker, app-everywhere and region
+	Proxies       []string               `protobuf:"bytes,6,rep,name=proxies,proto3" json:"proxies,omitempty"` // that got it
 	Rows          uint64                 `protobuf:"varint,7,opt,name=rows,proto3" json:"rows,omitempty"`      // that wait
 	SinceUnixMs   int64                  `protobuf:"varint,8,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
 	Denied        bool                   `protobuf:"varint,9,opt,name=denied,proto3" json:"denied,omitempty"` // an operator has denied the row, and it has not changed since
@@ -3202,10 +3211,11 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\fRegionSynced\"c\n" +
 	"\tAppSynced\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12:\n" +
-	"\bcoverage\x18\x02 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\"^\n" +
+	"\bcoverage\x18\x02 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\"t\n" +
 	"\fRegionStatus\x12:\n" +
 	"\bcoverage\x18\x01 \x01(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12\x12\n" +
-	"\x04held\x18\x02 \x01(\rR\x04held\"\x14\n" +
+	"\x04held\x18\x02 \x01(\rR\x04held\x12\x14\n" +
+	"\x05waits\x18\x03 \x01(\bR\x05waits\"\x14\n" +
 	"\x12ListRegionsRequest\"P\n" +
 	"\x13ListRegionsResponse\x129\n" +
 	"\aregions\x18\x01 \x03(\v2\x1f.firebreak.router.v1.RegionInfoR\aregions\"\x94\x02\n" +

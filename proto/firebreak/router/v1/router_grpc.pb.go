@@ -50,13 +50,12 @@ type RouterServiceClient interface {
 	// Fleet describes every process that this router knows, and says what needs a
 	// person. Regions and global nodes are asked for it.
 	Fleet(ctx context.Context, in *FleetRequest, opts ...grpc.CallOption) (*FleetResponse, error)
-	// ListCanaries lists the proxies that can be this router's canaries, and its holds.
+	// ListCanaries lists the proxies that answer this router, and the rows for which apps wait.
 	ListCanaries(ctx context.Context, in *ListCanariesRequest, opts ...grpc.CallOption) (*ListCanariesResponse, error)
-	// ReleaseHold sends a held row to all proxies of this router, and ends its hold. The
-	// two proxies that fell are no canaries for an hour.
+	// ReleaseHold sends a held row to all proxies of this router, and ends the wait of its app.
 	ReleaseHold(ctx context.Context, in *ReleaseHoldRequest, opts ...grpc.CallOption) (*ReleaseHoldResponse, error)
 	// DenyHold keeps a held row from all proxies of this router until the row changes, and
-	// lets the other rows of its hold go on.
+	// lets the other rows of its app go on.
 	DenyHold(ctx context.Context, in *DenyHoldRequest, opts ...grpc.CallOption) (*DenyHoldResponse, error)
 }
 
@@ -186,13 +185,12 @@ type RouterServiceServer interface {
 	// Fleet describes every process that this router knows, and says what needs a
 	// person. Regions and global nodes are asked for it.
 	Fleet(context.Context, *FleetRequest) (*FleetResponse, error)
-	// ListCanaries lists the proxies that can be this router's canaries, and its holds.
+	// ListCanaries lists the proxies that answer this router, and the rows for which apps wait.
 	ListCanaries(context.Context, *ListCanariesRequest) (*ListCanariesResponse, error)
-	// ReleaseHold sends a held row to all proxies of this router, and ends its hold. The
-	// two proxies that fell are no canaries for an hour.
+	// ReleaseHold sends a held row to all proxies of this router, and ends the wait of its app.
 	ReleaseHold(context.Context, *ReleaseHoldRequest) (*ReleaseHoldResponse, error)
 	// DenyHold keeps a held row from all proxies of this router until the row changes, and
-	// lets the other rows of its hold go on.
+	// lets the other rows of its app go on.
 	DenyHold(context.Context, *DenyHoldRequest) (*DenyHoldResponse, error)
 	mustEmbedUnimplementedRouterServiceServer()
 }

@@ -1,0 +1,248 @@
+package canary
+
+import (
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+)
+
+const (
+	secondAfter = 250 * time.Millisecond // until the next proxy gets the changes too
+	firstPause  = 2 * time.Second        // until one of the two tries again
+	maxPause    = time.Minute
+	otherFactor = 5 // any other proxy waits for so many pauses
+
+	maxBatchRows = 1000 // a batch takes no further app of a region that has so many rows in it
+	keepTrial    = 10 * time.Minute
+	keepDenial   = time.Hour // of an app that nobody watches
+)
+
+// trial is the tries of a topic that no proxy has answered.
+type trial struct {
+	rows     []Change // of the last try
+	suspects []Change // the rows that the first two got, until one of these changes
+	holders  []*watcher
+	names    []string // of the proxies that were tried
+	tries    int
+	failed   int // tries after the second that ended with a failed check
+	triedAt  time.Duration
+	aloneAt  time.Duration // since when no proxy is left to try; never while one is
+	trouble  bool
+
+	due time.Duration       // since when it needs a further proxy; never if it needs none
+	may func(*watcher) bool // which proxy that may be
+
+	others  int // further proxies that rule 4 has tried
+	working int // proxies that worked before the first of them
+}
+
+// review does for some topics what the rules say now.
+func (c *Core) review(topics []*topic) {
+	var idle []*watcher
+	for _, t := range topics {
+		if c.off {
+			c.passAll(t)
+		}
+		for _, w := range c.candidates(t) {
+			if w.isIdle() && !slices.Contains(idle, w) {
+				idle = append(idle, w)
+			}
+		}
+		if len(t.rows) == 0 {
+			c.retire(t)
+		}
+		if !t.isActive && !t.isQuiet() {
+			t.isActive, c.active = true, append(c.active, t)
+		}
+	}
+	for _, w := range idle {
+		c.fill(w)
+	}
+}
+
+// deactivate takes topics out of c.active. A review adds them again at its end.
+func (c *Core) deactivate(which func(*topic) bool) {
+	c.active = slices.DeleteFunc(c.active, func(t *topic) bool {
+		t.isActive = !which(t)
+		return !t.isActive
+	})
+}
+
+// candidates returns the proxies that may get a topic's rows next. If no proxy is left to try
+// them, it passes them.
+func (c *Core) candidates(t *topic) []*watcher {
+	switch {
+	case len(t.rows) == 0 || len(t.watchers) == 0:
+		return nil
+	case t.trial == nil:
+		return c.chooseFirst(t)
+	}
+	c.reviewWait(t)
+	if c.planNextTry(t); t.trial == nil || t.trial.due == never {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(t.watchers), func(w *watcher) bool { return !t.trial.may(w) })
+}
+
+// chooseFirst is rule 1. Changes wait for a busy proxy for 250 ms, and then take any.
+func (c *Core) chooseFirst(t *topic) []*watcher {
+	soonFree := func(w *watcher) bool {
+		return w.isIdle() || w.Checks && w.failures == 0 && !c.isDue(min(w.askedAt, t.since)+secondAfter)
+	}
+	t.first = nil
+	for _, w := range t.watchers {
+		if (t.first == nil || compareWatchers(w, t.first) < 0) && soonFree(w) {
+			t.first = w
+		}
+	}
+	if t.first != nil {
+		return []*watcher{t.first}
+	}
+	if !slices.ContainsFunc(t.watchers, c.works) {
+		c.pass(t, t.newest())
+	}
+	return nil
+}
+
+// planNextTry is rules 2 to 4: it sets when a trial goes on, and at which proxy.
+func (c *Core) planNextTry(t *topic) {
+	tr := t.trial
+	tr.holders = slices.DeleteFunc(tr.holders, func(w *watcher) bool { return !w.holds(t) })
+	tried := func(w *watcher) bool { return slices.Contains(tr.names, w.Name) && c.works(w) && !w.holds(t) }
+	other := func(w *watcher) bool { return !slices.Contains(tr.names, w.Name) && c.works(w) }
+	hasTried, hasOther := slices.ContainsFunc(t.watchers, tried), slices.ContainsFunc(t.watchers, other)
+	pause := tr.pause()
+	after := func(d time.Duration, may func(*watcher) bool) {
+		if tr.may = may; c.isDue(tr.triedAt + d) {
+			tr.due = min(tr.due, c.now)
+		} else {
+			tr.due = never
+		}
+	}
+	if hasTried || hasOther {
+		tr.aloneAt = never
+	}
+	second := secondAfter * time.Duration(min(len(tr.holders), 1))
+	switch {
+	case tr.tries == 1 && hasOther:
+		after(second, other)
+	case tr.tries == 1 && hasTried:
+		after(second, tried)
+	case tr.tries > 1 && len(tr.holders) > 0 && !t.hasChanged(tr.rows):
+		tr.due, tr.aloneAt = never, never
+	case hasTried:
+		after(pause, tried)
+	case hasOther:
+		after(otherFactor*pause, other)
+	default:
+		tr.due, tr.aloneAt = never, min(tr.aloneAt, c.now)
+		if c.isDue(tr.aloneAt + otherFactor*firstPause) {
+			c.pass(t, t.newest())
+		}
+	}
+}
+
+// pause doubles with each further try. A failed check costs no proxy, and some checks fail by
+// chance, so only every third one counts.
+func (tr *trial) pause() time.Duration {
+	doublings := max(tr.tries-2, 0) - tr.failed + tr.failed/3
+	return min(firstPause<<min(doublings, 8), maxPause)
+}
+
+func (w *watcher) holds(t *topic) bool {
+	return slices.ContainsFunc(w.has, func(one try) bool { return one.topic == t })
+}
+
+func (t *topic) hasChanged(rows []Change) bool {
+	return slices.ContainsFunc(rows, func(ch Change) bool { return !t.isNewest(ch) })
+}
+
+// fill gives an idle proxy its next batch: all new changes that are for it, or one app that
+// another proxy has not answered for. The two kinds take turns.
+func (c *Core) fill(w *watcher) {
+	if !w.isIdle() || c.off {
+		return
+	}
+	var fresh, again []*topic
+	rows, ping := map[fleet.Region]int{}, false
+	for _, t := range c.active {
+		if _, watches := w.topics[t]; !watches || len(t.rows) == 0 {
+			continue
+		}
+		switch tr := t.trial; {
+		case tr == nil:
+			if (t.first == nil || t.first == w) && rows[t.Region] < maxBatchRows {
+				fresh, rows[t.Region] = append(fresh, t), rows[t.Region]+len(t.rows)
+			}
+		case tr.due == never || !tr.may(w) || tr.isOther(w) && c.brakes():
+		case w.provenAt < tr.due: // it may have died with the first
+			ping = true
+		case len(again) == 0 || c.isOverdue(again[0]) && c.isOverdue(t):
+			again = append(again, t)
+		}
+	}
+	if w.repeats = len(again) > 0 && (!w.repeats || len(fresh) == 0); w.repeats {
+		fresh = again
+	}
+	for _, t := range fresh {
+		c.give(w, t)
+	}
+	if len(fresh) > 0 || ping {
+		c.ask(w)
+	}
+}
+
+// isOverdue reports whether a topic has waited too long for its turn at a second proxy. Apps go
+// there one at a time, so that a bad one takes no other with it. Overdue apps go together.
+func (c *Core) isOverdue(t *topic) bool { return t.trial.tries == 1 && c.now >= t.trial.due+firstPause }
+
+// give adds a topic to the batch of a proxy. The second proxy gets what the first one got.
+func (c *Core) give(w *watcher, t *topic) {
+	if t.trial == nil {
+		t.trial = &trial{}
+	}
+	tr := t.trial
+	if tr.isOther(w) {
+		tr.others, tr.working = tr.others+1, max(tr.working, c.countWorking())
+	}
+	if tr.tries != 1 || t.forgot {
+		tr.rows, tr.holders, t.forgot = t.newest(), nil, false
+	}
+	if tr.tries < 2 || t.hasChanged(tr.suspects) {
+		tr.suspects = tr.rows
+	}
+	if !slices.Contains(tr.names, w.Name) {
+		tr.names = append(tr.names, w.Name)
+	}
+	tr.holders, tr.tries = append(tr.holders, w), tr.tries+1
+	tr.triedAt, tr.aloneAt, tr.due = c.now, c.now, never
+	w.has, w.unsent.Changes = append(w.has, try{t, tr.rows}), append(w.unsent.Changes, tr.rows)
+	c.isDue(c.now + secondAfter)
+}
+
+// isOther reports whether w would be a further proxy of rule 4.
+func (tr *trial) isOther(w *watcher) bool { return tr.tries > 1 && !slices.Contains(tr.names, w.Name) }
+
+// brakes reports whether rule 4 has lost a quarter of the proxies. A proxy that is back or
+// replaced, under any name, is not lost.
+func (c *Core) brakes() bool {
+	tried, before := 0, 0
+	for _, t := range c.active {
+		if tr := t.trial; tr != nil {
+			tried, before = tried+tr.others, max(before, tr.working)
+		}
+	}
+	return tried > 0 && 4*min(tried, before-c.countWorking()) >= before
+}
+
+// countWorking counts the proxies that work, without those that rule 4 is trying.
+func (c *Core) countWorking() (n int) {
+	for _, w := range c.watchers { // in any order
+		risked := len(w.has) == 1 && w.has[0].topic.trial != nil && w.has[0].topic.trial.tries > 2
+		if c.works(w) && !risked {
+			n++
+		}
+	}
+	return n
+}

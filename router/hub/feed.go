@@ -1,0 +1,126 @@
+package hub
+
+import (
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/router/canary"
+	"github.com/firebreak-dev/firebreak/router/plan"
+	"github.com/firebreak-dev/firebreak/router/watch"
+)
+
+// Limits of the apps that are watched in a region although the directory does not have them there.
+const (
+	unprovenRate  = 100 // a second
+	unprovenBurst = 200
+	maxUnproven   = 10_000 // watched apps of the region; a gateway accepts twice as many
+)
+
+// Feed is the watch of one region, for all clients. The caller keeps a stream to a gateway, and
+// passes what happens there to Update.
+type Feed struct {
+	// Set by NewFeed, then constant.
+	hub     *Hub
+	name    fleet.Region
+	updated func()
+
+	mu       Locker // guards the fields below
+	core     *watch.Region
+	inboxes  map[watch.Subscriber]*inbox
+	unproven plan.TokenBucket
+}
+
+// NewFeed returns the feed of a region, with the last known machines of an earlier run. It calls
+// updated after each Update, which may leave requests for the gateway.
+func (h *Hub) NewFeed(name fleet.Region, known []watch.LastKnown, updated func()) *Feed {
+	f := &Feed{
+		hub: h, name: name, updated: updated, mu: h.cfg.NewLock(), core: watch.NewRegion(name),
+		inboxes: map[watch.Subscriber]*inbox{}, unproven: plan.TokenBucket{Rate: unprovenRate, Burst: unprovenBurst},
+	}
+	if !h.cfg.NoCanary {
+		f.core.UseCanaries()
+	}
+	f.core.LoadLastKnown(known)
+	return f
+}
+
+// Read calls fn with the region's state. fn must queue no event for a subscriber.
+func (f *Feed) Read(fn func(*watch.Region)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	fn(f.core)
+}
+
+// Update calls fn with the region's state, and carries out what follows.
+func (f *Feed) Update(fn func(*watch.Region)) {
+	f.exchange(fn)
+	f.updated()
+}
+
+// exchange calls fn, passes the region's notes to the canaries and their orders to the region,
+// and then wakes the clients that have work. It releases the lock also if fn panics, as the
+// clients watch other regions too.
+func (f *Feed) exchange(fn func(*watch.Region)) {
+	var e effects
+	var toWake []*inbox
+	f.Read(func(core *watch.Region) {
+		fn(core)
+		if notes := core.TakeNotes(); len(notes) > 0 {
+			var orders []canary.Order
+			e = f.hub.locked(func(canaries *canary.Core) {
+				canaries.Note(notes...)
+				orders = canaries.Orders(f.name)
+			})
+			core.Obey(orders)
+		}
+		for _, sub := range core.TakeToWake() {
+			if in := f.inboxes[sub]; in != nil {
+				toWake = append(toWake, in)
+			}
+		}
+	})
+	f.hub.carryOut(e)
+	for _, in := range toWake {
+		in.wake()
+	}
+}
+
+// obey carries out the orders that wait for the region.
+func (f *Feed) obey() { f.exchange(func(core *watch.Region) { core.Obey(f.takeOrders()) }) }
+
+func (f *Feed) takeOrders() []canary.Order {
+	f.hub.mu.Lock()
+	defer f.hub.mu.Unlock()
+	return f.hub.canaries.Orders(f.name)
+}
+
+// try returns the events that give changes of one app to a canary.
+func (f *Feed) try(sub watch.Subscriber, changes []canary.Change) (events []watch.Event) {
+	f.exchange(func(core *watch.Region) {
+		core.Obey(f.takeOrders()) // one may take back an earlier version
+		events = core.Try(sub, changes)
+	})
+	return events
+}
+
+func (f *Feed) join(c *Client) {
+	f.Read(func(core *watch.Region) {
+		f.inboxes[c.id] = c.inbox
+		core.SetRole(c.id, c.role)
+	})
+}
+
+func (f *Feed) leave(sub watch.Subscriber) {
+	f.Update(func(core *watch.Region) {
+		delete(f.inboxes, sub)
+		core.Leave(sub)
+	})
+}
+
+// mayWatchUnproven reports whether the region may be asked to watch an app that the directory
+// does not have there but cannot rule out. If the app is watched there already, that costs nothing.
+func (f *Feed) mayWatchUnproven(app fleet.App) (may bool) {
+	now := f.hub.cfg.Now()
+	f.Read(func(core *watch.Region) {
+		may = core.Watches(app) || core.AppCount() < maxUnproven && f.unproven.Take(now)
+	})
+	return may
+}

@@ -1,0 +1,94 @@
+package hub
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+)
+
+// maxNewApps is the number of waiting changes from which on new apps are noted as a change
+// of their whole region. It bounds the changes of a client that watches all apps and reads
+// nothing.
+const maxNewApps = 1000
+
+// directoryChange says that a region's status for an app may have changed; an empty app
+// means any app.
+type directoryChange struct {
+	region fleet.Region
+	app    fleet.App
+}
+
+// inbox collects the work that others have for one client. The changes are a set, so their
+// number is bounded. Safe for concurrent use.
+type inbox struct {
+	wake    func()
+	allApps bool // the client watches every app
+
+	mu      Locker // guards the fields below
+	apps    map[fleet.App]struct{}
+	changes map[directoryChange]struct{}
+	batch   bool // the canaries have one for the client
+}
+
+func (in *inbox) addApp(app fleet.App) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.apps[app] = struct{}{}
+}
+
+func (in *inbox) removeApp(app fleet.App) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	delete(in.apps, app)
+}
+
+func (in *inbox) appCount() int {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return len(in.apps)
+}
+
+// addChange adds a change if it concerns a watched app.
+func (in *inbox) addChange(p directoryChange) {
+	in.mu.Lock()
+	_, watched := in.apps[p.app]
+	if !watched && in.allApps && len(in.changes) >= maxNewApps {
+		p.app = ""
+	}
+	wanted := watched || in.allApps || p.app == ""
+	if wanted {
+		in.changes[p] = struct{}{}
+	}
+	in.mu.Unlock()
+	if wanted {
+		in.wake()
+	}
+}
+
+func (in *inbox) takeChanges() []directoryChange {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if len(in.changes) == 0 {
+		return nil
+	}
+	defer clear(in.changes)
+	return slices.SortedFunc(maps.Keys(in.changes), func(a, b directoryChange) int {
+		return cmp.Or(cmp.Compare(a.region, b.region), cmp.Compare(a.app, b.app))
+	})
+}
+
+func (in *inbox) addBatch() {
+	in.mu.Lock()
+	in.batch = true
+	in.mu.Unlock()
+	in.wake()
+}
+
+func (in *inbox) takeBatch() (due bool) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	due, in.batch = in.batch, false
+	return due
+}
