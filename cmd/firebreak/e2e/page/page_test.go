@@ -228,7 +228,7 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 	f.run("machine", "publish", "-f", file, "--dev", f.dir, "--node", "ams/ams-1")
 
 	pages := []struct{ path, text string }{
-		{"/app/web", "14 machines in 2 regions. All of them get traffic."},
+		{"/app/web", "14 machines in 2 regions. All of them can take traffic."},
 		{"/app/hell", wild[0]},
 		{"/app/wbe", "Near that name: web."},
 		{"/apps", "worker"},
@@ -350,9 +350,9 @@ func (b *browser) worksBehindAProxy(f *federation) {
 		b.eval("document.querySelector('nav a[href$=apps]').click()", nil)
 		b.until("the apps", "document.querySelector('h1').innerText === 'Apps' && document.querySelector('table a') !== null")
 		b.eval("document.querySelector('table a').click()", nil)
-		b.shows("All of them get traffic.")
+		b.shows("All of them can take traffic.")
 		b.must("Page.reload", nil, nil)
-		b.shows("All of them get traffic.")
+		b.shows("All of them can take traffic.")
 		b.until("its style and mark", "document.querySelector('.brand img').naturalWidth > 0 && document.styleSheets[0].cssRules.length > 9")
 		b.eval("sessionStorage.clear()", nil)
 	}

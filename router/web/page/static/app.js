@@ -61,7 +61,7 @@ export function app(place) {
       h('p', {class: 'lead', role: 'status'}, !synced ? 'Asking the regions …'
         : all.length === 0 ? (complete ? 'No machine runs it.' : 'No machine is known.')
         : [plural(all.length, 'machine'), ' in ', plural(known.filter(([, r]) => r.machines.size).length, 'region'), '. ',
-          served === all.length ? 'All of them get traffic.' : `${count(served)} get${served === 1 ? 's' : ''} traffic, ${count(all.length - served)} not.`]),
+          served === all.length ? 'All of them can take traffic.' : `${count(served)} can take traffic, ${count(all.length - served)} cannot.`]),
       synced && gaps(coverage, complete),
       near?.length > 0 && all.length === 0 && h('p', {}, 'Near that name: ', near.map((n, i) => [i > 0 && ', ', appLink(n)]), '.'),
       known.map(([region, r]) => part(region, r)));
