@@ -69,7 +69,7 @@ type Event struct {
 	Ended    bool              // Gone: the machine's owner ended it
 	Part     coverage.Part     // Status
 	Pending  bool              // Status: the region's first answer is still on its way
-	Held     int               // Status: machines that a wait or a denial keeps out of the list
+	Held     int               // Status: machines that the canaries keep out of the list
 	Waits    bool              // Status: it is stale only because the router keeps changes back
 	Position []byte            // Bookmark: an encoded position; shared, must not be modified
 }

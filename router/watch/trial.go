@@ -22,6 +22,7 @@ type untried struct {
 	passed version
 	ahead  map[Subscriber]version // those that are not later than passed do not count
 	listed bool                   // it came with a snapshot and has no passed version, so first lists wait for it
+	only   bool                   // it is new and the app's only machine, so proxies hear that it is coming
 	denied bool
 }
 
@@ -112,7 +113,8 @@ func (r *Region) change(it *interest, k Key, m *regionv1.Machine, ended bool) {
 			it.untried = map[Key]*untried{}
 		}
 		u = &untried{passed: version{ch.Version - 1, before}, listed: before == nil && !it.synced}
-		it.untried[k] = u
+		it.untried[k], u.only = u, before == nil && it.synced && len(it.machines) == 1
+		r.announce(it, u)
 	}
 	for _, sub := range it.subscribers {
 		if r.outboxes[sub].role == Exposed {
@@ -206,9 +208,20 @@ func (r *Region) pass(it *interest, k Key, u *untried, ch canary.Change) {
 	if u.listed {
 		r.queueStatus(it, it.unsynced)
 	}
-	u.passed, u.listed = version{ch.Version, ch.Machine}, false
+	r.announce(it, u)
+	u.passed, u.listed, u.only = version{ch.Version, ch.Machine}, false, false
 	if r.setDenied(it, u, false); len(it.untried) == 0 {
 		it.untried = nil // a first list makes the map large
+	}
+}
+
+// announce queues the status for proxies when the trial of an app's only machine begins or ends.
+// They then keep requests waiting, and do not answer that the app has no machine.
+func (r *Region) announce(it *interest, u *untried) {
+	for _, sub := range it.subscribers {
+		if u.only && r.outboxes[sub].role == Answering {
+			r.touch(it, sub).status = true
+		}
 	}
 }
 
@@ -284,7 +297,7 @@ func (r *Region) statusFor(it *interest, sub Subscriber, missing []Key, now dire
 	e := Event{App: it.app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it)}
 	role, listed := r.outboxes[sub].role, false
 	for _, k := range missing {
-		if u := it.untried[k]; it.waits || u.denied {
+		if u := it.untried[k]; it.waits || u.denied || u.only && role == Answering {
 			e.Held++
 		}
 		listed = listed || it.untried[k].listed

@@ -38,7 +38,7 @@ var days = map[string]day{
 	"a far canary is killed": {6, 300 * ms, 20, 3 * time.Second, func(h *history, _ *rand.Rand) {
 		h.every(10*time.Second, 3, func(int) { h.canary().stop() })
 	}},
-	"an autoscaler replaces half of the proxies": {14, 80 * ms, 20, time.Second, func(h *history, rnd *rand.Rand) {
+	"an autoscaler replaces half of the proxies": {14, 80 * ms, 20, 1100 * ms, func(h *history, rnd *rand.Rand) {
 		h.every(3*time.Second, 15, func(int) {
 			for _, i := range rnd.Perm(14)[:7] {
 				h.After(time.Duration(rnd.IntN(200))*ms, nil, func() { h.proxies[i].replace(time.Second) })
@@ -55,6 +55,13 @@ var days = map[string]day{
 		for _, p := range h.proxies {
 			p.flaky, p.checks = 10, rnd.IntN(10)
 		}
+	}},
+	"edges reload for a second, and one is killed": {6, 2 * ms, 20, 3 * time.Second, func(h *history, _ *rand.Rand) {
+		for _, p := range h.proxies {
+			p.reloadTime, p.patience = time.Second, canary.MaxPatience
+			p.restart(0)
+		}
+		h.every(10*time.Second, 3, func(int) { h.canary().stop() })
 	}},
 	"one app has a bad row": {6, 80 * ms, 100, 1500 * ms, func(h *history, _ *rand.Rand) {
 		h.every(10*time.Second, 1, func(int) { h.write(rowOf(0, "w1", "bad", "bad"), true) })
@@ -99,7 +106,7 @@ func (d day) check(t *testing.T, seed uint64) {
 		}
 	}
 	t.Logf("seed %d: %d apps waited, for %v at most; other apps were %v old at most", seed, len(waitedAt), oldest[true], oldest[false])
-	if oldest[true] > wrongGuess+d.limit || oldest[false] > max(d.limit, 1100*ms) && len(waitedAt) > 0 || oldest[false] > d.limit && len(waitedAt) == 0 {
+	if oldest[true] > wrongGuess+d.limit || oldest[false] > d.limit {
 		t.Errorf("seed %d: too old", seed)
 	}
 	h.want("proxies that hang", len(h.names(func(p *proxy) bool { return p.hung })), 2*len(h.spells))

@@ -166,6 +166,15 @@ var histories = map[string]func(*testing.T){
 			h.after(ms/10).want("proxies with neither", h.names(func(p *proxy) bool { return p.has[x] == nil && p.has[y] != h.newest[y] }), []string(nil))
 		}
 	},
+	"proxies know that an app's first machine is coming": func(t *testing.T) {
+		h := begin(t, 3, hangs)
+		h.set(rowOf(0, "other", "a", "of-a"), nil)
+		h.after(time.Second).want("a is complete", h.p(3).views["a"].Complete, true)
+		h.p(1).checkTime = 100 * ms
+		h.write(x, false)
+		h.after(50*ms).want("a machine is coming", !h.p(3).views["a"].ComingSince.IsZero() && !h.p(3).views["a"].Complete, true)
+		h.after(100*ms).wantEverywhere(x).want("idle machines", h.p(1).views["a"].Idle+h.p(3).views["a"].Idle, uint32(0))
+	},
 	"a slow proxy loses its place": func(t *testing.T) {
 		h := begin(t, 2, hangs)
 		h.p(1).checkTime = 240 * ms

@@ -34,14 +34,15 @@ type proxy struct {
 	kind  kind
 	apps  []string
 
-	allApps   bool          // it gets its apps by a watch of all apps
-	flaky     int           // every so many checks fail without a cause; 0 for none
-	cert      string        // empty means name
-	delay     time.Duration // to and from the routers
-	checkTime time.Duration
-	patience  time.Duration
-	home      int           // the router that it tries first
-	restarts  time.Duration // a supervisor starts it so long after a crash; 0 for never
+	allApps    bool          // it gets its apps by a watch of all apps
+	flaky      int           // every so many checks fail without a cause; 0 for none
+	cert       string        // empty means name
+	delay      time.Duration // to and from the routers
+	checkTime  time.Duration
+	reloadTime time.Duration // more, for a batch with changes
+	patience   time.Duration
+	home       int           // the router that it tries first
+	restarts   time.Duration // a supervisor starts it so long after a crash; 0 for never
 
 	file   []byte
 	life   *kernel.Life // nil while it is down
@@ -244,7 +245,7 @@ func (p *proxy) check(c *conn) {
 	if !asked {
 		return
 	}
-	p.world.After(p.checkTime, c.life, func() {
+	p.world.After(p.checkTime+p.reloadTime*time.Duration(min(len(c.tries), 1)), c.life, func() {
 		if p.hung {
 			return
 		}
