@@ -105,6 +105,7 @@ type Event struct {
 // Core is the state of one router's canaries. Not safe for concurrent use.
 type Core struct {
 	now, next time.Duration // next: when Advance has something to do, at the earliest
+	restUntil time.Duration // Advance does nothing earlier
 	off       bool
 
 	watchers map[Watcher]*watcher
@@ -128,13 +129,13 @@ func New() *Core {
 
 // Advance sets the time of a monotonic clock, and does what is due.
 func (c *Core) Advance(now time.Duration) {
-	if c.now = max(c.now, now); c.now >= c.next {
+	if c.now = max(c.now, now); c.now >= c.Next() {
 		c.reviewAll()
 	}
 }
 
 // Next returns the time at which Advance should be called, if nothing else happens until then.
-func (c *Core) Next() time.Duration { return c.next }
+func (c *Core) Next() time.Duration { return max(c.next, c.restUntil) }
 
 // isDue reports whether a time has come. If not, Advance reviews everything then.
 func (c *Core) isDue(t time.Duration) bool {
@@ -149,6 +150,8 @@ func (c *Core) reviewAll() {
 	c.review(c.active)
 	c.deactivate((*topic).isQuiet)
 	c.pingIfDue()
+	// A review looks at each watcher of each topic. Under a large backlog it must not run all the time.
+	c.restUntil = c.now + min(time.Duration(len(c.active)*len(c.watchers))*100*time.Nanosecond, time.Second)
 }
 
 // SetOff switches canaries off or on. While they are off, every change passes at once; so do
