@@ -135,6 +135,9 @@ func (c *Core) Answer(id Watcher, batch uint64, failure string) {
 	w.provenAt, c.provenAt = w.askedAt, max(c.provenAt, w.askedAt)
 	var passed []*topic
 	for _, one := range has {
+		if tr := one.topic.trial; tr != nil && !slices.Contains(tr.names, w.Name) && !slices.ContainsFunc(one.rows, one.topic.isNewest) {
+			continue // another proxy has answered for these rows, and the trial is of later ones
+		}
 		c.pass(one.topic, one.rows)
 		passed, one.topic.isActive = append(passed, one.topic), false
 	}

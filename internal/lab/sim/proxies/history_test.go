@@ -147,6 +147,14 @@ var histories = map[string]func(*testing.T){
 		h.after(29 * time.Second).wantHolds("x [p1 p2] trouble")
 		h.after(time.Second).wantHolds().wantEverywhere(x)
 	},
+	"a late answer for rows that have passed does not restart the next trial": func(t *testing.T) {
+		h := begin(t, 5, hangs)
+		h.p(1).checkTime = 3 * time.Second
+		h.write(x, false)
+		h.after(time.Second).write(y, true) // p2 has answered for x
+		h.p(1).checkTime = 0
+		h.after(5*time.Second).wantLost("p2", "p3").wantHolds("y [p2 p3]")
+	},
 	"a later version waits for the answer": func(t *testing.T) {
 		h := begin(t, 5, fails)
 		for _, p := range h.proxies {
