@@ -21,8 +21,8 @@ type Relay struct {
 	// Set by OpenRelay, then constant.
 	listener net.Listener
 	to       string
-	delay    time.Duration // one way
 
+	delay  atomic.Int64 // one way, in nanoseconds
 	silent atomic.Bool
 
 	mu    sync.Mutex
@@ -35,16 +35,22 @@ func OpenRelay(ctx context.Context, to string, roundTrip time.Duration) (*Relay,
 	if err != nil {
 		return nil, fmt.Errorf("relay to %s: %w", to, err)
 	}
-	return &Relay{listener: lis, to: to, delay: roundTrip / 2, conns: map[net.Conn]bool{}}, nil
+	r := &Relay{listener: lis, to: to, conns: map[net.Conn]bool{}}
+	r.SetRoundTrip(roundTrip)
+	return r, nil
 }
+
+// SetRoundTrip changes the round trip, also of open connections.
+func (r *Relay) SetRoundTrip(d time.Duration) { r.delay.Store(int64(d / 2)) }
 
 // Addr is the address that the client dials.
 func (r *Relay) Addr() string { return r.listener.Addr().String() }
 
-// Run carries connections until Close is called.
+// Run carries connections until ctx ends or Close is called.
 func (r *Relay) Run(ctx context.Context) {
 	var g sync.WaitGroup
 	defer g.Wait()
+	defer context.AfterFunc(ctx, r.Close)()
 	for {
 		client, err := r.listener.Accept()
 		if err != nil {
@@ -95,7 +101,7 @@ func (r *Relay) copy(to, from net.Conn) {
 			if err != nil {
 				return
 			}
-			chunks <- chunk{time.Now().Add(r.delay), bytes.Clone(buf[:n])}
+			chunks <- chunk{time.Now().Add(time.Duration(r.delay.Load())), bytes.Clone(buf[:n])}
 		}
 	}()
 	for c := range chunks {

@@ -40,7 +40,7 @@ type Config struct {
 	Dir      string          // for the files and logs of the edge and the proxies
 	Name     string          // in the edge's certificate; empty means EdgeName
 	Proxies  map[Kind]string // host:port where each listens; empty picks a free one
-	Routers  []string        // host:port that the edge dials, such as a Relay's; nil means the routers of the fleet
+	Routers  []string        // host:port that the edge dials, such as a link.Relay's; nil means the routers of the fleet
 	Locality string
 	DNS      string             // host:port of the edge's name server; empty picks a free one
 	Change   func(*config.Edge) // changes the edge's configuration; nil for no change

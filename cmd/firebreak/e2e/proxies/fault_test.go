@@ -15,6 +15,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/alone"
+	"github.com/firebreak-dev/firebreak/internal/lab/link"
 	"github.com/firebreak-dev/firebreak/internal/lab/machine"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
@@ -24,6 +26,7 @@ import (
 // Every example meets each fault under traffic. The steps share one fleet and one start of each
 // proxy, and run in order.
 func TestEveryExampleServesThroughFaultsOfHostsMachinesAndEdges(t *testing.T) {
+	alone.Require(t)
 	s := newStage(t)
 	ctx := t.Context()
 
@@ -40,10 +43,10 @@ func TestEveryExampleServesThroughFaultsOfHostsMachinesAndEdges(t *testing.T) {
 		}
 		return err
 	})
-	var alone sync.Mutex // saves file descriptors
+	var turn sync.Mutex // saves file descriptors
 	s.step("many slow requests are open at once", func(f *front) error {
-		alone.Lock()
-		defer alone.Unlock()
+		turn.Lock()
+		defer turn.Unlock()
 		return f.hold(ctx, 1100) // Envoy's own limit is 1,024
 	})
 	s.step("requests on which machines hang up cost only themselves", func(f *front) error {
@@ -133,7 +136,7 @@ const hello = "/lab.Machine/Hello" // the path of an ordinary call of gRPC
 // stage is a fleet with one edge, all examples, and machines that can fail.
 type stage struct {
 	*world
-	relay  *proxy.Relay // between the router, and the edge and the Go proxy
+	relay  *link.Relay // between the router, and the edge and the Go proxy
 	fronts []*front
 	rows   []*regionv1.Machine // published last
 	casts  int
@@ -143,11 +146,11 @@ func newStage(t *testing.T) *stage {
 	s := &stage{world: newWorld(t, lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 1, Globals: 1, Routers: 1})}
 	program, err := real.Build(t.Context(), "deploy/examples/proxy")
 	s.must(err)
-	s.relay, err = proxy.OpenRelay(s.Plan().Addresses(lab.Router)[0])
+	s.relay, err = link.OpenRelay(t.Context(), s.Plan().Addresses(lab.Router)[0], 0)
 	s.must(err)
-	s.background(s.relay.Run)
+	s.background(func(ctx context.Context) error { s.relay.Run(ctx); return nil })
 	kinds := installed(t)
-	s.startHost(proxy.Config{Proxies: kinds, Routers: []string{s.relay.Addr}})
+	s.startHost(proxy.Config{Proxies: kinds, Routers: []string{s.relay.Addr()}})
 	for kind := range kinds {
 		f := &front{kind: kind, app: fleet.App(kind), addr: s.host.Addr(kind)}
 		if kind == proxy.HAProxyDNS { // its example names its apps

@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 )
@@ -21,6 +22,7 @@ import (
 // part of Firebreak fails. No request may reach a machine of another app, and none may fail.
 // Only while a change is on its way may a request reach the machine that has just stopped.
 func TestEveryProxyRoutesWhileTheFleetChangesAndFails(t *testing.T) {
+	alone.Require(t)
 	w := newWorld(t, lab.Spec{Regions: []fleet.Region{"iad", "ams"}, Workers: 2, Globals: 2, Routers: 2})
 	ctx, plan := t.Context(), w.Plan()
 	iad := slices.IndexFunc(plan.Places(), func(p lab.Place) bool { return p.Region == "iad" })
