@@ -24,34 +24,45 @@ const (
 
 // day is a fleet's proxies, and what happens to them.
 type day struct {
-	name     string
-	routers  int           // that the proxies know; zero means 1
-	proxies  int           // how many there are
-	distance time.Duration // round trip to the routers
-	changes  float64       // a second; zero means 20
-	failures float64       // share of the checks that fail by chance
-	starved  bool          // the router hardly runs, so ages are not judged
-	badRow   bool          // one app gets a row at which proxies hang
-	crash    bool          // they crash instead
+	name      string
+	routers   int           // that the proxies know; zero means 1
+	proxies   int           // how many there are
+	distance  time.Duration // round trip to the routers
+	changes   float64       // a second; zero means 20
+	failEvery int32         // one in so many checks of each proxy fails; zero for none
+	starved   bool          // the router hardly runs, so ages are not judged
+	badRow    bool          // one app gets a row at which proxies hang
+	accident  bool          // two proxies crash as they get a harmless row
+	crash     bool          // lost proxies crash, and do not hang
 
 	every  time.Duration // between two calls of strike; the first is at the start
 	strike func(ctx context.Context, r *dayRun) error
 }
 
+func (d day) rowPrefix() string {
+	if d.accident {
+		return unluckyPrefix
+	}
+	return badPrefix
+}
+
 var days = []day{
 	{name: "6 proxies, 300 ms away: the canary is killed", proxies: 6, distance: 300 * time.Millisecond, every: 10 * time.Second,
-		strike: func(ctx context.Context, r *dayRun) error { return r.replaceQuickest(ctx, 1, r.kill) }},
+		strike: func(ctx context.Context, r *dayRun) error { return r.replaceQuickest(ctx, 1) }},
 	{name: "12 proxies, 80 ms: half are replaced every 3 s", proxies: 12, distance: 80 * time.Millisecond, every: 3 * time.Second,
-		strike: func(ctx context.Context, r *dayRun) error { return r.replaceQuickest(ctx, 6, r.kill) }},
+		strike: func(ctx context.Context, r *dayRun) error { return r.replaceQuickest(ctx, 6) }},
 	{name: "12 proxies, 150 ms: rolling kill -9", proxies: 12, distance: 150 * time.Millisecond, every: 1250 * time.Millisecond,
 		strike: func(ctx context.Context, r *dayRun) error { return r.restart(ctx, r.proxies[0]) }},
 	{name: "12 proxies, 80 ms: two go to the other router", routers: 2, proxies: 12, distance: 80 * time.Millisecond, every: 6 * time.Second,
 		strike: func(ctx context.Context, r *dayRun) error { return r.resetQuickest(ctx, 2) }},
-	{name: "8 proxies: two lose power", proxies: 8, every: 15 * time.Second,
-		strike: func(ctx context.Context, r *dayRun) error { return r.replaceQuickest(ctx, 2, r.powerOff) }},
-	{name: "14 proxies: every tenth check fails", proxies: 14, failures: 0.1},
+	{name: "12 proxies: two at a time lose power", proxies: 12, every: 12 * time.Second,
+		strike: func(ctx context.Context, r *dayRun) error { return r.powerOffQuickest(ctx, 2) }},
+	{name: "14 proxies: every tenth check fails", proxies: 14, failEvery: 10},
+	{name: "6 proxies, 150 ms: two crash by chance, and are replaced", proxies: 6, distance: 150 * time.Millisecond, accident: true, crash: true, every: time.Second,
+		strike: func(ctx context.Context, r *dayRun) error { return r.restartLost(ctx) }},
 	{name: "14 proxies: a row hangs them, none returns", proxies: 14, badRow: true},
-	{name: "14 proxies, 100 changes/s: a row crashes them, they return", proxies: 14, changes: 100, badRow: true, crash: true, every: time.Second,
+	{name: "14 proxies: a row crashes them, none returns", proxies: 14, badRow: true, crash: true},
+	{name: "the same at 100 changes/s, and they return", proxies: 14, changes: 100, badRow: true, crash: true, every: time.Second,
 		strike: func(ctx context.Context, r *dayRun) error { return r.restartLost(ctx) }},
 	{name: "6 proxies: the router is starved", proxies: 6, starved: true},
 }
@@ -127,7 +138,7 @@ func (o outcome) check(d day) error {
 	broken(o.lookups == 0, "no proxy was asked")
 	broken(!d.starved && o.other > maxOtherAge, "a second app was %v old", o.other)
 	broken(!d.starved && !d.badRow && o.oldest > firstPause+roundTrips, "an app was %v old", o.oldest)
-	broken(d.badRow && len(o.lost) == 0, "the bad row reached no proxy")
+	broken((d.badRow || d.accident) && len(o.lost) == 0, "the row reached no proxy")
 	broken(o.tooMany != "", "%s", o.tooMany)
 	broken(d.badRow && o.shownAge < o.lasted-maxOtherAge, "after %v, a proxy showed the waiting app with an Age of %v", o.lasted, o.shownAge)
 	for kind, text := range o.troubles {

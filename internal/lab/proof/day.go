@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -35,6 +36,8 @@ type dayRun struct {
 	proxies []*proxy // that are switched on, the oldest first
 	stops   []func() // of all proxies that were started
 	outcome outcome
+
+	accidents atomic.Int32 // proxies that have got the unlucky row; they count themselves
 }
 
 // play lets the day's fault last for Config.Hold. Then it ends the fault, and waits until every
@@ -85,8 +88,8 @@ func (r *dayRun) suffer(ctx context.Context) (err error) {
 		defer background(ctx, func(ctx context.Context) { real.Starve(ctx, pid) })()
 	}
 	begun, writer, bad := time.Now(), r.Plan().In(near)[0], ""
-	if r.day.badRow {
-		if bad, err = r.churn.start(ctx, writer, dayApps[0], badPrefix); err != nil {
+	if r.day.badRow || r.day.accident {
+		if bad, err = r.churn.start(ctx, writer, dayApps[0], r.day.rowPrefix()); err != nil {
 			return err
 		}
 	}
@@ -189,7 +192,7 @@ func (r *dayRun) troubles(ctx context.Context, into map[string]string) error {
 
 // add starts a proxy. An empty name makes a new one.
 func (r *dayRun) add(ctx context.Context, name string) error {
-	p, err := r.startProxy(ctx, r.day, cmp.Or(name, fmt.Sprint("proxy-", len(r.stops))), dayApps)
+	p, err := r.startProxy(ctx, cmp.Or(name, fmt.Sprint("proxy-", len(r.stops))))
 	if err == nil {
 		r.proxies, r.stops = append(r.proxies, p), append(r.stops, p.stop)
 	}
@@ -204,8 +207,7 @@ func (r *dayRun) stopAll() {
 	g.Wait()
 }
 
-func (r *dayRun) kill(p *proxy)     { r.remove(p, (*link.Relay).Close) }
-func (r *dayRun) powerOff(p *proxy) { r.remove(p, (*link.Relay).Silence) }
+func (r *dayRun) kill(p *proxy) { r.remove(p, (*link.Relay).Close) }
 
 func (r *dayRun) remove(p *proxy, how func(*link.Relay)) {
 	p.each(how)
@@ -218,24 +220,42 @@ func (r *dayRun) restart(ctx context.Context, p *proxy) error {
 	return r.add(ctx, p.name)
 }
 
+// restartLost restarts the lost proxies. After an accident they get new names.
 func (r *dayRun) restartLost(ctx context.Context) (err error) {
 	for _, p := range slices.Clone(r.proxies) {
-		if p.lost() {
-			r.outcome.lost[p.name] = true
-			err = errors.Join(err, r.restart(ctx, p))
+		if !p.lost() {
+			continue
 		}
+		name := p.name
+		if r.outcome.lost[name] = true; r.day.accident {
+			name = ""
+		}
+		r.kill(p)
+		err = errors.Join(err, r.add(ctx, name))
 	}
 	return err
 }
 
-// replaceQuickest ends the first canaries, and starts as many proxies with new names.
-func (r *dayRun) replaceQuickest(ctx context.Context, count int, end func(*proxy)) error {
+// replaceQuickest kills the first canaries, and starts as many proxies with new names.
+func (r *dayRun) replaceQuickest(ctx context.Context, count int) error {
 	victims, err := r.quickest(ctx, count)
 	for _, p := range victims {
-		end(p)
+		r.kill(p)
 	}
 	for range victims {
 		err = errors.Join(err, r.add(ctx, ""))
+	}
+	return err
+}
+
+// powerOffQuickest silences the first canaries for good, as long as others are left.
+func (r *dayRun) powerOffQuickest(ctx context.Context, count int) error {
+	if len(r.proxies) < 2*count {
+		return nil
+	}
+	victims, err := r.quickest(ctx, count)
+	for _, p := range victims {
+		r.remove(p, (*link.Relay).Silence)
 	}
 	return err
 }

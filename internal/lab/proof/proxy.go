@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -16,8 +15,11 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-// badPrefix begins the id of a machine at which every proxy hangs or crashes.
-const badPrefix = "bad-"
+// The ids of some machines begin with these.
+const (
+	badPrefix     = "bad-"     // every proxy hangs or crashes at it
+	unluckyPrefix = "unlucky-" // it is harmless, but the first two proxies that get it crash
+)
 
 // proxy is a catalog that checks itself, with a relay to each router. Safe for concurrent use.
 type proxy struct {
@@ -26,19 +28,24 @@ type proxy struct {
 	begun   time.Time
 	catalog *catalog.Client
 	relays  []*link.Relay
-	badApp  string
 	stop    func() // kills it, and waits for its goroutines
 
-	hit atomic.Bool // it has installed a bad row
+	hit   atomic.Bool // it has installed the day's row
+	hurts func() bool // decides once whether that row hurts it
+	row   string      // the prefix of that row
 }
 
-// startProxy starts a proxy as the day describes it. The first of the apps may get a bad row.
-func (s *stage) startProxy(ctx context.Context, d day, name string, apps []string) (*proxy, error) {
-	p := &proxy{name: name, begun: time.Now(), badApp: apps[0]}
+// startProxy starts a proxy as the day describes it.
+func (r *dayRun) startProxy(ctx context.Context, name string) (*proxy, error) {
+	s, d := r.stage, r.day
+	p := &proxy{name: name, begun: time.Now(), row: d.rowPrefix()}
+	p.hurts = sync.OnceValue(func() bool { return !d.accident || r.accidents.Add(1) <= 2 })
 	tls, err := s.ProxyTLS(name)
 	if err != nil {
 		return nil, err
 	}
+	var checks atomic.Int32
+	checks.Store(int32(len(r.stops))) // so that the proxies do not fail in step
 	cfg := catalog.Config{TLS: tls, Client: name, Alive: func(ctx context.Context) error {
 		switch {
 		case p.lost() && d.crash:
@@ -46,24 +53,24 @@ func (s *stage) startProxy(ctx context.Context, d day, name string, apps []strin
 		case p.lost():
 			<-ctx.Done()
 			return ctx.Err()
-		case rand.Float64() < d.failures:
+		case d.failEvery > 0 && checks.Add(1)%d.failEvery == 0:
 			return errors.New("the check failed by chance")
 		}
 		return nil
 	}}
 	for _, router := range s.Plan().Addresses(lab.Router)[:cmp.Or(d.routers, 1)] {
-		r, err := link.OpenRelay(ctx, router, d.distance)
+		relay, err := link.OpenRelay(ctx, router, d.distance)
 		if err != nil {
 			p.each((*link.Relay).Close)
 			return nil, err
 		}
-		p.relays, cfg.Routers = append(p.relays, r), append(cfg.Routers, r.Addr())
+		p.relays, cfg.Routers = append(p.relays, relay), append(cfg.Routers, relay.Addr())
 	}
 	if p.catalog, err = catalog.New(cfg); err != nil {
 		p.each((*link.Relay).Close)
 		return nil, err
 	}
-	for _, app := range apps {
+	for _, app := range dayApps {
 		p.catalog.Watch(app)
 	}
 	p.stop = background(ctx, func(ctx context.Context) {
@@ -71,7 +78,7 @@ func (s *stage) startProxy(ctx context.Context, d day, name string, apps []strin
 		defer g.Wait()
 		running, end := context.WithCancel(context.WithoutCancel(ctx))
 		defer end()
-		p.each(func(r *link.Relay) { g.Go(func() { r.Run(ctx) }) })
+		p.each(func(relay *link.Relay) { g.Go(func() { relay.Run(ctx) }) })
 		g.Go(func() { _ = p.catalog.Run(running) }) // a failure shows in the lookups
 		<-ctx.Done()
 		p.each((*link.Relay).Close) // first, so that the catalog sends nothing as it ends
@@ -85,11 +92,11 @@ func (p *proxy) each(do func(*link.Relay)) {
 	}
 }
 
-// lost reports whether the proxy has ever had a bad row.
+// lost reports whether the proxy has hung or crashed at the day's row.
 func (p *proxy) lost() bool {
-	view, _ := p.catalog.Lookup(p.badApp)
-	if slices.ContainsFunc(view.Endpoints, func(e catalog.Endpoint) bool { return strings.HasPrefix(e.Machine, badPrefix) }) {
+	view, _ := p.catalog.Lookup(dayApps[0])
+	if slices.ContainsFunc(view.Endpoints, func(e catalog.Endpoint) bool { return strings.HasPrefix(e.Machine, p.row) }) {
 		p.hit.Store(true)
 	}
-	return p.hit.Load()
+	return p.hit.Load() && p.hurts()
 }
