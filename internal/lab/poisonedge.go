@@ -21,19 +21,17 @@ type Edges interface {
 	Restart(ctx context.Context, name string) error
 }
 
-// Routers show their holds, and obey an operator.
+// Routers show which apps wait for their canaries.
 type Routers interface {
 	Holds(ctx context.Context) ([]Hold, error) // of all routers that run
-	Deny(ctx context.Context, h Hold) error    // as firebreak canary deny does
 }
 
-// Hold is a router's decision to keep a worker's changes from its proxies.
+// Hold is a row for which proxies have not answered, so that a router keeps its app waiting.
 type Hold struct {
-	Router  Node
-	Worker  Place
-	Fell    []string // the two proxies that fell with its row
+	Router Node
+	Listing
+	Tried   []string // the proxies that got the row
 	Proxies []string // all proxies of the router
-	Alarms  []string // all that the router says about its holds
 }
 
 var errNoEdges = errors.New("poison-edge: this fleet has no edges")
@@ -42,7 +40,7 @@ var errNoEdges = errors.New("poison-edge: this fleet has no edges")
 const edgesWithin = time.Minute
 
 // poisonEdge publishes a machine at which every edge fails. It waits until each edge is lost, or
-// is behind a router that holds the machine's worker.
+// is behind a router that has lost two and keeps the app waiting.
 func (f *Faults) poisonEdge(ctx context.Context, c Command, writer Node, say func(string)) error {
 	app := poison.HangApp
 	if c.Crash {
@@ -65,11 +63,14 @@ func (f *Faults) poisonEdge(ctx context.Context, c Command, writer Node, say fun
 		if holds, err = f.holds(ctx); err != nil {
 			return err
 		}
-		holds = slices.DeleteFunc(holds, func(h Hold) bool { return h.Worker != writer.Place() })
 		lost := edges.Lost()
+		works := func(name string) bool { return !slices.Contains(lost, name) }
+		holds = slices.DeleteFunc(holds, func(h Hold) bool {
+			return h.App != app || len(h.Tried) < 2 || slices.ContainsFunc(h.Tried, works)
+		})
 		for _, name := range edges.Names() {
-			spared := func(h Hold) bool { return slices.Contains(h.Proxies, name) && !slices.Contains(h.Fell, name) }
-			if !slices.Contains(lost, name) && !slices.ContainsFunc(holds, spared) {
+			spared := func(h Hold) bool { return slices.Contains(h.Proxies, name) }
+			if works(name) && !slices.ContainsFunc(holds, spared) {
 				return fmt.Errorf("the row has not reached %s, and no router holds it", name)
 			}
 		}
@@ -81,17 +82,17 @@ func (f *Faults) poisonEdge(ctx context.Context, c Command, writer Node, say fun
 	lost := edges.Lost()
 	say(fmt.Sprintf("edges lost: %d of %d (%s)", len(lost), len(edges.Names()), some(lost)))
 	for _, h := range holds {
-		for _, alarm := range h.Alarms {
-			say(fmt.Sprintf("alarm of %v: %s", h.Router, alarm))
-		}
+		say(fmt.Sprintf("%v keeps app %s waiting in %s; all other apps go on", h.Router, h.App, h.Region))
 	}
 	return nil
 }
 
+// holds returns the holds of the apps that poison edges.
 func (f *Faults) holds(ctx context.Context) ([]Hold, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return f.cfg.Routers.Holds(ctx)
+	all, err := f.cfg.Routers.Holds(ctx)
+	return slices.DeleteFunc(all, func(h Hold) bool { return h.App != poison.HangApp && h.App != poison.CrashApp }), err
 }
 
 // some lists the first names.
@@ -119,8 +120,8 @@ func (f *Faults) countLostEdges() {
 	}
 }
 
-// restartEdges restarts lost edges until all run and no router holds anything. The bad machines
-// are withdrawn by now, but an edge falls again if its router does not know that yet.
+// restartEdges restarts lost edges until all run and no router holds a bad row. The bad machines
+// are withdrawn by now, but an edge is lost again if its router does not know that yet.
 func (f *Faults) restartEdges(ctx context.Context, say func(string)) error {
 	edges := f.cfg.Edges
 	if edges == nil || len(edges.Lost()) == 0 {
@@ -142,31 +143,17 @@ func (f *Faults) restartEdges(ctx context.Context, say func(string)) error {
 			restarted[name] = true
 		}
 		if len(lost) > 0 {
-			return fmt.Errorf("edges fall again and again: %s", some(lost))
+			return fmt.Errorf("edges are lost again and again: %s", some(lost))
 		}
-		var errs []error
-		for _, h := range holds {
-			errs = append(errs, fmt.Errorf("%v still holds %v", h.Router, h.Worker), f.denyAbandoned(ctx, h, say))
+		if len(holds) > 0 {
+			return fmt.Errorf("%v still keeps app %s waiting", holds[0].Router, holds[0].App)
 		}
-		return errors.Join(errs...)
+		return nil
 	})
 	if err != nil {
 		return fmt.Errorf("restart the lost edges: %w", err)
 	}
-	say(fmt.Sprintf("the bad rows are withdrawn, %d edges were started again, and no router holds anything", len(restarted)))
-	return nil
-}
-
-// denyAbandoned ends a hold as an operator does, if both of its proxies have come back at other
-// routers. The hold would wait for them for ever.
-func (f *Faults) denyAbandoned(ctx context.Context, h Hold, say func(string)) error {
-	if slices.ContainsFunc(h.Fell, func(name string) bool { return slices.Contains(h.Proxies, name) }) {
-		return nil
-	}
-	if err := f.cfg.Routers.Deny(ctx, h); err != nil {
-		return err
-	}
-	say(fmt.Sprintf("%s came back at another router than %v, so its hold needed: firebreak canary deny %v", strings.Join(h.Fell, " and "), h.Router, h.Worker))
+	say(fmt.Sprintf("the bad rows are withdrawn, %d edges were started again, and no app waits for them", len(restarted)))
 	return nil
 }
 

@@ -12,56 +12,51 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/poison"
 )
 
-// twoFallen are three edges, of which two have fallen behind a router that holds iad-1. They
-// come back at another router.
-type twoFallen struct {
+// twoLost are three edges, of which two are lost at a router that keeps the app waiting
+// until they are back.
+type twoLost struct {
 	lost     []string
 	relapses int // restarts that an edge does not survive
-	denied   bool
 }
 
-func (e *twoFallen) Names() []string { return []string{"a", "b", "c"} }
-func (e *twoFallen) Lost() []string  { return slices.Clone(e.lost) }
+func (e *twoLost) Names() []string { return []string{"a", "b", "c"} }
+func (e *twoLost) Lost() []string  { return slices.Clone(e.lost) }
 
-func (e *twoFallen) Await(context.Context, fleet.App) error { return nil }
+func (e *twoLost) Await(context.Context, fleet.App) error { return nil }
 
-func (e *twoFallen) Restart(_ context.Context, name string) error {
+func (e *twoLost) Restart(_ context.Context, name string) error {
 	if e.relapses--; e.relapses < 0 {
 		e.lost = slices.DeleteFunc(e.lost, func(n string) bool { return n == name })
 	}
 	return nil
 }
 
-func (e *twoFallen) Holds(context.Context) ([]Hold, error) {
-	if e.denied {
+func (e *twoLost) Holds(context.Context) ([]Hold, error) {
+	if len(e.lost) == 0 {
 		return nil, nil
 	}
 	return []Hold{{
-		Router: Node{Role: Router, Name: "r"}, Worker: Place{"iad", "iad-1"},
-		Fell: []string{"a", "b"}, Proxies: append(e.Lost(), "c"), Alarms: []string{"held"},
+		Router: Node{Role: Router, Name: "r"}, Listing: Listing{"iad", poison.HangApp},
+		Tried: []string{"a", "b"}, Proxies: append(e.Lost(), "c"),
 	}}, nil
-}
-
-func (e *twoFallen) Deny(context.Context, Hold) error {
-	e.denied = true
-	return nil
 }
 
 func TestHealRestartsEdgesUntilTheyStayAndTheirFailedRequestsTouchNoRegion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, edges := start(t, spec()), &twoFallen{lost: []string{"a", "b"}, relapses: 3}
+		w, edges := start(t, spec()), &twoLost{lost: []string{"a", "b"}, relapses: 3}
 		w.cfg.Edges, w.cfg.Routers = edges, edges
 		var said []string
 		if err := w.Do(t.Context(), Command{Kind: PoisonEdge, Target: Target{Region: "iad"}}, func(s string) { said = append(said, s) }); err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff([]string{"edges lost: 2 of 3 (a, b)", "alarm of router/r: held"}, said[2:]); diff != "" {
+		if diff := cmp.Diff([]string{"edges lost: 2 of 3 (a, b)", "router/r keeps app poison-hang waiting in iad; all other apps go on"}, said[2:]); diff != "" {
 			t.Errorf("said (-want +got):\n%s", diff)
 		}
 		if later := time.Now().Add(time.Minute); w.Heard("iad", later) != later {
-			t.Error("users do not ask for machines that the hold hides")
+			t.Error("users do not ask for the new machines of other apps")
 		}
 		w.must(t, "heal")
 		if len(edges.lost) > 0 || len(w.Truth().Snapshot()) > 0 {
@@ -76,7 +71,7 @@ func TestHealRestartsEdgesUntilTheyStayAndTheirFailedRequestsTouchNoRegion(t *te
 
 func TestPoisonEdgeFailsIfItCannotReachTheEdges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, edges := start(t, spec()), &twoFallen{denied: true}
+		w, edges := start(t, spec()), &twoLost{}
 		c := Command{Kind: PoisonEdge, Target: Target{Region: "iad"}}
 		if err := w.Do(t.Context(), c, func(string) {}); !errors.Is(err, errNoEdges) {
 			t.Errorf("without edges: %v", err)

@@ -139,8 +139,8 @@ func (f *Faults) Heard(r fleet.Region, now time.Time) time.Time {
 // that ran before this time.
 func (f *Faults) HeardOfAll(now time.Time) time.Time { return f.Heard(FlatRegion, now) }
 
-// delays reports whether the fault may delay news of a region. The hold that follows PoisonEdge
-// does so too, but users make no allowance for it: the requests that it fails are its price.
+// delays reports whether the fault may delay news of a region. PoisonEdge may delay only its
+// own app.
 func (f *Fault) delays(r fleet.Region) bool {
 	if f.Command.Kind == Storm || f.Command.Kind == MassDelete || f.Command.Kind == PoisonEdge {
 		return false

@@ -138,9 +138,6 @@ func (c *comparison) measure(ctx context.Context, o options, what lab.Command, s
 	if len(s.result.Faults) == 0 {
 		return side{}, errors.Join(errInterrupted, ctx.Err())
 	}
-	if what.Kind == lab.PoisonEdge && !o.noCanary && s.result.Lost > c.exitAfter.Seconds()/10 {
-		say.sayf("the busy machine did not run dev for %.1f s: the router may have taken late edges for fallen ones, and held healthy workers", s.result.Lost)
-	}
 	v, e := s.result.Faults[0], s.result.Edges
 	out := side{
 		Nodes: len(s.federation.Plan().Of(lab.Region)), Touched: v.Nodes, Rows: v.Written, Withheld: v.Held,

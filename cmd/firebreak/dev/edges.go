@@ -35,7 +35,7 @@ func (s *session) openEdges(ctx context.Context, plan lab.Plan, routers []string
 		}
 		p, err := edge.OpenProgram(ctx, edge.ProgramConfig{
 			Proxy:   edge.Config{Region: region, Tally: s.tally, Pulse: &s.pulse, Seed: s.seed + uint64(i)},
-			Catalog: catalog.Config{Routers: routers, TLS: tls, Client: name, Locality: string(region), AliveWithin: s.aliveWithin},
+			Catalog: catalog.Config{Routers: routers, TLS: tls, Client: name, Locality: string(region)},
 			Sees:    s.edgeCatalog,
 		})
 		if err != nil {

@@ -170,7 +170,6 @@ func small(t *testing.T, data string) *session {
 			flags: flags{data: data, seed: 1, report: filepath.Join(t.TempDir(), "report.json")}, given: map[string]bool{},
 		},
 		out: testWriter{t}, say: newProgress(testWriter{t}),
-		aliveWithin: 5 * time.Second, // on a busy machine a router would take healthy edges for fallen ones
 	}
 }
 

@@ -46,7 +46,6 @@ type session struct {
 	beforeCheck func(*lab.Truth)                // called before the check; nil for no call
 	checkWithin time.Duration                   // how long checks may fail; zero for the default
 	foundWithin time.Duration                   // how long after its start edges must know a machine; zero for settled or settledByOthers
-	aliveWithin time.Duration                   // how long routers wait for an edge's answer; zero for the default
 	brakeAge    time.Duration                   // see ageOfBrake; zero for the default
 	edgeCatalog func(edge.Catalog) edge.Catalog // changes what an edge sees of its catalog; nil for no change
 

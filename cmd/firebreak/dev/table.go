@@ -73,7 +73,7 @@ func (t table) nodeRows() []row {
 	return append(rows, row{"failed requests", served})
 }
 
-// edgeRows are the rows for a fault of edges. The last two show the price of a hold.
+// edgeRows are the rows for a fault of edges. The last two show whether other apps were late.
 func edgeRows() []row {
 	return []row{
 		{"edges lost", func(s side) string { return lab.OutOf(s.Lost, s.Edges) }},

@@ -34,7 +34,7 @@ func TestASideWithoutRequestsGetsNoVerdict(t *testing.T) {
 	}
 }
 
-func TestTheTableOfPoisonedEdgesShowsWhatTheHoldCosts(t *testing.T) {
+func TestTheTableOfPoisonedEdgesShowsWhetherOtherAppsWereLate(t *testing.T) {
 	var b strings.Builder
 	err := table{
 		Fault: "poison-edge region iad", ofEdges: true,

@@ -43,8 +43,8 @@ func CheckCatalog(l *lab.Look, check string, from Catalog) lab.Check {
 }
 
 // Check checks that no request went to a wrong machine, or to one that had stopped long
-// before. Broken says that there were faults: edges then use what they knew before, also of a
-// worker that a router holds, so such requests are no error.
+// before. Broken says that there were faults: edges then use what they knew before, so
+// such requests are no error.
 func (t *Tally) Check(broken bool) lab.Check {
 	const name = "edge requests"
 	c := t.Report()

@@ -54,8 +54,7 @@ func newLife(ctx context.Context, cfg ProgramConfig) (_ *life, err error) {
 	return l, nil
 }
 
-// run runs the catalog until the life is killed, or until ctx ends. Only in the second case
-// does the router get a goodbye.
+// run runs the catalog until the life is killed, or until ctx ends.
 func (l *life) run(ctx context.Context) error {
 	var g sync.WaitGroup
 	defer g.Wait()

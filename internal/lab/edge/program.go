@@ -20,7 +20,7 @@ type ProgramConfig struct {
 
 // Program is an Edge with the catalog that it embeds, and with a bug. It hangs once its catalog
 // has a machine of poison.HangApp: it stays connected, and answers no request. It crashes at one
-// of poison.CrashApp: its connections end without a goodbye. Either lasts until Restart.
+// of poison.CrashApp: its connections end. Either lasts until Restart.
 //
 // A crashed program keeps its port and hangs up on every request, so that no other process
 // takes the port. Safe for concurrent use.

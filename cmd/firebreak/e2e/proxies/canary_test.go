@@ -49,8 +49,8 @@ func TestARowThatNginxRefusesStopsAtTheSecondEdge(t *testing.T) {
 
 	w.change(0, start("poison", "web"))
 	w.eventually(func() string {
-		if list := canaries(); len(list.GetHolds()) == 0 {
-			return fmt.Sprint("no hold: ", list)
+		if list := canaries(); len(list.GetHolds()) == 0 || len(list.GetHolds()[0].GetProxies()) < 2 {
+			return fmt.Sprint("no hold with two edges: ", list)
 		}
 		return ""
 	})
@@ -58,19 +58,22 @@ func TestARowThatNginxRefusesStopsAtTheSecondEdge(t *testing.T) {
 	if len(holds) != 1 || holds[0].GetMachine() != "poison" || len(holds[0].GetProxies()) != 2 {
 		t.Fatalf("holds: %v", holds)
 	}
-	fell := holds[0].GetProxies()
+	tried := holds[0].GetProxies()
 	w.change(1, start("web-3", "web"), start("api-1", "api"))
-	allHave("web-3")
-	allHave("api-1")
+	allHave("api-1") // web waits, and nothing else does
 
 	w.change(0, lab.Change{ID: "poison", Gone: true}, start("web-4", "web"))
+	allHave("web-3")
 	allHave("web-4")
-	if list := canaries(); len(list.GetHolds()) != 0 {
-		t.Errorf("after the row was mended: %v", list)
-	}
+	w.eventually(func() string {
+		if list := canaries(); len(list.GetHolds()) != 0 {
+			return fmt.Sprint("after the row was withdrawn: ", list)
+		}
+		return ""
+	})
 	for _, name := range edges {
-		if refused := strings.Contains(w.read(name+"/log"), "no_such_directive"); refused != slices.Contains(fell, name) {
-			t.Errorf("the nginx of %s has refused a file: %v; the hold names %q", name, refused, fell)
+		if refused := strings.Contains(w.read(name+"/log"), "no_such_directive"); refused != slices.Contains(tried, name) {
+			t.Errorf("the nginx of %s has refused a file: %v; the hold names %q", name, refused, tried)
 		}
 	}
 }

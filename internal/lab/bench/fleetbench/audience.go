@@ -190,7 +190,7 @@ func (a *audience) update(ctx context.Context, first, apps int) (last time.Time,
 	return last, nil
 }
 
-// falls returns how often a canary was late, failed or was gone. No hold begins without a fall.
+// falls returns how often a canary was late, failed or was gone.
 func (a *audience) falls(ctx context.Context) (float64, error) {
 	const name = "firebreak_router_canary_falls_total"
 	metrics, err := a.Metrics(ctx, a.router())

@@ -35,7 +35,7 @@ const blastWorkers = 2 // of each region
 
 // blast runs `firebreak dev compare`, in which a fleet of three regions and one flat
 // cluster suffer the same fault. The faults of nodes run side by side, because their counts do
-// not depend on speed. That of edges runs alone, because canaries must answer in time.
+// not depend on speed. That of edges runs alone, because a router tries a third edge after 10 s.
 func blast(ctx context.Context, r *bench.Run) error {
 	binary, err := real.Build(ctx, "cmd/firebreak")
 	if err != nil {

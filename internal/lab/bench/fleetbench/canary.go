@@ -82,7 +82,7 @@ func compareLatency(ctx context.Context, r *bench.Run, sides [2]*audience) error
 	return nil
 }
 
-// compareBusy changes all apps quickly, and counts the canaries that fall meanwhile.
+// compareBusy changes all apps quickly, and counts how often a canary is late meanwhile.
 func compareBusy(ctx context.Context, r *bench.Run, sides [2]*audience) error {
 	name := fmt.Sprintf("%d updates/s over %d apps", busyWrite*busyWrites, audienceApps)
 	before, err := sides[0].falls(ctx)
@@ -98,7 +98,7 @@ func compareBusy(ctx context.Context, r *bench.Run, sides [2]*audience) error {
 			name, [2]string{"with", "without"}[side], len(ms), busyWrite, bench.Quantile(ms, 0.5), bench.Quantile(ms, 0.99))
 	}
 	after, err := sides[0].falls(ctx)
-	r.Count(name+": canaries that fell (a hold needs two)", after-before, "", bench.AtMost(0))
+	r.Count(name+": canaries that were late", after-before, "", bench.AtMost(0))
 	return err
 }
 
