@@ -126,7 +126,7 @@ func holdAlarm(router fleet.Worker, holds []canary.Hold, since time.Time) string
 		got, remedy = fmt.Sprintf("%d machines", len(holds)), "To see the machines: firebreak canary list."
 	}
 	return fmt.Sprintf("Changes of app %s in region %s have waited since %s. At router %s, %s got %s and did not pass a check afterwards. "+
-		"The other proxies keep what they have of the app. Restart proxies that hang, and fix or withdraw a bad machine: the router tries again by itself. %s",
+		"The other proxies keep what they have of the app. Restart proxies that hang or have crashed, and fix or withdraw a bad machine: the router tries again by itself. %s",
 		h.App, h.Region, since.UTC().Format("January 2, 15:04 UTC"), router, trouble.JoinNames(h.Proxies), got, remedy)
 }
 

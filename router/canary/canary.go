@@ -7,8 +7,8 @@
 //  2. After 250 ms, or when that proxy is gone, the next one that has just answered a ping gets
 //     them too.
 //  3. With two proxies that have not answered, that app waits in that region. Nothing else does.
-//  4. When both are gone, or a row that they got has changed, one more proxy tries the newest
-//     rows: one of the two after 2 s, any other after 10 s. The pause doubles. No further proxy
+//  4. One more proxy tries the newest rows: one of the two after 2 s, or any other after 10 s
+//     if both are gone or a row that they got has changed. The pause doubles. No further proxy
 //     is tried while a quarter of them are lost this way.
 //
 // A change takes this path:
@@ -145,10 +145,13 @@ func (c *Core) isDue(t time.Duration) bool {
 	return t <= c.now
 }
 
+// reviewSoon makes the next Advance review everything, so that many events cost one review.
+func (c *Core) reviewSoon() { c.next = c.now }
+
 func (c *Core) reviewAll() {
 	c.next = never
 	c.review(c.active)
-	c.deactivate((*topic).isQuiet)
+	c.deactivate(nil)
 	c.pingIfDue()
 	// A review looks at each watcher of each topic. Under a large backlog it must not run all the time.
 	c.restUntil = c.now + min(time.Duration(len(c.active)*len(c.watchers))*100*time.Nanosecond, time.Second)

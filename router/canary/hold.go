@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
@@ -35,7 +37,8 @@ func (c *Core) reviewWait(t *topic) {
 	if !t.waits || tr.trouble || !c.isDue(at) {
 		return
 	}
-	if tr.trouble = c.provenAt >= at || !c.hasOthers(tr); tr.trouble {
+	if c.provenAt >= at || !c.hasOthers(tr) {
+		tr.trouble = true
 		c.events = append(c.events, Event{Began: &t.holds()[0]})
 		return
 	}
@@ -58,7 +61,8 @@ func (c *Core) endWait(t *topic) {
 	if t.waits {
 		c.order(Order{Kind: Resume, Change: Change{Row: Row{Topic: t.Topic}}})
 	}
-	if t.waits = false; t.trial != nil && t.trial.trouble {
+	t.waits = false
+	if t.trial != nil && t.trial.trouble {
 		c.events = append(c.events, Event{Ended: &t.holds()[0]})
 		t.trial.trouble = false
 	}
@@ -96,44 +100,59 @@ func (t *topic) denials() []*Hold {
 // Release passes the held rows of a worker. An empty id means all that are not denied. The other
 // rows of their apps begin a new trial. It returns the holds as they were.
 func (c *Core) Release(region fleet.Region, worker fleet.Worker, id fleet.MachineID) []Hold {
-	return c.decide(region, worker, id, func(t *topic, h Hold) {
+	holds := c.find(region, worker, id)
+	for _, h := range holds {
+		t := c.topics[h.Topic]
 		if h.Denied {
 			delete(t.denied, h.Row)
 			c.order(Order{Kind: Pass, Change: h.Change})
 		} else if ch, ok := t.rows[h.Row]; ok {
 			c.pass(t, []Change{ch})
-		}
-	})
-}
-
-// Deny is like Release, but keeps the rows from all proxies until they change.
-func (c *Core) Deny(region fleet.Region, worker fleet.Worker, id fleet.MachineID) []Hold {
-	return c.decide(region, worker, id, func(t *topic, h Hold) {
-		ch, ok := t.rows[h.Row]
-		if !ok {
-			return
-		}
-		if t.denied == nil {
-			t.denied = map[Row]*Hold{}
-		}
-		t.denied[h.Row] = &Hold{Change: ch, Proxies: h.Proxies, Rows: 1, Since: h.Since, Denied: true}
-		delete(t.rows, h.Row)
-		c.order(Order{Kind: Deny, Change: ch})
-	})
-}
-
-func (c *Core) decide(region fleet.Region, worker fleet.Worker, id fleet.MachineID, do func(*topic, Hold)) (out []Hold) {
-	for _, h := range c.Holds() {
-		if h.Region == region && h.Worker == worker && (h.ID == id || id == "" && !h.Denied) {
-			t := c.topics[h.Topic]
-			if do(t, h); !h.Denied {
-				c.pass(t, nil)
-			}
-			out = append(out, h)
+		} else {
+			c.pass(t, nil)
 		}
 	}
-	c.review(c.active)
-	return out
+	c.reviewAll()
+	return holds
+}
+
+// Deny is like Release, but keeps the rows from all proxies until they change. It denies the end
+// of a machine only if it finds no other row, because an end never changes.
+func (c *Core) Deny(region fleet.Region, worker fleet.Worker, id fleet.MachineID) []Hold {
+	holds := c.find(region, worker, id)
+	if runs := slices.DeleteFunc(slices.Clone(holds), func(h Hold) bool { return h.Machine == nil }); len(runs) > 0 {
+		holds = runs
+	}
+	for _, h := range holds {
+		if t := c.topics[h.Topic]; !h.Denied {
+			c.deny(t, h)
+			c.pass(t, nil)
+		}
+	}
+	c.reviewAll()
+	return holds
+}
+
+func (c *Core) deny(t *topic, h Hold) {
+	for _, w := range c.watchers { // in any order
+		w.has = slices.DeleteFunc(w.has, func(one try) bool { return one.topic == t }) // a late answer must not pass the row
+	}
+	ch, ok := t.rows[h.Row]
+	if !ok || !proto.Equal(ch.Machine, h.Machine) { // it has changed since, and may be fixed
+		return
+	}
+	if t.denied == nil {
+		t.denied = map[Row]*Hold{}
+	}
+	t.denied[h.Row] = &Hold{Change: ch, Proxies: h.Proxies, Rows: 1, Since: h.Since, Denied: true}
+	delete(t.rows, h.Row)
+	c.order(Order{Kind: Deny, Change: ch})
+}
+
+func (c *Core) find(region fleet.Region, worker fleet.Worker, id fleet.MachineID) []Hold {
+	return slices.DeleteFunc(c.Holds(), func(h Hold) bool {
+		return h.Region != region || h.Worker != worker || h.ID != id && (id != "" || h.Denied)
+	})
 }
 
 // passAll passes every row of a topic, also denied ones.

@@ -14,6 +14,7 @@ const (
 	otherFactor = 5 // any other proxy waits for so many pauses
 
 	maxBatchRows = 1000 // a batch takes no further app of a region that has so many rows in it
+	maxAlone     = 32   // apps of a lost batch that always go to the second proxy one at a time
 	keepTrial    = 10 * time.Minute
 	keepDenial   = time.Hour // of an app that nobody watches
 )
@@ -40,13 +41,17 @@ type trial struct {
 // review does for some topics what the rules say now.
 func (c *Core) review(topics []*topic) {
 	var idle []*watcher
+	var seen map[*watcher]bool
 	for _, t := range topics {
 		if c.off {
 			c.passAll(t)
 		}
 		for _, w := range c.candidates(t) {
-			if w.isIdle() && !slices.Contains(idle, w) {
-				idle = append(idle, w)
+			if w.isIdle() && !seen[w] {
+				if seen == nil {
+					seen = map[*watcher]bool{}
+				}
+				idle, seen[w] = append(idle, w), true
 			}
 		}
 		if len(t.rows) == 0 {
@@ -61,10 +66,13 @@ func (c *Core) review(topics []*topic) {
 	}
 }
 
-// deactivate takes topics out of c.active. A review adds them again at its end.
-func (c *Core) deactivate(which func(*topic) bool) {
+// deactivate takes some topics, and the quiet ones, out of c.active. A review appends them again.
+func (c *Core) deactivate(topics []*topic) {
+	for _, t := range topics {
+		t.isActive = false
+	}
 	c.active = slices.DeleteFunc(c.active, func(t *topic) bool {
-		t.isActive = !which(t)
+		t.isActive = t.isActive && !t.isQuiet()
 		return !t.isActive
 	})
 }
@@ -123,16 +131,19 @@ func (c *Core) planNextTry(t *topic) {
 	if hasTried || hasOther {
 		tr.aloneAt = never
 	}
-	second := secondAfter * time.Duration(min(len(tr.holders), 1))
+	second := secondAfter
+	if len(tr.holders) == 0 {
+		second = 0
+	}
 	switch {
-	case tr.tries == 1 && hasOther:
+	case len(tr.names) == 1 && hasOther:
 		after(second, other)
 	case tr.tries == 1 && hasTried:
 		after(second, tried)
-	case tr.tries > 1 && len(tr.holders) > 0 && !t.hasChanged(tr.rows):
-		tr.due, tr.aloneAt = never, never
 	case hasTried:
 		after(pause, tried)
+	case tr.tries > 1 && len(tr.holders) > 0 && !t.hasChanged(tr.rows):
+		tr.due, tr.aloneAt = never, never
 	case hasOther:
 		after(otherFactor*pause, other)
 	default:
@@ -165,7 +176,7 @@ func (c *Core) fill(w *watcher) {
 		return
 	}
 	var fresh, again []*topic
-	rows, ping := map[fleet.Region]int{}, false
+	rows, ping, brakes := map[fleet.Region]int{}, false, c.brakes()
 	for _, t := range c.active {
 		if _, watches := w.topics[t]; !watches || len(t.rows) == 0 {
 			continue
@@ -175,14 +186,15 @@ func (c *Core) fill(w *watcher) {
 			if (t.first == nil || t.first == w) && rows[t.Region] < maxBatchRows {
 				fresh, rows[t.Region] = append(fresh, t), rows[t.Region]+len(t.rows)
 			}
-		case tr.due == never || !tr.may(w) || tr.isOther(w) && c.brakes():
+		case tr.due == never || !tr.may(w) || tr.isOther(w) && brakes:
 		case w.provenAt < tr.due: // it may have died with the first
 			ping = true
-		case len(again) == 0 || c.isOverdue(again[0]) && c.isOverdue(t):
-			again = append(again, t)
+		case again == nil: // alone, so that a bad app takes no other with it
+			again = []*topic{t}
 		}
 	}
-	if w.repeats = len(again) > 0 && (!w.repeats || len(fresh) == 0); w.repeats {
+	w.repeats = again != nil && (!w.repeats || len(fresh) == 0)
+	if w.repeats {
 		fresh = again
 	}
 	for _, t := range fresh {
@@ -193,9 +205,18 @@ func (c *Core) fill(w *watcher) {
 	}
 }
 
-// isOverdue reports whether a topic has waited too long for its turn at a second proxy. Apps go
-// there one at a time, so that a bad one takes no other with it. Overdue apps go together.
-func (c *Core) isOverdue(t *topic) bool { return t.trial.tries == 1 && c.now >= t.trial.due+firstPause }
+// restartIfLarge lets the apps of a proxy that has left begin anew, if trying them one at a time
+// would take too long. It does so once for each app.
+func (c *Core) restartIfLarge(w *watcher) {
+	if len(w.has) <= maxAlone || time.Duration(len(w.has))*w.pace < firstPause {
+		return
+	}
+	for _, one := range w.has {
+		if t := one.topic; t.trial != nil && t.trial.tries == 1 && !t.restarted && !t.waits {
+			t.trial, t.restarted = nil, true
+		}
+	}
+}
 
 // give adds a topic to the batch of a proxy. The second proxy gets what the first one got.
 func (c *Core) give(w *watcher, t *topic) {
@@ -222,7 +243,9 @@ func (c *Core) give(w *watcher, t *topic) {
 }
 
 // isOther reports whether w would be a further proxy of rule 4.
-func (tr *trial) isOther(w *watcher) bool { return tr.tries > 1 && !slices.Contains(tr.names, w.Name) }
+func (tr *trial) isOther(w *watcher) bool {
+	return len(tr.names) > 1 && !slices.Contains(tr.names, w.Name)
+}
 
 // brakes reports whether rule 4 has lost a quarter of the proxies. A proxy that is back or
 // replaced, under any name, is not lost.

@@ -18,10 +18,11 @@ type topic struct {
 	since    time.Duration // of the oldest change in rows
 	isActive bool          // it is in Core.active
 
-	first  *watcher // without a trial: the busy proxy that gets rows next; nil means any
-	trial  *trial   // nil until a proxy gets rows, and again once one has answered for them
-	forgot bool     // its region may have forgotten a version in trial.rows, so no further proxy can get those
-	waits  bool     // its region has the order Wait
+	first     *watcher // without a trial: the busy proxy that gets rows next; nil means any
+	trial     *trial   // nil until a proxy gets rows, and again once one has answered for them
+	restarted bool     // see restartIfLarge
+	forgot    bool     // its region may have forgotten a version in trial.rows, so no further proxy can get those
+	waits     bool     // its region has the order Wait
 }
 
 // Note processes reports of a region.
@@ -100,14 +101,13 @@ func (t *topic) isNewest(ch Change) bool { return t.rows[ch.Row].Version == ch.V
 // pass sends changes to all, and ends the trial. The other rows begin a new one.
 func (c *Core) pass(t *topic, rows []Change) {
 	for _, ch := range rows {
-		if t.denied[ch.Row] == nil {
-			c.order(Order{Kind: Pass, Change: ch})
-		}
+		c.order(Order{Kind: Pass, Change: ch})
 		if t.isNewest(ch) {
 			delete(t.rows, ch.Row)
 		}
 	}
 	c.endWait(t)
+	t.restarted = false
 	if t.trial != nil {
 		t.trial, t.since = nil, max(t.since, t.trial.triedAt)
 	}
@@ -117,7 +117,8 @@ func (c *Core) pass(t *topic, rows []Change) {
 // for a while: the lost proxies may have been the only watchers, or a bad machine may come and go.
 func (c *Core) retire(t *topic) {
 	c.endWait(t)
-	if t.rows = nil; t.trial != nil {
+	t.rows = nil
+	if t.trial != nil {
 		t.trial.due, t.trial.aloneAt = never, never
 		if c.isDue(t.trial.triedAt + keepTrial) {
 			t.trial = nil

@@ -79,8 +79,9 @@ func (c *Core) Leave(id Watcher) {
 	}
 	if w.Checks {
 		c.missed(w, "its connection ended")
+		c.restartIfLarge(w)
 		w.has = nil
-		c.review(c.active)
+		c.reviewSoon()
 	}
 }
 
@@ -130,22 +131,27 @@ func (c *Core) Answer(id Watcher, batch uint64, failure string) {
 	if c.isLate(w) {
 		c.missed(w, "it answered after "+took.Round(time.Millisecond).String())
 	}
-	has, recovered := w.has, !c.works(w)
+	if !c.works(w) {
+		c.reviewSoon()
+	}
+	var passed []*topic
+	for _, one := range w.has {
+		if t := one.topic; !t.isOutdated(w, one.rows) {
+			c.pass(t, one.rows)
+			passed = append(passed, t)
+		}
+	}
 	w.batch, w.has, w.failure, w.failures = 0, nil, "", 0
 	w.provenAt, c.provenAt = w.askedAt, max(c.provenAt, w.askedAt)
-	var passed []*topic
-	for _, one := range has {
-		if tr := one.topic.trial; tr != nil && !slices.Contains(tr.names, w.Name) && !slices.ContainsFunc(one.rows, one.topic.isNewest) {
-			continue // another proxy has answered for these rows, and the trial is of later ones
-		}
-		c.pass(one.topic, one.rows)
-		passed, one.topic.isActive = append(passed, one.topic), false
-	}
-	c.deactivate(func(t *topic) bool { return !t.isActive }) // their later changes go behind those of other apps
-	if c.review(passed); recovered {
-		c.review(c.active)
-	}
+	c.deactivate(passed) // their later changes go behind those of other apps
+	c.review(passed)
 	c.fill(w)
+}
+
+// isOutdated reports whether an answer is about an earlier trial. It must not end the present one,
+// or a bad row would get two more proxies.
+func (t *topic) isOutdated(w *watcher, rows []Change) bool {
+	return t.trial != nil && !slices.Contains(t.trial.holders, w) && !slices.ContainsFunc(rows, t.isNewest)
 }
 
 // failed takes back the changes of a proxy whose check has failed, and asks it whether that helped.
@@ -163,7 +169,7 @@ func (c *Core) failed(w *watcher, failure string) {
 	if w.failures++; w.failures == 1 {
 		c.ask(w)
 	}
-	c.reviewAll()
+	c.reviewSoon()
 }
 
 func (c *Core) missed(w *watcher, why string) {
@@ -174,6 +180,7 @@ func (c *Core) missed(w *watcher, why string) {
 
 func (w *watcher) isIdle() bool { return w.Checks && w.batch == 0 && w.failures == 0 }
 
+// isLate reports whether w has missed its time. If it still may, Advance reviews everything then.
 func (c *Core) isLate(w *watcher) bool {
 	return w.batch != 0 && c.isDue(w.askedAt+max(w.Patience, minLate))
 }
@@ -215,7 +222,8 @@ func (c *Core) Proxies() (out []Proxy) {
 	connections := map[string]int{}
 	for _, w := range slices.SortedFunc(maps.Values(c.watchers), compareWatchers) {
 		p := Proxy{Hello: w.Hello, State: Ready, Pace: w.pace, Failure: w.failure}
-		if connections[w.Name]++; c.isLate(w) {
+		connections[w.Name]++
+		if c.isLate(w) {
 			p.State = Late
 		} else if w.failures > 0 {
 			p.State = Failed

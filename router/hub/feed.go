@@ -42,7 +42,7 @@ func (h *Hub) NewFeed(name fleet.Region, known []watch.LastKnown, updated func()
 	return f
 }
 
-// Read calls fn with the region's state. fn must queue no event for a subscriber.
+// Read calls fn with the region's state. If fn queues events, the next Update wakes their clients.
 func (f *Feed) Read(fn func(*watch.Region)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -160,7 +160,7 @@ func (r *Region) finishCatchup(c *catchup) {
 		it.subscribers, it.unsynced = append(it.subscribers, sub), append(it.unsynced, sub)
 		for k, u := range it.untried { // in any order
 			if since[k] == unchanged {
-				u.lead(sub, u.newest) // it has brought that version
+				u.lead(sub, u.newest, true)
 			}
 		}
 		d := r.outboxes[sub].app(it.app)

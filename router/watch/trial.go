@@ -30,6 +30,7 @@ type untried struct {
 type version struct {
 	number  uint64
 	machine *regionv1.Machine // nil if it is gone
+	brought bool              // the subscriber had it before this watch, so it is never taken back
 }
 
 // of returns the version that a subscriber gets, unless it asks for the newest.
@@ -40,11 +41,11 @@ func (u *untried) of(sub Subscriber) version {
 	return u.passed
 }
 
-func (u *untried) lead(sub Subscriber, ch canary.Change) {
+func (u *untried) lead(sub Subscriber, ch canary.Change, brought bool) {
 	if u.ahead == nil {
 		u.ahead = map[Subscriber]version{}
 	}
-	u.ahead[sub] = version{ch.Version, ch.Machine}
+	u.ahead[sub] = version{ch.Version, ch.Machine, brought}
 }
 
 // UseCanaries makes subscribers get only those changes that Obey and Try give them. Call it
@@ -112,7 +113,7 @@ func (r *Region) change(it *interest, k Key, m *regionv1.Machine, ended bool) {
 		if it.untried == nil {
 			it.untried = map[Key]*untried{}
 		}
-		u = &untried{passed: version{ch.Version - 1, before}, listed: before == nil && !it.synced}
+		u = &untried{passed: version{number: ch.Version - 1, machine: before}, listed: before == nil && !it.synced}
 		it.untried[k], u.only = u, before == nil && it.synced && len(it.machines) == 1
 		r.announce(it, u)
 	}
@@ -209,7 +210,7 @@ func (r *Region) pass(it *interest, k Key, u *untried, ch canary.Change) {
 		r.queueStatus(it, it.unsynced)
 	}
 	r.announce(it, u)
-	u.passed, u.listed, u.only = version{ch.Version, ch.Machine}, false, false
+	u.passed, u.listed, u.only = version{number: ch.Version, machine: ch.Machine}, false, false
 	if r.setDenied(it, u, false); len(it.untried) == 0 {
 		it.untried = nil // a first list makes the map large
 	}
@@ -226,7 +227,7 @@ func (r *Region) announce(it *interest, u *untried) {
 }
 
 func (r *Region) takeBack(it *interest, k Key, u *untried, sub Subscriber) {
-	if u.of(sub) != u.passed {
+	if has := u.of(sub); has != u.passed && !has.brought {
 		delete(u.ahead, sub)
 		r.touch(it, sub).add(k, changed)
 	}
@@ -255,7 +256,10 @@ func (r *Region) Try(sub Subscriber, changes []canary.Change) (events []Event) {
 		if u == nil || u.denied || !it.has(sub) {
 			continue
 		}
-		u.lead(sub, ch)
+		if has := u.of(sub); has.brought && has.number == ch.Version {
+			continue
+		}
+		u.lead(sub, ch, false)
 		d := r.touch(it, sub)
 		if delete(d.changes, k); d.reset {
 			events, d.reset = append(events, Event{App: it.app, Kind: Reset}), false

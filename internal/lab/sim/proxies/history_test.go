@@ -126,6 +126,25 @@ func guessedWrong(t *testing.T, n int) *history {
 	return h
 }
 
+// largeBatch begins a history in which p1 is about to get the changes of 100 apps in one batch.
+// Proxies take 200 ms for a check.
+func largeBatch(t *testing.T, bad bool) (h *history, last canary.Row) {
+	var apps []string
+	for i := range 100 {
+		apps = append(apps, fmt.Sprint("app", i))
+	}
+	h = &history{newWorld(1, 1, 1, apps, ""), t}
+	for i := range 4 {
+		h.add(&proxy{name: fmt.Sprint("p", i+1), kind: hangs, apps: apps, delay: time.Duration(i+1) * ms, checkTime: 200 * ms})
+	}
+	h.after(63 * time.Second)
+	for i, app := range apps {
+		last = rowOf(0, "w1", app, "of-"+app)
+		h.write(last, bad && i == 90)
+	}
+	return h, last
+}
+
 func TestHistories(t *testing.T) {
 	for name, play := range histories {
 		t.Run(name, func(t *testing.T) { t.Parallel(); play(t) })
@@ -255,17 +274,31 @@ var histories = map[string]func(*testing.T){
 		}
 		h.want("proxies lost", len(h.names((*proxy).isLost)), 2)
 	},
-	"apps that have waited for their turn go together": func(t *testing.T) {
-		h := begin(t, 2, hangs)
-		dns := h.join("dns", unchecked, ms)
-		h.after(time.Second).p(2).checkTime = 700 * ms
-		h.write(y, false)
-		for _, app := range allApps {
-			h.write(rowOf(0, "w1", app, "new-"+app), false)
+	"a large batch that is lost begins anew": func(t *testing.T) {
+		h, last := largeBatch(t, false)
+		h.after(400 * ms).p(1).stop()
+		h.after(2 * time.Second).wantEverywhere(last)
+	},
+	"a bad app of a large batch takes no other with it": func(t *testing.T) {
+		h, last := largeBatch(t, true)
+		h.after(2*time.Minute).wantEverywhere(last).want("holds", len(h.router().holds()), 1)
+		h.want("proxies lost", len(h.names((*proxy).isLost)), 2)
+	},
+	"a proxy that was alone is not the second": func(t *testing.T) {
+		h := begin(t, 1, fails)
+		h.write(x, true)
+		h.newest[x].spell.excused = true
+		h.after(500*ms).join("p2", saysYes, ms)
+		h.after(100*ms).want("x at p2", h.p(2).has[x].String(), h.newest[x].String())
+	},
+	"an answer about an earlier trial costs no further proxy": func(t *testing.T) {
+		h := begin(t, 12, hangs)
+		for _, p := range h.proxies {
+			p.reloadTime = 2 * time.Second
 		}
-		h.after(6 * ms).p(1).stop()
-		last := rowOf(0, "w1", "h", "new-h")
-		h.after(3*time.Second).want("the last app at dns", dns.has[last].String(), h.newest[last].String())
+		h.every(100*ms, 300, func(int) { h.write(y, false) })
+		h.after(30*time.Second).write(x, true)
+		h.want("proxies lost", len(h.after(9*time.Second).names((*proxy).isLost)), 2)
 	},
 	"a failed check gets the passed rows back": func(t *testing.T) {
 		h := waiting(t, 5, fails).wantLost()
@@ -347,6 +380,14 @@ var histories = map[string]func(*testing.T){
 		h.after(900*ms).want("x at p3", h.p(3).has[x].String(), "nothing")
 		h.after(200 * ms).wantEverywhere(x).wantHolds()
 	},
+	"one of the two tries again while the other is silent": func(t *testing.T) {
+		h := begin(t, 4, hangs)
+		h.p(1).losePower()
+		h.write(x, false)
+		h.after(262 * ms).p(2).restart(500 * ms) // it has answered the ping, and x is on its way
+		h.after(time.Second).wantHolds("x [p1 p2]")
+		h.after(1100 * ms).wantEverywhere(x)
+	},
 	"a wrong guess lasts 10 s if none returns": func(t *testing.T) {
 		h := guessedWrong(t, 4)
 		h.after(9900*ms).want("x at p3", h.p(3).has[x].String(), "nothing")
@@ -424,6 +465,18 @@ var histories = map[string]func(*testing.T){
 		h.want("proxies without x", h.names(func(p *proxy) bool { return p.has[x] == nil && !p.tried[x] }), []string(nil))
 	},
 
+	"a failed check takes no machine that a proxy has brought": func(t *testing.T) {
+		h := begin(t, 3, fails)
+		h.routers[0].crash(time.Second)
+		h.routers[0].file = nil
+		for _, p := range h.proxies {
+			p.flaky = 2
+		}
+		for range 5000 {
+			h.after(ms).want("proxies that lack a machine", h.names(func(p *proxy) bool { return len(p.has) < len(allApps) }), []string(nil))
+		}
+	},
+
 	// Operators.
 	"a released row goes to all": func(t *testing.T) {
 		h := guessedWrong(t, 4).after(1500 * ms)
@@ -438,6 +491,22 @@ var histories = map[string]func(*testing.T){
 		h.want("age of a", h.p(3).age("a"), time.Duration(0))
 		h.write(x, false)
 		h.after(time.Second).wantHolds().wantEverywhere(x)
+	},
+	"a late answer does not pass a denied row": func(t *testing.T) {
+		h := begin(t, 4, hangs)
+		h.p(1).kind, h.p(1).checkTime = fails, 5*time.Second
+		h.write(x, true)
+		h.after(2*time.Second).decide(deny, x).after(5 * time.Second).wantLost("p2")
+	},
+	"a denial lets the end of a machine through": func(t *testing.T) {
+		h := begin(t, 4, hangs)
+		old := rowOf(0, "w1", "a", "old")
+		h.write(old, false)
+		h.after(time.Second).write(z, false) // p1 is busy with it, so the next rows come in one batch
+		h.set(old, nil)
+		h.write(x, true)
+		h.after(2*time.Second).wantHolds("old [p1 p2]", "x [p1 p2]").decide(deny, x)
+		h.after(100 * ms).wantEverywhere(old).wantHolds("x [p1 p2] denied")
 	},
 	"a denial outlives the watchers of its app": func(t *testing.T) {
 		h := waiting(t, 3, crashes).decide(deny, x)

@@ -22,18 +22,21 @@ func (c *conn) checkSent(m *routerv1.WatchResponse) {
 		return
 	}
 	if !m.GetOnTrial() {
-		if c.proxy.has[v.row] != v && !c.proxy.tried[v.row] { // a list repeats what a canary has
+		tried := slices.ContainsFunc(v.spell.tries[c.router], func(t try) bool { return t.proxy == c.proxy.name })
+		if c.proxy.has[v.row] != v && !tried { // a list repeats what a canary has
 			w.failf("tried: %v goes to %s without a trial", v.row, c.proxy.name)
 		}
 		return
 	}
-	times := append(v.spell.tries[c.router], w.Now())
-	v.spell.tries[c.router] = times
-	if n := len(times); n > 2 {
-		w.reached["a bad row is tried again"]++
-		if times[n-1] < times[n-2]+2*time.Second-ms && !w.restartedSince(v.row.Topic, times[0]) {
-			w.failf("two: %v is tried at %v", v.row, times)
-		}
+	before := v.spell.tries[c.router]
+	v.spell.tries[c.router] = append(before, try{w.Now(), c.proxy.name})
+	n := len(before)
+	if n < 2 || !slices.ContainsFunc(before, func(t try) bool { return t.proxy != before[0].proxy }) && c.proxy.name != before[0].proxy {
+		return // it is the first or the second
+	}
+	w.reached["a bad row is tried again"]++
+	if w.Now() < before[n-1].at+2*time.Second-ms && !w.restartedSince(v.row.Topic, before[0].at) {
+		w.failf("two: %v goes to %s after %v", v.row, c.proxy.name, before)
 	}
 }
 

@@ -110,7 +110,7 @@ func (l *life) addProxies() {
 			checkTime: pick(l.rnd, 0, 0, 0, ms, 20*ms, 20*ms, 400*ms),
 		}
 		if l.rnd.IntN(6) == 0 { // as the role edge
-			p.checkTime, p.patience = 400*ms, canary.MaxPatience
+			p.reloadTime, p.patience = pick(l.rnd, 400*ms, 2*time.Second), canary.MaxPatience
 		}
 		if i < len(others) {
 			p.kind = others[i]

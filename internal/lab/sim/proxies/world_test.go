@@ -63,8 +63,14 @@ type value struct {
 type spell struct {
 	row     canary.Row
 	endedAt time.Duration
-	tries   map[*routerLife][]time.Duration
+	tries   map[*routerLife][]try
 	excused bool // no canary could try it, or an operator let it through
+}
+
+// try is one time that a router sent a bad row.
+type try struct {
+	at    time.Duration
+	proxy string
 }
 
 func (v *value) String() string {
@@ -134,7 +140,7 @@ func (w *world) write(row canary.Row, bad bool) {
 	if bad && before != nil && before.spell != nil {
 		v.spell = before.spell
 	} else if bad {
-		v.spell = &spell{row: row, tries: map[*routerLife][]time.Duration{}}
+		v.spell = &spell{row: row, tries: map[*routerLife][]try{}}
 		w.spells = append(w.spells, v.spell)
 	}
 	w.values = append(w.values, v)
