@@ -176,8 +176,8 @@ func (s *setup) envoyWith(pairs ...string) {
 		host, port, _ := net.SplitHostPort(address)
 		return "address: " + host + ", port_value: " + port
 	}
-	const routes = "              routes:\n"
-	pairs = append(pairs, routes, routes+"              - {match: {path: "+NamedRoute+"}, route: {cluster: web}}\n")
+	const route = "              - match: {prefix: /}\n"
+	pairs = append(pairs, route, "              - {match: {path: "+NamedRoute+"}, route: {cluster: web}}\n"+route)
 	text := s.example("envoy", append(pairs, socket("0.0.0.0:8080"), socket(s.listen), socket("127.0.0.1:7701"), socket(s.XDS))...)
 	s.args = []string{"-c", s.write("envoy.yaml", text), "--disable-hot-restart", "--concurrency", "1", "--log-level", "warn"}
 }

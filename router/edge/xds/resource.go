@@ -129,7 +129,8 @@ func (c *client) cluster(name string, view catalog.View) *clusterv3.Cluster {
 		return out
 	}
 	// The machines of a silent region stay in the list. Envoy avoids a machine after one
-	// failed connection, as a request has few tries; the status of a response counts for nothing.
+	// failed connection, so that a repeated request goes elsewhere. The status of a response
+	// counts for nothing.
 	out.OutlierDetection = &clusterv3.OutlierDetection{
 		SplitExternalLocalOriginErrors: true, ConsecutiveLocalOriginFailure: wrapperspb.UInt32(1), MaxEjectionPercent: wrapperspb.UInt32(100),
 		Interval: durationpb.New(time.Second), BaseEjectionTime: durationpb.New(2 * time.Second), MaxEjectionTime: durationpb.New(30 * time.Second),

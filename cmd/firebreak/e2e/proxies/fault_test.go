@@ -62,14 +62,13 @@ func TestEveryExampleServesThroughFaultsOfHostsMachinesAndEdges(t *testing.T) {
 	})
 
 	s.publish(on(1), on(2).failing(), on(3).failing(), on(4).failing(), on(5).warning())
-	s.step("worse machines get nothing beside a healthy one", func(f *front) error {
+	s.step("a healthy machine gets the traffic of worse ones", func(f *front) error {
 		err := f.traffic(ctx, mixed, evenly(100, f.machines[0]))
-		worse := f.machines[1:]
-		if f.kind == proxy.HAProxyDNS { // it ignores the priorities of records
-			worse = worse[:3]
-		}
-		if i := slices.IndexFunc(worse, func(m *machine.Machine) bool { return m.Requests("/")+m.Requests(hello) > 0 }); i >= 0 {
-			return fmt.Errorf("%s has got a request", worse[i].Name)
+		got := func(i int) int { return f.machines[i].Requests("/") + f.machines[i].Requests(hello) }
+		failing, warning := got(1)+got(2)+got(3), got(4)
+		// A retry may reach the machine with the warning. HAProxy ignores the priorities of records.
+		if failing > 0 || warning > got(0)/4 && f.kind != proxy.HAProxyDNS {
+			return fmt.Errorf("requests: %d at the healthy machine, %d at the one with a warning, %d at failing ones", got(0), warning, failing)
 		}
 		return err
 	})
@@ -129,6 +128,14 @@ func TestEveryExampleServesThroughFaultsOfHostsMachinesAndEdges(t *testing.T) {
 		alive := slices.DeleteFunc(slices.Clone(f.machines), func(m *machine.Machine) bool { return m.Requests(machine.Crash) > 0 })
 		return errors.Join(f.traffic(ctx, mixed, reach(alive...)), f.traffic(ctx, mixed, answers(50)))
 	})
+
+	s.publish(on(1).crashed(), on(1).crashed(), on(1).crashed(), on(1).crashed(), on(2), on(2), on(3), on(3))
+	s.step("the four machines of one host refuse connections", func(f *front) error {
+		if f.is(proxy.HAProxy, proxy.HAProxyDNS) { // it has only three tries
+			return nil
+		}
+		return errors.Join(f.traffic(ctx, mixed, reach(f.machines[4:]...)), f.traffic(ctx, mixed, answers(100)))
+	})
 }
 
 const hello = "/lab.Machine/Hello" // the path of an ordinary call of gRPC
@@ -170,9 +177,10 @@ func newStage(t *testing.T) *stage {
 
 // role describes one machine of an app.
 type role struct {
-	host   int // machines with the same number share an IP address
-	health regionv1.HealthStatus
-	drops  bool
+	host    int // machines with the same number share an IP address
+	health  regionv1.HealthStatus
+	drops   bool
+	refuses bool
 }
 
 func on(host int) role { return role{host: host} }
@@ -180,6 +188,7 @@ func on(host int) role { return role{host: host} }
 func (r role) failing() role { r.health = regionv1.HealthStatus_HEALTH_STATUS_FAILING; return r }
 func (r role) warning() role { r.health = regionv1.HealthStatus_HEALTH_STATUS_WARNING; return r }
 func (r role) dead() role    { r.drops = true; return r }
+func (r role) crashed() role { r.refuses = true; return r }
 
 // publish replaces the machines of every front's app, as a deployment does: it starts the new
 // ones, and then marks the old ones as stopping. The old ones still answer.
@@ -197,6 +206,8 @@ func (s *stage) publish(roles ...role) {
 			s.must(err)
 			if s.background(m.Run); r.drops {
 				s.must(m.DropPackets())
+			} else if r.refuses {
+				m.Kill()
 			}
 			f.machines = append(f.machines, m)
 			s.rows = append(s.rows, &regionv1.Machine{

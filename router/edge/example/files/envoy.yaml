@@ -13,6 +13,10 @@ cluster_manager:
     - {description: TCP_KEEPINTVL, level: 6, name: 5, int_value: 1}
     - {description: TCP_USER_TIMEOUT, level: 6, name: 18, int_value: 5000}
 
+bootstrap_extensions:
+- name: internal_listener
+  typed_config: {"@type": type.googleapis.com/envoy.extensions.bootstrap.internal_listener.v3.InternalListener}
+
 dynamic_resources:
   ads_config: {api_type: GRPC, set_node_on_first_message_only: true, grpc_services: [{envoy_grpc: {cluster_name: firebreak.xds}}]}
   cds_config: {ads: {}}
@@ -30,22 +34,74 @@ static_resources:
       - lb_endpoints:
         - endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: 7701}}}
 
+  - name: firebreak.apps
+    circuit_breakers: {thresholds: [{max_connections: 1000000, max_pending_requests: 1000000, max_requests: 1000000, max_retries: 1000000}]}
+    typed_extension_protocol_options:
+      envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+        "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+        use_downstream_protocol_config: {http_protocol_options: {}, http2_protocol_options: {}}
+    upstream_bind_config: {} # it has no sockets
+    load_assignment:
+      cluster_name: firebreak.apps
+      endpoints:
+      - lb_endpoints:
+        - endpoint: {address: {envoy_internal_address: {server_listener_name: apps}}}
+
+  # A route has one count of retries, and a request needs two. The first listener repeats a
+  # GET that may have arrived, and only once: it may be what crashes the machines. The second
+  # tries many machines while none takes the connection. Put your routes into the second.
   listeners:
-  - name: apps
+  - name: clients
     address: {socket_address: {address: 0.0.0.0, port_value: 8080}}
     filter_chains:
     - filters:
       - name: http
         typed_config:
           "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
-          stat_prefix: apps
+          stat_prefix: clients
           use_remote_address: true # trust no x-envoy header of a client
+          delayed_close_timeout: 10s # under load, the default of 1 s cuts responses off
           upgrade_configs: [{upgrade_type: websocket}]
           route_config:
-            validate_clusters: false # the clusters come after the start
+            validate_clusters: false
             request_headers_to_add:
             - {header: {key: x-forwarded-for, value: "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"}, append_action: OVERWRITE_IF_EXISTS_OR_ADD}
             - {header: {key: x-forwarded-host, value: "%REQ(:authority)%"}, append_action: OVERWRITE_IF_EXISTS_OR_ADD}
+            response_headers_to_remove: [x-unanswered]
+            virtual_hosts:
+            - name: clients
+              domains: ["*"]
+              routes:
+              - match: {prefix: ""}
+                route:
+                  cluster: firebreak.apps
+                  timeout: 0s
+                  retry_policy:
+                    retry_on: retriable-headers
+                    retriable_headers: [{name: x-unanswered, present_match: true}]
+                    retriable_request_headers: [{name: ":method", string_match: {exact: GET}}]
+                    num_retries: 1
+          http_filters:
+          - name: router
+            typed_config:
+              "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
+
+  - name: apps
+    internal_listener: {}
+    filter_chains:
+    - filters:
+      - name: http
+        typed_config:
+          "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
+          stat_prefix: apps
+          upgrade_configs: [{upgrade_type: websocket}]
+          # Tell the first listener that a machine has closed the connection without an answer.
+          local_reply_config:
+            mappers:
+            - filter: {response_flag_filter: {flags: [UC, UR]}}
+              headers_to_add: [{header: {key: x-unanswered, value: "yes"}}]
+          route_config:
+            validate_clusters: false # the clusters come after the start
             virtual_hosts:
             - name: apps
               domains: ["*"]
@@ -79,12 +135,6 @@ static_resources:
                   function envoy_on_request(request)
                     local headers = request:headers()
                     headers:replace("x-app", headers:get(":authority"):lower():match("^[%w_-]*"))
-                    -- A GET may be sent again after it has arrived. Three tries at most: it
-                    -- may be what crashes the machines.
-                    if headers:get(":method") == "GET" then
-                      headers:replace("x-envoy-retry-on", "reset")
-                      headers:replace("x-envoy-max-retries", "2")
-                    end
                   end
           - name: router
             typed_config:
