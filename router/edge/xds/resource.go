@@ -54,7 +54,8 @@ func (c *client) resources(sub *subscription, app string) map[string]proto.Messa
 	if w := sub.wanted[app]; w != nil {
 		names = slices.Clone(w.names)
 	}
-	if sub.wildcard && sub.url == clusterType && known && cfg.Apps.Has(app, view) {
+	keeps := sub.hadVersion && view.Whole && backend.HasMachines(view) // a client would drop the cluster, with its endpoints
+	if sub.wildcard && sub.url == clusterType && (known || keeps) && cfg.Apps.Has(app, view) {
 		names = append(names, clusterNames(app, view)...)
 	}
 	out := map[string]proto.Message{}

@@ -319,6 +319,19 @@ func TestAnAppThatIsNotKnownIsLeftOut(t *testing.T) {
 	c.await(endpoints, "hidden:")
 }
 
+func TestANewEdgeWithOnlyIdleMachinesTakesNoEndpointsAway(t *testing.T) {
+	r := routertest.Start(t)
+	r.Silence("ams")
+	r.Set("web", healthy("iad", "a", "10.0.0.1", routertest.Starting))
+	c := start(t, r, true, "web").connect("envoy")
+	c.send(&discoveryv3.DiscoveryRequest{TypeUrl: clusters, VersionInfo: "17"})
+	c.take(clusters, "web")
+	c.ask(endpoints, "web")
+	c.nothingWaits()
+	r.Set("web", healthy("iad", "a", "10.0.0.1"))
+	c.take(endpoints, "web: 0/iad 10.0.0.1:80")
+}
+
 func TestAProxyWithClustersKeepsThemUntilTheListIsComplete(t *testing.T) {
 	r := routertest.Start(t)
 	r.Silence("ams")
