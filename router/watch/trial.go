@@ -171,7 +171,6 @@ func (r *Region) Obey(orders []canary.Order) {
 		case o.Kind == canary.TakeBack:
 			r.takeBack(it, k, u, o.Watcher)
 		case o.Kind == canary.Deny && o.Version == u.newest.Version:
-			u.listed = false
 			r.setDenied(it, u, true)
 			for _, sub := range slices.Sorted(maps.Keys(u.ahead)) {
 				if u.ahead[sub].number == o.Version {
@@ -301,10 +300,11 @@ func (r *Region) statusFor(it *interest, sub Subscriber, missing []Key, now dire
 	e := Event{App: it.app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it)}
 	role, listed := r.outboxes[sub].role, false
 	for _, k := range missing {
-		if u := it.untried[k]; it.waits || u.denied || u.only && role == Answering {
+		u := it.untried[k]
+		if it.waits || u.denied || u.only && role == Answering {
 			e.Held++
 		}
-		listed = listed || it.untried[k].listed
+		listed = listed || u.listed && !u.denied
 	}
 	listed = listed && slices.Contains(it.unsynced, sub)
 	stale := func(age time.Duration, detail string) {
