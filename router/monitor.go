@@ -172,14 +172,14 @@ func (l *monitor) inUse() bool {
 
 // round makes the next snapshot. If whole is set, it asks every region node.
 func (l *monitor) round(ctx context.Context, whole bool) {
-	begun := time.Now()
+	begun, starved := time.Now(), measureStalls(ctx)
+	defer starved()
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	self, err := l.service.Status(ctx, &routerv1.StatusRequest{})
 	if err != nil {
 		return // cannot happen: Status needs no other process
 	}
-	starved := measureStalls(ctx)
 	answers := make([]answer, len(self.GetRegions()))
 	var all sync.WaitGroup
 	for i, info := range self.GetRegions() {
@@ -195,9 +195,6 @@ func (l *monitor) round(ctx context.Context, whole bool) {
 	}
 	l.askOthers(ctx, &all)
 	all.Wait()
-	if starved() {
-		l.starvedAt = time.Now()
-	}
 	if ctx.Err() != nil && context.Cause(ctx) == context.Canceled {
 		return // the router is stopping
 	}
@@ -224,6 +221,9 @@ func (l *monitor) round(ctx context.Context, whole bool) {
 	others := slices.DeleteFunc(slices.Clone(l.peers), func(r overview.Peer) bool { return r.Address == l.address || r.Last.Name == self.GetNode() })
 	f := overview.Summarize(self, said, l.globals, time.Now(), others...)
 	f.Nodes[len(f.Nodes)-1].GRPC = l.address // this router
+	if starved() {
+		l.starvedAt = time.Now()
+	}
 	if time.Since(l.starvedAt) < doubtFor {
 		f.DoubtSilence()
 	}

@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
@@ -17,7 +18,7 @@ const (
 )
 
 // measureStalls measures for how long this process does not run. The result ends the measurement,
-// and reports whether the process was starved meanwhile.
+// and reports whether the process was starved meanwhile. It may be called again.
 func measureStalls(ctx context.Context) (starved func() bool) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	begun, result := time.Now(), make(chan time.Duration)
@@ -36,9 +37,9 @@ func measureStalls(ctx context.Context) (starved func() bool) {
 		}
 		result <- stalled
 	}()
-	return func() bool {
+	return sync.OnceValue(func() bool {
 		stop()
 		stalled := <-result
 		return stalled > time.Second && 4*stalled > 3*time.Since(begun)
-	}
+	})
 }

@@ -13,7 +13,7 @@ func TestAStarvedRouterCallsNoProcessSilent(t *testing.T) {
 	for _, c := range []struct{ found, want []trouble.Kind }{
 		{nil, nil},
 		{[]trouble.Kind{trouble.Disk}, []trouble.Kind{trouble.Disk}},
-		{[]trouble.Kind{trouble.RegionSilent, trouble.Disk, trouble.NodeSilent}, []trouble.Kind{trouble.RouterStarved, trouble.Disk}},
+		{[]trouble.Kind{trouble.RegionSilent, trouble.Disk, trouble.NodeSilent, trouble.NodeUnready}, []trouble.Kind{trouble.RouterStarved, trouble.Disk}},
 	} {
 		var f overview.Fleet
 		for _, kind := range c.found {
