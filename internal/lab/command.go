@@ -289,7 +289,7 @@ func (c Command) effect(nodes []Node) string {
 // spared describes what the command should not affect.
 func (c Command) spared(p Plan, nodes []Node) string {
 	if c.Kind == PoisonEdge {
-		return "should stay unaffected: all nodes; with canaries, all but two edges of each router, and the news of all other workers"
+		return "should stay unaffected: all nodes; with canaries, all but two edges of each router, and the changes of all other apps"
 	}
 	regions, tiers := scope(nodes)
 	var others []string

@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/edge"
+	"github.com/firebreak-dev/firebreak/internal/lab/poison"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
@@ -101,7 +102,10 @@ func (s *session) users() edge.UsersConfig {
 	}
 	before := func(heard time.Time) time.Time { return heard.Add(-within - s.pulse.Lost(heard.Add(-within), heard)) }
 	found := func(at time.Time) map[fleet.App][]fleet.Region {
-		return s.world.Hosts.Serving(func(r fleet.Region) time.Time { return before(s.faults.Heard(r, at)) })
+		apps := s.world.Hosts.Serving(func(r fleet.Region) time.Time { return before(s.faults.Heard(r, at)) })
+		delete(apps, poison.HangApp) // no edge that works can know these
+		delete(apps, poison.CrashApp)
+		return apps
 	}
 	// Users do not ask for the new apps of a faulted region. If those of other regions counted
 	// against them, a slow machine would look like a fault that spreads.
