@@ -15,6 +15,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"pgregory.net/rapid"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -221,6 +223,32 @@ func TestANodeEndsWithTheTruthWhateverFails(t *testing.T) {
 }
 
 // The node need not hear of a machine that has come and gone meanwhile.
+func (n *node) Move(_ context.Context, r *regionv1.MoveRequest, _ ...grpc.CallOption) (*regionv1.MoveResponse, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.rows[r.Id] == "" {
+		return nil, status.Error(codes.NotFound, "no such machine")
+	}
+	return &regionv1.MoveResponse{}, nil
+}
+
+func TestAMoveWaitsUntilTheNodeHasHeardOfANewMachine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, _ := newDaemon(t, newNode(), lab.NewTruth())
+		defer run(t, d)()
+		if err := errors.Join(d.Idle(t.Context()), d.Hold(t.Context()), d.Offer(t.Context(), lab.Change{ID: "new", App: "web"})); err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(time.Second, d.Release)
+		if _, err := d.Move(t.Context(), "new", place); err != nil {
+			t.Errorf("a new machine: %v", err)
+		}
+		if _, err := d.Move(t.Context(), "none", place); status.Code(err) != codes.NotFound {
+			t.Errorf("a machine that does not run: %v", err)
+		}
+	})
+}
+
 func TestTheNodeHearsTheLatestOfEachMachineInOneCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode()

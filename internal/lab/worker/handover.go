@@ -70,13 +70,20 @@ func (d *Daemon) Move(ctx context.Context, id fleet.MachineID, to lab.Place) (ep
 		call, cancel := context.WithTimeout(ctx, callTimeout)
 		answer, err := d.cfg.Client.Move(call, &regionv1.MoveRequest{Id: string(id), To: to.String()})
 		cancel()
-		if err == nil || status.Code(err) == codes.NotFound {
+		if err == nil || status.Code(err) == codes.NotFound && !d.runs(id) { // the node may not have heard of a new machine yet
 			return answer.GetEpoch(), err
 		}
 		if backoff.Wait(ctx, pause.Next()) != nil {
 			return 0, fmt.Errorf("worker %v: move %s: %w", d.cfg.Place, id, err)
 		}
 	}
+}
+
+func (d *Daemon) runs(id fleet.MachineID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	m := d.copies[id]
+	return m != nil && !m.ended && !m.stopping
 }
 
 // Supersede ends the copy of a machine that runs elsewhere. It first tells the node that the copy
