@@ -29,7 +29,7 @@ type Relay struct {
 	conns map[net.Conn]bool // to the server; nil after Close
 }
 
-// OpenRelay opens a port on loopback. What passes through it takes half the round trip each way.
+// OpenRelay opens a port on loopback. It delays the data by half the round trip each way.
 func OpenRelay(ctx context.Context, to string, roundTrip time.Duration) (*Relay, error) {
 	lis, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab"
 )
 
-// What Canaries promises.
+// The limits that Canaries checks.
 const (
 	maxOtherAge = 3 * time.Second  // of all apps but one
 	firstPause  = 10 * time.Second // before a router tries a waiting app on another proxy; it doubles
