@@ -18,7 +18,8 @@ import (
 // unfitPatience is how long a router stays with a gateway that is not fit.
 const unfitPatience = 5 * time.Second
 
-// feed is a router's watch of one region.
+// feed is a router's watch of one region. The streams of a router with canaries are not compared:
+// all regions share the canaries, and these decide when the watch of an empty app ends.
 type feed struct {
 	*hub.Feed
 	router *router
@@ -87,7 +88,7 @@ func (f *feed) receive(messages []*regionv1.WatchResponse) {
 	for _, msg := range messages {
 		if f.region == faulted {
 			f.measure(msg)
-		} else if !f.router.allApps {
+		} else if !f.router.useCanaries {
 			w.noteMessage(atRouters, f.region, f.router.name, "receives", msg)
 		}
 		f.Update(func(core *watch.Region) { w.Fail(core.Handle(f.mutate(msg), w.Instant())) })
@@ -133,8 +134,8 @@ func (f *feed) sendRequests() {
 	f.Read(func(core *watch.Region) {
 		for _, req := range core.TakeRequests() {
 			s.session.Send(false, func() {
-				if !f.router.allApps {
-					s.world.noteMessage(atGateways, s.region, string(s.Name), "is asked", req)
+				if !f.router.useCanaries {
+					s.world.noteMessage(atGateways, s.region, string(s.Name), "is asked by "+f.router.name, req)
 				}
 				s.request(req)
 			})

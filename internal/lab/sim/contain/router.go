@@ -17,7 +17,7 @@ type router struct {
 	world       *world
 	name        string
 	useCanaries bool
-	allApps     bool // its proxies watch every app, so it may ask a region about the apps of another
+	allApps     bool // its proxies watch every app
 	hub         *hub.Hub
 	feeds       []*feed      // in the order of regions
 	timer       *kernel.Life // of the next Advance
