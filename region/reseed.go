@@ -35,10 +35,6 @@ type Copy struct {
 // again.
 var ErrRestart = errors.New("the region was reseeded: the node begins anew")
 
-// After settleTimeout the region speaks for itself after a reseed, even if most workers
-// have not sent their lists.
-const settleTimeout = 10 * time.Minute
-
 // reseeds manages the reseed of a region at this node: it restores a copy, schedules
 // the switch for the next start, and tells when the region has settled afterwards.
 type reseeds struct {
@@ -46,13 +42,14 @@ type reseeds struct {
 	dir     reseed.Dir
 	restart chan struct{} // closed when the node must restart
 
-	mu               sync.Mutex   // guards the fields below
-	state            reseed.State // the last reseed; zero if there was none
-	configOutdated   bool         // the configuration file has an older generation
-	databaseOutdated bool         // the database has an older generation than the region
-	preparedCopy     string       // description of the restored copy, for alarms
-	scheduled        bool         // the next start performs the reseed
-	restoring        bool         // a copy is being restored
+	mu               sync.Mutex      // guards the fields below
+	state            reseed.State    // the last reseed; zero if there was none
+	settling         reseed.Settling // until state.Settled
+	configOutdated   bool            // the configuration file has an older generation
+	databaseOutdated bool            // the database has an older generation than the region
+	preparedCopy     string          // description of the restored copy, for alarms
+	scheduled        bool            // the next start performs the reseed
+	restoring        bool            // a copy is being restored
 }
 
 // openReseeds performs the reseed that the last process scheduled, if any, and sets the
@@ -216,8 +213,7 @@ func (r *reseeds) run(ctx context.Context) error {
 }
 
 // unsettledReason returns why the region may not speak for itself yet after a reseed;
-// empty if it may. It must wait until more than half of the workers have sent their
-// full lists, or settleTimeout has passed.
+// empty if it may.
 func (r *reseeds) unsettledReason(ctx context.Context, known int) string {
 	r.mu.Lock()
 	now := r.state
@@ -234,11 +230,11 @@ func (r *reseeds) unsettledReason(ctx context.Context, known int) string {
 			listed++
 		}
 	}
-	if 2*listed <= known+1 && r.n.cfg.Now().Sub(now.Began) < settleTimeout {
-		return fmt.Sprintf("the region was reseeded, and %d of %d workers have said what they run", listed, known+1)
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if !r.settling.Done(listed, known+1, now.Began, r.n.cfg.Now()) {
+		return fmt.Sprintf("the region was reseeded, and %d of %d workers have said what they run", listed, known+1)
+	}
 	r.state.Settled = true
 	if err := r.dir.MarkSettled(r.state); err != nil {
 		r.n.log.Warn("could not write down that the reseed is over", "err", err)
@@ -261,7 +257,7 @@ func (r *reseeds) alarms() (out []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.state != (reseed.State{}) && !r.state.Settled {
-		out = append(out, fmt.Sprintf("region %s goes on from %s; global keeps what it knew of the region until most workers have said what they run", r.n.cfg.Region, r.state.Copy))
+		out = append(out, fmt.Sprintf("region %s goes on from %s; global keeps what it knew of the region until its workers have said what they run", r.n.cfg.Region, r.state.Copy))
 	}
 	if r.configOutdated {
 		out = append(out, fmt.Sprintf("region %s was reseeded: write generation = %q into the configuration file of this node, and of new ones", r.n.cfg.Region, r.n.cfg.Generation))

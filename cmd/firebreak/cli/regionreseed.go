@@ -63,7 +63,7 @@ With --generation, every node restores the copy, some at a time. Then all nodes
 start again in that new generation of the region. If the copies are in a directory
 on each host, nodes without this copy start empty and fetch the data from the
 others. Machines come back from their workers. Other regions keep what they know
-about the region until most workers have listed their machines. A node that was away
+about the region until its workers have listed their machines. A node that was away
 is refused, and says so: --join lets it start empty and fetch the data from its
 peers.
 

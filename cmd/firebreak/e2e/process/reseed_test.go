@@ -163,9 +163,10 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	})
 	speak := func() {
 		t.Helper()
-		for worker, machines := range map[string][]int{"iad/w1": {1}, "iad/w2": {2, 5}, "iad/w3": {3}} {
+		machines := map[string][]int{"iad/w1": {1}, "iad/w2": {2, 5}, "iad/w3": {3}}
+		for _, worker := range []string{"iad/w1", "iad/w3", "iad/w2"} { // the last has a machine that the copy lacks
 			var list strings.Builder
-			for _, m := range machines {
+			for _, m := range machines[worker] {
 				fmt.Fprintf(&list, `{"id":"m%d","app":"web","addresses":["192.0.2.%[1]d"],"services":[{"port":8080}]}`+"\n", m)
 			}
 			file := f.path("machines")
@@ -181,7 +182,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 		}
 	}
 	f.step("the region waits for its workers", healed, func() error {
-		if r := f.run(append([]string{"status"}, at...)...); !strings.Contains(r.out, "of 3 workers have said what they run") && !strings.Contains(r.out, "until most workers have said what they run") {
+		if r := f.run(append([]string{"status"}, at...)...); !strings.Contains(r.out, "of 3 workers have said what they run") && !strings.Contains(r.out, "until its workers have said what they run") {
 			return fmt.Errorf("%v", r)
 		}
 		return nil
