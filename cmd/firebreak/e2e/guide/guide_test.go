@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/corrosion"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 )
@@ -262,7 +263,7 @@ firebreak() {
       interrupt
       command firebreak "$@" > /dev/null &
       dev=$!
-      until command firebreak where web > /dev/null; do kill -0 "$dev"; sleep 0.2; done
+      until command firebreak where web &> /dev/null; do kill -0 "$dev"; sleep 0.2; done
       ;;
     watch*) command firebreak "$@" --for 1s ;;
     *) command firebreak "$@" ;;
@@ -275,6 +276,7 @@ workerd() {
 `
 
 func TestGuidesForTheDemoWorkAsPasted(t *testing.T) {
+	alone.Require(t) // dev checks how late its edges are
 	need(t, "bash")
 	dir := workplace(t)
 	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", terminals+script(t, demoPages))
