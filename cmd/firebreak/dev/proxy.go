@@ -12,8 +12,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
-// proxyAddress is where the proxy of --edge listens, if that is free.
-const proxyAddress = "127.0.0.1:8080"
+const (
+	proxyAddress = "127.0.0.1:8080" // where the proxy of --edge listens, if that is free
+	drainFor     = 10 * time.Second // how long a stopped machine still answers that proxy
+)
 
 // startProxy starts the proxy of --edge with its edge, in the first region.
 func (s *session) startProxy(ctx context.Context) error {
@@ -22,7 +24,7 @@ func (s *session) startProxy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.world.Hosts.HangUpStopped()
+	s.world.Hosts.Drain(drainFor)
 	s.proxyHost, err = proxy.Start(ctx, proxy.Config{
 		Fleet: s.federation, Binary: s.binary, Dir: filepath.Join(s.federation.Dir(), "edge_host"), // no region has such a name
 		Locality: string(s.federation.Plan().Spec.Regions[0]), Proxies: map[proxy.Kind]string{kind: listen},

@@ -47,7 +47,7 @@ type Hosts struct {
 	addresses uint32                  // given so far
 	stopped   []machine               // as they were when they stopped, the oldest first
 	lost      map[lab.Place]bool      // hosts that do not answer
-	hangUp    bool                    // see HangUpStopped
+	drain     time.Duration           // see Drain; zero before
 }
 
 // copyID names a machine on one worker. Another worker may have a copy of the machine.
@@ -196,12 +196,12 @@ func (h *Hosts) SetLost(at lab.Place, lost bool) {
 	h.lost[at] = lost
 }
 
-// HangUpStopped makes stopped machines close the connection, unless the request has AppHeader.
-// An ordinary proxy then tries another machine, as it does when a real one has stopped.
-func (h *Hosts) HangUpStopped() {
+// Drain is for ordinary proxies, whose requests lack AppHeader. A stopped machine answers them for
+// this long, as on a platform that tells its proxies first. Then it closes their connections.
+func (h *Hosts) Drain(d time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.hangUp = true
+	h.drain = d
 }
 
 // Port returns the port of every machine.
@@ -283,7 +283,11 @@ func (h *Hosts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if known != nil {
 		m = *known
 	}
-	lost := h.lost[m.Place] || h.hangUp && !m.running && r.Header.Get(AppHeader) == ""
+	lost := h.lost[m.Place]
+	if h.drain > 0 && !m.running && r.Header.Get(AppHeader) == "" {
+		m.running = time.Since(m.since) < h.drain
+		lost = lost || !m.running
+	}
 	h.mu.Unlock()
 	if lost {
 		panic(http.ErrAbortHandler) // closes the connection

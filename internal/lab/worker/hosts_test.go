@@ -95,6 +95,23 @@ func TestEachAddressAnswersForItsMachineWhileThatRuns(t *testing.T) {
 	}
 }
 
+func TestAStoppedMachineDrainsForOrdinaryProxiesOnly(t *testing.T) {
+	h := serve(t)
+	at := h.Start(lab.Machine{Place: iad1, ID: "m1", App: "web"})
+	h.Stop(iad1, "m1")
+	h.Drain(time.Hour)
+	for app, want := range map[string]int{"": http.StatusOK, "web": worker.StatusStopped} {
+		if resp, _ := ask(t, at, app); resp.StatusCode != want {
+			t.Errorf("asked for app %q: status %d, want %d", app, resp.StatusCode, want)
+		}
+	}
+	h.Drain(time.Nanosecond)
+	if resp, err := http.Get("http://" + at.String()); err == nil {
+		resp.Body.Close()
+		t.Errorf("status %d after the drain", resp.StatusCode)
+	}
+}
+
 func TestARefusalSaysSinceWhenAndAMachineThatComesBackKeepsItsAddress(t *testing.T) {
 	h := serve(t)
 	before, m := time.Now(), lab.Machine{Place: iad1, ID: "m1", App: "web"}

@@ -199,9 +199,15 @@ func TestDevStartsAProxyForABrowser(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// With invented traffic, so small a fleet has no machine of web at times.
+	trace := filepath.Join(t.TempDir(), "fleet.csv")
+	if err := os.WriteFile(trace, []byte("id,app,create,delete\nm1,web,,\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	dev := func(kind, path string) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), binary, "dev", "--data", filepath.Join(t.TempDir(), "dev"), "--edge", kind,
-			"--regions", "iad", "--workers", "1", "--globals", "1", "--requests", "off", "--report", "report.json", "--exit-after", "2m")
+			"--regions", "iad", "--workers", "1", "--globals", "1", "--report", "report.json", "--exit-after", "2m",
+			"--traffic", "off", "--trace", trace, "--trace-columns", "id=id,app=app,create=create,delete=delete")
 		cmd.Dir, cmd.Env = t.TempDir(), []string{"PATH=" + path}
 		return cmd
 	}
