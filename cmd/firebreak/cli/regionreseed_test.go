@@ -78,3 +78,18 @@ func TestReseedTakesACopyThatLiesOnOneHost(t *testing.T) {
 		t.Errorf("a copy that no host has: %v", got)
 	}
 }
+
+func TestANodeJoinsAReseedBeforeAGatewayHasReported(t *testing.T) {
+	f := newFleet(t)
+	n := &reseedable{fakeRegion: fakeRegion{node: "a"}}
+	address := f.serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: "a"}, func(s grpc.ServiceRegistrar) {
+		regionpb.RegisterRegionServiceServer(s, n)
+	})
+	g := f.serve(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
+		globalpb.RegisterDirectoryServiceServer(s, &fakeDirectory{regions: []*globalpb.RegionInfo{{Region: "iad", Generation: &clusterpb.Generation{Number: 2, Bits: 7}}}})
+	})
+	got := run(t, "", words("region reseed iad --join "+address+" --node "+g, f.as(identity.Operator)...)...)
+	if got.code != 0 || n.begun.GetGeneration().GetNumber() != 2 {
+		t.Errorf("%v; the node begins with %v", got, n.begun)
+	}
+}

@@ -36,6 +36,9 @@ func (r *reseed) findNodes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if len(gateways) == 0 {
+		return exit.With(exit.Unanswered, fmt.Errorf("no gateway of region %s has reported to the global nodes yet: start one, or try again in a few seconds", r.region))
+	}
 	r.nodes, r.missing = map[string]reseedNode{}, map[string]bool{}
 	var errs []error
 	for _, g := range gateways { // ask all gateways: after an incomplete reseed, they do not know each other
@@ -67,6 +70,8 @@ func (r *reseed) findNodes(ctx context.Context) error {
 	return nil
 }
 
+// gateways asks the global tier for the region's gateways, and sets r.current. Just after a
+// reseed there are none.
 func (r *reseed) gateways(ctx context.Context) (out []endpoint, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.e.timeout)
 	defer cancel()
@@ -94,8 +99,6 @@ func (r *reseed) gateways(ctx context.Context) (out []endpoint, err error) {
 		return nil, fmt.Errorf("%w\na reseed is told to a global node; without one, restore by hand: docs/runbooks/region-gone.md#restore-a-copy", err)
 	case !listed:
 		return nil, exit.With(exit.NotFound, fmt.Errorf("region %q is not in the list of regions (firebreak region list)", r.region))
-	case len(out) == 0:
-		return nil, exit.With(exit.Unanswered, fmt.Errorf("region %s has told global of no gateway", r.region))
 	}
 	return out, nil
 }
