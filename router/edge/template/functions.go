@@ -38,9 +38,15 @@ type pass struct {
 type snapshot struct {
 	listed []string // nil until a pass has listed the apps
 	views  map[string]catalog.View
+
+	read     map[machineKey]reading // the metadata that the last rendering has read
+	heldBack map[machineKey]bool    // machines that have the metadata in before, or else are left out
+	before   map[machineKey]reading
 }
 
-func newSnapshot() *snapshot { return &snapshot{views: map[string]catalog.View{}} }
+func newSnapshot() *snapshot {
+	return &snapshot{views: map[string]catalog.View{}, read: map[machineKey]reading{}}
+}
 
 // lookup returns the answer about an app. A pass that lacks an answer adds nothing to the
 // snapshot, because the next pass may find that answer.
@@ -186,10 +192,11 @@ type Endpoint struct {
 	App, Region, Locality, Worker, Machine, Protocol Text
 	Suspect, Warning, Failing                        bool
 
-	metadata string
+	of   *catalog.Endpoint
+	seen *snapshot
 }
 
-// Format prints the address. Without it, fmt would print the metadata without escapes.
+// Format prints the address. Without it, fmt would print all fields.
 func (e Endpoint) Format(f fmt.State, _ rune) { fmt.Fprint(f, e.Address) }
 
 // Meta returns a value of the machine's metadata. A missing one, null and false are empty;
@@ -197,8 +204,9 @@ func (e Endpoint) Format(f fmt.State, _ rune) { fmt.Fprint(f, e.Address) }
 func (e Endpoint) Meta(key any) Text {
 	var object map[string]json.RawMessage
 	var text string
-	_ = json.Unmarshal([]byte(e.metadata), &object) // no object has no values
+	_ = json.Unmarshal([]byte(e.of.Metadata), &object) // no object has no values
 	value := object[raw(key)]
+	e.seen.noteRead(e.of, raw(key)+"="+string(value)+";")
 	if json.Unmarshal(value, &text) == nil || string(value) == "false" {
 		return Text(text)
 	}
@@ -213,7 +221,7 @@ func (p *pass) endpoints(app any, service ...any) ([]Endpoint, error) {
 		selector = endpoint.Parse(raw(service[0]))
 	}
 	view, err := p.view(app)
-	backends := endpoint.Select(view.Candidates, selector)
+	backends := endpoint.Select(p.seen.candidates(view.Candidates), selector)
 	if name := raw(app); p.isLiteral(app) && len(backends) == 0 { // perhaps a typing error
 		if view.Complete && len(view.Endpoints) == 0 {
 			p.hint("app %s has no machine", name)
@@ -227,7 +235,7 @@ func (p *pass) endpoints(app any, service ...any) ([]Endpoint, error) {
 		out[i] = Endpoint{
 			Name: backend.Label(b.Endpoint), Address: b.Addr.String(), IP: b.Addr.Addr().String(), Port: b.Addr.Port(), Backup: rank(b) > rank(backends[0]),
 			App: Text(b.App), Region: Text(b.Region), Locality: Text(b.Locality), Worker: Text(b.Worker), Machine: Text(b.Machine), Protocol: Text(b.Service.Protocol),
-			Suspect: b.Suspect, Warning: b.Warning, Failing: b.Failing, metadata: b.Metadata,
+			Suspect: b.Suspect, Warning: b.Warning, Failing: b.Failing, of: b.Endpoint, seen: p.seen,
 		}
 	}
 	return out, err

@@ -126,9 +126,9 @@ func (in *inputs) oldRows(before time.Time) error {
 }
 
 // release gives up the apps and queries that a pass has not used. A pass that lacked an answer
-// may have skipped some, so they stay.
+// or a machine may have skipped some, so they stay.
 func (in *inputs) release(p *pass) {
-	if p.missing != nil && len(in.queries) < maxQueries {
+	if (p.missing != nil || p.seen != nil && len(p.seen.heldBack) > 0) && len(in.queries) < maxQueries {
 		return
 	}
 	for app, held := range in.held {

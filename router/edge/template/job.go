@@ -31,6 +31,8 @@ type job struct {
 	cursor     catalog.Cursor
 	nextReload time.Time // no reload begins earlier
 	postponed  bool      // the last update has left its reload for nextReload
+	accepted   accepted
+	heldBack   map[machineKey]bool // the machines whose new metadata the files lack
 }
 
 func newJob(cfg Config, files []Spec, m *metrics) *job {
@@ -94,6 +96,8 @@ func (j *job) run(ctx context.Context) {
 				due.Reset(retry.Next())
 			case j.postponed:
 				due.Reset(time.Until(j.nextReload))
+			case len(j.heldBack) > 0:
+				due.Reset(retry.Next())
 			default:
 				retry.Reset()
 			}
@@ -115,7 +119,7 @@ func (j *job) once(ctx context.Context, wait time.Duration) error {
 	defer cancel()
 	for {
 		changed := j.catalogChanged()
-		changes, errs := j.render(ctx)
+		changes, errs := j.render(ctx, newSnapshot())
 		if slices.ContainsFunc(errs, waits) {
 			select {
 			case <-changed:
@@ -126,7 +130,7 @@ func (j *job) once(ctx context.Context, wait time.Duration) error {
 			}
 		}
 		if ctx.Err() == nil {
-			j.install(ctx, changes, errs, time.Now())
+			_ = j.install(ctx, changes, errs, time.Now()) // errs has it
 		}
 		for i, err := range errs {
 			if err != nil {
@@ -143,31 +147,32 @@ func (j *job) close() {
 	}
 }
 
-// update renders the templates and installs their texts. It returns the result of each target.
-func (j *job) update(ctx context.Context, now time.Time) []error {
-	changes, errs := j.render(ctx)
-	j.install(ctx, changes, errs, now)
-	return errs
-}
-
 // render returns for each target the change that it needs, or nil, and its error.
-func (j *job) render(ctx context.Context) ([]*change, []error) {
-	changes, errs, seen := make([]*change, len(j.targets)), make([]error, len(j.targets)), newSnapshot()
+func (j *job) render(ctx context.Context, seen *snapshot) ([]*change, []error) {
+	changes, errs := make([]*change, len(j.targets)), make([]error, len(j.targets))
+	seen.read = map[machineKey]reading{}
 	for i, t := range j.targets {
 		changes[i], errs[i] = t.render(ctx, seen)
 	}
 	return changes, errs
 }
 
+// needed returns the changes that are not nil.
+func needed(changes []*change) []*change {
+	return slices.DeleteFunc(slices.Clone(changes), func(c *change) bool { return c == nil })
+}
+
 // install carries out what render has returned, and adds its results to errs. A file whose
-// template has failed keeps its text, and the check decides whether the others fit it.
-func (j *job) install(ctx context.Context, changes []*change, errs []error, now time.Time) {
-	needed := slices.DeleteFunc(slices.Clone(changes), func(c *change) bool { return c == nil })
+// template has failed keeps its text, and the check decides whether the others fit it. If the
+// files could not be written or have failed their check, install returns that error too.
+func (j *job) install(ctx context.Context, changes []*change, errs []error, now time.Time) (refusal error) {
+	needed := needed(changes)
 	if j.postponed = len(needed) > 0 && now.Before(j.nextReload); len(needed) == 0 || j.postponed && !j.files.reloads() {
-		return
+		return nil
 	}
 	began := time.Now()
-	err := j.files.stage(ctx, needed) // also before a postponed reload, so that a bad change is found at once
+	refusal = j.files.stage(ctx, needed) // also before a postponed reload, so that a bad change is found at once
+	err := refusal
 	if err == nil && !j.postponed {
 		if err = j.files.reload(ctx, needed); err == nil {
 			j.nextReload = now.Add(time.Since(began) + j.minInterval)
@@ -184,6 +189,7 @@ func (j *job) install(ctx context.Context, changes []*change, errs []error, now 
 			t.setCurrent(true)
 		}
 	}
+	return refusal
 }
 
 // catalogChanged returns a channel that is closed at the next change of the catalog; nil if

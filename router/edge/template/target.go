@@ -32,6 +32,7 @@ type target struct {
 	printed            []byte    // the last text for Stdout
 	hints              []string  // of the last text; they are logged
 	err                error     // of the last update
+	refused            error     // names the machines whose metadata the files of this proxy lack; nil for none
 	errSince           time.Time // when the updates began to fail
 }
 
@@ -105,6 +106,8 @@ func (t *target) updateAlarm(now time.Time) {
 	var err error
 	if t.err != nil && (!waits(t.err) || now.Sub(t.errSince) >= waitAlarmAfter) {
 		err = t.explain(t.err)
+	} else if t.refused != nil {
+		err = fmt.Errorf("template %s goes on without %w", t.From, t.refused)
 	} else if old := t.inputs.oldRows(now.Add(-waitAlarmAfter)); old != nil {
 		err = fmt.Errorf("template %s goes on with old rows: %w", t.From, old)
 	} else if app := t.inputs.last.unanswered; app != nil {

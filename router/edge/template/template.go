@@ -13,7 +13,8 @@
 //     reloaded together. Files belong to one proxy if they have the same reload, or the same
 //     check without NewFile.
 //   - After any failure the old files stay or come back, and the attempt is repeated.
-//   - Text from the fleet never becomes syntax: see Text.
+//   - Text from the fleet never becomes syntax: see Text. Metadata that fails the check all the
+//     same is held back, and the other machines go on.
 //   - A template that fails delays no file of another proxy.
 package template
 

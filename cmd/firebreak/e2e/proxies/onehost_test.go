@@ -196,9 +196,13 @@ func TestNoLabelStopsTheFileOfHAProxy(t *testing.T) {
 backend team_{{.Meta "team"}}
 backend {{$app}}
  http-request set-header X-Team {{or (.Meta "team") "none"}}
- server {{.Name}} {{.Address}}
+ server {{.Name}} {{.Address}} {{with .Meta "weight"}}weight {{.}}{{end}}
 {{end}}{{end}}`)})
 	h.await("web", "ared_X20team")
+
+	h.Set("heavy", routertest.Healthy("iad", "m", "127.0.0.1", func(m *regionv1.Machine) { m.Metadata = `{"team": "h", "weight": 999}` })) // HAProxy allows 256
+	h.Set("web", h.machine("b", team("blue")))
+	h.await("web", "bblue")
 }
 
 func TestCaddyOutlivesTheReloadThatStartedItAndTheEdge(t *testing.T) {

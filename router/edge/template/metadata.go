@@ -1,0 +1,162 @@
+package template
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/router/catalog"
+)
+
+// A proxy may refuse a well-escaped word, such as "abc" for a weight. The metadata of one machine
+// must not stop the files for all apps. So after a failed check, the job searches for the machines
+// whose new metadata causes it. They keep the metadata that last passed, or are left out.
+
+// maxTries bounds the checks of one search. The next update goes on with the machines that remain.
+const maxTries = 12
+
+type machineKey struct{ app, region, worker, id string }
+
+func keyOf(e *catalog.Endpoint) machineKey { return machineKey{e.App, e.Region, e.Worker, e.Machine} }
+
+// reading is what a rendering has read of one machine's metadata.
+type reading struct {
+	metadata string // all of it
+	values   string // the keys and values that were read
+}
+
+// accepted is the metadata in the last files that passed their check.
+type accepted struct {
+	templates string // the stamps of the templates of those files; empty before the first
+	machines  map[machineKey]reading
+}
+
+// noteRead records that a template has read a key and its value.
+func (s *snapshot) noteRead(e *catalog.Endpoint, value string) {
+	if key := keyOf(e); !strings.Contains(s.read[key].values, value) {
+		s.read[key] = reading{e.Metadata, s.read[key].values + value}
+	}
+}
+
+// candidates returns the machines of an app without the metadata that the snapshot holds back.
+func (s *snapshot) candidates(all []catalog.Endpoint) []catalog.Endpoint {
+	if len(s.heldBack) == 0 {
+		return all
+	}
+	out := make([]catalog.Endpoint, 0, len(all))
+	for _, e := range all {
+		if key := keyOf(&e); s.heldBack[key] {
+			before, ok := s.before[key]
+			if !ok {
+				continue
+			}
+			e.Metadata = before.metadata
+		}
+		out = append(out, e)
+	}
+	return out
+}
+
+func (j *job) templateStamps() (stamps string) {
+	for _, t := range j.targets {
+		stamps += stampOf(t.From) + ";"
+	}
+	return stamps
+}
+
+// suspects returns the machines whose metadata is new. Those of one app with equal values form one
+// group. The groups that the last update held back come last, so that they cannot use up all tries.
+func (j *job) suspects(read map[machineKey]reading) (fresh, known [][]machineKey) {
+	groups := map[string][]machineKey{}
+	for key, r := range read {
+		if before, ok := j.accepted.machines[key]; !ok || before.metadata != r.metadata {
+			name := key.app + " " + r.values
+			groups[name] = append(groups[name], key)
+		}
+	}
+	for _, group := range groups { // in random order, so that each group gets its turn
+		if slices.ContainsFunc(group, func(key machineKey) bool { return j.heldBack[key] }) {
+			known = append(known, group)
+		} else {
+			fresh = append(fresh, group)
+		}
+	}
+	return fresh, known
+}
+
+// search finds out whose new metadata has made the check fail. If it finds some, it sets
+// seen.heldBack so that the check passes, and returns true.
+func (j *job) search(ctx context.Context, seen *snapshot) bool {
+	fresh, known := j.suspects(seen.read)
+	if len(fresh)+len(known) == 0 {
+		return false
+	}
+	seen.before, seen.heldBack = j.accepted.machines, map[machineKey]bool{}
+	hold := func(groups [][]machineKey) {
+		for _, key := range slices.Concat(groups...) {
+			seen.heldBack[key] = true
+		}
+	}
+	passes := func() bool {
+		changes, errs := j.render(ctx, seen)
+		changes = needed(changes)
+		return errors.Join(errs...) == nil && (len(changes) == 0 || j.files.stage(ctx, changes) == nil)
+	}
+	if hold(slices.Concat(fresh, known)); !passes() {
+		return false
+	}
+	if len(fresh)+len(known) == 1 {
+		return true
+	}
+	stack := slices.DeleteFunc([][][]machineKey{known, fresh}, func(groups [][]machineKey) bool { return groups == nil })
+	for tries := 0; len(stack) > 0 && tries < maxTries; tries++ {
+		groups := stack[len(stack)-1]
+		stack = stack[:len(stack)-1]
+		for _, key := range slices.Concat(groups...) {
+			delete(seen.heldBack, key)
+		}
+		if passes() {
+			continue
+		}
+		if hold(groups); len(groups) > 1 {
+			stack = append(stack, groups[len(groups)/2:], groups[:len(groups)/2])
+		}
+	}
+	return true
+}
+
+// update renders the templates and installs their texts. It returns the result of each target.
+func (j *job) update(ctx context.Context, now time.Time) []error {
+	seen, templates := newSnapshot(), j.templateStamps()
+	changes, errs := j.render(ctx, seen)
+	refusal := j.install(ctx, changes, errs, now)
+	// After an edit, the mistake may be the template's. Then a search could leave out every machine.
+	if refusal != nil && templates == j.accepted.templates && j.search(ctx, seen) {
+		changes, errs = j.render(ctx, seen)
+		_ = j.install(ctx, changes, errs, now) // errs has it
+	}
+	if errors.Join(errs...) == nil && (!j.postponed || j.files.reloads()) { // the files have passed their check
+		j.accepted, j.heldBack = accepted{templates, seen.read}, seen.heldBack
+		j.targets[0].refused = refused(seen.heldBack, refusal)
+	}
+	return errs
+}
+
+// refused returns the alarm about the machines that are held back, or nil if there are none.
+func refused(machines map[machineKey]bool, refusal error) error {
+	if len(machines) == 0 {
+		return nil
+	}
+	var names []string
+	for m := range machines {
+		names = append(names, fmt.Sprintf("%s/%s/%v of app %s", m.region, m.worker, Text(m.id), m.app))
+	}
+	name := slices.Min(names)
+	if len(names) > 1 {
+		name += fmt.Sprintf(" and %d more", len(names)-1)
+	}
+	return fmt.Errorf("the new metadata of machine %s; fix the metadata or the template: %w", name, refusal)
+}
