@@ -32,14 +32,14 @@ func (t *Transport) try(req *http.Request, body *sharedBody, m endpoint.Target, 
 		at := netip.AddrPortFrom(address, m.Addr.Port())
 		a = t.send(req, body.next(), at, fresh)
 		if a.err == nil || req.Context().Err() != nil {
-			break
-		}
-		if silent := hostIsSilent(a.err); silent || !a.arrived && !wrongTLS(a.err) {
-			t.avoid(at, silent)
+			return a
 		}
 		if a.arrived {
 			break
 		}
+	}
+	if silent := hostIsSilent(a.err); silent || !a.arrived && !wrongTLS(a.err) {
+		t.avoid(m.Addr, silent)
 	}
 	return a
 }
@@ -49,7 +49,8 @@ func (t *Transport) try(req *http.Request, body *sharedBody, m endpoint.Target, 
 func wrongTLS(err error) bool {
 	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
 	_, plain := errors.AsType[tls.RecordHeaderError](err)
-	return certificate || plain
+	op, ok := errors.AsType[*net.OpError](err)
+	return certificate || plain || ok && op.Op == "remote error" // a TLS alert
 }
 
 // hostIsSilent reports whether an error means that no packet came back from a host.

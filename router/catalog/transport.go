@@ -105,20 +105,23 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, fmt.Errorf("app %q: %w", app, err)
 	}
 	begun, arrivals := time.Now(), 0
-	var unanswered netip.AddrPort // where the request arrived and got no answer
+	var unanswered netip.AddrPort // where the request got no answer on a new connection
 	for len(machines) > 0 && time.Since(begun) <= retryTime {
 		m := machines[0]
 		machines = machines[1:]
 		a := t.try(req, body, m, arrivals > 0)
 		if a.err == nil {
-			if arrivals > 0 && unanswered != m.Addr { // the fault was that machine's, not the request's
+			if unanswered.IsValid() && unanswered != m.Addr { // the fault was that machine's, not the request's
 				t.avoid(unanswered, false)
 			}
 			return a.resp, nil
 		}
 		err = fmt.Errorf("machine %s/%s/%s: %w", m.Region, m.Worker, m.Machine, a.err)
 		if a.arrived {
-			arrivals, unanswered = arrivals+1, m.Addr
+			arrivals++
+			if !a.reused { // a healthy machine closes idle connections too
+				unanswered = m.Addr
+			}
 		}
 		if req.Context().Err() != nil || a.arrived && (!repeatable(req) || arrivals == maxArrivals) {
 			return nil, fmt.Errorf("app %q: %w", app, err)
