@@ -6,7 +6,8 @@
 // while routers and regions are down. The package needs neither SQLite nor cgo.
 //
 // The target firebreak:///APP uses each machine's service "grpc", else its port without a
-// name, else its service "http". firebreak:///APP/SERVICE names another one.
+// name, else its service "http". firebreak:///APP/SERVICE names another one. A port, as in
+// firebreak:///APP:8080, is ignored: each machine has its own.
 //
 // Calls are spread over the best machines to which a connection is open: healthy ones before
 // suspect ones, near ones before far ones. The resolver selects this policy by a service
@@ -19,7 +20,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/attributes"
@@ -47,7 +47,7 @@ func (builder) Scheme() string { return Scheme }
 
 // OverrideAuthority makes the app the authority of calls, without the service.
 func (builder) OverrideAuthority(t resolver.Target) string {
-	app, _, _ := strings.Cut(t.Endpoint(), "/")
+	app, _ := backend.SplitName(t.Endpoint())
 	return app
 }
 
@@ -55,7 +55,7 @@ func (b builder) Build(t resolver.Target, conn resolver.ClientConn, _ resolver.B
 	if t.URL.Host != "" {
 		return nil, fmt.Errorf("target %s: want three slashes, as in %s:///%s", t.URL.String(), Scheme, t.URL.Host)
 	}
-	app, service, _ := strings.Cut(t.Endpoint(), "/")
+	app, service := backend.SplitName(t.Endpoint())
 	release, err := b.catalog.Hold(app)
 	if err != nil {
 		return nil, fmt.Errorf("target %s: %w", t.URL.String(), err)

@@ -98,6 +98,7 @@ func TestACallThatCannotBeRoutedSaysWhy(t *testing.T) {
 	f.Set("orders", admin)
 	f.Set("starts", routertest.Healthy("iad", "a", "192.0.2.1", routertest.Starting))
 	routertest.Eventually(t, "a", f.dial("firebreak:///orders/admin"))
+	routertest.Eventually(t, "a", f.dial("firebreak:///orders:8080/admin"))
 	for target, want := range map[string]string{
 		"firebreak:///orders": `no machine has an address and the service "grpc"`,
 		"firebreak:///absent": "no machine runs this app",

@@ -54,7 +54,7 @@ func (c *client) resources(sub *subscription, app string) map[string]proto.Messa
 	if w := sub.wanted[app]; w != nil {
 		names = slices.Clone(w.names)
 	}
-	keeps := sub.hadVersion && view.Whole && backend.HasMachines(view) // a client would drop the cluster, with its endpoints
+	keeps := sub.hadVersion && view.Whole && backend.HasMachines(view) // a reconnected client deletes a cluster that the list lacks
 	if sub.wildcard && sub.url == clusterType && (known || keeps) && cfg.Apps.Has(app, view) {
 		names = append(names, clusterNames(app, view)...)
 	}
@@ -95,7 +95,7 @@ func clusterNames(app string, view catalog.View) []string {
 
 // selector returns the service of a resource.
 func (c *client) selector(name string) endpoint.Selector {
-	_, service := splitName(name)
+	_, service := backend.SplitName(name)
 	if c.grpc {
 		return endpoint.Named(service, endpoint.GRPC)
 	}
@@ -138,7 +138,7 @@ func (c *client) cluster(name string, view catalog.View) *clusterv3.Cluster {
 		EnforcingConsecutive_5Xx: wrapperspb.UInt32(0), EnforcingSuccessRate: wrapperspb.UInt32(0),
 	}
 	// In a panic, Envoy uses ejected machines again. By default that begins when half are
-	// ejected. It must remain for when all are: one bad request can cause that.
+	// ejected. Keep it for when all are ejected, which one bad request can cause.
 	out.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{HealthyPanicThreshold: &typev3.Percent{Value: 1}}
 	if usesHTTP2(view, c.selector(name)) {
 		out.TypedExtensionProtocolOptions = map[string]*anypb.Any{"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": packed(&upstreamv3.HttpProtocolOptions{

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"github.com/zeebo/xxh3"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 
 // subscription is what a client wants and has of one type of resource. Not safe for
@@ -59,20 +59,8 @@ func newSubscription(t resourceType, hadVersion bool) *subscription {
 	}
 }
 
-// splitName splits APP/SERVICE. The service of APP is empty. It drops the port of APP:PORT,
-// which targets of gRPC often have: each machine says on which port it listens.
-func splitName(name string) (app, service string) {
-	app, service, _ = strings.Cut(name, "/")
-	if host, port, found := strings.Cut(app, ":"); found {
-		if _, err := strconv.ParseUint(port, 10, 16); err == nil {
-			app = host
-		}
-	}
-	return app, service
-}
-
 func isInvalid(name string) bool {
-	app, _ := splitName(name)
+	app, _ := backend.SplitName(name)
 	return name != "*" && fleet.App(app).Check() != nil
 }
 
@@ -105,7 +93,7 @@ func (s *subscription) setNames(names []string, c *catalog.Client) (err error) {
 	before := s.wanted
 	s.wanted = map[string]*wanted{}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		app, _ := splitName(name)
+		app, _ := backend.SplitName(name)
 		if s.wanted[app] == nil && fleet.App(app).Check() == nil && err == nil {
 			var release func()
 			if release, err = c.Hold(app); err == nil {
@@ -135,7 +123,7 @@ func (s *subscription) setNames(names []string, c *catalog.Client) (err error) {
 // forget drops a resource that the client has dropped. It is sent anew if the client names it
 // again.
 func (s *subscription) forget(name string) {
-	app, _ := splitName(name)
+	app, _ := backend.SplitName(name)
 	if delete(s.resources[app], name); len(s.resources[app]) == 0 {
 		delete(s.resources, app)
 	}
@@ -166,7 +154,7 @@ func (s *subscription) markAll(cfg Config) {
 // resend makes the next response have these resources, if the client has them.
 func (s *subscription) resend(names []string) {
 	for _, name := range names {
-		app, _ := splitName(name)
+		app, _ := backend.SplitName(name)
 		if _, ok := s.resources[app][name]; ok {
 			s.resources[app][name], s.dirty[app] = resource{}, struct{}{}
 		}
