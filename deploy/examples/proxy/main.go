@@ -44,7 +44,10 @@ func main() {
 		c.Watch(app)
 	}
 	log.Fatal(http.Serve(listener, &httputil.ReverseProxy{
-		Rewrite:   func(r *httputil.ProxyRequest) { r.SetXForwarded() },
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetXForwarded()
+			r.Out.URL.Scheme = "http" // or a client could choose
+		},
 		Transport: c.Transport(), // chooses the machine
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 			if r.Host != self {
