@@ -130,7 +130,7 @@ func (c Config) withDefaults() Config {
 //		Addresses                    []string // IP addresses; other machines may have them too, with other ports
 //		Services                     []Service
 //		Warning                      bool   // its health checks give a warning
-//		Suspect                      bool   // its node is dead or restarting, or its worker is being drained; listed after the others
+//		Suspect                      bool   // its node is dead or restarting, or its worker or region is being drained; listed after the others
 //		Contested                    bool   // another worker claims this machine too
 //		Moving                       bool   // it is being handed over, so it may run in two places
 //		Failing                      bool   // its health checks fail; listed last, and only while no healthy endpoint is sure to answer
@@ -159,7 +159,7 @@ type View struct {
 	WasCovered bool       // Covered was true once, or the answer is from the last-good file
 	Coming     bool       // there is no endpoint, but the router has announced a machine in the last 5 s: Get waits for it
 	Unhealthy  []Endpoint // the idle machines that only their checks keep from getting traffic; shared, must not be modified
-	Candidates []Endpoint // all machines of which Endpoints were chosen, the best first: also the Unhealthy, and those that repeat an address and port; shared
+	Candidates []Endpoint // the machines from which Endpoints were chosen, the best first: also the Unhealthy, and those that repeat an address and port; shared
 }
 
 // AllApps is the name under which a catalog with Config.AllApps describes its list of apps.

@@ -21,7 +21,7 @@ const (
 	pingAfter     = 10 * time.Second // after this time without a message
 	pingTimeout   = 5 * time.Second
 	queueLength   = 256              // messages read ahead of their processing; then the stream has to wait
-	listEvery     = 30 * time.Second // between two requests for the regions' localities
+	listEvery     = 30 * time.Second // between two requests for the list of regions
 	listTime      = 5 * time.Second
 	maxReceive    = 4 << 20
 	maxPositions  = 3 << 20          // bytes of positions that a router accepts; apps beyond that are sent anew
@@ -112,12 +112,12 @@ func (c *Client) session(ctx context.Context, addr string, files chan []byte) er
 		return fmt.Errorf("watch: %w", err)
 	}
 	messages := make(chan *routerv1.WatchResponse, queueLength)
-	localities := make(chan map[string]string)
+	regions := make(chan []*routerv1.RegionInfo)
 	g.Go(func() error { return receive(ctx, stream, messages) })
 	requests := make(chan []*routerv1.WatchRequest)
 	g.Go(func() error { return send(ctx, stream, requests) })
-	g.Go(func() error { return listRegions(ctx, router, localities) })
-	g.Go(func() error { return c.drive(ctx, requests, messages, localities, files) })
+	g.Go(func() error { return listRegions(ctx, router, regions) })
+	g.Go(func() error { return c.drive(ctx, requests, messages, regions, files) })
 	return g.Wait()
 }
 
@@ -135,9 +135,9 @@ func receive(ctx context.Context, stream watchStream, messages chan<- *routerv1.
 	}
 }
 
-// listRegions regularly asks for the locality of each region. Only the order of endpoints
-// depends on it.
-func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out chan<- map[string]string) error {
+// listRegions regularly asks for the locality of each region, and whether it is being drained.
+// Only the ranks of endpoints depend on it.
+func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out chan<- []*routerv1.RegionInfo) error {
 	t := time.NewTicker(listEvery)
 	defer t.Stop()
 	for {
@@ -145,12 +145,8 @@ func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out c
 		resp, err := router.ListRegions(call, &routerv1.ListRegionsRequest{})
 		cancel()
 		if err == nil {
-			m := map[string]string{}
-			for _, r := range resp.GetRegions() {
-				m[r.GetRegion()] = r.GetLocality()
-			}
 			select {
-			case out <- m:
+			case out <- resp.GetRegions():
 			case <-ctx.Done():
 				return ctx.Err()
 			}
@@ -166,7 +162,7 @@ func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out c
 type watchStream = grpc.BidiStreamingClient[routerv1.WatchRequest, routerv1.WatchResponse]
 
 // drive passes messages to the core and makes the results visible to Lookup, until ctx ends.
-func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchRequest, messages <-chan *routerv1.WatchResponse, localities <-chan map[string]string, files chan []byte) error {
+func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchRequest, messages <-chan *routerv1.WatchResponse, regions <-chan []*routerv1.RegionInfo, files chan []byte) error {
 	c.core.Connected()
 	expire, save := time.NewTicker(expireEvery), time.NewTimer(saveEvery)
 	r, checks := newRequester(c), newChecker(c, save)
@@ -195,8 +191,8 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 		case <-expire.C:
 			c.wanted.expire(time.Now(), c.hasMachines)
 			r.tick()
-		case m := <-localities:
-			c.core.Localities(m)
+		case list := <-regions:
+			c.core.Regions(list)
 		case msg := <-messages:
 			if !c.staleSince.IsZero() {
 				c.setErr(nil)

@@ -62,8 +62,8 @@ func (c *machineConn) setLimit(limit time.Duration) {
 	}
 }
 
-// lease is one request's use of a connection. The connection may serve the next request before
-// this one has learned that, so only its current user changes its limit. A lease does nothing
+// lease is one request's use of a connection. The pool may reuse the connection before
+// it calls PutIdleConn, so only its current user changes its limit. A lease does nothing
 // with the connections of another Base. Safe for concurrent use.
 type lease struct{ conn atomic.Pointer[machineConn] }
 

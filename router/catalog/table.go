@@ -52,8 +52,8 @@ type rare struct {
 	comingUntil           time.Time  // until when Get waits for a machine that is on its way; zero for none
 }
 
-// comingWait is how long Get waits for a machine that is on its way. It counts from the router's
-// word, so that a long hold does not delay every request.
+// comingWait is how long Get waits for a machine that is on its way. It starts when the router
+// announces the machine, so that a long hold does not delay every request.
 const comingWait = 5 * time.Second
 
 func newTable() *table {

@@ -207,18 +207,17 @@ func (h *handler) explain(ctx context.Context, r *http.Request, routable bool) (
 	if err != nil {
 		return nil, err
 	}
-	regions, localities := []found{}, map[string]string{}
+	regions := []found{}
 	for _, f := range l.GetRegions() {
 		low, _ := presence.Class(f.GetClass()).Bounds()
 		regions = append(regions, found{f.GetRegion(), f.GetLocality(), low, f.GetHeld(), f.GetDraining()})
-		localities[f.GetRegion()] = f.GetLocality()
 	}
 	more := map[string]any{"app": app, "regions": regions, "locality": h.locality, "directory_age_ms": l.GetDirectoryAgeMs()}
 	if len(g.found) == 0 {
 		more["near"] = h.NearApps(app)
 	}
 	c := Claims{Coverage: g.parts, Complete: g.complete}
-	chosen, idle := endpoint.Choose(g.machines(localities), h.locality, r.URL.Query().Get("service"))
+	chosen, idle := endpoint.Choose(g.machines(regions), h.locality, r.URL.Query().Get("service"))
 	for _, m := range chosen {
 		key := [3]string{m.Region, m.GetWorker(), m.GetId()}
 		if routable {
@@ -239,13 +238,17 @@ func (h *handler) explain(ctx context.Context, r *http.Request, routable bool) (
 }
 
 // machines returns the machines with what is known of their regions, in no order.
-func (g *appState) machines(localities map[string]string) (out []endpoint.Machine) {
-	covered := map[string]bool{}
+func (g *appState) machines(regions []found) (out []endpoint.Machine) {
+	covered, byName := map[string]bool{}, map[string]found{}
+	for _, r := range regions {
+		byName[r.Region] = r
+	}
 	for _, p := range g.parts {
 		covered[string(p.Region)] = p.State.Covered()
 	}
 	for _, c := range g.found {
-		out = append(out, endpoint.Machine{Machine: c.Machine, Region: c.Region, Locality: localities[c.Region], Silent: !covered[c.Region]})
+		r := byName[c.Region]
+		out = append(out, endpoint.Machine{Machine: c.Machine, Region: c.Region, Locality: r.Locality, Silent: !covered[c.Region], Drained: r.Draining})
 	}
 	return out
 }

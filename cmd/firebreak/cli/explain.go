@@ -56,7 +56,7 @@ type explainedMachine struct {
 	AgeMS   int64  `json:"age_ms,omitempty"` // how long the reason has applied; zero if unknown
 
 	listed       rule.Machine
-	lacksService bool // only that keeps traffic away
+	lacksService bool // the machine is routable, but lacks the service
 }
 
 func (e *env) explainCommand() *cobra.Command {
@@ -96,6 +96,7 @@ func (e *env) explain(ctx context.Context, w routerView, app, service string) er
 		Regions        []struct {
 			Region, Locality string
 			AtLeast          int `json:"at_least"`
+			Draining         bool
 		}
 		Coverage coverages
 		Complete bool
@@ -117,16 +118,19 @@ func (e *env) explain(ctx context.Context, w routerView, app, service string) er
 		App: app, Router: w.at.name, DirectoryAgeMS: told.DirectoryAgeMS, Coverage: told.Coverage, Complete: told.Complete, Near: told.Near,
 		Regions: []explainedRegion{}, Machines: []explainedMachine{}, Attention: []trouble.Trouble{},
 	}
-	reported, localities := map[string]int{}, map[string]string{}
+	reported, localities, drained := map[string]int{}, map[string]string{}, map[string]bool{}
 	for _, r := range told.Regions {
-		reported[r.Region], localities[r.Region] = r.AtLeast, r.Locality
+		reported[r.Region], localities[r.Region], drained[r.Region] = r.AtLeast, r.Locality, r.Draining
 	}
 	for _, raw := range told.Machines {
 		m, err := explainMachine(raw, around.Nodes, told.Coverage)
 		if err != nil {
 			return fmt.Errorf("%v: %w", w.at, err)
 		}
-		m.listed.Locality = localities[m.Region]
+		m.listed.Locality, m.listed.Drained = localities[m.Region], drained[m.Region]
+		if m.Routable && m.listed.Drained {
+			m.Because, m.AgeMS = "routable, after the others: its region is being drained", 0
+		}
 		x.Machines = append(x.Machines, m)
 	}
 	x.chooseMachines(told.Locality, service)

@@ -214,7 +214,8 @@ func (e *env) regionDrainCommand(undo bool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "drain REGION", Short: "Mark a region as draining, so that lookups list it last",
 		Long: `Mark a region as draining until 'firebreak region undrain'. The brake does not hold
-back its withdrawals, and lookups list it last. Its machines continue to run.`,
+back its withdrawals, and lookups list it last. Within 30 s, proxies prefer the
+machines of other regions. Its machines continue to run.`,
 		Example: "  firebreak region drain fra",
 	}
 	said := "region %s is being drained; %d apps are there"

@@ -15,7 +15,8 @@ import (
 type trafficCase struct {
 	app string
 	// Each machine is "REGION ID ADDRESSES PORTS [HEALTH or STATE]", with ports as for --port,
-	// or "-" for none. The region iad is near, ams is far, and ewr is near and being drained.
+	// or "-" for none. The region ams is far, and the others are near. The worker of ewr is
+	// being drained, and so is the region ord.
 	machines []string
 	service  string // empty means http
 	want     string // addresses with ports, the best first; "|" comes before a worse rank
@@ -28,10 +29,13 @@ var trafficCases = []trafficCase{{
 	app: "ranks",
 	machines: []string{
 		"iad z-near 10.0.0.1 80", "ams far 10.0.0.2 80", "iad a-warning 10.0.0.3 80 warning", "ewr drained 10.0.0.4 80",
-		"iad failing 10.0.0.5 80 failing", "iad starting 10.0.0.6 80 starting", "iad z-near-too 10.0.0.7 80 passing",
+		"iad failing 10.0.0.5 80 failing", "iad starting 10.0.0.6 80 starting", "iad z-near-too 10.0.0.7 80 passing", "ord closed 10.0.0.8 80",
 	},
-	want:    "10.0.0.1:80 10.0.0.7:80 | 10.0.0.2:80 | 10.0.0.3:80 | 10.0.0.4:80",
-	offered: "z-near z-near-too far a-warning drained", hosts: "10.0.0.1 10.0.0.7", explains: "5 of 7 machines",
+	want:    "10.0.0.1:80 10.0.0.7:80 | 10.0.0.2:80 | 10.0.0.3:80 | 10.0.0.4:80 10.0.0.8:80",
+	offered: "z-near z-near-too far a-warning drained closed", hosts: "10.0.0.1 10.0.0.7", explains: "6 of 8 machines",
+}, {
+	app: "drained-region", machines: []string{"ord a 10.0.0.1 80", "ams b 10.0.0.2 80"},
+	want: "10.0.0.2:80 | 10.0.0.1:80", offered: "b a", hosts: "10.0.0.2", explains: "its region is being drained",
 }, {
 	app: "warning", machines: []string{"iad a 10.0.0.1 80 warning", "iad b 10.0.0.2 80"},
 	want: "10.0.0.2:80 | 10.0.0.1:80", offered: "b a", hosts: "10.0.0.2", explains: "after the others: its health checks give a warning",

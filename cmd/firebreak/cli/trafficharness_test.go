@@ -50,7 +50,7 @@ func newTrafficFleet(t *testing.T, cases []trafficCase) *trafficFleet {
 	f := &trafficFleet{fleet: newFleet(t)}
 	g, _ := f.globalNode("g1")
 	operator := f.as(identity.Operator)
-	for name, locality := range map[string]string{"iad": "near", "ams": "far", "ewr": "near"} {
+	for name, locality := range map[string]string{"iad": "near", "ams": "far", "ewr": "near", "ord": "near"} {
 		comesTo(t, ok, words("region add "+name+" --generation 1-0000000000000007 --node "+g.GRPC, operator...)...)
 		w := f.workerWith(name, name+"-1", func(c *region.Config) { c.Globals, c.Locality, c.HTTP = []string{g.GRPC}, locality, "127.0.0.1:0" })
 		rows := ""
@@ -65,6 +65,8 @@ func newTrafficFleet(t *testing.T, cases []trafficCase) *trafficFleet {
 			f.regionHTTP = w.http
 		case "ewr":
 			comesTo(t, ok, words("worker drain --socket "+w.socket)...)
+		case "ord":
+			comesTo(t, ok, words("region drain ord --node "+g.GRPC, operator...)...)
 		}
 	}
 	r, err := router.New(t.Context(), router.Config{
@@ -77,7 +79,7 @@ func newTrafficFleet(t *testing.T, cases []trafficCase) *trafficFleet {
 	f.goes(r.Run)
 	f.flags, f.routerHTTP = append(operator, "--router", r.Addresses().GRPC), r.Addresses().HTTP
 	comesTo(t, func(o outcome) bool {
-		return ok(o) && strings.Count(o.out, `"near"`)+strings.Count(o.out, `"far"`) == 3
+		return ok(o) && strings.Count(o.out, `"near"`)+strings.Count(o.out, `"far"`) == 4
 	}, words("where ranks --json", f.flags...)...)
 	f.startEdge(r.Addresses().GRPC)
 	for _, c := range cases {

@@ -11,12 +11,13 @@ type Machine struct {
 	*regionv1.Machine
 	Region, Locality string
 	Silent           bool // its region does not answer
+	Drained          bool // its region is being drained
 }
 
 // Endpoint returns the machine as an endpoint, and whether it is a candidate.
 func (m Machine) Endpoint() (_ Endpoint, candidate bool) {
 	e, candidate := Of(m.Machine)
-	e.Region, e.Locality, e.Silent = m.Region, m.Locality, m.Silent
+	e.Region, e.Locality, e.Silent, e.Suspect = m.Region, m.Locality, m.Silent, e.Suspect || m.Drained
 	return e, candidate
 }
 

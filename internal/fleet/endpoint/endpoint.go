@@ -29,7 +29,7 @@ type Endpoint struct {
 	Addresses                    []string // IP addresses; other machines may have them too, with other ports
 	Services                     []Service
 	Warning                      bool   // its health checks give a warning
-	Suspect                      bool   // its node is dead or restarting, or its worker is being drained; listed after the others
+	Suspect                      bool   // its node is dead or restarting, or its worker or region is being drained; listed after the others
 	Contested                    bool   // another worker claims this machine too
 	Moving                       bool   // it is being handed over, so it may run in two places
 	Failing                      bool   // its health checks fail; listed last, and only while no healthy endpoint is sure to answer

@@ -49,7 +49,7 @@ func Named(service string, standard Selector) Selector {
 
 // Parse returns the Selector of NAME, NAME/tcp or NAME/udp. An empty name means http.
 func Parse(service string) Selector {
-	name, udp := strings.CutSuffix(service, "/udp")
+	name, udp := strings.CutSuffix(strings.ToLower(service), "/udp")
 	s := Named(strings.TrimSuffix(name, "/tcp"), HTTP)
 	s.UDP = udp
 	return s

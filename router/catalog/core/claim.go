@@ -131,14 +131,15 @@ func (f *fields) string() string {
 }
 
 // endpoints appends an endpoint for each claim that can take traffic, and counts the other
-// current machines. Machines with the same services share one slice of them.
-func (p *part) endpoints(out []Endpoint, app, region, locality string) (_ []Endpoint, idle uint32) {
+// current machines. common has what the region decides for all. Machines with the same services
+// share one slice of them.
+func (p *part) endpoints(out []Endpoint, common Endpoint) (_ []Endpoint, idle uint32) {
 	var services []Service
 	var said fields // the encoded form of services
-	silent := p.state != clusterv1.CoverageState_COVERAGE_STATE_UNSPECIFIED && !covered(p.state) && !p.waits
+	common.Silent = p.state != clusterv1.CoverageState_COVERAGE_STATE_UNSPECIFIED && !covered(p.state) && !p.waits
 	for _, c := range p.claims {
-		f := fields(c.data)
-		e := Endpoint{Region: region, Locality: locality, App: app, Worker: f.string(), Machine: f.string(), Silent: silent}
+		f, e := fields(c.data), common
+		e.Worker, e.Machine = f.string(), f.string()
 		flags := f.number()
 		if flags&(flagRoutable|flagFailing) == 0 {
 			if flags&flagIdle != 0 {
@@ -147,7 +148,7 @@ func (p *part) endpoints(out []Endpoint, app, region, locality string) (_ []Endp
 			continue
 		}
 		e.Failing = flags&flagFailing != 0
-		e.Warning, e.Suspect, e.Contested, e.Moving = flags&flagWarning != 0, flags&flagSuspect != 0, flags&flagContested != 0, flags&flagMoving != 0
+		e.Warning, e.Suspect, e.Contested, e.Moving = flags&flagWarning != 0, e.Suspect || flags&flagSuspect != 0, flags&flagContested != 0, flags&flagMoving != 0
 		if n := f.number(); n > 0 {
 			e.Addresses = make([]string, n)
 			for i := range e.Addresses {

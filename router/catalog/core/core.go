@@ -28,7 +28,7 @@ type Endpoint = endpoint.Endpoint
 type App struct {
 	Endpoints   []Endpoint
 	Unhealthy   []Endpoint // machines that are not among them because their checks fail
-	Candidates  []Endpoint // all machines of which Endpoints were chosen, the best first; nil if Endpoints has them all
+	Candidates  []Endpoint // the machines from which Endpoints were chosen, the best first; nil if Endpoints has them all
 	Idle        uint32     // current machines that are not among them, held ones included
 	Complete    bool       // every region is accounted for; if there are no endpoints, the app has no machine
 	Covered     bool       // every region is accounted for
@@ -44,6 +44,7 @@ type Core struct {
 
 	locality          string
 	localities        map[string]string // region → locality
+	drained           map[string]bool   // the regions that are being drained
 	apps              map[string]*app
 	otherStates       map[string]clusterv1.CoverageState // state of each region for apps that it is not known to run
 	uncoveredSince    map[string]time.Time               // since when a region is not covered for such apps
@@ -115,6 +116,24 @@ func (c *Core) Localities(m map[string]string) {
 		return
 	}
 	c.localities = maps.Clone(m)
+	c.changeAll()
+}
+
+// Regions sets the locality of each region, and which are being drained.
+func (c *Core) Regions(list []*routerv1.RegionInfo) {
+	localities, drained := map[string]string{}, map[string]bool{}
+	for _, r := range list {
+		if localities[r.GetRegion()] = r.GetLocality(); r.GetDraining() {
+			drained[r.GetRegion()] = true
+		}
+	}
+	if c.Localities(localities); !maps.Equal(c.drained, drained) {
+		c.drained = drained
+		c.changeAll()
+	}
+}
+
+func (c *Core) changeAll() {
 	for name := range maps.Keys(c.apps) {
 		c.dirty[name] = struct{}{}
 	}
@@ -292,9 +311,7 @@ func (c *Core) setRegionState(cov *clusterv1.Coverage, now time.Time) {
 	if known && covered(old) == covered(cov.GetState()) {
 		return
 	}
-	for name := range maps.Keys(c.apps) {
-		c.dirty[name] = struct{}{}
-	}
+	c.changeAll()
 }
 
 func (c *Core) setUncovered(cov *clusterv1.Coverage, now time.Time) {
@@ -307,9 +324,7 @@ func (c *Core) setListOutdated(since time.Time) {
 		return
 	}
 	c.listOutdatedSince = since
-	for name := range maps.Keys(c.apps) {
-		c.dirty[name] = struct{}{}
-	}
+	c.changeAll()
 }
 
 func covered(s clusterv1.CoverageState) bool {
@@ -381,7 +396,7 @@ func (c *Core) build(name string) *App {
 	candidates := slices.Grow([]Endpoint(nil), claims)
 	for _, region := range regions {
 		var idle uint32
-		candidates, idle = a.parts[region].endpoints(candidates, name, region, c.localities[region])
+		candidates, idle = a.parts[region].endpoints(candidates, Endpoint{App: name, Region: region, Locality: c.localities[region], Suspect: c.drained[region]})
 		out.Idle += idle + a.parts[region].held
 	}
 	candidates = shrink(candidates)
@@ -417,7 +432,7 @@ func (a *app) comingSince() (since time.Time) {
 	return since
 }
 
-// unprovenSince returns since when nothing proves that the app's other regions do not run it.
+// unprovenSince returns when the proof expired that no other region runs the app.
 // An answer without endpoints is as old as that.
 func (c *Core) unprovenSince(a *app) time.Time {
 	since := c.listOutdatedSince

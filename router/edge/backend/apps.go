@@ -11,9 +11,8 @@ import (
 // HasMachines reports whether an app has machines, even if none gets traffic.
 func HasMachines(v catalog.View) bool { return len(v.Endpoints) > 0 || v.Idle > 0 }
 
-// Known reports whether an answer may replace what a proxy has. Before it has covered every region
-// once, it needs an endpoint: the machines that serve may be those that a canary or a silent
-// region keeps from a new edge.
+// Known reports whether an answer may replace what a proxy has. Until every region was covered
+// once, an empty answer may lack machines that still serve.
 func Known(v catalog.View) bool { return v.Whole && (v.WasCovered || len(v.Endpoints) > 0) }
 
 // Apps are the apps that an edge offers to its proxy: names, and perhaps catalog.AllApps.

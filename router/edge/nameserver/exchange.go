@@ -132,7 +132,7 @@ func (x *exchange) pack(buffer []byte) ([]byte, error) {
 	answers, authority := len(m.Answer), len(m.Ns)
 	m.Truncate(x.size)
 	x.cut = len(m.Answer) < answers
-	takeTurns(m.Answer) // answerApp does not shuffle an answer that is too large
+	takeTurns(m.Answer)                                      // answerApp does not shuffle an answer that is too large
 	m.Truncated = !x.tcp && (x.cut || len(m.Ns) < authority) // TC sends the client to TCP
 	m.Compress = true
 	return m.PackBuffer(buffer)

@@ -8,8 +8,8 @@
 //
 // It guarantees:
 //
-//   - Records are in the catalog's order, so suspect machines are last. Equally good ones
-//     take turns at being first. The priority of an SRV record is the machine's rank.
+//   - The priority of an SRV record is the machine's rank. A and AAAA records have only the
+//     best rank. Equally good machines take turns at being first.
 //   - It says that a name does not exist only if every region is covered. Otherwise it gives
 //     the last known machines, and without any, SERVFAIL. SRV questions have one exception:
 //     see zone.emptiesPool.

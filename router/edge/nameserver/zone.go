@@ -151,9 +151,9 @@ func (z *zone) answerApp(ctx context.Context, x *exchange, n name) {
 }
 
 // emptiesPool reports whether a name without machines is denied although a region is silent.
-// A proxy fills a pool from SRV records, and keeps it after SERVFAIL. The view has the last
-// machines of the silent region, so that pool has only machines that have ended. Templates and
-// xDS remove them too.
+// A proxy fills a pool from SRV records, and keeps it after SERVFAIL. The view keeps the machines
+// of a silent region. If it is empty, all machines in that pool have ended. Templates and xDS
+// remove them too.
 func (z *zone) emptiesPool(x *exchange, view catalog.View) bool {
 	return x.reply.Question[0].Qtype == dns.TypeSRV && backend.Known(view) && z.catalog.Err() == nil
 }

@@ -103,7 +103,7 @@ func TestFunctionsGiveAppsEndpointsAndMetadata(t *testing.T) {
 		`{{services "web"}} {{range endpoints "web" "admin"}}{{.Port}}{{end}} {{range endpoints "web" "dns/udp"}}{{.Port}}{{end}}`:                            "[admin http] 81 53",
 		`{{with index (endpoints "web") 0}}{{.Meta "hosts" | split ","}} {{.Meta "weight"}} [{{.Meta "off"}}{{.Meta "none"}}] {{eq .Region "iad"}}{{end}}`:    "[a.example b.example] 5 [] true",
 		`{{with index (endpoints "web") 0}}{{.Meta "weight" | int 1}} {{.Meta "hosts" | int 1}}{{end}} {{matches "[a-z*.]+" "*.a"}} {{matches "a|b" "a\nb"}}`: "5 1 true false",
-		`{{range endpoints "web" "admin/tcp"}}{{.Port}}{{end}} {{len (endpoints "web" "dns/tcp")}} {{len (endpoints "web" "DNS/udp")}}`:                       "81 0 1",
+		`{{range endpoints "web" "admin/tcp"}}{{.Port}}{{end}} {{len (endpoints "web" "dns/tcp")}} {{len (endpoints "web" "DNS/UDP")}}`:                       "81 0 1",
 		`{{len (endpoints "absent")}} {{env "WORD"}} {{apps | json}}`:                                                                                         `0 a b ["starts","web"]`,
 	} {
 		if got := f.render(text); got != want {
