@@ -68,13 +68,21 @@ func recoverFile(spec Spec) error {
 }
 
 // checkCopy checks the new text in a copy beside the file, where the check finds the files that
-// the text includes by relative paths.
-func (c *change) checkCopy(ctx context.Context) error {
+// the text includes by relative paths. A proxy that is not told to reload watches that directory
+// and would load the copy, so then it goes to a temporary one.
+func (c *change) checkCopy(ctx context.Context, watched bool) error {
 	to, _ := filepath.Abs(c.To) // fails only without a working directory
-	name := copyName(filepath.Base(to))
-	path := filepath.Join(filepath.Dir(to), name)
+	dir, name := filepath.Dir(to), copyName(filepath.Base(to))
+	if watched {
+		var err error
+		if dir, err = os.MkdirTemp("", "firebreak-"); err != nil {
+			return fmt.Errorf("check: %w", err)
+		}
+		defer os.RemoveAll(dir)
+	}
+	path := filepath.Join(dir, name)
 	err := c.write(path, c.text)
-	if err != nil && c.path != c.To { // only the directory of the link's target must be writable
+	if err != nil && c.path != c.To && !watched { // only the directory of the link's target must be writable
 		path = filepath.Join(filepath.Dir(c.path), name)
 		err = c.write(path, c.text)
 	}
@@ -83,7 +91,7 @@ func (c *change) checkCopy(ctx context.Context) error {
 	}
 	defer os.Remove(path)
 	if err := run(ctx, "check", c.Check, c.Timeout, path); err != nil {
-		return errors.New(strings.ReplaceAll(err.Error(), name, filepath.Base(to))) // the copy is gone when a person looks
+		return errors.New(strings.NewReplacer(path, to, name, filepath.Base(to)).Replace(err.Error())) // the copy is gone when a person looks
 	}
 	return nil
 }
@@ -130,11 +138,25 @@ func (c *change) replace(path string, text []byte) error {
 	return pending.CloseAtomicallyReplace()
 }
 
-func (c *change) apply() error   { return c.write(c.path, c.text) }
-func (c *change) saveOld() error { return c.write(c.backup, c.old) }
+func (c *change) apply() error { return c.write(c.path, c.text) }
+
+func (c *change) saveOld() error {
+	if !c.existed {
+		return c.write(c.backup, nil)
+	}
+	return c.save(c.old)
+}
+
+// save writes the backup. An empty text becomes an empty line, because an empty backup means no file.
+func (c *change) save(text []byte) error {
+	if len(text) == 0 {
+		text = []byte("\n")
+	}
+	return c.write(c.backup, text)
+}
 
 // saveNew makes the new text the one that a later failure brings back.
-func (c *change) saveNew() error { return c.write(c.backup, c.text) }
+func (c *change) saveNew() error { return c.save(c.text) }
 
 // undo brings the old file back.
 func (c *change) undo() error {

@@ -88,9 +88,17 @@ func (p *pass) functions(ctx context.Context) template.FuncMap {
 		"int":       toInt,
 		"index":     index,
 		"slice":     slice,
-		"env":       os.Getenv,
+		"env":       p.env,
 		"hostname":  os.Hostname,
 	}
+}
+
+// env returns a variable of the environment. The operator has set it, so as the name of an app it
+// counts like a literal.
+func (p *pass) env(name string) string {
+	value := os.Getenv(name)
+	p.literals[value] = true
+	return value
 }
 
 var errNoCatalog = errors.New("no router is asked, because no template needed one at the start: start the command again")

@@ -48,18 +48,22 @@ func (g group) reloads() bool {
 	return slices.ContainsFunc(g, func(s Spec) bool { return s.Reload != "" })
 }
 
+func (g group) checks() bool {
+	return slices.ContainsFunc(g, func(s Spec) bool { return s.Check != "" })
+}
+
 // stage writes the changes and checks them. After a failure the old files are back. Call reload
 // next.
 func (g group) stage(ctx context.Context, changes []*change) error {
 	unchecked := g
 	// Copies of several files would each be checked against the old text of the others.
 	if c := changes[0]; len(changes) == 1 && c.checksCopy() {
-		if err := c.checkCopy(ctx); err != nil {
+		if err := c.checkCopy(ctx, !g.reloads()); err != nil {
 			return err
 		}
 		unchecked = slices.DeleteFunc(slices.Clone(g), func(s Spec) bool { return s.To == c.To })
 	}
-	if !g.reloads() && !slices.ContainsFunc(unchecked, func(s Spec) bool { return s.Check != "" }) { // nothing can fail afterwards
+	if !g.reloads() && !unchecked.checks() { // nothing can fail afterwards
 		return each(changes, (*change).apply)
 	}
 	if err := each(changes, (*change).saveOld); err != nil {
@@ -107,17 +111,23 @@ func (g group) reload(ctx context.Context, changes []*change) error {
 			continue
 		}
 		done[command] = true
-		err := run(ctx, "reload", command, c.Timeout)
-		switch {
-		case err == nil:
-		case slices.ContainsFunc(changes, func(c *change) bool { return !c.existed }):
-			// The proxy may need the first file to start, and that file needs the others.
-			return errors.Join(err, each(changes, (*change).saveNew))
-		default:
-			return errors.Join(err, each(changes, (*change).undo))
+		if err := run(ctx, "reload", command, c.Timeout); err != nil {
+			return errors.Join(err, g.restore(changes))
 		}
 	}
 	return each(changes, (*change).finish)
+}
+
+// restore brings the old files back after a failed reload. A first file stays, because the proxy
+// may need it to start. So do the files with which it has passed a check.
+func (g group) restore(changes []*change) error {
+	keepAll := g.checks() && slices.ContainsFunc(changes, func(c *change) bool { return !c.existed })
+	return each(changes, func(c *change) error {
+		if keepAll || !c.existed {
+			return c.saveNew()
+		}
+		return c.undo()
+	})
 }
 
 // each calls do for all changes, also after an error.

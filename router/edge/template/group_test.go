@@ -145,6 +145,35 @@ func TestFilesOfOneProxyShowTheSameMachines(t *testing.T) {
 	}
 }
 
+func TestAWatchedDirectoryNeverHasAnUncheckedCopy(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if _, err := installer("routes.yml", "grep -q new {} && ! grep -rq new .", "").install(t.Context(), "new"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAnUncheckedFileComesBackBesideAFirstFile(t *testing.T) {
+	p := newPair(t, Spec{Reload: tell}, Spec{Reload: tell})
+	write(t, "a", "old")
+	p.update(0, "x", "1", "old 1 absent", true)
+}
+
+func TestAnEmptyFileComesBack(t *testing.T) {
+	spec := Spec{Check: "! grep -q bad b", Reload: tell, MinInterval: time.Hour}
+	p := newPair(t, spec, spec)
+	p.update(0, "1", `{{""}}`, "1  1", false)
+	p.update(time.Minute, "1", "2", "1 2 1", false)
+	p.update(2*time.Minute, "1", "bad", "1 \n 1", true)
+}
+
+func TestPostponedFilesComeBackTogether(t *testing.T) {
+	spec := Spec{Check: "cmp a b", Reload: tell, MinInterval: time.Hour}
+	p := newPair(t, spec, spec)
+	p.update(0, "1", "1", "1 1 11", false)
+	p.update(time.Minute, "2", "2", "2 2 11", false)
+	p.update(2*time.Minute, "3", "{{end}}", "1 1 11", true)
+}
+
 func TestCopiesKeepWhatShowsTheirFormat(t *testing.T) {
 	if nginx, caddy := copyName("a.conf"), copyName("Caddyfile"); nginx[0] != '.' || filepath.Ext(nginx) != ".conf" || !strings.HasPrefix(caddy, "Caddyfile.") {
 		t.Error(nginx, caddy)

@@ -10,7 +10,7 @@ import (
 
 // source is what the text of a template shows without a rendering.
 type source struct {
-	apps     map[string]bool // the names that it passes to endpoints or services as literals
+	apps     map[string]bool // the literals that it passes to endpoints or services, or assigns to variables
 	warnings []string        // probable mistakes, each with its line
 
 	hasEndpoints bool // it calls endpoints; otherwise .Address is a column
@@ -74,6 +74,9 @@ func (s *source) visitCondition(tree *parse.Tree, n *parse.BranchNode) {
 }
 
 func (s *source) visitPipe(tree *parse.Tree, pipe *parse.PipeNode) {
+	if name, ok := pipe.Cmds[0].Args[0].(*parse.StringNode); ok && len(pipe.Decl) > 0 && name.Text != "" { // as in $app := "web"
+		s.apps[name.Text] = true
+	}
 	for i, command := range pipe.Cmds {
 		s.visit(tree, command.Args...)
 		function, ok := command.Args[0].(*parse.IdentifierNode)

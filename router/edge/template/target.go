@@ -40,6 +40,9 @@ type target struct {
 func (t *target) render(ctx context.Context, seen *snapshot) (*change, error) {
 	text, err := t.inputs.render(ctx, t.From, seen)
 	if err != nil {
+		// A text that waits for its reload was checked with files that may now be restored.
+		err = errors.Join(err, recoverFile(t.Spec))
+		t.toStamp = stampOf(t.To)
 		return nil, err
 	}
 	for _, hint := range t.inputs.last.hints {
