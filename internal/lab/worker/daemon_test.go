@@ -222,7 +222,6 @@ func TestANodeEndsWithTheTruthWhateverFails(t *testing.T) {
 	})
 }
 
-// The node need not hear of a machine that has come and gone meanwhile.
 func (n *node) Move(_ context.Context, r *regionv1.MoveRequest, _ ...grpc.CallOption) (*regionv1.MoveResponse, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -249,6 +248,33 @@ func TestAMoveWaitsUntilTheNodeHasHeardOfANewMachine(t *testing.T) {
 	})
 }
 
+// unaware is a node that has not heard of any other worker's machine.
+type unaware struct {
+	*node
+	above uint64 // of the last take-over
+}
+
+func (n *unaware) Publish(ctx context.Context, r *regionv1.PublishRequest, o ...grpc.CallOption) (*regionv1.PublishResponse, error) {
+	if !r.GetTakeOver() {
+		return n.node.Publish(ctx, r, o...)
+	}
+	n.above = r.GetAbove()
+	return &regionv1.PublishResponse{}, nil
+}
+
+func TestAFirstTakeOverWinsAtANodeThatHasNotHeardOfTheMachine(t *testing.T) {
+	n, truth := &unaware{node: newNode()}, lab.NewTruth()
+	d, _ := newDaemon(t, n, truth)
+	m := lab.Machine{Place: lab.Place{Region: place.Region, Worker: "old"}, ID: "m", App: "web"}
+	truth.Put(m)
+	p := worker.NewPlatform(worker.PlatformConfig{Daemons: map[lab.Place]*worker.Daemon{place: d, m.Place: d}, Truth: truth})
+	go func() { _ = p.Run(t.Context()) }()
+	if err := p.Move(t.Context(), m, place); err != nil || n.above != 1 {
+		t.Errorf("above epoch %d, want 1; error: %v", n.above, err)
+	}
+}
+
+// The node need not hear of a machine that has come and gone meanwhile.
 func TestTheNodeHearsTheLatestOfEachMachineInOneCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode()

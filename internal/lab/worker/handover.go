@@ -17,7 +17,7 @@ import (
 )
 
 // TakeOver runs a copy of a machine that another worker has, and returns the copy's epoch.
-// Above is the epoch of an earlier take-over, which this worker may not have heard of. A
+// Above is the epoch of the other copy, which this worker may not have heard of. A
 // refusal or a failure is tried again until ctx ends.
 func (d *Daemon) TakeOver(ctx context.Context, id fleet.MachineID, app fleet.App, above uint64) (epoch uint64, err error) {
 	free := func() bool { return d.copies[id] == nil || !d.copies[id].stopping }

@@ -52,7 +52,7 @@ type Platform struct {
 // route says where a machine that has moved, or moves, is.
 type route struct {
 	at      lab.Place
-	epoch   uint64 // of its last take-over: a worker that was cut off may not know it
+	epoch   uint64 // 1, or that of its last take-over: the next worker may not have heard of it
 	moves   bool
 	waiting []lab.Change // changes that wait until the move is over
 }
@@ -155,7 +155,7 @@ func (p *Platform) begin(m lab.Machine) bool {
 func (p *Platform) leave(m lab.Machine) bool {
 	r := p.routes[m.ID]
 	if r == nil {
-		r = &route{at: m.Place}
+		r = &route{at: m.Place, epoch: 1}
 		p.routes[m.ID] = r
 	}
 	if r.moves || r.at != m.Place {
