@@ -66,15 +66,20 @@ func (s *stage) grow(ctx context.Context, apps, machines, version int) (written 
 	if err := backoff.Wait(ctx, growthWait); err != nil {
 		return 0, nil, err
 	}
+	global := s.Plan().Of(lab.Global)[0]
 	err = await(ctx, patience, func(ctx context.Context) error {
-		d, err := s.Directory(ctx, s.Plan().Of(lab.Global)[0])
+		d, err := s.Directory(ctx, global)
 		maps.DeleteFunc(d.Classes, func(_ lab.Listing, c presence.Class) bool { return c != presence.ClassOf(machines) })
-		if lanes = d.Lanes; err == nil && len(d.Classes) != 2*apps {
+		if err == nil && len(d.Classes) != 2*apps {
 			err = fmt.Errorf("global has the counts of %d of %d apps", len(d.Classes), 2*apps)
 		}
 		return err
 	})
-	return written + s.changed, lanes, err
+	if err != nil {
+		return 0, nil, err
+	}
+	d, err := s.Directory(ctx, global) // again, because it reads the lanes before the counts
+	return written + s.changed, d.Lanes, err
 }
 
 func rowsOf(lanes map[fleet.Region]lab.View) (rows int) {
