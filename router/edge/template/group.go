@@ -119,7 +119,8 @@ func (g group) reload(ctx context.Context, changes []*change) error {
 }
 
 // restore brings the old files back after a failed reload. A first file stays, because the proxy
-// may need it to start. So do the files with which it has passed a check.
+// may need it to start. If the group has a check, the other new files then stay too: the first
+// file may need them.
 func (g group) restore(changes []*change) error {
 	keepAll := g.checks() && slices.ContainsFunc(changes, func(c *change) bool { return !c.existed })
 	return each(changes, func(c *change) error {
