@@ -110,29 +110,6 @@ func (c *Core) Lost(now time.Time) {
 	}
 }
 
-// Localities sets the locality of each region.
-func (c *Core) Localities(m map[string]string) {
-	if maps.Equal(c.localities, m) {
-		return
-	}
-	c.localities = maps.Clone(m)
-	c.changeAll()
-}
-
-// Regions sets the locality of each region, and which are being drained.
-func (c *Core) Regions(list []*routerv1.RegionInfo) {
-	localities, drained := map[string]string{}, map[string]bool{}
-	for _, r := range list {
-		if localities[r.GetRegion()] = r.GetLocality(); r.GetDraining() {
-			drained[r.GetRegion()] = true
-		}
-	}
-	if c.Localities(localities); !maps.Equal(c.drained, drained) {
-		c.drained = drained
-		c.changeAll()
-	}
-}
-
 func (c *Core) changeAll() {
 	for name := range maps.Keys(c.apps) {
 		c.dirty[name] = struct{}{}
