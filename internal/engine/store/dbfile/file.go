@@ -15,10 +15,11 @@ import (
 type Config struct {
 	Path         string
 	Logger       *slog.Logger
-	Checkpointed func() // called after each checkpoint
-	Readers      int    // queries of users at once
-	Temp         int64  // bytes that one query may sort and materialise on disk
-	MaxLog       int64  // bytes of the log from which on peers' records wait
+	Checkpointed func()              // called after each checkpoint
+	Synced       func(time.Duration) // called after each fsync of the log, with its duration
+	Readers      int                 // queries of users at once
+	Temp         int64               // bytes that one query may sort and materialise on disk
+	MaxLog       int64               // bytes of the log from which on peers' records wait
 }
 
 const (
@@ -39,6 +40,7 @@ type File struct {
 	Log     *Log
 	Fsync   func() error // has the disk take the log; a test replaces it
 	sync    logSync
+	timer   syncTimer
 	opened  files
 	Unclean bool          // the file was not closed properly, and CheckServing has to check it
 	stopped chan struct{} // closed by Stop
@@ -149,8 +151,19 @@ func (f *File) Watch(ctx context.Context) error {
 
 // Sync waits until so many commits are on the disk. Last returns the number of commits so far.
 func (f *File) Sync(commits uint64, last func() uint64) error {
-	return f.Fail(f.sync.wait(commits, last, f.Fsync))
+	return f.Fail(f.sync.wait(commits, last, f.timedFsync))
 }
+
+func (f *File) timedFsync() error {
+	f.timer.start()
+	err := f.Fsync()
+	f.cfg.Synced(f.timer.stop())
+	return err
+}
+
+// SlowestSync returns the age of the fsync in progress or the duration of the last one, whichever
+// is larger.
+func (f *File) SlowestSync() time.Duration { return f.timer.slowest() }
 
 // CheckServing checks a large file that was not closed properly, while the store already serves.
 // It checks one table at a time, so that the write-ahead log can start over in between.

@@ -1,6 +1,10 @@
 package dbfile
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
 
 // logSync writes commits to the disk, while other writes go on. One fsync serves all commits
 // before it.
@@ -40,4 +44,28 @@ func (d *logSync) wait(commits uint64, last func() uint64, fsync func() error) e
 		d.mu.Unlock()
 		close(over)
 	}
+}
+
+// syncTimer times one fsync after the other. Any goroutine may call slowest.
+type syncTimer struct {
+	started atomic.Pointer[time.Time] // start of the fsync in progress; nil if there is none
+	last    atomic.Int64              // duration of the last fsync, in nanoseconds
+}
+
+func (t *syncTimer) start() { t.started.Store(new(time.Now())) }
+
+// stop returns the time since start.
+func (t *syncTimer) stop() time.Duration {
+	took := time.Since(*t.started.Load())
+	t.last.Store(int64(took)) // before started is cleared, so that slowest never misses this fsync
+	t.started.Store(nil)
+	return took
+}
+
+func (t *syncTimer) slowest() time.Duration {
+	var age time.Duration
+	if started := t.started.Load(); started != nil {
+		age = time.Since(*started)
+	}
+	return max(age, time.Duration(t.last.Load()))
 }

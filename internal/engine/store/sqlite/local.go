@@ -28,6 +28,7 @@ func (db *DB) update(ctx context.Context, how mode, fn func(*tx) error) (commit 
 	if err != nil {
 		return store.Commit{}, err
 	}
+	start := time.Now()
 	db.file.Log.WaitLocal()
 	how.durable = true
 	err = db.writer.write(how, func(w *work) (err error) {
@@ -40,6 +41,7 @@ func (db *DB) update(ctx context.Context, how mode, fn func(*tx) error) (commit 
 	if err != nil {
 		commit = store.Commit{}
 	}
+	db.metrics.writes.Observe(time.Since(start).Seconds())
 	db.metrics.local.WithLabelValues(outcomeLabel(commit, err)).Inc()
 	commit.Delayed = delayed
 	if db.cfg.Budget.Rate > 0 {

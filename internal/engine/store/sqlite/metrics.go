@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -19,6 +20,8 @@ type metrics struct {
 	deliveries  *prometheus.CounterVec
 	applied     prometheus.Counter // of deliveries
 	commits     prometheus.Histogram
+	writes      prometheus.Histogram
+	fsyncs      prometheus.Histogram
 	slices      prometheus.Histogram
 	checkpoints prometheus.Counter
 	queries     *prometheus.CounterVec
@@ -28,23 +31,31 @@ type metrics struct {
 	schemaSteps *prometheus.HistogramVec
 }
 
+// Numbers of histogram buckets. The first bucket ends at 0.25 ms, and each next one at twice that.
+const (
+	upTo2s  = 14
+	upTo30s = 18
+)
+
 func newMetrics(reg prometheus.Registerer, db *DB) *metrics {
 	labels := prometheus.Labels{"lane": db.cfg.Lane}
 	name := func(n, help string) prometheus.Opts {
 		return prometheus.Opts{Namespace: "firebreak", Subsystem: "store", Name: n, Help: help, ConstLabels: labels}
 	}
-	histogram := func(n, help string) prometheus.Histogram {
+	histogram := func(n, help string, buckets int) prometheus.Histogram {
 		return prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: "firebreak", Subsystem: "store", Name: n, Help: help, ConstLabels: labels,
-			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 14),
+			Buckets: prometheus.ExponentialBuckets(0.00025, 2, buckets),
 		})
 	}
 	m := &metrics{
 		reg:         reg,
 		local:       prometheus.NewCounterVec(prometheus.CounterOpts(name("local_writes_total", "Local transactions, by outcome.")), []string{"outcome"}),
 		deliveries:  prometheus.NewCounterVec(prometheus.CounterOpts(name("deliveries_total", "Changesets that peers pushed, by outcome.")), []string{"outcome"}),
-		commits:     histogram("local_commit_seconds", "Time of a group of local writes, commit included."),
-		slices:      histogram("apply_slice_seconds", "Time of merging what a peer sent at once, commit included."),
+		commits:     histogram("local_commit_seconds", "Time of a group of local writes, commit included, without the fsync.", upTo2s),
+		writes:      histogram("write_seconds", "Time of one local write, with its wait for the write lock and the fsync.", upTo30s),
+		fsyncs:      histogram("fsync_seconds", "Time of one fsync of the write-ahead log.", upTo30s),
+		slices:      histogram("apply_slice_seconds", "Time of merging what a peer sent at once, commit included.", upTo2s),
 		checkpoints: prometheus.NewCounter(prometheus.CounterOpts(name("wal_checkpoints_total", "WAL checkpoints run."))),
 		queries:     prometheus.NewCounterVec(prometheus.CounterOpts(name("queries_total", "Read-only statements, by outcome.")), []string{"outcome"}),
 	}
@@ -68,7 +79,7 @@ func newMetrics(reg prometheus.Registerer, db *DB) *metrics {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts(name(n, help)), fn)
 	}
 	m.all = []prometheus.Collector{
-		m.local, m.deliveries, m.commits, m.slices, m.checkpoints, m.queries, m.capped, m.isolated, m.delayed, m.schemaSteps,
+		m.local, m.deliveries, m.commits, m.writes, m.fsyncs, m.slices, m.checkpoints, m.queries, m.capped, m.isolated, m.delayed, m.schemaSteps,
 		gauge("schema_pending_steps", "Steps of schema changes that are still to be done here.", told(func(s *ddl.Status) int { return len(s.Pending) })),
 		gauge("schema_idle_definitions", "Parts of the schema that are there and cannot be in effect.", told(func(s *ddl.Status) int { return len(s.Idle) })),
 		gauge("withheld_records", "Records received and not visible.", func() float64 { return float64(db.withheld().all()) }),
@@ -115,6 +126,8 @@ func (m *metrics) unregister() {
 	}
 	m.registered = false
 }
+
+func (m *metrics) synced(took time.Duration) { m.fsyncs.Observe(took.Seconds()) }
 
 func outcomeLabel(c store.Commit, err error) string {
 	switch {

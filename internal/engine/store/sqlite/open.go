@@ -80,7 +80,7 @@ func open(ctx context.Context, cfg Config, lock *dbfile.FileLock) (*DB, error) {
 	db.published.tables.Store(layout.NewTableSet(0, tables))
 	db.metrics = newMetrics(cfg.Metrics, db)
 	db.file = dbfile.New(lock, dbfile.Config{
-		Path: cfg.Path, Logger: cfg.Logger, Checkpointed: db.metrics.checkpoints.Inc,
+		Path: cfg.Path, Logger: cfg.Logger, Checkpointed: db.metrics.checkpoints.Inc, Synced: db.metrics.synced,
 		Readers: cfg.Limits.Readers, Temp: cfg.Limits.Temp, MaxLog: cfg.Limits.WAL,
 	})
 	err := db.file.Check()

@@ -34,6 +34,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -89,6 +90,11 @@ func (db *DB) Failed() error { return db.file.Failed() }
 // Watch waits until the store has failed, and returns the reason, after which the process should
 // end. It returns nil when ctx ends.
 func (db *DB) Watch(ctx context.Context) error { return db.file.Watch(ctx) }
+
+// SlowestSync returns the age of the fsync in progress or the duration of the last one, whichever
+// is larger. It takes no lock, so it answers while the disk hangs. Only local writes run an fsync:
+// the value is zero before the first, and stays the same between two.
+func (db *DB) SlowestSync() time.Duration { return db.file.SlowestSync() }
 
 // Lane returns the region whose records this database of a global node has. It is empty in a
 // region's own cluster.
