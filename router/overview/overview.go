@@ -32,6 +32,7 @@ type Fleet struct {
 	Coverage coverage.ByRegion `json:"coverage"`
 	Regions  []Region          `json:"regions"`
 	Nodes    []Node            `json:"nodes"`
+	Edges    []Edge            `json:"edges"`
 	Alarms   []trouble.Trouble `json:"alarms"`
 }
 
@@ -49,6 +50,7 @@ type Region struct {
 	Name       string  `json:"region"`
 	Locality   string  `json:"locality"`
 	Covered    bool    `json:"covered"`
+	Answers    bool    `json:"answers"` // one of its nodes answers; it may still not be covered
 	Draining   bool    `json:"draining"`
 	Apps       uint64  `json:"apps"`
 	Machines   uint64  `json:"machines"`
@@ -97,6 +99,23 @@ type Node struct {
 	Status proto.Message `json:"-"` // its last status message; nil if there was none
 }
 
+// Edge is one edge, or one catalog inside a proxy.
+type Edge struct {
+	Name            string `json:"name"`
+	State           string `json:"state"`        // alive, or unreachable if it follows no router
+	StateAgeMS      int64  `json:"state_age_ms"` // time since it was last seen; zero if it is alive
+	ShortLived      bool   `json:"short_lived"`  // it leaves the roster by itself
+	Ready           bool   `json:"ready"`
+	Reason          string `json:"reason"`     // why it needs attention, in a few words; empty if it does not
+	Router          string `json:"router"`     // that it follows, or followed last
+	MapAgeMS        int64  `json:"map_age_ms"` // how long its proxy has routed by an old map; zero while the map is current
+	Version         string `json:"version"`    // empty if unknown
+	CertificateEnds int64  `json:"certificate_ends_unix_ms"`
+	Metrics         string `json:"metrics"` // host:port that Prometheus scrapes; empty for none
+
+	Report *routerv1.EdgeReport `json:"-"` // its last report; nil if there was none
+}
+
 // RegionReport is what the router knows of one region.
 type RegionReport struct {
 	Part            coverage.Part              // coverage of its last answer
@@ -140,7 +159,7 @@ type Peer struct {
 // Summarize builds the summary. peers are the other routers.
 func Summarize(router *routerv1.StatusResponse, said map[fleet.Region]RegionReport, globals []Global, now time.Time, peers ...Peer) *Fleet {
 	f := &Fleet{
-		Name: router.GetFleet(), AtMS: now.UnixMilli(), Regions: []Region{}, Nodes: []Node{},
+		Name: router.GetFleet(), AtMS: now.UnixMilli(), Regions: []Region{}, Nodes: []Node{}, Edges: []Edge{},
 		Router: Router{router.GetNode(), router.GetVersion(), router.GetGlobalNode(), router.GetDirectoryAgeMs(), router.GetWatches()},
 	}
 	current := router.GetDirectoryAgeMs() >= 0 && router.GetDirectoryAgeMs() <= coverage.MaxAge.Milliseconds()
@@ -257,7 +276,7 @@ func combineCoverage(p coverage.Part, info *routerv1.RegionInfo, current bool) c
 
 func (s RegionReport) region(info *routerv1.RegionInfo, nodes []Node) Region {
 	r := Region{
-		Name: info.GetRegion(), Locality: info.GetLocality(), Covered: s.Part.State.Covered(), Draining: info.GetDraining(),
+		Name: info.GetRegion(), Locality: info.GetLocality(), Covered: s.Part.State.Covered(), Answers: s.answers(), Draining: info.GetDraining(),
 		Apps: info.GetApps(), Held: info.GetHeld(), Machines: s.Status.GetMachines(), Contested: s.Status.GetContested(),
 		Withheld: s.Status.GetWithheld(), Updates: s.Rate, P50MS: -1, P99MS: -1, ByGateway: s.Status.GetNode(), MembersComplete: s.MembersComplete,
 		Transit: []Transit{},

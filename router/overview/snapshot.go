@@ -17,7 +17,7 @@ type Snapshot struct {
 
 // Part is one event of a stream of snapshots.
 type Part struct {
-	Name   string // fleet, region, nodes or alarms
+	Name   string // fleet, region, nodes, edges or alarms
 	Region string // empty for nodes that belong to no region
 	JSON   []byte // {"NAME": …}
 }
@@ -27,7 +27,7 @@ func NewSnapshot(f *Fleet, number uint64, at time.Time) *Snapshot {
 	p := &Snapshot{Number: number, At: at, Fleet: f, JSON: text(f)}
 	add := func(name, of string, v any) { p.Parts = append(p.Parts, Part{name, of, text(map[string]any{name: v})}) }
 	head := *f
-	head.Regions, head.Nodes, head.Alarms = []Region{}, []Node{}, nil
+	head.Regions, head.Nodes, head.Edges, head.Alarms = []Region{}, []Node{}, []Edge{}, nil
 	add("fleet", "", head)
 	nodes := map[string][]Node{"": {}}
 	for _, n := range f.Nodes {
@@ -38,6 +38,7 @@ func NewSnapshot(f *Fleet, number uint64, at time.Time) *Snapshot {
 		add("nodes", r.Name, map[string]any{"region": r.Name, "nodes": append([]Node{}, nodes[r.Name]...)})
 	}
 	add("nodes", "", map[string]any{"region": "", "nodes": nodes[""]})
+	add("edges", "", f.Edges)
 	add("alarms", "", f.Alarms)
 	return p
 }

@@ -26,6 +26,11 @@ const (
 	Certificate      Kind = "certificate"       // a certificate has ended, or ends soon
 	BadCertificate   Kind = "bad-certificate"   // new certificate files cannot be used
 	Disk             Kind = "disk"              // the database's disk or write-ahead log has a problem
+	SlowDisk         Kind = "disk-slow"         // an fsync takes seconds
+	Restarts         Kind = "restarts"          // a process keeps crashing
+	Flapping         Kind = "flapping"          // a node dies and returns again and again
+	NodeUnreachable  Kind = "node-unreachable"  // a process runs, and cannot be reached at its address
+	EdgeSilent       Kind = "edge-silent"       // an edge follows no router
 	Copies           Kind = "copies"            // checkpoints fail, or are not stored off the host
 	Clock            Kind = "clock"             // the clocks of hosts differ
 	Schema           Kind = "schema"            // schema files are not applied
@@ -49,58 +54,8 @@ const (
 // processes send are accepted only if they are in this list.
 var knownKinds = []Kind{
 	RegionSilent, RegionUnknown, RegionUnreported, RegionRemoved, GlobalSilent, GlobalUnlisted, NodeSilent, RouterStarved, NodeDenied, NodeUnready,
-	NodeMissed, Alone, Certificate, BadCertificate, Disk, Copies, Clock, Schema, Withheld,
+	NodeMissed, Alone, Certificate, BadCertificate, Disk, SlowDisk, Restarts, Flapping, NodeUnreachable, EdgeSilent, Copies, Clock, Schema, Withheld,
 	Switches, Apps, List, Ended, Contested, Machines, Reseed, Reports, TooManyApps, Held, Template, XDS, Other,
-}
-
-// Alarm is one trouble that a process reports about itself.
-type Alarm struct {
-	Kind Kind
-	Text string // what is wrong, and what ends it
-}
-
-// Alarms are the alarms of one process. Messages carry texts and kinds as two parallel
-// lists, so that older readers still get the texts.
-type Alarms []Alarm
-
-// Add appends alarms of one kind, one per text. Empty texts are skipped.
-func (a *Alarms) Add(kind Kind, texts ...string) {
-	for _, text := range texts {
-		if text != "" {
-			*a = append(*a, Alarm{kind, text})
-		}
-	}
-}
-
-// Texts returns the text of each alarm.
-func (a Alarms) Texts() []string {
-	out := make([]string, len(a))
-	for i, one := range a {
-		out[i] = one.Text
-	}
-	return out
-}
-
-// Kinds returns the kind of each alarm.
-func (a Alarms) Kinds() []string {
-	out := make([]string, len(a))
-	for i, one := range a {
-		out[i] = string(one.Kind)
-	}
-	return out
-}
-
-// ParseAlarms combines the two lists of a message. Alarms of older processes, which send no
-// kinds, and unknown kinds become Other.
-func ParseAlarms(texts, kinds []string) (out Alarms) {
-	for i, text := range texts {
-		kind := Other
-		if len(kinds) == len(texts) && slices.Contains(knownKinds, Kind(kinds[i])) {
-			kind = Kind(kinds[i])
-		}
-		out.Add(kind, text)
-	}
-	return out
 }
 
 // harmlessCommands destroy nothing. They run as printed, on the host that the text names or

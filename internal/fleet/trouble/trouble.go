@@ -23,6 +23,16 @@ type Trouble struct {
 	What     string   `json:"what"`                    // the full text: effect, remedy, and Danger at the end
 	Commands []string `json:"commands"`                // the commands in What that destroy nothing and run as printed
 	Danger   string   `json:"danger,omitempty"`        // the end of What that names a destructive command; empty for none
+
+	ID       string    `json:"id"`    // stays the same while the trouble lasts, also if it gets worse
+	Cause    Cause     `json:"cause"` // empty for an alarm of another release
+	Severity Severity  `json:"severity"`
+	Title    string    `json:"title"` // a few words, and the places
+	Text     string    `json:"text"`  // what is wrong and what that hurts: What without the steps
+	Args     Args      `json:"args,omitempty"`
+	Steps    []Step    `json:"steps"`
+	Follows  string    `json:"follows,omitempty"` // ID of the trouble that it follows from
+	Effects  []Trouble `json:"effects,omitempty"` // the troubles that follow from it; they have no effects of their own
 }
 
 // Uncovered reports whether a region or process is missing, so that answers are partial or

@@ -656,6 +656,569 @@ func (x *Checkpoints) GetSurvives() string {
 	return ""
 }
 
+// Facts is what a process of any role measures of itself. Troubles are derived from them.
+type Facts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ClockUnixMs   int64                  `protobuf:"varint,1,opt,name=clock_unix_ms,json=clockUnixMs,proto3" json:"clock_unix_ms,omitempty"` // its wall clock when it made this message
+	StartedUnixMs int64                  `protobuf:"varint,2,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"`
+	Crashes       uint32                 `protobuf:"varint,3,opt,name=crashes,proto3" json:"crashes,omitempty"` // starts of the last ten minutes that followed no clean stop
+	Disk          *Disk                  `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"`        // absent without a data directory
+	Certificate   *Certificate           `protobuf:"bytes,5,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	Callers       []*Caller              `protobuf:"bytes,6,rep,name=callers,proto3" json:"callers,omitempty"` // of the last hour, whose certificates expire soon or have expired; at most 16
+	Gossip        *Gossip                `protobuf:"bytes,7,opt,name=gossip,proto3" json:"gossip,omitempty"`   // absent for routers and edges
+	Alarms        []*Alarm               `protobuf:"bytes,8,rep,name=alarms,proto3" json:"alarms,omitempty"`   // what it has found wrong besides the facts above
+	Actions       []*Action              `protobuf:"bytes,9,rep,name=actions,proto3" json:"actions,omitempty"` // the latest, the oldest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Facts) Reset() {
+	*x = Facts{}
+	mi := &file_firebreak_cluster_v1_cluster_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Facts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Facts) ProtoMessage() {}
+
+func (x *Facts) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_cluster_v1_cluster_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Facts.ProtoReflect.Descriptor instead.
+func (*Facts) Descriptor() ([]byte, []int) {
+	return file_firebreak_cluster_v1_cluster_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Facts) GetClockUnixMs() int64 {
+	if x != nil {
+		return x.ClockUnixMs
+	}
+	return 0
+}
+
+func (x *Facts) GetStartedUnixMs() int64 {
+	if x != nil {
+		return x.StartedUnixMs
+	}
+	return 0
+}
+
+func (x *Facts) GetCrashes() uint32 {
+	if x != nil {
+		return x.Crashes
+	}
+	return 0
+}
+
+func (x *Facts) GetDisk() *Disk {
+	if x != nil {
+		return x.Disk
+	}
+	return nil
+}
+
+func (x *Facts) GetCertificate() *Certificate {
+	if x != nil {
+		return x.Certificate
+	}
+	return nil
+}
+
+func (x *Facts) GetCallers() []*Caller {
+	if x != nil {
+		return x.Callers
+	}
+	return nil
+}
+
+func (x *Facts) GetGossip() *Gossip {
+	if x != nil {
+		return x.Gossip
+	}
+	return nil
+}
+
+func (x *Facts) GetAlarms() []*Alarm {
+	if x != nil {
+		return x.Alarms
+	}
+	return nil
+}
+
+func (x *Facts) GetActions() []*Action {
+	if x != nil {
+		return x.Actions
+	}
+	return nil
+}
+
+// Disk is the disk of a process's data directory.
+type Disk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	FreeBytes     *uint64                `protobuf:"varint,2,opt,name=free_bytes,json=freeBytes,proto3,oneof" json:"free_bytes,omitempty"` // absent if the file system does not say
+	NeededBytes   uint64                 `protobuf:"varint,3,opt,name=needed_bytes,json=neededBytes,proto3" json:"needed_bytes,omitempty"` // free space that the process needs to keep working
+	WriteError    string                 `protobuf:"bytes,4,opt,name=write_error,json=writeError,proto3" json:"write_error,omitempty"`     // of its last test write; empty if that succeeded
+	FsyncMs       int64                  `protobuf:"varint,5,opt,name=fsync_ms,json=fsyncMs,proto3" json:"fsync_ms,omitempty"`             // duration of the last fsync, or the age of one that still runs
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Disk) Reset() {
+	*x = Disk{}
+	mi := &file_firebreak_cluster_v1_cluster_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Disk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Disk) ProtoMessage() {}
+
+func (x *Disk) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_cluster_v1_cluster_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Disk.ProtoReflect.Descriptor instead.
+func (*Disk) Descriptor() ([]byte, []int) {
+	return file_firebreak_cluster_v1_cluster_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Disk) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Disk) GetFreeBytes() uint64 {
+	if x != nil && x.FreeBytes != nil {
+		return *x.FreeBytes
+	}
+	return 0
+}
+
+func (x *Disk) GetNeededBytes() uint64 {
+	if x != nil {
+		return x.NeededBytes
+	}
+	return 0
+}
+
+func (x *Disk) GetWriteError() string {
+	if x != nil {
+		return x.WriteError
+	}
+	return ""
+}
+
+func (x *Disk) GetFsyncMs() int64 {
+	if x != nil {
+		return x.FsyncMs
+	}
+	return 0
+}
+
+// Certificate is the certificate chain that a process uses.
+type Certificate struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	File            string                 `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
+	NotBeforeUnixMs int64                  `protobuf:"varint,2,opt,name=not_before_unix_ms,json=notBeforeUnixMs,proto3" json:"not_before_unix_ms,omitempty"` // of its own certificate
+	NotAfterUnixMs  int64                  `protobuf:"varint,3,opt,name=not_after_unix_ms,json=notAfterUnixMs,proto3" json:"not_after_unix_ms,omitempty"`    // of the first certificate of the chain that expires
+	NoticeUnixMs    int64                  `protobuf:"varint,4,opt,name=notice_unix_ms,json=noticeUnixMs,proto3" json:"notice_unix_ms,omitempty"`            // from then on that expiry is a trouble
+	Issuer          string                 `protobuf:"bytes,5,opt,name=issuer,proto3" json:"issuer,omitempty"`                                               // name of that certificate if it is an issuer's; empty if it is its own
+	IssuerFile      string                 `protobuf:"bytes,6,opt,name=issuer_file,json=issuerFile,proto3" json:"issuer_file,omitempty"`                     // the file that has the issuer's certificate
+	Unusable        string                 `protobuf:"bytes,7,opt,name=unusable,proto3" json:"unusable,omitempty"`                                           // why the files on disk cannot be used; empty if they can
+	LacksHost       string                 `protobuf:"bytes,8,opt,name=lacks_host,json=lacksHost,proto3" json:"lacks_host,omitempty"`                        // its advertised host, if the certificate names only other hosts
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Certificate) Reset() {
+	*x = Certificate{}
+	mi := &file_firebreak_cluster_v1_cluster_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Certificate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Certificate) ProtoMessage() {}
+
+func (x *Certificate) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_cluster_v1_cluster_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
+func (*Certificate) Descriptor() ([]byte, []int) {
+	return file_firebreak_cluster_v1_cluster_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Certificate) GetFile() string {
+	if x != nil {
+		return x.File
+	}
+	return ""
+}
+
+func (x *Certificate) GetNotBeforeUnixMs() int64 {
+	if x != nil {
+		return x.NotBeforeUnixMs
+	}
+	return 0
+}
+
+func (x *Certificate) GetNotAfterUnixMs() int64 {
+	if x != nil {
+		return x.NotAfterUnixMs
+	}
+	return 0
+}
+
+func (x *Certificate) GetNoticeUnixMs() int64 {
+	if x != nil {
+		return x.NoticeUnixMs
+	}
+	return 0
+}
+
+func (x *Certificate) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *Certificate) GetIssuerFile() string {
+	if x != nil {
+		return x.IssuerFile
+	}
+	return ""
+}
+
+func (x *Certificate) GetUnusable() string {
+	if x != nil {
+		return x.Unusable
+	}
+	return ""
+}
+
+func (x *Certificate) GetLacksHost() string {
+	if x != nil {
+		return x.LacksHost
+	}
+	return ""
+}
+
+// Caller is a certificate that has called a process.
+type Caller struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Role           string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
+	Region         string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"` // of nodes and gateways
+	Name           string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	NotAfterUnixMs int64                  `protobuf:"varint,4,opt,name=not_after_unix_ms,json=notAfterUnixMs,proto3" json:"not_after_unix_ms,omitempty"` // of the newest certificate of that identity
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Caller) Reset() {
+	*x = Caller{}
+	mi := &file_firebreak_cluster_v1_cluster_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Caller) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Caller) ProtoMessage() {}
+
+func (x *Caller) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_cluster_v1_cluster_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Caller.ProtoReflect.Descriptor instead.
+func (*Caller) Descriptor() ([]byte, []int) {
+	return file_firebreak_cluster_v1_cluster_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Caller) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *Caller) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *Caller) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Caller) GetNotAfterUnixMs() int64 {
+	if x != nil {
+		return x.NotAfterUnixMs
+	}
+	return 0
+}
+
+// Gossip is what a node hears of its cluster.
+type Gossip struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`                                                                          // its advertised host:port, UDP
+	Heard         uint32                 `protobuf:"varint,2,opt,name=heard,proto3" json:"heard,omitempty"`                                                                             // peers that it has a connection to, and takes for alive
+	Deaths        map[string]uint32      `protobuf:"bytes,3,rep,name=deaths,proto3" json:"deaths,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by peer: how often it went from alive to dead in the last ten minutes; at most 16 peers
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Gossip) Reset() {
+	*x = Gossip{}
+	mi := &file_firebreak_cluster_v1_cluster_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Gossip) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Gossip) ProtoMessage() {}
+
+func (x *Gossip) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_cluster_v1_cluster_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Gossip.ProtoReflect.Descriptor instead.
+func (*Gossip) Descriptor() ([]byte, []int) {
+	return file_firebreak_cluster_v1_cluster_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Gossip) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Gossip) GetHeard() uint32 {
+	if x != nil {
+		return x.Heard
+	}
+	return 0
+}
+
+func (x *Gossip) GetDeaths() map[string]uint32 {
+	if x != nil {
+		return x.Deaths
+	}
+	return nil
+}
+
+// Alarm is a trouble that a process finds itself: a row of docs/reference/troubles.md and its arguments.
+type Alarm struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cause         string                 `protobuf:"bytes,1,opt,name=cause,proto3" json:"cause,omitempty"`
+	Args          map[string]string      `protobuf:"bytes,2,rep,name=args,proto3" json:"args,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Kind          string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"` // this and the text are for readers that do not know the cause
+	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Alarm) Reset() {
+	*x = Alarm{}
+	mi := &file_firebreak_cluster_v1_cluster_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Alarm) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Alarm) ProtoMessage() {}
+
+func (x *Alarm) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_cluster_v1_cluster_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Alarm.ProtoReflect.Descriptor instead.
+func (*Alarm) Descriptor() ([]byte, []int) {
+	return file_firebreak_cluster_v1_cluster_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Alarm) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Alarm) GetArgs() map[string]string {
+	if x != nil {
+		return x.Args
+	}
+	return nil
+}
+
+func (x *Alarm) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Alarm) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+// Action is something that an operator has done through a process.
+type Action struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AtUnixMs      int64                  `protobuf:"varint,1,opt,name=at_unix_ms,json=atUnixMs,proto3" json:"at_unix_ms,omitempty"` // rises with each action of a process
+	Who           string                 `protobuf:"bytes,2,opt,name=who,proto3" json:"who,omitempty"`                              // name in the caller's certificate; "local" on the unix socket
+	Verb          string                 `protobuf:"bytes,3,opt,name=verb,proto3" json:"verb,omitempty"`                            // evict, drain, release, reseed, schema, …
+	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`                            // such as "evicted worker iad/w3"
+	Region        string                 `protobuf:"bytes,5,opt,name=region,proto3" json:"region,omitempty"`                        // that it concerns; empty for none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Action) Reset() {
+	*x = Action{}
+	mi := &file_firebreak_cluster_v1_cluster_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Action) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Action) ProtoMessage() {}
+
+func (x *Action) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_cluster_v1_cluster_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Action.ProtoReflect.Descriptor instead.
+func (*Action) Descriptor() ([]byte, []int) {
+	return file_firebreak_cluster_v1_cluster_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Action) GetAtUnixMs() int64 {
+	if x != nil {
+		return x.AtUnixMs
+	}
+	return 0
+}
+
+func (x *Action) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+func (x *Action) GetVerb() string {
+	if x != nil {
+		return x.Verb
+	}
+	return ""
+}
+
+func (x *Action) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Action) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
 var File_firebreak_cluster_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_firebreak_cluster_v1_cluster_proto_rawDesc = "" +
@@ -705,7 +1268,64 @@ const file_firebreak_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12(\n" +
 	"\x10complete_unix_ms\x18\x02 \x01(\x03R\x0ecompleteUnixMs\x12(\n" +
 	"\x10restored_unix_ms\x18\x03 \x01(\x03R\x0erestoredUnixMs\x12\x1a\n" +
-	"\bsurvives\x18\x04 \x01(\tR\bsurvives*\xaa\x02\n" +
+	"\bsurvives\x18\x04 \x01(\tR\bsurvives\"\xbd\x03\n" +
+	"\x05Facts\x12\"\n" +
+	"\rclock_unix_ms\x18\x01 \x01(\x03R\vclockUnixMs\x12&\n" +
+	"\x0fstarted_unix_ms\x18\x02 \x01(\x03R\rstartedUnixMs\x12\x18\n" +
+	"\acrashes\x18\x03 \x01(\rR\acrashes\x12.\n" +
+	"\x04disk\x18\x04 \x01(\v2\x1a.firebreak.cluster.v1.DiskR\x04disk\x12C\n" +
+	"\vcertificate\x18\x05 \x01(\v2!.firebreak.cluster.v1.CertificateR\vcertificate\x126\n" +
+	"\acallers\x18\x06 \x03(\v2\x1c.firebreak.cluster.v1.CallerR\acallers\x124\n" +
+	"\x06gossip\x18\a \x01(\v2\x1c.firebreak.cluster.v1.GossipR\x06gossip\x123\n" +
+	"\x06alarms\x18\b \x03(\v2\x1b.firebreak.cluster.v1.AlarmR\x06alarms\x126\n" +
+	"\aactions\x18\t \x03(\v2\x1c.firebreak.cluster.v1.ActionR\aactions\"\xac\x01\n" +
+	"\x04Disk\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\"\n" +
+	"\n" +
+	"free_bytes\x18\x02 \x01(\x04H\x00R\tfreeBytes\x88\x01\x01\x12!\n" +
+	"\fneeded_bytes\x18\x03 \x01(\x04R\vneededBytes\x12\x1f\n" +
+	"\vwrite_error\x18\x04 \x01(\tR\n" +
+	"writeError\x12\x19\n" +
+	"\bfsync_ms\x18\x05 \x01(\x03R\afsyncMsB\r\n" +
+	"\v_free_bytes\"\x93\x02\n" +
+	"\vCertificate\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\tR\x04file\x12+\n" +
+	"\x12not_before_unix_ms\x18\x02 \x01(\x03R\x0fnotBeforeUnixMs\x12)\n" +
+	"\x11not_after_unix_ms\x18\x03 \x01(\x03R\x0enotAfterUnixMs\x12$\n" +
+	"\x0enotice_unix_ms\x18\x04 \x01(\x03R\fnoticeUnixMs\x12\x16\n" +
+	"\x06issuer\x18\x05 \x01(\tR\x06issuer\x12\x1f\n" +
+	"\vissuer_file\x18\x06 \x01(\tR\n" +
+	"issuerFile\x12\x1a\n" +
+	"\bunusable\x18\a \x01(\tR\bunusable\x12\x1d\n" +
+	"\n" +
+	"lacks_host\x18\b \x01(\tR\tlacksHost\"s\n" +
+	"\x06Caller\x12\x12\n" +
+	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
+	"\x06region\x18\x02 \x01(\tR\x06region\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12)\n" +
+	"\x11not_after_unix_ms\x18\x04 \x01(\x03R\x0enotAfterUnixMs\"\xb5\x01\n" +
+	"\x06Gossip\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
+	"\x05heard\x18\x02 \x01(\rR\x05heard\x12@\n" +
+	"\x06deaths\x18\x03 \x03(\v2(.firebreak.cluster.v1.Gossip.DeathsEntryR\x06deaths\x1a9\n" +
+	"\vDeathsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xb9\x01\n" +
+	"\x05Alarm\x12\x14\n" +
+	"\x05cause\x18\x01 \x01(\tR\x05cause\x129\n" +
+	"\x04args\x18\x02 \x03(\v2%.firebreak.cluster.v1.Alarm.ArgsEntryR\x04args\x12\x12\n" +
+	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\x1a7\n" +
+	"\tArgsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"x\n" +
+	"\x06Action\x12\x1c\n" +
+	"\n" +
+	"at_unix_ms\x18\x01 \x01(\x03R\batUnixMs\x12\x10\n" +
+	"\x03who\x18\x02 \x01(\tR\x03who\x12\x12\n" +
+	"\x04verb\x18\x03 \x01(\tR\x04verb\x12\x12\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\x12\x16\n" +
+	"\x06region\x18\x05 \x01(\tR\x06region*\xaa\x02\n" +
 	"\rCoverageState\x12\x1e\n" +
 	"\x1aCOVERAGE_STATE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13COVERAGE_STATE_LIVE\x10\x01\x12\x19\n" +
@@ -732,7 +1352,7 @@ func file_firebreak_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_firebreak_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_firebreak_cluster_v1_cluster_proto_goTypes = []any{
 	(CoverageState)(0),  // 0: firebreak.cluster.v1.CoverageState
 	(*Hello)(nil),       // 1: firebreak.cluster.v1.Hello
@@ -742,16 +1362,33 @@ var file_firebreak_cluster_v1_cluster_proto_goTypes = []any{
 	(*Row)(nil),         // 5: firebreak.cluster.v1.Row
 	(*Coverage)(nil),    // 6: firebreak.cluster.v1.Coverage
 	(*Checkpoints)(nil), // 7: firebreak.cluster.v1.Checkpoints
+	(*Facts)(nil),       // 8: firebreak.cluster.v1.Facts
+	(*Disk)(nil),        // 9: firebreak.cluster.v1.Disk
+	(*Certificate)(nil), // 10: firebreak.cluster.v1.Certificate
+	(*Caller)(nil),      // 11: firebreak.cluster.v1.Caller
+	(*Gossip)(nil),      // 12: firebreak.cluster.v1.Gossip
+	(*Alarm)(nil),       // 13: firebreak.cluster.v1.Alarm
+	(*Action)(nil),      // 14: firebreak.cluster.v1.Action
+	nil,                 // 15: firebreak.cluster.v1.Gossip.DeathsEntry
+	nil,                 // 16: firebreak.cluster.v1.Alarm.ArgsEntry
 }
 var file_firebreak_cluster_v1_cluster_proto_depIdxs = []int32{
-	2, // 0: firebreak.cluster.v1.Hello.generation:type_name -> firebreak.cluster.v1.Generation
-	4, // 1: firebreak.cluster.v1.Row.values:type_name -> firebreak.cluster.v1.Value
-	0, // 2: firebreak.cluster.v1.Coverage.state:type_name -> firebreak.cluster.v1.CoverageState
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	2,  // 0: firebreak.cluster.v1.Hello.generation:type_name -> firebreak.cluster.v1.Generation
+	4,  // 1: firebreak.cluster.v1.Row.values:type_name -> firebreak.cluster.v1.Value
+	0,  // 2: firebreak.cluster.v1.Coverage.state:type_name -> firebreak.cluster.v1.CoverageState
+	9,  // 3: firebreak.cluster.v1.Facts.disk:type_name -> firebreak.cluster.v1.Disk
+	10, // 4: firebreak.cluster.v1.Facts.certificate:type_name -> firebreak.cluster.v1.Certificate
+	11, // 5: firebreak.cluster.v1.Facts.callers:type_name -> firebreak.cluster.v1.Caller
+	12, // 6: firebreak.cluster.v1.Facts.gossip:type_name -> firebreak.cluster.v1.Gossip
+	13, // 7: firebreak.cluster.v1.Facts.alarms:type_name -> firebreak.cluster.v1.Alarm
+	14, // 8: firebreak.cluster.v1.Facts.actions:type_name -> firebreak.cluster.v1.Action
+	15, // 9: firebreak.cluster.v1.Gossip.deaths:type_name -> firebreak.cluster.v1.Gossip.DeathsEntry
+	16, // 10: firebreak.cluster.v1.Alarm.args:type_name -> firebreak.cluster.v1.Alarm.ArgsEntry
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_cluster_v1_cluster_proto_init() }
@@ -765,13 +1402,14 @@ func file_firebreak_cluster_v1_cluster_proto_init() {
 		(*Value_Text)(nil),
 		(*Value_Blob)(nil),
 	}
+	file_firebreak_cluster_v1_cluster_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_cluster_v1_cluster_proto_rawDesc), len(file_firebreak_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   7,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

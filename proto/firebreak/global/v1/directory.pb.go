@@ -1033,8 +1033,9 @@ func (x *ReportAccepted) GetDelayedMs() uint64 {
 
 type WatchRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Router        string                 `protobuf:"bytes,1,opt,name=router,proto3" json:"router,omitempty"` // in the first request
-	Token         uint64                 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`  // every 2 s
+	Router        string                 `protobuf:"bytes,1,opt,name=router,proto3" json:"router,omitempty"`   // in the first request
+	Token         uint64                 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`    // every 2 s
+	Address       string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"` // in the first request: host:port of the router's gRPC; an unspecified host means the caller's
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1081,6 +1082,13 @@ func (x *WatchRequest) GetToken() uint64 {
 		return x.Token
 	}
 	return 0
+}
+
+func (x *WatchRequest) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
 }
 
 type WatchResponse struct {
@@ -1895,6 +1903,9 @@ type StatusResponse struct {
 	Checkpoints           *v1.Checkpoints        `protobuf:"bytes,12,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                 // of the list of regions; absent if there are none
 	AlarmKinds            []string               `protobuf:"bytes,13,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"` // of each alarm, in their order; empty from older nodes
 	Protocol              uint32                 `protobuf:"varint,14,opt,name=protocol,proto3" json:"protocol,omitempty"`                      // the newest that it speaks; zero means 2
+	Facts                 *v1.Facts              `protobuf:"bytes,15,opt,name=facts,proto3" json:"facts,omitempty"`                             // absent from older nodes
+	Evicted               []string               `protobuf:"bytes,16,rep,name=evicted,proto3" json:"evicted,omitempty"`                         // global nodes that were evicted and have not come back
+	Followers             []*Follower            `protobuf:"bytes,17,rep,name=followers,proto3" json:"followers,omitempty"`                     // the routers that follow this node now; at most 256
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -2027,6 +2038,80 @@ func (x *StatusResponse) GetProtocol() uint32 {
 	return 0
 }
 
+func (x *StatusResponse) GetFacts() *v1.Facts {
+	if x != nil {
+		return x.Facts
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetEvicted() []string {
+	if x != nil {
+		return x.Evicted
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetFollowers() []*Follower {
+	if x != nil {
+		return x.Followers
+	}
+	return nil
+}
+
+// Follower is a router that follows a global node.
+type Follower struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`       // in its certificate
+	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"` // host:port of its gRPC; empty for older routers
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Follower) Reset() {
+	*x = Follower{}
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Follower) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Follower) ProtoMessage() {}
+
+func (x *Follower) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Follower.ProtoReflect.Descriptor instead.
+func (*Follower) Descriptor() ([]byte, []int) {
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *Follower) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Follower) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
 type Member struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -2042,7 +2127,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[27]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2139,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[27]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2152,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Member) GetNode() string {
@@ -2132,7 +2217,7 @@ type LaneStatus struct {
 
 func (x *LaneStatus) Reset() {
 	*x = LaneStatus{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[28]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2144,7 +2229,7 @@ func (x *LaneStatus) String() string {
 func (*LaneStatus) ProtoMessage() {}
 
 func (x *LaneStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[28]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2157,7 +2242,7 @@ func (x *LaneStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneStatus.ProtoReflect.Descriptor instead.
 func (*LaneStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{28}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LaneStatus) GetRegion() string {
@@ -2205,7 +2290,7 @@ type RaiseGenerationRequest struct {
 
 func (x *RaiseGenerationRequest) Reset() {
 	*x = RaiseGenerationRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[29]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2217,7 +2302,7 @@ func (x *RaiseGenerationRequest) String() string {
 func (*RaiseGenerationRequest) ProtoMessage() {}
 
 func (x *RaiseGenerationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[29]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2230,7 +2315,7 @@ func (x *RaiseGenerationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGenerationRequest.ProtoReflect.Descriptor instead.
 func (*RaiseGenerationRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{29}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RaiseGenerationRequest) GetRegion() string {
@@ -2255,7 +2340,7 @@ type RaiseGenerationResponse struct {
 
 func (x *RaiseGenerationResponse) Reset() {
 	*x = RaiseGenerationResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2267,7 +2352,7 @@ func (x *RaiseGenerationResponse) String() string {
 func (*RaiseGenerationResponse) ProtoMessage() {}
 
 func (x *RaiseGenerationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2280,7 +2365,7 @@ func (x *RaiseGenerationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGenerationResponse.ProtoReflect.Descriptor instead.
 func (*RaiseGenerationResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{31}
 }
 
 type AddRegionRequest struct {
@@ -2293,7 +2378,7 @@ type AddRegionRequest struct {
 
 func (x *AddRegionRequest) Reset() {
 	*x = AddRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2305,7 +2390,7 @@ func (x *AddRegionRequest) String() string {
 func (*AddRegionRequest) ProtoMessage() {}
 
 func (x *AddRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2318,7 +2403,7 @@ func (x *AddRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddRegionRequest.ProtoReflect.Descriptor instead.
 func (*AddRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AddRegionRequest) GetRegion() string {
@@ -2345,7 +2430,7 @@ type AddRegionResponse struct {
 
 func (x *AddRegionResponse) Reset() {
 	*x = AddRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2357,7 +2442,7 @@ func (x *AddRegionResponse) String() string {
 func (*AddRegionResponse) ProtoMessage() {}
 
 func (x *AddRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2370,7 +2455,7 @@ func (x *AddRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddRegionResponse.ProtoReflect.Descriptor instead.
 func (*AddRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AddRegionResponse) GetGeneration() *v1.Generation {
@@ -2397,7 +2482,7 @@ type RemoveRegionRequest struct {
 
 func (x *RemoveRegionRequest) Reset() {
 	*x = RemoveRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2409,7 +2494,7 @@ func (x *RemoveRegionRequest) String() string {
 func (*RemoveRegionRequest) ProtoMessage() {}
 
 func (x *RemoveRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2422,7 +2507,7 @@ func (x *RemoveRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRegionRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RemoveRegionRequest) GetRegion() string {
@@ -2448,7 +2533,7 @@ type RemoveRegionResponse struct {
 
 func (x *RemoveRegionResponse) Reset() {
 	*x = RemoveRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2545,7 @@ func (x *RemoveRegionResponse) String() string {
 func (*RemoveRegionResponse) ProtoMessage() {}
 
 func (x *RemoveRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2558,7 @@ func (x *RemoveRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRegionResponse.ProtoReflect.Descriptor instead.
 func (*RemoveRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RemoveRegionResponse) GetApps() uint64 {
@@ -2493,7 +2578,7 @@ type ReleaseRegionRequest struct {
 
 func (x *ReleaseRegionRequest) Reset() {
 	*x = ReleaseRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2505,7 +2590,7 @@ func (x *ReleaseRegionRequest) String() string {
 func (*ReleaseRegionRequest) ProtoMessage() {}
 
 func (x *ReleaseRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2518,7 +2603,7 @@ func (x *ReleaseRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRegionRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReleaseRegionRequest) GetRegion() string {
@@ -2545,7 +2630,7 @@ type ReleaseRegionResponse struct {
 
 func (x *ReleaseRegionResponse) Reset() {
 	*x = ReleaseRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2557,7 +2642,7 @@ func (x *ReleaseRegionResponse) String() string {
 func (*ReleaseRegionResponse) ProtoMessage() {}
 
 func (x *ReleaseRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2570,7 +2655,7 @@ func (x *ReleaseRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRegionResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReleaseRegionResponse) GetHeld() uint64 {
@@ -2598,7 +2683,7 @@ type DrainRegionRequest struct {
 
 func (x *DrainRegionRequest) Reset() {
 	*x = DrainRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2610,7 +2695,7 @@ func (x *DrainRegionRequest) String() string {
 func (*DrainRegionRequest) ProtoMessage() {}
 
 func (x *DrainRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2623,7 +2708,7 @@ func (x *DrainRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRegionRequest.ProtoReflect.Descriptor instead.
 func (*DrainRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DrainRegionRequest) GetRegion() string {
@@ -2656,7 +2741,7 @@ type DrainRegionResponse struct {
 
 func (x *DrainRegionResponse) Reset() {
 	*x = DrainRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2668,7 +2753,7 @@ func (x *DrainRegionResponse) String() string {
 func (*DrainRegionResponse) ProtoMessage() {}
 
 func (x *DrainRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2681,7 +2766,7 @@ func (x *DrainRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRegionResponse.ProtoReflect.Descriptor instead.
 func (*DrainRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DrainRegionResponse) GetApps() uint64 {
@@ -2775,10 +2860,11 @@ const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"\x0eReportAccepted\x12\x1a\n" +
 	"\bpresence\x18\x01 \x01(\x04R\bpresence\x12\x1d\n" +
 	"\n" +
-	"delayed_ms\x18\x02 \x01(\x04R\tdelayedMs\"<\n" +
+	"delayed_ms\x18\x02 \x01(\x04R\tdelayedMs\"V\n" +
 	"\fWatchRequest\x12\x16\n" +
 	"\x06router\x18\x01 \x01(\tR\x06router\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\x04R\x05token\"\xa6\x02\n" +
+	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x18\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\"\xa6\x02\n" +
 	"\rWatchResponse\x12D\n" +
 	"\bsnapshot\x18\x01 \x01(\v2&.firebreak.global.v1.DirectorySnapshotH\x00R\bsnapshot\x12;\n" +
 	"\x05entry\x18\x02 \x01(\v2#.firebreak.global.v1.DirectoryEntryH\x00R\x05entry\x12>\n" +
@@ -2834,7 +2920,7 @@ const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"\x04held\x18\a \x03(\tR\x04held\x121\n" +
 	"\x15drained_until_unix_ms\x18\b \x01(\x03R\x12drainedUntilUnixMs\x123\n" +
 	"\x16released_until_unix_ms\x18\t \x01(\x03R\x13releasedUntilUnixMs\"\x0f\n" +
-	"\rStatusRequest\"\x87\x04\n" +
+	"\rStatusRequest\"\x91\x05\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05fleet\x18\x01 \x01(\tR\x05fleet\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +
@@ -2851,7 +2937,13 @@ const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"\vcheckpoints\x18\f \x01(\v2!.firebreak.cluster.v1.CheckpointsR\vcheckpoints\x12\x1f\n" +
 	"\valarm_kinds\x18\r \x03(\tR\n" +
 	"alarmKinds\x12\x1a\n" +
-	"\bprotocol\x18\x0e \x01(\rR\bprotocol\"\xb4\x01\n" +
+	"\bprotocol\x18\x0e \x01(\rR\bprotocol\x121\n" +
+	"\x05facts\x18\x0f \x01(\v2\x1b.firebreak.cluster.v1.FactsR\x05facts\x12\x18\n" +
+	"\aevicted\x18\x10 \x03(\tR\aevicted\x12;\n" +
+	"\tfollowers\x18\x11 \x03(\v2\x1d.firebreak.global.v1.FollowerR\tfollowers\"8\n" +
+	"\bFollower\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\"\xb4\x01\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1c\n" +
@@ -2933,7 +3025,7 @@ func file_firebreak_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_firebreak_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_firebreak_directory_v1_directory_proto_goTypes = []any{
 	(RefusalCode)(0),                // 0: firebreak.global.v1.RefusalCode
 	(*ReportRequest)(nil),           // 1: firebreak.global.v1.ReportRequest
@@ -2963,39 +3055,41 @@ var file_firebreak_directory_v1_directory_proto_goTypes = []any{
 	(*RegionInfo)(nil),              // 25: firebreak.global.v1.RegionInfo
 	(*StatusRequest)(nil),           // 26: firebreak.global.v1.StatusRequest
 	(*StatusResponse)(nil),          // 27: firebreak.global.v1.StatusResponse
-	(*Member)(nil),                  // 28: firebreak.global.v1.Member
-	(*LaneStatus)(nil),              // 29: firebreak.global.v1.LaneStatus
-	(*RaiseGenerationRequest)(nil),  // 30: firebreak.global.v1.RaiseGenerationRequest
-	(*RaiseGenerationResponse)(nil), // 31: firebreak.global.v1.RaiseGenerationResponse
-	(*AddRegionRequest)(nil),        // 32: firebreak.global.v1.AddRegionRequest
-	(*AddRegionResponse)(nil),       // 33: firebreak.global.v1.AddRegionResponse
-	(*RemoveRegionRequest)(nil),     // 34: firebreak.global.v1.RemoveRegionRequest
-	(*RemoveRegionResponse)(nil),    // 35: firebreak.global.v1.RemoveRegionResponse
-	(*ReleaseRegionRequest)(nil),    // 36: firebreak.global.v1.ReleaseRegionRequest
-	(*ReleaseRegionResponse)(nil),   // 37: firebreak.global.v1.ReleaseRegionResponse
-	(*DrainRegionRequest)(nil),      // 38: firebreak.global.v1.DrainRegionRequest
-	(*DrainRegionResponse)(nil),     // 39: firebreak.global.v1.DrainRegionResponse
-	(*v1.Generation)(nil),           // 40: firebreak.cluster.v1.Generation
-	(*v1.Checkpoints)(nil),          // 41: firebreak.cluster.v1.Checkpoints
+	(*Follower)(nil),                // 28: firebreak.global.v1.Follower
+	(*Member)(nil),                  // 29: firebreak.global.v1.Member
+	(*LaneStatus)(nil),              // 30: firebreak.global.v1.LaneStatus
+	(*RaiseGenerationRequest)(nil),  // 31: firebreak.global.v1.RaiseGenerationRequest
+	(*RaiseGenerationResponse)(nil), // 32: firebreak.global.v1.RaiseGenerationResponse
+	(*AddRegionRequest)(nil),        // 33: firebreak.global.v1.AddRegionRequest
+	(*AddRegionResponse)(nil),       // 34: firebreak.global.v1.AddRegionResponse
+	(*RemoveRegionRequest)(nil),     // 35: firebreak.global.v1.RemoveRegionRequest
+	(*RemoveRegionResponse)(nil),    // 36: firebreak.global.v1.RemoveRegionResponse
+	(*ReleaseRegionRequest)(nil),    // 37: firebreak.global.v1.ReleaseRegionRequest
+	(*ReleaseRegionResponse)(nil),   // 38: firebreak.global.v1.ReleaseRegionResponse
+	(*DrainRegionRequest)(nil),      // 39: firebreak.global.v1.DrainRegionRequest
+	(*DrainRegionResponse)(nil),     // 40: firebreak.global.v1.DrainRegionResponse
+	(*v1.Generation)(nil),           // 41: firebreak.cluster.v1.Generation
+	(*v1.Checkpoints)(nil),          // 42: firebreak.cluster.v1.Checkpoints
+	(*v1.Facts)(nil),                // 43: firebreak.cluster.v1.Facts
 }
 var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	2,  // 0: firebreak.global.v1.ReportRequest.hello:type_name -> firebreak.global.v1.ReportHello
 	4,  // 1: firebreak.global.v1.ReportRequest.presence:type_name -> firebreak.global.v1.PresenceBatch
 	5,  // 2: firebreak.global.v1.ReportRequest.region:type_name -> firebreak.global.v1.RegionRecord
 	7,  // 3: firebreak.global.v1.ReportRequest.confirmation:type_name -> firebreak.global.v1.Confirmation
-	40, // 4: firebreak.global.v1.ReportHello.generation:type_name -> firebreak.cluster.v1.Generation
-	40, // 5: firebreak.global.v1.Presence.generation:type_name -> firebreak.cluster.v1.Generation
+	41, // 4: firebreak.global.v1.ReportHello.generation:type_name -> firebreak.cluster.v1.Generation
+	41, // 5: firebreak.global.v1.Presence.generation:type_name -> firebreak.cluster.v1.Generation
 	3,  // 6: firebreak.global.v1.PresenceBatch.presence:type_name -> firebreak.global.v1.Presence
-	40, // 7: firebreak.global.v1.RegionRecord.generation:type_name -> firebreak.cluster.v1.Generation
+	41, // 7: firebreak.global.v1.RegionRecord.generation:type_name -> firebreak.cluster.v1.Generation
 	6,  // 8: firebreak.global.v1.RegionRecord.gateways:type_name -> firebreak.global.v1.Gateway
-	40, // 9: firebreak.global.v1.Confirmation.generation:type_name -> firebreak.cluster.v1.Generation
+	41, // 9: firebreak.global.v1.Confirmation.generation:type_name -> firebreak.cluster.v1.Generation
 	9,  // 10: firebreak.global.v1.ReportResponse.token:type_name -> firebreak.global.v1.Token
 	10, // 11: firebreak.global.v1.ReportResponse.own:type_name -> firebreak.global.v1.OwnReport
 	11, // 12: firebreak.global.v1.ReportResponse.refused:type_name -> firebreak.global.v1.ReportRefused
 	12, // 13: firebreak.global.v1.ReportResponse.accepted:type_name -> firebreak.global.v1.ReportAccepted
 	3,  // 14: firebreak.global.v1.OwnReport.presence:type_name -> firebreak.global.v1.Presence
 	5,  // 15: firebreak.global.v1.OwnReport.region:type_name -> firebreak.global.v1.RegionRecord
-	40, // 16: firebreak.global.v1.OwnReport.generation:type_name -> firebreak.cluster.v1.Generation
+	41, // 16: firebreak.global.v1.OwnReport.generation:type_name -> firebreak.cluster.v1.Generation
 	0,  // 17: firebreak.global.v1.ReportRefused.code:type_name -> firebreak.global.v1.RefusalCode
 	15, // 18: firebreak.global.v1.WatchResponse.snapshot:type_name -> firebreak.global.v1.DirectorySnapshot
 	17, // 19: firebreak.global.v1.WatchResponse.entry:type_name -> firebreak.global.v1.DirectoryEntry
@@ -3004,43 +3098,45 @@ var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	3,  // 22: firebreak.global.v1.DirectoryEntry.presence:type_name -> firebreak.global.v1.Presence
 	5,  // 23: firebreak.global.v1.DirectoryEntry.record:type_name -> firebreak.global.v1.RegionRecord
 	18, // 24: firebreak.global.v1.DirectoryEntry.generation:type_name -> firebreak.global.v1.RegionGeneration
-	40, // 25: firebreak.global.v1.RegionGeneration.generation:type_name -> firebreak.cluster.v1.Generation
+	41, // 25: firebreak.global.v1.RegionGeneration.generation:type_name -> firebreak.cluster.v1.Generation
 	7,  // 26: firebreak.global.v1.Confirmations.confirmations:type_name -> firebreak.global.v1.Confirmation
 	22, // 27: firebreak.global.v1.LookupResponse.regions:type_name -> firebreak.global.v1.Found
 	25, // 28: firebreak.global.v1.ListRegionsResponse.regions:type_name -> firebreak.global.v1.RegionInfo
-	40, // 29: firebreak.global.v1.RegionInfo.generation:type_name -> firebreak.cluster.v1.Generation
+	41, // 29: firebreak.global.v1.RegionInfo.generation:type_name -> firebreak.cluster.v1.Generation
 	5,  // 30: firebreak.global.v1.RegionInfo.record:type_name -> firebreak.global.v1.RegionRecord
-	28, // 31: firebreak.global.v1.StatusResponse.members:type_name -> firebreak.global.v1.Member
-	29, // 32: firebreak.global.v1.StatusResponse.lanes:type_name -> firebreak.global.v1.LaneStatus
-	41, // 33: firebreak.global.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	40, // 34: firebreak.global.v1.RaiseGenerationRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	40, // 35: firebreak.global.v1.AddRegionRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	40, // 36: firebreak.global.v1.AddRegionResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	1,  // 37: firebreak.global.v1.ReportService.Report:input_type -> firebreak.global.v1.ReportRequest
-	13, // 38: firebreak.global.v1.DirectoryService.Watch:input_type -> firebreak.global.v1.WatchRequest
-	20, // 39: firebreak.global.v1.DirectoryService.Lookup:input_type -> firebreak.global.v1.LookupRequest
-	23, // 40: firebreak.global.v1.DirectoryService.ListRegions:input_type -> firebreak.global.v1.ListRegionsRequest
-	26, // 41: firebreak.global.v1.DirectoryService.Status:input_type -> firebreak.global.v1.StatusRequest
-	32, // 42: firebreak.global.v1.OperatorService.AddRegion:input_type -> firebreak.global.v1.AddRegionRequest
-	34, // 43: firebreak.global.v1.OperatorService.RemoveRegion:input_type -> firebreak.global.v1.RemoveRegionRequest
-	36, // 44: firebreak.global.v1.OperatorService.ReleaseRegion:input_type -> firebreak.global.v1.ReleaseRegionRequest
-	38, // 45: firebreak.global.v1.OperatorService.DrainRegion:input_type -> firebreak.global.v1.DrainRegionRequest
-	30, // 46: firebreak.global.v1.OperatorService.RaiseGeneration:input_type -> firebreak.global.v1.RaiseGenerationRequest
-	8,  // 47: firebreak.global.v1.ReportService.Report:output_type -> firebreak.global.v1.ReportResponse
-	14, // 48: firebreak.global.v1.DirectoryService.Watch:output_type -> firebreak.global.v1.WatchResponse
-	21, // 49: firebreak.global.v1.DirectoryService.Lookup:output_type -> firebreak.global.v1.LookupResponse
-	24, // 50: firebreak.global.v1.DirectoryService.ListRegions:output_type -> firebreak.global.v1.ListRegionsResponse
-	27, // 51: firebreak.global.v1.DirectoryService.Status:output_type -> firebreak.global.v1.StatusResponse
-	33, // 52: firebreak.global.v1.OperatorService.AddRegion:output_type -> firebreak.global.v1.AddRegionResponse
-	35, // 53: firebreak.global.v1.OperatorService.RemoveRegion:output_type -> firebreak.global.v1.RemoveRegionResponse
-	37, // 54: firebreak.global.v1.OperatorService.ReleaseRegion:output_type -> firebreak.global.v1.ReleaseRegionResponse
-	39, // 55: firebreak.global.v1.OperatorService.DrainRegion:output_type -> firebreak.global.v1.DrainRegionResponse
-	31, // 56: firebreak.global.v1.OperatorService.RaiseGeneration:output_type -> firebreak.global.v1.RaiseGenerationResponse
-	47, // [47:57] is the sub-list for method output_type
-	37, // [37:47] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	29, // 31: firebreak.global.v1.StatusResponse.members:type_name -> firebreak.global.v1.Member
+	30, // 32: firebreak.global.v1.StatusResponse.lanes:type_name -> firebreak.global.v1.LaneStatus
+	42, // 33: firebreak.global.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	43, // 34: firebreak.global.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	28, // 35: firebreak.global.v1.StatusResponse.followers:type_name -> firebreak.global.v1.Follower
+	41, // 36: firebreak.global.v1.RaiseGenerationRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	41, // 37: firebreak.global.v1.AddRegionRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	41, // 38: firebreak.global.v1.AddRegionResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	1,  // 39: firebreak.global.v1.ReportService.Report:input_type -> firebreak.global.v1.ReportRequest
+	13, // 40: firebreak.global.v1.DirectoryService.Watch:input_type -> firebreak.global.v1.WatchRequest
+	20, // 41: firebreak.global.v1.DirectoryService.Lookup:input_type -> firebreak.global.v1.LookupRequest
+	23, // 42: firebreak.global.v1.DirectoryService.ListRegions:input_type -> firebreak.global.v1.ListRegionsRequest
+	26, // 43: firebreak.global.v1.DirectoryService.Status:input_type -> firebreak.global.v1.StatusRequest
+	33, // 44: firebreak.global.v1.OperatorService.AddRegion:input_type -> firebreak.global.v1.AddRegionRequest
+	35, // 45: firebreak.global.v1.OperatorService.RemoveRegion:input_type -> firebreak.global.v1.RemoveRegionRequest
+	37, // 46: firebreak.global.v1.OperatorService.ReleaseRegion:input_type -> firebreak.global.v1.ReleaseRegionRequest
+	39, // 47: firebreak.global.v1.OperatorService.DrainRegion:input_type -> firebreak.global.v1.DrainRegionRequest
+	31, // 48: firebreak.global.v1.OperatorService.RaiseGeneration:input_type -> firebreak.global.v1.RaiseGenerationRequest
+	8,  // 49: firebreak.global.v1.ReportService.Report:output_type -> firebreak.global.v1.ReportResponse
+	14, // 50: firebreak.global.v1.DirectoryService.Watch:output_type -> firebreak.global.v1.WatchResponse
+	21, // 51: firebreak.global.v1.DirectoryService.Lookup:output_type -> firebreak.global.v1.LookupResponse
+	24, // 52: firebreak.global.v1.DirectoryService.ListRegions:output_type -> firebreak.global.v1.ListRegionsResponse
+	27, // 53: firebreak.global.v1.DirectoryService.Status:output_type -> firebreak.global.v1.StatusResponse
+	34, // 54: firebreak.global.v1.OperatorService.AddRegion:output_type -> firebreak.global.v1.AddRegionResponse
+	36, // 55: firebreak.global.v1.OperatorService.RemoveRegion:output_type -> firebreak.global.v1.RemoveRegionResponse
+	38, // 56: firebreak.global.v1.OperatorService.ReleaseRegion:output_type -> firebreak.global.v1.ReleaseRegionResponse
+	40, // 57: firebreak.global.v1.OperatorService.DrainRegion:output_type -> firebreak.global.v1.DrainRegionResponse
+	32, // 58: firebreak.global.v1.OperatorService.RaiseGeneration:output_type -> firebreak.global.v1.RaiseGenerationResponse
+	49, // [49:59] is the sub-list for method output_type
+	39, // [39:49] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_directory_v1_directory_proto_init() }
@@ -3072,7 +3168,7 @@ func file_firebreak_directory_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_directory_v1_directory_proto_rawDesc), len(file_firebreak_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   39,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

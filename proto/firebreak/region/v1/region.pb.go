@@ -4958,6 +4958,7 @@ type StatusResponse struct {
 	AlarmKinds            []string               `protobuf:"bytes,35,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"`           // of each alarm, in their order; empty from older nodes
 	OwnMachines           *uint64                `protobuf:"varint,36,opt,name=own_machines,json=ownMachines,proto3,oneof" json:"own_machines,omitempty"` // of its own worker: what would go with this host; absent from older nodes
 	Protocol              uint32                 `protobuf:"varint,37,opt,name=protocol,proto3" json:"protocol,omitempty"`                                // the newest that it speaks; zero means 2
+	Facts                 *v1.Facts              `protobuf:"bytes,38,opt,name=facts,proto3" json:"facts,omitempty"`                                       // absent from older nodes
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -5249,6 +5250,13 @@ func (x *StatusResponse) GetProtocol() uint32 {
 		return x.Protocol
 	}
 	return 0
+}
+
+func (x *StatusResponse) GetFacts() *v1.Facts {
+	if x != nil {
+		return x.Facts
+	}
+	return nil
 }
 
 type Member struct {
@@ -6333,7 +6341,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x0eReseedResponse\"9\n" +
 	"\rStatusRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
-	"\x05nodes\x18\x02 \x01(\bR\x05nodes\"\x89\n" +
+	"\x05nodes\x18\x02 \x01(\bR\x05nodes\"\xbc\n" +
 	"\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05fleet\x18\x01 \x01(\tR\x05fleet\x12\x16\n" +
@@ -6376,7 +6384,8 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\valarm_kinds\x18# \x03(\tR\n" +
 	"alarmKinds\x12&\n" +
 	"\fown_machines\x18$ \x01(\x04H\x00R\vownMachines\x88\x01\x01\x12\x1a\n" +
-	"\bprotocol\x18% \x01(\rR\bprotocolB\x0f\n" +
+	"\bprotocol\x18% \x01(\rR\bprotocol\x121\n" +
+	"\x05facts\x18& \x01(\v2\x1b.firebreak.cluster.v1.FactsR\x05factsB\x0f\n" +
 	"\r_own_machines\"\x9c\x02\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
@@ -6605,6 +6614,7 @@ var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(*v1.Coverage)(nil),           // 93: firebreak.cluster.v1.Coverage
 	(*v1.Generation)(nil),         // 94: firebreak.cluster.v1.Generation
 	(*v1.Checkpoints)(nil),        // 95: firebreak.cluster.v1.Checkpoints
+	(*v1.Facts)(nil),              // 96: firebreak.cluster.v1.Facts
 }
 var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	0,   // 0: firebreak.region.v1.Machine.state:type_name -> firebreak.region.v1.MachineState
@@ -6682,73 +6692,74 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	78,  // 72: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
 	95,  // 73: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
 	94,  // 74: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
-	91,  // 75: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	22,  // 76: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
-	82,  // 77: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
-	83,  // 78: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
-	85,  // 79: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
-	84,  // 80: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
-	92,  // 81: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
-	4,   // 82: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
-	83,  // 83: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
-	91,  // 84: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
-	86,  // 85: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
-	89,  // 86: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
-	34,  // 87: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
-	92,  // 88: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
-	23,  // 89: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
-	35,  // 90: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
-	37,  // 91: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
-	39,  // 92: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
-	42,  // 93: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
-	45,  // 94: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
-	26,  // 95: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
-	28,  // 96: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
-	30,  // 97: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
-	47,  // 98: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
-	49,  // 99: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
-	51,  // 100: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
-	54,  // 101: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
-	57,  // 102: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
-	80,  // 103: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
-	87,  // 104: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
-	77,  // 105: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
-	72,  // 106: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
-	75,  // 107: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
-	8,   // 108: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
-	12,  // 109: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
-	14,  // 110: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
-	16,  // 111: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
-	19,  // 112: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
-	24,  // 113: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
-	36,  // 114: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
-	38,  // 115: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
-	41,  // 116: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
-	44,  // 117: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
-	46,  // 118: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
-	27,  // 119: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
-	29,  // 120: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
-	31,  // 121: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
-	48,  // 122: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
-	50,  // 123: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
-	52,  // 124: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
-	55,  // 125: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
-	62,  // 126: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
-	81,  // 127: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
-	88,  // 128: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
-	78,  // 129: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
-	73,  // 130: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
-	76,  // 131: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
-	9,   // 132: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
-	13,  // 133: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
-	15,  // 134: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
-	17,  // 135: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
-	20,  // 136: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
-	113, // [113:137] is the sub-list for method output_type
-	89,  // [89:113] is the sub-list for method input_type
-	89,  // [89:89] is the sub-list for extension type_name
-	89,  // [89:89] is the sub-list for extension extendee
-	0,   // [0:89] is the sub-list for field type_name
+	96,  // 75: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	91,  // 76: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	22,  // 77: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
+	82,  // 78: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
+	83,  // 79: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
+	85,  // 80: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
+	84,  // 81: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
+	92,  // 82: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
+	4,   // 83: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
+	83,  // 84: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
+	91,  // 85: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
+	86,  // 86: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
+	89,  // 87: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
+	34,  // 88: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
+	92,  // 89: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
+	23,  // 90: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
+	35,  // 91: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
+	37,  // 92: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
+	39,  // 93: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
+	42,  // 94: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
+	45,  // 95: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
+	26,  // 96: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
+	28,  // 97: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
+	30,  // 98: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
+	47,  // 99: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
+	49,  // 100: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
+	51,  // 101: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
+	54,  // 102: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
+	57,  // 103: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
+	80,  // 104: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
+	87,  // 105: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
+	77,  // 106: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
+	72,  // 107: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
+	75,  // 108: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
+	8,   // 109: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
+	12,  // 110: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
+	14,  // 111: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
+	16,  // 112: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
+	19,  // 113: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
+	24,  // 114: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
+	36,  // 115: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
+	38,  // 116: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
+	41,  // 117: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
+	44,  // 118: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
+	46,  // 119: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
+	27,  // 120: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
+	29,  // 121: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
+	31,  // 122: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
+	48,  // 123: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
+	50,  // 124: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
+	52,  // 125: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
+	55,  // 126: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
+	62,  // 127: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
+	81,  // 128: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
+	88,  // 129: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
+	78,  // 130: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
+	73,  // 131: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
+	76,  // 132: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
+	9,   // 133: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
+	13,  // 134: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
+	15,  // 135: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
+	17,  // 136: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
+	20,  // 137: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
+	114, // [114:138] is the sub-list for method output_type
+	90,  // [90:114] is the sub-list for method input_type
+	90,  // [90:90] is the sub-list for extension type_name
+	90,  // [90:90] is the sub-list for extension extendee
+	0,   // [0:90] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_region_v1_region_proto_init() }

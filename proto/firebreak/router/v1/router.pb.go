@@ -1033,7 +1033,13 @@ type EdgeReport struct {
 	Alarms                []string               `protobuf:"bytes,3,rep,name=alarms,proto3" json:"alarms,omitempty"`                           // the router keeps 16, and 1 KiB of each
 	AlarmKinds            []string               `protobuf:"bytes,4,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"` // of each alarm, in their order
 	CertificateEndsUnixMs int64                  `protobuf:"varint,5,opt,name=certificate_ends_unix_ms,json=certificateEndsUnixMs,proto3" json:"certificate_ends_unix_ms,omitempty"`
-	NotReady              bool                   `protobuf:"varint,6,opt,name=not_ready,json=notReady,proto3" json:"not_ready,omitempty"` // it cannot serve its proxy yet
+	NotReady              bool                   `protobuf:"varint,6,opt,name=not_ready,json=notReady,proto3" json:"not_ready,omitempty"`                // it cannot serve its proxy yet
+	Facts                 *v1.Facts              `protobuf:"bytes,7,opt,name=facts,proto3" json:"facts,omitempty"`                                       // absent from catalogs inside proxies, and from older edges
+	Permanent             bool                   `protobuf:"varint,8,opt,name=permanent,proto3" json:"permanent,omitempty"`                              // it is expected until an operator takes it out; otherwise until its goodbye, or for ten minutes
+	Metrics               string                 `protobuf:"bytes,9,opt,name=metrics,proto3" json:"metrics,omitempty"`                                   // host:port where it serves /metrics to certificates of the fleet; empty for none
+	MapAgeMs              int64                  `protobuf:"varint,10,opt,name=map_age_ms,json=mapAgeMs,proto3" json:"map_age_ms,omitempty"`             // how long its proxy has routed by an old map; zero while the map is current
+	ClockAheadMs          int64                  `protobuf:"varint,11,opt,name=clock_ahead_ms,json=clockAheadMs,proto3" json:"clock_ahead_ms,omitempty"` // the router puts here how far the clock in the facts was ahead of its own
+	AgeMs                 int64                  `protobuf:"varint,12,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`                        // the router puts here the time since the report came
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -1108,6 +1114,48 @@ func (x *EdgeReport) GetNotReady() bool {
 		return x.NotReady
 	}
 	return false
+}
+
+func (x *EdgeReport) GetFacts() *v1.Facts {
+	if x != nil {
+		return x.Facts
+	}
+	return nil
+}
+
+func (x *EdgeReport) GetPermanent() bool {
+	if x != nil {
+		return x.Permanent
+	}
+	return false
+}
+
+func (x *EdgeReport) GetMetrics() string {
+	if x != nil {
+		return x.Metrics
+	}
+	return ""
+}
+
+func (x *EdgeReport) GetMapAgeMs() int64 {
+	if x != nil {
+		return x.MapAgeMs
+	}
+	return 0
+}
+
+func (x *EdgeReport) GetClockAheadMs() int64 {
+	if x != nil {
+		return x.ClockAheadMs
+	}
+	return 0
+}
+
+func (x *EdgeReport) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
 }
 
 type WatchAck struct {
@@ -2138,6 +2186,8 @@ type StatusResponse struct {
 	AlarmKinds            []string               `protobuf:"bytes,13,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"`    // of each alarm, in their order; empty from older routers
 	EdgeReports           []*EdgeReport          `protobuf:"bytes,14,rep,name=edge_reports,json=edgeReports,proto3" json:"edge_reports,omitempty"` // of the clients that watch here and send one; those with alarms first
 	Protocol              uint32                 `protobuf:"varint,15,opt,name=protocol,proto3" json:"protocol,omitempty"`                         // the newest that it speaks; zero means 2
+	Facts                 *v1.Facts              `protobuf:"bytes,16,opt,name=facts,proto3" json:"facts,omitempty"`                                // absent from older routers
+	Roster                []*RosterEntry         `protobuf:"bytes,17,rep,name=roster,proto3" json:"roster,omitempty"`                              // the edges and routers that it expects, and those that have left
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -2277,15 +2327,219 @@ func (x *StatusResponse) GetProtocol() uint32 {
 	return 0
 }
 
+func (x *StatusResponse) GetFacts() *v1.Facts {
+	if x != nil {
+		return x.Facts
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetRoster() []*RosterEntry {
+	if x != nil {
+		return x.Roster
+	}
+	return nil
+}
+
+// RosterEntry is an edge or a router in the roster. It is expected if it was seen after it left.
+type RosterEntry struct {
+	state                 protoimpl.MessageState `protogen:"open.v1"`
+	Role                  string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"` // edge or router
+	Name                  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Address               string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
+	ShortLived            bool                   `protobuf:"varint,4,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"`
+	SeenUnixMs            int64                  `protobuf:"varint,5,opt,name=seen_unix_ms,json=seenUnixMs,proto3" json:"seen_unix_ms,omitempty"`
+	LeftUnixMs            int64                  `protobuf:"varint,6,opt,name=left_unix_ms,json=leftUnixMs,proto3" json:"left_unix_ms,omitempty"` // zero if it never left
+	CertificateEndsUnixMs int64                  `protobuf:"varint,7,opt,name=certificate_ends_unix_ms,json=certificateEndsUnixMs,proto3" json:"certificate_ends_unix_ms,omitempty"`
+	Router                string                 `protobuf:"bytes,8,opt,name=router,proto3" json:"router,omitempty"` // that an edge followed last
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
+}
+
+func (x *RosterEntry) Reset() {
+	*x = RosterEntry{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RosterEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RosterEntry) ProtoMessage() {}
+
+func (x *RosterEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RosterEntry.ProtoReflect.Descriptor instead.
+func (*RosterEntry) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *RosterEntry) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *RosterEntry) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RosterEntry) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *RosterEntry) GetShortLived() bool {
+	if x != nil {
+		return x.ShortLived
+	}
+	return false
+}
+
+func (x *RosterEntry) GetSeenUnixMs() int64 {
+	if x != nil {
+		return x.SeenUnixMs
+	}
+	return 0
+}
+
+func (x *RosterEntry) GetLeftUnixMs() int64 {
+	if x != nil {
+		return x.LeftUnixMs
+	}
+	return 0
+}
+
+func (x *RosterEntry) GetCertificateEndsUnixMs() int64 {
+	if x != nil {
+		return x.CertificateEndsUnixMs
+	}
+	return 0
+}
+
+func (x *RosterEntry) GetRouter() string {
+	if x != nil {
+		return x.Router
+	}
+	return ""
+}
+
+type ForgetRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Role          string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"` // edge or router
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetRequest) Reset() {
+	*x = ForgetRequest{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetRequest) ProtoMessage() {}
+
+func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
+func (*ForgetRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *ForgetRequest) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *ForgetRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type ForgetResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetResponse) Reset() {
+	*x = ForgetResponse{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetResponse) ProtoMessage() {}
+
+func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
+func (*ForgetResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
+}
+
 type FleetRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Edges         bool                   `protobuf:"varint,1,opt,name=edges,proto3" json:"edges,omitempty"` // list edges among the processes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FleetRequest) Reset() {
 	*x = FleetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2297,7 +2551,7 @@ func (x *FleetRequest) String() string {
 func (*FleetRequest) ProtoMessage() {}
 
 func (x *FleetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2310,7 +2564,14 @@ func (x *FleetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetRequest.ProtoReflect.Descriptor instead.
 func (*FleetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *FleetRequest) GetEdges() bool {
+	if x != nil {
+		return x.Edges
+	}
+	return false
 }
 
 type FleetResponse struct {
@@ -2324,7 +2585,7 @@ type FleetResponse struct {
 
 func (x *FleetResponse) Reset() {
 	*x = FleetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2336,7 +2597,7 @@ func (x *FleetResponse) String() string {
 func (*FleetResponse) ProtoMessage() {}
 
 func (x *FleetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2349,7 +2610,7 @@ func (x *FleetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetResponse.ProtoReflect.Descriptor instead.
 func (*FleetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *FleetResponse) GetComplete() bool {
@@ -2373,11 +2634,11 @@ func (x *FleetResponse) GetTroubles() []*Trouble {
 	return nil
 }
 
-// Process is a region node, a global node or a router. One of the last three fields
-// has what it said last, if it ever said anything to this router.
+// Process is a process of the roster. One of the last four fields has what it said last, if
+// it has said anything since this router started.
 type Process struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Role          string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`                                  // region, global or router
+	Role          string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`                                  // region, global, router or edge
 	Region        string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`                              // of region nodes
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`                                  // its address, if nobody knows its name
 	Address       string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`                            // host:port of its gRPC; empty if unknown
@@ -2387,13 +2648,14 @@ type Process struct {
 	NodeStatus    *v11.StatusResponse    `protobuf:"bytes,8,opt,name=node_status,json=nodeStatus,proto3" json:"node_status,omitempty"`    // without its members, but for one gateway of each region
 	GlobalStatus  *v12.StatusResponse    `protobuf:"bytes,9,opt,name=global_status,json=globalStatus,proto3" json:"global_status,omitempty"`
 	RouterStatus  *StatusResponse        `protobuf:"bytes,10,opt,name=router_status,json=routerStatus,proto3" json:"router_status,omitempty"`
+	EdgeReport    *EdgeReport            `protobuf:"bytes,11,opt,name=edge_report,json=edgeReport,proto3" json:"edge_report,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2405,7 +2667,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2418,7 +2680,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Process) GetRole() string {
@@ -2491,6 +2753,13 @@ func (x *Process) GetRouterStatus() *StatusResponse {
 	return nil
 }
 
+func (x *Process) GetEdgeReport() *EdgeReport {
+	if x != nil {
+		return x.EdgeReport
+	}
+	return nil
+}
+
 // Trouble is one thing that needs a person, told once however many processes say it.
 type Trouble struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2500,13 +2769,22 @@ type Trouble struct {
 	What          string                 `protobuf:"bytes,4,opt,name=what,proto3" json:"what,omitempty"`                                     // the whole text: what is hurt, what ends it, and danger at its end
 	Commands      []string               `protobuf:"bytes,5,rep,name=commands,proto3" json:"commands,omitempty"`                             // in what: they destroy nothing, and run as they stand
 	Danger        string                 `protobuf:"bytes,6,opt,name=danger,proto3" json:"danger,omitempty"`                                 // the end of what that names what destroys something
+	Id            string                 `protobuf:"bytes,7,opt,name=id,proto3" json:"id,omitempty"`                                         // stays the same while the trouble lasts; this and the rest are empty from older routers
+	Cause         string                 `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`                                   // its row in docs/reference/troubles.md
+	Severity      string                 `protobuf:"bytes,9,opt,name=severity,proto3" json:"severity,omitempty"`                             // critical, warning or notice
+	Title         string                 `protobuf:"bytes,10,opt,name=title,proto3" json:"title,omitempty"`                                  // a few words, and the places
+	Text          string                 `protobuf:"bytes,11,opt,name=text,proto3" json:"text,omitempty"`                                    // what is wrong and what that hurts: what, without the steps
+	Args          map[string]string      `protobuf:"bytes,12,rep,name=args,proto3" json:"args,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Steps         []*Step                `protobuf:"bytes,13,rep,name=steps,proto3" json:"steps,omitempty"`     // the remedy
+	Follows       string                 `protobuf:"bytes,14,opt,name=follows,proto3" json:"follows,omitempty"` // id of the trouble that it follows from
+	Effects       []*Trouble             `protobuf:"bytes,15,rep,name=effects,proto3" json:"effects,omitempty"` // the troubles that follow from it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2518,7 +2796,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2531,7 +2809,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Trouble) GetKind() string {
@@ -2576,6 +2854,138 @@ func (x *Trouble) GetDanger() string {
 	return ""
 }
 
+func (x *Trouble) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Trouble) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Trouble) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
+}
+
+func (x *Trouble) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+func (x *Trouble) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Trouble) GetArgs() map[string]string {
+	if x != nil {
+		return x.Args
+	}
+	return nil
+}
+
+func (x *Trouble) GetSteps() []*Step {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *Trouble) GetFollows() string {
+	if x != nil {
+		return x.Follows
+	}
+	return ""
+}
+
+func (x *Trouble) GetEffects() []*Trouble {
+	if x != nil {
+		return x.Effects
+	}
+	return nil
+}
+
+// Step is one step of a remedy.
+type Step struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	Command       []string               `protobuf:"bytes,2,rep,name=command,proto3" json:"command,omitempty"`    // its words, beginning with "firebreak"; empty for none
+	Host          string                 `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`          // run it on the host of this process; empty for anywhere
+	Destroys      bool                   `protobuf:"varint,4,opt,name=destroys,proto3" json:"destroys,omitempty"` // it cannot be undone
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Step) Reset() {
+	*x = Step{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Step) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Step) ProtoMessage() {}
+
+func (x *Step) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Step.ProtoReflect.Descriptor instead.
+func (*Step) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *Step) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Step) GetCommand() []string {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+func (x *Step) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Step) GetDestroys() bool {
+	if x != nil {
+		return x.Destroys
+	}
+	return false
+}
+
 type ListCanariesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2584,7 +2994,7 @@ type ListCanariesRequest struct {
 
 func (x *ListCanariesRequest) Reset() {
 	*x = ListCanariesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2596,7 +3006,7 @@ func (x *ListCanariesRequest) String() string {
 func (*ListCanariesRequest) ProtoMessage() {}
 
 func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2609,7 +3019,7 @@ func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesRequest.ProtoReflect.Descriptor instead.
 func (*ListCanariesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
 }
 
 type ListCanariesResponse struct {
@@ -2624,7 +3034,7 @@ type ListCanariesResponse struct {
 
 func (x *ListCanariesResponse) Reset() {
 	*x = ListCanariesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2636,7 +3046,7 @@ func (x *ListCanariesResponse) String() string {
 func (*ListCanariesResponse) ProtoMessage() {}
 
 func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2649,7 +3059,7 @@ func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesResponse.ProtoReflect.Descriptor instead.
 func (*ListCanariesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListCanariesResponse) GetRouter() string {
@@ -2696,7 +3106,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2708,7 +3118,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2721,7 +3131,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Canary) GetName() string {
@@ -2792,7 +3202,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2804,7 +3214,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2817,7 +3227,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Hold) GetRegion() string {
@@ -2895,7 +3305,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2907,7 +3317,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2920,7 +3330,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReleaseHoldRequest) GetRegion() string {
@@ -2953,7 +3363,7 @@ type ReleaseHoldResponse struct {
 
 func (x *ReleaseHoldResponse) Reset() {
 	*x = ReleaseHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2965,7 +3375,7 @@ func (x *ReleaseHoldResponse) String() string {
 func (*ReleaseHoldResponse) ProtoMessage() {}
 
 func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2978,7 +3388,7 @@ func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReleaseHoldResponse) GetHolds() []*Hold {
@@ -3000,7 +3410,7 @@ type DenyHoldRequest struct {
 
 func (x *DenyHoldRequest) Reset() {
 	*x = DenyHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3012,7 +3422,7 @@ func (x *DenyHoldRequest) String() string {
 func (*DenyHoldRequest) ProtoMessage() {}
 
 func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3025,7 +3435,7 @@ func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldRequest.ProtoReflect.Descriptor instead.
 func (*DenyHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DenyHoldRequest) GetRegion() string {
@@ -3058,7 +3468,7 @@ type DenyHoldResponse struct {
 
 func (x *DenyHoldResponse) Reset() {
 	*x = DenyHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3070,7 +3480,7 @@ func (x *DenyHoldResponse) String() string {
 func (*DenyHoldResponse) ProtoMessage() {}
 
 func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3083,7 +3493,7 @@ func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldResponse.ProtoReflect.Descriptor instead.
 func (*DenyHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DenyHoldResponse) GetHolds() []*Hold {
@@ -3163,7 +3573,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x05batch\x18\x01 \x01(\x04R\x05batch\x12\x18\n" +
 	"\afailure\x18\x02 \x01(\tR\afailure\"\t\n" +
 	"\aGoodbye\"\x0e\n" +
-	"\fConfirmation\"\xc9\x01\n" +
+	"\fConfirmation\"\x8f\x03\n" +
 	"\n" +
 	"EdgeReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -3172,7 +3582,15 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\valarm_kinds\x18\x04 \x03(\tR\n" +
 	"alarmKinds\x127\n" +
 	"\x18certificate_ends_unix_ms\x18\x05 \x01(\x03R\x15certificateEndsUnixMs\x12\x1b\n" +
-	"\tnot_ready\x18\x06 \x01(\bR\bnotReady\"&\n" +
+	"\tnot_ready\x18\x06 \x01(\bR\bnotReady\x121\n" +
+	"\x05facts\x18\a \x01(\v2\x1b.firebreak.cluster.v1.FactsR\x05facts\x12\x1c\n" +
+	"\tpermanent\x18\b \x01(\bR\tpermanent\x12\x18\n" +
+	"\ametrics\x18\t \x01(\tR\ametrics\x12\x1c\n" +
+	"\n" +
+	"map_age_ms\x18\n" +
+	" \x01(\x03R\bmapAgeMs\x12$\n" +
+	"\x0eclock_ahead_ms\x18\v \x01(\x03R\fclockAheadMs\x12\x15\n" +
+	"\x06age_ms\x18\f \x01(\x03R\x05ageMs\"&\n" +
 	"\bWatchAck\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\fR\bposition\"\x98\x06\n" +
 	"\rWatchResponse\x12\x10\n" +
@@ -3234,7 +3652,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06p50_us\x18\x02 \x01(\x03R\x05p50Us\x12\x15\n" +
 	"\x06p99_us\x18\x03 \x01(\x03R\x05p99Us\x12\x18\n" +
 	"\asamples\x18\x04 \x01(\rR\asamples\"\x0f\n" +
-	"\rStatusRequest\"\x98\x04\n" +
+	"\rStatusRequest\"\x85\x05\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05fleet\x18\x01 \x01(\tR\x05fleet\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
@@ -3253,12 +3671,31 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\valarm_kinds\x18\r \x03(\tR\n" +
 	"alarmKinds\x12B\n" +
 	"\fedge_reports\x18\x0e \x03(\v2\x1f.firebreak.router.v1.EdgeReportR\vedgeReports\x12\x1a\n" +
-	"\bprotocol\x18\x0f \x01(\rR\bprotocol\"\x0e\n" +
-	"\fFleetRequest\"\xa1\x01\n" +
+	"\bprotocol\x18\x0f \x01(\rR\bprotocol\x121\n" +
+	"\x05facts\x18\x10 \x01(\v2\x1b.firebreak.cluster.v1.FactsR\x05facts\x128\n" +
+	"\x06roster\x18\x11 \x03(\v2 .firebreak.router.v1.RosterEntryR\x06roster\"\x85\x02\n" +
+	"\vRosterEntry\x12\x12\n" +
+	"\x04role\x18\x01 \x01(\tR\x04role\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x1f\n" +
+	"\vshort_lived\x18\x04 \x01(\bR\n" +
+	"shortLived\x12 \n" +
+	"\fseen_unix_ms\x18\x05 \x01(\x03R\n" +
+	"seenUnixMs\x12 \n" +
+	"\fleft_unix_ms\x18\x06 \x01(\x03R\n" +
+	"leftUnixMs\x127\n" +
+	"\x18certificate_ends_unix_ms\x18\a \x01(\x03R\x15certificateEndsUnixMs\x12\x16\n" +
+	"\x06router\x18\b \x01(\tR\x06router\"7\n" +
+	"\rForgetRequest\x12\x12\n" +
+	"\x04role\x18\x01 \x01(\tR\x04role\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"\x10\n" +
+	"\x0eForgetResponse\"$\n" +
+	"\fFleetRequest\x12\x14\n" +
+	"\x05edges\x18\x01 \x01(\bR\x05edges\"\xa1\x01\n" +
 	"\rFleetResponse\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12:\n" +
 	"\tprocesses\x18\x02 \x03(\v2\x1c.firebreak.router.v1.ProcessR\tprocesses\x128\n" +
-	"\btroubles\x18\x03 \x03(\v2\x1c.firebreak.router.v1.TroubleR\btroubles\"\x8f\x03\n" +
+	"\btroubles\x18\x03 \x03(\v2\x1c.firebreak.router.v1.TroubleR\btroubles\"\xd1\x03\n" +
 	"\aProcess\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x12\n" +
@@ -3272,14 +3709,34 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"nodeStatus\x12H\n" +
 	"\rglobal_status\x18\t \x01(\v2#.firebreak.global.v1.StatusResponseR\fglobalStatus\x12H\n" +
 	"\rrouter_status\x18\n" +
-	" \x01(\v2#.firebreak.router.v1.StatusResponseR\frouterStatus\"\x9f\x01\n" +
+	" \x01(\v2#.firebreak.router.v1.StatusResponseR\frouterStatus\x12@\n" +
+	"\vedge_report\x18\v \x01(\v2\x1f.firebreak.router.v1.EdgeReportR\n" +
+	"edgeReport\"\x83\x04\n" +
 	"\aTrouble\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05where\x18\x02 \x03(\tR\x05where\x12\"\n" +
 	"\rsince_unix_ms\x18\x03 \x01(\x03R\vsinceUnixMs\x12\x12\n" +
 	"\x04what\x18\x04 \x01(\tR\x04what\x12\x1a\n" +
 	"\bcommands\x18\x05 \x03(\tR\bcommands\x12\x16\n" +
-	"\x06danger\x18\x06 \x01(\tR\x06danger\"\x15\n" +
+	"\x06danger\x18\x06 \x01(\tR\x06danger\x12\x0e\n" +
+	"\x02id\x18\a \x01(\tR\x02id\x12\x14\n" +
+	"\x05cause\x18\b \x01(\tR\x05cause\x12\x1a\n" +
+	"\bseverity\x18\t \x01(\tR\bseverity\x12\x14\n" +
+	"\x05title\x18\n" +
+	" \x01(\tR\x05title\x12\x12\n" +
+	"\x04text\x18\v \x01(\tR\x04text\x12:\n" +
+	"\x04args\x18\f \x03(\v2&.firebreak.router.v1.Trouble.ArgsEntryR\x04args\x12/\n" +
+	"\x05steps\x18\r \x03(\v2\x19.firebreak.router.v1.StepR\x05steps\x12\x18\n" +
+	"\afollows\x18\x0e \x01(\tR\afollows\x126\n" +
+	"\aeffects\x18\x0f \x03(\v2\x1c.firebreak.router.v1.TroubleR\aeffects\x1a7\n" +
+	"\tArgsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"d\n" +
+	"\x04Step\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x18\n" +
+	"\acommand\x18\x02 \x03(\tR\acommand\x12\x12\n" +
+	"\x04host\x18\x03 \x01(\tR\x04host\x12\x1a\n" +
+	"\bdestroys\x18\x04 \x01(\bR\bdestroys\"\x15\n" +
 	"\x13ListCanariesRequest\"\xaa\x01\n" +
 	"\x14ListCanariesResponse\x12\x16\n" +
 	"\x06router\x18\x01 \x01(\tR\x06router\x12\x10\n" +
@@ -3322,14 +3779,15 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"POLICY_ANY\x10\x01\x12\x0e\n" +
 	"\n" +
 	"POLICY_ALL\x10\x02\x12\x11\n" +
-	"\rPOLICY_QUORUM\x10\x032\xad\x06\n" +
+	"\rPOLICY_QUORUM\x10\x032\x80\a\n" +
 	"\rRouterService\x12Q\n" +
 	"\x06Lookup\x12\".firebreak.router.v1.LookupRequest\x1a#.firebreak.router.v1.LookupResponse\x12P\n" +
 	"\x05Query\x12!.firebreak.router.v1.QueryRequest\x1a\".firebreak.router.v1.QueryResponse0\x01\x12R\n" +
 	"\x05Watch\x12!.firebreak.router.v1.WatchRequest\x1a\".firebreak.router.v1.WatchResponse(\x010\x01\x12`\n" +
 	"\vListRegions\x12'.firebreak.router.v1.ListRegionsRequest\x1a(.firebreak.router.v1.ListRegionsResponse\x12Q\n" +
 	"\x06Status\x12\".firebreak.router.v1.StatusRequest\x1a#.firebreak.router.v1.StatusResponse\x12N\n" +
-	"\x05Fleet\x12!.firebreak.router.v1.FleetRequest\x1a\".firebreak.router.v1.FleetResponse\x12c\n" +
+	"\x05Fleet\x12!.firebreak.router.v1.FleetRequest\x1a\".firebreak.router.v1.FleetResponse\x12Q\n" +
+	"\x06Forget\x12\".firebreak.router.v1.ForgetRequest\x1a#.firebreak.router.v1.ForgetResponse\x12c\n" +
 	"\fListCanaries\x12(.firebreak.router.v1.ListCanariesRequest\x1a).firebreak.router.v1.ListCanariesResponse\x12`\n" +
 	"\vReleaseHold\x12'.firebreak.router.v1.ReleaseHoldRequest\x1a(.firebreak.router.v1.ReleaseHoldResponse\x12W\n" +
 	"\bDenyHold\x12$.firebreak.router.v1.DenyHoldRequest\x1a%.firebreak.router.v1.DenyHoldResponseB\xdb\x01\n" +
@@ -3348,7 +3806,7 @@ func file_firebreak_router_v1_router_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_router_v1_router_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(Policy)(0),                  // 0: firebreak.router.v1.Policy
 	(*LookupRequest)(nil),        // 1: firebreak.router.v1.LookupRequest
@@ -3381,91 +3839,106 @@ var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(*Transit)(nil),              // 28: firebreak.router.v1.Transit
 	(*StatusRequest)(nil),        // 29: firebreak.router.v1.StatusRequest
 	(*StatusResponse)(nil),       // 30: firebreak.router.v1.StatusResponse
-	(*FleetRequest)(nil),         // 31: firebreak.router.v1.FleetRequest
-	(*FleetResponse)(nil),        // 32: firebreak.router.v1.FleetResponse
-	(*Process)(nil),              // 33: firebreak.router.v1.Process
-	(*Trouble)(nil),              // 34: firebreak.router.v1.Trouble
-	(*ListCanariesRequest)(nil),  // 35: firebreak.router.v1.ListCanariesRequest
-	(*ListCanariesResponse)(nil), // 36: firebreak.router.v1.ListCanariesResponse
-	(*Canary)(nil),               // 37: firebreak.router.v1.Canary
-	(*Hold)(nil),                 // 38: firebreak.router.v1.Hold
-	(*ReleaseHoldRequest)(nil),   // 39: firebreak.router.v1.ReleaseHoldRequest
-	(*ReleaseHoldResponse)(nil),  // 40: firebreak.router.v1.ReleaseHoldResponse
-	(*DenyHoldRequest)(nil),      // 41: firebreak.router.v1.DenyHoldRequest
-	(*DenyHoldResponse)(nil),     // 42: firebreak.router.v1.DenyHoldResponse
-	(*v1.Coverage)(nil),          // 43: firebreak.cluster.v1.Coverage
-	(*v1.Value)(nil),             // 44: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),               // 45: firebreak.cluster.v1.Row
-	(*v11.Machine)(nil),          // 46: firebreak.region.v1.Machine
-	(*v11.MachineGone)(nil),      // 47: firebreak.region.v1.MachineGone
-	(*v11.StatusResponse)(nil),   // 48: firebreak.region.v1.StatusResponse
-	(*v12.StatusResponse)(nil),   // 49: firebreak.global.v1.StatusResponse
+	(*RosterEntry)(nil),          // 31: firebreak.router.v1.RosterEntry
+	(*ForgetRequest)(nil),        // 32: firebreak.router.v1.ForgetRequest
+	(*ForgetResponse)(nil),       // 33: firebreak.router.v1.ForgetResponse
+	(*FleetRequest)(nil),         // 34: firebreak.router.v1.FleetRequest
+	(*FleetResponse)(nil),        // 35: firebreak.router.v1.FleetResponse
+	(*Process)(nil),              // 36: firebreak.router.v1.Process
+	(*Trouble)(nil),              // 37: firebreak.router.v1.Trouble
+	(*Step)(nil),                 // 38: firebreak.router.v1.Step
+	(*ListCanariesRequest)(nil),  // 39: firebreak.router.v1.ListCanariesRequest
+	(*ListCanariesResponse)(nil), // 40: firebreak.router.v1.ListCanariesResponse
+	(*Canary)(nil),               // 41: firebreak.router.v1.Canary
+	(*Hold)(nil),                 // 42: firebreak.router.v1.Hold
+	(*ReleaseHoldRequest)(nil),   // 43: firebreak.router.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),  // 44: firebreak.router.v1.ReleaseHoldResponse
+	(*DenyHoldRequest)(nil),      // 45: firebreak.router.v1.DenyHoldRequest
+	(*DenyHoldResponse)(nil),     // 46: firebreak.router.v1.DenyHoldResponse
+	nil,                          // 47: firebreak.router.v1.Trouble.ArgsEntry
+	(*v1.Coverage)(nil),          // 48: firebreak.cluster.v1.Coverage
+	(*v1.Value)(nil),             // 49: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),               // 50: firebreak.cluster.v1.Row
+	(*v1.Facts)(nil),             // 51: firebreak.cluster.v1.Facts
+	(*v11.Machine)(nil),          // 52: firebreak.region.v1.Machine
+	(*v11.MachineGone)(nil),      // 53: firebreak.region.v1.MachineGone
+	(*v11.StatusResponse)(nil),   // 54: firebreak.region.v1.StatusResponse
+	(*v12.StatusResponse)(nil),   // 55: firebreak.global.v1.StatusResponse
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	3,  // 0: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	43, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	44, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	48, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	49, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	5,  // 3: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
 	0,  // 4: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	45, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	50, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	7,  // 6: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	43, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	48, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
 	9,  // 8: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
 	14, // 9: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
 	13, // 10: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
 	10, // 11: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
 	11, // 12: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
 	12, // 13: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
-	46, // 14: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	47, // 15: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	18, // 16: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
-	22, // 17: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
-	24, // 18: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
-	23, // 19: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
-	19, // 20: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
-	21, // 21: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
-	20, // 22: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
-	16, // 23: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
-	17, // 24: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
-	43, // 25: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	43, // 26: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	27, // 27: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	43, // 28: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
-	28, // 29: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
-	27, // 30: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	13, // 31: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	33, // 32: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	34, // 33: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	48, // 34: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	49, // 35: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	30, // 36: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	37, // 37: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
-	38, // 38: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
-	38, // 39: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	38, // 40: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	1,  // 41: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,  // 42: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,  // 43: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	25, // 44: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	29, // 45: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	31, // 46: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	35, // 47: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
-	39, // 48: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
-	41, // 49: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
-	2,  // 50: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,  // 51: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	15, // 52: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	26, // 53: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	30, // 54: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	32, // 55: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	36, // 56: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
-	40, // 57: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
-	42, // 58: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
-	50, // [50:59] is the sub-list for method output_type
-	41, // [41:50] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	51, // 14: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
+	52, // 15: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	53, // 16: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	18, // 17: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
+	22, // 18: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
+	24, // 19: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
+	23, // 20: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
+	19, // 21: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
+	21, // 22: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
+	20, // 23: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
+	16, // 24: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
+	17, // 25: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
+	48, // 26: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	48, // 27: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	27, // 28: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	48, // 29: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	28, // 30: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
+	27, // 31: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	13, // 32: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
+	51, // 33: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	31, // 34: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
+	36, // 35: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	37, // 36: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	54, // 37: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	55, // 38: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	30, // 39: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	13, // 40: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
+	47, // 41: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
+	38, // 42: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
+	37, // 43: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
+	41, // 44: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
+	42, // 45: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
+	42, // 46: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	42, // 47: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	1,  // 48: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,  // 49: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,  // 50: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	25, // 51: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	29, // 52: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	34, // 53: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	32, // 54: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
+	39, // 55: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	43, // 56: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	45, // 57: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	2,  // 58: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,  // 59: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	15, // 60: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	26, // 61: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	30, // 62: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	35, // 63: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	33, // 64: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
+	40, // 65: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	44, // 66: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	46, // 67: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	58, // [58:68] is the sub-list for method output_type
+	48, // [48:58] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
@@ -3507,7 +3980,7 @@ func file_firebreak_router_v1_router_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_router_v1_router_proto_rawDesc), len(file_firebreak_router_v1_router_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   42,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -29,6 +29,7 @@ const (
 	RouterService_ListRegions_FullMethodName  = "/firebreak.router.v1.RouterService/ListRegions"
 	RouterService_Status_FullMethodName       = "/firebreak.router.v1.RouterService/Status"
 	RouterService_Fleet_FullMethodName        = "/firebreak.router.v1.RouterService/Fleet"
+	RouterService_Forget_FullMethodName       = "/firebreak.router.v1.RouterService/Forget"
 	RouterService_ListCanaries_FullMethodName = "/firebreak.router.v1.RouterService/ListCanaries"
 	RouterService_ReleaseHold_FullMethodName  = "/firebreak.router.v1.RouterService/ReleaseHold"
 	RouterService_DenyHold_FullMethodName     = "/firebreak.router.v1.RouterService/DenyHold"
@@ -50,6 +51,9 @@ type RouterServiceClient interface {
 	// Fleet describes every process that this router knows, and says what needs a
 	// person. Regions and global nodes are asked for it.
 	Fleet(ctx context.Context, in *FleetRequest, opts ...grpc.CallOption) (*FleetResponse, error)
+	// Forget takes an edge or a router that is gone for good out of the roster. The other
+	// routers learn that from this one. It refuses a process that runs.
+	Forget(ctx context.Context, in *ForgetRequest, opts ...grpc.CallOption) (*ForgetResponse, error)
 	// ListCanaries lists the proxies that answer this router, and the rows for which apps wait.
 	ListCanaries(ctx context.Context, in *ListCanariesRequest, opts ...grpc.CallOption) (*ListCanariesResponse, error)
 	// ReleaseHold sends a held row to all proxies of this router, and ends the wait of its app.
@@ -139,6 +143,16 @@ func (c *routerServiceClient) Fleet(ctx context.Context, in *FleetRequest, opts 
 	return out, nil
 }
 
+func (c *routerServiceClient) Forget(ctx context.Context, in *ForgetRequest, opts ...grpc.CallOption) (*ForgetResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ForgetResponse)
+	err := c.cc.Invoke(ctx, RouterService_Forget_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *routerServiceClient) ListCanaries(ctx context.Context, in *ListCanariesRequest, opts ...grpc.CallOption) (*ListCanariesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListCanariesResponse)
@@ -185,6 +199,9 @@ type RouterServiceServer interface {
 	// Fleet describes every process that this router knows, and says what needs a
 	// person. Regions and global nodes are asked for it.
 	Fleet(context.Context, *FleetRequest) (*FleetResponse, error)
+	// Forget takes an edge or a router that is gone for good out of the roster. The other
+	// routers learn that from this one. It refuses a process that runs.
+	Forget(context.Context, *ForgetRequest) (*ForgetResponse, error)
 	// ListCanaries lists the proxies that answer this router, and the rows for which apps wait.
 	ListCanaries(context.Context, *ListCanariesRequest) (*ListCanariesResponse, error)
 	// ReleaseHold sends a held row to all proxies of this router, and ends the wait of its app.
@@ -219,6 +236,9 @@ func (UnimplementedRouterServiceServer) Status(context.Context, *StatusRequest) 
 }
 func (UnimplementedRouterServiceServer) Fleet(context.Context, *FleetRequest) (*FleetResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Fleet not implemented")
+}
+func (UnimplementedRouterServiceServer) Forget(context.Context, *ForgetRequest) (*ForgetResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Forget not implemented")
 }
 func (UnimplementedRouterServiceServer) ListCanaries(context.Context, *ListCanariesRequest) (*ListCanariesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListCanaries not implemented")
@@ -340,6 +360,24 @@ func _RouterService_Fleet_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RouterService_Forget_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ForgetRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RouterServiceServer).Forget(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RouterService_Forget_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RouterServiceServer).Forget(ctx, req.(*ForgetRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _RouterService_ListCanaries_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListCanariesRequest)
 	if err := dec(in); err != nil {
@@ -416,6 +454,10 @@ var RouterService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Fleet",
 			Handler:    _RouterService_Fleet_Handler,
+		},
+		{
+			MethodName: "Forget",
+			Handler:    _RouterService_Forget_Handler,
 		},
 		{
 			MethodName: "ListCanaries",

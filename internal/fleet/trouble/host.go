@@ -1,0 +1,65 @@
+package trouble
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+)
+
+// Limits of the facts of a process. From here on they are troubles.
+const (
+	MaxFsync   = 2 * time.Second
+	MaxCrashes = 3 // in ten minutes
+)
+
+// AlarmsOf returns all that is wrong according to the facts of one process, by its own clock:
+// with its disk, its certificate and its starts, and the alarms that it has raised.
+func AlarmsOf(f *clusterv1.Facts) (out Alarms) {
+	out.raiseDisk(f.GetDisk())
+	out.raiseCertificate(f.GetCertificate(), f.GetClockUnixMs())
+	if n := f.GetCrashes(); n >= MaxCrashes {
+		out.Raise(Crashes, Args{"count": strconv.Itoa(int(n))})
+	}
+	return append(out, AlarmsFromProto(f.GetAlarms())...)
+}
+
+func (a *Alarms) raiseDisk(d *clusterv1.Disk) {
+	switch {
+	case d.GetWriteError() != "":
+		a.Raise(DiskUnwritable, Args{"path": d.GetPath(), "error": d.GetWriteError()})
+	case d != nil && d.FreeBytes != nil && d.GetFreeBytes() < d.GetNeededBytes():
+		a.Raise(DiskLow, Args{"path": d.GetPath(), "free": megabytes(d.GetFreeBytes()), "needed": megabytes(d.GetNeededBytes())})
+	}
+	if d.GetFsyncMs() >= MaxFsync.Milliseconds() {
+		a.Raise(DiskSlow, Args{"path": d.GetPath(), "fsync": fmt.Sprintf("%.1f s", float64(d.GetFsyncMs())/1000)})
+	}
+}
+
+func (a *Alarms) raiseCertificate(c *clusterv1.Certificate, nowMS int64) {
+	expiry := Args{"date": date(c.GetNotAfterUnixMs()), "file": c.GetFile()}
+	if c.GetIssuer() != "" {
+		expiry = Args{"date": expiry["date"], "issuer": c.GetIssuer(), "issuer_file": c.GetIssuerFile()}
+	}
+	switch {
+	case c.GetNotAfterUnixMs() == 0:
+	case nowMS > c.GetNotAfterUnixMs():
+		a.Raise(CertificateExpired, expiry)
+	case nowMS < c.GetNotBeforeUnixMs():
+		a.Raise(CertificateEarly, Args{"date": date(c.GetNotBeforeUnixMs()), "file": c.GetFile()})
+	case c.GetNoticeUnixMs() > 0 && nowMS >= c.GetNoticeUnixMs():
+		a.Raise(CertificateExpires, expiry)
+	}
+	if c.GetUnusable() != "" {
+		a.Raise(CertificateUnusable, Args{"error": strings.ReplaceAll(c.GetUnusable(), "\n", "; ")})
+	}
+	if c.GetLacksHost() != "" {
+		a.Raise(CertificateHost, Args{"file": c.GetFile(), "host": c.GetLacksHost()})
+	}
+}
+
+func megabytes(n uint64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
+
+func date(unixMS int64) string { return time.UnixMilli(unixMS).UTC().Format("January 2, 15:04 UTC") }

@@ -1,0 +1,69 @@
+package trouble
+
+// The causes that the facts of one process show.
+const (
+	DiskUnwritable      Cause = "disk-unwritable"
+	DiskLow             Cause = "disk-low"
+	DiskSlow            Cause = "disk-slow"
+	CertificateExpires  Cause = "certificate-expires"
+	CertificateExpired  Cause = "certificate-expired"
+	CertificateEarly    Cause = "certificate-early"
+	CertificateUnusable Cause = "certificate-unusable"
+	CertificateHost     Cause = "certificate-host"
+	Crashes             Cause = "crashes"
+)
+
+// renewSteps have the argument "file" for a process's own certificate, or else "issuer".
+var renewSteps = []Step{
+	{Text: "Renew {file} on the host that has the authority, and copy it and its key back; the process needs no restart. To see how", Command: firebreak("tls", "renew", "--help")},
+	{Text: "The certificate in question is that of its issuer {issuer}: put the issuer's new certificate into {issuer_file}."},
+}
+
+var hostRows = []Row{
+	{
+		Cause: DiskUnwritable, Kind: Disk, Severity: Critical, Alert: "FirebreakDiskFull", Title: "Cannot write",
+		Text:  []string{"The process cannot write: {error}."},
+		Steps: []Step{{Text: "Make room on the disk of {path}, or repair it."}},
+	},
+	{
+		Cause: DiskLow, Kind: Disk, Severity: Warning, Alert: "FirebreakDiskFull", Title: "Disk almost full",
+		Text:  []string{"The disk has {free} left, and the process needs {needed}.", "Its writes will soon fail."},
+		Steps: []Step{{Text: "Make room on the disk of {path}."}},
+	},
+	{
+		Cause: DiskSlow, Kind: SlowDisk, Severity: Warning, Alert: "FirebreakDiskSlow", Title: "Slow disk",
+		Text:  []string{"An fsync takes {fsync}, so writes wait or time out."},
+		Steps: []Step{{Text: "Reduce the load on the disk of {path}, or replace it."}},
+	},
+	{
+		Cause: CertificateExpires, Kind: Certificate, Severity: Notice, Alert: "FirebreakCertificateEnds", Title: "Certificate expires",
+		Text:  []string{"The certificate expires on {date}.", "Then other processes refuse every new connection."},
+		Steps: renewSteps,
+	},
+	{
+		Cause: CertificateExpired, Kind: Certificate, Severity: Critical, Alert: "FirebreakCertificateEnds", Title: "Certificate expired",
+		Text:  []string{"The certificate expired on {date}, so other processes refuse every new connection."},
+		Steps: renewSteps,
+	},
+	{
+		Cause: CertificateEarly, Kind: Certificate, Severity: Critical, Title: "Certificate not valid yet",
+		Text:        []string{"The certificate in {file} is valid from {date}, and the host's clock shows an earlier time.", "Until then other processes may refuse it."},
+		Steps:       []Step{{Text: "Set the clock, or issue the certificate again."}},
+		FollowsHere: []Kind{Clock},
+	},
+	{
+		Cause: CertificateUnusable, Kind: BadCertificate, Severity: Warning, Title: "Certificate files unusable",
+		Text:  []string{"The certificate files cannot be used: {error}.", "The process keeps the last good ones, and would not start again."},
+		Steps: []Step{{Text: "Put a matching certificate, key and authority in their place."}},
+	},
+	{
+		Cause: CertificateHost, Kind: BadCertificate, Severity: Warning, Title: "Certificate lacks the address",
+		Text:  []string{"The certificate in {file} does not name {host}, where clients dial the process.", "Prometheus, curl and other clients that check host names refuse it."},
+		Steps: []Step{{Text: "Issue it again with --host {host}. To see how", Command: firebreak("tls", "issue", "--help")}},
+	},
+	{
+		Cause: Crashes, Kind: Restarts, Severity: Warning, Alert: "FirebreakNodeRestarts", Title: "Keeps crashing",
+		Text:  []string{"The process crashed or was killed {count} times in ten minutes."},
+		Steps: []Step{{Text: "Read its log: the reason stands before each start."}},
+	},
+}
