@@ -18,6 +18,7 @@ import (
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
@@ -44,7 +45,7 @@ type monitor struct {
 	routers     []string // host:port of the other routers
 	dial        func(addr string) (*grpc.ClientConn, error)
 	dialRouters func(addr string) (*grpc.ClientConn, error)
-	changes     *overview.Changes
+	changes     *history.Log
 	address     string        // host:port of this router's gRPC
 	file        string        // file that keeps the known members over restarts; empty for none
 	roundWanted chan struct{} // of size 1: a user waits for the next round
@@ -280,9 +281,7 @@ func (l *monitor) publish(f *overview.Fleet, begun time.Time, every bool) {
 	close(l.updated)
 	l.updated = make(chan struct{})
 	l.mu.Unlock()
-	if before != nil {
-		l.changes.Compare(before.Fleet, f)
-	}
+	l.changes.Observe(f)
 }
 
 // askOthers asks every global node and router in the configuration for its status.
@@ -383,7 +382,7 @@ func (l *monitor) watchCoverage(ctx context.Context) error {
 				if !is {
 					text = "is not covered: " + coverageText(st.Part)
 				}
-				l.changes.Add(overview.Change{What: "region", Region: string(name), Text: text, Good: is})
+				l.changes.Add(history.Change{What: "region", Region: string(name), Text: text, Good: is})
 			}
 		}
 		select {

@@ -21,6 +21,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
@@ -62,7 +63,7 @@ func TestEachIsAskedFourTimesAMinuteUnlessSomebodyLooks(t *testing.T) {
 		s := &service{cfg: Config{Identity: loadIdentity(t)}, control: switches, directory: c, regions: newRegions(&regions{})}
 		s.hub = idleHub(s)
 		var asked atomic.Int64
-		l := newMonitor(&monitor{service: s, targets: []string{"g1:1"}, changes: overview.NewChanges(time.Now), dial: func(string) (*grpc.ClientConn, error) {
+		l := newMonitor(&monitor{service: s, targets: []string{"g1:1"}, changes: history.New(history.Config{}), dial: func(string) (*grpc.ClientConn, error) {
 			asked.Add(1)
 			return nil, errors.New("down")
 		}})

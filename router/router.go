@@ -49,6 +49,7 @@ import (
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/hub"
 	"github.com/firebreak-dev/firebreak/router/overview"
 	"github.com/firebreak-dev/firebreak/router/web"
@@ -160,7 +161,7 @@ func (r *Router) assemble(m *metrics) {
 	dialGlobal := func(addr string) (*grpc.ClientConn, error) {
 		return rpc.DialVia(cfg.Network, addr, cfg.Identity, identity.HasRole(cfg.Fleet, identity.Global))
 	}
-	changes := overview.NewChanges(time.Now)
+	changes := history.New(history.Config{})
 	c.onAppMoved = func(region fleet.Region, app fleet.App, there bool) { changes.App(string(region), string(app), there) }
 	r.monitor = newMonitor(&monitor{
 		service: r.service, targets: cfg.Globals, dial: dialGlobal, changes: changes, file: filepath.Join(cfg.Data, membersFile),

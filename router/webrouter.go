@@ -19,6 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/spelling"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 	"github.com/firebreak-dev/firebreak/router/watch"
 	"github.com/firebreak-dev/firebreak/router/web"
@@ -30,8 +31,8 @@ type webRouter struct {
 	*monitor
 }
 
-// Changes implements [web.Router].
-func (v webRouter) Changes() *overview.Changes { return v.changes }
+// History implements [web.Router].
+func (v webRouter) History() *history.Log { return v.changes }
 
 // maxListed limits the machines of one worker in a list.
 const maxListed = 10_000

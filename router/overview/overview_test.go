@@ -6,12 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -104,60 +102,6 @@ func TestARegionThatAnswersAndDoesNotReportIsNotCovered(t *testing.T) {
 	}
 }
 
-func TestChangesAreWhatTwoPicturesDifferIn(t *testing.T) {
-	made := func(state string, alarms ...string) *overview.Fleet {
-		g := gateway("ams", &regionv1.Member{Node: "w2", State: state})
-		g.Alarms = alarms
-		return overview.Summarize(self(100, "ams"), map[fleet.Region]overview.RegionReport{"ams": {Part: coverage.Part{State: coverage.Live}, Status: g}},
-			[]overview.Global{{Status: &globalv1.StatusResponse{Node: "g1", Serving: true}}}, now)
-	}
-	c := overview.NewChanges(func() time.Time { return now })
-	c.Compare(made("alive", "the log has 7 bytes"), made("restarting", "the log has 8 bytes"))
-	c.Compare(made("restarting", "the log has 8 bytes"), made("alive"))
-	list, _ := c.Since(0)
-	var got []string
-	for _, one := range list {
-		got = append(got, fmt.Sprint(one.Number, " ", one.What, " ", one.Name, " ", one.Text, " ", one.Good))
-	}
-	want := "1 node w2 is restarting false; 2 node w2 is alive true; 3 alarm ams/w1 over: the log has 8 bytes true"
-	if strings.Join(got, "; ") != want {
-		t.Errorf("got %s\nwant %s", strings.Join(got, "; "), want)
-	}
-}
-
-func TestHoldsThatDifferOnlyInDigitsAreTwoChanges(t *testing.T) {
-	first, second := trouble.Trouble{Kind: trouble.Held, Where: []string{"r1"}, What: "iad/w1"}, trouble.Trouble{Kind: trouble.Held, Where: []string{"r1"}, What: "iad/w2"}
-	c := overview.NewChanges(time.Now)
-	c.Compare(&overview.Fleet{Alarms: []trouble.Trouble{first}}, &overview.Fleet{Alarms: []trouble.Trouble{second}})
-	if list, _ := c.Since(0); len(list) != 2 || list[0].Text != "iad/w2" || list[1].Text != "over: iad/w1" {
-		t.Errorf("got %+v, want that one hold began and one is over", list)
-	}
-}
-
-func TestAnOutageOfARegionIsNotNewsOfEachNode(t *testing.T) {
-	made := func(state coverage.State) *overview.Fleet {
-		g := gateway("ams", &regionv1.Member{Node: "w2", State: "alive"}, &regionv1.Member{Node: "w3", State: "alive"})
-		return overview.Summarize(self(100, "ams"), map[fleet.Region]overview.RegionReport{"ams": {Part: coverage.Part{State: state}, Status: g}}, nil, now)
-	}
-	c := overview.NewChanges(time.Now)
-	c.Compare(made(coverage.Live), made(coverage.Unreachable))
-	c.Compare(made(coverage.Unreachable), made(coverage.Live))
-	if list, _ := c.Since(0); len(list) > 0 {
-		t.Errorf("it told %+v", list)
-	}
-}
-
-func TestANumberOfAnEarlierStartIsNone(t *testing.T) {
-	c := overview.NewChanges(time.Now)
-	c.Add(overview.Change{What: "app"})
-	if list, _ := c.Since(900); len(list) != 1 {
-		t.Errorf("who comes back from another start is told %d changes, want the only one", len(list))
-	}
-	if list, _ := c.Since(1); len(list) != 0 {
-		t.Errorf("who has the last is told %d more", len(list))
-	}
-}
-
 func TestARegionSpeaksForNoOther(t *testing.T) {
 	f := overview.Summarize(self(1, "ams", "iad"), map[fleet.Region]overview.RegionReport{"ams": {
 		Part: coverage.Part{State: coverage.Live}, Status: &regionv1.StatusResponse{Region: "iad", Node: "w1", Fit: true, Alarms: []string{"the disk is full"}},
@@ -168,83 +112,5 @@ func TestARegionSpeaksForNoOther(t *testing.T) {
 	}
 	if want := []string{"region-unknown[region iad]", "alarm[ams/w1]"}; !slices.Equal(got, want) {
 		t.Errorf("told %q, want %q", got, want)
-	}
-}
-
-func TestRegionsThatFlapFillNoMemory(t *testing.T) {
-	c := overview.NewChanges(time.Now)
-	many := overview.Change{What: "apps", Apps: make([]string, 40_000)}
-	for _, one := range []overview.Change{many, {What: "region"}, many, {What: "node"}, many} {
-		c.Add(one)
-	}
-	var got []string
-	list, _ := c.Since(0)
-	for _, one := range list {
-		got = append(got, one.What)
-	}
-	if want := "region apps node apps"; strings.Join(got, " ") != want {
-		t.Errorf("kept %v, want %s", got, want)
-	}
-}
-
-func TestOldChangesAreForgotten(t *testing.T) {
-	c := overview.NewChanges(time.Now)
-	for range 2500 {
-		c.Add(overview.Change{What: "app"})
-	}
-	list, more := c.Since(0)
-	if len(list) > 1000 || list[len(list)-1].Number != 2500 {
-		t.Errorf("%d are kept, the last is %d", len(list), list[len(list)-1].Number)
-	}
-	c.Add(overview.Change{What: "app"})
-	select {
-	case <-more:
-	default:
-		t.Error("nobody is told of more")
-	}
-	if list, _ := c.Since(2500); len(list) != 1 {
-		t.Errorf("after 2500: %v", list)
-	}
-}
-
-func TestManyAppsThatMoveAtOnceAreOneChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := overview.NewChanges(time.Now)
-		for i := range 150 {
-			c.App("iad", fmt.Sprint("app-", i), false)
-		}
-		c.App("iad", "web", true)
-		time.Sleep(2 * time.Second)
-		list, _ := c.Since(0)
-		var texts []string
-		for _, one := range list {
-			texts = append(texts, fmt.Sprint(one, " ", one.Good))
-		}
-		slices.Sort(texts)
-		if want := "150 apps left iad: app-0, app-1, app-2 and 147 more false; app web came to iad true"; strings.Join(texts, "; ") != want {
-			t.Errorf("got %s\nwant %s", strings.Join(texts, "; "), want)
-		}
-		for _, one := range list {
-			if each := one.Each(); one.What == "apps" && (len(each) != 150 || each[10].String() != "app app-10 left iad" || each[10].AtMS != one.AtMS) {
-				t.Errorf("%d changes, %+v", len(each), each[10])
-			}
-		}
-	})
-}
-
-func TestABusyHourPushesOutNoTrouble(t *testing.T) {
-	c := overview.NewChanges(time.Now)
-	c.Add(overview.Change{What: "region", Region: "iad", Text: "is not covered"})
-	for range 5000 {
-		c.Add(overview.Change{What: "app"})
-	}
-	if list, _ := c.Since(0); list[0].What != "region" || len(list) > 1000 || list[len(list)-1].Number != 5001 {
-		t.Errorf("%d are kept, from %+v", len(list), list[0])
-	}
-	for range 2000 {
-		c.Add(overview.Change{What: "node"})
-	}
-	if list, _ := c.Since(0); len(list) > 1000 || list[len(list)-1].Number != 7001 {
-		t.Errorf("%d are kept, the last is %+v", len(list), list[len(list)-1])
 	}
 }

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
@@ -34,14 +34,6 @@ type nodeList struct {
 type alarmList struct {
 	Alarms []trouble.Trouble `json:"alarms"`
 	covered
-}
-
-type changeList struct {
-	Changes []overview.Change `json:"changes"` // the oldest first
-}
-
-type pointList struct {
-	Points []overview.Point `json:"points"` // the oldest first
 }
 
 type covered struct {
@@ -75,9 +67,9 @@ func (h *handler) routes() []httpapi.Route {
 		{Method: "GET", Path: "/api/v1/nodes/{region}/{node}", Summary: "All that one node says of itself; the region of the others is global or router", Serve: h.cached(h.node)},
 		{Method: "GET", Path: "/api/v1/targets/nodes", Summary: "The metrics of every process, as http_sd_configs of Prometheus reads it", Serve: h.nodeTargets},
 		{Method: "GET", Path: "/api/v1/targets/machines", Summary: "Every machine that serves a port of this name (metrics), for the same; those that fail their checks too, so it is no list for a proxy", Query: []string{"service"}, Serve: h.cached(h.machineTargets)},
-		{Method: "GET", Path: "/api/v1/history", Summary: "The last hour in figures, a point for each half a minute", Response: pointList{}, Serve: h.history},
-		{Method: "GET", Path: "/api/v1/changes", Summary: "What changed lately", Query: []string{"since"}, Response: changeList{}, Serve: h.changes},
-		{Method: "GET", Path: "/api/v1/changes/watch", Summary: "The same, and then what changes", Query: []string{"since"}, Stream: `{"change": …}` + live, Serve: h.watchChanges},
+		{Method: "GET", Path: "/api/v1/history", Summary: "The figures of the last hour, or of up to 168 hours, in about 720 points at most", Query: []string{"hours"}, Response: history.Curve{}, Serve: h.curve},
+		{Method: "GET", Path: "/api/v1/changes", Summary: "Troubles, operators' actions and other changes of the last week: the newest 1,000, or up to 10,000 with limit", Query: []string{"since", "before", "from", "what", "limit"}, Response: history.Changes{}, Serve: h.changes},
+		{Method: "GET", Path: "/api/v1/changes/watch", Summary: "The same, and then what changes", Query: []string{"since", "from", "what"}, Stream: `{"change": …}` + live, Serve: h.watchChanges},
 		{Method: "GET", Path: "/api/v1/apps", Summary: "Apps by a part of their name, as the directory has them", Query: []string{"name", "limit", "after", "lost"}, Response: Apps{}, Serve: h.cached(h.apps)},
 		{Method: "GET", Path: "/api/v1/apps/{app}", Summary: "Every machine of an app, with why it gets traffic or not", Serve: h.cached(h.app)},
 		{Method: "GET", Path: "/api/v1/where/{app}", Summary: "The machines of an app that can take requests, those to prefer first; idle counts the others", Query: []string{"service"}, Serve: h.cached(h.where)},
@@ -138,75 +130,6 @@ func (h *handler) watchFleet(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-}
-
-func (h *handler) history(w http.ResponseWriter, _ *http.Request) {
-	httpapi.Answer(w, pointList{h.Changes().History.List()}, nil)
-}
-
-func since(r *http.Request) (uint64, error) {
-	text := cmp.Or(r.Header.Get("Last-Event-ID"), r.URL.Query().Get("since"), "0")
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		return 0, status.Errorf(codes.InvalidArgument, "since %q: want the number of a change", text)
-	}
-	return n, nil
-}
-
-func (h *handler) changes(w http.ResponseWriter, r *http.Request) {
-	n, err := since(r)
-	list, _ := h.Changes().Since(n)
-	httpapi.Answer(w, changeList{append([]overview.Change{}, list...)}, err)
-}
-
-// watchChanges streams changes. It keeps the snapshots fresh meanwhile, since changes of
-// nodes and alarms are found in them.
-func (h *handler) watchChanges(w http.ResponseWriter, r *http.Request) {
-	last, err := since(r)
-	if err != nil {
-		httpapi.Fail(w, err)
-		return
-	}
-	defer h.keepSnapshotFresh(r.Context())()
-	out := h.Stream(w, r)
-	stop := out.KeepAlive()
-	defer stop()
-	for {
-		list, more := h.Changes().Since(last)
-		for _, c := range list {
-			last = c.Number
-			if b, err := json.Marshal(map[string]overview.Change{"change": c}); err == nil {
-				_ = out.Add(strconv.FormatUint(c.Number, 10), "change", b)
-			}
-		}
-		if err = out.Flush(); err == nil {
-			select {
-			case <-more:
-				continue
-			case <-r.Context().Done():
-			}
-		}
-		stop()
-		out.Finish(err)
-		return
-	}
-}
-
-// keepSnapshotFresh makes the router ask its regions regularly until stop is called.
-func (h *handler) keepSnapshotFresh(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		for last := uint64(0); ; {
-			p, err := h.Snapshot(ctx, last)
-			if err != nil {
-				return // ctx was cancelled
-			}
-			last = p.Number
-		}
-	}()
-	return func() { cancel(); <-ended }
 }
 
 func (h *handler) node(ctx context.Context, r *http.Request) (any, error) {

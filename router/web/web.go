@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
@@ -24,8 +25,8 @@ type Router interface {
 	routerv1.RouterServiceServer
 	// Snapshot returns the first snapshot of the fleet with a number above after.
 	Snapshot(ctx context.Context, after uint64) (*overview.Snapshot, error)
-	// Changes returns the recent changes.
-	Changes() *overview.Changes
+	// History returns what has happened in the fleet.
+	History() *history.Log
 	// Machine returns every claim of a machine.
 	Machine(ctx context.Context, id string) (Claims, error)
 	// Machines returns the machines of one worker.

@@ -18,6 +18,7 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 	"github.com/firebreak-dev/firebreak/router/web"
 )
@@ -27,10 +28,10 @@ type router struct {
 	web.Router
 	snapshots [][]string // the regions in each snapshot
 	watch     []*routerv1.WatchResponse
-	changes   *overview.Changes // gets a change with each snapshot; nil for none
+	changes   *history.Log // gets a change with each snapshot; nil for none
 }
 
-func (r *router) Changes() *overview.Changes { return r.changes }
+func (r *router) History() *history.Log { return r.changes }
 
 func (r *router) Status(context.Context, *routerv1.StatusRequest) (*routerv1.StatusResponse, error) {
 	return &routerv1.StatusResponse{Regions: []*routerv1.RegionInfo{{Region: "ams"}, {Region: "iad"}}}, nil
@@ -54,7 +55,7 @@ func (r *router) Watch(s grpc.BidiStreamingServer[routerv1.WatchRequest, routerv
 
 func (r *router) Snapshot(ctx context.Context, after uint64) (*overview.Snapshot, error) {
 	if r.changes != nil {
-		r.changes.Add(overview.Change{What: "node", Region: "ams", Name: "w2", Text: "is dead"})
+		r.changes.Add(history.Change{What: "node", Region: "ams", Name: "w2", Text: "is dead"})
 	}
 	if int(after) == len(r.snapshots) {
 		<-ctx.Done()
@@ -181,7 +182,7 @@ func TestWhoLooksIsToldThatARegionIsGone(t *testing.T) {
 
 // Changes of nodes and alarms are detected while a client watches.
 func TestWhoFollowsTheChangesLooksAtTheFleet(t *testing.T) {
-	in := follow(t, &router{snapshots: [][]string{{"ams"}}, changes: overview.NewChanges(time.Now)}, "/api/v1/changes/watch")
+	in := follow(t, &router{snapshots: [][]string{{"ams"}}, changes: history.New(history.Config{})}, "/api/v1/changes/watch")
 	if !in.Scan() || !strings.Contains(in.Text(), `"is dead"`) {
 		t.Errorf("it was told %q, %v", in.Text(), in.Err())
 	}

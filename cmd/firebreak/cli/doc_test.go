@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/shell"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
-	"github.com/firebreak-dev/firebreak/router/overview"
+	"github.com/firebreak-dev/firebreak/router/history"
 )
 
 // documented returns the words between backquotes in the section on JSON, and in the
@@ -39,7 +39,7 @@ func documented(t *testing.T) map[string]bool {
 func TestEveryKeyOfTheJSONIsDocumented(t *testing.T) {
 	words := documented(t)
 	for _, v := range []any{
-		nodeStatus{}, trouble.Trouble{}, listedApp{}, listedContext{}, foundRegion{}, whereAnswer{}, explanation{}, aboutBundle{}, overview.Change{}, queryAnswer{}, coverage{}, machine{}, Derived{}, writeAnswer{}, event{}, waitAnswer{}, withheldCells{}, verifyAnswer{}, canaryAnswer{},
+		nodeStatus{}, trouble.Trouble{}, listedApp{}, listedContext{}, foundRegion{}, whereAnswer{}, explanation{}, aboutBundle{}, history.Change{}, queryAnswer{}, coverage{}, machine{}, Derived{}, writeAnswer{}, event{}, waitAnswer{}, withheldCells{}, verifyAnswer{}, canaryAnswer{},
 		schemaPlan{}, schemaStatus{}, schemaDifference{}, rolledRegion{}, schemaChange{}, executed{}, queryEvent{}, shell.Printed{}, imported{}, follow.Event{}, follow.Comparison{},
 		devfile.Dev{}, devfile.Node{},
 	} {

@@ -16,7 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/router/overview"
+	"github.com/firebreak-dev/firebreak/router/history"
 )
 
 // events prints the changes that routers report. It continues with another
@@ -82,7 +82,7 @@ continues with another one.`,
 func (w *events) list(ctx context.Context, v routerView) (last uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, w.env.timeout)
 	defer cancel()
-	var told struct{ Changes []overview.Change }
+	var told struct{ Changes []history.Change }
 	if err := v.get(ctx, "changes", &told); err != nil {
 		return 0, err
 	}
@@ -114,7 +114,7 @@ func (w *events) follow(ctx context.Context) error {
 			connected = true
 			retry.Reset()
 			return v.follow(ctx, fmt.Sprintf("changes/watch?since=%d", last), func(line json.RawMessage) error {
-				var told struct{ Change overview.Change }
+				var told struct{ Change history.Change }
 				if err := json.Unmarshal(line, &told); err != nil {
 					return err
 				}
@@ -140,7 +140,7 @@ func (w *events) follow(ctx context.Context) error {
 func (w *events) markPrinted(ms int64) { w.from = max(w.from, ms-maxClockGap.Milliseconds()) }
 
 // print prints a change, unless it was printed already or the flags exclude it.
-func (w *events) print(c overview.Change) error {
+func (w *events) print(c history.Change) error {
 	w.markPrinted(c.AtMS)
 	c, ok := w.seen.unseen(c)
 	if !ok {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/router/overview"
+	"github.com/firebreak-dev/firebreak/router/history"
 )
 
 // maxClockGap is the largest difference between the times that two routers
@@ -30,8 +30,8 @@ func (t *seenChanges) newConnection() { t.earlier, t.current = append(t.earlier,
 
 // unseen returns the part of a change that was not seen yet. ok is false if
 // everything was.
-func (t *seenChanges) unseen(c overview.Change) (rest overview.Change, ok bool) {
-	fresh := slices.DeleteFunc(c.Each(), func(one overview.Change) bool {
+func (t *seenChanges) unseen(c history.Change) (rest history.Change, ok bool) {
+	fresh := slices.DeleteFunc(c.Each(), func(one history.Change) bool {
 		key := one.Key()
 		i := slices.IndexFunc(t.earlier, func(b seenChange) bool {
 			return b.key == key && max(b.at-c.AtMS, c.AtMS-b.at) <= maxClockGap.Milliseconds()
@@ -52,5 +52,5 @@ func (t *seenChanges) unseen(c overview.Change) (rest overview.Change, ok bool) 
 	case 1:
 		return fresh[0], true
 	}
-	return overview.CombineApps(fresh), true
+	return history.CombineApps(fresh), true
 }

@@ -5,24 +5,24 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/router/overview"
+	"github.com/firebreak-dev/firebreak/router/history"
 )
 
 func TestAnotherRouterTellsAChangeOnce(t *testing.T) {
 	var told seenChanges
 	var got []string
 	hear := func(atS int64, what, name, text string) {
-		c := overview.Change{AtMS: 1000 * atS, What: what, Region: "iad", Name: name, Text: text}
+		c := history.Change{AtMS: 1000 * atS, What: what, Region: "iad", Name: name, Text: text}
 		if c, ok := told.unseen(c); ok {
 			got = append(got, fmt.Sprint(atS, " ", c))
 		}
 	}
 	many := func(atS int64, from, to int) {
-		var all []overview.Change
+		var all []history.Change
 		for i := from; i < to; i++ {
-			all = append(all, overview.Change{AtMS: 1000 * atS, What: "app", Region: "iad", Name: fmt.Sprint("app-", i), Text: "left"})
+			all = append(all, history.Change{AtMS: 1000 * atS, What: "app", Region: "iad", Name: fmt.Sprint("app-", i), Text: "left"})
 		}
-		if c, ok := told.unseen(overview.CombineApps(all)); ok {
+		if c, ok := told.unseen(history.CombineApps(all)); ok {
 			got = append(got, fmt.Sprint(atS, " ", c))
 		}
 	}
@@ -51,8 +51,8 @@ func TestAnotherRouterTellsAChangeOnce(t *testing.T) {
 }
 
 func TestAnAppIsRememberedThatMovedTogetherWithOthers(t *testing.T) {
-	left := []overview.Change{{What: "app", Region: "iad", Name: "api", Text: "left"}, {What: "app", Region: "iad", Name: "web", Text: "left"}}
-	all := []overview.Change{{What: "app", Region: "iad", Name: "web", Text: "came to"}, {What: "node", Region: "iad", Name: "web", Text: "is dead"}, overview.CombineApps(left)}
+	left := []history.Change{{What: "app", Region: "iad", Name: "api", Text: "left"}, {What: "app", Region: "iad", Name: "web", Text: "left"}}
+	all := []history.Change{{What: "app", Region: "iad", Name: "web", Text: "came to"}, {What: "node", Region: "iad", Name: "web", Text: "is dead"}, history.CombineApps(left)}
 	var got []string
 	for _, c := range changesOf("web", all) {
 		got = append(got, c.String())

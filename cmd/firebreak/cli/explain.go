@@ -20,6 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
@@ -34,7 +35,7 @@ type explanation struct {
 	Attention      []trouble.Trouble  `json:"attention"` // problems that keep traffic away, each with the next command
 	Coverage       coverages          `json:"coverage"`
 	Complete       bool               `json:"complete"`
-	Changes        []overview.Change  `json:"changes,omitempty"` // recent changes of the app if it has no machines; the newest first
+	Changes        []history.Change   `json:"changes,omitempty"` // recent changes of the app if it has no machines; the newest first
 	Near           []string           `json:"near,omitempty"`    // apps with similar names, if nothing is known about the app
 }
 
@@ -160,7 +161,7 @@ func (e *env) explain(ctx context.Context, w routerView, app, service string) er
 
 // findChanges fetches recent changes of an app that has no machines.
 func (x *explanation) findChanges(ctx context.Context, w routerView) error {
-	var told struct{ Changes []overview.Change }
+	var told struct{ Changes []history.Change }
 	if err := w.get(ctx, "changes", &told); err != nil {
 		return err
 	}
@@ -171,7 +172,7 @@ func (x *explanation) findChanges(ctx context.Context, w routerView) error {
 
 // changesOf returns the last changes of an app, the newest first. A change may
 // cover several apps.
-func changesOf(app string, all []overview.Change) (out []overview.Change) {
+func changesOf(app string, all []history.Change) (out []history.Change) {
 	for _, some := range slices.Backward(all) {
 		for _, c := range some.Each() {
 			if c.What == "app" && c.Name == app && len(out) < 5 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/screen"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
@@ -24,8 +25,8 @@ const topEvery = 2 * time.Second
 type top struct {
 	env       *env
 	fleet     overview.Fleet
-	changes   []overview.Change // the newest last
-	readError error             // why there is no newer data; nil if it is current
+	changes   []history.Change // the newest last
+	readError error            // why there is no newer data; nil if it is current
 }
 
 func (e *env) topCommand() *cobra.Command {
@@ -64,7 +65,7 @@ func (t *top) read(ctx context.Context, v routerView) error {
 	if n := len(t.changes); n > 0 {
 		since = t.changes[n-1].Number
 	}
-	var told struct{ Changes []overview.Change }
+	var told struct{ Changes []history.Change }
 	if err := v.get(ctx, fmt.Sprintf("changes?since=%d", since), &told); err != nil {
 		return err
 	}

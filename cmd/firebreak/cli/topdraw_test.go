@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
@@ -25,7 +26,7 @@ func crowded(regions int) *top {
 		{Where: []string{"region-02/w5"}, What: "machine \x1b]0;evil\x07\u202e runs twice: firebreak machine takeover"},
 	}
 	for i := range 40 {
-		t.changes = append(t.changes, overview.Change{What: "app", Region: "region-00", Name: fmt.Sprintf("app-%d", i), Text: "came to", Good: true})
+		t.changes = append(t.changes, history.Change{What: "app", Region: "region-00", Name: fmt.Sprintf("app-%d", i), Text: "came to", Good: true})
 	}
 	return t
 }

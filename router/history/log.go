@@ -1,80 +1,13 @@
-package overview
+// Package history keeps what happened in a fleet, as one router saw it.
+package history
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
-	"unicode"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
-)
-
-// Change is one change in the fleet.
-type Change struct {
-	Number uint64 `json:"number"` // rises with each change
-	AtMS   int64  `json:"at_unix_ms"`
-	What   string `json:"what"`   // app, apps, region, node or alarm
-	Region string `json:"region"` // empty if it concerns no region
-	Name   string `json:"name"`   // of the app or node; for an alarm and for apps, where it is
-	Text   string `json:"text"`   // what happened; for an app the region's name follows
-	Good   bool   `json:"good"`   // it is no trouble, or ends one
-
-	Apps []string `json:"apps,omitempty"` // What is "apps": many apps that came to a region or left it at once
-}
-
-// String returns the change as a sentence.
-func (c Change) String() string {
-	switch c.What {
-	case "app":
-		return "app " + c.Name + " " + c.Text + " " + c.Region
-	case "region":
-		return "region " + c.Region + " " + c.Text
-	case "node":
-		return "node " + trouble.NodePath(c.Region, c.Name) + " " + c.Text
-	case "apps":
-		return c.Text
-	}
-	return c.Name + ": " + c.Text
-}
-
-// Each splits a change of many apps into one change per app. It returns any other change as
-// it is.
-func (c Change) Each() []Change {
-	if c.What != "apps" {
-		return []Change{c}
-	}
-	out := make([]Change, len(c.Apps))
-	for i, app := range c.Apps {
-		out[i] = appChange(c.Region, app, c.Good)
-		out[i].Number, out[i].AtMS = c.Number, c.AtMS
-	}
-	return out
-}
-
-// Key returns a key that is equal for the same change as recorded by different routers.
-// Numbers and times are left out, because each router has its own.
-func (c Change) Key() string {
-	text := withoutNumbers(c.Text)
-	if c.What == "region" { // the reason is as each router sees it
-		text, _, _ = strings.Cut(text, ":")
-	}
-	return strings.Join([]string{c.What, c.Region, c.Name, text}, "\x00")
-}
-
-func appChange(region, app string, there bool) Change {
-	text := cameTo
-	if !there {
-		text = left
-	}
-	return Change{What: "app", Region: region, Name: app, Text: text, Good: true}
-}
-
-// Texts of app changes.
-const (
-	cameTo = "came to"
-	left   = "left"
+	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
 const (
@@ -85,10 +18,12 @@ const (
 	namedAtOnce = 3           // of them appear in its text
 )
 
-// Changes keeps the latest changes and the history of the last hour. Safe for concurrent
+// Log keeps the latest changes and the history of the last hour. Safe for concurrent
 // use.
-type Changes struct {
-	History History
+type Log struct {
+	curve    curve
+	keptFrom int64
+	before   *overview.Fleet
 
 	now func() time.Time
 
@@ -105,14 +40,14 @@ type appMove struct {
 	there  bool
 }
 
-// NewChanges returns an empty list.
-func NewChanges(now func() time.Time) *Changes {
-	return &Changes{now: now, next: 1, updated: make(chan struct{}), apps: map[appMove][]string{}}
+// New returns an empty list.
+func New(cfg Config) *Log {
+	return &Log{now: time.Now, keptFrom: time.Now().UnixMilli(), next: 1, updated: make(chan struct{}), apps: map[appMove][]string{}}
 }
 
 // App records that an app came to a region or left it. Many such moves within a second
 // become one change.
-func (c *Changes) App(region, app string, there bool) {
+func (c *Log) App(region, app string, there bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	of := appMove{region, there}
@@ -122,7 +57,7 @@ func (c *Changes) App(region, app string, there bool) {
 	c.apps[of] = append(c.apps[of], app)
 }
 
-func (c *Changes) addGathered(of appMove) {
+func (c *Log) addGathered(of appMove) {
 	c.mu.Lock()
 	apps := c.apps[of]
 	delete(c.apps, of)
@@ -140,24 +75,8 @@ func (c *Changes) addGathered(of appMove) {
 	c.Add(CombineApps(all))
 }
 
-// CombineApps combines changes of single apps with the same text and region into one
-// change.
-func CombineApps(all []Change) Change {
-	first := all[0]
-	c := Change{What: "apps", Number: first.Number, AtMS: first.AtMS, Region: first.Region, Name: "region " + first.Region, Good: first.Text != left}
-	for _, one := range all {
-		c.Apps = append(c.Apps, one.Name)
-	}
-	slices.SortFunc(c.Apps, CompareNames)
-	c.Text = fmt.Sprintf("%d apps %s %s: %s", len(all), first.Text, first.Region, strings.Join(c.Apps[:min(namedAtOnce, len(all))], ", "))
-	if more := len(all) - namedAtOnce; more > 0 {
-		c.Text += fmt.Sprintf(" and %d more", more)
-	}
-	return c
-}
-
 // Add appends a change. It sets its number and time.
-func (c *Changes) Add(one Change) {
+func (c *Log) Add(one Change) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	one.Number, one.AtMS = c.next, c.now().UnixMilli()
@@ -192,7 +111,7 @@ func dropOldest(list []Change, n int) []Change {
 // Since returns the changes after a number, the oldest first, and a channel that is closed
 // at the next change. A number that is too high comes from before the router's restart;
 // then Since returns all changes.
-func (c *Changes) Since(number uint64) ([]Change, <-chan struct{}) {
+func (c *Log) Since(number uint64) ([]Change, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if number >= c.next {
@@ -207,11 +126,15 @@ func (c *Changes) Since(number uint64) ([]Change, <-chan struct{}) {
 	return slices.Clone(c.list[i:]), c.updated
 }
 
-// Compare adds a change for each node whose state differs between the two summaries, and
+// Observe adds a change for each node whose state differs between the two summaries, and
 // for each alarm that is new or over. Nodes of a region that is lost as a whole are left
 // out, because the router records that as one change.
-func (c *Changes) Compare(before, after *Fleet) {
-	c.History.Add(after)
+func (c *Log) Observe(after *overview.Fleet) {
+	c.curve.Add(after)
+	before := c.before
+	if c.before = after; before == nil {
+		return
+	}
 	was := map[string]string{}
 	for _, n := range before.Nodes {
 		was[n.Role+"/"+n.Region+"/"+n.Name] = n.State
@@ -225,7 +148,7 @@ func (c *Changes) Compare(before, after *Fleet) {
 			c.Add(Change{What: "node", Region: n.Region, Name: n.Name, Text: "is " + n.State, Good: n.State == "alive"})
 		}
 	}
-	texts := func(f *Fleet) map[string]bool {
+	texts := func(f *overview.Fleet) map[string]bool {
 		out := map[string]bool{}
 		for _, a := range f.Alarms {
 			if a.Uncovered() {
@@ -257,13 +180,44 @@ func alarmKey(a trouble.Trouble) string {
 	return withoutNumbers(a.What)
 }
 
-// withoutNumbers removes digits, so that alarms compare equal if only a number in them
-// changed.
-func withoutNumbers(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsDigit(r) {
-			return -1
-		}
-		return r
-	}, text)
+// Config configures a Log.
+type Config struct{}
+
+// Query selects changes. The zero value selects all.
+type Query struct {
+	After  uint64   // only changes with a higher number
+	Before uint64   // only changes with a lower number; zero for all
+	FromMS int64    // only changes of this time or later
+	What   []string // only changes of these sorts; empty for all
+	Limit  int      // only the newest so many; zero for all
 }
+
+// Changes is the answer to a Query.
+type Changes struct {
+	Changes    []Change `json:"changes"`           // the oldest first
+	Cut        bool     `json:"cut"`               // the limit left out older changes
+	KeptFromMS int64    `json:"kept_from_unix_ms"` // the earliest time of which the router knows
+}
+
+// Changes returns the selected changes, and a channel that is closed at the next change.
+func (c *Log) Changes(q Query) (Changes, <-chan struct{}) {
+	list, more := c.Since(q.After)
+	list = slices.DeleteFunc(append([]Change{}, list...), func(one Change) bool {
+		return one.AtMS < q.FromMS || q.Before > 0 && one.Number >= q.Before || len(q.What) > 0 && !slices.Contains(q.What, one.What)
+	})
+	out := Changes{Changes: list, KeptFromMS: c.keptFrom}
+	if q.Limit > 0 && len(list) > q.Limit {
+		out.Changes, out.Cut = list[len(list)-q.Limit:], true
+	}
+	return out, more
+}
+
+// Curve has the fleet's figures over time.
+type Curve struct {
+	Points     []Point `json:"points"`            // the oldest first
+	StepMS     int64   `json:"step_ms"`           // time that one point stands for
+	KeptFromMS int64   `json:"kept_from_unix_ms"` // the earliest time of which the router knows
+}
+
+// Curve returns the figures of the last span.
+func (c *Log) Curve(span time.Duration) Curve { return Curve{c.curve.List(), historyStep, c.keptFrom} }

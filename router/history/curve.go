@@ -1,8 +1,10 @@
-package overview
+package history
 
 import (
 	"slices"
 	"sync"
+
+	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
 const (
@@ -18,35 +20,35 @@ type Point struct {
 	P99MS    int64   `json:"propagation_p99_ms"` // of the slowest region; negative if unknown
 }
 
-// History keeps the figures of the last hour: at most 120 points, about 4 KB. Safe for
+// curve keeps the figures of the last hour: at most 120 points, about 4 KB. Safe for
 // concurrent use.
-type History struct {
+type curve struct {
 	mu   sync.Mutex
 	list []Point
 }
 
 // Add adds a point for f if the last one is at least historyStep old.
-func (h *History) Add(f *Fleet) {
+func (h *curve) Add(f *overview.Fleet) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if n := len(h.list); n > 0 && f.AtMS-h.list[n-1].AtMS < historyStep {
 		return
 	}
-	if !slices.ContainsFunc(f.Regions, func(r Region) bool { return r.ByGateway != "" }) {
+	if !slices.ContainsFunc(f.Regions, func(r overview.Region) bool { return r.ByGateway != "" }) {
 		return // the router has just started and knows no region yet
 	}
 	h.list = slices.DeleteFunc(h.list, func(p Point) bool { return f.AtMS-p.AtMS > historyFor })
-	h.list = append(h.list, f.point())
+	h.list = append(h.list, pointOf(f))
 }
 
 // List returns the points, the oldest first.
-func (h *History) List() []Point {
+func (h *curve) List() []Point {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return append([]Point{}, h.list...)
 }
 
-func (f *Fleet) point() Point {
+func pointOf(f *overview.Fleet) Point {
 	p := Point{AtMS: f.AtMS, Updates: -1, P99MS: -1}
 	for _, r := range f.Regions {
 		if !r.Covered {

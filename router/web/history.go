@@ -1,0 +1,130 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
+	"github.com/firebreak-dev/firebreak/router/history"
+)
+
+// Limits of the answers from the history.
+const (
+	defaultChanges = 1000
+	maxChanges     = 10_000
+	maxHours       = 168
+)
+
+func (h *handler) curve(w http.ResponseWriter, r *http.Request) {
+	text := cmp.Or(r.URL.Query().Get("hours"), "1")
+	hours, err := strconv.Atoi(text)
+	if err != nil || hours < 1 || hours > maxHours {
+		httpapi.Fail(w, status.Errorf(codes.InvalidArgument, "hours %q: want 1 to %d", text, maxHours))
+		return
+	}
+	httpapi.Answer(w, h.History().Curve(time.Duration(hours)*time.Hour), nil)
+}
+
+// changeQuery reads the parameters that select changes.
+func changeQuery(r *http.Request) (q history.Query, err error) {
+	values := r.URL.Query()
+	invalid := func(name, text, want string) (history.Query, error) {
+		return history.Query{}, status.Errorf(codes.InvalidArgument, "%s %q: want %s", name, text, want)
+	}
+	text := cmp.Or(r.Header.Get("Last-Event-ID"), values.Get("since"), "0")
+	if q.After, err = strconv.ParseUint(text, 10, 64); err != nil {
+		return invalid("since", text, "the number of a change")
+	}
+	text = cmp.Or(values.Get("before"), "0")
+	if q.Before, err = strconv.ParseUint(text, 10, 64); err != nil {
+		return invalid("before", text, "the number of a change")
+	}
+	text = cmp.Or(values.Get("from"), "0")
+	if q.FromMS, err = strconv.ParseInt(text, 10, 64); err != nil {
+		return invalid("from", text, "a time in Unix milliseconds")
+	}
+	text = cmp.Or(values.Get("limit"), strconv.Itoa(defaultChanges))
+	if q.Limit, err = strconv.Atoi(text); err != nil || q.Limit < 1 || q.Limit > maxChanges {
+		return invalid("limit", text, "1 to "+strconv.Itoa(maxChanges))
+	}
+	if text = values.Get("what"); text != "" {
+		q.What = slices.Compact(slices.Sorted(strings.SplitSeq(text, ",")))
+	}
+	if slices.ContainsFunc(q.What, func(what string) bool { return !slices.Contains(history.Whats(), what) }) {
+		return invalid("what", text, "some of "+strings.Join(history.Whats(), ","))
+	}
+	return q, nil
+}
+
+func (h *handler) changes(w http.ResponseWriter, r *http.Request) {
+	q, err := changeQuery(r)
+	if err != nil {
+		httpapi.Fail(w, err)
+		return
+	}
+	list, _ := h.History().Changes(q)
+	httpapi.Answer(w, list, nil)
+}
+
+// watchChanges streams changes. It keeps the snapshots fresh meanwhile, since changes of
+// nodes and alarms are found in them.
+func (h *handler) watchChanges(w http.ResponseWriter, r *http.Request) {
+	q, err := changeQuery(r)
+	if err != nil {
+		httpapi.Fail(w, err)
+		return
+	}
+	if q.After > 0 {
+		q.Limit = 0 // the client resumes
+	}
+	defer h.keepSnapshotFresh(r.Context())()
+	out := h.Stream(w, r)
+	stop := out.KeepAlive()
+	defer stop()
+	for {
+		list, more := h.History().Changes(q)
+		q.Limit = 0 // a limit would leave a gap in the stream
+		for _, c := range list.Changes {
+			q.After = c.Number
+			if b, err := json.Marshal(map[string]history.Change{"change": c}); err == nil {
+				_ = out.Add(strconv.FormatUint(c.Number, 10), "change", b)
+			}
+		}
+		if err = out.Flush(); err == nil {
+			select {
+			case <-more:
+				continue
+			case <-r.Context().Done():
+			}
+		}
+		stop()
+		out.Finish(err)
+		return
+	}
+}
+
+// keepSnapshotFresh makes the router ask its regions regularly until stop is called.
+func (h *handler) keepSnapshotFresh(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for last := uint64(0); ; {
+			p, err := h.Snapshot(ctx, last)
+			if err != nil {
+				return // ctx was cancelled
+			}
+			last = p.Number
+		}
+	}()
+	return func() { cancel(); <-ended }
+}
