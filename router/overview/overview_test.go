@@ -11,7 +11,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
-	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/overview"
