@@ -129,19 +129,6 @@ func startSentence(what string, names []string) string {
 	return "Start " + what + ": " + JoinNames(names) + "."
 }
 
-// JoinNames joins names for a sentence. Of a long list it names the first 8 and counts the
-// rest.
-func JoinNames(names []string) string {
-	const most = 8
-	if more := len(names) - most; more > 1 {
-		names = append(slices.Clone(names[:most]), fmt.Sprintf("%d more", more))
-	}
-	if len(names) < 2 {
-		return strings.Join(names, "")
-	}
-	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
-}
-
 // addRegions adds a trouble for each region that a router or global node does not cover.
 func (f *finder) addRegions() {
 	worst, by, covered := map[string]Region{}, map[string]string{}, []string{}

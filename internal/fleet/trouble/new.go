@@ -1,0 +1,46 @@
+package trouble
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// New returns the trouble of a cause at some places. It panics if the table has no such row.
+func New(cause Cause, where []string, args Args) Trouble {
+	r, ok := rowOf(cause)
+	if !ok {
+		panic("trouble: no row for " + cause)
+	}
+	t := Trouble{Kind: r.Kind, Cause: cause, Severity: r.Severity, Where: where, Args: args, Title: title(r.Title, where), Text: args.sentences(r.Text)}
+	t.setSteps(args.steps(r.Steps))
+	return t
+}
+
+func title(heading string, where []string) string { return heading + ": " + JoinNames(where) }
+
+// setSteps sets the remedy, and the fields that repeat it as text.
+func (t *Trouble) setSteps(steps []Step) {
+	t.Steps, t.What, t.Commands, t.Danger = steps, paragraph(t.Text, steps), []string{}, ""
+	for _, s := range steps {
+		if len(s.Command) > 0 && !s.Destroys {
+			t.Commands = append(t.Commands, s.Line())
+		}
+	}
+	if i := slices.IndexFunc(steps, func(s Step) bool { return s.Destroys }); i >= 0 {
+		t.Danger = paragraph("", steps[i:])
+	}
+}
+
+// JoinNames joins names for a sentence. Of a long list it names the first 8 and counts the
+// rest.
+func JoinNames(names []string) string {
+	const most = 8
+	if more := len(names) - most; more > 1 {
+		names = append(slices.Clone(names[:most]), fmt.Sprintf("%d more", more))
+	}
+	if len(names) < 2 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
+}
