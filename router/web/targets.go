@@ -23,8 +23,8 @@ type target struct {
 	Labels  map[string]string `json:"labels"`
 }
 
-// nodeTargets lists the address of each process's metrics, which is that of its gRPC. Nodes
-// that are down stay in the list until they are evicted, so that alerts can name them.
+// nodeTargets lists the address of each process's metrics, which for a node is that of its gRPC.
+// Processes that are down stay in the list until they are taken out, so that alerts can name them.
 func (h *handler) nodeTargets(w http.ResponseWriter, r *http.Request) {
 	p, err := h.Snapshot(r.Context(), 0)
 	if err != nil {
@@ -48,7 +48,7 @@ func (h *handler) nodeTargets(w http.ResponseWriter, r *http.Request) {
 		}
 		out = append(out, target{[]string{n.GRPC}, labels})
 	}
-	httpapi.Answer(w, out, nil)
+	httpapi.Answer(w, append(out, edgeTargets(p.Fleet)...), nil)
 }
 
 const targetSQL = `SELECT m.app, m.worker, m.id, json_extract(m.addresses, '$[0]'), json_extract(s.value, '$.port')
