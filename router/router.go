@@ -95,6 +95,9 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 		if err := cfg.Registry.Register(gauges{r.service, r.monitor.last}); err != nil {
 			return nil, fmt.Errorf("metrics: %w", err)
 		}
+		if err := cfg.Registry.Register(edgeGauges{r.monitor.last}); err != nil {
+			return nil, fmt.Errorf("metrics: %w", err)
+		}
 	}
 	if r.lis, err = cfg.Network.Listen(cfg.GRPC); err != nil {
 		return nil, fmt.Errorf("listen for gRPC: %w", err)
