@@ -29,6 +29,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -60,13 +61,16 @@ type Config struct {
 
 	Admin string // host:port on loopback; empty for none
 
+	Metrics          string // host:port for callers with a certificate of the fleet; empty for none
+	MetricsAdvertise string // host:port that Prometheus dials; empty means what is bound
+
 	Version  string
 	Logger   *slog.Logger         // nil discards
 	Registry *prometheus.Registry // nil means a new one
 }
 
 // Addresses are host:port of an edge's listeners; empty for those that it does not have.
-type Addresses struct{ DNS, XDS, Admin string }
+type Addresses struct{ DNS, XDS, Admin, Metrics string }
 
 // Edge is one edge process. Safe for concurrent use.
 type Edge struct {
@@ -74,9 +78,10 @@ type Edge struct {
 	cfg       Config
 	catalog   *catalog.Client
 	templates *template.Renderer
-	dns       *nameserver.Server // nil for none, as are the next two
+	dns       *nameserver.Server // nil for none, as are the next three
 	xds       *xds.Server
 	admin     *admin.Server
+	metrics   *httpd.Server
 	node      io.Closer // the connection to the region node; nil for none
 }
 
@@ -92,7 +97,7 @@ func New(cfg Config) (*Edge, error) {
 		return nil, err
 	}
 	var opened []io.Closer
-	for _, open := range []func() (io.Closer, error){e.openTemplates, e.openDNS, e.openXDS, e.openAdmin} {
+	for _, open := range []func() (io.Closer, error){e.openTemplates, e.openDNS, e.openXDS, e.openAdmin, e.openMetrics} {
 		c, err := open()
 		if err != nil {
 			for _, c := range slices.Backward(opened) {
@@ -166,16 +171,6 @@ func (e *Edge) openXDS() (_ io.Closer, err error) {
 	return e.xds, err
 }
 
-func (e *Edge) openAdmin() (_ io.Closer, err error) {
-	if e.cfg.Admin == "" {
-		return nil, nil
-	}
-	e.admin, err = admin.New(admin.Config{
-		Listen: e.cfg.Admin, Ready: e.Ready, Alarms: func() []string { return e.alarms().Texts() }, Registry: e.cfg.Registry, Logger: e.cfg.Logger,
-	})
-	return e.admin, err
-}
-
 // Addresses returns the addresses that the edge listens on.
 func (e *Edge) Addresses() (a Addresses) {
 	if e.dns != nil {
@@ -186,6 +181,9 @@ func (e *Edge) Addresses() (a Addresses) {
 	}
 	if e.admin != nil {
 		a.Admin = e.admin.Addr()
+	}
+	if e.metrics != nil {
+		a.Metrics = e.metrics.Addr()
 	}
 	return a
 }
@@ -203,6 +201,9 @@ func (e *Edge) Run(ctx context.Context) error {
 	start(e.report)
 	if e.admin != nil {
 		start(e.admin.Run)
+	}
+	if e.metrics != nil {
+		start(e.metrics.Run)
 	}
 	e.catchUp(ctx)
 	start(e.templates.Run)

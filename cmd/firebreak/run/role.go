@@ -107,6 +107,7 @@ func openEdge(f *config.Edge, s process) (role, error) {
 	return edge.New(edge.Config{
 		Identity: s.identity, Routers: f.Routers, Locality: f.Locality, Data: f.Data, Apps: f.Apps, Partial: f.Partial,
 		Templates: templates, Socket: f.Socket, Admin: f.Admin,
+		Metrics: f.Metrics.Listen, MetricsAdvertise: f.Metrics.Advertise,
 		XDS: f.XDS.Listen, XDSLimits: xds.Limits{Connections: uint32(f.XDS.MaxConnections), Requests: uint32(f.XDS.MaxRequests)},
 		DNS: dns, DNSDomain: f.DNS.Domain, DNSTTL: uint32(f.DNS.TTL), DNSRate: f.DNS.Rate,
 		Logger: s.log, Registry: s.registry, Version: s.version,

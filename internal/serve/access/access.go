@@ -94,6 +94,7 @@ func Listeners() []Listener {
 		{"region", []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}, true},  // regions are apart
 		{"global", []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}, false}, // gateways report
 		{"router", []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}, false}, // any edge may ask
+		{"edge", []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}, false},   // only its metrics
 		{"socket", []identity.Role{Local}, false}, // by the mode of the socket's file
 	}
 }
@@ -152,6 +153,8 @@ func listenerOf(self identity.ID) Listener {
 		name = "global"
 	case identity.Router:
 		name = "router"
+	case identity.Client:
+		name = "edge"
 	}
 	for _, l := range Listeners() {
 		if l.Name == name {

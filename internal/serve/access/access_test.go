@@ -162,20 +162,20 @@ func TestHandshakeLetsInOnlyWhoHasBusinessThere(t *testing.T) {
 		"region": {Fleet: fleet, Role: identity.Node, Region: "iad", Name: "s"},
 		"global": {Fleet: fleet, Role: identity.Global, Name: "s"},
 		"router": {Fleet: fleet, Role: identity.Router, Name: "s"},
-		"client": {Fleet: fleet, Role: identity.Client, Name: "s"},
+		"edge":   {Fleet: fleet, Role: identity.Client, Name: "s"},
 	}
 	for _, c := range []struct {
 		caller identity.ID
 		at     []string
 	}{
-		{identity.ID{Fleet: fleet, Role: identity.Node, Region: "iad", Name: "c"}, []string{"region", "global", "router"}},
-		{identity.ID{Fleet: fleet, Role: identity.Node, Region: "ams", Name: "c"}, []string{"global", "router"}},
-		{identity.ID{Fleet: fleet, Role: identity.Gateway, Region: "iad", Name: "c"}, []string{"region", "global", "router"}},
-		{identity.ID{Fleet: fleet, Role: identity.Gateway, Region: "ams", Name: "c"}, []string{"global", "router"}},
+		{identity.ID{Fleet: fleet, Role: identity.Node, Region: "iad", Name: "c"}, []string{"region", "global", "router", "edge"}},
+		{identity.ID{Fleet: fleet, Role: identity.Node, Region: "ams", Name: "c"}, []string{"global", "router", "edge"}},
+		{identity.ID{Fleet: fleet, Role: identity.Gateway, Region: "iad", Name: "c"}, []string{"region", "global", "router", "edge"}},
+		{identity.ID{Fleet: fleet, Role: identity.Gateway, Region: "ams", Name: "c"}, []string{"global", "router", "edge"}},
 		{identity.ID{Fleet: fleet, Role: identity.Global, Name: "c"}, nil},
-		{identity.ID{Fleet: fleet, Role: identity.Router, Name: "c"}, []string{"region", "global", "router"}},
-		{identity.ID{Fleet: fleet, Role: identity.Operator, Name: "c"}, []string{"region", "global", "router"}},
-		{identity.ID{Fleet: fleet, Role: identity.Client, Name: "c"}, []string{"region", "global", "router"}},
+		{identity.ID{Fleet: fleet, Role: identity.Router, Name: "c"}, []string{"region", "global", "router", "edge"}},
+		{identity.ID{Fleet: fleet, Role: identity.Operator, Name: "c"}, []string{"region", "global", "router", "edge"}},
+		{identity.ID{Fleet: fleet, Role: identity.Client, Name: "c"}, []string{"region", "global", "router", "edge"}},
 		{identity.ID{Fleet: fleet, Role: access.Local, Name: "c"}, nil},
 		{identity.ID{Fleet: "other", Role: identity.Operator, Name: "c"}, nil},
 	} {

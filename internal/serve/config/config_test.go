@@ -109,6 +109,10 @@ func TestBadValuesAreRefusedWithTheirPlace(t *testing.T) {
 		{"edge", "dns.rate", `rate = 0`, "at least 1"},
 		{"edge", "xds.max_requests", `max_requests = -1`, "want 1 to"},
 		{"edge", "xds.listen", `listen = "0.0.0.0:7701"`, "loopback"},
+		{"edge", "metrics.listen", `listen = "7703"`, "want host:port"},
+		{"edge", "metrics.listen", `listen = ""`, "is missing"},
+		{"edge", "metrics.listen", `listen = "0.0.0.0:7702"`, "admin has port 7702 too"},
+		{"edge", "metrics.advertise", `advertise = "0.0.0.0:7703"`, "nobody can dial"},
 	} {
 		text := change(t, c.role, c.key, c.line)
 		_, err := config.Parse(c.role, "f.toml", []byte(text))

@@ -21,6 +21,7 @@ type Edge struct {
 	Socket    string     `toml:"socket" doc:"unix socket of this host's region node, for SQL in templates; empty for none"`
 	DNS       DNS        `toml:"dns"`
 	XDS       XDS        `toml:"xds"`
+	Metrics   Metrics    `toml:"metrics"`
 	Templates []Template `toml:"template" doc:"a file that is kept up to date; one [[template]] for each"`
 }
 
@@ -37,6 +38,12 @@ type XDS struct {
 	Listen         string `toml:"listen" doc:"host:port of loopback for Envoy and proxyless gRPC; empty for none"`
 	MaxConnections int    `toml:"max_connections" doc:"connections that one Envoy may open to the machines of a cluster; 0 means the default"`
 	MaxRequests    int    `toml:"max_requests" doc:"requests that one Envoy or gRPC client may have open to a cluster; 0 means the default"`
+}
+
+// Metrics configures the listener at which a Prometheus on another host reads an edge.
+type Metrics struct {
+	Listen    string `toml:"listen" doc:"host:port for /metrics, /livez and /readyz, by HTTPS and only for certificates of the fleet; empty for none"`
+	Advertise string `toml:"advertise" doc:"host:port that Prometheus dials; the edge's certificate must name this host. Empty means what is bound, and for 0.0.0.0 the address from which the edge calls its router"`
 }
 
 // Template configures one file of an edge.
@@ -87,6 +94,7 @@ func (e *Edge) check() []configfile.Problem {
 	}
 	e.DNS.check(&f)
 	e.XDS.check(&f)
+	e.Metrics.check(&f)
 	for i, t := range e.Templates {
 		t.check(&f, fmt.Sprintf("template[%d]", i+1))
 	}
@@ -120,6 +128,17 @@ func (x XDS) check(f *findings) {
 	}
 	limit("xds.max_connections", x.MaxConnections)
 	limit("xds.max_requests", x.MaxRequests)
+}
+
+func (m Metrics) check(f *findings) {
+	if m.Advertise != "" {
+		f.need("metrics.listen", m.Listen)
+		f.dialable("metrics.advertise", m.Advertise)
+	}
+	if m.Listen != "" {
+		_, _, err := splitAddress(m.Listen)
+		f.add("metrics.listen", err)
+	}
 }
 
 func (t Template) check(f *findings, table string) {

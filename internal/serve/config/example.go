@@ -40,6 +40,7 @@ func sample(role Role) File {
 		c.Node, c.Admin, c.Locality, c.Control = "e1", "127.0.0.1:7702", "us-east", ""
 		f.Routers, f.Apps = []string{"203.0.113.1:7601", "203.0.113.2:7601"}, []string{"*"}
 		f.DNS.Listen, f.XDS.Listen = "127.0.0.1:7753", "127.0.0.1:7701"
+		f.Metrics = Metrics{Listen: "0.0.0.0:7703", Advertise: "203.0.113.21:7703"}
 		f.Templates = []Template{{
 			From: "/etc/firebreak/nginx.conf.tmpl", To: "/etc/nginx/conf.d/firebreak.conf", Check: "nginx -t", Reload: "sh /usr/share/firebreak/reload.sh HUP /run/nginx.pid", Timeout: "30s", MinInterval: "0s",
 		}}
@@ -51,17 +52,17 @@ func sample(role Role) File {
 const exampleTLS = "/etc/firebreak/tls"
 
 // edited lists the keys whose example values every fleet must replace.
-var edited = []string{"fleet", "node", "locality", "region", "generation", "globals", "gossip.advertise", "gossip.seeds", "grpc.advertise"}
+var edited = []string{"fleet", "node", "locality", "region", "generation", "globals", "gossip.advertise", "gossip.seeds", "grpc.advertise", "metrics.advertise"}
 
 // Example returns an example file with every key and its description. A process
 // can start with it once the values marked EDIT are replaced.
 func Example(role Role) string {
 	var b strings.Builder
-	host, _, _ := strings.Cut(grpcOf(sample(role)).Advertise, ":")
+	host, _, _ := strings.Cut(mutualTLSOf(sample(role)).Advertise, ":")
 	what := "A " + string(role) + " node"
 	as := map[Role]string{RoleRegion: "node --region iad --name w1", RoleGlobal: "global --name g1", RoleRouter: "router --name r1"}[role] + " --host " + host
 	if role == RoleEdge {
-		what, as = "An edge", "client --name e1"
+		what, as = "An edge", "client --name e1 --host "+host
 	}
 	fmt.Fprintf(&b, `# %s of Firebreak: firebreak run --role %s -c FILE
 #

@@ -92,7 +92,7 @@ func CheckOnHost(f File) (notes []string, err error) {
 		errs = append(errs, err)
 	} else {
 		errs = append(errs, Match(s.ID(), f))
-		notes = append(s.Alarms(), nameNotes(s, grpcOf(f))...)
+		notes = append(s.Alarms(), nameNotes(s, mutualTLSOf(f))...)
 		if r != nil && len(r.Globals) > 0 && !r.IsGateway(s.ID()) {
 			notes = append(notes, "this node is no gateway, so it does not use globals; routers find a region through its gateways: set gateway = true on two to four of its nodes")
 		}
@@ -113,7 +113,8 @@ func nameNotes(s *identity.Source, g GRPC) []string {
 	return []string{fmt.Sprintf("the certificate does not name %s, where clients dial this process: Prometheus, curl, Python and Node.js refuse it there; issue it again with --host %s", host, host)}
 }
 
-func grpcOf(f File) GRPC {
+// mutualTLSOf returns the TCP listener at which a role shows its certificate.
+func mutualTLSOf(f File) GRPC {
 	switch f := f.(type) {
 	case *Region:
 		return f.GRPC
@@ -121,6 +122,8 @@ func grpcOf(f File) GRPC {
 		return f.GRPC
 	case *Router:
 		return f.GRPC
+	case *Edge:
+		return GRPC{Listen: f.Metrics.Listen, Advertise: f.Metrics.Advertise}
 	}
 	return GRPC{}
 }
