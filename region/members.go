@@ -42,6 +42,9 @@ func newMembers(n *Node) *members {
 // peerChanged is called by the mesh when a peer connects, disconnects or changes its
 // state.
 func (m *members) peerChanged(p mesh.Peer, connected bool) {
+	if connected {
+		m.n.probes.interruptions.connected()
+	}
 	m.mu.Lock()
 	if connected {
 		m.everConnected[p.Node], m.connected[p.Node] = true, true
@@ -58,6 +61,7 @@ func (m *members) peerChanged(p mesh.Peer, connected bool) {
 // run updates the suspects after each change, and every second to cover new workers.
 func (m *members) run(ctx context.Context) error {
 	for {
+		m.n.probes.interruptions.tick()
 		suspects := m.suspects()
 		m.n.hub.SetSuspects(suspects)
 		m.n.metrics.suspects.Set(float64(len(suspects)))

@@ -42,6 +42,8 @@ type probes struct {
 	stopped chan struct{} // closed by stop
 	once    sync.Once
 
+	interruptions interruptions // fed by members
+
 	mu                sync.Mutex
 	writeErr          error    // result of the last write of this node's probe
 	samples           []sample // ring buffer
@@ -160,7 +162,8 @@ func (p *probes) lastKnownCurrent() time.Time {
 }
 
 // onEntry records the delay of probes that arrived. It skips probes written before this
-// start: they came by catching up, so their delay says nothing about propagation.
+// start, a pause or a reconnection: they came by catching up, so their delay says nothing
+// about propagation.
 func (p *probes) onEntry(e store.Entry) {
 	now := time.Now()
 	for _, c := range e.Changes {
@@ -168,7 +171,7 @@ func (p *probes) onEntry(e store.Entry) {
 			continue
 		}
 		at := time.UnixMilli(c.New[1].Int)
-		if at.Before(p.n.started) {
+		if p.interruptions.since(at) {
 			continue
 		}
 		took := max(now.Sub(at), 0)

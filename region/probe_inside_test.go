@@ -4,6 +4,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // Nodes of an idle region rarely write probes. A node that cannot write raises an alarm
@@ -41,4 +45,34 @@ func TestPercentilesNeedEnoughRecentSamples(t *testing.T) {
 			t.Errorf("after half an hour it is still %d", p99)
 		}
 	})
+}
+
+func TestProbesThatArriveByCatchingUpAreNoSamples(t *testing.T) {
+	run := func(p *probes) {
+		for range 90 {
+			time.Sleep(time.Second)
+			p.interruptions.tick()
+		}
+	}
+	for _, tt := range []struct {
+		name      string
+		meanwhile func(*probes)
+		want      int64
+	}{
+		{"slow", run, 90_000},
+		{"reconnected", func(p *probes) { run(p); p.interruptions.connected() }, -1},
+		{"paused", func(p *probes) { time.Sleep(90 * time.Second); p.interruptions.tick() }, -1},
+		{"paused, before the first tick", func(*probes) { time.Sleep(90 * time.Second) }, -1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newProbes(&Node{metrics: newMetrics(nil)})
+			p.interruptions.tick()
+			probe := store.Change{Table: table.Probe, New: store.Row{record.Of("peer"), record.Of(time.Now().UnixMilli())}}
+			tt.meanwhile(p)
+			p.onEntry(store.Entry{Changes: []store.Change{probe}})
+			if _, p99 := p.percentiles(1); p99 != tt.want {
+				t.Errorf("%s: p99 is %d ms, want %d", tt.name, p99, tt.want)
+			}
+		})
+	}
 }
