@@ -50,6 +50,7 @@ type app struct {
 	round        uint64 // value of Core.round when the app was last counted
 	wanted       presence.Class
 	wantedSince  time.Duration // when wanted last changed
+	wantedAbove  uint64        // the highest stamp that was seen when wanted last changed
 	differsSince time.Duration // since when wanted differs from the record at the ingress; -1 while it does not
 	firstOffer   uint64        // stamp of the first report of its withdrawal; 0 if none was sent
 	notBefore    time.Duration // report nothing before this time
@@ -192,7 +193,7 @@ func (c *Core) setCounts(now Instant, counts Counts) {
 			a.count = 0
 		}
 		if want := presence.ClassOf(a.count); want != a.wanted {
-			a.wanted, a.wantedSince = want, now.Mono
+			a.wanted, a.wantedSince, a.wantedAbove = want, now.Mono, c.stamps.highest
 		}
 	}
 }

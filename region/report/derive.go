@@ -10,13 +10,15 @@ import (
 // and are due.
 func (c *Core) sendDifferences(now Instant, m mode) {
 	g := &c.globals[c.ingress]
-	lower := m == reporting && !c.disputed()
+	disputed := c.disputed()
+	lower := m == reporting && !disputed
 	c.sendRegion(now, g, lower)
 	var up, down []*app
 	for _, a := range c.sortedApps {
 		held, ours := c.heldClass(g, a)
 		switch {
 		case !c.mustSend(now, a, held, ours):
+		case m == raiseOnly && disputed && c.overruled(g, a):
 		case a.wanted == 0 && lower:
 			down = append(down, a)
 		case a.wanted > held || a.wanted > 0 && (lower || !ours):
@@ -32,6 +34,14 @@ func (c *Core) sendDifferences(now Instant, m mode) {
 		}
 	}
 	c.sendPresence(now, g, append(up, down...))
+}
+
+// overruled reports whether another node has reported an app since its class last changed
+// here. A node that is not fit must not answer that with its own class: a fit reporter would
+// lower it again at once, and the two would go on without a pause.
+func (c *Core) overruled(g *global, a *app) bool {
+	rank := g.presence[a.name].Rank
+	return rank.Generation == c.cfg.Generation && rank.Reporter != c.cfg.Node && rank.Stamp > a.wantedAbove
 }
 
 // heldClass returns the class of an app at global node g, and whether the record there

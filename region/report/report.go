@@ -21,6 +21,8 @@
 //   - While no gateway is fit, one that was fit before continues. It raises classes but
 //     never lowers them, and marks its confirmations with Alone. Without a reporter,
 //     every answer of the whole fleet would be partial.
+//   - While another reporter is confirmed, a node that is not fit does not raise a class
+//     that another node has reported since the class last changed here.
 //   - The digest of a confirmation includes every app that has a claim, even if the
 //     global node lacks it.
 //

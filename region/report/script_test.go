@@ -27,7 +27,7 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the answers in testdata")
 //	counts APP=N …                    the region's counts
 //	members [unfit] [alone] NODE …    candidates
 //	up G | down G                     a session begins or ends
-//	own G [APP=CLASS@STAMP …] [confirmed=NODE,…]   everything that a global node holds
+//	own G [APP=CLASS@STAMP[/NODE] …] [confirmed=NODE,…]   everything that a global node holds
 //	shows G …                         a change of it
 //	token G N
 //	accepted G N
@@ -219,10 +219,14 @@ func own(t *testing.T, word []string, number func(string) int) report.GlobalRows
 			continue
 		}
 		app, what, _ := strings.Cut(w, "=")
+		what, by, _ := strings.Cut(what, "/")
+		if by == "" {
+			by = "n1"
+		}
 		class, stamp, _ := strings.Cut(what, "@")
 		r := presence.Record{
 			Region: "iad", App: fleet.App(app), Class: presence.Class(number(class)),
-			Rank: presence.Rank{Generation: generation, Stamp: uint64(number(stamp)), Reporter: "n1"},
+			Rank: presence.Rank{Generation: generation, Stamp: uint64(number(stamp)), Reporter: fleet.Worker(by)},
 		}
 		if r.Class == 0 {
 			r.WithdrawnSince = int64(r.Rank.Stamp)
