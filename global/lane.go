@@ -40,6 +40,7 @@ type lane struct {
 	sessionSlots chan struct{} // capacity maxSessions; has one element per open session
 	readers      *signalSet    // signalled when the directory changes
 	stopped      chan struct{} // closed when run returns
+	gateways     gatewaySet
 
 	mu     sync.Mutex // guards the fields below
 	core   *directory.Core

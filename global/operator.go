@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
@@ -215,11 +216,13 @@ func writeOverride(ctx context.Context, l *laneStore, table string, region fleet
 // longer lists it.
 func (n *Node) evictGlobalNode(ctx context.Context, node, who string, _ bool) (boot uint64, _ int, err error) {
 	name, known := record.Node(node), false
+	var peer mesh.Peer
 	for _, p := range n.mesh.Peers() {
 		if p.Node != name {
 			continue
 		}
-		if known, boot = true, p.Boot; p.State == mesh.Alive || p.State == mesh.Suspected {
+		known, boot, peer = true, p.Boot, p
+		if p.State == mesh.Alive || p.State == mesh.Suspected {
 			return 0, 0, fmt.Errorf("global node %q: %w: it runs; stop it first, and try again a few seconds later", node, admin.ErrInUse)
 		}
 	}
@@ -229,9 +232,27 @@ func (n *Node) evictGlobalNode(ctx context.Context, node, who string, _ bool) (b
 	if !known || n.lanes.isEvicted(name, boot) {
 		return 0, 0, fmt.Errorf("%w among the global nodes: %q", admin.ErrNoWorker, node)
 	}
+	if err := n.checkSilent(ctx, peer); err != nil {
+		return 0, 0, fmt.Errorf("global node %q: %w: %w", node, admin.ErrInUse, err)
+	}
 	row := store.Row{record.Of(node), record.Of(int64(boot)), record.Of(who)}
 	if _, err := n.list.store.Update(ctx, func(tx store.Tx) error { return tx.Put(tableEvicted, row) }); err != nil {
 		return 0, 0, fmt.Errorf("evict global node %q: %w", node, err)
 	}
 	return boot, 0, n.lanes.applyEviction(row)
+}
+
+// silenceTimeout is how long a node that is about to be evicted may take to answer.
+const silenceTimeout = 2 * time.Second
+
+// checkSilent returns an error if a global node answers at its gRPC address. Membership
+// cannot tell a node that has ended from one whose UDP packets are dropped.
+func (n *Node) checkSilent(ctx context.Context, p mesh.Peer) error {
+	probe, cancel := context.WithTimeout(ctx, silenceTimeout)
+	defer cancel()
+	expect := identity.Named(string(p.Node), identity.HasRole(n.cfg.Fleet, identity.Global))
+	if rpc.Answers(probe, n.cfg.Network, p.Gateway, n.cfg.Identity, expect) {
+		return &admin.IsolatedError{GRPC: p.Gateway, Gossip: p.Address}
+	}
+	return ctx.Err()
 }

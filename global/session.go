@@ -61,9 +61,13 @@ func (s *reportService) Report(stream globalv1.ReportService_ReportServer) error
 	s.metrics.sessions.Inc()
 	defer s.metrics.sessions.Dec()
 	session := &session{
-		service: s, lane: l, reporter: reporter, stream: stream,
+		service: s, lane: l, reporter: reporter, boot: first.GetHello().GetBoot(), stream: stream,
 		answers: make(chan *globalv1.ReportResponse, answerQueue), lastToken: randomToken(),
 	}
+	if err := session.checkNotEvicted(); err != nil {
+		return err
+	}
+	defer l.gateways.connect(gatewayStart{reporter, session.boot})()
 	group, ctx := errgroup.WithContext(stream.Context())
 	group.Go(func() error { return session.send(ctx) })
 	// receive blocks in Recv until the stream ends, and the stream ends when this
@@ -124,6 +128,7 @@ type session struct {
 	service  *reportService
 	lane     *lane
 	reporter fleet.Worker
+	boot     uint64 // of the reporter
 	stream   globalv1.ReportService_ReportServer
 	answers  chan *globalv1.ReportResponse
 
@@ -166,6 +171,9 @@ func (s *session) receive(ctx context.Context) error {
 			return err
 		}
 		s.delayed = time.Since(came)
+		if err := s.checkNotEvicted(); err != nil {
+			return err
+		}
 		switch p := m.GetPart().(type) {
 		case *globalv1.ReportRequest_Presence:
 			err = s.submitPresence(ctx, p.Presence.GetPresence())
@@ -173,6 +181,8 @@ func (s *session) receive(ctx context.Context) error {
 			err = s.submitRegion(ctx, p.Region)
 		case *globalv1.ReportRequest_Confirmation:
 			s.confirm(p.Confirmation)
+		case *globalv1.ReportRequest_Evicted:
+			s.lane.gateways.evict(p.Evicted.GetGateways())
 		case *globalv1.ReportRequest_Hello:
 			return status.Error(codes.InvalidArgument, "a second hello")
 		}

@@ -51,6 +51,9 @@ func (s *session) send(ctx context.Context) error {
 		case <-b:
 			err = s.sendOwnRows()
 		case <-ticker.C:
+			if err := s.checkNotEvicted(); err != nil {
+				return err // not wrapped: the gateway shows the text in an alarm
+			}
 			err = s.sendToken()
 		}
 		if err != nil {
@@ -63,7 +66,8 @@ func (s *session) sendToken() error {
 	if s.service.frozen() {
 		return status.Error(codes.Unavailable, "egress of this node is frozen")
 	}
-	return s.stream.Send(&globalv1.ReportResponse{Part: &globalv1.ReportResponse_Token{Token: &globalv1.Token{Token: s.newToken()}}})
+	token := &globalv1.Token{Token: s.newToken(), Gateways: s.lane.gateways.others(s.reporter)}
+	return s.stream.Send(&globalv1.ReportResponse{Part: &globalv1.ReportResponse_Token{Token: token}})
 }
 
 // sendOwnRows sends the region's records that have changed since the last call; the

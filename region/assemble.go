@@ -93,11 +93,12 @@ func (n *Node) assemble() (err error) {
 }
 
 func (n *Node) assembleReporter() (err error) {
-	cfg, w := n.cfg, n.db.Incarnation()
+	cfg := n.cfg
 	n.reporter, err = reporter.New(reporter.Config{
 		Fleet: cfg.Fleet, Region: cfg.Region, Node: cfg.Node, Locality: cfg.Locality,
 		Generation: presence.Generation{Number: cfg.Generation.Number, Bits: cfg.Generation.Bits},
-		Boot:       w.Boot, SchemaHash: schemaHash(n.db.Tables()), Globals: cfg.Globals,
+		Boot:       func() uint64 { return n.db.Incarnation().Boot }, Evicted: (*reporterView)(n).evicted,
+		SchemaHash: schemaHash(n.db.Tables()), Globals: cfg.Globals,
 		Dial: func(addr string) (*grpc.ClientConn, error) {
 			return rpc.DialVia(cfg.Network, addr, cfg.Identity, identity.HasRole(cfg.Fleet, identity.Global))
 		},
@@ -120,7 +121,7 @@ func (n *Node) assembleServers() {
 		Version: n.cfg.Version, Role: "region", Fleet: n.cfg.Fleet, Cluster: n.cfg.cluster(), Node: string(n.cfg.Node), Started: time.Now(),
 		Registry: n.cfg.Registry, Files: n.cfg.SupportFiles,
 	}, n.control).WithStores(func() []admin.Lane { return []admin.Lane{{Records: n.db}} }).
-		WithClock(n.db.Incarnation).WithWorkers(evictor{&n.engine}.evictWorker)
+		WithClock(n.db.Incarnation).WithWorkers(evictor{&n.engine, n.grpcAddress()}.evictWorker)
 	n.servers.grpc = rpc.NewServer(rpc.ServerConfig{
 		Identity: n.cfg.Identity, Logger: n.log, Metrics: n.cfg.Registry,
 		HTTP: admin.Public(admin.Config{Ready: n.ready, Alarms: n.cfg.Identity.Alarms, Registry: n.cfg.Registry}),

@@ -1,6 +1,7 @@
 package region
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,10 @@ import (
 const connectedTag byte = 0x04
 
 // evictor removes the rows of workers that will not come back.
-type evictor struct{ *engine }
+type evictor struct {
+	*engine
+	grpc string // host:port at which clients dial this node
+}
 
 // A node that was killed is taken for alive until membership notices its silence, which
 // takes some seconds. An eviction waits that long, so that it works as soon as an alarm
@@ -26,14 +30,18 @@ type evictor struct{ *engine }
 const (
 	endPatience = 5 * time.Second
 	endInterval = 250 * time.Millisecond
+	lastAttempt = 2*askTimeout + 2*endInterval // left of a caller's deadline when the waiting ends
 )
 
 // evictWorker makes every node of the region delete the rows that a worker owned. They
 // stay deleted unless the worker comes back. It refuses to evict a worker whose node
-// runs, according to any node of the region.
+// runs: any node of the region is connected with it, or it answers at its gRPC address.
 func (e evictor) evictWorker(ctx context.Context, worker, who string, allowShrink bool) (boot uint64, machines int, err error) {
 	name := record.Node(worker)
+	silent := make(chan error, 1)
+	go func() { silent <- e.checkSilent(ctx, name) }() // in parallel, as a dead host takes the whole timeout
 	boot, at, err := e.awaitEnd(ctx, name)
+	err = cmp.Or(err, <-silent, ctx.Err())
 	if err != nil {
 		return 0, 0, fmt.Errorf("worker %q: %w: %w", worker, admin.ErrInUse, err)
 	}
@@ -60,7 +68,11 @@ func (e evictor) evictWorker(ctx context.Context, worker, who string, allowShrin
 // awaitEnd returns once no node of the region takes a worker's node for alive: its last
 // known boot, and the latest position that any node has received from it.
 func (e evictor) awaitEnd(ctx context.Context, name record.Node) (boot uint64, at record.Position, err error) {
-	wait, cancel := context.WithTimeout(ctx, endPatience)
+	patience := endPatience
+	if deadline, ok := ctx.Deadline(); ok {
+		patience = min(patience, time.Until(deadline)-lastAttempt)
+	}
+	wait, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
 		var ending bool

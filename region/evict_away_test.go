@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/network"
+	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -140,4 +141,35 @@ func TestWorkerThatWasEvictedWhileItRanAsksItsDaemon(t *testing.T) {
 		rows, _, err := w1.query(`SELECT m.id FROM fleet_machines m JOIN fleet_workers w USING (worker) WHERE w.worker = 'w3' AND w.state = 'draining' AND w.capacity LIKE '%cpu%'`)
 		return err == nil && len(rows) == 2
 	})
+}
+
+// A node that is no gateway announces no gRPC address. It is found at the address of its
+// UDP port, with the gRPC port of the node that evicts.
+func TestWorkerThatAnswersOnlyOverTCPIsNotEvicted(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "w1")
+	w1 := c.nodes["w1"]
+	_, port, _ := net.SplitHostPort(w1.addr.GRPC)
+	cable, host := &cable{}, loopback.Host()
+	cfg := c.config("w2")
+	cfg.Network, cfg.Gossip, cfg.GRPC = cable, host+":0", host+":"+port
+	w2 := c.startWith("w2", cfg)
+	c.together()
+	cable.cut.Store(true)
+	admin := adminv1.NewAdminServiceClient(w1.conns[0])
+	evict := func() error {
+		_, err := admin.EvictWorker(minute(t), &adminv1.EvictWorkerRequest{Worker: "w2", AllowShrink: true})
+		return err
+	}
+	eventually(t, "the refusal names its UDP port", func() bool {
+		err := evict()
+		if err == nil {
+			t.Fatal("w2 was evicted while it answers")
+		}
+		return strings.Contains(err.Error(), "hears no peer; check its UDP port "+w2.addr.Gossip)
+	})
+	w2.stop()
+	if err := evict(); err != nil {
+		t.Errorf("after it has stopped: %v", err)
+	}
 }

@@ -39,7 +39,7 @@ func TestAnEvictionThatFailedHalfWayIsTriedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	e := evictor{&engine{cfg: Config{Region: "iad", Node: "w1"}, db: db}}
+	e := evictor{engine: &engine{cfg: Config{Region: "iad", Node: "w1"}, db: db}}
 	if _, err := db.Evict(t.Context(), "w3", record.Position{}); err != nil {
 		t.Fatal(err)
 	}

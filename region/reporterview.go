@@ -3,6 +3,7 @@ package region
 import (
 	"context"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
@@ -49,3 +50,9 @@ func (v *reporterView) Gateways() []presence.Gateway {
 func (v *reporterView) Withheld() uint64 { return uint64(v.fitness.withheldCount()) }
 
 func (v *reporterView) WaitCaughtUp(ctx context.Context) error { return v.fitness.waitFitOrAlone(ctx) }
+
+// evicted reports whether a start of a node was evicted, and the node has not come back.
+func (v *reporterView) evicted(node fleet.Worker, boot uint64) bool {
+	at := v.db.At(record.Node(node))
+	return at.Evicted() && boot <= at.Incarnation.Boot
+}

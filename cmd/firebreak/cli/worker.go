@@ -29,8 +29,9 @@ several regions have a worker of that name, write REGION/WORKER. Every node then
 deletes the rows that the worker owned, and the region's answers are complete again.
 Rows that it wrote to shared tables stay.
 
-A worker whose node runs is refused. If an evicted worker comes back later, its rows
-come back unconfirmed, and its daemon is asked which machines run.
+A worker whose node runs is refused, also if it hears no peer and answers only at its
+gRPC address. If an evicted worker comes back later, its rows come back unconfirmed,
+and its daemon is asked which machines run.
 
 Exit code 1: the worker's node runs, or it has machines and --allow-shrink is
 missing. 3: the worker is unknown.`,
@@ -70,18 +71,18 @@ func (e *env) inRegionOf(ctx context.Context, region, worker string, ask func(co
 	if region != "" {
 		regions = slices.DeleteFunc(regions, func(r regionGateways) bool { return r.name != region })
 	}
-	states, silent := make([]string, len(regions)), make([]error, len(regions))
+	members, silent := make([]*regionpb.Member, len(regions)), make([]error, len(regions))
 	var g errgroup.Group
 	for i, r := range regions {
 		g.Go(func() error {
 			silent[i] = e.askFirst(ctx, "region", r.endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
 				s, err := regionpb.NewRegionServiceClient(conn).Status(ctx, &regionpb.StatusRequest{})
 				if s.GetNode() == worker { // a node does not list itself as a member
-					states[i] = "alive"
+					members[i] = &regionpb.Member{State: "alive"}
 				}
 				for _, m := range s.GetMembers() {
 					if m.GetNode() == worker {
-						states[i] = m.GetState()
+						members[i] = m
 					}
 				}
 				return err
@@ -91,13 +92,14 @@ func (e *env) inRegionOf(ctx context.Context, region, worker string, ask func(co
 	}
 	_ = g.Wait()
 	var found, running []regionGateways
+	var missing *regionpb.Member
 	for i, r := range regions {
-		switch states[i] {
+		switch members[i].GetState() {
 		case "":
 		case "alive", "suspected":
 			running = append(running, r)
 		default:
-			found = append(found, r)
+			found, missing = append(found, r), members[i]
 		}
 	}
 	if len(found) == 0 {
@@ -105,6 +107,11 @@ func (e *env) inRegionOf(ctx context.Context, region, worker string, ask func(co
 	}
 	switch {
 	case len(found) == 1 && errors.Join(silent...) == nil:
+		if missing != nil {
+			if err := e.checkSilent(ctx, d, found[0].name, worker, missing.GetAddress()); err != nil {
+				return err
+			}
+		}
 		return e.askFirst(ctx, "region", found[0].endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
 			return ask(ctx, adminpb.NewAdminServiceClient(conn))
 		})

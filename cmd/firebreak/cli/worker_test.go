@@ -3,6 +3,7 @@ package cli_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 
@@ -69,6 +70,43 @@ func TestWorkerEvict(t *testing.T) {
 	} {
 		if out := run(t, "", words(c.command, flags...)...); out.code != c.code || !strings.Contains(out.out+out.err, c.says) {
 			t.Errorf("%s: %+v", c.command, out)
+		}
+	}
+}
+
+func TestWorkerEvictDialsTheAddressThatTheRouterKnows(t *testing.T) {
+	f := newFleet(t)
+	switches, err := control.Open("", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	gateway := f.serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: "w3"}, func(s grpc.ServiceRegistrar) {
+		regionpb.RegisterRegionServiceServer(s, &fakeRegion{node: "w3", members: []*regionpb.Member{{Node: "w1", State: "dead", Address: "192.0.2.11:7400"}}})
+		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithWorkers(
+			func(context.Context, string, string, bool) (uint64, int, error) { return 7, 0, nil }))
+	})
+	mute, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer mute.Close()
+	for _, c := range []struct {
+		name, address string
+		code          int
+		says          string
+	}{
+		{"it answers", f.region(&fakeRegion{node: "w1"}), 1, "hears no peer; check its UDP port 192.0.2.11:7400, or stop it first"},
+		{"another node has its address", gateway, 0, "w1 is evicted"},
+		{"nothing listens", nowhere(t), 0, "w1 is evicted"},
+		{"its host is silent", mute.Addr().String(), 0, "w1 is evicted"},
+	} {
+		router := f.router(&fakeRouter{
+			known: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{gateway}}},
+			fleet: &routerpb.FleetResponse{Processes: []*routerpb.Process{{Role: "region", Region: "iad", Name: "w1", Address: c.address}}},
+		})
+		got := run(t, "", words("worker evict w1 --router "+router, f.as(identity.Operator)...)...)
+		if got.code != c.code || !strings.Contains(got.out+got.err, c.says) {
+			t.Errorf("%s: %+v", c.name, got)
 		}
 	}
 }

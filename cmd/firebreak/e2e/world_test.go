@@ -23,8 +23,14 @@ type world struct {
 // newWorld starts a fleet, which ends with the test.
 func newWorld(t *testing.T, workers int, regions ...fleet.Region) *world {
 	t.Helper()
+	return newWorldOf(t, lab.Spec{Regions: regions, Workers: workers, Globals: 1, Routers: 1})
+}
+
+// newWorldOf is newWorld for a fleet of another shape.
+func newWorldOf(t *testing.T, spec lab.Spec) *world {
+	t.Helper()
 	// A child that copies nothing: package checkpoint's tests have real ones.
-	f, err := real.Open(real.Config{Spec: lab.Spec{Regions: regions, Workers: workers, Globals: 1, Routers: 1}, Copies: t.TempDir(), Binary: "cat"})
+	f, err := real.Open(real.Config{Spec: spec, Copies: t.TempDir(), Binary: "cat"})
 	if err != nil {
 		t.Fatal(err)
 	}

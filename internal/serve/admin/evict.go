@@ -3,6 +3,8 @@ package admin
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -21,6 +23,17 @@ var ErrNoWorker = errors.New("no such worker")
 
 // ErrInUse says that a worker cannot be evicted in its current state.
 var ErrInUse = errors.New("not evicted")
+
+// IsolatedError says that a node which its peers miss answers at its gRPC address.
+type IsolatedError struct {
+	GRPC   string // host:port at which it answered
+	Gossip string // host:port of its UDP port; empty if unknown
+}
+
+func (e *IsolatedError) Error() string {
+	port := strings.TrimSpace("UDP port " + e.Gossip)
+	return fmt.Sprintf("it runs (it answers at %s) and hears no peer; check its %s, or stop it first", e.GRPC, port)
+}
 
 // WithWorkers lets s evict workers. Only region nodes do that.
 func (s *Service) WithWorkers(evict Evict) *Service {

@@ -43,7 +43,7 @@ type event struct {
 
 func (r *Reporter) loop(ctx context.Context) error {
 	l := &loop{r: r, links: make([]link, len(r.cfg.Globals)), core: report.New(report.Config{
-		Fleet: r.cfg.Fleet, Region: r.cfg.Region, Node: r.cfg.Node, Boot: r.cfg.Boot,
+		Fleet: r.cfg.Fleet, Region: r.cfg.Region, Node: r.cfg.Node, Boot: r.cfg.Boot(),
 		Generation: r.cfg.Generation, Globals: len(r.cfg.Globals),
 	})}
 	l.reread = time.NewTimer(0) // fires at once for the first read

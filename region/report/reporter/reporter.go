@@ -53,12 +53,13 @@ type Config struct {
 	Node       fleet.Worker
 	Locality   string // empty for none
 	Generation presence.Generation
-	Boot       uint64
+	Boot       func() uint64 // the current boot of this node, which rises when it returns from an eviction; nil means zero
 	SchemaHash uint64
 	Globals    []string                                    // host:port of each global node's gRPC; required
 	Dial       func(addr string) (*grpc.ClientConn, error) // required
 	View       View                                        // required
 	Alone      func() bool                                 // value of report.Members.Alone; nil means never
+	Evicted    func(fleet.Worker, uint64) bool             // whether that boot of another node was evicted; must not block; nil means never
 	Freeze     func() bool                                 // if it returns true, nothing is sent; nil means never
 	Now        func() time.Time                            // nil means time.Now
 	Seed       int64                                       // for the random pauses between connection attempts
@@ -88,6 +89,12 @@ func (c Config) validate() error {
 func (c Config) withDefaults() Config {
 	if c.Alone == nil {
 		c.Alone = func() bool { return false }
+	}
+	if c.Boot == nil {
+		c.Boot = func() uint64 { return 0 }
+	}
+	if c.Evicted == nil {
+		c.Evicted = func(fleet.Worker, uint64) bool { return false }
 	}
 	if c.Freeze == nil {
 		c.Freeze = func() bool { return false }

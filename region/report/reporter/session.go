@@ -71,18 +71,19 @@ func (r *Reporter) session(ctx context.Context, global int) error {
 		return nil
 	}
 	defer r.postEvent(ctx, event{global: global, ended: true})
+	evicted := make(chan *globalv1.ReportRequest, 1)
 	both, inner := errgroup.WithContext(inner)
-	both.Go(func() error { return r.send(inner, stream, out) })
+	both.Go(func() error { return r.send(inner, stream, out, evicted) })
 	both.Go(func() error {
 		defer end()
-		return r.receive(inner, stream, global)
+		return r.receive(inner, stream, global, evicted)
 	})
 	return both.Wait()
 }
 
 func (r *Reporter) hello() *globalv1.ReportRequest {
 	return &globalv1.ReportRequest{Part: &globalv1.ReportRequest_Hello{Hello: &globalv1.ReportHello{
-		Region: string(r.cfg.Region), Reporter: string(r.cfg.Node), Generation: wire.EncodeGeneration(r.cfg.Generation),
+		Region: string(r.cfg.Region), Reporter: string(r.cfg.Node), Generation: wire.EncodeGeneration(r.cfg.Generation), Boot: r.cfg.Boot(),
 	}}}
 }
 
@@ -96,20 +97,23 @@ func (r *Reporter) postEvent(ctx context.Context, e event) bool {
 	}
 }
 
-func (r *Reporter) send(ctx context.Context, stream globalv1.ReportService_ReportClient, out <-chan report.Message) error {
+func (r *Reporter) send(ctx context.Context, stream globalv1.ReportService_ReportClient, out <-chan report.Message, evicted <-chan *globalv1.ReportRequest) error {
 	for {
+		var next *globalv1.ReportRequest
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case m := <-out:
-			if err := stream.Send(request(m)); err != nil {
-				return fmt.Errorf("send: %w", err)
-			}
+			next = request(m)
+		case next = <-evicted:
+		}
+		if err := stream.Send(next); err != nil {
+			return fmt.Errorf("send: %w", err)
 		}
 	}
 }
 
-func (r *Reporter) receive(ctx context.Context, stream globalv1.ReportService_ReportClient, global int) error {
+func (r *Reporter) receive(ctx context.Context, stream globalv1.ReportService_ReportClient, global int, evicted chan<- *globalv1.ReportRequest) error {
 	for {
 		m, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -121,11 +125,29 @@ func (r *Reporter) receive(ctx context.Context, stream globalv1.ReportService_Re
 		r.sessionRefusal.Store(nil)
 		if t := m.GetToken(); t != nil {
 			r.addToken(token{global: global, token: t.GetToken(), arrived: time.Now()})
+			r.answerEvicted(t.GetGateways(), evicted)
 			continue
 		}
 		if in := r.input(global, m); in != nil && !r.postEvent(ctx, event{global: global, in: in}) {
 			return ctx.Err()
 		}
+	}
+}
+
+// answerEvicted tells a global node which of the gateways in its token were evicted.
+func (r *Reporter) answerEvicted(gateways []*globalv1.GatewayStart, to chan<- *globalv1.ReportRequest) {
+	answer := &globalv1.EvictedGateways{}
+	for _, g := range gateways {
+		if r.cfg.Evicted(fleet.Worker(g.GetNode()), g.GetBoot()) {
+			answer.Gateways = append(answer.Gateways, g)
+		}
+	}
+	if len(answer.Gateways) == 0 || r.cfg.Freeze() {
+		return
+	}
+	select {
+	case to <- &globalv1.ReportRequest{Part: &globalv1.ReportRequest_Evicted{Evicted: answer}}:
+	default: // the last answer still waits, and the next token asks again
 	}
 }
 

@@ -87,6 +87,7 @@ type ReportRequest struct {
 	//	*ReportRequest_Presence
 	//	*ReportRequest_Region
 	//	*ReportRequest_Confirmation
+	//	*ReportRequest_Evicted
 	Part          isReportRequest_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -165,6 +166,15 @@ func (x *ReportRequest) GetConfirmation() *Confirmation {
 	return nil
 }
 
+func (x *ReportRequest) GetEvicted() *EvictedGateways {
+	if x != nil {
+		if x, ok := x.Part.(*ReportRequest_Evicted); ok {
+			return x.Evicted
+		}
+	}
+	return nil
+}
+
 type isReportRequest_Part interface {
 	isReportRequest_Part()
 }
@@ -185,6 +195,10 @@ type ReportRequest_Confirmation struct {
 	Confirmation *Confirmation `protobuf:"bytes,4,opt,name=confirmation,proto3,oneof"`
 }
 
+type ReportRequest_Evicted struct {
+	Evicted *EvictedGateways `protobuf:"bytes,5,opt,name=evicted,proto3,oneof"`
+}
+
 func (*ReportRequest_Hello) isReportRequest_Part() {}
 
 func (*ReportRequest_Presence) isReportRequest_Part() {}
@@ -193,11 +207,14 @@ func (*ReportRequest_Region) isReportRequest_Part() {}
 
 func (*ReportRequest_Confirmation) isReportRequest_Part() {}
 
+func (*ReportRequest_Evicted) isReportRequest_Part() {}
+
 type ReportHello struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
 	Reporter      string                 `protobuf:"bytes,2,opt,name=reporter,proto3" json:"reporter,omitempty"` // node name of the gateway
 	Generation    *v1.Generation         `protobuf:"bytes,3,opt,name=generation,proto3" json:"generation,omitempty"`
+	Boot          uint64                 `protobuf:"varint,4,opt,name=boot,proto3" json:"boot,omitempty"` // of the gateway; zero from releases that do not send it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -253,6 +270,112 @@ func (x *ReportHello) GetGeneration() *v1.Generation {
 	return nil
 }
 
+func (x *ReportHello) GetBoot() uint64 {
+	if x != nil {
+		return x.Boot
+	}
+	return 0
+}
+
+// GatewayStart is one start of a gateway.
+type GatewayStart struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Boot          uint64                 `protobuf:"varint,2,opt,name=boot,proto3" json:"boot,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GatewayStart) Reset() {
+	*x = GatewayStart{}
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GatewayStart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GatewayStart) ProtoMessage() {}
+
+func (x *GatewayStart) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GatewayStart.ProtoReflect.Descriptor instead.
+func (*GatewayStart) Descriptor() ([]byte, []int) {
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *GatewayStart) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *GatewayStart) GetBoot() uint64 {
+	if x != nil {
+		return x.Boot
+	}
+	return 0
+}
+
+// EvictedGateways answers a Token with those of its gateways that were evicted. The
+// global node ends their sessions, and admits only later starts of them.
+type EvictedGateways struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Gateways      []*GatewayStart        `protobuf:"bytes,1,rep,name=gateways,proto3" json:"gateways,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EvictedGateways) Reset() {
+	*x = EvictedGateways{}
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EvictedGateways) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EvictedGateways) ProtoMessage() {}
+
+func (x *EvictedGateways) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EvictedGateways.ProtoReflect.Descriptor instead.
+func (*EvictedGateways) Descriptor() ([]byte, []int) {
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *EvictedGateways) GetGateways() []*GatewayStart {
+	if x != nil {
+		return x.Gateways
+	}
+	return nil
+}
+
 // Presence says in which class the number of an app's current claims lies.
 type Presence struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -269,7 +392,7 @@ type Presence struct {
 
 func (x *Presence) Reset() {
 	*x = Presence{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[2]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -281,7 +404,7 @@ func (x *Presence) String() string {
 func (*Presence) ProtoMessage() {}
 
 func (x *Presence) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[2]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -294,7 +417,7 @@ func (x *Presence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Presence.ProtoReflect.Descriptor instead.
 func (*Presence) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{2}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Presence) GetApp() string {
@@ -355,7 +478,7 @@ type PresenceBatch struct {
 
 func (x *PresenceBatch) Reset() {
 	*x = PresenceBatch{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[3]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -367,7 +490,7 @@ func (x *PresenceBatch) String() string {
 func (*PresenceBatch) ProtoMessage() {}
 
 func (x *PresenceBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[3]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -380,7 +503,7 @@ func (x *PresenceBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceBatch.ProtoReflect.Descriptor instead.
 func (*PresenceBatch) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{3}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PresenceBatch) GetPresence() []*Presence {
@@ -406,7 +529,7 @@ type RegionRecord struct {
 
 func (x *RegionRecord) Reset() {
 	*x = RegionRecord{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[4]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -418,7 +541,7 @@ func (x *RegionRecord) String() string {
 func (*RegionRecord) ProtoMessage() {}
 
 func (x *RegionRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[4]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -431,7 +554,7 @@ func (x *RegionRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionRecord.ProtoReflect.Descriptor instead.
 func (*RegionRecord) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{4}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RegionRecord) GetRegion() string {
@@ -493,7 +616,7 @@ type Gateway struct {
 
 func (x *Gateway) Reset() {
 	*x = Gateway{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[5]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -505,7 +628,7 @@ func (x *Gateway) String() string {
 func (*Gateway) ProtoMessage() {}
 
 func (x *Gateway) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[5]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -518,7 +641,7 @@ func (x *Gateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gateway.ProtoReflect.Descriptor instead.
 func (*Gateway) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{5}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Gateway) GetNode() string {
@@ -555,7 +678,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[6]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -567,7 +690,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[6]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -580,7 +703,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{6}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Confirmation) GetRegion() string {
@@ -675,7 +798,7 @@ type ReportResponse struct {
 
 func (x *ReportResponse) Reset() {
 	*x = ReportResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[7]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -687,7 +810,7 @@ func (x *ReportResponse) String() string {
 func (*ReportResponse) ProtoMessage() {}
 
 func (x *ReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[7]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -700,7 +823,7 @@ func (x *ReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
 func (*ReportResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{7}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReportResponse) GetPart() isReportResponse_Part {
@@ -777,13 +900,14 @@ func (*ReportResponse_Accepted) isReportResponse_Part() {}
 type Token struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         uint64                 `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
+	Gateways      []*GatewayStart        `protobuf:"bytes,2,rep,name=gateways,proto3" json:"gateways,omitempty"` // the other gateways of the region that have a session at this node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[8]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -795,7 +919,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[8]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -808,7 +932,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{8}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Token) GetToken() uint64 {
@@ -816,6 +940,13 @@ func (x *Token) GetToken() uint64 {
 		return x.Token
 	}
 	return 0
+}
+
+func (x *Token) GetGateways() []*GatewayStart {
+	if x != nil {
+		return x.Gateways
+	}
+	return nil
 }
 
 // OwnReport is what global holds of this region: all of it first, then changes.
@@ -834,7 +965,7 @@ type OwnReport struct {
 
 func (x *OwnReport) Reset() {
 	*x = OwnReport{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[9]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -846,7 +977,7 @@ func (x *OwnReport) String() string {
 func (*OwnReport) ProtoMessage() {}
 
 func (x *OwnReport) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[9]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -859,7 +990,7 @@ func (x *OwnReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnReport.ProtoReflect.Descriptor instead.
 func (*OwnReport) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{9}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OwnReport) GetFull() bool {
@@ -923,7 +1054,7 @@ type ReportRefused struct {
 
 func (x *ReportRefused) Reset() {
 	*x = ReportRefused{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[10]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -935,7 +1066,7 @@ func (x *ReportRefused) String() string {
 func (*ReportRefused) ProtoMessage() {}
 
 func (x *ReportRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[10]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -948,7 +1079,7 @@ func (x *ReportRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRefused.ProtoReflect.Descriptor instead.
 func (*ReportRefused) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{10}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReportRefused) GetApp() string {
@@ -989,7 +1120,7 @@ type ReportAccepted struct {
 
 func (x *ReportAccepted) Reset() {
 	*x = ReportAccepted{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[11]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1001,7 +1132,7 @@ func (x *ReportAccepted) String() string {
 func (*ReportAccepted) ProtoMessage() {}
 
 func (x *ReportAccepted) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[11]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1014,7 +1145,7 @@ func (x *ReportAccepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAccepted.ProtoReflect.Descriptor instead.
 func (*ReportAccepted) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{11}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReportAccepted) GetPresence() uint64 {
@@ -1042,7 +1173,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[12]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1054,7 +1185,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[12]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1067,7 +1198,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{12}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WatchRequest) GetRouter() string {
@@ -1106,7 +1237,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[13]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1249,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[13]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1262,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{13}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WatchResponse) GetPart() isWatchResponse_Part {
@@ -1215,7 +1346,7 @@ type DirectorySnapshot struct {
 
 func (x *DirectorySnapshot) Reset() {
 	*x = DirectorySnapshot{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[14]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1227,7 +1358,7 @@ func (x *DirectorySnapshot) String() string {
 func (*DirectorySnapshot) ProtoMessage() {}
 
 func (x *DirectorySnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[14]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1240,7 +1371,7 @@ func (x *DirectorySnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectorySnapshot.ProtoReflect.Descriptor instead.
 func (*DirectorySnapshot) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{14}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DirectorySnapshot) GetFleet() string {
@@ -1265,7 +1396,7 @@ type DirectorySynced struct {
 
 func (x *DirectorySynced) Reset() {
 	*x = DirectorySynced{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[15]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1277,7 +1408,7 @@ func (x *DirectorySynced) String() string {
 func (*DirectorySynced) ProtoMessage() {}
 
 func (x *DirectorySynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[15]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1290,7 +1421,7 @@ func (x *DirectorySynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectorySynced.ProtoReflect.Descriptor instead.
 func (*DirectorySynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{15}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{17}
 }
 
 // DirectoryEntry is one record, with its rank: the higher wins.
@@ -1308,7 +1439,7 @@ type DirectoryEntry struct {
 
 func (x *DirectoryEntry) Reset() {
 	*x = DirectoryEntry{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[16]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1320,7 +1451,7 @@ func (x *DirectoryEntry) String() string {
 func (*DirectoryEntry) ProtoMessage() {}
 
 func (x *DirectoryEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[16]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1333,7 +1464,7 @@ func (x *DirectoryEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryEntry.ProtoReflect.Descriptor instead.
 func (*DirectoryEntry) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{16}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DirectoryEntry) GetRegion() string {
@@ -1391,7 +1522,7 @@ type RegionGeneration struct {
 
 func (x *RegionGeneration) Reset() {
 	*x = RegionGeneration{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[17]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1403,7 +1534,7 @@ func (x *RegionGeneration) String() string {
 func (*RegionGeneration) ProtoMessage() {}
 
 func (x *RegionGeneration) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[17]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1416,7 +1547,7 @@ func (x *RegionGeneration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionGeneration.ProtoReflect.Descriptor instead.
 func (*RegionGeneration) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{17}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RegionGeneration) GetRegion() string {
@@ -1457,7 +1588,7 @@ type Confirmations struct {
 
 func (x *Confirmations) Reset() {
 	*x = Confirmations{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[18]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1469,7 +1600,7 @@ func (x *Confirmations) String() string {
 func (*Confirmations) ProtoMessage() {}
 
 func (x *Confirmations) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[18]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1482,7 +1613,7 @@ func (x *Confirmations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmations.ProtoReflect.Descriptor instead.
 func (*Confirmations) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{18}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Confirmations) GetToken() uint64 {
@@ -1508,7 +1639,7 @@ type LookupRequest struct {
 
 func (x *LookupRequest) Reset() {
 	*x = LookupRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[19]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1520,7 +1651,7 @@ func (x *LookupRequest) String() string {
 func (*LookupRequest) ProtoMessage() {}
 
 func (x *LookupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[19]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1533,7 +1664,7 @@ func (x *LookupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupRequest.ProtoReflect.Descriptor instead.
 func (*LookupRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{19}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LookupRequest) GetApp() string {
@@ -1552,7 +1683,7 @@ type LookupResponse struct {
 
 func (x *LookupResponse) Reset() {
 	*x = LookupResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[20]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +1695,7 @@ func (x *LookupResponse) String() string {
 func (*LookupResponse) ProtoMessage() {}
 
 func (x *LookupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[20]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +1708,7 @@ func (x *LookupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupResponse.ProtoReflect.Descriptor instead.
 func (*LookupResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{20}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LookupResponse) GetRegions() []*Found {
@@ -1600,7 +1731,7 @@ type Found struct {
 
 func (x *Found) Reset() {
 	*x = Found{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[21]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1612,7 +1743,7 @@ func (x *Found) String() string {
 func (*Found) ProtoMessage() {}
 
 func (x *Found) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[21]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1625,7 +1756,7 @@ func (x *Found) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Found.ProtoReflect.Descriptor instead.
 func (*Found) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{21}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Found) GetRegion() string {
@@ -1671,7 +1802,7 @@ type ListRegionsRequest struct {
 
 func (x *ListRegionsRequest) Reset() {
 	*x = ListRegionsRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[22]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1683,7 +1814,7 @@ func (x *ListRegionsRequest) String() string {
 func (*ListRegionsRequest) ProtoMessage() {}
 
 func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[22]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1696,7 +1827,7 @@ func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{22}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{24}
 }
 
 type ListRegionsResponse struct {
@@ -1708,7 +1839,7 @@ type ListRegionsResponse struct {
 
 func (x *ListRegionsResponse) Reset() {
 	*x = ListRegionsResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[23]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1851,7 @@ func (x *ListRegionsResponse) String() string {
 func (*ListRegionsResponse) ProtoMessage() {}
 
 func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[23]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1864,7 @@ func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{23}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListRegionsResponse) GetRegions() []*RegionInfo {
@@ -1760,7 +1891,7 @@ type RegionInfo struct {
 
 func (x *RegionInfo) Reset() {
 	*x = RegionInfo{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[24]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1772,7 +1903,7 @@ func (x *RegionInfo) String() string {
 func (*RegionInfo) ProtoMessage() {}
 
 func (x *RegionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[24]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1785,7 +1916,7 @@ func (x *RegionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionInfo.ProtoReflect.Descriptor instead.
 func (*RegionInfo) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{24}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RegionInfo) GetRegion() string {
@@ -1859,7 +1990,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[25]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1871,7 +2002,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[25]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1884,7 +2015,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{25}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{27}
 }
 
 type StatusResponse struct {
@@ -1912,7 +2043,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[26]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1924,7 +2055,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[26]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1937,7 +2068,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{26}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -2070,7 +2201,7 @@ type Follower struct {
 
 func (x *Follower) Reset() {
 	*x = Follower{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[27]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2082,7 +2213,7 @@ func (x *Follower) String() string {
 func (*Follower) ProtoMessage() {}
 
 func (x *Follower) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[27]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2095,7 +2226,7 @@ func (x *Follower) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Follower.ProtoReflect.Descriptor instead.
 func (*Follower) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Follower) GetName() string {
@@ -2127,7 +2258,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[28]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2139,7 +2270,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[28]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2152,7 +2283,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{28}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Member) GetNode() string {
@@ -2217,7 +2348,7 @@ type LaneStatus struct {
 
 func (x *LaneStatus) Reset() {
 	*x = LaneStatus{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[29]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2229,7 +2360,7 @@ func (x *LaneStatus) String() string {
 func (*LaneStatus) ProtoMessage() {}
 
 func (x *LaneStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[29]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2242,7 +2373,7 @@ func (x *LaneStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneStatus.ProtoReflect.Descriptor instead.
 func (*LaneStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{29}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LaneStatus) GetRegion() string {
@@ -2290,7 +2421,7 @@ type RaiseGenerationRequest struct {
 
 func (x *RaiseGenerationRequest) Reset() {
 	*x = RaiseGenerationRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2302,7 +2433,7 @@ func (x *RaiseGenerationRequest) String() string {
 func (*RaiseGenerationRequest) ProtoMessage() {}
 
 func (x *RaiseGenerationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2315,7 +2446,7 @@ func (x *RaiseGenerationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGenerationRequest.ProtoReflect.Descriptor instead.
 func (*RaiseGenerationRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RaiseGenerationRequest) GetRegion() string {
@@ -2340,7 +2471,7 @@ type RaiseGenerationResponse struct {
 
 func (x *RaiseGenerationResponse) Reset() {
 	*x = RaiseGenerationResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2352,7 +2483,7 @@ func (x *RaiseGenerationResponse) String() string {
 func (*RaiseGenerationResponse) ProtoMessage() {}
 
 func (x *RaiseGenerationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2365,7 +2496,7 @@ func (x *RaiseGenerationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGenerationResponse.ProtoReflect.Descriptor instead.
 func (*RaiseGenerationResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{33}
 }
 
 type AddRegionRequest struct {
@@ -2378,7 +2509,7 @@ type AddRegionRequest struct {
 
 func (x *AddRegionRequest) Reset() {
 	*x = AddRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2390,7 +2521,7 @@ func (x *AddRegionRequest) String() string {
 func (*AddRegionRequest) ProtoMessage() {}
 
 func (x *AddRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2403,7 +2534,7 @@ func (x *AddRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddRegionRequest.ProtoReflect.Descriptor instead.
 func (*AddRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AddRegionRequest) GetRegion() string {
@@ -2430,7 +2561,7 @@ type AddRegionResponse struct {
 
 func (x *AddRegionResponse) Reset() {
 	*x = AddRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2442,7 +2573,7 @@ func (x *AddRegionResponse) String() string {
 func (*AddRegionResponse) ProtoMessage() {}
 
 func (x *AddRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2455,7 +2586,7 @@ func (x *AddRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddRegionResponse.ProtoReflect.Descriptor instead.
 func (*AddRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AddRegionResponse) GetGeneration() *v1.Generation {
@@ -2482,7 +2613,7 @@ type RemoveRegionRequest struct {
 
 func (x *RemoveRegionRequest) Reset() {
 	*x = RemoveRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2494,7 +2625,7 @@ func (x *RemoveRegionRequest) String() string {
 func (*RemoveRegionRequest) ProtoMessage() {}
 
 func (x *RemoveRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2507,7 +2638,7 @@ func (x *RemoveRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRegionRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RemoveRegionRequest) GetRegion() string {
@@ -2533,7 +2664,7 @@ type RemoveRegionResponse struct {
 
 func (x *RemoveRegionResponse) Reset() {
 	*x = RemoveRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2545,7 +2676,7 @@ func (x *RemoveRegionResponse) String() string {
 func (*RemoveRegionResponse) ProtoMessage() {}
 
 func (x *RemoveRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2558,7 +2689,7 @@ func (x *RemoveRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRegionResponse.ProtoReflect.Descriptor instead.
 func (*RemoveRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RemoveRegionResponse) GetApps() uint64 {
@@ -2578,7 +2709,7 @@ type ReleaseRegionRequest struct {
 
 func (x *ReleaseRegionRequest) Reset() {
 	*x = ReleaseRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2590,7 +2721,7 @@ func (x *ReleaseRegionRequest) String() string {
 func (*ReleaseRegionRequest) ProtoMessage() {}
 
 func (x *ReleaseRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2603,7 +2734,7 @@ func (x *ReleaseRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRegionRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReleaseRegionRequest) GetRegion() string {
@@ -2630,7 +2761,7 @@ type ReleaseRegionResponse struct {
 
 func (x *ReleaseRegionResponse) Reset() {
 	*x = ReleaseRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2642,7 +2773,7 @@ func (x *ReleaseRegionResponse) String() string {
 func (*ReleaseRegionResponse) ProtoMessage() {}
 
 func (x *ReleaseRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2655,7 +2786,7 @@ func (x *ReleaseRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRegionResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReleaseRegionResponse) GetHeld() uint64 {
@@ -2683,7 +2814,7 @@ type DrainRegionRequest struct {
 
 func (x *DrainRegionRequest) Reset() {
 	*x = DrainRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2695,7 +2826,7 @@ func (x *DrainRegionRequest) String() string {
 func (*DrainRegionRequest) ProtoMessage() {}
 
 func (x *DrainRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2708,7 +2839,7 @@ func (x *DrainRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRegionRequest.ProtoReflect.Descriptor instead.
 func (*DrainRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DrainRegionRequest) GetRegion() string {
@@ -2741,7 +2872,7 @@ type DrainRegionResponse struct {
 
 func (x *DrainRegionResponse) Reset() {
 	*x = DrainRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2884,7 @@ func (x *DrainRegionResponse) String() string {
 func (*DrainRegionResponse) ProtoMessage() {}
 
 func (x *DrainRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2897,7 @@ func (x *DrainRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRegionResponse.ProtoReflect.Descriptor instead.
 func (*DrainRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DrainRegionResponse) GetApps() uint64 {
@@ -2780,19 +2911,26 @@ var File_firebreak_directory_v1_directory_proto protoreflect.FileDescriptor
 
 const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"\n" +
-	"&firebreak/directory/v1/directory.proto\x12\x13firebreak.global.v1\x1a\"firebreak/cluster/v1/cluster.proto\"\x99\x02\n" +
+	"&firebreak/directory/v1/directory.proto\x12\x13firebreak.global.v1\x1a\"firebreak/cluster/v1/cluster.proto\"\xdb\x02\n" +
 	"\rReportRequest\x128\n" +
 	"\x05hello\x18\x01 \x01(\v2 .firebreak.global.v1.ReportHelloH\x00R\x05hello\x12@\n" +
 	"\bpresence\x18\x02 \x01(\v2\".firebreak.global.v1.PresenceBatchH\x00R\bpresence\x12;\n" +
 	"\x06region\x18\x03 \x01(\v2!.firebreak.global.v1.RegionRecordH\x00R\x06region\x12G\n" +
-	"\fconfirmation\x18\x04 \x01(\v2!.firebreak.global.v1.ConfirmationH\x00R\fconfirmationB\x06\n" +
-	"\x04part\"\x83\x01\n" +
+	"\fconfirmation\x18\x04 \x01(\v2!.firebreak.global.v1.ConfirmationH\x00R\fconfirmation\x12@\n" +
+	"\aevicted\x18\x05 \x01(\v2$.firebreak.global.v1.EvictedGatewaysH\x00R\aevictedB\x06\n" +
+	"\x04part\"\x97\x01\n" +
 	"\vReportHello\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x1a\n" +
 	"\breporter\x18\x02 \x01(\tR\breporter\x12@\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\v2 .firebreak.cluster.v1.GenerationR\n" +
-	"generation\"\xf7\x01\n" +
+	"generation\x12\x12\n" +
+	"\x04boot\x18\x04 \x01(\x04R\x04boot\"6\n" +
+	"\fGatewayStart\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
+	"\x04boot\x18\x02 \x01(\x04R\x04boot\"P\n" +
+	"\x0fEvictedGateways\x12=\n" +
+	"\bgateways\x18\x01 \x03(\v2!.firebreak.global.v1.GatewayStartR\bgateways\"\xf7\x01\n" +
 	"\bPresence\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x14\n" +
 	"\x05class\x18\x02 \x01(\rR\x05class\x12\x14\n" +
@@ -2839,9 +2977,10 @@ const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"\x03own\x18\x02 \x01(\v2\x1e.firebreak.global.v1.OwnReportH\x00R\x03own\x12>\n" +
 	"\arefused\x18\x03 \x01(\v2\".firebreak.global.v1.ReportRefusedH\x00R\arefused\x12A\n" +
 	"\baccepted\x18\x04 \x01(\v2#.firebreak.global.v1.ReportAcceptedH\x00R\bacceptedB\x06\n" +
-	"\x04part\"\x1d\n" +
+	"\x04part\"\\\n" +
 	"\x05Token\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\x04R\x05token\"\xb0\x02\n" +
+	"\x05token\x18\x01 \x01(\x04R\x05token\x12=\n" +
+	"\bgateways\x18\x02 \x03(\v2!.firebreak.global.v1.GatewayStartR\bgateways\"\xb0\x02\n" +
 	"\tOwnReport\x12\x12\n" +
 	"\x04full\x18\x01 \x01(\bR\x04full\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\bR\x04last\x129\n" +
@@ -3025,118 +3164,123 @@ func file_firebreak_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_firebreak_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_firebreak_directory_v1_directory_proto_goTypes = []any{
 	(RefusalCode)(0),                // 0: firebreak.global.v1.RefusalCode
 	(*ReportRequest)(nil),           // 1: firebreak.global.v1.ReportRequest
 	(*ReportHello)(nil),             // 2: firebreak.global.v1.ReportHello
-	(*Presence)(nil),                // 3: firebreak.global.v1.Presence
-	(*PresenceBatch)(nil),           // 4: firebreak.global.v1.PresenceBatch
-	(*RegionRecord)(nil),            // 5: firebreak.global.v1.RegionRecord
-	(*Gateway)(nil),                 // 6: firebreak.global.v1.Gateway
-	(*Confirmation)(nil),            // 7: firebreak.global.v1.Confirmation
-	(*ReportResponse)(nil),          // 8: firebreak.global.v1.ReportResponse
-	(*Token)(nil),                   // 9: firebreak.global.v1.Token
-	(*OwnReport)(nil),               // 10: firebreak.global.v1.OwnReport
-	(*ReportRefused)(nil),           // 11: firebreak.global.v1.ReportRefused
-	(*ReportAccepted)(nil),          // 12: firebreak.global.v1.ReportAccepted
-	(*WatchRequest)(nil),            // 13: firebreak.global.v1.WatchRequest
-	(*WatchResponse)(nil),           // 14: firebreak.global.v1.WatchResponse
-	(*DirectorySnapshot)(nil),       // 15: firebreak.global.v1.DirectorySnapshot
-	(*DirectorySynced)(nil),         // 16: firebreak.global.v1.DirectorySynced
-	(*DirectoryEntry)(nil),          // 17: firebreak.global.v1.DirectoryEntry
-	(*RegionGeneration)(nil),        // 18: firebreak.global.v1.RegionGeneration
-	(*Confirmations)(nil),           // 19: firebreak.global.v1.Confirmations
-	(*LookupRequest)(nil),           // 20: firebreak.global.v1.LookupRequest
-	(*LookupResponse)(nil),          // 21: firebreak.global.v1.LookupResponse
-	(*Found)(nil),                   // 22: firebreak.global.v1.Found
-	(*ListRegionsRequest)(nil),      // 23: firebreak.global.v1.ListRegionsRequest
-	(*ListRegionsResponse)(nil),     // 24: firebreak.global.v1.ListRegionsResponse
-	(*RegionInfo)(nil),              // 25: firebreak.global.v1.RegionInfo
-	(*StatusRequest)(nil),           // 26: firebreak.global.v1.StatusRequest
-	(*StatusResponse)(nil),          // 27: firebreak.global.v1.StatusResponse
-	(*Follower)(nil),                // 28: firebreak.global.v1.Follower
-	(*Member)(nil),                  // 29: firebreak.global.v1.Member
-	(*LaneStatus)(nil),              // 30: firebreak.global.v1.LaneStatus
-	(*RaiseGenerationRequest)(nil),  // 31: firebreak.global.v1.RaiseGenerationRequest
-	(*RaiseGenerationResponse)(nil), // 32: firebreak.global.v1.RaiseGenerationResponse
-	(*AddRegionRequest)(nil),        // 33: firebreak.global.v1.AddRegionRequest
-	(*AddRegionResponse)(nil),       // 34: firebreak.global.v1.AddRegionResponse
-	(*RemoveRegionRequest)(nil),     // 35: firebreak.global.v1.RemoveRegionRequest
-	(*RemoveRegionResponse)(nil),    // 36: firebreak.global.v1.RemoveRegionResponse
-	(*ReleaseRegionRequest)(nil),    // 37: firebreak.global.v1.ReleaseRegionRequest
-	(*ReleaseRegionResponse)(nil),   // 38: firebreak.global.v1.ReleaseRegionResponse
-	(*DrainRegionRequest)(nil),      // 39: firebreak.global.v1.DrainRegionRequest
-	(*DrainRegionResponse)(nil),     // 40: firebreak.global.v1.DrainRegionResponse
-	(*v1.Generation)(nil),           // 41: firebreak.cluster.v1.Generation
-	(*v1.Checkpoints)(nil),          // 42: firebreak.cluster.v1.Checkpoints
-	(*v1.Facts)(nil),                // 43: firebreak.cluster.v1.Facts
+	(*GatewayStart)(nil),            // 3: firebreak.global.v1.GatewayStart
+	(*EvictedGateways)(nil),         // 4: firebreak.global.v1.EvictedGateways
+	(*Presence)(nil),                // 5: firebreak.global.v1.Presence
+	(*PresenceBatch)(nil),           // 6: firebreak.global.v1.PresenceBatch
+	(*RegionRecord)(nil),            // 7: firebreak.global.v1.RegionRecord
+	(*Gateway)(nil),                 // 8: firebreak.global.v1.Gateway
+	(*Confirmation)(nil),            // 9: firebreak.global.v1.Confirmation
+	(*ReportResponse)(nil),          // 10: firebreak.global.v1.ReportResponse
+	(*Token)(nil),                   // 11: firebreak.global.v1.Token
+	(*OwnReport)(nil),               // 12: firebreak.global.v1.OwnReport
+	(*ReportRefused)(nil),           // 13: firebreak.global.v1.ReportRefused
+	(*ReportAccepted)(nil),          // 14: firebreak.global.v1.ReportAccepted
+	(*WatchRequest)(nil),            // 15: firebreak.global.v1.WatchRequest
+	(*WatchResponse)(nil),           // 16: firebreak.global.v1.WatchResponse
+	(*DirectorySnapshot)(nil),       // 17: firebreak.global.v1.DirectorySnapshot
+	(*DirectorySynced)(nil),         // 18: firebreak.global.v1.DirectorySynced
+	(*DirectoryEntry)(nil),          // 19: firebreak.global.v1.DirectoryEntry
+	(*RegionGeneration)(nil),        // 20: firebreak.global.v1.RegionGeneration
+	(*Confirmations)(nil),           // 21: firebreak.global.v1.Confirmations
+	(*LookupRequest)(nil),           // 22: firebreak.global.v1.LookupRequest
+	(*LookupResponse)(nil),          // 23: firebreak.global.v1.LookupResponse
+	(*Found)(nil),                   // 24: firebreak.global.v1.Found
+	(*ListRegionsRequest)(nil),      // 25: firebreak.global.v1.ListRegionsRequest
+	(*ListRegionsResponse)(nil),     // 26: firebreak.global.v1.ListRegionsResponse
+	(*RegionInfo)(nil),              // 27: firebreak.global.v1.RegionInfo
+	(*StatusRequest)(nil),           // 28: firebreak.global.v1.StatusRequest
+	(*StatusResponse)(nil),          // 29: firebreak.global.v1.StatusResponse
+	(*Follower)(nil),                // 30: firebreak.global.v1.Follower
+	(*Member)(nil),                  // 31: firebreak.global.v1.Member
+	(*LaneStatus)(nil),              // 32: firebreak.global.v1.LaneStatus
+	(*RaiseGenerationRequest)(nil),  // 33: firebreak.global.v1.RaiseGenerationRequest
+	(*RaiseGenerationResponse)(nil), // 34: firebreak.global.v1.RaiseGenerationResponse
+	(*AddRegionRequest)(nil),        // 35: firebreak.global.v1.AddRegionRequest
+	(*AddRegionResponse)(nil),       // 36: firebreak.global.v1.AddRegionResponse
+	(*RemoveRegionRequest)(nil),     // 37: firebreak.global.v1.RemoveRegionRequest
+	(*RemoveRegionResponse)(nil),    // 38: firebreak.global.v1.RemoveRegionResponse
+	(*ReleaseRegionRequest)(nil),    // 39: firebreak.global.v1.ReleaseRegionRequest
+	(*ReleaseRegionResponse)(nil),   // 40: firebreak.global.v1.ReleaseRegionResponse
+	(*DrainRegionRequest)(nil),      // 41: firebreak.global.v1.DrainRegionRequest
+	(*DrainRegionResponse)(nil),     // 42: firebreak.global.v1.DrainRegionResponse
+	(*v1.Generation)(nil),           // 43: firebreak.cluster.v1.Generation
+	(*v1.Checkpoints)(nil),          // 44: firebreak.cluster.v1.Checkpoints
+	(*v1.Facts)(nil),                // 45: firebreak.cluster.v1.Facts
 }
 var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	2,  // 0: firebreak.global.v1.ReportRequest.hello:type_name -> firebreak.global.v1.ReportHello
-	4,  // 1: firebreak.global.v1.ReportRequest.presence:type_name -> firebreak.global.v1.PresenceBatch
-	5,  // 2: firebreak.global.v1.ReportRequest.region:type_name -> firebreak.global.v1.RegionRecord
-	7,  // 3: firebreak.global.v1.ReportRequest.confirmation:type_name -> firebreak.global.v1.Confirmation
-	41, // 4: firebreak.global.v1.ReportHello.generation:type_name -> firebreak.cluster.v1.Generation
-	41, // 5: firebreak.global.v1.Presence.generation:type_name -> firebreak.cluster.v1.Generation
-	3,  // 6: firebreak.global.v1.PresenceBatch.presence:type_name -> firebreak.global.v1.Presence
-	41, // 7: firebreak.global.v1.RegionRecord.generation:type_name -> firebreak.cluster.v1.Generation
-	6,  // 8: firebreak.global.v1.RegionRecord.gateways:type_name -> firebreak.global.v1.Gateway
-	41, // 9: firebreak.global.v1.Confirmation.generation:type_name -> firebreak.cluster.v1.Generation
-	9,  // 10: firebreak.global.v1.ReportResponse.token:type_name -> firebreak.global.v1.Token
-	10, // 11: firebreak.global.v1.ReportResponse.own:type_name -> firebreak.global.v1.OwnReport
-	11, // 12: firebreak.global.v1.ReportResponse.refused:type_name -> firebreak.global.v1.ReportRefused
-	12, // 13: firebreak.global.v1.ReportResponse.accepted:type_name -> firebreak.global.v1.ReportAccepted
-	3,  // 14: firebreak.global.v1.OwnReport.presence:type_name -> firebreak.global.v1.Presence
-	5,  // 15: firebreak.global.v1.OwnReport.region:type_name -> firebreak.global.v1.RegionRecord
-	41, // 16: firebreak.global.v1.OwnReport.generation:type_name -> firebreak.cluster.v1.Generation
-	0,  // 17: firebreak.global.v1.ReportRefused.code:type_name -> firebreak.global.v1.RefusalCode
-	15, // 18: firebreak.global.v1.WatchResponse.snapshot:type_name -> firebreak.global.v1.DirectorySnapshot
-	17, // 19: firebreak.global.v1.WatchResponse.entry:type_name -> firebreak.global.v1.DirectoryEntry
-	16, // 20: firebreak.global.v1.WatchResponse.synced:type_name -> firebreak.global.v1.DirectorySynced
-	19, // 21: firebreak.global.v1.WatchResponse.confirmations:type_name -> firebreak.global.v1.Confirmations
-	3,  // 22: firebreak.global.v1.DirectoryEntry.presence:type_name -> firebreak.global.v1.Presence
-	5,  // 23: firebreak.global.v1.DirectoryEntry.record:type_name -> firebreak.global.v1.RegionRecord
-	18, // 24: firebreak.global.v1.DirectoryEntry.generation:type_name -> firebreak.global.v1.RegionGeneration
-	41, // 25: firebreak.global.v1.RegionGeneration.generation:type_name -> firebreak.cluster.v1.Generation
-	7,  // 26: firebreak.global.v1.Confirmations.confirmations:type_name -> firebreak.global.v1.Confirmation
-	22, // 27: firebreak.global.v1.LookupResponse.regions:type_name -> firebreak.global.v1.Found
-	25, // 28: firebreak.global.v1.ListRegionsResponse.regions:type_name -> firebreak.global.v1.RegionInfo
-	41, // 29: firebreak.global.v1.RegionInfo.generation:type_name -> firebreak.cluster.v1.Generation
-	5,  // 30: firebreak.global.v1.RegionInfo.record:type_name -> firebreak.global.v1.RegionRecord
-	29, // 31: firebreak.global.v1.StatusResponse.members:type_name -> firebreak.global.v1.Member
-	30, // 32: firebreak.global.v1.StatusResponse.lanes:type_name -> firebreak.global.v1.LaneStatus
-	42, // 33: firebreak.global.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	43, // 34: firebreak.global.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	28, // 35: firebreak.global.v1.StatusResponse.followers:type_name -> firebreak.global.v1.Follower
-	41, // 36: firebreak.global.v1.RaiseGenerationRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	41, // 37: firebreak.global.v1.AddRegionRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	41, // 38: firebreak.global.v1.AddRegionResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	1,  // 39: firebreak.global.v1.ReportService.Report:input_type -> firebreak.global.v1.ReportRequest
-	13, // 40: firebreak.global.v1.DirectoryService.Watch:input_type -> firebreak.global.v1.WatchRequest
-	20, // 41: firebreak.global.v1.DirectoryService.Lookup:input_type -> firebreak.global.v1.LookupRequest
-	23, // 42: firebreak.global.v1.DirectoryService.ListRegions:input_type -> firebreak.global.v1.ListRegionsRequest
-	26, // 43: firebreak.global.v1.DirectoryService.Status:input_type -> firebreak.global.v1.StatusRequest
-	33, // 44: firebreak.global.v1.OperatorService.AddRegion:input_type -> firebreak.global.v1.AddRegionRequest
-	35, // 45: firebreak.global.v1.OperatorService.RemoveRegion:input_type -> firebreak.global.v1.RemoveRegionRequest
-	37, // 46: firebreak.global.v1.OperatorService.ReleaseRegion:input_type -> firebreak.global.v1.ReleaseRegionRequest
-	39, // 47: firebreak.global.v1.OperatorService.DrainRegion:input_type -> firebreak.global.v1.DrainRegionRequest
-	31, // 48: firebreak.global.v1.OperatorService.RaiseGeneration:input_type -> firebreak.global.v1.RaiseGenerationRequest
-	8,  // 49: firebreak.global.v1.ReportService.Report:output_type -> firebreak.global.v1.ReportResponse
-	14, // 50: firebreak.global.v1.DirectoryService.Watch:output_type -> firebreak.global.v1.WatchResponse
-	21, // 51: firebreak.global.v1.DirectoryService.Lookup:output_type -> firebreak.global.v1.LookupResponse
-	24, // 52: firebreak.global.v1.DirectoryService.ListRegions:output_type -> firebreak.global.v1.ListRegionsResponse
-	27, // 53: firebreak.global.v1.DirectoryService.Status:output_type -> firebreak.global.v1.StatusResponse
-	34, // 54: firebreak.global.v1.OperatorService.AddRegion:output_type -> firebreak.global.v1.AddRegionResponse
-	36, // 55: firebreak.global.v1.OperatorService.RemoveRegion:output_type -> firebreak.global.v1.RemoveRegionResponse
-	38, // 56: firebreak.global.v1.OperatorService.ReleaseRegion:output_type -> firebreak.global.v1.ReleaseRegionResponse
-	40, // 57: firebreak.global.v1.OperatorService.DrainRegion:output_type -> firebreak.global.v1.DrainRegionResponse
-	32, // 58: firebreak.global.v1.OperatorService.RaiseGeneration:output_type -> firebreak.global.v1.RaiseGenerationResponse
-	49, // [49:59] is the sub-list for method output_type
-	39, // [39:49] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	6,  // 1: firebreak.global.v1.ReportRequest.presence:type_name -> firebreak.global.v1.PresenceBatch
+	7,  // 2: firebreak.global.v1.ReportRequest.region:type_name -> firebreak.global.v1.RegionRecord
+	9,  // 3: firebreak.global.v1.ReportRequest.confirmation:type_name -> firebreak.global.v1.Confirmation
+	4,  // 4: firebreak.global.v1.ReportRequest.evicted:type_name -> firebreak.global.v1.EvictedGateways
+	43, // 5: firebreak.global.v1.ReportHello.generation:type_name -> firebreak.cluster.v1.Generation
+	3,  // 6: firebreak.global.v1.EvictedGateways.gateways:type_name -> firebreak.global.v1.GatewayStart
+	43, // 7: firebreak.global.v1.Presence.generation:type_name -> firebreak.cluster.v1.Generation
+	5,  // 8: firebreak.global.v1.PresenceBatch.presence:type_name -> firebreak.global.v1.Presence
+	43, // 9: firebreak.global.v1.RegionRecord.generation:type_name -> firebreak.cluster.v1.Generation
+	8,  // 10: firebreak.global.v1.RegionRecord.gateways:type_name -> firebreak.global.v1.Gateway
+	43, // 11: firebreak.global.v1.Confirmation.generation:type_name -> firebreak.cluster.v1.Generation
+	11, // 12: firebreak.global.v1.ReportResponse.token:type_name -> firebreak.global.v1.Token
+	12, // 13: firebreak.global.v1.ReportResponse.own:type_name -> firebreak.global.v1.OwnReport
+	13, // 14: firebreak.global.v1.ReportResponse.refused:type_name -> firebreak.global.v1.ReportRefused
+	14, // 15: firebreak.global.v1.ReportResponse.accepted:type_name -> firebreak.global.v1.ReportAccepted
+	3,  // 16: firebreak.global.v1.Token.gateways:type_name -> firebreak.global.v1.GatewayStart
+	5,  // 17: firebreak.global.v1.OwnReport.presence:type_name -> firebreak.global.v1.Presence
+	7,  // 18: firebreak.global.v1.OwnReport.region:type_name -> firebreak.global.v1.RegionRecord
+	43, // 19: firebreak.global.v1.OwnReport.generation:type_name -> firebreak.cluster.v1.Generation
+	0,  // 20: firebreak.global.v1.ReportRefused.code:type_name -> firebreak.global.v1.RefusalCode
+	17, // 21: firebreak.global.v1.WatchResponse.snapshot:type_name -> firebreak.global.v1.DirectorySnapshot
+	19, // 22: firebreak.global.v1.WatchResponse.entry:type_name -> firebreak.global.v1.DirectoryEntry
+	18, // 23: firebreak.global.v1.WatchResponse.synced:type_name -> firebreak.global.v1.DirectorySynced
+	21, // 24: firebreak.global.v1.WatchResponse.confirmations:type_name -> firebreak.global.v1.Confirmations
+	5,  // 25: firebreak.global.v1.DirectoryEntry.presence:type_name -> firebreak.global.v1.Presence
+	7,  // 26: firebreak.global.v1.DirectoryEntry.record:type_name -> firebreak.global.v1.RegionRecord
+	20, // 27: firebreak.global.v1.DirectoryEntry.generation:type_name -> firebreak.global.v1.RegionGeneration
+	43, // 28: firebreak.global.v1.RegionGeneration.generation:type_name -> firebreak.cluster.v1.Generation
+	9,  // 29: firebreak.global.v1.Confirmations.confirmations:type_name -> firebreak.global.v1.Confirmation
+	24, // 30: firebreak.global.v1.LookupResponse.regions:type_name -> firebreak.global.v1.Found
+	27, // 31: firebreak.global.v1.ListRegionsResponse.regions:type_name -> firebreak.global.v1.RegionInfo
+	43, // 32: firebreak.global.v1.RegionInfo.generation:type_name -> firebreak.cluster.v1.Generation
+	7,  // 33: firebreak.global.v1.RegionInfo.record:type_name -> firebreak.global.v1.RegionRecord
+	31, // 34: firebreak.global.v1.StatusResponse.members:type_name -> firebreak.global.v1.Member
+	32, // 35: firebreak.global.v1.StatusResponse.lanes:type_name -> firebreak.global.v1.LaneStatus
+	44, // 36: firebreak.global.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	45, // 37: firebreak.global.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	30, // 38: firebreak.global.v1.StatusResponse.followers:type_name -> firebreak.global.v1.Follower
+	43, // 39: firebreak.global.v1.RaiseGenerationRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	43, // 40: firebreak.global.v1.AddRegionRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	43, // 41: firebreak.global.v1.AddRegionResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	1,  // 42: firebreak.global.v1.ReportService.Report:input_type -> firebreak.global.v1.ReportRequest
+	15, // 43: firebreak.global.v1.DirectoryService.Watch:input_type -> firebreak.global.v1.WatchRequest
+	22, // 44: firebreak.global.v1.DirectoryService.Lookup:input_type -> firebreak.global.v1.LookupRequest
+	25, // 45: firebreak.global.v1.DirectoryService.ListRegions:input_type -> firebreak.global.v1.ListRegionsRequest
+	28, // 46: firebreak.global.v1.DirectoryService.Status:input_type -> firebreak.global.v1.StatusRequest
+	35, // 47: firebreak.global.v1.OperatorService.AddRegion:input_type -> firebreak.global.v1.AddRegionRequest
+	37, // 48: firebreak.global.v1.OperatorService.RemoveRegion:input_type -> firebreak.global.v1.RemoveRegionRequest
+	39, // 49: firebreak.global.v1.OperatorService.ReleaseRegion:input_type -> firebreak.global.v1.ReleaseRegionRequest
+	41, // 50: firebreak.global.v1.OperatorService.DrainRegion:input_type -> firebreak.global.v1.DrainRegionRequest
+	33, // 51: firebreak.global.v1.OperatorService.RaiseGeneration:input_type -> firebreak.global.v1.RaiseGenerationRequest
+	10, // 52: firebreak.global.v1.ReportService.Report:output_type -> firebreak.global.v1.ReportResponse
+	16, // 53: firebreak.global.v1.DirectoryService.Watch:output_type -> firebreak.global.v1.WatchResponse
+	23, // 54: firebreak.global.v1.DirectoryService.Lookup:output_type -> firebreak.global.v1.LookupResponse
+	26, // 55: firebreak.global.v1.DirectoryService.ListRegions:output_type -> firebreak.global.v1.ListRegionsResponse
+	29, // 56: firebreak.global.v1.DirectoryService.Status:output_type -> firebreak.global.v1.StatusResponse
+	36, // 57: firebreak.global.v1.OperatorService.AddRegion:output_type -> firebreak.global.v1.AddRegionResponse
+	38, // 58: firebreak.global.v1.OperatorService.RemoveRegion:output_type -> firebreak.global.v1.RemoveRegionResponse
+	40, // 59: firebreak.global.v1.OperatorService.ReleaseRegion:output_type -> firebreak.global.v1.ReleaseRegionResponse
+	42, // 60: firebreak.global.v1.OperatorService.DrainRegion:output_type -> firebreak.global.v1.DrainRegionResponse
+	34, // 61: firebreak.global.v1.OperatorService.RaiseGeneration:output_type -> firebreak.global.v1.RaiseGenerationResponse
+	52, // [52:62] is the sub-list for method output_type
+	42, // [42:52] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_directory_v1_directory_proto_init() }
@@ -3149,14 +3293,15 @@ func file_firebreak_directory_v1_directory_proto_init() {
 		(*ReportRequest_Presence)(nil),
 		(*ReportRequest_Region)(nil),
 		(*ReportRequest_Confirmation)(nil),
+		(*ReportRequest_Evicted)(nil),
 	}
-	file_firebreak_directory_v1_directory_proto_msgTypes[7].OneofWrappers = []any{
+	file_firebreak_directory_v1_directory_proto_msgTypes[9].OneofWrappers = []any{
 		(*ReportResponse_Token)(nil),
 		(*ReportResponse_Own)(nil),
 		(*ReportResponse_Refused)(nil),
 		(*ReportResponse_Accepted)(nil),
 	}
-	file_firebreak_directory_v1_directory_proto_msgTypes[13].OneofWrappers = []any{
+	file_firebreak_directory_v1_directory_proto_msgTypes[15].OneofWrappers = []any{
 		(*WatchResponse_Snapshot)(nil),
 		(*WatchResponse_Entry)(nil),
 		(*WatchResponse_Synced)(nil),
@@ -3168,7 +3313,7 @@ func file_firebreak_directory_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_directory_v1_directory_proto_rawDesc), len(file_firebreak_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   40,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

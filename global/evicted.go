@@ -1,0 +1,83 @@
+package global
+
+import (
+	"slices"
+	"sync"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+)
+
+// gatewayStart is one start of a gateway. The boot is zero if the gateway is of a release that
+// does not name it; such a start never counts as evicted.
+type gatewayStart struct {
+	node fleet.Worker
+	boot uint64
+}
+
+// gatewaySet knows which gateways of a region have a session, and which were evicted. An evicted
+// gateway that is cut off from its region does not know of its eviction. So each token names the
+// connected gateways, and the others answer which of them were evicted. The set is kept in memory
+// only: after a restart, the first tokens fill it again. Safe for concurrent use.
+type gatewaySet struct {
+	mu        sync.Mutex
+	connected []gatewayStart          // one for each session
+	evicted   map[fleet.Worker]uint64 // the last evicted boot
+}
+
+// connect adds a session until the returned function is called.
+func (s *gatewaySet) connect(g gatewayStart) (disconnect func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.connected = append(s.connected, g)
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		i := slices.Index(s.connected, g)
+		s.connected = slices.Delete(s.connected, i, i+1)
+	}
+}
+
+// others returns the connected gateways except one.
+func (s *gatewaySet) others(except fleet.Worker) (out []*globalv1.GatewayStart) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, g := range s.connected {
+		if g.node != except && g.boot > 0 {
+			out = append(out, &globalv1.GatewayStart{Node: string(g.node), Boot: g.boot})
+		}
+	}
+	return out
+}
+
+// evict marks starts as evicted. It ignores those without a session, so a gateway can neither
+// grow the set nor lock out the future starts of another.
+func (s *gatewaySet) evict(starts []*globalv1.GatewayStart) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.evicted == nil {
+		s.evicted = map[fleet.Worker]uint64{}
+	}
+	for _, m := range starts {
+		if g := (gatewayStart{fleet.Worker(m.GetNode()), m.GetBoot()}); slices.Contains(s.connected, g) {
+			s.evicted[g.node] = max(s.evicted[g.node], g.boot)
+		}
+	}
+}
+
+func (s *gatewaySet) isEvicted(g gatewayStart) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return g.boot > 0 && g.boot <= s.evicted[g.node]
+}
+
+// checkNotEvicted returns the error that ends the session of an evicted gateway.
+func (s *session) checkNotEvicted() error {
+	if !s.lane.gateways.isEvicted(gatewayStart{s.reporter, s.boot}) {
+		return nil
+	}
+	return status.Errorf(codes.FailedPrecondition, "node %s was evicted from region %s and has not met its peers since: check its UDP port, or stop it", s.reporter, s.lane.region)
+}

@@ -1,0 +1,23 @@
+package rpc
+
+import (
+	"context"
+	"crypto/tls"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
+)
+
+// Answers reports whether a server that expect accepts completes a TLS handshake at host:port
+// before ctx ends. It makes no call, so it works also if the server admits no calls from id.
+func Answers(ctx context.Context, via network.Network, addr string, id *identity.Source, expect func(identity.ID) error) bool {
+	conn, err := via.Dial(ctx, addr)
+	if err != nil {
+		return false
+	}
+	var server identity.ID
+	// Any server of the fleet may finish the handshake, so that a wrong one logs no bad certificate.
+	secure := tls.Client(conn, id.Client(func(got identity.ID) error { server = got; return nil }))
+	defer secure.Close()
+	return secure.HandshakeContext(ctx) == nil && expect(server) == nil
+}

@@ -1,0 +1,56 @@
+package region
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+)
+
+// checkSilent returns an error if a node answers at its gRPC address. Membership cannot tell a
+// node that has ended from one whose UDP packets are dropped.
+func (e evictor) checkSilent(ctx context.Context, name record.Node) error {
+	address, gossip := e.addressesOf(name)
+	if address == "" || address == e.grpc {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	expect := identity.Named(string(name), identity.SameCluster(e.cfg.Fleet, e.cfg.cluster()))
+	if rpc.Answers(ctx, e.cfg.Network, address, e.cfg.Identity, expect) {
+		return &admin.IsolatedError{GRPC: address, Gossip: gossip}
+	}
+	return nil
+}
+
+// addressesOf returns the gRPC and UDP addresses of a node; each is empty if it is unknown. Only
+// gateways announce their gRPC address. For other nodes it assumes the port of this node.
+func (e evictor) addressesOf(name record.Node) (grpc, gossip string) {
+	for _, w := range e.hub.Workers() {
+		if record.Node(w.Worker) == name {
+			grpc = w.Gateway
+		}
+	}
+	peers := e.mesh.Peers()
+	i := slices.IndexFunc(peers, func(p mesh.Peer) bool { return p.Node == name })
+	if i < 0 {
+		return grpc, ""
+	}
+	return cmp.Or(peers[i].Gateway, grpc, withPortOf(peers[i].Address, e.grpc)), peers[i].Address
+}
+
+// withPortOf returns the host of address with the port of other; empty if either is invalid.
+func withPortOf(address, other string) string {
+	host, _, hostErr := net.SplitHostPort(address)
+	_, port, portErr := net.SplitHostPort(other)
+	if hostErr != nil || portErr != nil {
+		return ""
+	}
+	return net.JoinHostPort(host, port)
+}
