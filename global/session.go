@@ -107,7 +107,7 @@ func (s *reportService) admit(ctx context.Context, caller identity.ID, hello *gl
 	l := s.lanes.listed(fleet.Region(hello.GetRegion()))
 	if l == nil {
 		s.lanes.unlisted.record(fleet.Region(hello.GetRegion()), unlistedReport{time.Now(), got, s.lanes.get(fleet.Region(hello.GetRegion())) != nil})
-		return nil, "", status.Errorf(codes.FailedPrecondition, "region %s is not in the list of regions; to have it there: firebreak region add %[1]s --generation %[2]v", hello.GetRegion(), got)
+		return nil, "", notListedError(fleet.Region(hello.GetRegion()), got)
 	}
 	s.lanes.unlisted.forget(l.region)
 	if err := l.ready(ctx); errors.Is(err, errLaneEnded) {

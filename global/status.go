@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/serve/alarm"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
@@ -64,32 +65,29 @@ const unheardGrace = 15 * time.Second
 func (n *Node) alarms() (out trouble.Alarms) {
 	out.Add(trouble.Certificate, n.cfg.Identity.Expiry())
 	out.Add(trouble.BadCertificate, n.cfg.Identity.Unusable())
-	out.Add(trouble.Other, n.mesh.Alarms()...)
-	out.Add(trouble.Switches, n.control.Alarms()...)
+	out = slices.Concat(out, alarm.OfMesh(n.mesh), n.control.Alarms(), n.lanes.unlisted.alarms(time.Now()))
 	if n.checkpoints != nil {
-		out.Add(trouble.Copies, n.checkpoints.Status().Alarms...)
+		out = append(out, alarm.OfCheckpoints(n.checkpoints.Status())...)
 	}
-	out.Add(trouble.RegionRemoved, n.lanes.unlisted.alarms(time.Now())...)
 	regions, heard := 0, false
 	for _, l := range n.lanes.sorted() {
 		l.withDirectory(func(c *directory.Core) {
 			if !c.Removed() {
 				_, ever := c.Age(n.now())
 				regions, heard = regions+1, heard || ever
-				out.Add(trouble.Reports, c.Alarms(n.now())...)
+				out = append(out, c.Alarms(n.now())...)
 			}
 		})
 	}
-	if up := time.Since(n.start); regions > 0 && !heard && up > unheardGrace {
-		out.Add(trouble.GlobalUnlisted, fmt.Sprintf("No region has reported to this global node since its start %v ago. If the regions run, no node of them has this one in 'globals': add %s there, in the configuration files of region nodes and routers.",
-			up.Round(time.Minute/4), n.Addresses().GRPC))
+	if regions > 0 && !heard && time.Since(n.start) > unheardGrace {
+		out.Raise(trouble.GlobalNotListed, trouble.Args{"address": n.Addresses().GRPC})
 	}
 	failures := n.lanes.failures()
 	for _, region := range slices.Sorted(maps.Keys(failures)) {
-		out.Add(trouble.RegionUnreported, fmt.Sprintf("region %s is not served by this node, restart it: %v", region, failures[region]))
+		out.Raise(trouble.LaneFailed, trouble.Args{"region": string(region), "detail": fmt.Sprint(failures[region])})
 	}
 	if n.servingState.Load().alone {
-		out.Add(trouble.Alone, "this node has met no other global node since its start and serves what its disk holds")
+		out.Raise(trouble.GlobalMetNoPeer, nil)
 	}
 	return out
 }

@@ -1,14 +1,18 @@
 package global
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
 const (
@@ -50,7 +54,7 @@ func (s *unlistedRegions) forget(region fleet.Region) {
 
 // alarms returns one alarm per region. The texts are equal at all global nodes, so that
 // the fleet shows each only once.
-func (s *unlistedRegions) alarms(now time.Time) (out []string) {
+func (s *unlistedRegions) alarms(now time.Time) (out trouble.Alarms) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, region := range slices.Sorted(maps.Keys(s.last)) {
@@ -59,12 +63,20 @@ func (s *unlistedRegions) alarms(now time.Time) (out []string) {
 		case now.Sub(one.at) > unlistedFor:
 			delete(s.last, region)
 		case one.removed:
-			out = append(out, fmt.Sprintf("Region %s was removed, and its nodes run: no router finds its apps. To have the region back: %s; to close it, stop its nodes.",
-				region, fleet.Command("region", "add", string(region))))
+			out.Raise(trouble.RemovedRegionRuns, trouble.Args{"region": string(region)})
 		default:
-			out = append(out, fmt.Sprintf("Nodes of region %s run, and the region is not in the list of regions: no router finds its apps. To have it there: %s",
-				region, fleet.Command("region", "add", string(region), "--generation", one.generation.String())))
+			out.Raise(trouble.RegionNotListed, trouble.Args{"region": string(region), "generation": one.generation.String()})
 		}
 	}
 	return out
+}
+
+// notListedError refuses a gateway whose region is not in the list. The gateway reads the cause
+// in the detail; those of the previous release show the message.
+func notListedError(region fleet.Region, g presence.Generation) error {
+	s := status.Newf(codes.FailedPrecondition, "region %s is not in the list of regions; to add it: %s", region, fleet.Command("region", "add", string(region), "--generation", g.String()))
+	if detailed, err := s.WithDetails(&clusterv1.Alarm{Cause: string(trouble.RegionNotListed)}); err == nil {
+		s = detailed
+	}
+	return s.Err()
 }

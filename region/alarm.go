@@ -9,56 +9,77 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/serve/alarm"
 )
 
-// alarms lists the troubles that need a person. Each is one sentence that ends with the
-// command or action that resolves it.
+// alarms lists the troubles that need a person.
 func (n *Node) alarms(stats sqlite.Stats) trouble.Alarms {
-	var out trouble.Alarms
-	add := func(kind trouble.Kind, when bool, format string, args ...any) {
-		if when {
-			out.Add(kind, fmt.Sprintf(format, args...))
-		}
-	}
-
+	out := slices.Concat(
+		n.storeAlarms(stats), n.clock.Alarms(), alarm.OfMesh(n.mesh), n.control.Alarms(), n.schemaFiles.alarms(),
+		n.reseeds.alarms(), n.regionAlarms(), n.machineAlarms(),
+	)
 	out.Add(trouble.Disk, n.probes.alarm())
 	out.Add(trouble.Disk, diskAlarm(freeBytes(n.cfg.Data), n.databaseBytes()))
-	add(trouble.Disk, len(stats.Pinned) > 0, "the database's log of %d bytes cannot start over while it is read by %s: end that program", stats.WALBytes, strings.Join(stats.Pinned, "; "))
-	out.Add(trouble.Clock, n.clock.Alarms()...)
 	out.Add(trouble.Certificate, n.cfg.Identity.Expiry())
 	out.Add(trouble.BadCertificate, n.cfg.Identity.Unusable())
-	out.Add(trouble.Other, n.mesh.Alarms()...)
-	if n.checkpoints != nil {
-		out.Add(trouble.Copies, n.checkpoints.Status().Alarms...)
-	}
-	add(trouble.Disk, stats.Paused, "what peers send waits, because the database's log is too long")
+	return out
+}
 
-	out.Add(trouble.Reseed, n.reseeds.alarms()...)
-	out.Add(trouble.Machines, n.unconfirmed.alarms()...)
-	out.Add(trouble.Apps, n.outages.alarms()...)
-	out.Add(trouble.List, n.massEnds.refusedAlarm())
-	out.Add(trouble.Ended, n.massEnds.endedAlarm())
-	out.Add(trouble.Contested, n.handovers.alarms()...)
-	for _, id := range n.ledger.StopRequired() {
-		add(trouble.Machines, true, "machine %q still runs on this worker, and its id was destroyed: stop it, and run %s", id, fleet.Command("machine", "withdraw", string(id)))
+// storeAlarms returns the alarms about the database and its checkpoints.
+func (n *Node) storeAlarms(stats sqlite.Stats) (out trouble.Alarms) {
+	if len(stats.Pinned) > 0 {
+		out.Raise(trouble.LogPinned, trouble.Args{"size": fmt.Sprintf("%.1f MB", float64(stats.WALBytes)/1e6), "readers": strings.Join(stats.Pinned, "; ")})
 	}
-
-	if gone := n.fitness.missingNode(); gone != "" && n.reseeds.missedGeneration().Number == 0 { // otherwise the region has gone on without this node
-		add(trouble.NodeMissed, true, "this node may lack rows of node %q, so routers take region %s for stale: start that node, or, if its host is gone for good: %s", gone, n.cfg.Region, fleet.Command("worker", "evict", gone, "--allow-shrink"))
+	if stats.Paused {
+		out.Raise(trouble.LogTooLong, nil)
 	}
-	out.Add(trouble.Schema, n.schemaFiles.alarm())
-	held := n.fitness.withheldCount()
-	add(trouble.Withheld, held > 0, "%d records are received and withheld: firebreak withheld list says why", held)
+	if held := n.fitness.withheldCount(); held == 1 {
+		out.Raise(trouble.RecordsWithheld, trouble.Args{"records": "1 record"})
+	} else if held > 1 {
+		out.Raise(trouble.RecordsWithheld, trouble.Args{"records": fmt.Sprintf("%d records", held)})
+	}
 	for _, node := range stats.OverHeld {
-		add(trouble.Withheld, true, "so much of node %q is withheld that nothing more of it is taken: firebreak withheld release or discard makes room", node)
+		out.Raise(trouble.WithheldFull, trouble.Args{"region": string(n.cfg.Region), "worker": string(node)})
 	}
-	out.Add(trouble.Switches, n.control.Alarms()...)
-	add(trouble.RegionUnreported, n.lacksGateway(), "no node of region %s is a gateway, so routers find nothing of it: set gateway = true in the configuration files of two or three nodes, and restart them", n.cfg.Region)
-	add(trouble.Alone, n.runner.Waits(), "this disk is empty, and no node of the region answers that may have this node's rows: it does not write before; start one of them, or, if there is none left, this node without seeds")
-	if n.reporter != nil && n.reseeds.missedGeneration().Number == 0 {
-		out.Add(trouble.Reports, n.reporter.Alarms()...)
+	if n.checkpoints != nil {
+		out = append(out, alarm.OfCheckpoints(n.checkpoints.Status())...)
 	}
 	return out
+}
+
+// regionAlarms returns the alarms about the node's peers and the region's reports.
+func (n *Node) regionAlarms() (out trouble.Alarms) {
+	if n.lacksGateway() {
+		out.Raise(trouble.NoGateway, trouble.Args{"region": string(n.cfg.Region)})
+	}
+	if n.runner.Waits() {
+		out.Raise(trouble.EmptyDiskAlone, nil)
+	}
+	if n.reseeds.missedGeneration().Number > 0 {
+		return out // the region has gone on without this node, which explains the rest
+	}
+	if gone := n.fitness.missingNode(); gone != "" {
+		out.Raise(trouble.RowsMissed, trouble.Args{"region": string(n.cfg.Region), "worker": gone})
+	}
+	if n.reporter != nil {
+		out = append(out, n.reporter.Alarms()...)
+	}
+	return out
+}
+
+// machineAlarms returns the alarms about the machines of the worker and of the region.
+func (n *Node) machineAlarms() trouble.Alarms {
+	out := slices.Concat(n.unconfirmed.alarms(), n.outages.alarms(), n.massEnds.alarms(), n.handovers.alarms())
+	for _, id := range n.ledger.StopRequired() {
+		out.Raise(trouble.DestroyedButListed, n.workerArgs(trouble.Args{"machine": string(id)}))
+	}
+	return out
+}
+
+// workerArgs adds the node's region and worker to the arguments of an alarm.
+func (n *Node) workerArgs(args trouble.Args) trouble.Args {
+	args["region"], args["worker"] = string(n.cfg.Region), string(n.cfg.Node)
+	return args
 }
 
 // diskAlarm returns an alarm if the disk has less free space than the size of the

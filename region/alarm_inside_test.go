@@ -23,17 +23,17 @@ func TestAppsWithoutTrafficAreAlarmsByReason(t *testing.T) {
 		"hangs":  {reason: "its state is starting", starting: true, since: ago(10 * time.Minute)},
 	}
 	want := []string{
-		`no machine of apps "cron" and "web" is ready for traffic in region iad: it has no address; firebreak explain cron shows each machine`,
-		`no machine of app "api" is ready for traffic in region iad: its health is failing; firebreak explain api shows each machine`,
-		`no machine of app "hangs" is ready for traffic in region iad: its state is starting; firebreak explain hangs shows each machine`,
+		`No machine of apps "cron" and "web" is ready for traffic in region iad: it has no address. To see each machine: firebreak explain cron`,
+		`No machine of app "api" is ready for traffic in region iad: its health is failing. To see each machine: firebreak explain api`,
+		`No machine of app "hangs" is ready for traffic in region iad: its state is starting. To see each machine: firebreak explain hangs`,
 	}
-	if diff := cmp.Diff(want, outageAlarms("iad", all, now)); diff != "" {
+	if diff := cmp.Diff(want, outageAlarms("iad", all, now).Texts()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	for i := range 1000 {
 		all[fleet.App(fmt.Sprint("app", i))] = outage{reason: fmt.Sprint("reason ", i%20), since: ago(time.Hour)}
 	}
-	if got := outageAlarms("iad", all, now); len(got) != maxOutageAlarms+1 || !strings.Contains(got[3], `"app0", "app100", "app120" and 47 more`) {
+	if got := outageAlarms("iad", all, now); len(got) != maxOutageAlarms+1 || !strings.Contains(got[3].Text, `"app0", "app100", "app120" and 47 more`) {
 		t.Errorf("%d alarms: %q", len(got), got)
 	}
 }

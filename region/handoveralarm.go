@@ -1,13 +1,14 @@
 package region
 
 import (
-	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
 
@@ -17,35 +18,36 @@ const (
 	unlistedAlarmAfter = 10 * time.Second // how long a daemon may take to send its list after the node started
 )
 
-// alarms tells which machines run twice, where, and how to resolve that.
-func (h *handovers) alarms() []string {
+// alarms tells which machines run twice, and where.
+func (h *handovers) alarms() trouble.Alarms {
 	open, _ := h.n.hub.Handovers()
-	out := handoverAlarms(open, time.Now(), h.n.hub.Suspect)
-	if a := h.unlistedAlarm(open); a != "" && !h.n.unconfirmed.mustReconcile() {
-		out = append(out, a)
+	out := handoverAlarms(h.n.cfg.Region, open, time.Now(), h.n.hub.Suspect)
+	if ids := h.waitingForList(open); len(ids) > 0 && !h.n.unconfirmed.mustReconcile() {
+		out.Raise(trouble.HandoverWaits, h.n.workerArgs(trouble.Args{"machines": describeMachines(ids)}))
 	}
 	return out
 }
 
-func handoverAlarms(open map[fleet.MachineID]watch.Handover, now time.Time, suspect func(fleet.Worker) bool) (out []string) {
-	var all []string
+func handoverAlarms(region fleet.Region, open map[fleet.MachineID]watch.Handover, now time.Time, suspect func(fleet.Worker) bool) (out trouble.Alarms) {
 	for _, id := range slices.Sorted(maps.Keys(open)) {
 		o := open[id]
 		switch {
 		case o.Contested():
-			all = append(all, contestedAlarm(id, o.Verdicts, suspect))
+			out.Raise(trouble.MachineContested, contestedArgs(region, id, o.Verdicts, suspect))
 		case now.Sub(o.Since) >= oldCopyAlarmAfter:
-			all = append(all, oldCopyAlarms(id, o.Verdicts, suspect)...)
+			out = append(out, oldCopyAlarms(region, id, o.Verdicts, suspect)...)
 		}
 	}
-	if len(all) > maxHandoverAlarms {
-		return append(all[:maxHandoverAlarms], fmt.Sprintf("%d more copies of machines run beside another one: firebreak machine list shows them as contested, or says who took them over", len(all)-maxHandoverAlarms))
+	if more := len(out) - maxHandoverAlarms; more > 0 {
+		out = out[:maxHandoverAlarms]
+		out.Raise(trouble.MoreCopies, trouble.Args{"region": string(region), "count": strconv.Itoa(more)})
 	}
-	return all
+	return out
 }
 
-// contestedAlarm names the workers on which a contested machine runs.
-func contestedAlarm(id fleet.MachineID, all []claim.Verdict, suspect func(fleet.Worker) bool) string {
+// contestedArgs names the workers on which a contested machine runs. Only a worker that
+// answers can take the machine over.
+func contestedArgs(region fleet.Region, id fleet.MachineID, all []claim.Verdict, suspect func(fleet.Worker) bool) trouble.Args {
 	var on []fleet.Worker
 	for _, v := range all {
 		if v.Contested {
@@ -53,51 +55,47 @@ func contestedAlarm(id fleet.MachineID, all []claim.Verdict, suspect func(fleet.
 		}
 	}
 	slices.Sort(on)
-	return fmt.Sprintf("machine %q runs on workers %s: to keep one copy, run on its worker: %s", id, quoteNames(on), machineCommand("machine", "takeover", id)) + evictHint(on, suspect)
+	args := trouble.Args{"region": string(region), "machine": string(id), "workers": quoteNames(on), "silent": firstSuspect(suspect, on...)}
+	answering := append(slices.DeleteFunc(on, suspect), "", "")
+	args["worker"], args["other"] = string(answering[0]), string(answering[1])
+	return args
 }
 
 // oldCopyAlarms names the copies that still run although another copy has won, or is to
 // take over.
-func oldCopyAlarms(id fleet.MachineID, all []claim.Verdict, suspect func(fleet.Worker) bool) (out []string) {
+func oldCopyAlarms(region fleet.Region, id fleet.MachineID, all []claim.Verdict, suspect func(fleet.Worker) bool) (out trouble.Alarms) {
 	for _, v := range all {
-		worker, by := v.Row.Location.Worker, v.HiddenBy
-		withdraw := machineCommand("machine", "withdraw", id)
+		worker, by := v.Row.Location.Worker, v.HiddenBy.Location.Worker
+		args := trouble.Args{"region": string(region), "machine": string(id), "worker": string(worker)}
 		switch {
 		case !v.Row.IsClaim() || v.Current && v.Row.MovedTo == "":
-			continue
 		case v.Current:
-			out = append(out, fmt.Sprintf("machine %q is to move from worker %q to %s, and its old copy has run on for 10 minutes: %s says whether the new one runs; if so, stop the old copy, and run on its worker: %s; to keep it here, run there: %s",
-				id, worker, v.Row.MovedTo, machineCommand("machine", "get", id), withdraw, machineCommand("machine", "takeover", id)))
-		case by.IsDestroy():
-			out = append(out, fmt.Sprintf("machine %q was destroyed on worker %q, and its copy on worker %q has run on for 10 minutes: stop that, and run on its worker: %s",
-				id, by.Location.Worker, worker, withdraw)+evictHint([]fleet.Worker{worker}, suspect))
+			args["to"] = v.Row.MovedTo
+			out.Raise(trouble.MoveUnfinished, args)
+		case v.HiddenBy.IsDestroy():
+			args["by"], args["silent"] = string(by), firstSuspect(suspect, worker)
+			out.Raise(trouble.DestroyedCopyRuns, args)
 		default:
-			out = append(out, fmt.Sprintf("machine %q runs on worker %q, and its old copy on worker %q has run on for 10 minutes: stop that, and run on its worker: %s",
-				id, by.Location.Worker, worker, withdraw)+evictHint([]fleet.Worker{worker, by.Location.Worker}, suspect))
+			args["by"], args["silent"] = string(by), firstSuspect(suspect, worker, by)
+			out.Raise(trouble.OldCopyRuns, args)
 		}
 	}
 	return out
 }
 
-// evictHint returns how to evict those workers whose nodes do not answer.
-func evictHint(workers []fleet.Worker, suspect func(fleet.Worker) bool) (out string) {
-	for _, w := range workers {
-		if suspect(w) {
-			out += fmt.Sprintf(" (worker %q does not answer; if it will not come back: firebreak worker evict %s --allow-shrink)", w, w)
-		}
+// firstSuspect returns the first of the workers whose node does not answer, or "".
+func firstSuspect(suspect func(fleet.Worker) bool, workers ...fleet.Worker) string {
+	if i := slices.IndexFunc(workers, suspect); i >= 0 {
+		return string(workers[i])
 	}
-	return out
+	return ""
 }
 
-func machineCommand(noun, verb string, id fleet.MachineID) string {
-	return fleet.Command(noun, verb, string(id))
-}
-
-// unlistedAlarm returns an alarm if hand-overs wait for the list of this worker's
-// daemon; otherwise it is empty.
-func (h *handovers) unlistedAlarm(open map[fleet.MachineID]watch.Handover) string {
+// waitingForList returns the machines whose hand-over waits for the list of this worker's
+// daemon.
+func (h *handovers) waitingForList(open map[fleet.MachineID]watch.Handover) map[fleet.MachineID]bool {
 	if h.n.unconfirmed.daemonHasListed() || time.Since(h.n.started) < unlistedAlarmAfter {
-		return ""
+		return nil
 	}
 	ids := map[fleet.MachineID]bool{}
 	for id, o := range open {
@@ -108,8 +106,5 @@ func (h *handovers) unlistedAlarm(open map[fleet.MachineID]watch.Handover) strin
 			}
 		}
 	}
-	if len(ids) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("the daemon of worker %q has not said what runs since its node started, so the hand-over of %s waits: it must reconcile, or, if every machine that this node lists for the worker still runs, confirm that on its host: %s", h.n.cfg.Node, describeMachines(ids), fleet.Command("machine", "confirm"))
+	return ids
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/region/ledger"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -189,24 +191,36 @@ func (l *massEnds) current() massEnd {
 	return mass
 }
 
-func (l *massEnds) endedAlarm() string {
-	mass := l.current()
-	if mass.Ended == 0 {
-		return ""
+// alarms returns the alarms about the last mass end and the last refused list.
+func (l *massEnds) alarms() (out trouble.Alarms) {
+	l.mu.Lock()
+	refused := l.refusedList
+	l.mu.Unlock()
+	if refused != nil {
+		cause, args := describeRefusal(refused)
+		out.Raise(cause, l.n.workerArgs(args))
 	}
-	again := "have its daemon list them"
-	if mass.CanRepublish {
-		again = "publish them again on its host: " + fleet.Command("machine", "publish", "-f", l.machinesFile)
+	if mass := l.current(); mass.Ended > 0 {
+		args := trouble.Args{"count": strconv.Itoa(mass.Ended), "total": strconv.Itoa(mass.Total), "date": mass.At.UTC().Format("January 2 at 15:04 UTC"), "call": mass.By}
+		if mass.CanRepublish {
+			args["file"] = l.machinesFile
+		}
+		out.Raise(trouble.MachinesEnded, l.n.workerArgs(args))
 	}
-	return fmt.Sprintf("worker %q ended %d of its %d machines at once, on %s, by %s: if they still run, %s; if they are meant to be gone, confirm that there: %s",
-		l.n.cfg.Node, mass.Ended, mass.Total, mass.At.UTC().Format("January 2 at 15:04 UTC"), mass.By, again, fleet.Command("machine", "confirm"))
+	return out
 }
 
-func (l *massEnds) refusedAlarm() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.refusedList == nil {
-		return ""
+// describeRefusal returns the alarm for the error of a full list.
+func describeRefusal(err error) (trouble.Cause, trouble.Args) {
+	if e, ok := errors.AsType[*ledger.ShrinkError](err); ok {
+		return trouble.ListShrinks, trouble.Args{"count": strconv.Itoa(e.Ends), "total": strconv.Itoa(e.Claims)}
 	}
-	return fmt.Sprintf("the last full list of what worker %q runs was refused, so what the region knows of it may be out of date until one is taken: %.600s", l.n.cfg.Node, status.Convert(l.refusedList).Message())
+	if e, ok := errors.AsType[*ledger.LostAddressError](err); ok {
+		ids := map[fleet.MachineID]bool{}
+		for _, id := range e.IDs {
+			ids[id] = true
+		}
+		return trouble.ListLacksAddresses, trouble.Args{"machines": describeMachines(ids)}
+	}
+	return trouble.ListInvalid, trouble.Args{"detail": fmt.Sprintf("%.600s", status.Convert(err).Message())}
 }

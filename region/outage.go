@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -115,13 +117,13 @@ func (o *outages) checkApp(ctx context.Context, app fleet.App) (outage, error) {
 }
 
 // alarms names the apps that have been without traffic for too long, grouped by reason.
-func (o *outages) alarms() []string {
+func (o *outages) alarms() trouble.Alarms {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return outageAlarms(o.n.cfg.Region, o.apps, o.n.cfg.Now())
 }
 
-func outageAlarms(region fleet.Region, all map[fleet.App]outage, now time.Time) (out []string) {
+func outageAlarms(region fleet.Region, all map[fleet.App]outage, now time.Time) (out trouble.Alarms) {
 	why := map[string][]fleet.App{}
 	for app, s := range all {
 		if age := now.Sub(s.since); age >= startingAlarmAfter || age >= outageAlarmAfter && !s.starting {
@@ -131,7 +133,8 @@ func outageAlarms(region fleet.Region, all map[fleet.App]outage, now time.Time) 
 	for _, reason := range slices.Sorted(maps.Keys(why)) {
 		apps := slices.Sorted(slices.Values(why[reason]))
 		if len(out) == maxOutageAlarms {
-			return append(out, fmt.Sprintf("apps of region %s get no traffic for %d more reasons: firebreak explain APP says why", region, len(why)-maxOutageAlarms))
+			out.Raise(trouble.MoreUnroutable, trouble.Args{"region": string(region), "count": strconv.Itoa(len(why) - maxOutageAlarms), "app": string(apps[0])})
+			return out
 		}
 		named := "app " + quoteNames(apps[:1])
 		if more := len(apps) - maxNamedApps; more > 0 {
@@ -139,7 +142,7 @@ func outageAlarms(region fleet.Region, all map[fleet.App]outage, now time.Time) 
 		} else if len(apps) > 1 {
 			named = "apps " + quoteNames(apps)
 		}
-		out = append(out, fmt.Sprintf("no machine of %s is ready for traffic in region %s: %s; %s shows each machine", named, region, reason, fleet.Command("explain", string(apps[0]))))
+		out.Raise(trouble.AppsUnroutable, trouble.Args{"apps": named, "region": string(region), "reason": reason, "app": string(apps[0])})
 	}
 	return out
 }

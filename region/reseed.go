@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/reseed"
@@ -47,7 +48,7 @@ type reseeds struct {
 	settling         reseed.Settling // until state.Settled
 	configOutdated   bool            // the configuration file has an older generation
 	databaseOutdated bool            // the database has an older generation than the region
-	preparedCopy     string          // description of the restored copy, for alarms
+	preparedCopy     string          // description of the restored copy, for the log
 	scheduled        bool            // the next start performs the reseed
 	restoring        bool            // a copy is being restored
 }
@@ -64,6 +65,9 @@ func openReseeds(n *Node) (*reseeds, error) {
 	g, err := quic.ParseGeneration(r.state.Generation)
 	if err != nil {
 		return nil, fmt.Errorf("the last reseed: %w", err)
+	}
+	if !r.state.Settled {
+		n.log.Info("the region was reseeded", "generation", g, "from", r.state.Copy)
 	}
 	if configured := n.cfg.Generation; configured.Number > g.Number {
 		r.state = reseed.State{}
@@ -252,22 +256,30 @@ func (r *reseeds) missedGeneration() quic.Generation {
 	return r.n.mesh.LaterGeneration()
 }
 
-// alarms tells what a person must do after a reseed.
-func (r *reseeds) alarms() (out []string) {
+// alarms tells what a person must do after a reseed: one thing at a time.
+func (r *reseeds) alarms() (out trouble.Alarms) {
+	missed := r.missedGeneration().Number > 0
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.state != (reseed.State{}) && !r.state.Settled {
-		out = append(out, fmt.Sprintf("region %s goes on from %s; global keeps what it knew of the region until its workers have said what they run", r.n.cfg.Region, r.state.Copy))
-	}
-	if r.configOutdated {
-		out = append(out, fmt.Sprintf("region %s was reseeded: write generation = %q into the configuration file of this node, and of new ones", r.n.cfg.Region, r.n.cfg.Generation))
-	}
-	if r.databaseOutdated {
-		out = append(out, fmt.Sprintf("the database of this node is of generation %v, from before region %s went on in another, and its peers refuse it: to have it begin anew, and fill from them: firebreak region reseed %[2]s --join %[3]s",
-			r.n.cfg.Generation, r.n.cfg.Region, r.n.grpcAddress()))
-	} else if later := r.missedGeneration(); later.Number > 0 {
-		out = append(out, fmt.Sprintf("region %s has gone on in generation %v without this node, which is in %v: to have it begin anew, and fill from its peers: firebreak region reseed %[1]s --join %[4]s",
-			r.n.cfg.Region, later, r.n.cfg.Generation, r.n.grpcAddress()))
+	args := trouble.Args{"region": string(r.n.cfg.Region), "generation": r.n.cfg.Generation.String()}
+	switch {
+	case r.databaseOutdated || missed:
+		args["address"] = r.n.grpcAddress()
+		out.Raise(trouble.ReseedMissed, args)
+	case r.state != (reseed.State{}) && !r.state.Settled:
+		out.Raise(trouble.ReseedSettling, args)
+	case r.configOutdated:
+		out.Raise(trouble.ReseedUnwritten, args)
 	}
 	return out
+}
+
+// ConfiguredGeneration tells the node which generation its configuration file has now. It
+// reports whether that is the generation in which the node runs, so that no restart is needed.
+func (n *Node) ConfiguredGeneration(g quic.Generation) (current bool) {
+	r := n.reseeds
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.configOutdated = g.Number < n.cfg.Generation.Number || r.configOutdated && g != n.cfg.Generation
+	return g == n.cfg.Generation
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 )
 
@@ -52,6 +53,7 @@ type schemaFollower struct {
 type schemaFiles struct {
 	files      []sqlfile.File
 	refusal    string    // why the files are not loaded; empty if they are
+	remedy     string    // the end of the first line of refusal that says what to do; alarms leave it out
 	mayPass    bool      // the refusal may end without a change of the files
 	since      time.Time // when these files were first seen
 	tried      time.Time // when they were last loaded or refused
@@ -108,6 +110,9 @@ func (f *schemaFollower) reload(ctx context.Context, asked bool) (loaded bool, e
 	}
 	if err != nil {
 		next.refusal, next.mayPass = err.Error(), !isPermanent(err)
+		if rule, ok := errors.AsType[*schema.Refusal](err); ok {
+			next.remedy = rule.Remedy
+		}
 		err = fmt.Errorf("schema %s: %w", f.dir, err)
 	}
 	f.last.Store(next)
@@ -234,16 +239,12 @@ func (f *schemaFollower) refused() string {
 	return ""
 }
 
-// alarm returns the first reason why the files are not loaded; empty if they are.
-func (f *schemaFollower) alarm() string {
-	first, more, _ := strings.Cut(f.refused(), "\n")
-	if first == "" {
-		return ""
+// alarms returns an alarm with the first reason why the files are not loaded.
+func (f *schemaFollower) alarms() (out trouble.Alarms) {
+	if first, _, _ := strings.Cut(f.refused(), "\n"); first != "" {
+		out.Raise(trouble.SchemaNotLoaded, trouble.Args{"dir": f.dir, "detail": strings.TrimSuffix(first, ": "+f.last.Load().remedy)})
 	}
-	if more != "" {
-		first += " (firebreak schema status shows all reasons)"
-	}
-	return fmt.Sprintf("the schema stays as it is, because the files of %s are not loaded: %s", f.dir, first)
+	return out
 }
 
 // loadSchema is the loadFunc for the configured directory.

@@ -186,7 +186,7 @@ func TestNodeServesWithTheSchemaThatItHasWhenFilesAreRefusedAtTheStart(t *testin
 		t.Errorf("rows %v, %v", rows, err)
 	}
 	alarms := func() string { return strings.Join(n.status().GetAlarms(), "\n") }
-	if a := alarms(); !strings.Contains(a, c.schema+" are not loaded: a.sql: schema: line 2: ") {
+	if a := alarms(); !strings.Contains(a, c.schema+" are not loaded, so the schema stays as it is: a.sql: schema: line 2: ") {
 		t.Errorf("alarms %q", a)
 	}
 	for _, name := range []string{"a.sql", "b.sql", "c.SQL"} {

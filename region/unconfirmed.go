@@ -16,6 +16,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/region/roster"
 )
 
@@ -260,16 +261,17 @@ func (u *unconfirmedMachines) mustReconcile() bool {
 	return len(u.ids) > 0
 }
 
-// alarms tells why the daemon must reconcile, and how a person can do it instead.
-func (u *unconfirmedMachines) alarms() []string {
+// alarms tells why the daemon must reconcile.
+func (u *unconfirmedMachines) alarms() (out trouble.Alarms) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if len(u.ids) == 0 {
 		return nil
 	}
-	why := "this disk did not know what an earlier start had written"
+	cause := trouble.UnconfirmedAfterLoss
 	if u.evictedBoot > u.listedBoot {
-		why = fmt.Sprintf("worker %q was evicted while it was away", u.n.cfg.Node)
+		cause = trouble.UnconfirmedAfterEviction
 	}
-	return []string{fmt.Sprintf("unconfirmed: %s; %s: the worker's daemon must reconcile, or, if every machine that this node lists for the worker still runs, confirm that on its host: %s", describeMachines(u.ids), why, fleet.Command("machine", "confirm"))}
+	out.Raise(cause, u.n.workerArgs(trouble.Args{"machines": describeMachines(u.ids)}))
+	return out
 }

@@ -3,8 +3,8 @@ package router
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
+	"strconv"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -155,9 +155,8 @@ func watchError(err error) error {
 	return status.Error(code, err.Error())
 }
 
-// tooManyAppsAlarm returns an alarm if a client that watches all apps does not get all, or "".
-func (s *service) tooManyAppsAlarm() string {
-	const remedy = `: edges with apps = ["*"] keep the apps that they have, and get no further ones; list their apps by name`
+// appLimitAlarms returns an alarm if a client that watches all apps does not get all.
+func (s *service) appLimitAlarms() (out trouble.Alarms) {
 	regions, inFleet := s.hub.TooManyApps()
 	var names []string
 	for _, region := range regions {
@@ -165,9 +164,9 @@ func (s *service) tooManyAppsAlarm() string {
 	}
 	switch {
 	case len(names) > 0:
-		return fmt.Sprintf("more than %d apps run in %s", hub.MaxAppsOfRegion, trouble.JoinNames(names)) + remedy
+		out.Raise(trouble.RegionOverAppLimit, trouble.Args{"limit": strconv.Itoa(hub.MaxAppsOfRegion), "regions": trouble.JoinNames(names)})
 	case inFleet:
-		return fmt.Sprintf("the fleet has more than %d apps", hub.MaxAllApps) + remedy
+		out.Raise(trouble.FleetOverAppLimit, trouble.Args{"limit": strconv.Itoa(hub.MaxAllApps)})
 	}
-	return ""
+	return out
 }

@@ -1,14 +1,14 @@
 package router
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
+	"strconv"
 	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
@@ -95,15 +95,14 @@ func (c *machineClaims) locations() (out []string) {
 	return out
 }
 
-// alarms returns an alarm for each contested machine, with the command that ends it.
-func (c *contestFinder) alarms(clients *regions) (out []string) {
+// alarms returns an alarm for each contested machine.
+func (c *contestFinder) alarms(clients *regions) (out trouble.Alarms) {
 	all := c.list(clients)
 	for _, one := range all[:min(len(all), maxNamedContests)] {
-		out = append(out, fmt.Sprintf("machine %q runs in several regions, on %s: to keep one copy, stop each other copy, and run on its worker: %s",
-			one.id, strings.Join(one.locations, " and "), fleet.Command("machine", "withdraw", one.id)))
+		out.Raise(trouble.MachineInRegions, trouble.Args{"machine": one.id, "workers": trouble.JoinNames(one.locations), "worker": one.locations[0], "other": one.locations[1]})
 	}
 	if more := len(all) - len(out); more > 0 {
-		out = append(out, fmt.Sprintf("%d more machines run in several regions: they are named here once these have ended", more))
+		out.Raise(trouble.MoreInRegions, trouble.Args{"count": strconv.Itoa(more)})
 	}
 	return out
 }

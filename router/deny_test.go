@@ -28,7 +28,7 @@ func switches(t *testing.T, c routerv1.RouterServiceClient, data, text string) {
 	}
 	eventually(t, "the control file is obeyed", func() bool {
 		s, err := c.Status(t.Context(), &routerv1.StatusRequest{})
-		return err == nil && strings.Contains(strings.Join(s.GetAlarms(), "\n"), "switches of "+path) == (text != "")
+		return err == nil && strings.Contains(strings.Join(s.GetAlarms(), "\n"), "switches are on in "+path) == (text != "")
 	})
 }
 

@@ -2,9 +2,7 @@ package router
 
 import (
 	"context"
-	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -107,31 +105,23 @@ func (s *service) troubledApps() (apps [][]canary.Hold) {
 	return apps
 }
 
-func (s *service) holdAlarms() (alarms []string) {
+func (s *service) holdAlarms() (alarms trouble.Alarms) {
 	apps := s.troubledApps()
 	for _, holds := range apps[:min(len(apps), maxHoldAlarms)] {
-		alarms = append(alarms, holdAlarm(s.cfg.Node, holds, s.start.Add(holds[0].Since)))
+		alarms = append(alarms, holdAlarm(holds, s.start.Add(holds[0].Since)))
 	}
 	return alarms
 }
 
 // holdAlarm describes the wait of one app. It offers to deny a machine only if there is no other
 // that the proxies got.
-func holdAlarm(router fleet.Worker, holds []canary.Hold, since time.Time) string {
+func holdAlarm(holds []canary.Hold, since time.Time) trouble.Alarm {
 	h := holds[0]
-	worker := string(h.Region) + "/" + string(h.Worker)
-	got, remedy := fmt.Sprintf("machine %s of worker %s", quoteID(h.ID), worker), fmt.Sprintf("To keep only this machine back: firebreak canary deny %s. "+
-		"To send it to all proxies, which it may hurt too: firebreak canary release %[1]s.", worker)
+	args := trouble.Args{"app": string(h.App), "region": string(h.Region), "date": since.UTC().Format("January 2, 15:04 UTC"), "proxies": trouble.JoinNames(h.Proxies)}
 	if len(holds) > 1 {
-		got, remedy = fmt.Sprintf("%d machines", len(holds)), "To see the machines: firebreak canary list."
+		args["count"] = strconv.Itoa(len(holds))
+		return trouble.NewAlarm(trouble.MachinesHeld, args)
 	}
-	return fmt.Sprintf("Changes of app %s in region %s have waited since %s. At router %s, %s got %s and did not pass a check afterwards. "+
-		"The other proxies keep what they have of the app. Restart proxies that hang or have crashed, and fix or withdraw a bad machine: the router tries again by itself. %s",
-		h.App, h.Region, since.UTC().Format("January 2, 15:04 UTC"), router, trouble.JoinNames(h.Proxies), got, remedy)
-}
-
-// quoteID quotes a machine id without any space. Troubles offer the commands that they find in
-// a text, and a worker chooses the id.
-func quoteID(id fleet.MachineID) string {
-	return strings.ReplaceAll(strconv.Quote(string(id)), " ", `\x20`)
+	args["machine"], args["worker"] = string(h.ID), string(h.Worker)
+	return trouble.NewAlarm(trouble.MachineHeld, args)
 }

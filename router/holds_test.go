@@ -16,17 +16,28 @@ func holdOf(id fleet.MachineID) canary.Hold {
 	return canary.Hold{Change: canary.Change{Row: row}, Proxies: []string{"p1", "p2"}}
 }
 
-// A worker chooses the id of its machine, and the page offers the commands in an alarm.
+func commandsOf(a trouble.Alarm) (out []string) {
+	for _, s := range trouble.New(a.Cause, []string{"r1"}, a.Args).Steps {
+		if s.Line() != "" {
+			out = append(out, s.Line())
+		}
+	}
+	return out
+}
+
+// A worker chooses the id of its machine, and the page offers the commands of an alarm.
 func TestAMachineIDIsNoCommandOfTheAlarm(t *testing.T) {
-	text := holdAlarm("r1", []canary.Hold{holdOf("x firebreak canary deny ams/other ")}, time.Time{})
-	if got := trouble.Commands(text); !slices.Equal(got, []string{"firebreak canary deny iad/w1"}) || !strings.Contains(text, "p1 and p2") {
-		t.Errorf("alarm %q offers %q", text, got)
+	const id = "{app} firebreak canary deny ams/other "
+	a := holdAlarm([]canary.Hold{holdOf(id)}, time.Time{})
+	want := []string{"firebreak canary deny iad/w1", "firebreak canary release iad/w1"}
+	if got := commandsOf(a); !slices.Equal(got, want) || !strings.Contains(a.Text, id) || !strings.Contains(a.Text, "p1 and p2") {
+		t.Errorf("alarm %q offers %q", a.Text, got)
 	}
 }
 
 func TestAnAlarmBlamesNoneOfSeveralMachines(t *testing.T) {
-	text := holdAlarm("r1", []canary.Hold{holdOf("m1"), holdOf("m2")}, time.Time{})
-	if got := trouble.Commands(text); !slices.Equal(got, []string{"firebreak canary list"}) || strings.Contains(text, "m1") {
-		t.Errorf("alarm %q offers %q", text, got)
+	a := holdAlarm([]canary.Hold{holdOf("m1"), holdOf("m2")}, time.Time{})
+	if got := commandsOf(a); !slices.Equal(got, []string{"firebreak canary list"}) || strings.Contains(a.Text, "m1") {
+		t.Errorf("alarm %q offers %q", a.Text, got)
 	}
 }

@@ -3,9 +3,9 @@ package router
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -67,7 +67,6 @@ func (s *service) Status(context.Context, *routerv1.StatusRequest) (*routerv1.St
 	var alarms trouble.Alarms
 	alarms.Add(trouble.Certificate, s.cfg.Identity.Expiry())
 	alarms.Add(trouble.BadCertificate, s.cfg.Identity.Unusable())
-	alarms.Add(trouble.Switches, s.control.Alarms()...)
 	resp := &routerv1.StatusResponse{
 		Fleet: s.cfg.Fleet, Node: string(s.cfg.Node), Version: s.cfg.Version, Protocol: uint32(release.Newest), Ready: s.notReady() == nil,
 		GlobalNode: s.directory.following(), DirectoryAgeMs: milliseconds(here), FromLastGood: here < 0 && ever >= 0,
@@ -78,13 +77,7 @@ func (s *service) Status(context.Context, *routerv1.StatusRequest) (*routerv1.St
 		resp.Edges += r.GetApps()
 		r.Transit = s.regions.transit.Summary(fleet.Region(r.GetRegion()), time.Now())
 	}
-	alarms.Add(trouble.RegionUnreported, s.directoryAlarms()...)
-	alarms.Add(trouble.Contested, s.contests.alarms(s.regions)...)
-	alarms.Add(trouble.Held, s.holdAlarms()...)
-	alarms.Add(trouble.TooManyApps, s.tooManyAppsAlarm())
-	if err := s.notReady(); err != nil {
-		alarms.Add(trouble.NodeUnready, err.Error())
-	}
+	alarms = slices.Concat(alarms, s.control.Alarms(), s.directoryAlarms(), s.contests.alarms(s.regions), s.holdAlarms(), s.appLimitAlarms())
 	resp.Alarms, resp.AlarmKinds = alarms.Texts(), alarms.Kinds()
 	return resp, nil
 }
@@ -100,14 +93,13 @@ func (s *service) Fleet(ctx context.Context, _ *routerv1.FleetRequest) (*routerv
 
 // directoryAlarms returns alarms about regions and apps that this router knows but the
 // global node it follows does not.
-func (s *service) directoryAlarms() (alarms []string) {
+func (s *service) directoryAlarms() (alarms trouble.Alarms) {
 	unlisted := s.directory.unlistedRegions()
 	for _, region := range slices.Sorted(maps.Keys(unlisted)) {
-		alarms = append(alarms, fmt.Sprintf("region %s is not in the list of the global node %s; this router keeps what it knows of it; if global lost its disks: firebreak region add %s --generation %v",
-			region, s.directory.following(), region, unlisted[region]))
+		alarms.Raise(trouble.GlobalLacksRegion, trouble.Args{"region": string(region), "generation": unlisted[region].String()})
 	}
 	if n := s.directory.missingApps(); n > 0 && len(unlisted) == 0 {
-		alarms = append(alarms, fmt.Sprintf("%d apps are missing at the global node %s; this router keeps them until their region confirms that they are gone", n, s.directory.following()))
+		alarms.Raise(trouble.GlobalLacksApps, trouble.Args{"count": strconv.Itoa(n)})
 	}
 	return alarms
 }

@@ -1,10 +1,10 @@
 package directory
 
 import (
-	"fmt"
+	"strconv"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 )
 
 // These constants control the alarms about the number of a region's apps.
@@ -15,24 +15,20 @@ const (
 	minGrowth          = 200 // and at least this many more; tests in a pipeline may start that many
 )
 
-// Alarms returns the troubles of the region that need a person, each with the command
-// that resolves it.
-func (c *Core) Alarms(now Instant) []string {
-	var out []string
-	region := c.cfg.Region
+// Alarms returns the troubles of the region that need a person.
+func (c *Core) Alarms(now Instant) (out trouble.Alarms) {
+	region := string(c.cfg.Region)
 	lost, base, losing := c.counts.brake(now.Wall).LossAlarm(now.Wall)
-	switch n := c.held; {
-	case n > 0:
-		out = append(out, presence.HoldAlarm(region, n))
+	switch {
+	case c.held > 0:
+		out.Raise(trouble.WithdrawalsHeld, trouble.Args{"region": region, "count": strconv.Itoa(c.held)})
 	case c.wouldHold > 0 && now.Mono-c.letThroughAt < letThroughAlarmFor:
-		out = append(out, fmt.Sprintf("region %s: the observing brake let %d withdrawals through that it would hold", region, c.wouldHold))
+		out.Raise(trouble.WithdrawalsLetThrough, trouble.Args{"region": region, "count": strconv.Itoa(c.wouldHold)})
 	case losing && !c.Released(now):
-		out = append(out, fmt.Sprintf("region %s: %d of %d apps that had been there for %v were withdrawn within 10 minutes; if the region is to be emptied: firebreak region drain %s",
-			region, lost, base, c.cfg.Age, region))
+		out.Raise(trouble.AppsLost, trouble.Args{"region": region, "count": strconv.Itoa(lost), "total": strconv.Itoa(base), "age": c.cfg.Age.String()})
 	}
 	if before := c.counts.present(now.Wall - growthWindow.Milliseconds()); before > 0 && c.present >= max(growthFactor*before, before+minGrowth) {
-		out = append(out, fmt.Sprintf("region %s: its apps grew from %d to %d within 10 minutes; which workers run them: firebreak query --region %s 'SELECT worker, count(DISTINCT app) FROM fleet_current GROUP BY worker'",
-			region, before, c.present, region))
+		out.Raise(trouble.AppsGrew, trouble.Args{"region": region, "before": strconv.Itoa(before), "count": strconv.Itoa(c.present)})
 	}
 	return out
 }

@@ -79,7 +79,7 @@ func live(c *directory.Core, stays []stay) (held int, alarms map[string]bool) {
 		store(c, v)
 		if x.class == 0 {
 			for _, a := range c.Alarms(now) {
-				alarms[a] = true
+				alarms[a.Text] = true
 			}
 		}
 	}

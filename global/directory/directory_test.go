@@ -240,7 +240,7 @@ func TestGrowthTenfoldAlarms(t *testing.T) {
 		t.Errorf("560 apps after 60 alarm: %q", got)
 	}
 	grow(500, 540)
-	if got := c.Alarms(at(time.Hour)); len(got) != 1 || !strings.Contains(got[0], "grew from 60 to 600") {
+	if got := c.Alarms(at(time.Hour)); len(got) != 1 || !strings.Contains(got[0].Text, "grew from 60 to 600") {
 		t.Errorf("600 apps after 60: %q, want one alarm", got)
 	}
 	if got := c.Alarms(at(2 * time.Hour)); len(got) != 0 {
@@ -354,7 +354,7 @@ func TestAlarmsNameTheRegionAndTheCommand(t *testing.T) {
 	c := newCore(false)
 	fill(c, 100)
 	store(c, c.Judge(at(0), "iad-1", withdrawals(100, wall, wall)))
-	all := strings.Join(c.Alarms(at(0)), "\n")
+	all := strings.Join(c.Alarms(at(0)).Texts(), "\n")
 	for _, want := range []string{"firebreak region release iad", "holds the withdrawal of 50"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("alarms %q do not say %q", all, want)

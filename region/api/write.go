@@ -84,7 +84,7 @@ func (s *Server) Reconcile(stream regionv1.RegionService_ReconcileServer) error 
 	if err != nil {
 		return grpcError(err)
 	}
-	s.reportMassEnd(stream.Context(), "a full list with allow_shrink (as of firebreak machine reconcile -f FILE --allow-shrink)", r.Written.MassEnd)
+	s.reportMassEnd(stream.Context(), "a full list that was allowed to shrink", r.Written.MassEnd)
 	return stream.SendAndClose(&regionv1.ReconcileResponse{
 		Written: writtenProto(r.Written), Ended: idStrings(r.Ended), Destroyed: idStrings(r.Destroyed),
 	})
@@ -168,7 +168,7 @@ func (s *Server) Withdraw(ctx context.Context, req *regionv1.WithdrawRequest) (*
 	if err != nil {
 		return nil, grpcError(err)
 	}
-	s.reportMassEnd(ctx, "one withdrawal (as of firebreak machine withdraw)", w.MassEnd)
+	s.reportMassEnd(ctx, "one withdrawal", w.MassEnd)
 	return &regionv1.WithdrawResponse{Written: writtenProto(w), Unknown: idStrings(unknown)}, nil
 }
 

@@ -10,12 +10,14 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 )
 
 const (
@@ -126,14 +128,16 @@ func (w *Monitor) Offset() time.Duration {
 	return 0
 }
 
-// Alarms returns the alarm for a wrong clock, with the action that resolves it.
-func (w *Monitor) Alarms() []string {
-	switch v := w.verdict.Load(); {
-	case v == nil || v.Agrees:
+// Alarms returns the alarm for a wrong clock.
+func (w *Monitor) Alarms() (out trouble.Alarms) {
+	v := w.verdict.Load()
+	if v == nil || v.Agrees {
 		return nil
-	case v.Peers >= hlc.MinPeers:
-		return []string{fmt.Sprintf("this host's clock is %s the median of %d peers: set it right; until then, of two writes to one shared row at the same time the wrong one may win", describeOffset(v.Difference()), v.Peers)}
-	default: // with so few peers it is unknown whose clock is wrong
-		return []string{fmt.Sprintf("this host's clock is %s that of every peer that answers (%d), and one of them is wrong: compare the hosts with 'date', and set the wrong one right", describeOffset(v.Difference()), v.Peers)}
 	}
+	cause := trouble.ClockWrong
+	if v.Peers < hlc.MinPeers {
+		cause = trouble.ClocksDiffer
+	}
+	out.Raise(cause, trouble.Args{"offset": describeOffset(v.Difference()), "peers": strconv.Itoa(v.Peers)})
+	return out
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/region/clock"
 )
 
@@ -76,7 +77,7 @@ func TestClockThatIsNotItsPeersIsAnAlarmUntilItIsRight(t *testing.T) {
 	}{{3 * year, "ahead of the median of 3 peers"}, {-year, "behind the median of 3 peers"}, {time.Hour, "ahead of the median"}} {
 		synctest.Test(t, func(t *testing.T) {
 			h := watched(t, c.skew, 0, 0, 0)
-			if a := h.Alarms(); len(a) != 1 || !strings.Contains(a[0], c.says) {
+			if a := h.Alarms(); len(a) != 1 || !strings.Contains(a[0].Text, c.says) {
 				t.Errorf("%v off: alarms %q", c.skew, a)
 			}
 			h.with(func() { h.skew = 0 })
@@ -103,7 +104,7 @@ func TestAMinorityOfWrongPeersIsNoAlarm(t *testing.T) {
 // If only two clocks differ, it is unknown which one is wrong.
 func TestWithFewPeersTheWrongClockIsUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		if a := watched(t, 0, year).Alarms(); len(a) != 1 || !strings.Contains(a[0], "one of them is wrong") {
+		if a := watched(t, 0, year).Alarms(); len(a) != 1 || a[0].Cause != trouble.ClocksDiffer {
 			t.Errorf("alarms %q", a)
 		}
 	})

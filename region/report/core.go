@@ -36,7 +36,7 @@ type Core struct {
 	refusals        []int         // global nodes that refused reports since the last accepted one
 	pauses          int           // pauses in a row; each is twice as long as the one before
 	pausedUntil     time.Duration // this node reports nothing before this time
-	alarm           string
+	refusal         Refused       // the last refusal that needs a person; zero once a report is accepted
 	forgotAt        time.Duration // when forget last ran
 
 	outbox []Message
@@ -118,7 +118,7 @@ func (c *Core) Step(now Instant, in Input) {
 		if g := c.global(in.Global); g != nil {
 			g.unanswered, g.answeredAt = max(0, g.unanswered-1), now.Mono
 			if in.Records > 0 {
-				c.refusals, c.pauses, c.alarm = nil, 0, ""
+				c.refusals, c.pauses, c.refusal = nil, 0, Refused{}
 			}
 		}
 	case Refused:
@@ -159,8 +159,9 @@ func (c *Core) Confirms(now Instant) bool {
 	return m == reporting || m == raiseOnly && c.alone
 }
 
-// Alarm returns why global nodes refuse the reports; empty if they accept them.
-func (c *Core) Alarm() string { return c.alarm }
+// Refusal returns the last refusal that needs a person. It is zero while global nodes
+// accept the reports.
+func (c *Core) Refusal() Refused { return c.refusal }
 
 func (c *Core) global(i int) *global {
 	if i < 0 || i >= len(c.globals) {

@@ -2,7 +2,6 @@ package report
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -156,7 +155,7 @@ func (c *Core) handleRefusal(now Instant, in Refused) {
 			g.regionSent, g.regionNotBefore = nil, now.Mono+retryAfterLost
 		}
 	case BadRecord:
-		c.alarm = fmt.Sprintf("global refuses the report of app %q: %s", in.App, in.Reason)
+		c.refusal = in
 		if a != nil {
 			a.sent, a.notBefore = sentRecord{}, now.Mono+2*PauseFor
 		}
@@ -172,7 +171,7 @@ func (c *Core) avoidGlobal(now Instant, in Refused) {
 	if !slices.Contains(c.refusals, in.Global) {
 		c.refusals = append(c.refusals, in.Global)
 	}
-	c.alarm = "global refuses the region's reports: " + in.Reason
+	c.refusal = in
 	if len(c.refusals) >= min(2, len(c.globals)) {
 		c.refusals, c.pausedUntil = nil, now.Mono+PauseFor<<min(c.pauses, 4)
 		c.pauses++

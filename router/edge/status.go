@@ -25,7 +25,7 @@ func (e *Edge) Ready() error {
 	if err == nil {
 		return nil
 	}
-	for _, text := range e.templates.Alarms() {
+	for _, text := range e.templates.Alarms().Texts() {
 		err = errors.Join(err, errors.New(text))
 	}
 	return err
@@ -46,12 +46,12 @@ func (e *Edge) alive(ctx context.Context) error {
 func (e *Edge) alarms() (out trouble.Alarms) {
 	out.Add(trouble.Certificate, e.cfg.Identity.Expiry())
 	out.Add(trouble.BadCertificate, e.cfg.Identity.Unusable())
-	out.Add(trouble.Template, e.templates.Alarms()...)
+	out = append(out, e.templates.Alarms()...)
 	if e.xds != nil {
-		out.Add(trouble.XDS, e.xds.Alarms()...)
+		out = append(out, e.xds.Alarms()...)
 	}
 	if err := e.catalog.Err(); err != nil {
-		out.Add(trouble.NodeSilent, "no router answers, so the proxy keeps the machines that it has: "+err.Error())
+		out.Raise(trouble.EdgeHasNoRouter, trouble.Args{"detail": err.Error()})
 	}
 	return out
 }

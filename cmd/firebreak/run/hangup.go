@@ -4,9 +4,12 @@ import (
 	"context"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/region"
 )
 
 // schemaLoader is a role that loads schema files.
@@ -27,7 +30,7 @@ func hangups() (_ <-chan os.Signal, stop func()) {
 
 // checkConfig checks the configuration file again, so that errors in it are
 // found before the next restart. It logs the keys whose changes need a restart.
-func (s process) checkConfig(running config.File, reload func() (config.File, error)) {
+func (s process) checkConfig(n role, running config.File, reload func() (config.File, error)) {
 	f, err := reload()
 	if err == nil {
 		err = config.Match(s.identity.ID(), f)
@@ -36,11 +39,27 @@ func (s process) checkConfig(running config.File, reload func() (config.File, er
 		s.log.Error("SIGHUP: the next start would refuse the configuration file; this process goes on with the old one", "err", err)
 		return
 	}
-	if keys := config.Changed(running, f); len(keys) > 0 {
+	keys := config.Changed(running, f)
+	if hasGeneration(n, f) {
+		keys = slices.DeleteFunc(keys, func(key string) bool { return key == "generation" })
+	}
+	if len(keys) > 0 {
 		s.log.Warn("SIGHUP: changes of the configuration file wait for a restart", "keys", keys)
 		return
 	}
 	s.log.Info("SIGHUP: configuration file looked at", "changed", false)
+}
+
+// hasGeneration tells a region node the generation in its configuration file, and reports
+// whether the node runs in it. After a reseed, the node has its generation before the file does.
+func hasGeneration(n role, f config.File) bool {
+	node, isNode := n.(*region.Node)
+	file, isFile := f.(*config.Region)
+	if !isNode || !isFile {
+		return false
+	}
+	g, err := config.ParseGeneration(file.Generation)
+	return err == nil && node.ConfiguredGeneration(quic.Generation{Number: g.Number, Bits: g.Bits})
 }
 
 // handleHangups checks the configuration file, and rereads the certificate and

@@ -156,7 +156,7 @@ func run(ctx context.Context, f config.File, o options) error {
 	if err := writeOwner(s.Data, s.identity.ID()); err != nil {
 		return err
 	}
-	look := func() { s.checkConfig(f, o.reload) }
+	look := func() { s.checkConfig(n, f, o.reload) }
 	return serve(ctx, n, s, follow, func(ctx context.Context) error { return handleHangups(ctx, hangups, n, s, look) })
 }
 

@@ -36,7 +36,7 @@ func TestDrillsTellWhatTheyFound(t *testing.T) {
 		_, err := os.Stat(filepath.Join(w.dir, "asked"))
 		return err == nil
 	})
-	if s := w.sup.Status(); !s.Restored.IsZero() || len(s.Alarms) > 0 {
+	if s := w.sup.Status(); !s.Restored.IsZero() || s.Unread+s.Unsound != "" {
 		t.Errorf("without an answer: %+v", s)
 	}
 	say(`exit 0`)
@@ -44,13 +44,13 @@ func TestDrillsTellWhatTheyFound(t *testing.T) {
 	sound := w.metric("firebreak_checkpoint_restored_timestamp_seconds")
 	say(`echo file 7 is cut off >&2; exit 1`)
 	eventually(t, "an alarm", func() bool {
-		return strings.Contains(strings.Join(w.sup.Status().Alarms, "\n"), "is not sound: exit status 1: file 7 is cut off")
+		return strings.Contains(w.sup.Status().Unsound, ": exit status 1: file 7 is cut off")
 	})
 	if at := w.sup.Status().Restored; at.IsZero() || w.metric("firebreak_checkpoint_restored_timestamp_seconds") < sound {
 		t.Errorf("the last sound copy is forgotten: %v", at)
 	}
 	say(`exit 0`)
-	eventually(t, "the end of the alarm", func() bool { return len(w.sup.Status().Alarms) == 0 })
+	eventually(t, "the end of the alarm", func() bool { return w.sup.Status().Unsound == "" })
 	w.stop()
 	if left, err := filepath.Glob(filepath.Join(w.dir, ".node.db-checkpoint-drill")); err != nil || len(left) > 0 {
 		t.Errorf("left are %q, %v", left, err)
@@ -65,7 +65,6 @@ func TestCopiesThatNobodyCanReadAreTold(t *testing.T) {
 		Drill: []string{"sh", "-c", "echo AccessDenied >&2; exit 5"},
 	})
 	eventually(t, "an alarm", func() bool {
-		alarms := strings.Join(w.sup.Status().Alarms, "\n")
-		return strings.Contains(alarms, "no copy could be read to check it since") && strings.Contains(alarms, "AccessDenied")
+		return strings.Contains(w.sup.Status().Unread, "AccessDenied")
 	})
 }

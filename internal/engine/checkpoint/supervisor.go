@@ -114,7 +114,11 @@ type Status struct {
 	Complete time.Time // everything written before this time is copied; zero before the first copy
 	Restored time.Time // when a drill last found an intact copy; zero if never
 	Survives string    // the largest loss that the copies survive: see address.Address.Survives
-	Alarms   []string
+
+	// What needs a person; each is empty if all is well.
+	Trouble string // see Supervisor.Trouble
+	Unread  string // since when no drill could read a copy, and why
+	Unsound string // when a drill found a damaged copy, and how it is damaged
 }
 
 // Proto converts the status to the message that nodes send.
@@ -125,23 +129,20 @@ func (s Status) Proto() *clusterv1.Checkpoints {
 
 // Status returns the current status.
 func (s *Supervisor) Status() Status {
-	out := Status{To: s.cfg.To.Short()}
+	out := Status{To: s.cfg.To.Short(), Trouble: s.Trouble()}
 	if ms := s.completeMS.Load(); ms > 0 {
 		out.Complete = time.UnixMilli(ms)
 	}
 	if survives := s.survives.Load(); survives != nil {
 		out.Survives = *survives
 	}
-	if t := s.Trouble(); t != "" {
-		out.Alarms = append(out.Alarms, t)
-	}
 	if d := s.lastDrill.Load(); d != nil {
 		out.Restored = d.Sound
 		if !d.Unread.IsZero() && time.Since(d.Unread) > s.cfg.Unread {
-			out.Alarms = append(out.Alarms, fmt.Sprintf("no copy could be read to check it since %s: %s", d.Unread.UTC().Format(time.DateOnly), d.Why))
+			out.Unread = d.Unread.UTC().Format(time.DateOnly) + ": " + d.Why
 		}
 		if d.Trouble != "" {
-			out.Alarms = append(out.Alarms, fmt.Sprintf("a copy that was restored on %s to check it is not sound: %s", d.At.UTC().Format(time.DateOnly), d.Trouble))
+			out.Unsound = d.At.UTC().Format(time.DateOnly) + ": " + d.Trouble
 		}
 	}
 	return out

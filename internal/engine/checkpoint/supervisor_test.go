@@ -357,7 +357,7 @@ func TestOldCopiesThatCannotBeRemovedAreTold(t *testing.T) {
 	w := newWorld(t, checkpoint.Config{To: parse(t, server.Address)})
 	w.put("1", "web")
 	eventually(t, "it is told", func() bool { return strings.Contains(w.sup.Trouble(), "old checkpoints are not removed") })
-	if s := w.sup.Status(); !strings.Contains(s.Alarms[0], "remove objects") || s.Survives != "host" || s.Complete.IsZero() {
+	if s := w.sup.Status(); !strings.Contains(s.Trouble, "remove objects") || s.Survives != "host" || s.Complete.IsZero() {
 		t.Errorf("status %+v", s)
 	}
 }

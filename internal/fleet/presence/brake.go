@@ -2,11 +2,8 @@ package presence
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
-
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
 // MinBrakeAge is the time that an app must have been in its region to count for the brake.
@@ -84,10 +81,4 @@ func (b *Brake) LossAlarm(at int64) (lost, base int, alarm bool) {
 // then by its name.
 func CompareWithdrawals(a, b Digest, appA, appB string) int {
 	return cmp.Or(cmp.Compare(a.Hi, b.Hi), cmp.Compare(a.Lo, b.Lo), cmp.Compare(appA, appB))
-}
-
-// HoldAlarm returns the alarm that the brake holds withdrawals of a region. Global nodes
-// and the region use the same text, so that it appears once in a list of troubles.
-func HoldAlarm(region fleet.Region, apps int) string {
-	return fmt.Sprintf("region %s: the brake at global holds the withdrawal of %d apps; if they are really gone: firebreak region release %s", region, apps, region)
 }

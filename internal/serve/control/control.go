@@ -20,6 +20,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	"github.com/firebreak-dev/firebreak/internal/host/configfile"
 )
@@ -153,15 +154,15 @@ func (c *Control) DenyApp(app fleet.App) bool {
 	return slices.Contains(c.load().DenyApp, string(app))
 }
 
-// Alarms lists the switches that are on, and why a change of the file is not in
-// force.
-func (c *Control) Alarms() (out []string) {
+// Alarms returns the alarms about switches that are on, and about a change of the file
+// that is not in force.
+func (c *Control) Alarms() (out trouble.Alarms) {
 	s := c.State()
 	if on := s.String(); on != "" {
-		out = append(out, fmt.Sprintf("switches of %s are on: %s", s.Source, on))
+		out.Raise(trouble.SwitchesOn, trouble.Args{"file": s.Source, "switches": on})
 	}
 	if s.Error != "" {
-		out = append(out, "the control file was not taken, and the switches stay as they were: "+strings.ReplaceAll(s.Error, "\n", "; "))
+		out.Raise(trouble.ControlInvalid, trouble.Args{"file": s.Source, "detail": strings.ReplaceAll(s.Error, "\n", "; ")})
 	}
 	return out
 }

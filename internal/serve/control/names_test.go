@@ -47,7 +47,7 @@ func TestAFileOfPowerShellIsObeyed(t *testing.T) {
 	if !c.DenyApp("web") || c.DenyApp("api") || !c.ServeLastGood() {
 		t.Errorf("%+v", c.State())
 	}
-	if a := c.Alarms(); len(a) != 1 || !strings.Contains(a[0], "serve_last_good = true, deny_app = [web]") {
+	if a := c.Alarms(); len(a) != 1 || !strings.Contains(a[0].Text, "serve_last_good = true, deny_app = [web]") {
 		t.Errorf("alarms %q", a)
 	}
 }

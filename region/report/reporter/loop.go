@@ -177,8 +177,8 @@ func (r *Reporter) publishState(core *report.Core) {
 	held := core.Held()
 	r.held.Store(int64(held))
 	r.metrics.held.Set(float64(held))
-	alarm := core.Alarm()
-	if old := r.alarm.Swap(&alarm); (old == nil || *old == "") && alarm != "" {
-		r.cfg.Logger.Warn("reports are not taken", "err", alarm)
+	refusal := core.Refusal()
+	if old := r.refusal.Swap(&refusal); (old == nil || old.Reason == "") && refusal.Reason != "" {
+		r.cfg.Logger.Warn("reports are not taken", "app", refusal.App, "err", refusal.Reason)
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,9 +22,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	"github.com/firebreak-dev/firebreak/region/report"
 )
 
@@ -125,12 +130,12 @@ type Reporter struct {
 	// Written by the loop.
 	active   atomic.Bool
 	confirms atomic.Bool // this node answers tokens
-	alarm    atomic.Pointer[string]
+	refusal  atomic.Pointer[report.Refused]
 	held     atomic.Int64 // withdrawals that the brake of the global nodes holds back
 
-	// Written by the sessions: why global nodes refuse sessions; empty if one has
+	// Written by the sessions: why global nodes refuse sessions; nil if one has
 	// begun.
-	sessionRefusal atomic.Pointer[string]
+	sessionRefusal atomic.Pointer[status.Status]
 
 	mu     sync.Mutex // guards tokens
 	tokens []token
@@ -156,17 +161,31 @@ func New(cfg Config) (*Reporter, error) {
 func (r *Reporter) Active() bool { return r.active.Load() }
 
 // Alarms returns the reasons why the region's reports do not reach the global nodes.
-func (r *Reporter) Alarms() (out []string) {
-	if a := r.alarm.Load(); a != nil && *a != "" {
-		out = append(out, *a)
-	}
-	if s := r.sessionRefusal.Load(); s != nil && *s != "" {
-		out = append(out, "global refuses the region's reports: "+*s)
+func (r *Reporter) Alarms() (out trouble.Alarms) {
+	region := string(r.cfg.Region)
+	session, last := r.sessionRefusal.Load(), r.refusal.Load()
+	switch {
+	case session != nil && slices.ContainsFunc(session.Details(), saysNotListed):
+		out.Raise(trouble.ReportsNotListed, trouble.Args{"region": region, "generation": r.cfg.Generation.String()})
+	case session != nil:
+		out.Raise(trouble.ReportsRefused, trouble.Args{"region": region, "detail": session.Message()})
+	case last == nil || last.Reason == "":
+	case last.Code == report.BadRecord && last.App != "":
+		out.Raise(trouble.AppReportRefused, trouble.Args{"region": region, "app": string(last.App), "detail": last.Reason})
+	default:
+		out.Raise(trouble.ReportsRefused, trouble.Args{"region": region, "detail": last.Reason})
 	}
 	if n := r.held.Load(); n > 0 {
-		out = append(out, presence.HoldAlarm(r.cfg.Region, int(n)))
+		out.Raise(trouble.WithdrawalsHeld, trouble.Args{"region": region, "count": strconv.FormatInt(n, 10)})
 	}
 	return out
+}
+
+// saysNotListed reports whether a detail of a refusal says that the region is not in the list
+// of regions.
+func saysNotListed(detail any) bool {
+	a, ok := detail.(*clusterv1.Alarm)
+	return ok && trouble.Cause(a.GetCause()) == trouble.RegionNotListed
 }
 
 // Run reports until ctx ends.

@@ -35,7 +35,7 @@ func (r *Reporter) keepSession(ctx context.Context, global int) error {
 			begin := time.Now()
 			err := r.session(ctx, global)
 			if s := status.Convert(err); s.Code() == codes.FailedPrecondition || s.Code() == codes.PermissionDenied {
-				r.sessionRefusal.Store(new(s.Message()))
+				r.sessionRefusal.Store(s)
 			}
 			if ctx.Err() == nil {
 				r.cfg.Logger.Debug("session with global ended", "peer", r.cfg.Globals[global], "err", err)

@@ -53,7 +53,7 @@ func (w *weigher) update() error {
 func (w *weigher) want(text, alarm string) {
 	w.t.Helper()
 	err := w.update()
-	file, proxy, alarms := read(w.path("to")), read(w.path("proxy")), strings.Join(w.r.Alarms(), "\n")
+	file, proxy, alarms := read(w.path("to")), read(w.path("proxy")), strings.Join(w.r.Alarms().Texts(), "\n")
 	if file != text || proxy != text || !strings.Contains(alarms, alarm) || (alarm == "") != (alarms == "") {
 		w.t.Errorf("file %s, proxy %s, want %s\nalarms %q, want %q; error: %v", file, proxy, text, alarms, alarm, err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 
@@ -23,8 +24,8 @@ type target struct {
 	cfg     Config
 	metrics fileMetrics
 
-	alarm      atomic.Pointer[string] // nil for none
-	wasCurrent atomic.Bool            // the file has been up to date once
+	alarm      atomic.Pointer[trouble.Alarm] // nil for none
+	wasCurrent atomic.Bool                   // the file has been up to date once
 
 	// Owned by the job.
 	inputs             *inputs
@@ -103,19 +104,9 @@ func (t *target) setErr(err error, now time.Time) {
 	t.updateAlarm(now)
 }
 
-// updateAlarm raises or ends the alarm, and logs a change of it. Waiting for answers is an
-// alarm only if it lasts.
+// updateAlarm raises or ends the alarm, and logs a change of it.
 func (t *target) updateAlarm(now time.Time) {
-	var err error
-	if t.err != nil && (!waits(t.err) || now.Sub(t.errSince) >= waitAlarmAfter) {
-		err = t.explain(t.err)
-	} else if t.refused != nil {
-		err = fmt.Errorf("template %s goes on without %w", t.From, t.refused)
-	} else if old := t.inputs.oldRows(now.Add(-waitAlarmAfter)); old != nil {
-		err = fmt.Errorf("template %s goes on with old rows: %w", t.From, old)
-	} else if app := t.inputs.last.unanswered; app != nil {
-		err = fmt.Errorf("template %s goes on without an app: %w", t.From, app)
-	}
+	cause, err := t.problem(now)
 	if err == nil {
 		if t.err == nil && t.alarm.Swap(nil) != nil {
 			t.metrics.failing.Set(0)
@@ -123,11 +114,36 @@ func (t *target) updateAlarm(now time.Time) {
 		}
 		return
 	}
-	text := err.Error()
-	t.metrics.failing.Set(1)
-	if before := t.alarm.Swap(&text); before == nil || withoutDigits(*before) != withoutDigits(text) {
-		t.cfg.Logger.Error("template needs attention", "from", t.From, "to", t.To, "err", err)
+	file := t.To
+	if file == Stdout {
+		file = "its output"
 	}
+	a := trouble.NewAlarm(cause, trouble.Args{"template": t.From, "file": file, "detail": err.Error()})
+	t.metrics.failing.Set(1)
+	if before := t.alarm.Swap(&a); before == nil || withoutDigits(before.Text) != withoutDigits(a.Text) {
+		t.cfg.Logger.Error("template needs attention", "from", t.From, "to", t.To, "err", a.Text)
+	}
+}
+
+// problem returns what needs a person, or a nil error. Waiting for answers counts only if it
+// lasts.
+func (t *target) problem(now time.Time) (trouble.Cause, error) {
+	if t.err != nil && (!waits(t.err) || now.Sub(t.errSince) >= waitAlarmAfter) {
+		if isPartial(t.err) {
+			return trouble.TemplateWaits, t.err
+		}
+		return trouble.TemplateFails, t.err
+	}
+	if t.refused != nil {
+		return trouble.TemplateIncomplete, fmt.Errorf("without %w", t.refused)
+	}
+	if old := t.inputs.oldRows(now.Add(-waitAlarmAfter)); old != nil {
+		return trouble.TemplateIncomplete, fmt.Errorf("with old rows: %w", old)
+	}
+	if app := t.inputs.last.unanswered; app != nil {
+		return trouble.TemplateIncomplete, fmt.Errorf("without an app: %w", app)
+	}
+	return "", nil
 }
 
 // withoutDigits removes the process ids and times from the output of a command.
@@ -138,15 +154,20 @@ func withoutDigits(text string) string {
 // explain adds the names of the files to an error, and the remedy for a partial answer.
 func (t *target) explain(err error) error {
 	remedy := ""
-	apps, _ := errors.AsType[*backend.WaitError](err)
-	rows, _ := errors.AsType[*RowsError](err)
-	if apps != nil && apps.Partial || rows != nil && rows.Partial {
+	if isPartial(err) {
 		remedy = "; to go on with what is known, set partial = true, or give --partial"
 	}
 	if t.To == Stdout {
 		return fmt.Errorf("template %s: %w%s", t.From, err, remedy)
 	}
 	return fmt.Errorf("template %s does not update %s: %w%s", t.From, t.To, err, remedy)
+}
+
+// isPartial reports whether an error only says that some regions have not answered.
+func isPartial(err error) bool {
+	apps, _ := errors.AsType[*backend.WaitError](err)
+	rows, _ := errors.AsType[*RowsError](err)
+	return apps != nil && apps.Partial || rows != nil && rows.Partial
 }
 
 // waits reports whether an error only says that an answer has not come yet.

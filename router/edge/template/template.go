@@ -33,6 +33,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
@@ -144,10 +145,10 @@ func (r *Renderer) Once(ctx context.Context, wait time.Duration) error {
 }
 
 // Alarms returns the templates that need a person, each with the reason.
-func (r *Renderer) Alarms() (out []string) {
+func (r *Renderer) Alarms() (out trouble.Alarms) {
 	for _, t := range r.targets {
-		if text := t.alarm.Load(); text != nil {
-			out = append(out, *text)
+		if a := t.alarm.Load(); a != nil {
+			out = append(out, *a)
 		}
 	}
 	return out

@@ -297,7 +297,7 @@ func TestAnAppThatAMachineNamesAndNobodyKnowsStopsNoFile(t *testing.T) {
 	f.Mute("denied")
 	f.Set("web", healthy("iad", "a", "10.0.0.2", func(m *regionv1.Machine) { m.Metadata = `{"peer": "denied"}` }))
 	f.await("to", "10.0.0.2 0")
-	routertest.Eventually(t, true, func() bool { return strings.Contains(strings.Join(r.Alarms(), ""), "app denied") })
+	routertest.Eventually(t, true, func() bool { return strings.Contains(strings.Join(r.Alarms().Texts(), ""), "app denied") })
 	f.Mute("")
 	routertest.Eventually(t, 0, func() int { return len(r.Alarms()) })
 }
@@ -309,7 +309,7 @@ func TestWaitingIsAnAlarmOnlyIfItLasts(t *testing.T) {
 	if j.setErr(&backend.WaitError{App: "web"}, now); r.Alarms() != nil || r.Ready() == nil {
 		t.Errorf("at first: %q", r.Alarms())
 	}
-	if j.updateAlarm(now.Add(waitAlarmAfter)); len(r.Alarms()) != 1 || !strings.Contains(r.Alarms()[0], "app web") {
+	if j.updateAlarm(now.Add(waitAlarmAfter)); len(r.Alarms()) != 1 || !strings.Contains(r.Alarms()[0].Text, "app web") {
 		t.Errorf("later: %q", r.Alarms())
 	}
 }
@@ -322,7 +322,7 @@ func TestAFailureIsAnAlarmUntilItIsMendedAndStopsNoOtherFile(t *testing.T) {
 	r := f.renderer(Config{Templates: []Spec{hangs}}, addresses, Spec{To: f.path("to"), Check: "test -s {} && cat " + f.path("permit")})
 	routertest.Run(t, r.Run)
 	routertest.Eventually(t, 1, func() int { return len(r.Alarms()) })
-	if alarm := r.Alarms()[0]; !strings.Contains(alarm, f.path("to")) || !strings.Contains(alarm, "permit: No such file") || read(f.path("to")) != "old" ||
+	if alarm := r.Alarms()[0].Text; !strings.Contains(alarm, f.path("to")) || !strings.Contains(alarm, "permit: No such file") || read(f.path("to")) != "old" ||
 		testutil.ToFloat64(r.targets[1].metrics.failing) != 1 {
 		t.Errorf("%s; the file has %q", alarm, read(f.path("to")))
 	}

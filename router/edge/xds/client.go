@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -43,7 +43,7 @@ type client struct {
 	stream       stream
 	standardType string
 
-	alarms atomic.Pointer[[]string]
+	alarms atomic.Pointer[trouble.Alarms]
 	done   progress.Mark // how far it has replied to the changes of the catalog
 	silent atomic.Bool   // Alive has waited in vain, and no reply has come since
 
@@ -207,18 +207,19 @@ func (c *client) withholds(clusters *subscription) bool {
 }
 
 func (c *client) updateAlarms() {
-	var alarms []string
+	var alarms trouble.Alarms
+	name := strconv.Quote(c.name)
 	for _, t := range types {
 		if sub := c.subscriptions[t.url]; sub != nil && len(sub.refused) > 0 {
-			alarms = append(alarms, fmt.Sprintf("xDS client %q refuses the %s of %s, and keeps its old ones: %s", c.name, t.plural, sub.refusedNames(), sub.reason))
+			alarms.Raise(trouble.XDSRefused, trouble.Args{"client": name, "resources": t.plural, "names": sub.refusedNames(), "detail": sub.reason})
 		}
 	}
 	if c.waitsFor != nil && c.overdue {
-		remedy := ""
+		cause := trouble.XDSNoClusters
 		if wait, ok := errors.AsType[*backend.WaitError](c.waitsFor); ok && wait.Partial {
-			remedy = "; to go on without the silent region, set partial = true"
+			cause = trouble.XDSWaits
 		}
-		alarms = append(alarms, fmt.Sprintf("xDS client %q gets no list of clusters, and keeps its old one: %v%s", c.name, c.waitsFor, remedy))
+		alarms.Raise(cause, trouble.Args{"client": name, "detail": c.waitsFor.Error()})
 	}
 	c.alarms.Store(&alarms)
 }

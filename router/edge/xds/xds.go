@@ -37,6 +37,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
@@ -109,14 +110,14 @@ func (s *Server) Run(ctx context.Context) error {
 }
 
 // Alarms returns what needs a person, sorted.
-func (s *Server) Alarms() (out []string) {
+func (s *Server) Alarms() (out trouble.Alarms) {
 	for _, c := range s.connected() {
 		if alarms := c.alarms.Load(); alarms != nil {
 			out = append(out, *alarms...)
 		}
 	}
-	slices.Sort(out)
-	return slices.Compact(out)
+	slices.SortFunc(out, func(a, b trouble.Alarm) int { return cmp.Compare(a.Text, b.Text) })
+	return slices.CompactFunc(out, func(a, b trouble.Alarm) bool { return a.Text == b.Text })
 }
 
 func (s *Server) connected() []*client {

@@ -360,8 +360,8 @@ func TestARefusalIsToldOnceByNameAndKeepsNoOtherAppBack(t *testing.T) {
 	c.refuse(endpoints, "no\nthanks")
 	c.take(endpoints, "good: 0/iad 10.0.1.1:80")
 	c.nothingWaits()
-	alarms := func() string { return strings.Join(f.server.Alarms(), "\n") }
-	routertest.Eventually(t, `xDS client "proxy-7" refuses the endpoints of bad, and keeps its old ones: no thanks`, alarms)
+	alarms := func() string { return strings.Join(f.server.Alarms().Texts(), "\n") }
+	routertest.Eventually(t, `xDS client "proxy-7" refuses the endpoints of bad, and keeps its old ones. Its reason: no thanks. Correct the machines or the proxy's configuration; the edge sends the next change by itself.`, alarms)
 	f.mu.Lock()
 	if log := f.log.String(); strings.Count(log, "\n") != 1 || !strings.Contains(log, "proxy-7") || !strings.Contains(log, "bad") {
 		t.Errorf("log:\n%s", log)

@@ -160,10 +160,6 @@ func (m *Mesh) Drop(peer record.Node, why string) {
 	}
 }
 
-// Alarms returns alarms about this host's network buffers and about peers with another
-// protocol version, each with its remedy.
-func (m *Mesh) Alarms() []string { return append(versionAlarm(m.OtherVersions()), m.port.alarm()...) }
-
 // Close closes the port of a Mesh whose Run was never called.
 func (m *Mesh) Close() error {
 	if m.ran.Swap(true) {

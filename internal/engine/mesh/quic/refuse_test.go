@@ -232,7 +232,7 @@ func TestNodesOfAnotherVersionAreNamedUntilTheyCome(t *testing.T) {
 	victim := l.node(t, l.config(t, "w0", 10, 1))
 	m := victim.Mesh.(*Mesh)
 	names := func() bool {
-		return slices.ContainsFunc(m.Alarms(), func(a string) bool { return strings.Contains(a, `"w1"`) && strings.Contains(a, "restart them") })
+		return slices.Contains(m.OtherVersions(), "w1")
 	}
 	b, err := proto.Marshal(&clusterv1.Hello{
 		Fleet: "acme", Cluster: "region/iad", Generation: &clusterv1.Generation{Number: 1, Bits: 7},

@@ -158,8 +158,8 @@ func (c packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	return n, c.shared.filter(err)
 }
 
-// wantBuffer is the buffer size that QUIC asks for: enough for a burst of all peers.
-const wantBuffer = 7 << 20
+// WantBuffer is the buffer size that QUIC asks for: enough for a burst of all peers.
+const WantBuffer = 7 << 20
 
 // buffers returns the sizes of the socket's buffers, or zeros if the socket has none.
 func (p *port) buffers() (receive, send int) {
@@ -178,13 +178,12 @@ func (p *port) buffers() (receive, send int) {
 	return receive, send
 }
 
-// alarm returns an alarm if the receive buffer is too small.
-func (p *port) alarm() []string {
-	receive, _ := p.buffers()
-	if receive == 0 || receive >= wantBuffer {
-		return nil
+// SmallBuffer returns the size of the receive buffer in bytes if it is below [WantBuffer],
+// or else zero.
+func (m *Mesh) SmallBuffer() int {
+	receive, _ := m.port.buffers()
+	if receive >= WantBuffer {
+		return 0
 	}
-	return []string{fmt.Sprintf("This host's buffer for UDP packets has %d KiB, and bursts between the nodes are lost: "+
-		"run 'sysctl -w net.core.rmem_max=%d net.core.wmem_max=%[2]d' and start the node again; "+
-		"deploy/systemd/firebreak-sysctl.conf, copied into /etc/sysctl.d, keeps the setting", receive>>10, wantBuffer)}
+	return receive
 }

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -109,16 +110,15 @@ func TestPacketsNeverOutgrowTheSmallestPath(t *testing.T) {
 	}
 }
 
-func TestASmallBufferIsAnAlarmWithItsRemedy(t *testing.T) {
+func TestASmallBufferIsReported(t *testing.T) {
 	l := newLab(t)
 	m := l.open(t, l.config(t, "w0", 10, 1))
 	socket := l.sockets[m].(*net.UDPConn)
 	if err := socket.SetReadBuffer(100 << 10); err != nil {
 		t.Fatal(err)
 	}
-	alarms := m.Alarms()
-	if len(alarms) != 1 || !strings.Contains(alarms[0], "200 KiB") {
-		t.Fatalf("alarms: %q", alarms)
+	if size := m.SmallBuffer(); size != 200<<10 {
+		t.Fatalf("a small buffer of %d bytes", size)
 	}
 	file, err := os.ReadFile("../../../../deploy/systemd/firebreak-sysctl.conf")
 	if err != nil {
@@ -127,8 +127,8 @@ func TestASmallBufferIsAnAlarmWithItsRemedy(t *testing.T) {
 	for _, setting := range []string{"net.core.rmem_max", "net.core.wmem_max"} {
 		_, value, _ := strings.Cut(string(file), setting+" = ")
 		value, _, _ = strings.Cut(value, "\n")
-		if !strings.Contains(alarms[0], setting+"="+value) {
-			t.Errorf("the file sets %s to %q, the alarm says %q", setting, value, alarms[0])
+		if value != strconv.Itoa(WantBuffer) {
+			t.Errorf("the file sets %s to %q, want %d", setting, value, WantBuffer)
 		}
 	}
 }

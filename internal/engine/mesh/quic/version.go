@@ -1,7 +1,6 @@
 package quic
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -89,20 +88,3 @@ func (m *Mesh) OtherVersions() []record.Node { return m.mismatches.otherVersions
 // LaterGeneration returns the highest generation of a peer that is above this node's own,
 // or zero if there was none. It means that the cluster was reseeded without this node.
 func (m *Mesh) LaterGeneration() Generation { return m.mismatches.highestGeneration() }
-
-// versionAlarm returns an alarm that names the nodes with another protocol version.
-func versionAlarm(nodes []record.Node) []string {
-	const most = 5
-	var names []string
-	for _, n := range nodes[:min(len(nodes), most)] {
-		names = append(names, fmt.Sprintf("%q", n))
-	}
-	if more := len(nodes) - most; more > 0 {
-		names = append(names, fmt.Sprintf("%d more", more))
-	}
-	if len(names) == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf("another version of the program runs on %s, and is too far from this one to talk to it: each half of the cluster shows the rows of the other as they last were, "+
-		"until all run one version: install it on the others, and restart them one after the other (docs/guides/upgrade.md)", strings.Join(names, ", "))}
-}
