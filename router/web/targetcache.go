@@ -57,35 +57,41 @@ func newTargetCache(dir string, log *slog.Logger) *targetCache {
 }
 
 // merge stores the targets that were found and returns them, with the last known targets of
-// regions that did not answer.
-func (k *targetCache) merge(service string, found map[string][]target, parts []coverage.Part) []target {
-	out, changed := k.update(service, found, parts)
+// regions that did not answer. unknown lists the regions that did not answer and have no last
+// known targets.
+func (k *targetCache) merge(service string, found map[string][]target, parts []coverage.Part) (out []target, unknown []string) {
+	out, unknown, changed := k.update(service, found, parts)
 	if changed && k.path != "" {
 		k.save()
 	}
-	return out
+	return out, unknown
 }
 
-func (k *targetCache) update(service string, found map[string][]target, parts []coverage.Part) (_ []target, changed bool) {
+func (k *targetCache) update(service string, found map[string][]target, parts []coverage.Part) (_ []target, unknown []string, changed bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	last, now, out := k.targets[service], map[string][]target{}, []target{}
 	for _, p := range parts {
 		region := string(p.Region)
-		now[region] = found[region]
-		if had, ok := last[region]; ok && !p.State.Covered() {
+		had, known := last[region]
+		switch {
+		case p.State.Covered():
+			now[region] = found[region]
+		case known:
 			now[region] = had
+		default:
+			unknown = append(unknown, region)
 		}
 		out = append(out, now[region]...)
 	}
 	if reflect.DeepEqual(last, now) {
-		return out, false
+		return out, unknown, false
 	}
 	if last == nil && len(k.targets) >= maxServices {
 		clear(k.targets)
 	}
 	k.targets[service] = now
-	return out, true
+	return out, unknown, true
 }
 
 // save writes the file. Only one request at a time does so, and it writes again if the

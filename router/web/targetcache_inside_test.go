@@ -19,7 +19,8 @@ func ask(k *targetCache, ams coverage.State, found ...string) string {
 		of["ams"] = append(of["ams"], target{Targets: []string{one}})
 	}
 	var out []string
-	for _, t := range k.merge("metrics", of, []coverage.Part{{Region: "ams", State: ams}, {Region: "iad", State: coverage.Live}}) {
+	targets, _ := k.merge("metrics", of, []coverage.Part{{Region: "ams", State: ams}, {Region: "iad", State: coverage.Live}})
+	for _, t := range targets {
 		out = append(out, t.Targets...)
 	}
 	return fmt.Sprint(out)
@@ -61,7 +62,8 @@ func TestADiskThatHangsHoldsUpOneRequest(t *testing.T) {
 		return errors.New("the disk is gone")
 	}
 	ask := func(service string) []target {
-		return k.merge(service, map[string][]target{"iad": {{Targets: []string{service + ":1"}}}}, []coverage.Part{{Region: "iad", State: coverage.Live}})
+		targets, _ := k.merge(service, map[string][]target{"iad": {{Targets: []string{service + ":1"}}}}, []coverage.Part{{Region: "iad", State: coverage.Live}})
+		return targets
 	}
 	go func() { defer close(ended); ask("first") }()
 	<-begun

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -56,7 +57,8 @@ FROM fleet_current m, json_each(m.services) s WHERE json_extract(s.value, '$.nam
 ORDER BY m.worker, m.id, 5`
 
 // machineTargets lists the machines that have a port with the requested service name. For a
-// region that does not answer it lists the last known ones.
+// region that does not answer it lists the last known ones. If there are none it fails, so that
+// Prometheus keeps the targets it has.
 func (h *handler) machineTargets(ctx context.Context, r *http.Request) (any, error) {
 	service := cmp.Or(r.URL.Query().Get("service"), "metrics")
 	found, parts := map[string][]target{}, []coverage.Part(nil)
@@ -77,5 +79,24 @@ func (h *handler) machineTargets(ctx context.Context, r *http.Request) (any, err
 	if err != nil {
 		return nil, err
 	}
-	return h.targets.merge(service, found, parts), nil
+	out, unknown := h.targets.merge(service, found, parts)
+	if err := h.checkWithoutGateways(ctx, unknown); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// checkWithoutGateways returns an error if one of the regions has ever reported a gateway. A
+// region that was only added to the list has no machines, and must not block the targets of others.
+func (h *handler) checkWithoutGateways(ctx context.Context, regions []string) error {
+	if len(regions) == 0 {
+		return nil
+	}
+	list, err := h.ListRegions(ctx, &routerv1.ListRegionsRequest{})
+	for _, r := range list.GetRegions() {
+		if len(r.GetGateways()) > 0 && slices.Contains(regions, r.GetRegion()) {
+			return status.Errorf(codes.Unavailable, "region %s gives no complete answer, and this router has no earlier list of its machines", r.GetRegion())
+		}
+	}
+	return err
 }
