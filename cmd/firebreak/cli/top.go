@@ -37,13 +37,13 @@ func (e *env) topCommand() *cobra.Command {
 		Long: `Show the whole fleet, live: what needs attention with the command that fixes it,
 figures for each region, and recent changes. Press q or Ctrl-C to quit.
 
-If the output is not a terminal, or with --once, the state is printed once. NO_COLOR
-disables colours.`,
+The state is printed once with --once, if the output is not a terminal, or if TERM
+is unset or "dumb". NO_COLOR disables colours.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			t := &top{env: e}
 			in, out := screen.Terminal(e.in), screen.Terminal(e.out)
-			if once || e.format != formatTable || in == nil || out == nil || os.Getenv("TERM") == "dumb" {
+			if once || e.format != formatTable || in == nil || out == nil || dumbTerminal() {
 				return t.printOnce(c.Context(), out)
 			}
 			return t.runLive(c.Context(), in, out)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"sync"
@@ -108,5 +109,25 @@ func TestTopLeavesTheTerminalAsItWas(t *testing.T) {
 				t.Errorf("shown: %q", text)
 			}
 		})
+	}
+}
+
+func TestTopWithoutTERMPrintsPlainTextOnce(t *testing.T) {
+	s := newServed(t, "iad")
+	comesTo(t, func(o outcome) bool { return ok(o) && strings.Contains(o.out, "iad") }, words("top", s.flags...)...)
+	t.Setenv("TERM", "")
+	t.Setenv("NO_COLOR", "")
+	person, terminal := pseudoTerminal(t)
+	shown := make(chan []byte)
+	go func() {
+		text, _ := io.ReadAll(person) // ends with an error once the terminal is closed
+		shown <- text
+	}()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	code := cli.Main(ctx, cli.Config{Args: words("top", s.flags...), In: terminal, Out: terminal, Err: t.Output(), Version: "test"})
+	terminal.Close()
+	if text := string(<-shown); code != 0 || strings.Contains(text, "\x1b") || !strings.Contains(text, "iad") {
+		t.Errorf("exit %d, shown: %q", code, text)
 	}
 }

@@ -36,7 +36,13 @@ const (
 )
 
 // colourless reports whether colours are disabled by the user or the terminal.
-func colourless() bool { return os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" }
+func colourless() bool { return os.Getenv("NO_COLOR") != "" || dumbTerminal() }
+
+// dumbTerminal reports whether the terminal may not understand escape sequences.
+func dumbTerminal() bool {
+	term := os.Getenv("TERM")
+	return term == "" || term == "dumb"
+}
 
 // styled returns the line with its colour. The text alone has the same
 // information.
