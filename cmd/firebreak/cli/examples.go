@@ -17,7 +17,7 @@ var examples = map[string]string{
 	"firebreak checkpoint restore": `  firebreak checkpoint restore --dir /mnt/backup/firebreak --node w1 --at 2026-11-25T13:00:00Z --to node.db`,
 	"firebreak checkpoint verify":  `  firebreak checkpoint verify --dir /mnt/backup/firebreak --node w1`,
 	"firebreak clock reset":        `  firebreak clock reset --node iad/iad-1`,
-	"firebreak config check":       `  firebreak config check region.toml --role region`,
+	"firebreak config check":       `  firebreak config check region.toml`,
 	"firebreak config example":     `  firebreak config example --role region > region.toml`,
 	"firebreak context remove":     `  firebreak context remove prod`,
 	"firebreak context set": `  firebreak context set prod --router router.example.net:7601 --cert me.pem --key me.key --ca ca.pem

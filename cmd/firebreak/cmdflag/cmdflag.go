@@ -70,11 +70,16 @@ func Require(c *cobra.Command, flags ...string) {
 
 // Role adds the required flag --role to a command.
 func Role(c *cobra.Command, into *string) {
+	OptionalRole(c, into)
+	Require(c, "role")
+}
+
+// OptionalRole adds the flag --role to a command that works without it.
+func OptionalRole(c *cobra.Command, into *string) {
 	c.Flags().StringVar(into, "role", "", "region, global, router or edge")
 	words := make([]string, 0, len(config.Roles()))
 	for _, r := range config.Roles() {
 		words = append(words, string(r))
 	}
-	Require(c, "role")
 	Offer(c, "role", words...)
 }

@@ -3,14 +3,13 @@
 package configcmd
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cell"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/host/configfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
@@ -29,18 +28,15 @@ func checkCommand() *cobra.Command {
 		Use: "check FILE", Short: "Check a configuration file",
 		Long: `Check a configuration file, and report all errors at once. On the node's own host,
 the command also reads the certificate, key, authorities, token and control file,
-and compares the names in them. It also parses the templates of an edge.`,
+and compares the names in them. It also parses the templates of an edge.
+
+Without --role, a file named ROLE.toml has that role, and any other has the role
+that its keys fit.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			r, err := config.ParseRole(role)
+			r, f, err := load(role, args[0])
 			if err != nil {
 				return exit.With(exit.Usage, err)
-			}
-			f, err := config.Load(r, args[0])
-			if errors.Is(err, fs.ErrNotExist) {
-				return exit.With(exit.Usage, err)
-			} else if err != nil {
-				return exit.With(exit.Usage, fmt.Errorf("this file is no configuration of %s:\n%w", withArticle(r), err))
 			}
 			notes, err := config.CheckOnHost(f)
 			if err != nil {
@@ -60,8 +56,31 @@ and compares the names in them. It also parses the templates of an edge.`,
 			return err
 		},
 	}
-	cmdflag.Role(c, &role)
+	cmdflag.OptionalRole(c, &role)
 	return c
+}
+
+// load reads the file once, as it may be a pipe, and checks its text. If role is empty, it
+// infers one.
+func load(role, file string) (r config.Role, f config.File, err error) {
+	if role != "" {
+		if r, err = config.ParseRole(role); err != nil {
+			return "", nil, err
+		}
+	}
+	data, err := configfile.ReadText(file)
+	if err != nil {
+		return "", nil, err
+	}
+	if role == "" {
+		if r, err = config.InferRole(file, data); err != nil {
+			return "", nil, fmt.Errorf("%w: give --role", err)
+		}
+	}
+	if f, err = config.Parse(r, file, data); err != nil {
+		return "", nil, fmt.Errorf("this file is no configuration of %s:\n%w", withArticle(r), err)
+	}
+	return r, f, nil
 }
 
 func withArticle(r config.Role) string {

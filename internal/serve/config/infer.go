@@ -1,0 +1,51 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/host/configfile"
+)
+
+// InferRole returns the role of a configuration file. A file named ROLE.toml has that role, as in
+// the package's units. Any other has the role that knows most of its keys; among equals, the only
+// one for which the file is valid. It returns an error if that leaves several roles.
+func InferRole(file string, data []byte) (Role, error) {
+	if role, err := ParseRole(strings.TrimSuffix(filepath.Base(file), ".toml")); err == nil {
+		return role, nil
+	}
+	roles := bestFitting(file, data)
+	if len(roles) == 1 {
+		return roles[0], nil
+	}
+	valid := slices.DeleteFunc(slices.Clone(roles), func(role Role) bool {
+		_, err := Parse(role, file, data)
+		return err != nil
+	})
+	if len(valid) == 1 {
+		return valid[0], nil
+	}
+	names := make([]string, len(roles))
+	for i, role := range roles {
+		names[i] = string(role)
+	}
+	return "", fmt.Errorf("the keys of %s fit several roles (%s)", file, strings.Join(names, ", "))
+}
+
+// bestFitting returns the roles for which data has the fewest unknown or unreadable keys.
+func bestFitting(file string, data []byte) (best []Role) {
+	fewest := 0
+	for _, role := range Roles() {
+		problems, _ := errors.AsType[configfile.Problems](configfile.Decode(file, data, defaults(role)))
+		if best == nil || len(problems) < fewest {
+			best, fewest = nil, len(problems)
+		}
+		if len(problems) == fewest {
+			best = append(best, role)
+		}
+	}
+	return best
+}
