@@ -49,10 +49,9 @@ var hostPages = []page{
 		"--at 2026-11-25T13:00:00Z", `--at "$(date -u +%FT%TZ)"`,
 		"--to copy.db", "--to second.db",
 	}},
-	{name: "operate.md"},
+	{name: "operate.md", means: []string{"sleep 8", "sleep 2"}},
 	{name: "../runbooks/region-gone.md"},
 	{name: "upgrade.md", means: []string{ // from this version: there is no copy of before
-		"sleep 8", ":",
 		"firebreak checkpoint discard", "'touch /var/lib/firebreak/region/node.db.format5 && firebreak checkpoint discard'",
 	}},
 }
