@@ -164,7 +164,7 @@ func (r *Router) assemble(m *metrics) {
 	dialGlobal := func(addr string) (*grpc.ClientConn, error) {
 		return rpc.DialVia(cfg.Network, addr, cfg.Identity, identity.HasRole(cfg.Fleet, identity.Global))
 	}
-	changes := history.New(history.Config{})
+	changes := history.New(history.Config{Dir: cfg.Data, Router: string(cfg.Node), Logger: cfg.Logger})
 	c.onAppMoved = func(region fleet.Region, app fleet.App, there bool) { changes.App(string(region), string(app), there) }
 	r.monitor = newMonitor(&monitor{
 		service: r.service, targets: cfg.Globals, dial: dialGlobal, changes: changes, file: filepath.Join(cfg.Data, membersFile),
@@ -241,6 +241,7 @@ func (r *Router) Run(ctx context.Context) error {
 	g.Go(func() error { return r.monitor.run(ctx) })
 	g.Go(func() error { return r.monitor.saveMembers(ctx) })
 	g.Go(func() error { return r.monitor.watchCoverage(ctx) })
+	g.Go(func() error { return r.monitor.changes.Run(ctx) })
 	if r.http != nil {
 		g.Go(func() error { return r.http.Run(ctx) })
 	}

@@ -1,13 +1,12 @@
 package history
 
 import (
-	"fmt"
-	"slices"
+	"cmp"
+	"strconv"
 	"strings"
 	"unicode"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
-	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
 // Change is one change in the fleet.
@@ -31,6 +30,7 @@ type Change struct {
 	Kind     trouble.Kind     `json:"kind,omitempty"`
 	Severity trouble.Severity `json:"severity,omitempty"`
 	Title    string           `json:"title,omitempty"`
+	Where    []string         `json:"where,omitempty"` // its first 64 places
 
 	// What is "action": an operator did something.
 	Who  string `json:"who,omitempty"` // name in the operator's certificate; "local" on a unix socket
@@ -51,8 +51,15 @@ func (c Change) String() string {
 		return "node " + trouble.NodePath(c.Region, c.Name) + " " + c.Text
 	case "apps":
 		return c.Text
+	case "action":
+		return c.Who + " " + c.Text + " (through " + c.Name + ")"
+	case "router":
+		return "router " + c.Name + " " + c.Text
 	}
-	return c.Name + ": " + c.Text
+	if c.Title != "" && c.Good {
+		return c.Text // it has the title
+	}
+	return cmp.Or(c.Title, c.Name) + ": " + c.Text
 }
 
 // Each splits a change of many apps into one change per app. It returns any other change as
@@ -73,40 +80,43 @@ func (c Change) Each() []Change {
 // Numbers and times are left out, because each router has its own.
 func (c Change) Key() string {
 	text := withoutNumbers(c.Text)
-	if c.What == "region" { // the reason is as each router sees it
+	switch {
+	case c.What == "region": // the reason is as each router sees it
 		text, _, _ = strings.Cut(text, ":")
+	case c.What == "action": // each router names the first of its processes that it heard
+		return strings.Join([]string{c.What, c.Who, c.Text}, "\x00")
+	case c.Title != "":
+		text = c.Title + strconv.FormatBool(c.Good)
 	}
 	return strings.Join([]string{c.What, c.Region, c.Name, text}, "\x00")
 }
 
-func appChange(region, app string, there bool) Change {
-	text := cameTo
-	if !there {
-		text = left
-	}
-	return Change{What: "app", Region: region, Name: app, Text: text, Good: true}
+// RegionOf returns the first part of a place such as "region ams" or "ams/w1".
+func RegionOf(place string) string {
+	region, _, _ := strings.Cut(strings.TrimPrefix(place, "region "), "/")
+	return region
 }
 
-// Texts of app changes.
+// Limits of the texts that other processes supply, in bytes.
 const (
-	cameTo = "came to"
-	left   = "left"
+	maxName = 160
+	maxLine = 400
+	maxText = 1000
 )
 
-// CombineApps combines changes of single apps with the same text and region into one
-// change.
-func CombineApps(all []Change) Change {
-	first := all[0]
-	c := Change{What: "apps", Number: first.Number, AtMS: first.AtMS, Region: first.Region, Name: "region " + first.Region, Good: first.Text != left}
-	for _, one := range all {
-		c.Apps = append(c.Apps, one.Name)
+// clean returns a text of another process as one printable line of at most limit bytes.
+func clean(text string, limit int) string {
+	const more = "…"
+	text = strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, text)
+	if len(text) <= limit {
+		return text
 	}
-	slices.SortFunc(c.Apps, overview.CompareNames)
-	c.Text = fmt.Sprintf("%d apps %s %s: %s", len(all), first.Text, first.Region, strings.Join(c.Apps[:min(namedAtOnce, len(all))], ", "))
-	if more := len(all) - namedAtOnce; more > 0 {
-		c.Text += fmt.Sprintf(" and %d more", more)
-	}
-	return c
+	return strings.ToValidUTF8(text[:limit-len(more)], "") + more
 }
 
 // withoutNumbers removes digits, so that alarms compare equal if only a number in them

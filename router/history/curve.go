@@ -2,14 +2,15 @@ package history
 
 import (
 	"slices"
-	"sync"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
 const (
-	historyStep = 30_000    // milliseconds between two points
-	historyFor  = 3_600_000 // milliseconds that are kept
+	pointEvery  = 30 * time.Second
+	maxPoints   = int(Retention/pointEvery) + 1 // that are kept
+	curvePoints = 720                           // in one answer, and one more for a step that has just begun
 )
 
 // Point has the fleet's figures at one time, summed over the regions that answered.
@@ -20,45 +21,83 @@ type Point struct {
 	P99MS    int64   `json:"propagation_p99_ms"` // of the slowest region; negative if unknown
 }
 
-// curve keeps the figures of the last hour: at most 120 points, about 4 KB. Safe for
-// concurrent use.
-type curve struct {
-	mu   sync.Mutex
-	list []Point
+// Curve has the fleet's figures over time. It has no points for a time when the router was down.
+type Curve struct {
+	Points     []Point `json:"points"`            // the oldest first
+	StepMS     int64   `json:"step_ms"`           // time that one point stands for
+	KeptFromMS int64   `json:"kept_from_unix_ms"` // the earliest time of which the router knows
 }
 
-// Add adds a point for f if the last one is at least historyStep old.
-func (h *curve) Add(f *overview.Fleet) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if n := len(h.list); n > 0 && f.AtMS-h.list[n-1].AtMS < historyStep {
+// Curve returns the figures of the last span.
+func (l *Log) Curve(span time.Duration) Curve {
+	now := time.Now().UnixMilli()
+	l.mu.Lock()
+	points, keptFrom := append([]Point{}, l.state.points...), l.state.keptFrom(now)
+	l.mu.Unlock()
+
+	points = slices.DeleteFunc(points, func(p Point) bool { return p.AtMS < now-span.Milliseconds() })
+	step := ((span-1)/(curvePoints*pointEvery) + 1) * pointEvery
+	return Curve{Points: thin(points, step.Milliseconds()), StepMS: step.Milliseconds(), KeptFromMS: keptFrom}
+}
+
+// thin combines the points of each step.
+func thin(points []Point, stepMS int64) []Point {
+	out := []Point{}
+	for len(points) > 0 {
+		n := 1
+		for n < len(points) && points[n].AtMS/stepMS == points[0].AtMS/stepMS {
+			n++
+		}
+		out, points = append(out, combine(points[:n])), points[n:]
+	}
+	return out
+}
+
+// combine returns one point for several. It has the fewest machines and the longest
+// propagation, so that a short outage stays visible, and the mean rate of updates.
+func combine(points []Point) Point {
+	out := points[0]
+	var sum, known float64
+	for _, p := range points {
+		out.Machines, out.P99MS = min(out.Machines, p.Machines), max(out.P99MS, p.P99MS)
+		if p.Updates >= 0 {
+			sum, known = sum+p.Updates, known+1
+		}
+	}
+	if known > 0 {
+		out.Updates = sum / known
+	}
+	return out
+}
+
+// observeFigures records a point if this step has none yet.
+func (l *Log) observeFigures(f *overview.Fleet, nowMS int64) {
+	step := pointEvery.Milliseconds()
+	if n := len(l.state.points); n > 0 && l.state.points[n-1].AtMS/step == nowMS/step {
 		return
 	}
 	if !slices.ContainsFunc(f.Regions, func(r overview.Region) bool { return r.ByGateway != "" }) {
 		return // the router has just started and knows no region yet
 	}
-	h.list = slices.DeleteFunc(h.list, func(p Point) bool { return f.AtMS-p.AtMS > historyFor })
-	h.list = append(h.list, pointOf(f))
-}
-
-// List returns the points, the oldest first.
-func (h *curve) List() []Point {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return append([]Point{}, h.list...)
-}
-
-func pointOf(f *overview.Fleet) Point {
-	p := Point{AtMS: f.AtMS, Updates: -1, P99MS: -1}
+	p := Point{AtMS: nowMS, Updates: -1, P99MS: -1}
 	for _, r := range f.Regions {
 		if !r.Covered {
 			continue
 		}
 		p.Machines += r.Machines
 		p.P99MS = max(p.P99MS, r.P99MS)
-		if r.Updates >= 0 {
+		if r.Updates >= 0 && r.Updates < 1e15 { // JSON has no infinity
 			p.Updates = max(p.Updates, 0) + r.Updates
 		}
 	}
-	return p
+	l.commit(record{Point: &p})
+}
+
+// addPoint appends a point. If the clock was set back, it replaces the points that are later.
+func (s *state) addPoint(p Point) {
+	n := len(s.points)
+	for n > 0 && s.points[n-1].AtMS >= p.AtMS {
+		n--
+	}
+	s.points = append(s.points[max(0, n+1-maxPoints):n], p)
 }

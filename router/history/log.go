@@ -1,223 +1,145 @@
-// Package history keeps what happened in a fleet, as one router saw it.
+// Package history keeps what happened in a fleet, as one router saw it: troubles, operators'
+// actions, changes of regions, nodes and apps, and the fleet's figures. It keeps them for a
+// week, in memory and in one file.
+//
+// It guarantees:
+//
+//   - Only Run waits for the disk. If the disk is full or hangs, the history goes on in
+//     memory, and the file is rewritten once the disk works again.
+//   - The size is bounded. Each class of changes has a budget. When that is used up, the region
+//     that uses the most of it loses its oldest change.
+//   - A restart ends no trouble and repeats no action, and numbers keep rising.
+//   - A gap is never silent: the router's start is a change, and so is an unreadable file.
+//
+// Every update is a record. The state in memory is the result of applying all records in
+// order, and the file has one record a line. So a restart only applies the file again.
 package history
 
 import (
-	"slices"
+	"fmt"
+	"log/slog"
+	"path/filepath"
 	"sync"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
-const (
-	maxChanges  = 1000        // kept in the list
-	maxNames    = 100_000     // app names kept in changes of many apps; above that, the oldest such changes are dropped
-	gatherFor   = time.Second // moves of apps within this time are combined
-	manyAtOnce  = 10          // so many apps or more become one change
-	namedAtOnce = 3           // of them appear in its text
-)
+// Config configures a Log.
+type Config struct {
+	Dir    string       // directory of the file; empty keeps the history only in memory
+	Router string       // name of this router
+	Logger *slog.Logger // nil discards
+}
 
-// Log keeps the latest changes and the history of the last hour. Safe for concurrent
-// use.
+// Log is the history of one router. Safe for concurrent use.
 type Log struct {
-	curve    curve
-	keptFrom int64
-	before   *overview.Fleet
+	// Set by New, then constant.
+	path    string // empty for no file
+	log     *slog.Logger
+	started time.Time
+	wake    chan struct{} // of size 1: there is something to write
 
-	now func() time.Time
+	moves appMoves
 
-	mu      sync.Mutex
-	list    []Change
-	next    uint64
-	updated chan struct{} // closed at the next change
-	apps    map[appMove][]string
+	mu      sync.Mutex // guards the fields below
+	state   *state
+	backlog backlog
+	updated chan struct{}     // closed at the next change
+	nodes   map[string]string // state of each process in the last summary
 }
 
-// appMove identifies the apps that came to a region, or left it, within gatherFor.
-type appMove struct {
-	region string
-	there  bool
-}
-
-// New returns an empty list.
+// New reads the file, and records the router's start. It does not fail: it puts a file that it
+// cannot read aside, and records that too.
 func New(cfg Config) *Log {
-	return &Log{now: time.Now, keptFrom: time.Now().UnixMilli(), next: 1, updated: make(chan struct{}), apps: map[appMove][]string{}}
+	l := &Log{
+		log: cfg.Logger, started: time.Now(), wake: make(chan struct{}, 1),
+		moves: appMoves{apps: map[appMove][]string{}}, state: newState(), updated: make(chan struct{}),
+		backlog: backlog{incomplete: true}, // the file may end in a torn line
+	}
+	if l.log == nil {
+		l.log = slog.New(slog.DiscardHandler)
+	}
+	var damage error
+	if cfg.Dir != "" {
+		l.path = filepath.Join(cfg.Dir, File)
+		damage = readFile(l.path, l.state)
+	}
+	l.recordStart(cfg.Router)
+	if damage != nil {
+		l.putAside(cfg.Router, damage)
+	}
+	return l
 }
 
-// App records that an app came to a region or left it. Many such moves within a second
-// become one change.
-func (c *Log) App(region, app string, there bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	of := appMove{region, there}
-	if c.apps[of] == nil {
-		time.AfterFunc(gatherFor, func() { c.addGathered(of) })
+func (l *Log) recordStart(router string) {
+	now := l.started.UnixMilli()
+	start := Change{What: "router", Name: router, Text: "started; its history begins here", Good: true, SinceMS: min(now, l.state.AliveMS)}
+	if start.SinceMS > 0 {
+		last := time.UnixMilli(start.SinceMS)
+		start.Text = fmt.Sprintf("started; it was down since %s (%v)", last.UTC().Format(time.RFC3339), l.started.Sub(last).Round(time.Second))
 	}
-	c.apps[of] = append(c.apps[of], app)
+	if l.state.BeganMS == 0 || l.state.BeganMS > now {
+		l.state.BeganMS = now
+	}
+	// The file may lack the last changes, which clients have seen. The clock is ahead of
+	// their numbers, because a router records far less than one change a millisecond.
+	l.state.Number = max(l.state.Number, uint64(max(0, now)))
+	l.state.expire(now)
+	l.Add(start)
 }
 
-func (c *Log) addGathered(of appMove) {
-	c.mu.Lock()
-	apps := c.apps[of]
-	delete(c.apps, of)
-	c.mu.Unlock()
-	if len(apps) < manyAtOnce {
-		for _, app := range apps {
-			c.Add(appChange(of.region, app, of.there))
-		}
-		return
-	}
-	all := make([]Change, len(apps))
-	for i, app := range apps {
-		all[i] = appChange(of.region, app, of.there)
-	}
-	c.Add(CombineApps(all))
+// Add records a change. It sets its number and time.
+func (l *Log) Add(c Change) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c.AtMS, c.Text = time.Now().UnixMilli(), clean(c.Text, maxText)
+	l.commit(record{Change: &c})
 }
 
-// Add appends a change. It sets its number and time.
-func (c *Log) Add(one Change) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	one.Number, one.AtMS = c.next, c.now().UnixMilli()
-	c.next++
-	if len(c.list) == maxChanges {
-		c.list = dropOldest(c.list, maxChanges/10)
-	}
-	names := 0
-	c.list = append(c.list, one)
-	for i := len(c.list) - 1; i >= 0; i-- {
-		if names += len(c.list[i].Apps); names > maxNames && one.Number > c.list[i].Number && len(c.list[i].Apps) > 0 {
-			c.list = slices.Delete(c.list, i, i+1)
-		}
-	}
-	close(c.updated)
-	c.updated = make(chan struct{})
+// Observe records what is new in a summary of the fleet: actions, troubles, states of nodes,
+// and figures.
+func (l *Log) Observe(f *overview.Fleet) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	l.observeActions(f, now.UnixMilli())
+	l.observeTroubles(f, now)
+	l.observeNodes(f, now.UnixMilli())
+	l.observeFigures(f, now.UnixMilli())
 }
 
-// dropOldest removes the n oldest changes, those of single apps first: in a busy hour they
-// would otherwise push out that a region was lost.
-func dropOldest(list []Change, n int) []Change {
-	apps := 0
-	rest := slices.DeleteFunc(list, func(c Change) bool {
-		if c.What == "app" {
-			apps++
-		}
-		return c.What == "app" && apps <= n
-	})
-	return slices.Delete(rest, 0, max(0, n-apps))
-}
-
-// Since returns the changes after a number, the oldest first, and a channel that is closed
-// at the next change. A number that is too high comes from before the router's restart;
-// then Since returns all changes.
-func (c *Log) Since(number uint64) ([]Change, <-chan struct{}) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if number >= c.next {
-		number = 0
-	}
-	i, _ := slices.BinarySearchFunc(c.list, number+1, func(one Change, n uint64) int {
-		if one.Number < n {
-			return -1
-		}
-		return 1
-	})
-	return slices.Clone(c.list[i:]), c.updated
-}
-
-// Observe adds a change for each node whose state differs between the two summaries, and
-// for each alarm that is new or over. Nodes of a region that is lost as a whole are left
-// out, because the router records that as one change.
-func (c *Log) Observe(after *overview.Fleet) {
-	c.curve.Add(after)
-	before := c.before
-	if c.before = after; before == nil {
-		return
-	}
-	was := map[string]string{}
-	for _, n := range before.Nodes {
-		was[n.Role+"/"+n.Region+"/"+n.Name] = n.State
-	}
-	for _, n := range after.Nodes {
-		old, ok := was[n.Role+"/"+n.Region+"/"+n.Name]
-		if n.Region != "" && (old == "unreachable" || n.State == "unreachable") {
+// observeNodes records each node whose state differs from the last summary. Nodes of a region
+// that is lost as a whole are left out, because the router records that as one change.
+func (l *Log) observeNodes(f *overview.Fleet, nowMS int64) {
+	states := make(map[string]string, len(f.Nodes))
+	for _, n := range f.Nodes {
+		key := n.Role + "/" + n.Region + "/" + n.Name
+		states[key] = n.State
+		old, known := l.nodes[key]
+		if !known || old == n.State || n.Region != "" && (old == "unreachable" || n.State == "unreachable") {
 			continue
 		}
-		if ok && old != n.State {
-			c.Add(Change{What: "node", Region: n.Region, Name: n.Name, Text: "is " + n.State, Good: n.State == "alive"})
-		}
+		l.commit(record{Change: &Change{
+			AtMS: nowMS, What: "node", Region: n.Region, Name: clean(n.Name, maxName), Text: clean("is "+n.State, maxName), Good: n.State == "alive",
+		}})
 	}
-	texts := func(f *overview.Fleet) map[string]bool {
-		out := map[string]bool{}
-		for _, a := range f.Alarms {
-			if a.Uncovered() {
-				continue // the change of the region or node says this
-			}
-			out[alarmKey(a)] = true
-		}
-		return out
-	}
-	old, now := texts(before), texts(after)
-	for _, a := range after.Alarms {
-		if !a.Uncovered() && !old[alarmKey(a)] {
-			c.Add(Change{What: "alarm", Name: a.Where[0], Text: a.What})
-		}
-	}
-	for _, a := range before.Alarms {
-		if !a.Uncovered() && !now[alarmKey(a)] {
-			c.Add(Change{What: "alarm", Name: a.Where[0], Text: "over: " + a.What, Good: true})
-		}
-	}
+	l.nodes = states
 }
 
-// alarmKey returns what stays the same while an alarm lasts. The text of a hold has no
-// counts, and its digits tell workers, machines and routers apart.
-func alarmKey(a trouble.Trouble) string {
-	if a.Kind == trouble.Held {
-		return a.What
+// commit numbers the change of a record, applies the record, and queues it for the file. The
+// caller holds l.mu.
+func (l *Log) commit(r record) {
+	if r.Change != nil {
+		r.Change.Number = l.state.Number + 1
+		close(l.updated)
+		l.updated = make(chan struct{})
 	}
-	return withoutNumbers(a.What)
-}
-
-// Config configures a Log.
-type Config struct{}
-
-// Query selects changes. The zero value selects all.
-type Query struct {
-	After  uint64   // only changes with a higher number
-	Before uint64   // only changes with a lower number; zero for all
-	FromMS int64    // only changes of this time or later
-	What   []string // only changes of these sorts; empty for all
-	Limit  int      // only the newest so many; zero for all
-}
-
-// Changes is the answer to a Query.
-type Changes struct {
-	Changes    []Change `json:"changes"`           // the oldest first
-	Cut        bool     `json:"cut"`               // the limit left out older changes
-	KeptFromMS int64    `json:"kept_from_unix_ms"` // the earliest time of which the router knows
-}
-
-// Changes returns the selected changes, and a channel that is closed at the next change.
-func (c *Log) Changes(q Query) (Changes, <-chan struct{}) {
-	list, more := c.Since(q.After)
-	list = slices.DeleteFunc(append([]Change{}, list...), func(one Change) bool {
-		return one.AtMS < q.FromMS || q.Before > 0 && one.Number >= q.Before || len(q.What) > 0 && !slices.Contains(q.What, one.What)
-	})
-	out := Changes{Changes: list, KeptFromMS: c.keptFrom}
-	if q.Limit > 0 && len(list) > q.Limit {
-		out.Changes, out.Cut = list[len(list)-q.Limit:], true
+	line := r.encode()
+	l.state.apply(r, len(line))
+	l.backlog.add(line)
+	select {
+	case l.wake <- struct{}{}:
+	default:
 	}
-	return out, more
 }
-
-// Curve has the fleet's figures over time.
-type Curve struct {
-	Points     []Point `json:"points"`            // the oldest first
-	StepMS     int64   `json:"step_ms"`           // time that one point stands for
-	KeptFromMS int64   `json:"kept_from_unix_ms"` // the earliest time of which the router knows
-}
-
-// Curve returns the figures of the last span.
-func (c *Log) Curve(span time.Duration) Curve { return Curve{c.curve.List(), historyStep, c.keptFrom} }

@@ -56,6 +56,7 @@ func changeQuery(r *http.Request) (q history.Query, err error) {
 	if q.Limit, err = strconv.Atoi(text); err != nil || q.Limit < 1 || q.Limit > maxChanges {
 		return invalid("limit", text, "1 to "+strconv.Itoa(maxChanges))
 	}
+	q.App = values.Get("app")
 	if text = values.Get("what"); text != "" {
 		q.What = slices.Compact(slices.Sorted(strings.SplitSeq(text, ",")))
 	}
@@ -92,9 +93,9 @@ func (h *handler) watchChanges(w http.ResponseWriter, r *http.Request) {
 	defer stop()
 	for {
 		list, more := h.History().Changes(q)
-		q.Limit = 0 // a limit would leave a gap in the stream
+		q.Limit = 0 // from now on, a limit would leave a gap in the stream
+		q.After = list.Last
 		for _, c := range list.Changes {
-			q.After = c.Number
 			if b, err := json.Marshal(map[string]history.Change{"change": c}); err == nil {
 				_ = out.Add(strconv.FormatUint(c.Number, 10), "change", b)
 			}

@@ -182,7 +182,7 @@ func TestWhoLooksIsToldThatARegionIsGone(t *testing.T) {
 
 // Changes of nodes and alarms are detected while a client watches.
 func TestWhoFollowsTheChangesLooksAtTheFleet(t *testing.T) {
-	in := follow(t, &router{snapshots: [][]string{{"ams"}}, changes: history.New(history.Config{})}, "/api/v1/changes/watch")
+	in := follow(t, &router{snapshots: [][]string{{"ams"}}, changes: history.New(history.Config{})}, "/api/v1/changes/watch?what=node")
 	if !in.Scan() || !strings.Contains(in.Text(), `"is dead"`) {
 		t.Errorf("it was told %q, %v", in.Text(), in.Err())
 	}

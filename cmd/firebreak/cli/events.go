@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"net/url"
 	"slices"
-	"strings"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,9 +26,11 @@ import (
 type events struct {
 	env         *env
 	app, region string        // print only changes of these; empty for all
-	since       time.Duration // zero for all changes that the router knows
+	since       time.Duration // zero for the router's latest changes
 	from        int64         // Unix milliseconds; older changes are not printed
 	seen        seenChanges
+	troubles    contactTroubles
+	listed      bool // a router has answered
 }
 
 func (e *env) eventsCommand() *cobra.Command {
@@ -35,11 +39,11 @@ func (e *env) eventsCommand() *cobra.Command {
 	c := e.withTargetFlags(&cobra.Command{
 		Use:   "events",
 		Short: "Show recent changes of the fleet, or follow new ones",
-		Long: `Show recent changes, the newest last: apps that appeared in a region or left it,
-regions that are covered or not, nodes, and alarms. "!" marks problems.
+		Long: `Show recent changes, the newest last: troubles and their ends, what operators did,
+apps that appeared in a region or left it, regions, and nodes. "!" marks problems.
 
-A router remembers the last 1,000 changes since its start. If ten or more apps move
-at the same time, they count as one change.
+A router keeps a week of changes, also over its restarts. Without --since you get the
+last 1,000. If ten or more apps move at the same time, they count as one change.
 
 --follow continues with new changes until you interrupt it. If the router fails, it
 continues with another one.`,
@@ -72,7 +76,7 @@ continues with another one.`,
 	f := c.Flags()
 	f.StringVar(&w.app, "app", "", "only changes of this app")
 	f.StringVar(&w.region, "region", "", "only changes of this region, and of its nodes")
-	cmdflag.Positive(f, &w.since, "since", 0, "only changes of the last 10m, 24h, … (default all that the router knows)")
+	cmdflag.Positive(f, &w.since, "since", 0, "only changes of the last 10m, 24h, 7d, … (default the last 1,000 changes)")
 	f.BoolVarP(&follow, "follow", "f", false, "continue with new changes")
 	return c
 }
@@ -82,15 +86,26 @@ continues with another one.`,
 func (w *events) list(ctx context.Context, v routerView) (last uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, w.env.timeout)
 	defer cancel()
-	var told struct{ Changes []history.Change }
-	if err := v.get(ctx, "changes", &told); err != nil {
+	told, err := w.fetch(ctx, v)
+	if err != nil {
 		return 0, err
 	}
+	if !w.listed {
+		w.noteGaps(told)
+	}
+	w.listed = true
 	w.seen.newConnection()
-	from := w.from
+	last = told.Last
 	for _, c := range told.Changes {
-		if last = c.Number; c.AtMS < from {
-			continue
+		last = max(last, c.Number) // the previous release sends no Last
+	}
+	list := slices.DeleteFunc(told.Changes, func(c history.Change) bool { return c.AtMS < w.from })
+	slices.SortStableFunc(list, func(a, b history.Change) int { return cmp.Compare(a.AtMS, b.AtMS) }) // a router learns of actions late
+	ahead := list
+	for _, c := range list {
+		for len(ahead) > 0 && ahead[0].AtMS <= c.AtMS+sameEvent.Milliseconds() {
+			w.troubles.add(ahead[0])
+			ahead = ahead[1:]
 		}
 		if err := w.print(c); err != nil {
 			return 0, err
@@ -99,6 +114,41 @@ func (w *events) list(ctx context.Context, v routerView) (last uint64, err error
 	w.markPrinted(time.Now().UnixMilli())
 	return last, nil
 }
+
+// fetch returns the router's changes since w.from, or its latest ones if that is zero.
+func (w *events) fetch(ctx context.Context, v routerView) (all history.Changes, err error) {
+	query := url.Values{}
+	if w.app != "" {
+		query.Set("app", w.app)
+	}
+	if w.from > 0 {
+		query.Set("from", strconv.FormatInt(w.from, 10))
+		query.Set("limit", "10000")
+	}
+	err = v.get(ctx, "changes?"+query.Encode(), &all)
+	for err == nil && w.from > 0 && all.Cut && len(all.Changes) > 0 {
+		var older history.Changes
+		query.Set("before", strconv.FormatUint(all.Changes[0].Number, 10))
+		err = v.get(ctx, "changes?"+query.Encode(), &older)
+		all.Changes, all.Cut = append(older.Changes, all.Changes...), older.Cut
+	}
+	return all, err
+}
+
+// noteGaps says on stderr what an answer lacks of the time that was asked for.
+func (w *events) noteGaps(told history.Changes) {
+	switch {
+	case told.Cut:
+		w.env.note("these are the router's last %d changes; --since 7d shows all", len(told.Changes))
+	case told.DroppedUntilMS > 0:
+		w.env.note("the router's history was full: it has dropped changes of the busiest regions up to %s", eventTime(told.DroppedUntilMS))
+	}
+	if w.since > 0 && told.KeptFromMS > w.from && (w.since != history.Retention || told.KeptFromMS-w.from > maxClockGap.Milliseconds()) {
+		w.env.note("the router's history begins at %s", eventTime(told.KeptFromMS))
+	}
+}
+
+func eventTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
 // follow prints changes until ctx ends. If no router answers at first, that is
 // an error. Later, follow retries.
@@ -118,6 +168,7 @@ func (w *events) follow(ctx context.Context) error {
 				if err := json.Unmarshal(line, &told); err != nil {
 					return err
 				}
+				w.troubles.add(told.Change)
 				return w.print(told.Change)
 			})
 		})
@@ -149,20 +200,26 @@ func (w *events) print(c history.Change) error {
 	if i := slices.Index(c.Apps, w.app); i >= 0 {
 		c = c.Each()[i]
 	}
-	region := c.Region
-	if c.What == "alarm" { // alarms name a place: "region ams", "ams/ams-1" or "global-1"
-		region, _, _ = strings.Cut(strings.TrimPrefix(c.Name, "region "), "/")
-	}
-	if w.app != "" && (c.What != "app" || c.Name != w.app) || w.region != "" && region != w.region {
+	if w.app != "" && (c.What != "app" || c.Name != w.app) || w.region != "" && !concerns(c, w.region) {
 		return nil
 	}
 	if w.env.format != formatTable {
 		return w.env.json(c)
 	}
+	if w.troubles.cover(c) {
+		return nil
+	}
 	mark := " "
 	if !c.Good {
 		mark = "!"
 	}
-	_, err := fmt.Fprintf(w.env.out, "%s %s %s\n", time.UnixMilli(c.AtMS).UTC().Format(time.RFC3339), mark, cell.Printable(c.String()))
+	_, err := fmt.Fprintf(w.env.out, "%s %s %s\n", eventTime(c.AtMS), mark, cell.Printable(c.String()))
 	return err
+}
+
+// concerns reports whether a change concerns a region. A router's start concerns all, because
+// it marks a gap.
+func concerns(c history.Change, region string) bool {
+	inRegion := func(place string) bool { return history.RegionOf(place) == region }
+	return c.Region == region || c.What == "router" || c.What == "alarm" && (inRegion(c.Name) || slices.ContainsFunc(c.Where, inRegion))
 }

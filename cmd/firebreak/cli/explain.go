@@ -162,7 +162,7 @@ func (e *env) explain(ctx context.Context, w routerView, app, service string) er
 // findChanges fetches recent changes of an app that has no machines.
 func (x *explanation) findChanges(ctx context.Context, w routerView) error {
 	var told struct{ Changes []history.Change }
-	if err := w.get(ctx, "changes", &told); err != nil {
+	if err := w.get(ctx, "changes?limit=5&app="+url.QueryEscape(x.App), &told); err != nil {
 		return err
 	}
 	x.Changes = changesOf(x.App, told.Changes)

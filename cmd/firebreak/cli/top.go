@@ -66,7 +66,7 @@ func (t *top) read(ctx context.Context, v routerView) error {
 		since = t.changes[n-1].Number
 	}
 	var told struct{ Changes []history.Change }
-	if err := v.get(ctx, fmt.Sprintf("changes?since=%d", since), &told); err != nil {
+	if err := v.get(ctx, fmt.Sprintf("changes?since=%d&limit=%d", since, topChanges), &told); err != nil {
 		return err
 	}
 	t.changes = append(t.changes, told.Changes...)

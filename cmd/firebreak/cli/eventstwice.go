@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/router/history"
+)
+
+// sameEvent is the longest time between a change of a node or region and the trouble that says
+// the same.
+const sameEvent = 30 * time.Second
+
+// contactTroubles has the recent changes of troubles about nodes and regions that do not
+// answer. A router also records these as changes of the node or region. People need one line.
+type contactTroubles []history.Change
+
+// add remembers c if it is such a trouble.
+func (t *contactTroubles) add(c history.Change) {
+	switch c.Kind {
+	case trouble.NodeSilent, trouble.GlobalSilent, trouble.RegionSilent, trouble.RegionUnreported:
+		*t = slices.DeleteFunc(*t, func(old history.Change) bool { return c.AtMS-old.AtMS > 2*sameEvent.Milliseconds() })
+		*t = append(*t, c)
+	}
+}
+
+// cover reports whether c is a change of a node or region that one of the troubles repeats.
+func (t contactTroubles) cover(c history.Change) bool {
+	var place string
+	switch c.What {
+	case "node":
+		place = trouble.NodePath(c.Region, c.Name)
+	case "region":
+		place = "region " + c.Region
+	default:
+		return false
+	}
+	return slices.ContainsFunc(t, func(a history.Change) bool {
+		return a.Good == c.Good && max(a.AtMS-c.AtMS, c.AtMS-a.AtMS) <= sameEvent.Milliseconds() && slices.Contains(a.Where, place)
+	})
+}

@@ -1,0 +1,161 @@
+package action
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// Call is a call of the API that succeeded.
+type Call struct {
+	Who      string // name in the caller's certificate, or how it called without one
+	Operator bool   // it has an operator's certificate
+	Request  any
+	Response any
+}
+
+// maxText limits the text of an action, in bytes.
+const maxText = 200
+
+// describe returns the action of a call without its time, or nil if the call is no action. A
+// call whose response says that it changed nothing is none.
+func describe(c Call, self Config) *clusterv1.Action {
+	var a *clusterv1.Action
+	for _, of := range [...]func(Call, Config) *clusterv1.Action{ofAdmin, ofRegion, ofGlobal, ofRouter} {
+		if a = of(c, self); a != nil {
+			a.Who = c.Who
+			break
+		}
+	}
+	return a
+}
+
+func newAction(verb, region, format string, args ...any) *clusterv1.Action {
+	text := fmt.Sprintf(format, args...)
+	return &clusterv1.Action{Verb: verb, Region: region, Text: strings.ToValidUTF8(text[:min(len(text), maxText)], "")}
+}
+
+func ofAdmin(c Call, self Config) *clusterv1.Action {
+	switch r := c.Request.(type) {
+	case *adminv1.EvictWorkerRequest:
+		if self.Region == "" {
+			return newAction("evict", "", "evicted global node %s", r.GetWorker())
+		}
+		return newAction("evict", self.Region, "evicted worker %s/%s", self.Region, r.GetWorker())
+	case *adminv1.ReleaseWithheldRequest:
+		return newAction("release", self.Region, "released withheld record %s", r.GetHash())
+	case *adminv1.DiscardWithheldRequest:
+		return newAction("discard", self.Region, "discarded withheld record %s", r.GetHash())
+	}
+	return nil
+}
+
+func ofRegion(c Call, self Config) *clusterv1.Action {
+	region := self.Region
+	switch r := c.Request.(type) {
+	case *regionv1.SetWorkerRequest:
+		if r.GetOnlyDraining() && wrote(c) { // a daemon sets the whole row
+			verb := drainVerb(!r.GetDraining())
+			return newAction(verb, region, "%sed worker %s/%s", verb, region, self.Node)
+		}
+	case *regionv1.DestroyRequest:
+		if c.Operator && wrote(c) { // for a daemon it is an ordinary write
+			return newAction("destroy", region, "destroyed machine %s in region %s", r.GetId(), region)
+		}
+	case *regionv1.ApplySchemaRequest, *regionv1.AddSchemaRequest:
+		planned, ok := c.Response.(interface{ GetPlan() *regionv1.SchemaPlan })
+		if ok && len(planned.GetPlan().GetSteps()) > 0 {
+			return newAction("schema", region, "changed the schema of region %s", region)
+		}
+	case *regionv1.ReseedRequest:
+		if to := generation(r.GetGeneration()); to == generation(r.GetBack()) {
+			return newAction("reseed", region, "joined nodes of region %s to generation %v", region, to)
+		}
+		return reseeded(region, r.GetGeneration())
+	}
+	return nil
+}
+
+func ofGlobal(c Call, _ Config) *clusterv1.Action {
+	switch r := c.Request.(type) {
+	case *globalv1.AddRegionRequest:
+		if added, _ := c.Response.(*globalv1.AddRegionResponse); !added.GetExisted() {
+			return newAction("add", r.GetRegion(), "added region %s", r.GetRegion())
+		}
+	case *globalv1.RemoveRegionRequest:
+		return newAction("remove", r.GetRegion(), "removed region %s", r.GetRegion())
+	case *globalv1.ReleaseRegionRequest:
+		return newAction("release", r.GetRegion(), "released the brake of region %s%s", r.GetRegion(), period(r.GetForMs()))
+	case *globalv1.DrainRegionRequest:
+		verb := drainVerb(r.GetUndo())
+		return newAction(verb, r.GetRegion(), "%sed region %s%s", verb, r.GetRegion(), period(r.GetForMs()))
+	case *globalv1.RaiseGenerationRequest:
+		return reseeded(r.GetRegion(), r.GetGeneration())
+	}
+	return nil
+}
+
+func ofRouter(c Call, _ Config) *clusterv1.Action {
+	switch r := c.Request.(type) {
+	case *routerv1.ReleaseHoldRequest:
+		return ofHolds(c, "release", "released")
+	case *routerv1.DenyHoldRequest:
+		return ofHolds(c, "deny", "denied")
+	case *routerv1.ForgetRequest:
+		return newAction("forget", "", "forgot %s %s", r.GetRole(), r.GetName())
+	}
+	return nil
+}
+
+// ofHolds describes a call that released or denied a canary's holds. A router without such a
+// hold did nothing.
+func ofHolds(c Call, verb, did string) *clusterv1.Action {
+	answer, ok := c.Response.(interface{ GetHolds() []*routerv1.Hold })
+	if !ok || len(answer.GetHolds()) == 0 {
+		return nil
+	}
+	h, more := answer.GetHolds()[0], ""
+	if n := len(answer.GetHolds()) - 1; n > 0 {
+		more = fmt.Sprintf(", and %d more", n)
+	}
+	return newAction(verb, h.GetRegion(), "%s the canary's hold of machine %s on %s/%s%s", did, cmp.Or(h.GetMachine(), "*"), h.GetRegion(), h.GetWorker(), more)
+}
+
+// reseeded has the same text on the global node and on every node of the region, so that a
+// router records one action.
+func reseeded(region string, g *clusterv1.Generation) *clusterv1.Action {
+	return newAction("reseed", region, "reseeded region %s to generation %v", region, generation(g))
+}
+
+func generation(g *clusterv1.Generation) presence.Generation {
+	return presence.Generation{Number: g.GetNumber(), Bits: g.GetBits()}
+}
+
+// wrote reports whether a write changed a row.
+func wrote(c Call) bool {
+	w, ok := c.Response.(interface{ GetWritten() *regionv1.Written })
+	return ok && w.GetWritten().GetChanged() > 0
+}
+
+func drainVerb(undo bool) string {
+	if undo {
+		return "undrain"
+	}
+	return "drain"
+}
+
+// period returns " for DURATION", or "" for zero.
+func period(ms int64) string {
+	if ms <= 0 {
+		return ""
+	}
+	return " for " + (time.Duration(ms) * time.Millisecond).String()
+}

@@ -1,0 +1,159 @@
+// Package action records what operators do through a process: evictions, drains, releases,
+// reseeds and changes of the schema. The process offers its latest actions with its facts, and
+// routers copy them to their history. A small file keeps them over a restart.
+package action
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/google/renameio/v2"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+)
+
+// File is the name of the journal in a process's data directory.
+const File = "actions.json"
+
+const (
+	maxActions = 256            // that are kept
+	offerFor   = 24 * time.Hour // a router that was down for longer misses actions
+	maxFile    = 1 << 20        // bytes that are read
+	diskWait   = time.Second    // a call waits this long for the file
+)
+
+// Config configures a Journal.
+type Config struct {
+	Dir    string       // data directory; required
+	Region string       // of a region node; empty for the other roles
+	Node   string       // name of this process
+	Logger *slog.Logger // nil discards
+}
+
+// Journal has the latest actions of one process. Safe for concurrent use.
+type Journal struct {
+	// Set by Open, then constant.
+	cfg   Config
+	write func(data []byte) error
+
+	mu      sync.Mutex          // guards the fields below
+	actions []*clusterv1.Action // by rising time; the slice is replaced, never modified
+	saved   chan struct{}       // closed when the file is up to date; nil while nothing is being written
+}
+
+// Open reads the journal. It does not fail: an unreadable file counts as empty.
+func Open(cfg Config) *Journal {
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	path := filepath.Join(cfg.Dir, File)
+	actions, err := read(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		cfg.Logger.Warn("actions not read", "path", path, "err", err)
+	}
+	return &Journal{cfg: cfg, actions: actions, write: func(data []byte) error { return renameio.WriteFile(path, data, 0o600) }}
+}
+
+func read(path string) ([]*clusterv1.Action, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, maxFile))
+	if err != nil {
+		return nil, err
+	}
+	return decode(data)
+}
+
+// decode parses the file, which is a Facts message with only its actions.
+func decode(data []byte) ([]*clusterv1.Action, error) {
+	var facts clusterv1.Facts
+	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(data, &facts); err != nil {
+		return nil, fmt.Errorf("decode: %w", err)
+	}
+	return newest(facts.GetActions(), maxActions), nil
+}
+
+func newest(actions []*clusterv1.Action, n int) []*clusterv1.Action {
+	return slices.Clip(actions[max(0, len(actions)-n):])
+}
+
+// Latest returns the actions of the last day, the oldest first. The caller must not modify them.
+func (j *Journal) Latest() []*clusterv1.Action {
+	j.mu.Lock()
+	actions := j.actions
+	j.mu.Unlock()
+	limit := time.Now().Add(-offerFor).UnixMilli()
+	for len(actions) > 0 && actions[0].GetAtUnixMs() < limit {
+		actions = actions[1:]
+	}
+	return actions
+}
+
+// Record records a call that succeeded, if it is an action. It waits for the file, because a
+// reseed restarts the process next, but a hung disk delays it only by diskWait.
+func (j *Journal) Record(c Call) {
+	a := describe(c, j.cfg)
+	if a == nil {
+		return
+	}
+	j.cfg.Logger.Info("operator's action", "who", a.GetWho(), "action", a.GetText())
+	limit := time.NewTimer(diskWait)
+	defer limit.Stop()
+	select {
+	case <-j.add(a):
+	case <-limit.C:
+	}
+}
+
+// add appends an action. It returns a channel that is closed when the file was written.
+func (j *Journal) add(a *clusterv1.Action) <-chan struct{} {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	a.AtUnixMs = time.Now().UnixMilli()
+	if n := len(j.actions); n > 0 {
+		a.AtUnixMs = max(a.AtUnixMs, j.actions[n-1].GetAtUnixMs()+1)
+	}
+	j.actions = newest(append(j.actions, a), maxActions) // append copies, since the slice is clipped
+	if j.saved == nil {
+		j.saved = make(chan struct{})
+		go j.save(j.saved) // at most one runs, and nobody can wait for it on a hung disk
+	}
+	return j.saved
+}
+
+// save writes the file until it has the last action, and then closes done.
+func (j *Journal) save(done chan struct{}) {
+	defer close(done)
+	for actions := j.unsaved(nil); actions != nil; actions = j.unsaved(actions[len(actions)-1]) {
+		data, err := protojson.Marshal(&clusterv1.Facts{Actions: actions})
+		if err == nil {
+			err = j.write(data)
+		}
+		if err != nil {
+			j.cfg.Logger.Warn("actions not written", "path", filepath.Join(j.cfg.Dir, File), "err", err)
+		}
+	}
+}
+
+// unsaved returns all actions if one follows last. Otherwise it notes that saving has ended.
+func (j *Journal) unsaved(last *clusterv1.Action) []*clusterv1.Action {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.actions[len(j.actions)-1] == last {
+		j.saved = nil
+		return nil
+	}
+	return j.actions
+}

@@ -1,0 +1,132 @@
+package history
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/router/overview"
+)
+
+const (
+	// A router that has just started has not heard from everybody. It sees troubles that do not
+	// exist, and misses some that do.
+	beginAfter = 5 * time.Second // no trouble begins this soon after the start
+	endAfter   = time.Minute     // no trouble from before the start ends this soon
+
+	maxPlaces = 64  // that a change lists
+	maxOpen   = 256 // troubles of one region; further ones are recorded when others have ended
+)
+
+// openTrouble is a trouble whose beginning was recorded, and whose end was not.
+type openTrouble struct {
+	Change               // the last one about it, without its text; Where has every place that it has had
+	Cause  trouble.Cause `json:"cause"`
+
+	seen bool // a summary has had it since the router's start
+}
+
+// observeTroubles records the troubles that are over, and the roots that began, changed their
+// cause, or spread to another place.
+func (l *Log) observeTroubles(f *overview.Fleet, now time.Time) {
+	answers := map[string]bool{}
+	for _, r := range f.Regions {
+		answers[r.Name] = r.Answers
+	}
+	l.endTroubles(f, answers, now)
+	if now.Sub(l.started) < beginAfter {
+		return
+	}
+	open := map[string]int{}
+	for _, t := range l.state.open {
+		open[t.Region]++
+	}
+	done := map[string]bool{} // two troubles with one ID would replace each other in every round
+	for _, t := range f.Alarms {
+		c := troubleChange(t, answers, now)
+		before := l.state.open[c.ID]
+		if done[c.ID] || before == nil && open[c.Region] >= maxOpen {
+			continue
+		}
+		done[c.ID] = true
+		if before == nil {
+			open[c.Region]++
+		}
+		l.beginTrouble(c, trouble.Cause(clean(string(t.Cause), maxName)), before)
+	}
+}
+
+// beginTrouble records c, unless before says the same. before is nil for a new trouble.
+func (l *Log) beginTrouble(c Change, cause trouble.Cause, before *openTrouble) {
+	places := c.Where
+	if before != nil {
+		places = slices.Clone(before.Where)
+		for _, p := range c.Where {
+			if len(places) < maxPlaces && !slices.Contains(places, p) {
+				places = append(places, p)
+			}
+		}
+		if cause == before.Cause && len(places) == len(before.Where) {
+			return
+		}
+		c.SinceMS = before.SinceMS
+	}
+	open := &openTrouble{Change: c, Cause: cause, seen: true}
+	open.Text, open.Where = "", places
+	l.commit(record{Change: &c, Opened: open})
+}
+
+// endTroubles records the end of each open trouble that is neither a root nor an effect. A
+// trouble in a region that does not answer stays open, because nobody knows.
+func (l *Log) endTroubles(f *overview.Fleet, answers map[string]bool, now time.Time) {
+	present := map[string]bool{}
+	for _, root := range f.Alarms {
+		present[idOf(root)] = true
+		for _, effect := range root.Effects {
+			present[idOf(effect)] = true
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(l.state.open)) {
+		t := l.state.open[id]
+		answering, listed := answers[t.Region]
+		switch {
+		case present[id] && !t.seen:
+			seen := *t
+			seen.seen = true
+			l.state.open[id] = &seen
+		case present[id], listed && !answering, !t.seen && now.Sub(l.started) < endAfter:
+		default:
+			over := t.Change
+			over.AtMS, over.Text, over.Good = now.UnixMilli(), "over: "+t.Title, true
+			l.commit(record{Change: &over, Closed: id})
+		}
+	}
+}
+
+func idOf(t trouble.Trouble) string { return clean(cmp.Or(t.ID, withoutNumbers(t.What)), maxLine) }
+
+// troubleChange returns the change that says that a trouble began. The keys of regions are the
+// fleet's regions.
+func troubleChange(t trouble.Trouble, regions map[string]bool, now time.Time) Change {
+	c := Change{
+		AtMS: now.UnixMilli(), SinceMS: now.UnixMilli(), What: "alarm", ID: idOf(t), Severity: t.Severity,
+		Kind: trouble.Kind(clean(string(t.Kind), maxName)), Title: clean(cmp.Or(t.Title, string(t.Kind)), maxLine), Text: clean(cmp.Or(t.Text, t.What), maxText),
+	}
+	if t.SinceMS > 0 {
+		c.SinceMS = min(t.SinceMS, c.AtMS)
+	}
+	for _, place := range t.Where[:min(len(t.Where), maxPlaces)] {
+		c.Where = append(c.Where, clean(place, maxName))
+	}
+	if len(c.Where) == 0 {
+		return c
+	}
+	c.Name = c.Where[0]
+	region := RegionOf(c.Name)
+	if _, ok := regions[region]; ok && !slices.ContainsFunc(t.Where, func(p string) bool { return RegionOf(p) != region }) {
+		c.Region = region
+	}
+	return c
+}
