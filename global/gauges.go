@@ -1,6 +1,10 @@
 package global
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+)
 
 // gauges is a metrics collector that computes its values when it is scraped.
 type gauges struct{ n *Node }
@@ -13,5 +17,5 @@ func (g gauges) Describe(ch chan<- *prometheus.Desc) { ch <- alarmsDesc }
 
 // Collect implements [prometheus.Collector].
 func (g gauges) Collect(ch chan<- prometheus.Metric) {
-	ch <- prometheus.MustNewConstMetric(alarmsDesc, prometheus.GaugeValue, float64(len(g.n.alarms())))
+	ch <- prometheus.MustNewConstMetric(alarmsDesc, prometheus.GaugeValue, float64(len(trouble.AlarmsOf(g.n.facts.Facts(g.n.alarms())))))
 }

@@ -41,6 +41,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
+	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
@@ -62,6 +63,7 @@ type Node struct {
 	list         *laneStore // the list of regions
 	lanes        *lanes
 	peers        *peers
+	facts        *facts.Monitor
 	mesh         *quic.Mesh
 	packing      *replica.Packing // shared by all lanes
 	grpcListener net.Listener
@@ -69,6 +71,7 @@ type Node struct {
 	checkpoints  *checkpoint.Supervisor // copies of the list of regions; nil if none are configured
 
 	servingState atomic.Pointer[servingState]
+	followers    followers
 
 	mu     sync.Mutex // guards stores
 	stores []*sqlite.DB
@@ -138,13 +141,20 @@ func (n *Node) open(ctx context.Context) (err error) {
 		return err
 	}
 	n.lanes = newLanes(n.list, func(r fleet.Region) (*lane, error) { return n.openLane(ctx, r) })
+	n.facts, err = facts.New(facts.Config{
+		Identity: cfg.Identity, Data: cfg.Data, Address: cmp.Or(cfg.GRPCAdvertise, cfg.GRPC), Gossip: n.mesh.Addr,
+		Databases: n.databases, Logger: cfg.Logger, Metrics: cfg.Registry,
+	})
+	if err != nil {
+		return err
+	}
 	if err := cfg.Registry.Register(gauges{n}); err != nil {
 		return fmt.Errorf("metrics: %w", err)
 	}
 	if cfg.Admin == "" {
 		return nil
 	}
-	n.admin, err = admin.New(admin.Config{Listen: cfg.Admin, Ready: n.checkServing, Alarms: cfg.Identity.Alarms, Registry: cfg.Registry, Logger: cfg.Logger})
+	n.admin, err = admin.New(admin.Config{Listen: cfg.Admin, Ready: n.checkServing, Alarms: n.facts.Alarms, Registry: cfg.Registry, Logger: cfg.Logger})
 	return err
 }
 
@@ -245,10 +255,11 @@ func (n *Node) Addresses() Addresses {
 func (n *Node) Run(ctx context.Context) error {
 	defer n.closeStores()
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return n.mesh.Run(ctx, &laneRouter{n.lanes, n.peers, n.metrics}) })
+	group.Go(func() error { return n.mesh.Run(ctx, &laneRouter{n.lanes, n.peers, &n.facts.Peers, n.metrics}) })
 	group.Go(func() error { return n.list.run(ctx) })
 	group.Go(func() error { return n.runLanes(ctx) })
-	group.Go(func() error { return n.waitServing(ctx) })
+	group.Go(func() error { return n.runServing(ctx) })
+	group.Go(func() error { return n.facts.Run(ctx) })
 	group.Go(func() error { return n.cfg.Identity.Run(ctx) })
 	group.Go(func() error { return n.control.Run(ctx) })
 	group.Go(func() error { return n.watchdog.Run(ctx) })
@@ -262,6 +273,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if err := group.Wait(); err != nil && !errors.Is(err, context.Canceled) {
 		return fmt.Errorf("global node %s: %w", n.cfg.Node, err)
 	}
+	n.facts.StoppedCleanly()
 	return nil
 }
 
@@ -302,8 +314,8 @@ func (n *Node) runLanes(ctx context.Context) error {
 
 func (n *Node) server() *rpc.Server {
 	srv := rpc.NewServer(rpc.ServerConfig{
-		Identity: n.cfg.Identity, Fleet: n.cfg.Fleet, Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
-		HTTP: admin.Public(admin.Config{Ready: n.checkServing, Alarms: n.cfg.Identity.Alarms, Registry: n.cfg.Registry}),
+		Identity: n.cfg.Identity, Fleet: n.cfg.Fleet, Callers: &n.facts.Callers, Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
+		HTTP: admin.Public(admin.Config{Ready: n.checkServing, Alarms: n.facts.Alarms, Registry: n.cfg.Registry}),
 	})
 	globalv1.RegisterReportServiceServer(srv, &reportService{lanes: n.lanes, now: n.now, frozen: n.control.FreezeEgress, metrics: n.metrics})
 	globalv1.RegisterDirectoryServiceServer(srv, &directoryService{node: n})
@@ -323,6 +335,16 @@ func (n *Node) adminLanes() []admin.Lane {
 	var out []admin.Lane
 	for _, db := range n.stores {
 		out = append(out, admin.Lane{Name: db.Lane(), Records: db})
+	}
+	return out
+}
+
+// databases returns the open databases.
+func (n *Node) databases() (out []facts.Database) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, db := range n.stores {
+		out = append(out, db)
 	}
 	return out
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 )
 
 // laneTag begins a question to a lane. It is followed by the length of the lane's name
@@ -21,6 +22,7 @@ const laneTag byte = 0x02
 type laneRouter struct {
 	lanes   *lanes
 	peers   *peers
+	gossip  *facts.Peers
 	metrics *metrics
 }
 
@@ -47,7 +49,10 @@ func (s *laneRouter) Frame(from mesh.Peer, flow mesh.Flow, frame []byte) {
 }
 
 // PeerChanged implements mesh.Handler.
-func (s *laneRouter) PeerChanged(p mesh.Peer, connected bool) { s.peers.set(p, connected) }
+func (s *laneRouter) PeerChanged(p mesh.Peer, connected bool) {
+	s.peers.set(p, connected)
+	s.gossip.Changed(p, connected)
+}
 
 // Answer implements mesh.Handler.
 func (s *laneRouter) Answer(ctx context.Context, from mesh.Peer, question []byte) ([]byte, error) {

@@ -103,6 +103,13 @@ func (s *lanes) isEvicted(node record.Node, boot uint64) bool {
 	return ok && boot <= last
 }
 
+// evictions returns the evicted global nodes with their last boot.
+func (s *lanes) evictions() map[record.Node]uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.evicted)
+}
+
 func (s *lanes) openLane(region fleet.Region, g presence.Generation, rank record.Rank) error {
 	l, err := s.open(region)
 	l.core.PutGeneration(g, string(rank)) // no other goroutine has the lane yet

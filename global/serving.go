@@ -2,6 +2,7 @@ package global
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/beat"
 )
 
 const (
@@ -26,7 +28,7 @@ type servingState struct {
 	because string // why it does not serve
 }
 
-// checkServing returns an error if this node does not serve routers yet.
+// checkServing returns an error if this node does not serve routers.
 func (n *Node) checkServing() error {
 	if s := n.servingState.Load(); !s.serving {
 		return status.Errorf(codes.Unavailable, "this node is not serving yet: %s", s.because)
@@ -35,32 +37,69 @@ func (n *Node) checkServing() error {
 }
 
 func (n *Node) setState(s servingState) {
-	if old := n.servingState.Swap(&s); old.serving != s.serving {
+	switch old := n.servingState.Swap(&s); {
+	case s.serving && !old.serving:
 		n.cfg.Logger.Info("serving routers", "alone", s.alone)
 		n.metrics.serving.Set(1)
+	case old.serving && !s.serving:
+		n.cfg.Logger.Error("not serving routers", "err", s.because)
+		n.metrics.serving.Set(0)
 	}
 }
 
-// waitServing waits until this node has received, in every lane, what its live peers
-// had. Otherwise routers would first read old data from its disk. If peers are
-// configured and none is met within servesAloneAfter, the node serves nevertheless and
-// raises an alarm.
-func (n *Node) waitServing(ctx context.Context) error {
+// runServing decides whether this node serves routers, until ctx ends. A node that cannot
+// write cannot keep its directory up to date. It stops serving, so that routers follow another
+// node, and catches up before it serves again.
+func (n *Node) runServing(ctx context.Context) error {
 	begin := time.Now()
+	if !n.waitCaughtUp(ctx, begin) {
+		return nil
+	}
+	n.lanes.adoptsRegions.Store(len(n.lanes.sorted()) == 0)
+	alone := len(n.alivePeers()) == 0 && len(n.cfg.Seeds) > 0
+	for {
+		alone = alone && len(n.alivePeers()) == 0
+		n.setState(servingState{serving: true, alone: alone})
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-beat.Next(time.Second):
+		}
+		if n.checkWritable() != nil && !n.waitCaughtUp(ctx, begin) {
+			return nil
+		}
+	}
+}
+
+func (n *Node) checkWritable() error {
+	if why := n.facts.Disk().GetWriteError(); why != "" {
+		return errors.New("it cannot write: " + why)
+	}
+	return nil
+}
+
+// waitCaughtUp waits until this node has received, in every lane, what its live peers
+// had. Otherwise routers would first read old data from its disk. If peers are
+// configured and none is met within servesAloneAfter of begin, the node serves nevertheless and
+// raises an alarm. waitCaughtUp returns false if ctx ends.
+func (n *Node) waitCaughtUp(ctx context.Context, begin time.Time) bool {
 	retry := backoff.New(backoff.Config{Base: 200 * time.Millisecond, Max: time.Second}, uint64(begin.UnixNano()))
 	for {
 		err := n.catchUp(ctx, time.Since(begin) >= servesAloneAfter)
 		if err == nil {
-			return nil
+			return true
 		}
 		n.setState(servingState{because: err.Error()})
 		if backoff.Wait(ctx, retry.Next()) != nil {
-			return nil
+			return false
 		}
 	}
 }
 
 func (n *Node) catchUp(ctx context.Context, late bool) error {
+	if err := n.checkWritable(); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	alive := n.alivePeers()
@@ -87,8 +126,6 @@ func (n *Node) catchUp(ctx context.Context, late bool) error {
 			return err
 		}
 	}
-	n.lanes.adoptsRegions.Store(len(n.lanes.sorted()) == 0)
-	n.setState(servingState{serving: true, alone: len(alive) == 0 && len(n.cfg.Seeds) > 0})
 	return nil
 }
 

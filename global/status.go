@@ -10,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
@@ -21,16 +22,19 @@ import (
 func (s *directoryService) Status(ctx context.Context, _ *globalv1.StatusRequest) (*globalv1.StatusResponse, error) {
 	n := s.node
 	state, w := n.servingState.Load(), n.list.store.Incarnation()
-	alarms := n.alarms()
+	facts := n.facts.Facts(n.alarms())
+	alarms := trouble.AlarmsOf(facts)
 	out := &globalv1.StatusResponse{
 		Fleet: n.cfg.Fleet, Node: string(n.cfg.Node), Boot: w.Boot, Bits: w.Bits, Version: n.cfg.Version, Protocol: uint32(release.Newest),
 		Serving: state.serving, NotServingBecause: state.because,
-		CertificateEndsUnixMs: n.cfg.Identity.NotAfter().UnixMilli(),
+		CertificateEndsUnixMs: n.cfg.Identity.NotAfter().UnixMilli(), Facts: facts, Followers: n.followers.list(),
 	}
 	if n.checkpoints != nil {
 		out.Checkpoints = n.checkpoints.Status().Proto()
 	}
-	for _, p := range n.mesh.Peers() {
+	peers := n.mesh.Peers()
+	out.Evicted = n.evictedNodes(peers)
+	for _, p := range peers {
 		if n.lanes.isEvicted(p.Node, p.Boot) && p.State != mesh.Alive {
 			continue
 		}
@@ -57,14 +61,27 @@ func (s *directoryService) Status(ctx context.Context, _ *globalv1.StatusRequest
 	return out, nil
 }
 
+// evictedNodes returns the global nodes that were evicted and have not come back, sorted.
+func (n *Node) evictedNodes(peers []mesh.Peer) (out []string) {
+	evicted := n.lanes.evictions()
+	delete(evicted, record.Node(n.cfg.Node))
+	for _, p := range peers {
+		if p.Boot > evicted[p.Node] || p.State == mesh.Alive {
+			delete(evicted, p.Node)
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(evicted)) {
+		out = append(out, string(node))
+	}
+	return out
+}
+
 // If no gateway has reported within unheardGrace after the start, the node raises an
 // alarm.
 const unheardGrace = 15 * time.Second
 
 // alarms lists the troubles that need a person, as far as this node sees them.
 func (n *Node) alarms() (out trouble.Alarms) {
-	out.Add(trouble.Certificate, n.cfg.Identity.Expiry())
-	out.Add(trouble.BadCertificate, n.cfg.Identity.Unusable())
 	out = slices.Concat(out, alarm.OfMesh(n.mesh), n.control.Alarms(), n.lanes.unlisted.alarms(time.Now()))
 	if n.checkpoints != nil {
 		out = append(out, alarm.OfCheckpoints(n.checkpoints.Status())...)

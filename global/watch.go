@@ -31,6 +31,7 @@ func (s *directoryService) Watch(stream globalv1.DirectoryService_WatchServer) e
 	if err := s.node.checkServing(); err != nil {
 		return err
 	}
+	defer s.node.followers.add(stream.Context(), first.GetAddress())()
 	s.node.metrics.watches.Inc()
 	defer s.node.metrics.watches.Dec()
 	w := &watch{node: s.node, stream: stream, seqs: map[fleet.Region]uint64{}, tokens: make(chan uint64, 1), closed: make(chan error, 1)}
@@ -104,6 +105,9 @@ func (w *watch) run() error {
 			if more {
 				b.send()
 			}
+		}
+		if err := w.node.checkServing(); err != nil {
+			return err
 		}
 		if w.node.control.FreezeEgress() {
 			return status.Error(codes.Unavailable, "egress of this node is frozen")

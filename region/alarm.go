@@ -14,15 +14,10 @@ import (
 
 // alarms lists the troubles that need a person.
 func (n *Node) alarms(stats sqlite.Stats) trouble.Alarms {
-	out := slices.Concat(
+	return slices.Concat(
 		n.storeAlarms(stats), n.clock.Alarms(), alarm.OfMesh(n.mesh), n.control.Alarms(), n.schemaFiles.alarms(),
 		n.reseeds.alarms(), n.regionAlarms(), n.machineAlarms(),
 	)
-	out.Add(trouble.Disk, n.probes.alarm())
-	out.Add(trouble.Disk, diskAlarm(freeBytes(n.cfg.Data), n.databaseBytes()))
-	out.Add(trouble.Certificate, n.cfg.Identity.Expiry())
-	out.Add(trouble.BadCertificate, n.cfg.Identity.Unusable())
-	return out
 }
 
 // storeAlarms returns the alarms about the database and its checkpoints.
@@ -80,16 +75,6 @@ func (n *Node) machineAlarms() trouble.Alarms {
 func (n *Node) workerArgs(args trouble.Args) trouble.Args {
 	args["region"], args["worker"] = string(n.cfg.Region), string(n.cfg.Node)
 	return args
-}
-
-// diskAlarm returns an alarm if the disk has less free space than the size of the
-// database: its log grows, and some schema changes rewrite it. `free` is negative if
-// the free space is unknown.
-func diskAlarm(free int64, database uint64) string {
-	if free < 0 || uint64(free) >= database {
-		return ""
-	}
-	return fmt.Sprintf("the disk of this node's database has %.1f MB left, and the database has %.1f MB: make room for as much, or writes will fail", float64(free)/1e6, float64(database)/1e6)
 }
 
 // describeMachines names up to three machines and counts the rest.

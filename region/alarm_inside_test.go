@@ -37,11 +37,3 @@ func TestAppsWithoutTrafficAreAlarmsByReason(t *testing.T) {
 		t.Errorf("%d alarms: %q", len(got), got)
 	}
 }
-
-func TestADiskWithoutRoomIsToldBeforeWritesFail(t *testing.T) {
-	for free, told := range map[int64]bool{-1: false, 0: true, 4_999_999: true, 5_000_000: false} {
-		if got := diskAlarm(free, 5_000_000); (got != "") != told {
-			t.Errorf("%d bytes left: %q", free, got)
-		}
-	}
-}

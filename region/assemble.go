@@ -30,6 +30,9 @@ func (n *Node) assemble() (err error) {
 	cfg := n.cfg
 	n.metrics = newMetrics(cfg.Registry)
 	n.probes = newProbes(n)
+	if err := n.openFacts(); err != nil {
+		return err
+	}
 	n.hub, err = watch.New(watch.Config{
 		Region: cfg.Region, Store: n.db, OnEntry: n.onEntry,
 		Logger: n.log, Metrics: cfg.Registry, Progress: n.watchdog.Loop("hub", loopTimeout).Mark,
@@ -123,8 +126,8 @@ func (n *Node) assembleServers() {
 	}, n.control).WithStores(func() []admin.Lane { return []admin.Lane{{Records: n.db}} }).
 		WithClock(n.db.Incarnation).WithWorkers(evictor{&n.engine, n.grpcAddress()}.evictWorker)
 	n.servers.grpc = rpc.NewServer(rpc.ServerConfig{
-		Identity: n.cfg.Identity, Logger: n.log, Metrics: n.cfg.Registry,
-		HTTP: admin.Public(admin.Config{Ready: n.ready, Alarms: n.cfg.Identity.Alarms, Registry: n.cfg.Registry}),
+		Identity: n.cfg.Identity, Callers: &n.facts.Callers, Logger: n.log, Metrics: n.cfg.Registry,
+		HTTP: admin.Public(admin.Config{Ready: n.ready, Alarms: n.facts.Alarms, Registry: n.cfg.Registry}),
 	})
 	regionv1.RegisterRegionServiceServer(n.servers.grpc, n.servers.api)
 	adminv1.RegisterAdminServiceServer(n.servers.grpc, info)

@@ -5,11 +5,8 @@ import (
 	"fmt"
 	"hash/fnv"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -81,25 +78,6 @@ func (e *engine) openMesh(gateway string) (err error) {
 }
 
 func (e *engine) dbPath() string { return filepath.Join(e.cfg.Data, "node.db") }
-
-// databaseBytes returns the size of the database file and its write-ahead log.
-func (e *engine) databaseBytes() (size uint64) {
-	for _, end := range []string{"", "-wal"} {
-		if info, err := os.Stat(e.dbPath() + end); err == nil {
-			size += uint64(info.Size())
-		}
-	}
-	return size
-}
-
-// freeBytes returns the free space of the disk that has dir, or -1 if it is unknown.
-func freeBytes(dir string) int64 {
-	var disk unix.Statfs_t
-	if err := unix.Statfs(dir, &disk); err != nil {
-		return -1
-	}
-	return int64(disk.Bavail * uint64(disk.Bsize))
-}
 
 // changesetsBehind returns how many changesets this node lacked when it last compared
 // with the peer that was furthest ahead.

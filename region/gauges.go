@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 )
 
 // gauges is a metrics collector that computes its values when it is scraped.
@@ -39,15 +40,15 @@ func (g gauges) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
 	if stats := g.n.db.Stats(); stats.Err == nil {
-		gauge(alarmsDesc, float64(len(g.n.alarms(stats))))
+		gauge(alarmsDesc, float64(len(trouble.AlarmsOf(g.n.facts.Facts(g.n.alarms(stats))))))
 	}
 	states := g.n.hub.States()
 	for s := claim.Starting; s <= claim.Ended; s++ {
 		gauge(machinesDesc, float64(states[s]), s.String())
 	}
 	gauge(contestedDesc, float64(g.n.hub.Contested()))
-	gauge(sizeDesc, float64(g.n.databaseBytes()))
-	gauge(freeDesc, float64(max(0, freeBytes(g.n.cfg.Data))))
+	gauge(sizeDesc, float64(g.n.db.FileBytes()))
+	gauge(freeDesc, float64(g.n.facts.Disk().GetFreeBytes()))
 	gauge(endedDesc, float64(g.n.massEnds.current().Ended))
 	ch <- prometheus.MustNewConstMetric(changesDesc, prometheus.CounterValue, float64(g.n.changes.Load()))
 }

@@ -24,6 +24,7 @@ func (h *meshHandler) Frame(from mesh.Peer, flow mesh.Flow, frame []byte) {
 func (h *meshHandler) PeerChanged(p mesh.Peer, connected bool) {
 	h.runner.PeerChanged(p, connected)
 	h.members.peerChanged(p, connected)
+	h.facts.Peers.Changed(p, connected)
 }
 
 // waitTag is the first byte of the question that asks a peer to wait for changesets.

@@ -33,6 +33,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
+	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 	"github.com/firebreak-dev/firebreak/region/clock"
 	"github.com/firebreak-dev/firebreak/region/ledger"
@@ -64,6 +65,7 @@ type Node struct {
 	members     *members
 	clock       *clock.Monitor
 	probes      *probes
+	facts       *facts.Monitor
 	unconfirmed *unconfirmedMachines
 	massEnds    *massEnds
 	handovers   *handovers
@@ -133,7 +135,7 @@ func New(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	if cfg.Admin != "" {
-		n.servers.admin, err = admin.New(admin.Config{Listen: cfg.Admin, Ready: n.ready, Alarms: cfg.Identity.Alarms, Registry: cfg.Registry, Logger: n.log})
+		n.servers.admin, err = admin.New(admin.Config{Listen: cfg.Admin, Ready: n.ready, Alarms: n.facts.Alarms, Registry: cfg.Registry, Logger: n.log})
 	}
 	return n, err
 }

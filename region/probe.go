@@ -2,7 +2,6 @@ package region
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -119,14 +118,11 @@ func (t probingStore) Update(ctx context.Context, fn func(store.Tx) error) (stor
 	return c, err
 }
 
-// alarm returns why this node cannot write; empty if it can.
-func (p *probes) alarm() string {
+// writeError returns the error of the last write of this node's probe.
+func (p *probes) writeError() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.writeErr == nil {
-		return ""
-	}
-	return fmt.Sprintf("this node cannot write: %v", p.writeErr)
+	return p.writeErr
 }
 
 // loadNewestProbe finds the newest probe in the database from before this start. It

@@ -19,7 +19,12 @@ import (
 // mesh announces a restart, and the store closes last. If Run returns an error, the
 // process should exit.
 func (n *Node) Run(ctx context.Context) (err error) {
-	defer func() { err = errors.Join(err, n.close()) }()
+	defer func() {
+		err = errors.Join(err, n.close())
+		if err == nil || errors.Is(err, ErrRestart) {
+			n.facts.StoppedCleanly()
+		}
+	}()
 	all, failed := errgroup.WithContext(ctx)
 	// The engine stops after the services, so that writes that they acknowledged are
 	// still sent.
@@ -62,6 +67,7 @@ func (n *Node) serve(ctx context.Context) error {
 	start("reseed", n.reseeds.run)
 	start("fitness", n.fitness.run)
 	start("members", n.members.run)
+	start("facts", n.facts.Run)
 	start("probes", n.probes.run)
 	start("unconfirmed machines", n.unconfirmed.run)
 	start("apps without traffic", n.outages.run)

@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -34,7 +35,8 @@ func (n *Node) status(ctx context.Context) (*regionv1.StatusResponse, error) {
 	if stats.Err != nil {
 		return nil, fmt.Errorf("count rows: %w", stats.Err)
 	}
-	alarms := n.alarms(stats)
+	facts := n.facts.Facts(n.alarms(stats))
+	alarms := trouble.AlarmsOf(facts)
 	out := &regionv1.StatusResponse{
 		Fleet: n.cfg.Fleet, Region: string(n.cfg.Region), Node: string(n.cfg.Node),
 		Boot: w.Boot, Bits: w.Bits,
@@ -43,10 +45,10 @@ func (n *Node) status(ctx context.Context) (*regionv1.StatusResponse, error) {
 		Fit: n.fitness.isFit(), UnfitBecause: n.fitness.unfitReason(),
 		Members:  n.memberList(ctx),
 		Machines: uint64(n.hub.Claims()), Withheld: uint64(stats.Withheld),
-		Root: hex.EncodeToString(root[:]), Alarms: alarms.Texts(), AlarmKinds: alarms.Kinds(), Gateway: n.cfg.Gateway,
+		Root: hex.EncodeToString(root[:]), Alarms: alarms.Texts(), AlarmKinds: alarms.Kinds(), Gateway: n.cfg.Gateway, Facts: facts,
 		CertificateEndsUnixMs: n.cfg.Identity.NotAfter().UnixMilli(),
 		Changes:               n.changes.Load(), Contested: uint64(n.hub.Contested()), ClockApartMs: n.clock.Offset().Milliseconds(),
-		DatabaseBytes: n.databaseBytes(), DiskFreeBytes: uint64(max(0, freeBytes(n.cfg.Data))), StartedUnixMs: n.started.UnixMilli(), Grpc: n.grpcAddress(),
+		DatabaseBytes: n.db.FileBytes(), DiskFreeBytes: facts.GetDisk().GetFreeBytes(), StartedUnixMs: n.started.UnixMilli(), Grpc: n.grpcAddress(),
 	}
 	out.OwnMachines = proto.Uint64(uint64(n.hub.ClaimsOf(n.cfg.Node)))
 	for _, rows := range stats.Rows {

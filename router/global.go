@@ -32,6 +32,7 @@ const (
 type follower struct {
 	// Set by New, then constant.
 	router    string
+	address   string // host:port of this router's gRPC
 	targets   []string
 	dial      func(addr string) (*grpc.ClientConn, error)
 	control   *control.Control
@@ -147,7 +148,7 @@ type globalSession struct {
 	syncedAt directory.Instant // when synced was set
 }
 
-// send sends the router's name and then a token every 2 s. A token is the time of its
+// send sends the router's name and address, and then a token every 2 s. A token is the time of its
 // sending, in nanoseconds of this process's monotonic clock.
 func (s *globalSession) send(ctx context.Context, stream grpc.BidiStreamingClient[globalv1.WatchRequest, globalv1.WatchResponse]) error {
 	first := true
@@ -156,7 +157,7 @@ func (s *globalSession) send(ctx context.Context, stream grpc.BidiStreamingClien
 	for {
 		req := &globalv1.WatchRequest{Token: uint64(s.directory.now().Mono)}
 		if first {
-			req.Router, first = s.router, false
+			req.Router, req.Address, first = s.router, s.address, false
 		}
 		if err := stream.Send(req); err != nil {
 			return fmt.Errorf("send token: %w", err)

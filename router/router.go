@@ -42,6 +42,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
+	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -91,6 +92,12 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 		return nil, err
 	}
 	r.assemble(newMetrics(registerer(cfg.Registry)))
+	r.service.facts, err = facts.New(facts.Config{
+		Identity: cfg.Identity, Data: cfg.Data, Address: cmp.Or(cfg.GRPCAdvertise, cfg.GRPC), Logger: cfg.Logger, Metrics: registerer(cfg.Registry),
+	})
+	if err != nil {
+		return nil, err
+	}
 	if cfg.Registry != nil {
 		if err := cfg.Registry.Register(gauges{r.service, r.monitor.last}); err != nil {
 			return nil, fmt.Errorf("metrics: %w", err)
@@ -108,8 +115,9 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 		}
 	}()
 	r.monitor.address = cmp.Or(cfg.GRPCAdvertise, r.lis.Addr().String())
+	r.follower.address = cmp.Or(cfg.GRPCAdvertise, r.lis.Addr().String())
 	if cfg.Admin != "" {
-		r.admin, err = admin.New(admin.Config{Listen: cfg.Admin, Ready: r.service.notReady, Alarms: cfg.Identity.Alarms, Registry: cfg.Registry, Logger: cfg.Logger})
+		r.admin, err = admin.New(admin.Config{Listen: cfg.Admin, Ready: r.service.notReady, Alarms: r.service.facts.Alarms, Registry: cfg.Registry, Logger: cfg.Logger})
 		if err != nil {
 			return nil, err
 		}
@@ -123,8 +131,8 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 	}
 	known := http.NewServeMux() // for callers with a client certificate
 	known.Handle("/api/v1/", api)
-	known.Handle("/", admin.Public(admin.Config{Ready: r.service.notReady, Alarms: cfg.Identity.Alarms, Registry: cfg.Registry}))
-	r.server = rpc.NewServer(rpc.ServerConfig{Identity: cfg.Identity, Logger: cfg.Logger, Metrics: registerer(cfg.Registry), HTTP: known})
+	known.Handle("/", admin.Public(admin.Config{Ready: r.service.notReady, Alarms: r.service.facts.Alarms, Registry: cfg.Registry}))
+	r.server = rpc.NewServer(rpc.ServerConfig{Identity: cfg.Identity, Callers: &r.service.facts.Callers, Logger: cfg.Logger, Metrics: registerer(cfg.Registry), HTTP: known})
 	routerv1.RegisterRouterServiceServer(r.server, r.service)
 	adminv1.RegisterAdminServiceServer(r.server, admin.NewService(admin.Info{
 		Version: cfg.Version, Role: "router", Fleet: cfg.Fleet, Node: string(cfg.Node), Started: time.Now(),
@@ -229,6 +237,7 @@ func (r *Router) Run(ctx context.Context) error {
 	g.Go(func() error { return r.cfg.Identity.Run(ctx) })
 	g.Go(func() error { return r.control.Run(ctx) })
 	g.Go(func() error { return r.dog.Run(ctx) })
+	g.Go(func() error { return r.service.facts.Run(ctx) })
 	g.Go(func() error { return r.follower.run(ctx) })
 	g.Go(func() error { return r.saver.run(ctx) })
 	g.Go(func() error { return r.machines.run(ctx) })
@@ -245,5 +254,9 @@ func (r *Router) Run(ctx context.Context) error {
 	if r.http != nil {
 		g.Go(func() error { return r.http.Run(ctx) })
 	}
-	return g.Wait()
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	r.service.facts.StoppedCleanly()
+	return nil
 }

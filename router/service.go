@@ -12,7 +12,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
+	"github.com/firebreak-dev/firebreak/internal/serve/facts"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/hub"
 	"github.com/firebreak-dev/firebreak/router/overview"
@@ -30,6 +33,7 @@ type service struct {
 	hub       *hub.Hub
 	start     time.Time // zero of the hub's monotonic clock
 	metrics   *metrics
+	facts     *facts.Monitor
 
 	reports       sync.Map // *clientWatch → *routerv1.EdgeReport: what each client last said of itself
 	contests      contestFinder
@@ -64,9 +68,6 @@ func (s *service) regionInfos() []*routerv1.RegionInfo {
 // Status describes this router. It needs no other process.
 func (s *service) Status(context.Context, *routerv1.StatusRequest) (*routerv1.StatusResponse, error) {
 	here, ever := s.directory.age()
-	var alarms trouble.Alarms
-	alarms.Add(trouble.Certificate, s.cfg.Identity.Expiry())
-	alarms.Add(trouble.BadCertificate, s.cfg.Identity.Unusable())
 	resp := &routerv1.StatusResponse{
 		Fleet: s.cfg.Fleet, Node: string(s.cfg.Node), Version: s.cfg.Version, Protocol: uint32(release.Newest), Ready: s.notReady() == nil,
 		GlobalNode: s.directory.following(), DirectoryAgeMs: milliseconds(here), FromLastGood: here < 0 && ever >= 0,
@@ -77,9 +78,21 @@ func (s *service) Status(context.Context, *routerv1.StatusRequest) (*routerv1.St
 		resp.Edges += r.GetApps()
 		r.Transit = s.regions.transit.Summary(fleet.Region(r.GetRegion()), time.Now())
 	}
-	alarms = slices.Concat(alarms, s.control.Alarms(), s.directoryAlarms(), s.contests.alarms(s.regions), s.holdAlarms(), s.appLimitAlarms())
+	resp.Facts = s.facts.Facts(slices.Concat(s.control.Alarms(), s.directoryAlarms(), s.contests.alarms(s.regions), s.holdAlarms(), s.appLimitAlarms()))
+	resp.Facts.Callers = withoutRenewed(resp.Facts.Callers, resp.EdgeReports)
+	alarms := trouble.AlarmsOf(resp.Facts)
 	resp.Alarms, resp.AlarmKinds = alarms.Texts(), alarms.Kinds()
 	return resp, nil
+}
+
+// withoutRenewed drops the clients that report a later certificate than the one with which they
+// connected. A watch keeps its connection over a renewal.
+func withoutRenewed(callers []*clusterv1.Caller, reports []*routerv1.EdgeReport) []*clusterv1.Caller {
+	return slices.DeleteFunc(callers, func(c *clusterv1.Caller) bool {
+		return c.GetRole() == identity.Client.String() && slices.ContainsFunc(reports, func(r *routerv1.EdgeReport) bool {
+			return r.GetName() == c.GetName() && r.GetCertificateEndsUnixMs() > c.GetNotAfterUnixMs()
+		})
+	})
 }
 
 // Fleet describes every process of the fleet and lists the troubles.

@@ -64,6 +64,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
 
@@ -92,6 +93,10 @@ type Config struct {
 	Alive       func(ctx context.Context) error
 	AliveWithin time.Duration // usual limit of a round trip and Alive; quicker proxies get changes first; zero means 250 ms, and 5 s is the most
 	NoCanary    bool          // never get a change first: for programs that are no proxies
+
+	// The fleet expects a catalog that it has seen, and `firebreak status` says when one is
+	// missing. With Unlisted or NoCanary, it expects the catalog only after SetReport.
+	Unlisted bool
 }
 
 func (c Config) validate() error {
@@ -179,9 +184,9 @@ type Client struct {
 	checking chan struct{} // of size 1: full during a call of Config.Alive, which may outlast its connection
 
 	changes changeLog
-	changed atomic.Pointer[chan struct{}] // closed at the next change
-	err     atomic.Pointer[error]         // why no router is connected; nil if one is
-	report  atomic.Pointer[Report]        // nil before the first
+	changed atomic.Pointer[chan struct{}]       // closed at the next change
+	err     atomic.Pointer[error]               // why no router is connected; nil if one is
+	report  atomic.Pointer[routerv1.EdgeReport] // nil before the first
 
 	// Used by Run, and by New before it.
 	core       *core.Core

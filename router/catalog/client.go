@@ -23,6 +23,7 @@ const (
 	queueLength   = 256              // messages read ahead of their processing; then the stream has to wait
 	listEvery     = 30 * time.Second // between two requests for the list of regions
 	listTime      = 5 * time.Second
+	goodbyeWithin = 500 * time.Millisecond // how long a stop waits for the router to take the goodbye
 	maxReceive    = 4 << 20
 	maxPositions  = 3 << 20          // bytes of positions that a router accepts; apps beyond that are sent anew
 	stableSession = 10 * time.Second // a session that lasted this long resets the backoff
@@ -105,22 +106,35 @@ func (c *Client) session(ctx context.Context, addr string, files chan []byte) er
 		return fmt.Errorf("dial: %w", err)
 	}
 	defer func() { _ = conn.Close() }()
-	g, ctx := errgroup.WithContext(ctx)
 	router := routerv1.NewRouterServiceClient(conn)
-	stream, err := router.Watch(ctx)
+	streamCtx, endStream := context.WithCancel(context.WithoutCancel(ctx)) // it outlives ctx for the goodbye
+	defer endStream()
+	opened := context.AfterFunc(ctx, endStream)
+	stream, err := router.Watch(streamCtx)
+	opened()
 	if err != nil {
 		return fmt.Errorf("watch: %w", err)
 	}
+	runCtx := ctx
+	stopping := func() bool { return runCtx.Err() != nil }
+	g, ctx := errgroup.WithContext(ctx)
+	context.AfterFunc(ctx, func() {
+		if stopping() {
+			_ = backoff.Wait(streamCtx, goodbyeWithin) // the router ends the stream earlier
+		}
+		endStream()
+	})
 	messages := make(chan *routerv1.WatchResponse, queueLength)
 	regions := make(chan []*routerv1.RegionInfo)
 	g.Go(func() error { return receive(ctx, stream, messages) })
 	requests := make(chan []*routerv1.WatchRequest)
-	g.Go(func() error { return send(ctx, stream, requests) })
+	g.Go(func() error { return send(ctx, stream, requests, stopping) })
 	g.Go(func() error { return listRegions(ctx, router, regions) })
 	g.Go(func() error { return c.drive(ctx, requests, messages, regions, files) })
 	return g.Wait()
 }
 
+// receive reads until the stream ends. After the end of ctx it drops the messages.
 func receive(ctx context.Context, stream watchStream, messages chan<- *routerv1.WatchResponse) error {
 	for {
 		msg, err := stream.Recv()
@@ -130,7 +144,6 @@ func receive(ctx context.Context, stream watchStream, messages chan<- *routerv1.
 		select {
 		case messages <- msg:
 		case <-ctx.Done():
-			return ctx.Err()
 		}
 	}
 }
@@ -165,6 +178,7 @@ type watchStream = grpc.BidiStreamingClient[routerv1.WatchRequest, routerv1.Watc
 func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchRequest, messages <-chan *routerv1.WatchResponse, regions <-chan []*routerv1.RegionInfo, files chan []byte) error {
 	c.core.Connected()
 	expire, save := time.NewTicker(expireEvery), time.NewTimer(saveEvery)
+	renewed := c.identityChanged()
 	r, checks := newRequester(c), newChecker(c, save)
 	defer expire.Stop()
 	defer save.Stop()
@@ -187,6 +201,9 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 		case <-wantedChanged:
 			r.update(c.wanted.takeChanged())
 		case <-reported:
+			r.report()
+		case <-renewed:
+			renewed = c.identityChanged()
 			r.report()
 		case <-expire.C:
 			c.wanted.expire(time.Now(), c.hasMachines)

@@ -1,10 +1,12 @@
 package catalog
 
 import (
-	"reflect"
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -14,6 +16,13 @@ type Report struct {
 	NotReady        bool      // it cannot route yet
 	CertificateEnds time.Time // zero if unknown
 	Alarms          []Alarm   // routers keep 16, and 1 KiB of each
+
+	// Permanent makes the fleet expect this proxy until an operator takes it out. Otherwise it
+	// is expected until Run ends, or for ten minutes after it was last seen.
+	Permanent bool
+	MapAge    time.Duration    // how long the proxy has routed by an old map; zero while the map is current
+	Metrics   string           // host:port where it serves /metrics to certificates of the fleet; empty for none
+	Facts     *clusterv1.Facts // as an edge measures them; nil for none. The catalog sets their clock
 }
 
 // Alarm is a trouble that needs a person.
@@ -26,7 +35,8 @@ type Alarm struct {
 // in `firebreak status`, under the name in the proxy's certificate. r must not be modified
 // afterwards.
 func (c *Client) SetReport(r Report) {
-	if before := c.report.Swap(&r); before != nil && reflect.DeepEqual(*before, r) {
+	next := r.proto()
+	if proto.Equal(c.report.Swap(next), next) {
 		return
 	}
 	select {
@@ -35,10 +45,43 @@ func (c *Client) SetReport(r Report) {
 	}
 }
 
+// currentReport returns the report to send now, or nil. A proxy that has set none sends a
+// minimal one, so that the fleet expects it.
+func (c *Client) currentReport() *routerv1.EdgeReport {
+	if r := proto.CloneOf(c.report.Load()); r != nil {
+		if r.Facts != nil {
+			r.Facts.ClockUnixMs = time.Now().UnixMilli() // the report may have waited for a connection
+		}
+		return r
+	}
+	if c.cfg.NoCanary || c.cfg.Unlisted {
+		return nil
+	}
+	var minimal Report
+	if c.identity != nil {
+		minimal.CertificateEnds = c.identity.NotAfter()
+	}
+	return minimal.proto()
+}
+
+// identityChanged returns a channel that is closed when the catalog's own certificate files are
+// replaced. It returns nil with Config.TLS.
+func (c *Client) identityChanged() <-chan struct{} {
+	if c.identity == nil {
+		return nil
+	}
+	return c.identity.Changed()
+}
+
 func (r *Report) proto() *routerv1.EdgeReport {
 	const maxAlarms, maxText = 16, 1 << 10
 	valid := func(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxText)], "") } // or the stream would fail
-	out := &routerv1.EdgeReport{Version: valid(r.Version), NotReady: r.NotReady}
+	out := &routerv1.EdgeReport{
+		Version: valid(r.Version), NotReady: r.NotReady, Permanent: r.Permanent, MapAgeMs: r.MapAge.Milliseconds(), Metrics: valid(r.Metrics),
+	}
+	if _, err := proto.Marshal(r.Facts); err == nil {
+		out.Facts = r.Facts
+	}
 	if !r.CertificateEnds.IsZero() {
 		out.CertificateEndsUnixMs = r.CertificateEnds.UnixMilli()
 	}

@@ -72,8 +72,8 @@ func (r *requester) installed() {
 }
 
 func (r *requester) report() {
-	if report := r.catalog.report.Load(); report != nil {
-		r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Report{Report: report.proto()}})
+	if report := r.catalog.currentReport(); report != nil {
+		r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Report{Report: report}})
 	}
 }
 
@@ -128,11 +128,14 @@ func (r *requester) tryRemove(app string) {
 }
 
 // send sends requests. It has a goroutine of its own: a router that waits until its messages are
-// read takes no requests meanwhile.
-func send(ctx context.Context, stream watchStream, requests <-chan []*routerv1.WatchRequest) error {
+// read takes no requests meanwhile. When ctx ends, it says goodbye if the catalog is stopping.
+func send(ctx context.Context, stream watchStream, requests <-chan []*routerv1.WatchRequest, stopping func() bool) error {
 	for {
 		select {
 		case <-ctx.Done():
+			if stopping() {
+				_ = stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Goodbye{Goodbye: &routerv1.Goodbye{}}}) // if it is lost, the router forgets this client later
+			}
 			return ctx.Err()
 		case batch := <-requests:
 			for _, req := range batch {

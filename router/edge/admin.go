@@ -15,7 +15,7 @@ const maxScrapers = 256
 
 func (e *Edge) adminConfig() admin.Config {
 	return admin.Config{
-		Listen: e.cfg.Admin, Ready: e.Ready, Alarms: func() []string { return e.alarms().Texts() }, Registry: e.cfg.Registry, Logger: e.cfg.Logger,
+		Listen: e.cfg.Admin, Ready: e.Ready, Alarms: func() []string { return e.allAlarms().Texts() }, Registry: e.cfg.Registry, Logger: e.cfg.Logger,
 	}
 }
 
@@ -36,7 +36,7 @@ func (e *Edge) openMetrics() (_ io.Closer, err error) {
 	id := e.cfg.Identity
 	e.metrics, err = httpd.New(httpd.Config{
 		Name: "metrics", Listen: e.cfg.Metrics, TLS: id.Server(access.Accept(id.ID()), "http/1.1"), Secured: true,
-		Handler: admin.Public(e.adminConfig()), Conns: maxScrapers, Logger: e.cfg.Logger,
+		Handler: e.facts.Callers.Count(admin.Public(e.adminConfig())), Conns: maxScrapers, Logger: e.cfg.Logger,
 	})
 	return e.metrics, err
 }

@@ -9,7 +9,7 @@
 //	endpoint.Select       gives each endpoint an address, a port and a rank
 //	template, nameserver, xds
 //
-// The edge reports its alarms to the router that it follows, for `firebreak status`. As a
+// The edge reports its facts to the router that it follows, for `firebreak status`. As a
 // canary, it answers the router once its proxy has taken a change.
 package edge
 
@@ -21,6 +21,7 @@ import (
 	"io"
 	"log/slog"
 	"net/netip"
+	"os"
 	"slices"
 	"time"
 
@@ -29,6 +30,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -64,6 +66,8 @@ type Config struct {
 	Metrics          string // host:port for callers with a certificate of the fleet; empty for none
 	MetricsAdvertise string // host:port that Prometheus dials; empty means what is bound
 
+	ShortLived bool // the fleet expects this edge only until it stops, or for ten minutes after it was last seen
+
 	Version  string
 	Logger   *slog.Logger         // nil discards
 	Registry *prometheus.Registry // nil means a new one
@@ -77,12 +81,15 @@ type Edge struct {
 	// Set by New, then constant.
 	cfg       Config
 	catalog   *catalog.Client
+	facts     *facts.Monitor
 	templates *template.Renderer
 	dns       *nameserver.Server // nil for none, as are the next three
 	xds       *xds.Server
 	admin     *admin.Server
 	metrics   *httpd.Server
 	node      io.Closer // the connection to the region node; nil for none
+
+	lag proxyLag
 }
 
 // New opens the listeners and reads the last-good file. Run starts the work and closes the
@@ -93,7 +100,7 @@ func New(cfg Config) (*Edge, error) {
 	}
 	cfg.Logger, cfg.Registry = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.Registry, prometheus.NewRegistry())
 	e := &Edge{cfg: cfg}
-	if err := errors.Join(e.openCatalog(), cfg.Registry.Register(gauges{e})); err != nil {
+	if err := errors.Join(e.openCatalog(), e.openFacts(), cfg.Registry.Register(gauges{e})); err != nil {
 		return nil, err
 	}
 	var opened []io.Closer
@@ -121,7 +128,7 @@ func (e *Edge) openCatalog() (err error) {
 	e.catalog, err = catalog.New(catalog.Config{
 		Routers: cfg.Routers, TLS: cfg.Identity.Client(identity.HasRole(id.Fleet, identity.Router)), Fleet: id.Fleet, Client: id.Name,
 		Locality: cfg.Locality, Dir: cfg.Data, AllApps: cfg.Apps.All(), Metadata: len(cfg.Templates) > 0, Logger: cfg.Logger, Metrics: cfg.Registry,
-		Alive: alive, AliveWithin: template.AliveWithin,
+		Alive: alive, AliveWithin: template.AliveWithin, Unlisted: true, // until its first report
 	})
 	if err != nil {
 		return err
@@ -136,6 +143,18 @@ func (e *Edge) openCatalog() (err error) {
 		}
 	}
 	return nil
+}
+
+func (e *Edge) openFacts() (err error) {
+	if e.cfg.Data != "" {
+		if err := os.MkdirAll(e.cfg.Data, 0o700); err != nil {
+			return fmt.Errorf("data directory: %w", err)
+		}
+	}
+	e.facts, err = facts.New(facts.Config{
+		Identity: e.cfg.Identity, Data: e.cfg.Data, Address: cmp.Or(e.cfg.MetricsAdvertise, e.cfg.Metrics), Logger: e.cfg.Logger, Metrics: e.cfg.Registry,
+	})
+	return err
 }
 
 func (e *Edge) openTemplates() (_ io.Closer, err error) {
@@ -198,6 +217,7 @@ func (e *Edge) Run(ctx context.Context) error {
 	start := func(run func(context.Context) error) { g.Go(func() error { return run(ctx) }) }
 	start(e.cfg.Identity.Run)
 	start(e.catalog.Run)
+	start(e.facts.Run)
 	start(e.report)
 	if e.admin != nil {
 		start(e.admin.Run)
@@ -213,9 +233,11 @@ func (e *Edge) Run(ctx context.Context) error {
 	if e.xds != nil {
 		start(e.xds.Run)
 	}
+	g.Go(func() error { return e.lag.run(ctx, e.alive) })
 	if err := g.Wait(); err != nil {
 		return fmt.Errorf("edge: %w", err)
 	}
+	e.facts.StoppedCleanly()
 	return nil
 }
 

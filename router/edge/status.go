@@ -3,17 +3,13 @@ package edge
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
-	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
-
-const reportEvery = 500 * time.Millisecond // between two looks at the alarms
 
 // Ready returns why the edge cannot serve its proxy yet, or nil. An edge that has lost its
 // routers stays ready: it serves what it knows.
@@ -44,8 +40,6 @@ func (e *Edge) alive(ctx context.Context) error {
 
 // alarms returns what needs a person.
 func (e *Edge) alarms() (out trouble.Alarms) {
-	out.Add(trouble.Certificate, e.cfg.Identity.Expiry())
-	out.Add(trouble.BadCertificate, e.cfg.Identity.Unusable())
 	out = append(out, e.templates.Alarms()...)
 	if e.xds != nil {
 		out = append(out, e.xds.Alarms()...)
@@ -56,25 +50,8 @@ func (e *Edge) alarms() (out trouble.Alarms) {
 	return out
 }
 
-// report keeps the router informed of the alarms until ctx ends.
-func (e *Edge) report(ctx context.Context) error {
-	tick := time.NewTicker(reportEvery)
-	defer tick.Stop()
-	for {
-		r := catalog.Report{Version: e.cfg.Version, NotReady: e.Ready() != nil, CertificateEnds: e.cfg.Identity.NotAfter()}
-		for _, a := range e.alarms() {
-			if a.Kind != trouble.NodeSilent { // it is over once a router gets the report
-				r.Alarms = append(r.Alarms, catalog.Alarm{Kind: string(a.Kind), Text: a.Text})
-			}
-		}
-		e.catalog.SetReport(r)
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
+// allAlarms adds the alarms about the disk, the crashes and the certificate.
+func (e *Edge) allAlarms() trouble.Alarms { return trouble.AlarmsOf(e.facts.Facts(e.alarms())) }
 
 // gauges are the metrics that are computed when Prometheus reads them.
 type gauges struct{ e *Edge }
@@ -93,6 +70,6 @@ func (gauges) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements [prometheus.Collector].
 func (g gauges) Collect(ch chan<- prometheus.Metric) {
 	noApp, _ := g.e.catalog.Lookup("") // its age is that of the catalog
-	ch <- prometheus.MustNewConstMetric(alarmsDesc, prometheus.GaugeValue, float64(len(g.e.alarms())))
+	ch <- prometheus.MustNewConstMetric(alarmsDesc, prometheus.GaugeValue, float64(len(g.e.allAlarms())))
 	ch <- prometheus.MustNewConstMetric(ageDesc, prometheus.GaugeValue, noApp.Age.Seconds())
 }

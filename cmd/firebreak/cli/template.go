@@ -181,7 +181,7 @@ func (e *env) templateCatalog(f templateFlags, cfg template.Config, alive func(c
 	own := catalog.Config{
 		Cert: files.Cert, Key: files.Key, CA: files.CA, Client: "firebreak template", Locality: f.locality,
 		AllApps: cfg.Apps.All(), Metadata: true,
-		Alive: alive, AliveWithin: template.AliveWithin, NoCanary: !f.canary(cfg.Templates),
+		Alive: alive, AliveWithin: template.AliveWithin, NoCanary: !f.canary(cfg.Templates), Unlisted: true,
 	}
 	if !f.once { // the error of one rendering says why no router answers
 		own.Logger = cfg.Logger

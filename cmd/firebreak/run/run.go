@@ -33,6 +33,7 @@ import (
 func Command(version string) *cobra.Command {
 	var role, file, bug string
 	var links int
+	var shortLived bool
 	c := &cobra.Command{
 		Use:   "run --role ROLE -c FILE",
 		Short: "Run a region node, a global node, a router or an edge",
@@ -56,16 +57,27 @@ the program crashed, 1 anything else.`,
 			if err != nil {
 				return exit.With(exit.Usage, err)
 			}
-			f, err := config.Load(r, file)
+			if shortLived && role != "edge" {
+				return exit.With(exit.Usage, errors.New("--short-lived is for --role edge"))
+			}
+			load := func() (config.File, error) {
+				f, err := config.Load(r, file)
+				if edge, ok := f.(*config.Edge); ok && err == nil && shortLived {
+					edge.ShortLived = true
+				}
+				return f, err
+			}
+			f, err := load()
 			if err != nil {
 				return exit.With(exit.Config, fmt.Errorf("configuration:\n%w", err))
 			}
 			logs := newPipe(c.ErrOrStderr())
-			return logs.finalError(run(c.Context(), f, options{version, logs, links, bug, func() (config.File, error) { return config.Load(r, file) }}))
+			return logs.finalError(run(c.Context(), f, options{version, logs, links, bug, load}))
 		},
 	}
 	cmdflag.Role(c, &role)
 	c.Flags().StringVarP(&file, "config", "c", "", "the role's configuration file")
+	c.Flags().BoolVar(&shortLived, "short-lived", false, "for an edge: the same as short_lived = true in its file")
 	c.Flags().IntVar(&links, linksFlag, noLinks, "file descriptor of the socket on which dev sends simulated network faults")
 	c.Flags().StringVar(&bug, bugFlag, "", "file: while it exists, a region node crashes at rows that dev has poisoned")
 	for _, flag := range []string{linksFlag, bugFlag} {

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 )
 
@@ -46,7 +47,7 @@ type Source struct {
 	reloads chan chan<- reloadResult // from Reload to Run
 
 	// Owned by Open, then by Run.
-	loggedPhase phase // phase of the certificate that was logged last
+	loggedCause trouble.Cause // of the alarm about the validity that was logged last; empty for none
 }
 
 // reloadResult is the result of rereading the files.
@@ -85,7 +86,7 @@ func Open(cfg Config) (*Source, error) {
 	changed := make(chan struct{})
 	s.changed.Store(&changed)
 	s.install(m)
-	s.logPhase()
+	s.logValidity()
 	return s, nil
 }
 
@@ -96,7 +97,7 @@ func Open(cfg Config) (*Source, error) {
 func (s *Source) Run(ctx context.Context) error {
 	s.logResult(s.reread()) // the files may have changed since Open
 	for {
-		s.logPhase()
+		s.logValidity()
 		select {
 		case <-ctx.Done():
 			return nil
@@ -185,10 +186,6 @@ func (s *Source) install(m *credentials) {
 
 // ID returns the identity of this process. It never changes.
 func (s *Source) ID() ID { return s.current.Load().id }
-
-// CheckName returns an error if TLS clients that check host names would refuse
-// the certificate at host. Firebreak's own clients check identities instead.
-func (s *Source) CheckName(host string) error { return s.current.Load().leaf.VerifyHostname(host) }
 
 // NotAfter returns when the first certificate of the chain in use expires. From
 // then on, peers refuse this process.

@@ -13,6 +13,10 @@ type RefusedError struct {
 	URI    string // of the peer's certificate; empty if there was none
 	Reason string // value of the metric's label reason
 	Err    error
+
+	// Expired is the peer's certificate if nothing but its expiry is wrong. The
+	// peer has not proved that it owns the key.
+	Expired *x509.Certificate
 }
 
 func (e *RefusedError) Error() string {
@@ -96,13 +100,24 @@ func (m *credentials) verifyPeer(certs []*x509.Certificate, usage x509.ExtKeyUsa
 	if len(certs) == 0 {
 		return ID{}, &RefusedError{Reason: refusedNone, Err: errors.New("no certificate")}
 	}
+	leaf, now := certs[0], time.Now()
+	id, err := m.verifyPeerAt(now, certs, usage, accept)
+	if refused, ok := errors.AsType[*RefusedError](err); ok && now.After(leaf.NotAfter) {
+		if _, err := m.verifyPeerAt(leaf.NotAfter, certs, usage, accept); err == nil {
+			refused.Expired = leaf
+		}
+	}
+	return id, err
+}
+
+func (m *credentials) verifyPeerAt(now time.Time, certs []*x509.Certificate, usage x509.ExtKeyUsage, accept func(ID) error) (ID, error) {
 	leaf := certs[0]
 	refuse := func(reason string, err error) (ID, error) {
 		return ID{}, &RefusedError{URI: uriOf(leaf), Reason: reason, Err: err}
 	}
-	if _, err := m.verify(certs, usage, time.Now()); isTime(err) {
+	if _, err := m.verify(certs, usage, now); isTime(err) {
 		return refuse(refusedTime, fmt.Errorf("the certificate is not valid now (it is from %v to %v, this host's clock shows %v): %w",
-			leaf.NotBefore.UTC(), leaf.NotAfter.UTC(), time.Now().UTC().Truncate(time.Second), err))
+			leaf.NotBefore.UTC(), leaf.NotAfter.UTC(), now.UTC().Truncate(time.Second), err))
 	} else if err != nil {
 		return refuse(refusedChain, fmt.Errorf("not of our authority: %w", err))
 	}

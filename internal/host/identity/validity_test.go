@@ -39,8 +39,8 @@ func TestTheEndOfACertificateIsToldTwoWeeksAhead(t *testing.T) {
 				t.Errorf("%q was logged %d times, want once:\n%s", line, n, log.String())
 			}
 		}
-		after(2*24*time.Hour, " ends on ", "own certificate ends soon")
-		after(14*24*time.Hour, " ended on ", "waiting for a certificate that is valid now")
+		after(2*24*time.Hour, " expires on ", "own certificate ends soon")
+		after(14*24*time.Hour, " expired on ", "waiting for a certificate that is valid now")
 
 		cert, key = issue(t, a, nodeID, 90*24*time.Hour)
 		rewrite(t, f, a, cert, key)
@@ -120,7 +120,7 @@ func TestTheWholeChainIsFollowed(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := running(t, f, new(journal))
-		if got := s.Alarms(); len(got) != 1 || !strings.Contains(got[0], `"intermediate"`) || !s.NotAfter().Equal(old.NotAfter) {
+		if got := s.Alarms(); len(got) != 1 || !strings.Contains(got[0], "CN=intermediate") || !s.NotAfter().Equal(old.NotAfter) {
 			t.Errorf("alarms %q, not after %v", got, s.NotAfter())
 		}
 		if err := os.WriteFile(f.Cert, append(text(node), text(next)...), 0o600); err != nil {
@@ -159,7 +159,7 @@ func TestAnEndedAuthorityIsToldAfterARestart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := s.Alarms(); len(got) != 1 || !strings.Contains(got[0], `"root"`) || !strings.Contains(got[0], " ended on ") {
+		if got := s.Alarms(); len(got) != 1 || !strings.Contains(got[0], "CN=root") || !strings.Contains(got[0], " expired on ") {
 			t.Errorf("alarms %q, want that the authority has ended", got)
 		}
 	})

@@ -155,7 +155,7 @@ func (h *Host) writeEdgeConfig() error {
 			Fleet: lab.FleetName, Node: h.cfg.Name, Locality: h.cfg.Locality, Data: h.dataDir(), Admin: h.Admin,
 			TLS: config.TLS{Cert: files.Cert, Key: files.Key, CA: files.CA}, Log: config.Log{Level: "info", Format: "text"},
 		},
-		Routers: h.cfg.Routers, Apps: []string{"*"}, Templates: h.templates,
+		Routers: h.cfg.Routers, Apps: []string{"*"}, Templates: h.templates, ShortLived: true,
 		DNS: config.DNS{Listen: h.DNS, Domain: "firebreak.internal", TTL: 1, Rate: 20_000}, XDS: config.XDS{Listen: h.XDS},
 	}
 	if h.cfg.Change != nil {

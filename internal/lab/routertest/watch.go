@@ -30,7 +30,7 @@ func (r *Router) Watch(stream routerv1.RouterService_WatchServer) error {
 	requests := make(chan *routerv1.WatchRequest)
 	go func() {
 		defer close(requests)
-		for req, err := stream.Recv(); err == nil; req, err = stream.Recv() {
+		for req, err := stream.Recv(); err == nil && req.GetGoodbye() == nil; req, err = stream.Recv() {
 			select {
 			case requests <- req:
 			case <-stream.Context().Done():

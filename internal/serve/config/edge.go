@@ -15,14 +15,15 @@ import (
 // Edge is the configuration of an edge.
 type Edge struct {
 	Common
-	Routers   []string   `toml:"routers" doc:"host:port of the routers' gRPC"`
-	Apps      []string   `toml:"apps" doc:"apps that templates and Envoy list, or \"*\" for all of the fleet; any other app is watched from the first question for it"`
-	Partial   bool       `toml:"partial" doc:"write the first files and clusters although a region is silent; they may lack its machines"`
-	Socket    string     `toml:"socket" doc:"unix socket of this host's region node, for SQL in templates; empty for none"`
-	DNS       DNS        `toml:"dns"`
-	XDS       XDS        `toml:"xds"`
-	Metrics   Metrics    `toml:"metrics"`
-	Templates []Template `toml:"template" doc:"a file that is kept up to date; one [[template]] for each"`
+	Routers    []string   `toml:"routers" doc:"host:port of the routers' gRPC"`
+	Apps       []string   `toml:"apps" doc:"apps that templates and Envoy list, or \"*\" for all of the fleet; any other app is watched from the first question for it"`
+	Partial    bool       `toml:"partial" doc:"write the first files and clusters although a region is silent; they may lack its machines"`
+	ShortLived bool       `toml:"short_lived" doc:"for containers and autoscaled hosts: the fleet forgets this edge when it stops, or ten minutes after it was last seen; otherwise it is missed until firebreak edge forget"`
+	Socket     string     `toml:"socket" doc:"unix socket of this host's region node, for SQL in templates; empty for none"`
+	DNS        DNS        `toml:"dns"`
+	XDS        XDS        `toml:"xds"`
+	Metrics    Metrics    `toml:"metrics"`
+	Templates  []Template `toml:"template" doc:"a file that is kept up to date; one [[template]] for each"`
 }
 
 // DNS configures the name server of an edge.

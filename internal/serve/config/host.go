@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -106,8 +105,8 @@ func CheckOnHost(f File) (notes []string, err error) {
 // nameNotes returns a note if the certificate does not contain the address that
 // others dial: ordinary TLS clients refuse it there.
 func nameNotes(s *identity.Source, g GRPC) []string {
-	host, _, err := net.SplitHostPort(cmp.Or(g.Advertise, g.Listen))
-	if ip := net.ParseIP(host); err != nil || host == "" || ip != nil && ip.IsUnspecified() || s.CheckName(host) == nil {
+	host := s.LacksHost(cmp.Or(g.Advertise, g.Listen))
+	if host == "" {
 		return nil
 	}
 	return []string{fmt.Sprintf("the certificate does not name %s, where clients dial this process: Prometheus, curl, Python and Node.js refuse it there; issue it again with --host %s", host, host)}

@@ -15,12 +15,13 @@ import (
 // certificate once per connection instead of once per call.
 type identityTLS struct {
 	credentials.TransportCredentials
-	config *tls.Config
-	web    *web // nil: refuse peers that speak HTTP/1.1
+	config  *tls.Config
+	web     *web    // nil: refuse peers that speak HTTP/1.1
+	callers Callers // nil for none
 }
 
-func newIdentityTLS(config *tls.Config, web *web) identityTLS {
-	return identityTLS{credentials.NewTLS(config), config, web}
+func newIdentityTLS(config *tls.Config, web *web, callers Callers) identityTLS {
+	return identityTLS{credentials.NewTLS(config), config, web, callers}
 }
 
 // identityInfo carries the identity from the connection to its calls.
@@ -35,6 +36,7 @@ type identityInfo struct {
 func (c identityTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn := tls.Server(raw, c.config)
 	if err := conn.Handshake(); err != nil {
+		countExpired(c.callers, err)
 		conn.Close()
 		return nil, nil, err
 	}
@@ -42,7 +44,7 @@ func (c identityTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 	id, err := nameOf(state)
 	if err == nil && state.NegotiatedProtocol != "h2" {
 		if c.web != nil {
-			return nil, nil, c.web.serveConn(conn, id)
+			return nil, nil, c.web.serveConn(count(c.callers, conn, id, state.PeerCertificates[0]), id)
 		}
 		err = errors.New("it does not speak h2")
 	}
@@ -50,7 +52,7 @@ func (c identityTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 		conn.Close()
 		return nil, nil, fmt.Errorf("peer of a connection: %w", err)
 	}
-	return conn, identityInfo{credentials.TLSInfo{State: state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, id}, nil
+	return count(c.callers, conn, id, state.PeerCertificates[0]), identityInfo{credentials.TLSInfo{State: state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, id}, nil
 }
 
 // nameOf returns the identity of a verified peer.
@@ -62,5 +64,5 @@ func nameOf(state tls.ConnectionState) (identity.ID, error) {
 }
 
 func (c identityTLS) Clone() credentials.TransportCredentials {
-	return newIdentityTLS(c.config.Clone(), c.web)
+	return newIdentityTLS(c.config.Clone(), c.web, c.callers)
 }

@@ -51,6 +51,7 @@ type ServerConfig struct {
 	Local    bool                  // for a unix socket: no TLS, callers are processes of this host
 	Health   *health.Server        // answers health checks; nil means always serving
 	HTTP     http.Handler          // serves callers that speak HTTP/1.1 and not h2, with the same certificates; nil refuses them
+	Callers  Callers               // learns the certificates of callers; nil for none
 	Logger   *slog.Logger          // nil discards
 	Metrics  prometheus.Registerer // nil leaves metrics unregistered
 }
@@ -79,7 +80,7 @@ func NewServer(cfg ServerConfig) *Server {
 		if cfg.HTTP != nil {
 			served, protocols = newWeb(cfg.HTTP), append(protocols, http1)
 		}
-		listener, creds = "tcp", newIdentityTLS(cfg.Identity.Server(access.Accept(cfg.Identity.ID()), protocols...), served)
+		listener, creds = "tcp", newIdentityTLS(cfg.Identity.Server(access.Accept(cfg.Identity.ID()), protocols...), served, cfg.Callers)
 	}
 	g := &gate{local: cfg.Local, fleet: cfg.Fleet, log: cfg.Logger, metrics: newMetrics(cfg.Metrics, listener)}
 	g.stopping, g.stop = context.WithCancel(context.Background())

@@ -41,6 +41,7 @@ type File struct {
 	Fsync   func() error // has the disk take the log; a test replaces it
 	sync    logSync
 	timer   syncTimer
+	refused atomic.Pointer[writeFailure] // nil if the latest write was committed
 	opened  files
 	Unclean bool          // the file was not closed properly, and CheckServing has to check it
 	stopped chan struct{} // closed by Stop
@@ -105,6 +106,7 @@ func (f *File) Close() error {
 // Fail passes on the error of a write. If it says that the file cannot be trusted any
 // more, no write comes after it, and Watch returns.
 func (f *File) Fail(err error) error {
+	f.recordWriteError(err)
 	if what := Classify(err); what != nil {
 		err = fmt.Errorf("%w: %w", what, err)
 	}
@@ -162,7 +164,7 @@ func (f *File) timedFsync() error {
 }
 
 // SlowestSync returns the age of the fsync in progress or the duration of the last one, whichever
-// is larger.
+// is larger. It forgets the last one after 15 seconds.
 func (f *File) SlowestSync() time.Duration { return f.timer.slowest() }
 
 // CheckServing checks a large file that was not closed properly, while the store already serves.

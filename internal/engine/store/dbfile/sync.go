@@ -49,7 +49,12 @@ func (d *logSync) wait(commits uint64, last func() uint64, fsync func() error) e
 // syncTimer times one fsync after the other. Any goroutine may call slowest.
 type syncTimer struct {
 	started atomic.Pointer[time.Time] // start of the fsync in progress; nil if there is none
-	last    atomic.Int64              // duration of the last fsync, in nanoseconds
+	last    atomic.Pointer[timedSync] // nil before the first fsync has ended
+}
+
+type timedSync struct {
+	took  time.Duration
+	ended time.Time
 }
 
 func (t *syncTimer) start() { t.started.Store(new(time.Now())) }
@@ -57,7 +62,7 @@ func (t *syncTimer) start() { t.started.Store(new(time.Now())) }
 // stop returns the time since start.
 func (t *syncTimer) stop() time.Duration {
 	took := time.Since(*t.started.Load())
-	t.last.Store(int64(took)) // before started is cleared, so that slowest never misses this fsync
+	t.last.Store(&timedSync{took, time.Now()}) // before started is cleared, so that slowest never misses this fsync
 	t.started.Store(nil)
 	return took
 }
@@ -67,5 +72,8 @@ func (t *syncTimer) slowest() time.Duration {
 	if started := t.started.Load(); started != nil {
 		age = time.Since(*started)
 	}
-	return max(age, time.Duration(t.last.Load()))
+	if last := t.last.Load(); last != nil && time.Since(last.ended) < remembered {
+		return max(age, last.took)
+	}
+	return age
 }

@@ -32,6 +32,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -93,8 +94,22 @@ func (db *DB) Watch(ctx context.Context) error { return db.file.Watch(ctx) }
 
 // SlowestSync returns the age of the fsync in progress or the duration of the last one, whichever
 // is larger. It takes no lock, so it answers while the disk hangs. Only local writes run an fsync:
-// the value is zero before the first, and stays the same between two.
+// the value is zero before the first, and from 15 seconds after the last.
 func (db *DB) SlowestSync() time.Duration { return db.file.SlowestSync() }
+
+// WriteError returns why the disk refused the latest write, local or of a peer. It returns nil
+// after a commit, or after 15 seconds without a write. It takes no lock.
+func (db *DB) WriteError() error { return db.file.WriteError() }
+
+// FileBytes returns the size of the database's file and its write-ahead log.
+func (db *DB) FileBytes() (size uint64) {
+	for _, suffix := range []string{"", "-wal"} {
+		if info, err := os.Stat(db.cfg.Path + suffix); err == nil {
+			size += uint64(info.Size())
+		}
+	}
+	return size
+}
 
 // Lane returns the region whose records this database of a global node has. It is empty in a
 // region's own cluster.

@@ -298,6 +298,7 @@ func (k *writer) commit() error {
 		g.finish(err)
 		return err
 	}
+	k.db.file.Committed()
 	k.group = nil
 	k.st.moves = 0
 	now, crowded := time.Now(), int64(0)
