@@ -147,7 +147,7 @@ func FuzzDecode(f *testing.F) {
 		l := New(Config{})
 		l.state = newState()
 		_ = decode(bytes.NewReader(data), l.state)
-		l.recordStart("r1")
+		l.recordStart("r1", true)
 		l.started = l.started.Add(-endAfter)
 		l.Observe(&overview.Fleet{})
 		l.Curve(Retention)

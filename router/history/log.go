@@ -65,14 +65,14 @@ func New(cfg Config) *Log {
 		l.path = filepath.Join(cfg.Dir, File)
 		damage = readFile(l.path, l.state)
 	}
-	l.recordStart(cfg.Router)
+	l.recordStart(cfg.Router, l.state.AliveMS > 0 || damage != nil)
 	if damage != nil {
 		l.putAside(cfg.Router, damage)
 	}
 	return l
 }
 
-func (l *Log) recordStart(router string) {
+func (l *Log) recordStart(router string, restarted bool) {
 	now := l.started.UnixMilli()
 	start := Change{What: "router", Name: router, Text: "started; its history begins here", Good: true, SinceMS: min(now, l.state.AliveMS)}
 	if start.SinceMS > 0 {
@@ -82,9 +82,11 @@ func (l *Log) recordStart(router string) {
 	if l.state.BeganMS == 0 || l.state.BeganMS > now {
 		l.state.BeganMS = now
 	}
-	// The file may lack the last changes, which clients have seen. The clock is ahead of
-	// their numbers, because a router records far less than one change a millisecond.
-	l.state.Number = max(l.state.Number, uint64(max(0, now)))
+	if restarted {
+		// The file may lack the last changes, whose numbers clients have seen. A router records
+		// far less than one change a millisecond, so this skips them all.
+		l.state.Number += uint64(max(0, now-max(0, start.SinceMS)))
+	}
 	l.state.expire(now)
 	l.Add(start)
 }
