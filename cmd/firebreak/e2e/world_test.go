@@ -30,7 +30,12 @@ func newWorld(t *testing.T, workers int, regions ...fleet.Region) *world {
 func newWorldOf(t *testing.T, spec lab.Spec) *world {
 	t.Helper()
 	// A child that copies nothing: package checkpoint's tests have real ones.
-	f, err := real.Open(real.Config{Spec: spec, Copies: t.TempDir(), Binary: "cat"})
+	return openWorld(t, real.Config{Spec: spec, Copies: t.TempDir(), Binary: "cat"})
+}
+
+func openWorld(t *testing.T, cfg real.Config) *world {
+	t.Helper()
+	f, err := real.Open(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
