@@ -39,6 +39,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
@@ -64,6 +65,7 @@ type Node struct {
 	lanes        *lanes
 	peers        *peers
 	facts        *facts.Monitor
+	actions      *action.Journal
 	mesh         *quic.Mesh
 	packing      *replica.Packing // shared by all lanes
 	grpcListener net.Listener
@@ -141,9 +143,10 @@ func (n *Node) open(ctx context.Context) (err error) {
 		return err
 	}
 	n.lanes = newLanes(n.list, func(r fleet.Region) (*lane, error) { return n.openLane(ctx, r) })
+	n.actions = action.Open(action.Config{Dir: cfg.Data, Node: string(cfg.Node), Logger: cfg.Logger})
 	n.facts, err = facts.New(facts.Config{
 		Identity: cfg.Identity, Data: cfg.Data, Address: cmp.Or(cfg.GRPCAdvertise, cfg.GRPC), Gossip: n.mesh.Addr,
-		Databases: n.databases, Logger: cfg.Logger, Metrics: cfg.Registry,
+		Databases: n.databases, Actions: n.actions.Latest, Logger: cfg.Logger, Metrics: cfg.Registry,
 	})
 	if err != nil {
 		return err
@@ -314,7 +317,7 @@ func (n *Node) runLanes(ctx context.Context) error {
 
 func (n *Node) server() *rpc.Server {
 	srv := rpc.NewServer(rpc.ServerConfig{
-		Identity: n.cfg.Identity, Fleet: n.cfg.Fleet, Callers: &n.facts.Callers, Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
+		Identity: n.cfg.Identity, Fleet: n.cfg.Fleet, Callers: &n.facts.Callers, Succeeded: n.actions.Record, Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
 		HTTP: admin.Public(admin.Config{Ready: n.checkServing, Alarms: n.facts.Alarms, Registry: n.cfg.Registry}),
 	})
 	globalv1.RegisterReportServiceServer(srv, &reportService{lanes: n.lanes, now: n.now, frozen: n.control.FreezeEgress, metrics: n.metrics})

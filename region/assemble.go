@@ -126,13 +126,13 @@ func (n *Node) assembleServers() {
 	}, n.control).WithStores(func() []admin.Lane { return []admin.Lane{{Records: n.db}} }).
 		WithClock(n.db.Incarnation).WithWorkers(evictor{&n.engine, n.grpcAddress()}.evictWorker)
 	n.servers.grpc = rpc.NewServer(rpc.ServerConfig{
-		Identity: n.cfg.Identity, Callers: &n.facts.Callers, Logger: n.log, Metrics: n.cfg.Registry,
+		Identity: n.cfg.Identity, Callers: &n.facts.Callers, Succeeded: n.actions.Record, Logger: n.log, Metrics: n.cfg.Registry,
 		HTTP: admin.Public(admin.Config{Ready: n.ready, Alarms: n.facts.Alarms, Registry: n.cfg.Registry}),
 	})
 	regionv1.RegisterRegionServiceServer(n.servers.grpc, n.servers.api)
 	adminv1.RegisterAdminServiceServer(n.servers.grpc, info)
 	if n.servers.socketListener != nil {
-		n.servers.socket = rpc.NewServer(rpc.ServerConfig{Local: true, Fleet: n.cfg.Fleet, Logger: n.log, Metrics: n.cfg.Registry})
+		n.servers.socket = rpc.NewServer(rpc.ServerConfig{Local: true, Fleet: n.cfg.Fleet, Succeeded: n.actions.Record, Logger: n.log, Metrics: n.cfg.Registry})
 		regionv1.RegisterRegionServiceServer(n.servers.socket, n.servers.api)
 		adminv1.RegisterAdminServiceServer(n.servers.socket, info)
 	}

@@ -4,14 +4,16 @@ import (
 	"cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 )
 
 func (n *Node) openFacts() (err error) {
 	databases := []facts.Database{probedDatabase{n.db, n.probes}}
+	n.actions = action.Open(action.Config{Dir: n.cfg.Data, Region: string(n.cfg.Region), Node: string(n.cfg.Node), Logger: n.log})
 	cfg := facts.Config{
 		Identity: n.cfg.Identity, Data: n.cfg.Data, Address: cmp.Or(n.cfg.GRPCAdvertise, n.cfg.GRPC), Gossip: n.mesh.Addr,
-		Databases: func() []facts.Database { return databases }, Logger: n.log,
+		Databases: func() []facts.Database { return databases }, Actions: n.actions.Latest, Logger: n.log,
 	}
 	if n.cfg.Registry != nil {
 		cfg.Metrics = n.cfg.Registry

@@ -8,7 +8,10 @@ import (
 	"path/filepath"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/live"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/compat"
 	"github.com/firebreak-dev/firebreak/region/jsonapi"
 )
@@ -28,7 +31,7 @@ func (n *Node) openHTTP() (err error) {
 		return nil
 	}
 	v1 := compat.New(compat.Config{DB: n.db, Live: n.liveQueries, Node: (*httpNode)(n), Token: n.cfg.HTTPToken, Endpoint: n.cfg.HTTPEndpoint, Logger: n.log})
-	own := jsonapi.New(jsonapi.Config{API: n.servers.api, Watches: n.servers.api.Watches, Refused: n.massEnds.ListRefused, Token: n.cfg.HTTPToken, Logger: n.log})
+	own := jsonapi.New(jsonapi.Config{API: recordedAPI{n.servers.api, n.actions}, Watches: n.servers.api.Watches, Refused: n.massEnds.ListRefused, Token: n.cfg.HTTPToken, Logger: n.log})
 	mux := http.NewServeMux()
 	mux.Handle("/v1/", v1)
 	mux.Handle("/api/v1/", own)
@@ -39,6 +42,21 @@ func (n *Node) openHTTP() (err error) {
 	}
 	n.servers.http, err = httpd.New(httpd.Config{Name: "HTTP", Listen: n.cfg.HTTP, TLS: secure, Handler: mux, Secured: n.cfg.HTTPToken != "", Logger: n.log, Metrics: n.cfg.Registry})
 	return err
+}
+
+// recordedAPI is the API as HTTP serves it. Of an operator's actions, HTTP offers only the drain.
+type recordedAPI struct {
+	regionv1.RegionServiceServer
+	actions *action.Journal
+}
+
+// SetWorker implements the service. Callers over HTTP have no certificate, and so no name.
+func (a recordedAPI) SetWorker(ctx context.Context, req *regionv1.SetWorkerRequest) (*regionv1.SetWorkerResponse, error) {
+	resp, err := a.RegionServiceServer.SetWorker(ctx, req)
+	if err == nil {
+		a.actions.Record(identity.ID{Role: identity.Client, Name: "http"}, req, resp)
+	}
+	return resp, err
 }
 
 // serveHome tells visitors with a browser where the API is described.

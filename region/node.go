@@ -31,6 +31,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
 	"github.com/firebreak-dev/firebreak/internal/engine/live"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
@@ -66,6 +67,7 @@ type Node struct {
 	clock       *clock.Monitor
 	probes      *probes
 	facts       *facts.Monitor
+	actions     *action.Journal
 	unconfirmed *unconfirmedMachines
 	massEnds    *massEnds
 	handovers   *handovers

@@ -14,6 +14,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -50,6 +51,7 @@ func (e *engine) statusOfAll(ctx context.Context) []*regionv1.StatusResponse {
 		all.Go(func() { out[i], _ = e.askStatus(ctx, p.Node, statusShort) })
 	}
 	all.Wait()
+	action.Trim(out)
 	return slices.DeleteFunc(out, func(s *regionv1.StatusResponse) bool { return s == nil })
 }
 

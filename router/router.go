@@ -40,6 +40,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
@@ -92,8 +93,10 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 		return nil, err
 	}
 	r.assemble(newMetrics(registerer(cfg.Registry)))
+	actions := action.Open(action.Config{Dir: cfg.Data, Node: string(cfg.Node), Logger: cfg.Logger})
 	r.service.facts, err = facts.New(facts.Config{
-		Identity: cfg.Identity, Data: cfg.Data, Address: cmp.Or(cfg.GRPCAdvertise, cfg.GRPC), Logger: cfg.Logger, Metrics: registerer(cfg.Registry),
+		Identity: cfg.Identity, Data: cfg.Data, Address: cmp.Or(cfg.GRPCAdvertise, cfg.GRPC), Actions: actions.Latest,
+		Logger: cfg.Logger, Metrics: registerer(cfg.Registry),
 	})
 	if err != nil {
 		return nil, err
@@ -132,7 +135,9 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 	known := http.NewServeMux() // for callers with a client certificate
 	known.Handle("/api/v1/", api)
 	known.Handle("/", admin.Public(admin.Config{Ready: r.service.notReady, Alarms: r.service.facts.Alarms, Registry: cfg.Registry}))
-	r.server = rpc.NewServer(rpc.ServerConfig{Identity: cfg.Identity, Callers: &r.service.facts.Callers, Logger: cfg.Logger, Metrics: registerer(cfg.Registry), HTTP: known})
+	r.server = rpc.NewServer(rpc.ServerConfig{
+		Identity: cfg.Identity, Callers: &r.service.facts.Callers, Succeeded: actions.Record, Logger: cfg.Logger, Metrics: registerer(cfg.Registry), HTTP: known,
+	})
 	routerv1.RegisterRouterServiceServer(r.server, r.service)
 	adminv1.RegisterAdminServiceServer(r.server, admin.NewService(admin.Info{
 		Version: cfg.Version, Role: "router", Fleet: cfg.Fleet, Node: string(cfg.Node), Started: time.Now(),

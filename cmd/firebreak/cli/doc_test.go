@@ -68,7 +68,9 @@ func jsonKeys(typ reflect.Type) []string {
 		if key, _, _ := strings.Cut(f.Tag.Get("json"), ","); key != "" {
 			out = append(out, key)
 		}
-		out = append(out, jsonKeys(f.Type)...)
+		if f.Type != reflect.SliceOf(typ) { // a trouble has troubles
+			out = append(out, jsonKeys(f.Type)...)
+		}
 	}
 	return out
 }

@@ -17,6 +17,7 @@ import (
 // worker is the only node of a region. Its daemon has not published a full list
 // yet.
 type worker struct {
+	gossip       string
 	http         string // empty for none
 	t            *testing.T
 	socket, grpc string
@@ -50,7 +51,7 @@ func (f *fleet) workerWith(regionName, name string, change func(*region.Config))
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	w.grpc, w.http = n.Addresses().GRPC, n.Addresses().HTTP
+	w.grpc, w.http, w.gossip = n.Addresses().GRPC, n.Addresses().HTTP, n.Addresses().Gossip
 	w.stop = f.goes(n.Run)
 	w.says("reconcile -f -", 0, "0 changed")
 	return w

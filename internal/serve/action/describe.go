@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
@@ -14,12 +15,10 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// Call is a call of the API that succeeded.
-type Call struct {
-	Who      string // name in the caller's certificate, or how it called without one
-	Operator bool   // it has an operator's certificate
-	Request  any
-	Response any
+// call is a call of the API that succeeded.
+type call struct {
+	caller            identity.ID
+	request, response any
 }
 
 // maxText limits the text of an action, in bytes.
@@ -27,13 +26,10 @@ const maxText = 200
 
 // describe returns the action of a call without its time, or nil if the call is no action. A
 // call whose response says that it changed nothing is none.
-func describe(c Call, self Config) *clusterv1.Action {
-	var a *clusterv1.Action
-	for _, of := range [...]func(Call, Config) *clusterv1.Action{ofAdmin, ofRegion, ofGlobal, ofRouter} {
-		if a = of(c, self); a != nil {
-			a.Who = c.Who
-			break
-		}
+func describe(c call, self Config) *clusterv1.Action {
+	a := cmp.Or(ofAdmin(c, self), ofRegion(c, self), ofGlobal(c), ofRouter(c))
+	if a != nil {
+		a.Who = c.caller.Name
 	}
 	return a
 }
@@ -43,8 +39,8 @@ func newAction(verb, region, format string, args ...any) *clusterv1.Action {
 	return &clusterv1.Action{Verb: verb, Region: region, Text: strings.ToValidUTF8(text[:min(len(text), maxText)], "")}
 }
 
-func ofAdmin(c Call, self Config) *clusterv1.Action {
-	switch r := c.Request.(type) {
+func ofAdmin(c call, self Config) *clusterv1.Action {
+	switch r := c.request.(type) {
 	case *adminv1.EvictWorkerRequest:
 		if self.Region == "" {
 			return newAction("evict", "", "evicted global node %s", r.GetWorker())
@@ -58,20 +54,20 @@ func ofAdmin(c Call, self Config) *clusterv1.Action {
 	return nil
 }
 
-func ofRegion(c Call, self Config) *clusterv1.Action {
+func ofRegion(c call, self Config) *clusterv1.Action {
 	region := self.Region
-	switch r := c.Request.(type) {
+	switch r := c.request.(type) {
 	case *regionv1.SetWorkerRequest:
 		if r.GetOnlyDraining() && wrote(c) { // a daemon sets the whole row
 			verb := drainVerb(!r.GetDraining())
 			return newAction(verb, region, "%sed worker %s/%s", verb, region, self.Node)
 		}
 	case *regionv1.DestroyRequest:
-		if c.Operator && wrote(c) { // for a daemon it is an ordinary write
+		if c.caller.Role == identity.Operator && wrote(c) { // for a daemon it is an ordinary write
 			return newAction("destroy", region, "destroyed machine %s in region %s", r.GetId(), region)
 		}
 	case *regionv1.ApplySchemaRequest, *regionv1.AddSchemaRequest:
-		planned, ok := c.Response.(interface{ GetPlan() *regionv1.SchemaPlan })
+		planned, ok := c.response.(interface{ GetPlan() *regionv1.SchemaPlan })
 		if ok && len(planned.GetPlan().GetSteps()) > 0 {
 			return newAction("schema", region, "changed the schema of region %s", region)
 		}
@@ -84,10 +80,10 @@ func ofRegion(c Call, self Config) *clusterv1.Action {
 	return nil
 }
 
-func ofGlobal(c Call, _ Config) *clusterv1.Action {
-	switch r := c.Request.(type) {
+func ofGlobal(c call) *clusterv1.Action {
+	switch r := c.request.(type) {
 	case *globalv1.AddRegionRequest:
-		if added, _ := c.Response.(*globalv1.AddRegionResponse); !added.GetExisted() {
+		if added, _ := c.response.(*globalv1.AddRegionResponse); !added.GetExisted() {
 			return newAction("add", r.GetRegion(), "added region %s", r.GetRegion())
 		}
 	case *globalv1.RemoveRegionRequest:
@@ -103,8 +99,8 @@ func ofGlobal(c Call, _ Config) *clusterv1.Action {
 	return nil
 }
 
-func ofRouter(c Call, _ Config) *clusterv1.Action {
-	switch r := c.Request.(type) {
+func ofRouter(c call) *clusterv1.Action {
+	switch r := c.request.(type) {
 	case *routerv1.ReleaseHoldRequest:
 		return ofHolds(c, "release", "released")
 	case *routerv1.DenyHoldRequest:
@@ -117,8 +113,8 @@ func ofRouter(c Call, _ Config) *clusterv1.Action {
 
 // ofHolds describes a call that released or denied a canary's holds. A router without such a
 // hold did nothing.
-func ofHolds(c Call, verb, did string) *clusterv1.Action {
-	answer, ok := c.Response.(interface{ GetHolds() []*routerv1.Hold })
+func ofHolds(c call, verb, did string) *clusterv1.Action {
+	answer, ok := c.response.(interface{ GetHolds() []*routerv1.Hold })
 	if !ok || len(answer.GetHolds()) == 0 {
 		return nil
 	}
@@ -126,7 +122,7 @@ func ofHolds(c Call, verb, did string) *clusterv1.Action {
 	if n := len(answer.GetHolds()) - 1; n > 0 {
 		more = fmt.Sprintf(", and %d more", n)
 	}
-	return newAction(verb, h.GetRegion(), "%s the canary's hold of machine %s on %s/%s%s", did, cmp.Or(h.GetMachine(), "*"), h.GetRegion(), h.GetWorker(), more)
+	return newAction(verb, h.GetRegion(), "%s the canary's hold of machine %s on %s/%s%s", did, h.GetMachine(), h.GetRegion(), h.GetWorker(), more)
 }
 
 // reseeded has the same text on the global node and on every node of the region, so that a
@@ -140,8 +136,8 @@ func generation(g *clusterv1.Generation) presence.Generation {
 }
 
 // wrote reports whether a write changed a row.
-func wrote(c Call) bool {
-	w, ok := c.Response.(interface{ GetWritten() *regionv1.Written })
+func wrote(c call) bool {
+	w, ok := c.response.(interface{ GetWritten() *regionv1.Written })
 	return ok && w.GetWritten().GetChanged() > 0
 }
 

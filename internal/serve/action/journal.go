@@ -18,6 +18,7 @@ import (
 	"github.com/google/renameio/v2"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
@@ -103,8 +104,8 @@ func (j *Journal) Latest() []*clusterv1.Action {
 
 // Record records a call that succeeded, if it is an action. It waits for the file, because a
 // reseed restarts the process next, but a hung disk delays it only by diskWait.
-func (j *Journal) Record(c Call) {
-	a := describe(c, j.cfg)
+func (j *Journal) Record(caller identity.ID, request, response any) {
+	a := describe(call{caller, request, response}, j.cfg)
 	if a == nil {
 		return
 	}

@@ -88,10 +88,14 @@ func (g *gate) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, h
 	defer g.recover(info.FullMethod, &err)
 	ctx, cancel := withAnswerTime(ctx)
 	defer cancel()
-	if resp, err = handle(ctx, req); err == nil {
-		err = checkSize(resp)
+	if resp, err = handle(ctx, req); err != nil {
+		return resp, err
 	}
-	return resp, err
+	if g.succeeded != nil {
+		id, _ := PeerID(ctx)
+		g.succeeded(id, req, resp)
+	}
+	return resp, checkSize(resp)
 }
 
 // answerTime is the part of the caller's deadline that is reserved for the

@@ -54,6 +54,9 @@ type ServerConfig struct {
 	Callers  Callers               // learns the certificates of callers; nil for none
 	Logger   *slog.Logger          // nil discards
 	Metrics  prometheus.Registerer // nil leaves metrics unregistered
+
+	// Succeeded is called after each unary call that succeeded, before the response is sent; nil for none.
+	Succeeded func(caller identity.ID, request, response any)
 }
 
 // Server is a gRPC server. Register services on it, then pass it to Serve.
@@ -82,7 +85,7 @@ func NewServer(cfg ServerConfig) *Server {
 		}
 		listener, creds = "tcp", newIdentityTLS(cfg.Identity.Server(access.Accept(cfg.Identity.ID()), protocols...), served, cfg.Callers)
 	}
-	g := &gate{local: cfg.Local, fleet: cfg.Fleet, log: cfg.Logger, metrics: newMetrics(cfg.Metrics, listener)}
+	g := &gate{succeeded: cfg.Succeeded, local: cfg.Local, fleet: cfg.Fleet, log: cfg.Logger, metrics: newMetrics(cfg.Metrics, listener)}
 	g.stopping, g.stop = context.WithCancel(context.Background())
 	srv := grpc.NewServer(
 		grpc.Creds(creds),
@@ -163,10 +166,11 @@ func (s *Server) drain() {
 
 // gate checks and counts the calls of one server.
 type gate struct {
-	local   bool
-	fleet   string
-	log     *slog.Logger
-	metrics *metrics
+	local     bool
+	fleet     string
+	log       *slog.Logger
+	metrics   *metrics
+	succeeded func(caller identity.ID, request, response any) // nil for none
 
 	calls    atomic.Int64    // running calls, without streams
 	stopping context.Context // done when the server stops

@@ -1,0 +1,150 @@
+package action
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+var alice = identity.ID{Role: identity.Operator, Name: "alice"}
+
+func TestCallsAreDescribed(t *testing.T) {
+	var (
+		changed = &regionv1.SetWorkerResponse{Written: &regionv1.Written{Changed: 1}}
+		planned = &regionv1.ApplySchemaResponse{Plan: &regionv1.SchemaPlan{Steps: []*regionv1.SchemaStep{{}}}}
+		held    = &routerv1.DenyHoldResponse{Holds: []*routerv1.Hold{{Region: "ams", Worker: "w2", Machine: "m1"}}}
+		second  = &clusterv1.Generation{Number: 2, Bits: 7}
+	)
+	for _, c := range []struct {
+		request, response any
+		want              string // verb, region and text; empty for no action
+	}{
+		{&adminv1.EvictWorkerRequest{Worker: "w3"}, nil, "evict iad: evicted worker iad/w3"},
+		{&adminv1.ReleaseWithheldRequest{Hash: "ab"}, nil, "release iad: released withheld record ab"},
+		{&adminv1.DiscardWithheldRequest{Hash: "ab"}, nil, "discard iad: discarded withheld record ab"},
+		{&regionv1.SetWorkerRequest{OnlyDraining: true, Draining: true}, changed, "drain iad: drained worker iad/w1"},
+		{&regionv1.SetWorkerRequest{OnlyDraining: true}, changed, "undrain iad: undrained worker iad/w1"},
+		{&regionv1.SetWorkerRequest{OnlyDraining: true}, &regionv1.SetWorkerResponse{}, ""},
+		{&regionv1.SetWorkerRequest{Draining: true}, changed, ""},
+		{&regionv1.PublishRequest{}, changed, ""},
+		{&regionv1.DestroyRequest{Id: "m1"}, changed, "destroy iad: destroyed machine m1 in region iad"},
+		{&regionv1.ApplySchemaRequest{}, planned, "schema iad: changed the schema of region iad"},
+		{&regionv1.AddSchemaRequest{}, planned, "schema iad: changed the schema of region iad"},
+		{&regionv1.AddSchemaRequest{}, &regionv1.AddSchemaResponse{}, ""},
+		{&regionv1.ReseedRequest{Generation: second}, nil, "reseed iad: reseeded region iad to generation 2-0000000000000007"},
+		{&regionv1.ReseedRequest{Generation: second, Back: second}, nil, "reseed iad: joined nodes of region iad to generation 2-0000000000000007"},
+		{&globalv1.RaiseGenerationRequest{Region: "iad", Generation: second}, nil, "reseed iad: reseeded region iad to generation 2-0000000000000007"},
+		{&globalv1.AddRegionRequest{Region: "ams"}, &globalv1.AddRegionResponse{}, "add ams: added region ams"},
+		{&globalv1.AddRegionRequest{Region: "ams"}, &globalv1.AddRegionResponse{Existed: true}, ""},
+		{&globalv1.RemoveRegionRequest{Region: "ams"}, nil, "remove ams: removed region ams"},
+		{&globalv1.DrainRegionRequest{Region: "ams", ForMs: 60_000}, nil, "drain ams: drained region ams for 1m0s"},
+		{&globalv1.DrainRegionRequest{Region: "ams", Undo: true}, nil, "undrain ams: undrained region ams"},
+		{&globalv1.ReleaseRegionRequest{Region: "ams"}, nil, "release ams: released the brake of region ams"},
+		{&routerv1.ReleaseHoldRequest{}, held, "release ams: released the canary's hold of machine m1 on ams/w2"},
+		{&routerv1.DenyHoldRequest{}, held, "deny ams: denied the canary's hold of machine m1 on ams/w2"},
+		{&routerv1.DenyHoldRequest{}, &routerv1.DenyHoldResponse{}, ""},
+		{&routerv1.ForgetRequest{Role: "edge", Name: "e1"}, nil, "forget : forgot edge e1"},
+	} {
+		got := ""
+		if a := describe(call{alice, c.request, c.response}, Config{Region: "iad", Node: "w1"}); a != nil {
+			got = fmt.Sprintf("%s %s: %s", a.GetVerb(), a.GetRegion(), a.GetText())
+		}
+		if got != c.want {
+			t.Errorf("%T{%v}: got %q, want %q", c.request, c.request, got, c.want)
+		}
+	}
+	daemon := identity.ID{Role: identity.Client, Name: "local"}
+	if a := describe(call{daemon, &regionv1.DestroyRequest{Id: "m1"}, changed}, Config{}); a != nil {
+		t.Errorf("a daemon's destroy is the action %v", a)
+	}
+}
+
+func evict(j *Journal, worker string) {
+	j.Record(alice, &adminv1.EvictWorkerRequest{Worker: worker}, nil)
+}
+
+func TestActionsSurviveARestartAndAreOfferedForADay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := Config{Dir: t.TempDir(), Region: "iad"}
+		if err := os.WriteFile(filepath.Join(cfg.Dir, File), []byte("{damaged"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		evict(Open(cfg), "w3")
+		evict(Open(cfg), "w4")
+		got := Open(cfg).Latest()
+		if len(got) != 2 || got[0].GetWho() != "alice" || got[0].GetAtUnixMs() >= got[1].GetAtUnixMs() {
+			t.Errorf("got %v, want two actions of alice with rising times", got)
+		}
+		time.Sleep(offerFor + time.Second)
+		if got := Open(cfg).Latest(); len(got) != 0 {
+			t.Errorf("after a day it offers %v", got)
+		}
+	})
+}
+
+func TestAHungDiskDelaysACallOnlyBrieflyAndLosesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg, works := Config{Dir: t.TempDir(), Region: "iad"}, make(chan struct{})
+		j, began := Open(cfg), time.Now()
+		write := j.write
+		j.write = func(data []byte) error { <-works; return write(data) }
+		const calls = maxActions + 10
+		for i := range calls {
+			evict(j, fmt.Sprint(i, strings.Repeat("x", 2*maxText)))
+		}
+		if took, n := time.Since(began), len(j.Latest()); took != calls*diskWait || n != maxActions {
+			t.Errorf("the calls took %v, and %d actions are offered", took, n)
+		}
+		close(works)
+		synctest.Wait()
+		if got := Open(cfg).Latest(); len(got) != maxActions || len(got[0].GetText()) != maxText || !proto.Equal(got[0], j.Latest()[0]) {
+			t.Errorf("the file has %d actions", len(got))
+		}
+	})
+}
+
+func TestARegionsActionsFitInOneAnswer(t *testing.T) {
+	j := Open(Config{Dir: t.TempDir(), Region: "iad"})
+	j.write = func([]byte) error { return nil }
+	for i := range maxActions {
+		evict(j, fmt.Sprint("w", i))
+	}
+	all := j.Latest()
+	for _, others := range []int{2, maxActions} {
+		statuses := []*regionv1.StatusResponse{{Facts: &clusterv1.Facts{Actions: all}}, nil}
+		for range 1000 {
+			statuses = append(statuses, &regionv1.StatusResponse{Facts: &clusterv1.Facts{Actions: all[:others]}})
+		}
+		Trim(statuses)
+		size := 0
+		for _, s := range statuses {
+			size += proto.Size(s.GetFacts())
+		}
+		kept := statuses[0].GetFacts().GetActions()
+		if size > maxRelayed || kept[len(kept)-1] != all[maxActions-1] || others == 2 && len(kept) != maxActions {
+			t.Errorf("beside 1,000 nodes with %d actions, a busy one keeps %d; all take %d bytes", others, len(kept), size)
+		}
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Add([]byte(`{"actions":[{"atUnixMs":"1","who":"alice","verb":"evict","text":"evicted worker iad/w3","region":"iad"}]}`))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if actions, _ := decode(data); len(actions) > maxActions {
+			t.Errorf("got %d actions", len(actions))
+		}
+	})
+}
