@@ -66,6 +66,11 @@ type Config struct {
 	// Nil means time.Now. Tests pass wrong clocks.
 	Now func() time.Time
 
+	// AlarmsEarlier shortens the time for which a state must last before it raises an alarm.
+	// MaxWithheld replaces the limit of sqlite.Config. Both are for tests, and zero in production.
+	AlarmsEarlier time.Duration
+	MaxWithheld   int64
+
 	// Trip makes the program fail on purpose, for tests; see sqlite.Config. Nil in
 	// production.
 	Trip func(table string, row store.Row)

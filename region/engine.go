@@ -42,7 +42,7 @@ func (e *engine) openStore(ctx context.Context) (err error) {
 	e.db, err = sqlite.Open(ctx, sqlite.Config{
 		Path: e.dbPath(), Fleet: e.cfg.Fleet, Cluster: e.cfg.cluster(), Node: record.Node(e.cfg.Node),
 		Definitions: true, Tables: table.All(), Views: table.Views(),
-		Durability: e.cfg.Durability, SetAside: true, Program: e.cfg.Version, Budget: sqlite.Budget{Rate: writerRate, Burst: writerBurst}, Progress: e.watchdog.Loop("store", loopTimeout).Mark, Trip: e.cfg.Trip,
+		Durability: e.cfg.Durability, SetAside: true, MaxWithheld: e.cfg.MaxWithheld, Program: e.cfg.Version, Budget: sqlite.Budget{Rate: writerRate, Burst: writerBurst}, Progress: e.watchdog.Loop("store", loopTimeout).Mark, Trip: e.cfg.Trip,
 		Now: e.cfg.Now, Peers: len(e.cfg.Seeds) > 0,
 		Logger: e.log, Metrics: e.cfg.Registry,
 	})

@@ -120,7 +120,7 @@ func TestWorkerThatWasEvictedWhileItRanAsksItsDaemon(t *testing.T) {
 	}
 	cable.cut.Store(false)
 	asked(t, watch, true)
-	eventually(t, "w3 has the alarm", func() bool { return w3.warns(`"w3"`, "evicted", "daemon must reconcile") })
+	eventually(t, "w3 has the alarm", func() bool { return w3.warns("Worker w3 was evicted", "firebreak machine confirm") })
 	for _, m := range w3.list("web") {
 		if !m.GetUnconfirmed() {
 			t.Errorf("%s is confirmed before its daemon spoke", m.GetId())
@@ -134,7 +134,7 @@ func TestWorkerThatWasEvictedWhileItRanAsksItsDaemon(t *testing.T) {
 		return err == nil
 	})
 	asked(t, watch, false)
-	if w3.warns("reconcile") {
+	if w3.warns("machine confirm") {
 		t.Errorf("alarms after the list: %q", w3.status().GetAlarms())
 	}
 	eventually(t, "it is described as before", func() bool {

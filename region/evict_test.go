@@ -57,7 +57,7 @@ func TestEvictedWorkerIsGoneAndMayComeBack(t *testing.T) {
 	}
 
 	asks := func(n *node) func() bool {
-		return func() bool { return n.warns(`"w3"`, "evicted", "daemon must reconcile") }
+		return func() bool { return n.warns("Worker w3 was evicted", "firebreak machine confirm") }
 	}
 	back := c.start("w3")
 	eventually(t, "it asks its daemon", asks(back))

@@ -285,7 +285,7 @@ func (f *fitnessMonitor) unfitReason() string {
 func (f *fitnessMonitor) missingNode() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.everFit || time.Since(f.n.started) < missingNodeGrace {
+	if f.everFit || time.Since(f.n.started)+f.n.cfg.AlarmsEarlier < missingNodeGrace {
 		return ""
 	}
 	return f.lastRound.verdict.Missing

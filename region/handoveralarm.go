@@ -21,7 +21,7 @@ const (
 // alarms tells which machines run twice, and where.
 func (h *handovers) alarms() trouble.Alarms {
 	open, _ := h.n.hub.Handovers()
-	out := handoverAlarms(h.n.cfg.Region, open, time.Now(), h.n.hub.Suspect)
+	out := handoverAlarms(h.n.cfg.Region, open, time.Now().Add(h.n.cfg.AlarmsEarlier), h.n.hub.Suspect)
 	if ids := h.waitingForList(open); len(ids) > 0 && !h.n.unconfirmed.mustReconcile() {
 		out.Raise(trouble.HandoverWaits, h.n.workerArgs(trouble.Args{"machines": describeMachines(ids)}))
 	}
@@ -94,7 +94,7 @@ func firstSuspect(suspect func(fleet.Worker) bool, workers ...fleet.Worker) stri
 // waitingForList returns the machines whose hand-over waits for the list of this worker's
 // daemon.
 func (h *handovers) waitingForList(open map[fleet.MachineID]watch.Handover) map[fleet.MachineID]bool {
-	if h.n.unconfirmed.daemonHasListed() || time.Since(h.n.started) < unlistedAlarmAfter {
+	if h.n.unconfirmed.daemonHasListed() || time.Since(h.n.started)+h.n.cfg.AlarmsEarlier < unlistedAlarmAfter {
 		return nil
 	}
 	ids := map[fleet.MachineID]bool{}

@@ -44,13 +44,13 @@ func TestARefusedListIsAnAlarmUntilOneIsTaken(t *testing.T) {
 		if _, err := n.reconcile(false, list...); status.Code(err) != codes.FailedPrecondition && status.Code(err) != codes.InvalidArgument {
 			t.Errorf("a list that is %s: %v", name, err)
 		}
-		if !n.warns("was refused", `"w1"`) {
+		if !n.warns("refused the last full list of worker w1") {
 			t.Errorf("no alarm after a list that is %s", name)
 		}
 		if _, err := n.reconcile(false, mach("m1", "web"), mach("m2", "web")); err != nil {
 			t.Fatal(err)
 		}
-		if n.warns("was refused") {
+		if n.warns("refused the last full list") {
 			t.Error("the alarm stays after a list was taken")
 		}
 	}
@@ -93,13 +93,13 @@ func TestAMassEndIsAnAlarmUntilItIsUndoneOrConfirmed(t *testing.T) {
 	}
 	all[1].Metadata = `{"note":"<1 & new>"}`
 	ended := func(by string) bool {
-		return c.nodes["w1"].warns(`worker "w1" ended`, "of its 12 machines", by, "through the node's socket", "firebreak machine publish -f /", "firebreak machine confirm")
+		return c.nodes["w1"].warns("of the 12 machines of worker w1", by, "through the node's socket", "firebreak machine publish -f /", "firebreak machine confirm")
 	}
 	c.nodes["w1"].publish(all...)
 	if _, err := c.nodes["w1"].reconcile(true, all[0]); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "a list that ended 11 of 12 machines is an alarm", func() bool { return ended("machine reconcile -f FILE --allow-shrink") })
+	eventually(t, "a list that ended 11 of 12 machines is an alarm", func() bool { return ended("a full list that was allowed to shrink") })
 	rows, err := os.ReadFile(filepath.Join(c.dir, "w1", "ended.ndjson"))
 	if want := `{"id":"m1","app":"web","state":"started","services":[{"name":"http","port":80}],"addresses":["10.0.0.1"],"metadata":{"note":"<1 & new>"}}`; err != nil ||
 		bytes.Count(rows, []byte("\n")) != 11 || !bytes.HasPrefix(rows, []byte(want)) {
@@ -112,7 +112,7 @@ func TestAMassEndIsAnAlarmUntilItIsUndoneOrConfirmed(t *testing.T) {
 	eventually(t, "the alarm ends once the machines are back", func() bool { return !ended("") })
 
 	c.nodes["w1"].withdraw(ids...)
-	eventually(t, "one withdrawal is an alarm too", func() bool { return ended("machine withdraw") })
+	eventually(t, "one withdrawal is an alarm too", func() bool { return ended("one withdrawal") })
 	if c.nodes["w1"].confirm(); ended("") {
 		t.Error("the alarm stays after it was confirmed")
 	}
@@ -136,10 +136,10 @@ func TestAMassEndInSeveralCallsLosesNoMachine(t *testing.T) {
 		}
 		eventually(t, told, func() bool { return n.warns(told) })
 	}
-	ends(all[:15], "ended 25 of its 40 machines")
+	ends(all[:15], "ended 25 of the 40 machines")
 	n.publish(all[39])
 	eventually(t, "one is back", func() bool { return n.status().GetOwnMachines() == 16 })
-	ends([]*regionv1.Machine{all[0], all[39]}, "ended 38 of its 40 machines")
+	ends([]*regionv1.Machine{all[0], all[39]}, "ended 38 of the 40 machines")
 	rows, err := os.ReadFile(filepath.Join(c.dir, "w1", "ended.ndjson"))
 	if err != nil || bytes.Count(rows, []byte("\n")) != 38 || bytes.Contains(rows, []byte(`"m00"`)) || bytes.Contains(rows, []byte(`"m39"`)) {
 		t.Errorf("the machines that ended: %s, %v", rows, err)

@@ -120,7 +120,7 @@ func (o *outages) checkApp(ctx context.Context, app fleet.App) (outage, error) {
 func (o *outages) alarms() trouble.Alarms {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return outageAlarms(o.n.cfg.Region, o.apps, o.n.cfg.Now())
+	return outageAlarms(o.n.cfg.Region, o.apps, o.n.cfg.Now().Add(o.n.cfg.AlarmsEarlier))
 }
 
 func outageAlarms(region fleet.Region, all map[fleet.App]outage, now time.Time) (out trouble.Alarms) {
@@ -133,7 +133,7 @@ func outageAlarms(region fleet.Region, all map[fleet.App]outage, now time.Time) 
 	for _, reason := range slices.Sorted(maps.Keys(why)) {
 		apps := slices.Sorted(slices.Values(why[reason]))
 		if len(out) == maxOutageAlarms {
-			out.Raise(trouble.MoreUnroutable, trouble.Args{"region": string(region), "count": strconv.Itoa(len(why) - maxOutageAlarms), "app": string(apps[0])})
+			out.Raise(trouble.MoreUnroutable, trouble.Args{"region": string(region), "count": strconv.Itoa(len(why) - maxOutageAlarms)})
 			return out
 		}
 		named := "app " + quoteNames(apps[:1])

@@ -258,16 +258,19 @@ func (r *reseeds) missedGeneration() quic.Generation {
 
 // alarms tells what a person must do after a reseed: one thing at a time.
 func (r *reseeds) alarms() (out trouble.Alarms) {
-	missed := r.missedGeneration().Number > 0
+	missed, listed := r.missedGeneration().Number > 0, r.n.unconfirmed.daemonHasListed()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	args := trouble.Args{"region": string(r.n.cfg.Region), "generation": r.n.cfg.Generation.String()}
+	unsettled := r.state != (reseed.State{}) && !r.state.Settled
 	switch {
 	case r.databaseOutdated || missed:
 		args["address"] = r.n.grpcAddress()
 		out.Raise(trouble.ReseedMissed, args)
-	case r.state != (reseed.State{}) && !r.state.Settled:
+	case unsettled && !listed:
 		out.Raise(trouble.ReseedSettling, args)
+	case unsettled:
+		out.Raise(trouble.ReseedWaits, args)
 	case r.configOutdated:
 		out.Raise(trouble.ReseedUnwritten, args)
 	}

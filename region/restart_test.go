@@ -73,7 +73,7 @@ func TestEmptyDiskWaitsForAPeerBeforeItWrites(t *testing.T) {
 		_, err := n.daemon.Publish(minute(t), &regionv1.PublishRequest{Machines: []*regionv1.Machine{mach("m2", "web")}}, grpc.WaitForReady(true))
 		done <- err
 	}()
-	eventually(t, "it has an alarm", func() bool { return n.warns("disk is empty", "without seeds") })
+	eventually(t, "it has an alarm", func() bool { return n.warns("has an empty disk", "without 'seeds'") })
 	select {
 	case err := <-done:
 		t.Fatalf("it has written: %v", err)
@@ -95,7 +95,7 @@ func TestEmptyDiskWaitsForAPeerBeforeItWrites(t *testing.T) {
 	for _, o := range c.nodes {
 		eventually(t, o.name+" has what was there and what was written", func() bool { return has(o, "m1") && has(o, "m2") })
 	}
-	if n.warns("disk is empty") {
+	if n.warns("has an empty disk") {
 		t.Errorf("alarms %q", n.status().GetAlarms())
 	}
 }
@@ -107,7 +107,7 @@ func TestEmptyDiskWithoutSeedsWritesAtOnce(t *testing.T) {
 	cfg.Seeds = nil
 	n := c.startWith("w2", cfg)
 	n.publish(mach("m2", "web"))
-	if !has(n, "m2") || n.warns("disk is empty") {
+	if !has(n, "m2") || n.warns("has an empty disk") {
 		t.Errorf("alarms %q", n.status().GetAlarms())
 	}
 }

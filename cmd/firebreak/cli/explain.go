@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -141,8 +140,7 @@ func (e *env) explain(ctx context.Context, w routerView, app, service string) er
 			x.Regions[i].AgeMS = a.AgeMS
 		}
 	}
-	x.findAttention(around)
-	x.explainHolds(holds)
+	x.findAttention(around, holds)
 	if len(x.Machines) == 0 && len(x.silentRegions()) == 0 {
 		if err := x.findChanges(ctx, w); err != nil {
 			return err
@@ -281,78 +279,4 @@ func (x *explanation) explainRegions(reported map[string]int, now time.Time) {
 	slices.SortFunc(x.Regions, func(a, b explainedRegion) int {
 		return cmp.Or(cmp.Compare(b.Routable, a.Routable), cmp.Compare(b.Machines, a.Machines), cmp.Compare(b.AtLeast, a.AtLeast), cmp.Compare(a.Region, b.Region))
 	})
-}
-
-// findAttention collects the problems that keep traffic away. If the fleet
-// already has an alarm about the place, it uses that alarm, which names the
-// remedy.
-func (x *explanation) findAttention(around overview.Fleet) {
-	add := func(kind trouble.Kind, where []string, format string, args ...any) {
-		what := fmt.Sprintf(format, args...)
-		slices.Sort(where)
-		x.Attention = append(x.Attention, trouble.Trouble{Kind: kind, Where: slices.Compact(where), What: what, Commands: append([]string{}, trouble.Commands(what)...)})
-	}
-	about := map[string]bool{around.Router.Name: !x.Complete}
-	for _, r := range x.Regions {
-		c, where := x.Coverage[r.Region], "region "+r.Region
-		switch {
-		case c.State == "held":
-			add(trouble.Reports, []string{where}, "%s; if it is really gone: %s", r.Because, fleet.Command("region", "release", r.Region))
-		case !c.covered() && strings.Contains(c.Detail, fleet.Command("canary", "list")): // status knows nothing of a denied row
-			add(trouble.Held, []string{where}, "%s", c.Detail)
-		case !c.covered() && alarmOf(around, where) == nil:
-			add(trouble.Other, []string{where}, "%s: %s says more", strings.Trim(r.Because+"; "+c.Detail, "; "), fleet.Command("status"))
-		case !c.covered():
-			about[where] = true
-		}
-		if c.Withheld > 0 {
-			add(trouble.Withheld, []string{where}, "it has received %d records and does not show them: %s says why", c.Withheld, fleet.Command("withheld", "list"))
-		}
-	}
-	odd, reasons := map[string][]explainedMachine{}, []string{} // machines that are started but get no traffic
-	twice := map[string][]machine{}
-	for _, m := range x.Machines {
-		if m.Routable && m.Suspect && !m.Draining {
-			about[nodePath(m.Region, m.Worker)] = true
-		}
-		if m.Contested {
-			twice[m.ID] = append(twice[m.ID], m.machine)
-		} else if m.State == "started" && (!m.Routable || !m.Traffic && !m.lacksService) {
-			if odd[m.Because] == nil {
-				reasons = append(reasons, m.Because)
-			}
-			odd[m.Because] = append(odd[m.Because], m)
-		}
-	}
-	for _, reason := range reasons {
-		var ids, places []string
-		for _, m := range odd[reason] {
-			ids, places = append(ids, m.ID), append(places, nodePath(m.Region, m.Worker))
-		}
-		add(trouble.Machines, places, "machine %s: %s; what comes next: %s", abbreviate(ids), reason, fleet.Command("machine", "get", ids[0]))
-	}
-	if what, places := x.lackingService(); what != "" {
-		add(trouble.Machines, places, "%s", what)
-	}
-	for _, id := range slices.Sorted(maps.Keys(twice)) {
-		var places []string
-		for _, m := range twice[id] {
-			places = append(places, nodePath(m.Region, m.Worker))
-		}
-		add(trouble.Contested, places, "machine %s runs more than once: %s", id, strings.Join(story(twice[id], ""), "; "))
-	}
-	for _, a := range around.Alarms {
-		if a.Kind != trouble.Held && slices.ContainsFunc(a.Where, func(at string) bool { return about[at] }) { // explainHolds adds those
-			x.Attention = append(x.Attention, a)
-		}
-	}
-}
-
-// alarmOf returns the fleet's first alarm about a place, or nil.
-func alarmOf(f overview.Fleet, where string) *trouble.Trouble {
-	i := slices.IndexFunc(f.Alarms, func(t trouble.Trouble) bool { return slices.Contains(t.Where, where) })
-	if i < 0 {
-		return nil
-	}
-	return &f.Alarms[i]
 }

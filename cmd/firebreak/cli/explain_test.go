@@ -51,8 +51,8 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 		{"1 of 4 machines of web get traffic, says router r1; a global node confirmed"},
 		{"iad", "3", "1", "it answered", ".* ago"}, {"ams", "1", "0", "it answered"},
 		{"good", "iad/iad-1", "routable"}, {"bare", "iad/iad-1", "it has no address"}, {"slow", "ams/ams-1", "its state is starting"},
-		{"iad/iad-1", "machine bare, bare2: it has no address; what comes next: firebreak machine get bare$"},
-		{"iad/iad-1", "no machine has a port, so only A and AAAA records lead to them"},
+		{"iad/iad-1", "Machine bare, bare2: it has no address. To see what comes next: firebreak machine get bare$"},
+		{"iad/iad-1", "No machine has a port, so only A and AAAA records lead to them"},
 	}
 	got := comesTo(t, func(o outcome) bool {
 		return ok(o) && !slices.ContainsFunc(lines, func(cells []string) bool { return !row(o.out, cells...) })

@@ -1,14 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -27,20 +26,24 @@ func (w routerView) holds(ctx context.Context) ([]hold, error) {
 func (x *explanation) explainHolds(holds []hold) {
 	for i, h := range holds {
 		sameWait := func(o hold) bool { return !o.Denied && o.subject() == h.subject() }
-		if h.App != x.App && !slices.ContainsFunc(x.Machines, h.covers) || !h.Denied && slices.ContainsFunc(holds[:i], sameWait) {
+		if !x.affectedBy(h) || !h.Denied && slices.ContainsFunc(holds[:i], sameWait) {
 			continue
 		}
-		what := fmt.Sprintf("changes of %s wait, because %s got %s and did not pass a check afterwards", h.subject(), trouble.JoinNames(h.Proxies), h.rowText())
+		cause, args := trouble.AppChangesWait, trouble.Args{"subject": h.subject(), "proxies": cmp.Or(trouble.JoinNames(h.Proxies), "proxies"), "rows": h.rowText()}
 		if h.Denied {
-			what = "its proxies do not get the newest row of " + h.rowText() + ", because an operator denied it"
+			cause, args = trouble.MachineDenied, trouble.Args{"row": h.rowText()}
 		} else if slices.ContainsFunc(holds[i+1:], sameWait) {
-			what = fmt.Sprintf("changes of %s wait, because %s got some of them and did not pass a check afterwards", h.subject(), trouble.JoinNames(h.Proxies))
+			args["rows"] = "some of them"
 		}
-		command := fleet.Command("canary", "list")
-		x.Attention = append(x.Attention, trouble.Trouble{
-			Kind: trouble.Held, Where: []string{x.Router}, SinceMS: h.Since, What: what + ": " + command + " says more", Commands: []string{command},
-		})
+		t := trouble.New(cause, []string{x.Router}, args)
+		t.SinceMS = h.Since
+		x.Attention = append(x.Attention, t)
 	}
+}
+
+// affectedBy reports whether a hold keeps changes of the app back.
+func (x *explanation) affectedBy(h hold) bool {
+	return h.App == x.App || slices.ContainsFunc(x.Machines, h.covers)
 }
 
 // covers reports whether the hold includes a machine of another app than its row's. Only

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	rule "github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 )
 
 // chooseMachines marks the machines that get the traffic of a service, as proxies in a
@@ -84,13 +84,13 @@ func onlyText(services []rule.Service) string {
 	return ", only " + strings.Join(slices.Compact(names), ", ")
 }
 
-// lackingService returns what to tell if routable machines exist and no machine has the service,
-// with the workers of those machines. Otherwise it returns "".
-func (x *explanation) lackingService() (what string, places []string) {
+// explainLackingService adds a problem if machines are routable, and none has the service.
+func (x *explanation) explainLackingService() {
+	var places []string
 	other := ""
 	for _, m := range x.Machines {
 		if m.Traffic && x.Service != "" {
-			return "", nil
+			return
 		}
 		if m.lacksService || m.Traffic {
 			places = append(places, nodePath(m.Region, m.Worker))
@@ -101,13 +101,9 @@ func (x *explanation) lackingService() (what string, places []string) {
 	}
 	switch {
 	case len(places) == 0:
-		return "", nil
 	case x.Service == "":
-		return "no machine has a port, so only A and AAAA records lead to them. Proxies that need the service http answer 503: publish the machines with that service", places
+		x.add(trouble.AppHasNoPort, places, nil)
+	default:
+		x.add(trouble.AppLacksService, places, trouble.Args{"app": x.App, "service": x.Service, "other": other})
 	}
-	what = fmt.Sprintf("no machine that is ready has the service %s, so proxies that need it answer 503: publish the machines with that service", x.Service)
-	if other != "" {
-		what += ", or ask about another one: " + fleet.Command("explain", x.App, "--service", other)
-	}
-	return what, places
 }

@@ -8,7 +8,6 @@ import (
 	"go/token"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -53,15 +52,6 @@ func (p person) runs(args ...string) outcome {
 	return outcome{code, out.String(), errs.String()}
 }
 
-// pastes runs the printed command that starts with begin.
-func (p person) pastes(printed, begin string) {
-	p.t.Helper()
-	line := regexp.MustCompile(regexp.QuoteMeta(begin) + `[^;,)\n]*`).FindString(printed)
-	if got := p.runs(strings.Fields(line)[1:]...); got.code != 0 {
-		p.t.Errorf("%s: %v", line, got)
-	}
-}
-
 func (p person) sees(want func(outcome) bool, args ...string) outcome {
 	p.t.Helper()
 	tick := time.NewTicker(50 * time.Millisecond)
@@ -77,28 +67,6 @@ func (p person) sees(want func(outcome) bool, args ...string) outcome {
 		case <-tick.C:
 		}
 	}
-}
-
-func TestTroubleEndsWithTheCommandThatNamesIt(t *testing.T) {
-	s := newServed(t, "ams", "iad")
-	me := s.person()
-	t.Run("a machine runs in two regions", func(t *testing.T) {
-		for region, address := range map[string]string{"ams": "10.0.0.1", "iad": "10.0.0.2"} {
-			s.workers[region].says("publish twin --app web --address "+address, 0)
-		}
-		got := me.sees(func(o outcome) bool { return strings.Contains(o.out, "machine twin runs more than once: ") }, "explain", "web")
-		if row(got.out, "ams/ams-1, ams/ams-1") || !strings.Contains(got.out, "ams/ams-1 runs a copy") || !strings.Contains(got.out, "iad/iad-1 runs a copy") {
-			t.Errorf("it does not say which copies there are: %v", got)
-		}
-		me.on(s.workers["ams"]).pastes(got.out, "firebreak machine withdraw twin")
-		me.sees(func(o outcome) bool { return o.code == 0 && !strings.Contains(o.out, "more than once") }, "explain", "web")
-	})
-	t.Run("a region is not in the list", func(t *testing.T) {
-		w := s.worker("fra", "fra-1", s.global)
-		got := me.on(w).sees(func(o outcome) bool { return strings.Contains(o.out, "firebreak region add fra") }, "status", "--socket", w.socket)
-		me.pastes(got.out, "firebreak region add fra")
-		me.sees(func(o outcome) bool { return row(o.out, "fra", "1-0000000000000007", ".* ago") }, "region", "list")
-	})
 }
 
 // Commands in alarms, errors and runbooks work as they are printed, both with

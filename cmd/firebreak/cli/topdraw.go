@@ -134,52 +134,6 @@ func (t *top) headLines() []line {
 	}
 }
 
-// alarmLines lists all problems with their complete text, because each ends
-// with a command.
-func (t *top) alarmLines(columns int) []line {
-	if len(t.fleet.Alarms) == 0 {
-		return nil
-	}
-	out := []line{{headStyle, "NEEDS ATTENTION"}}
-	for _, a := range t.fleet.Alarms {
-		text := abbreviate(a.Where)
-		if a.AgeMS > 0 {
-			text += ", for " + ageText(a.AgeMS)
-		}
-		for i, part := range wrap(cell.Printable(text+": "+a.What), columns-2) {
-			if i > 0 {
-				part = "  " + part
-			}
-			out = append(out, line{badStyle, part})
-		}
-	}
-	return out
-}
-
-// wrap breaks a text between words. It keeps a command on one line if possible,
-// so that people can copy it.
-func wrap(text string, columns int) []string {
-	if columns <= 0 {
-		return []string{text}
-	}
-	var out []string
-	now, words := "", strings.Fields(text)
-	for i, word := range words {
-		need := utf8.RuneCountInString(word)
-		if word == "firebreak" {
-			command, _, _ := strings.Cut(strings.Join(words[i:], " "), ";")
-			if n := utf8.RuneCountInString(command); n <= columns {
-				need = n
-			}
-		}
-		if now != "" && utf8.RuneCountInString(now)+1+need > columns {
-			out, now = append(out, now), ""
-		}
-		now = strings.TrimSpace(now + " " + word)
-	}
-	return append(out, now)
-}
-
 // regionLines is a table of the regions, those with problems first.
 func (t *top) regionLines() []line {
 	list := slices.Clone(t.fleet.Regions)

@@ -22,9 +22,11 @@ func crowded(regions int) *top {
 	t.fleet.Regions[2].NodesDown, t.fleet.Regions[2].NodesUp = 1, 4
 	t.fleet.Nodes = []overview.Node{{Region: "region-02", Name: "w5", State: "dead", StateAgeMS: 61_000}}
 	t.fleet.Alarms = []trouble.Trouble{
-		{Where: []string{"region region-01"}, AgeMS: 125_000, What: "no gateway of it answers this router; none of its nodes answers: start them, or, if the region is closed for good: firebreak region remove region-01"},
+		trouble.New(trouble.WithdrawalsHeld, []string{"region region-01"}, trouble.Args{"region": "region-01", "count": "30"}),
 		{Where: []string{"region-02/w5"}, What: "machine \x1b]0;evil\x07\u202e runs twice: firebreak machine takeover"},
 	}
+	t.fleet.Alarms[0].AgeMS = 125_000
+	t.fleet.Alarms[0].Effects = []trouble.Trouble{trouble.New(trouble.LogTooLong, []string{"region-01/w1"}, nil)}
 	for i := range 40 {
 		t.changes = append(t.changes, history.Change{What: "app", Region: "region-00", Name: fmt.Sprintf("app-%d", i), Text: "came to", Good: true})
 	}
@@ -54,10 +56,11 @@ func TestTopFitsItsTerminal(t *testing.T) {
 }
 
 func TestTopShowsTroubleFirstAndWholeCommands(t *testing.T) {
-	got := shownText(crowded(60).picture(80, 24))
+	got := shownText(crowded(60).picture(80, 28))
 	for _, want := range []string{
 		"acme: 2 things need attention", "60000 machines, 299 of 300 nodes up",
-		"region region-01, for 2m5s: no gateway", "\n  firebreak region remove region-01\n", `\x1b]0;evil\a\u202e runs twice`, "region-01  does not answer", "w5 dead 1m1s", "… ", "more regions", "app app-39 came to region-00",
+		"\nWithdrawals held: region region-01, for 2m5s\n  Region region-01 withdrew", "\n  - If they are really gone:\n      firebreak region release region-01\n",
+		"\n    also: Replication paused: region-01/w1\nregion-02/w5\n  machine", `\x1b]0;evil\a\u202e runs twice`, "region-01  does not answer", "w5 dead 1m1s", "… ", "more regions", "app app-39 came to region-00",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
@@ -66,8 +69,16 @@ func TestTopShowsTroubleFirstAndWholeCommands(t *testing.T) {
 	if strings.ContainsAny(got, "\x1b\x07\u202e") {
 		t.Errorf("users' text is obeyed: %q", got)
 	}
-	if got := shownText(crowded(60).picture(0, 0)); !strings.Contains(got, "firebreak region remove region-01\n") || strings.Count(got, "  answers") != 59 || strings.Count(got, "came to") != 20 {
+	if got := shownText(crowded(60).picture(0, 0)); !strings.Contains(got, "firebreak region release region-01\n") || strings.Count(got, "  answers") != 59 || strings.Count(got, "came to") != 20 {
 		t.Errorf("without a terminal it is not whole:\n%s", got)
+	}
+}
+
+func TestTopColoursATroubleByItsSeverity(t *testing.T) {
+	for cause, want := range map[trouble.Cause]string{trouble.LogTooLong: badStyle, trouble.SwitchesOn: oddStyle, trouble.BufferSmall: headStyle} {
+		if got := troubleLines(trouble.New(cause, []string{"iad/w1"}, nil), 80)[0]; got.style != want {
+			t.Errorf("%s: %+v, want style %q", cause, got, want)
+		}
 	}
 }
 

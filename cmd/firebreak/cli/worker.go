@@ -48,7 +48,9 @@ missing. 3: the worker is unknown.`,
 				return e.inRegionOf(c.Context(), region, worker, ask)
 			}
 			if of {
-				return exit.With(exit.Usage, fmt.Errorf("a node knows its own region alone: give the worker as %q", worker))
+				if err := e.checkNodeIsIn(c.Context(), region); err != nil {
+					return err
+				}
 			}
 			return e.onAdmin(c.Context(), ask)
 		},
@@ -56,6 +58,26 @@ missing. 3: the worker is unknown.`,
 	evict.Flags().BoolVar(&shrink, "allow-shrink", false, "remove the worker even if it has machines; they get no traffic any more")
 	c.AddCommand(evict, e.drainCommand(false), e.drainCommand(true))
 	return c
+}
+
+// checkNodeIsIn returns an error unless the node that the flags name belongs to a region.
+func (e *env) checkNodeIsIn(ctx context.Context, region string) error {
+	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	defer cancel()
+	endpoints, d, err := e.target.oneNode("region")
+	if err != nil {
+		return err
+	}
+	var own string
+	err = e.askFirst(ctx, "region", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
+		s, err := regionpb.NewRegionServiceClient(conn).Status(ctx, &regionpb.StatusRequest{})
+		own = s.GetRegion()
+		return err
+	})
+	if err == nil && own != region {
+		return exit.With(exit.Usage, fmt.Errorf("this node belongs to region %s: ask a node of %s, or a router", own, region))
+	}
+	return err
 }
 
 // inRegionOf calls ask with a gateway of the region that misses a worker. If no

@@ -57,6 +57,11 @@ func TestWorkerEvict(t *testing.T) {
 			t.Errorf("%s: %v", c.name, got)
 		}
 	}
+	for worker, code := range map[string]int{"iad/w2": 0, "ams/w2": 2} {
+		if got := run(t, "", words("worker evict "+worker+" --node "+seen, f.as(identity.Operator)...)...); got.code != code {
+			t.Errorf("%s at a node of iad: %v", worker, got)
+		}
+	}
 	flags := append([]string{"--node", addr}, f.as(identity.Operator)...)
 	for _, c := range []struct {
 		command string

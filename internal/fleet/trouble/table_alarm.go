@@ -6,7 +6,7 @@ import "slices"
 //
 // Processes that raise an alarm about the same thing give it the same arguments, so that the
 // fleet shows it once. No command has a flag that skips a guard: the guard's error names it.
-var alarmRows = slices.Concat(nodeRows, reseedRows, machineRows, reportRows, proxyRows)
+var alarmRows = slices.Concat(nodeRows, reseedRows, machineRows, reportRows, proxyRows, appRows)
 
 // AlarmRows returns the rows of the causes that a process finds in its own work.
 func AlarmRows() []Row { return slices.Clone(alarmRows) }
@@ -137,22 +137,33 @@ var nodeRows = []Row{
 // The causes after a reseed.
 const (
 	ReseedSettling  Cause = "reseed-settling"
+	ReseedWaits     Cause = "reseed-waits"
 	ReseedUnwritten Cause = "reseed-unwritten"
 	ReseedMissed    Cause = "reseed-missed"
 )
 
+const keepsOldView = "Meanwhile other regions keep what they knew about it."
+
 var writeGeneration = Step{Text: `Write generation = "{generation}" into the configuration file of each node of {region}, and reload the node (systemctl reload firebreak-region).`}
 
-// A node raises ReseedUnwritten only after ReseedSettling, so that a reseed is one trouble.
+// A node raises one of these at a time. The later stages of a reseed follow from the earlier
+// ones at other nodes, so that the reseed is one trouble.
 var reseedRows = []Row{
 	{
-		Cause: ReseedSettling, Kind: Reseed, Severity: Warning, Title: "Reseed under way",
-		Text: []string{"Region {region} was reseeded, and waits for its workers to list their machines.", "Until then other regions keep what they knew about it."},
+		Cause: ReseedSettling, Kind: Reseed, Severity: Warning, Title: "Reseed waits for workers",
+		Text: []string{"Region {region} was reseeded, and waits for these workers to list their machines.", keepsOldView},
 		Steps: []Step{
-			{Text: "The daemon of each worker lists its machines by itself. On a worker without one, check that the machines in the restored data still run, and confirm them", Command: firebreak("machine", "confirm"), Host: "{place}"},
+			{Text: "The daemon of a worker sends its list by itself. Without a daemon, check that the machines in the restored data still run, and confirm them", Command: firebreak("machine", "confirm"), Host: "{place}"},
 			writeGeneration,
 		},
 		Subject: []string{"region"},
+	},
+	{
+		Cause: ReseedWaits, Kind: Reseed, Severity: Warning, Title: "Reseed under way",
+		Text:        []string{"Region {region} was reseeded, and not enough of its workers have listed their machines yet.", keepsOldView},
+		Steps:       []Step{{Text: "Start the nodes of the region that are down."}, writeGeneration},
+		Subject:     []string{"region"},
+		FollowsNear: []Kind{Reseed},
 	},
 	{
 		Cause: ReseedUnwritten, Kind: Reseed, Severity: Notice, Title: "Reseed not finished",

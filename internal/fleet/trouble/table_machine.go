@@ -121,7 +121,7 @@ var machineRows = []Row{
 	{
 		Cause: MoreUnroutable, Kind: Apps, Severity: Critical, Title: "More apps get no traffic",
 		Text:        []string{"Further apps of region {region} get no traffic, for {count} more reasons than are listed here."},
-		Steps:       []Step{{Text: "To see the machines of the next one", Command: firebreak("explain", "{app}")}},
+		Steps:       []Step{{Text: "Resolve the listed ones, and the next ones appear."}},
 		Subject:     []string{"region"},
 		FollowsNear: []Kind{Reseed},
 	},

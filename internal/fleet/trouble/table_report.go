@@ -47,7 +47,7 @@ var reportRows = []Row{
 		Text:        []string{"The global nodes refuse the reports of region {region}, because it is not in their list of regions.", "No router finds its apps."},
 		Steps:       []Step{addRegion},
 		Subject:     []string{"region"},
-		FollowsNear: []Kind{RegionRemoved, GlobalSilent},
+		FollowsNear: []Kind{GlobalSilent},
 	},
 	{
 		Cause: WithdrawalsHeld, Kind: Reports, Severity: Warning, Alert: "FirebreakWithdrawalsHeld", Title: "Withdrawals held",

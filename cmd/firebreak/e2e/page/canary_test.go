@@ -196,7 +196,7 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 		p := shop
 		publish(t, "shop", "next", "iad/iad-1")
 		prints(t, 2, `! .*shop-bad`, "events")
-		prints(t, 1, "changes of app shop in region iad wait, because .*shop-bad.*firebreak canary list", "explain", "shop")
+		prints(t, 1, "Changes of app shop in region iad wait, because .*shop-bad.*firebreak canary list", "explain", "shop")
 		prints(t, 1, `(?m)^.*shop-next`, "explain", "shop") // the newest rows, though they are held
 		t.Run("page", func(t *testing.T) { openBrowser(t).showsHold(f.url) })
 		if n := p.with("next", "bad"); n > 0 {

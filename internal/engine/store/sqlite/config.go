@@ -62,6 +62,9 @@ type Config struct {
 	FeedKeep    int                   // entries of the log to keep; zero means 100,000
 	Program     string                // version of the program; a new version tries again to merge records that ended the process
 
+	// MaxWithheld limits the withheld records of one node, in bytes; zero means 64 MiB.
+	MaxWithheld int64
+
 	// Trip is called with every row of a peer before it is written. It may panic or end the
 	// process, to test how the store handles that. Nil in production.
 	Trip func(table string, row store.Row)

@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,7 +66,7 @@ func open(ctx context.Context, cfg Config, lock *dbfile.FileLock) (*DB, error) {
 	db.catalogue = newCatalogue(db)
 	db.Schema = ddl.New(ddl.Config{Node: cfg.Node, On: cfg.Definitions, Stagger: cfg.Stagger, Logger: cfg.Logger}, db.catalogue)
 	db.writer = &writer{db: db, groupTime: groupTime, onCommit: func(record.Changeset) {}}
-	db.merger = merger{db: db, hasher: record.NewHasher(cfg.Fleet, cfg.Cluster), maxWithheld: maxWithheld}
+	db.merger = merger{db: db, hasher: record.NewHasher(cfg.Fleet, cfg.Cluster), maxWithheld: cmp.Or(cfg.MaxWithheld, maxWithheld)}
 	db.tender = tender{db: db, kick: make(chan struct{}, 1)}
 	db.locals = localTables{db: db}
 	var tables []*layout.Table
