@@ -167,9 +167,9 @@ func TestTheAlarmsOfAnEdgeAreBoundedAndUnderItsOwnName(t *testing.T) {
 		return len(troubles) > 0
 	}
 	eventually(t, "the alarms", reported)
-	if len(troubles) != 16 || troubles[0].GetKind() != "template" || troubles[0].GetWhat() != "bad file" ||
-		troubles[1].GetKind() != "alarm" || len(troubles[1].GetCommands()) > 0 || len(troubles[2].GetWhat()) > 1024 {
-		t.Errorf("%d troubles, the first: %v", len(troubles), troubles[:2])
+	if len(troubles) != 2 || troubles[0].GetKind() != "template" || troubles[0].GetWhat() != "bad file" || troubles[1].GetKind() != "alarm" ||
+		len(troubles[1].GetCommands()) > 0 || len(troubles[1].GetEffects()) != 14 || len(troubles[1].GetEffects()[0].GetWhat()) > 1024 {
+		t.Errorf("%d troubles: %v", len(troubles), troubles)
 	}
 	stop()
 	eventually(t, "the alarms end with the watch", func() bool { return !reported() })

@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/health"
 )
 
 // Limits of one region's answer.
@@ -214,10 +215,7 @@ func (c *regionClient) askStatus(ctx context.Context, req *regionv1.StatusReques
 		if err != nil {
 			return answer{}, err
 		}
-		a = answer{message: status, part: coverage.Part{State: coverage.Live, AsOf: asked, Withheld: status.GetWithheld()}}
-		if !status.GetFit() {
-			a.part = coverage.Part{State: coverage.Stale, Detail: status.GetUnfitBecause(), Withheld: status.GetWithheld()}
-		}
+		a = answer{message: status, part: health.CoverageOf(status, asked)}
 		if more != nil {
 			a.message, err = more(ctx, api)
 		}

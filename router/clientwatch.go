@@ -30,6 +30,8 @@ type clientWatch struct {
 	stream  routerv1.RouterService_WatchServer
 	wakeup  chan struct{} // of size 1: a wake-up that is pending covers later ones
 	transit *transit.Client
+
+	saidGoodbye bool
 }
 
 // Watch streams the machines of the client's apps in all regions. A client that reads
@@ -54,7 +56,7 @@ func (s *service) Watch(stream routerv1.RouterService_WatchServer) error {
 		Wake: func() { signal(w.wakeup) }, Subscribed: func() { w.transit.Subscribed(time.Now()) },
 	})
 	defer w.client.Close()
-	defer s.reports.Delete(w)
+	defer w.depart()
 	s.metrics.watches.Inc()
 	defer s.metrics.watches.Dec()
 	requests := make(chan *routerv1.WatchRequest, watchRequests)
@@ -66,6 +68,14 @@ func (s *service) Watch(stream routerv1.RouterService_WatchServer) error {
 		}
 	}()
 	return w.run(ctx, requests)
+}
+
+// depart tells the roster that the client has gone, unless another connection has its certificate.
+func (w *clientWatch) depart() {
+	if report := w.reports.remove(w); report != nil {
+		w.monitor.collector.Departed(string(w.cfg.Node), report, w.saidGoodbye)
+		w.monitor.roster.wake()
+	}
 }
 
 // receive passes on the client's requests. It returns nil when the client has closed its
@@ -115,6 +125,7 @@ func (w *clientWatch) run(ctx context.Context, requests <-chan *routerv1.WatchRe
 			return context.Cause(ctx)
 		case req := <-requests:
 			if req.GetGoodbye() != nil {
+				w.saidGoodbye = true
 				return nil
 			}
 			err = w.handle(req)
@@ -131,7 +142,7 @@ func (w *clientWatch) run(ctx context.Context, requests <-chan *routerv1.WatchRe
 func (w *clientWatch) handle(req *routerv1.WatchRequest) error {
 	switch part := req.GetPart().(type) {
 	case *routerv1.WatchRequest_Report:
-		w.reports.Store(w, boundedReport(w.stream.Context(), part.Report))
+		w.reports.set(w, boundedReport(w.stream.Context(), part.Report))
 	case *routerv1.WatchRequest_Confirmation:
 		if region, sample, ok := w.transit.Confirmed(time.Now()); ok {
 			w.metrics.timed(region, sample)

@@ -325,18 +325,18 @@ func (c *directoryCopy) trim() {
 }
 
 // exclusiveApps counts for each region the apps that run in no other region.
-func (c *directoryCopy) exclusiveApps() map[fleet.Region]int {
+func (c *directoryCopy) exclusiveApps() map[string]int {
 	at := map[fleet.App]fleet.Region{}
-	out := map[fleet.Region]int{}
+	out := map[string]int{}
 	c.eachApp(func(region fleet.Region, app fleet.App, _ presence.Class) {
 		first, seen := at[app]
 		switch {
 		case !seen:
 			at[app] = region
-			out[region]++
+			out[string(region)]++
 		case first != "":
 			at[app] = ""
-			out[first]--
+			out[string(first)]--
 		}
 	})
 	return out

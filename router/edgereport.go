@@ -3,45 +3,162 @@ package router
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 	"unicode"
 
+	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/health"
 )
 
 const (
 	maxEdgeAlarms   = 16
+	maxAlarmArgs    = 8
 	maxAlarmBytes   = 1 << 10
+	maxNameBytes    = 256
 	maxVersionBytes = 64
-	maxReportsBytes = 256 << 10 // of all edges in one status; the answer of Fleet has that of every router
+	maxReportsBytes = 256 << 10 // of the whole reports in one status; the other edges are only named
 )
 
 // edgeKinds are the kinds of alarms that a client may report. With other kinds it could
 // raise the alerts of regions.
 var edgeKinds = []trouble.Kind{trouble.Template, trouble.XDS, trouble.Certificate, trouble.BadCertificate}
 
+// edgeReports has what each connected client last said of itself. Safe for concurrent use.
+type edgeReports struct {
+	mu      sync.Mutex
+	reports map[*clientWatch]*routerv1.EdgeReport
+	names   map[string]int // connections by the name in their certificate
+}
+
+// set stores the report of a connection.
+func (e *edgeReports) set(w *clientWatch, r *routerv1.EdgeReport) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.reports == nil {
+		e.reports, e.names = map[*clientWatch]*routerv1.EdgeReport{}, map[string]int{}
+	}
+	if e.reports[w] == nil {
+		e.names[r.GetName()]++
+	}
+	e.reports[w] = r
+}
+
+// remove ends a connection. It returns its report if no other connection has its name.
+func (e *edgeReports) remove(w *clientWatch) *routerv1.EdgeReport {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	r := e.reports[w]
+	if r == nil {
+		return nil
+	}
+	delete(e.reports, w)
+	if e.names[r.GetName()]--; e.names[r.GetName()] > 0 {
+		return nil
+	}
+	delete(e.names, r.GetName())
+	return r
+}
+
+// list returns the reports, first those that tell of a trouble.
+func (e *edgeReports) list() []*routerv1.EdgeReport {
+	e.mu.Lock()
+	out := slices.Collect(maps.Values(e.reports))
+	e.mu.Unlock()
+	quiet := func(r *routerv1.EdgeReport) int {
+		if r.GetNotReady() || len(r.GetAlarms()) > 0 {
+			return 0
+		}
+		return 1
+	}
+	slices.SortFunc(out, func(a, b *routerv1.EdgeReport) int {
+		return cmp.Or(quiet(a)-quiet(b), cmp.Compare(a.GetName(), b.GetName()))
+	})
+	return out
+}
+
+// shortened returns reports that fit into a status: those beyond maxReportsBytes only name their
+// edge, so that other routers still know that it runs.
+func shortened(all []*routerv1.EdgeReport) (out []*routerv1.EdgeReport) {
+	size := 0
+	for _, r := range all[:min(len(all), health.MaxProcesses)] {
+		if size += proto.Size(r); size > maxReportsBytes {
+			r = &routerv1.EdgeReport{Name: r.GetName(), Permanent: r.GetPermanent(), NotReady: r.GetNotReady(), Metrics: r.GetMetrics(), CertificateEndsUnixMs: r.GetCertificateEndsUnixMs()}
+		}
+		out = append(out, r)
+	}
+	return out
+}
+
 // boundedReport returns a client's report within the limits, under the name in the client's
 // certificate.
 func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeReport {
-	var alarms trouble.Alarms
-	for _, a := range trouble.ParseAlarms(r.GetAlarms(), r.GetAlarmKinds()) {
-		if !slices.Contains(edgeKinds, a.Kind) {
-			a.Kind = trouble.Other
-		}
-		if len(alarms) < maxEdgeAlarms {
-			alarms.Add(a.Kind, oneLine(a.Text, maxAlarmBytes))
-		}
-	}
 	id, _ := rpc.PeerID(ctx)
-	return &routerv1.EdgeReport{
-		Name: id.Name, Version: oneLine(r.GetVersion(), maxVersionBytes), Alarms: alarms.Texts(), AlarmKinds: alarms.Kinds(),
-		CertificateEndsUnixMs: r.GetCertificateEndsUnixMs(), NotReady: r.GetNotReady(),
+	out := &routerv1.EdgeReport{
+		Name: id.Name, Version: oneLine(r.GetVersion(), maxVersionBytes), CertificateEndsUnixMs: r.GetCertificateEndsUnixMs(),
+		NotReady: r.GetNotReady(), Permanent: r.GetPermanent(), MapAgeMs: max(0, r.GetMapAgeMs()), Metrics: oneLine(r.GetMetrics(), maxNameBytes),
 	}
+	if from, ok := peer.FromContext(ctx); ok {
+		out.Metrics = health.WithHost(out.Metrics, from.Addr.String())
+	}
+	alarms := boundedAlarms(trouble.ParseAlarms(r.GetAlarms(), r.GetAlarmKinds()))
+	if facts := r.GetFacts(); facts != nil {
+		out.Facts, out.ClockAheadMs = boundedFacts(facts), facts.GetClockUnixMs()-time.Now().UnixMilli()
+		alarms = trouble.AlarmsOf(out.Facts)
+	}
+	out.Alarms, out.AlarmKinds = alarms.Texts(), alarms.Kinds()
+	return out
+}
+
+// boundedFacts returns those facts that an edge has, within the limits.
+func boundedFacts(f *clusterv1.Facts) *clusterv1.Facts {
+	out := &clusterv1.Facts{
+		ClockUnixMs: f.GetClockUnixMs(), StartedUnixMs: f.GetStartedUnixMs(), Crashes: f.GetCrashes(),
+		Alarms: boundedAlarms(trouble.AlarmsFromProto(f.GetAlarms()[:min(len(f.GetAlarms()), maxEdgeAlarms)])).Proto(),
+	}
+	if d := f.GetDisk(); d != nil {
+		out.Disk = &clusterv1.Disk{
+			Path: oneLine(d.GetPath(), maxNameBytes), FreeBytes: d.FreeBytes, NeededBytes: d.GetNeededBytes(),
+			WriteError: oneLine(d.GetWriteError(), maxAlarmBytes), FsyncMs: d.GetFsyncMs(),
+		}
+	}
+	if c := f.GetCertificate(); c != nil {
+		out.Certificate = &clusterv1.Certificate{
+			File: oneLine(c.GetFile(), maxNameBytes), NotBeforeUnixMs: c.GetNotBeforeUnixMs(), NotAfterUnixMs: c.GetNotAfterUnixMs(), NoticeUnixMs: c.GetNoticeUnixMs(),
+			Issuer: oneLine(c.GetIssuer(), maxNameBytes), IssuerFile: oneLine(c.GetIssuerFile(), maxNameBytes),
+			Unusable: oneLine(c.GetUnusable(), maxAlarmBytes), LacksHost: oneLine(c.GetLacksHost(), maxNameBytes),
+		}
+	}
+	return out
+}
+
+// boundedAlarms returns a client's alarms within the limits. One of a kind that no edge has keeps
+// only its text.
+func boundedAlarms(all trouble.Alarms) (out trouble.Alarms) {
+	for _, a := range all[:min(len(all), maxEdgeAlarms)] {
+		switch {
+		case !slices.Contains(edgeKinds, a.Kind):
+			out.Add(trouble.Other, oneLine(a.Text, maxAlarmBytes))
+		case a.Cause == "" || len(a.Args) > maxAlarmArgs:
+			out.Add(a.Kind, oneLine(a.Text, maxAlarmBytes))
+		default:
+			args := trouble.Args{}
+			for name, value := range a.Args {
+				args[oneLine(name, maxVersionBytes)] = oneLine(value, maxAlarmBytes)
+			}
+			out.Raise(a.Cause, args)
+		}
+	}
+	return out
 }
 
 // oneLine returns a copy of at most limit bytes of a text, without control characters.
@@ -52,22 +169,4 @@ func oneLine(text string, limit int) string {
 		}
 		return r
 	}, strings.ToValidUTF8(text[:min(len(text), limit)], "")))
-}
-
-// edgeReports returns the reports of the clients, as many as fit: first those with alarms.
-func (s *service) edgeReports() (out []*routerv1.EdgeReport) {
-	for _, r := range s.reports.Range {
-		out = append(out, r.(*routerv1.EdgeReport))
-	}
-	quiet := func(r *routerv1.EdgeReport) int { return 1 - min(1, len(r.GetAlarms())) }
-	slices.SortFunc(out, func(a, b *routerv1.EdgeReport) int {
-		return cmp.Or(quiet(a)-quiet(b), cmp.Compare(a.GetName(), b.GetName()))
-	})
-	size := 0
-	for i, r := range out {
-		if size += proto.Size(r); size > maxReportsBytes {
-			return out[:i]
-		}
-	}
-	return out
 }

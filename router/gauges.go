@@ -1,14 +1,12 @@
 package router
 
 import (
-	"context"
 	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
-	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
@@ -30,6 +28,9 @@ var (
 		"Troubles of this router itself that need a person: firebreak status names them, each with what ends it.", nil, nil)
 	troublesDesc = prometheus.NewDesc("firebreak_router_troubles",
 		"What needs a person in the whole fleet, as firebreak status lists it, by kind and region; region is empty for global nodes and routers.", []string{"kind", "region"}, nil)
+	sinceDesc = prometheus.NewDesc("firebreak_router_trouble_since_seconds",
+		"When each trouble began, as Unix time. follows is empty for a root trouble, and else the kind of its root. At most 200 series: roots first.",
+		[]string{"kind", "cause", "severity", "region", "place", "title", "follows"}, nil)
 	canariesDesc = prometheus.NewDesc("firebreak_router_canaries",
 		"Proxies that are ready to be this router's canary; those that share a certificate count as one.", nil, nil)
 	holdsDesc = prometheus.NewDesc("firebreak_router_canary_holds",
@@ -46,6 +47,7 @@ func (g gauges) Describe(ch chan<- *prometheus.Desc) {
 	ch <- contestedDesc
 	ch <- alarmsDesc
 	ch <- troublesDesc
+	ch <- sinceDesc
 	ch <- canariesDesc
 	ch <- holdsDesc
 }
@@ -61,12 +63,13 @@ func (g gauges) Collect(ch chan<- prometheus.Metric) {
 	ready, holds := g.s.canaryCounts()
 	gauge(canariesDesc, float64(ready))
 	gauge(holdsDesc, float64(holds))
-	if s, err := g.s.Status(context.Background(), &routerv1.StatusRequest{}); err == nil {
-		gauge(alarmsDesc, float64(len(s.GetAlarms())))
-	}
+	gauge(alarmsDesc, float64(len(g.s.status().GetAlarms())))
 	if p := g.last(); p != nil {
 		for key, n := range troublesBy(p.Fleet.Alarms) {
 			gauge(troublesDesc, float64(n), key[0], key[1])
+		}
+		for labels, since := range troubleSeries(p.Fleet.Alarms) {
+			gauge(sinceDesc, float64(since)/1000, labels[:]...)
 		}
 	}
 	for _, name := range g.s.directory.names() {
@@ -103,6 +106,32 @@ func troublesBy(all []trouble.Trouble) map[[2]string]int {
 		}
 		for region := range regions {
 			out[[2]string{string(t.Kind), region}]++
+		}
+	}
+	return out
+}
+
+// maxTroubleSeries limits the series of sinceDesc.
+const maxTroubleSeries = 200
+
+// troubleSeries returns the begin of each trouble in Unix milliseconds, by the labels of sinceDesc.
+func troubleSeries(roots []trouble.Trouble) map[[7]string]int64 {
+	out := map[[7]string]int64{}
+	add := func(t trouble.Trouble, follows trouble.Kind) {
+		labels := [7]string{string(t.Kind), string(t.Cause), string(t.Severity), t.Region, t.Where[0], t.Title, string(follows)}
+		for i := range labels {
+			labels[i] = oneLine(labels[i], maxNameBytes)
+		}
+		if _, had := out[labels]; !had && len(out) < maxTroubleSeries {
+			out[labels] = t.SinceMS
+		}
+	}
+	for _, t := range roots {
+		add(t, "")
+	}
+	for _, t := range roots {
+		for _, effect := range t.Effects {
+			add(effect, t.Kind)
 		}
 	}
 	return out

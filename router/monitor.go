@@ -2,37 +2,29 @@ package router
 
 import (
 	"context"
-	"errors"
-	"slices"
-	"strings"
 	"sync"
-	"syscall"
 	"time"
-
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/host/network"
-	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/health"
 	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
 const (
-	roundEvery      = 2 * time.Second        // between two rounds while somebody uses the snapshots
-	idleRoundEvery  = 15 * time.Second       // between two rounds otherwise, for alerts
-	minRoundPause   = 500 * time.Millisecond // between two rounds, always
-	refusedTimeout  = 500 * time.Millisecond // for a host to refuse a connection to a closed port
-	maxRefusedDials = 20                     // suspected nodes of a region that are dialed in one round
-	roundTimeout    = 3 * time.Second        // for all answers of a round
-	fullRoundEvery  = 5                      // every so many rounds all region nodes are asked, in the others one gateway per region
-	inUseFor        = 10 * time.Second       // after the last request for a snapshot
-	maxListWait     = 2 * time.Minute        // after the start, for a region to list its nodes; then the known nodes are taken as complete
-	rateWindow      = 10 * time.Second
+	roundEvery     = 2 * time.Second        // between two rounds while somebody uses the snapshots
+	idleRoundEvery = 15 * time.Second       // between two rounds otherwise, for alerts
+	minRoundPause  = 500 * time.Millisecond // between two rounds, always
+	askTimeout     = 3 * time.Second        // for one answer
+	roundTimeout   = 4 * time.Second        // for all answers of a round
+	fullRoundEvery = 5                      // every so many rounds all region nodes are asked, in the others one gateway per region
+	inUseFor       = 10 * time.Second       // after the last request for a snapshot
+	maxListWait    = 2 * time.Minute        // after the start, for a region to list its nodes; then the known nodes are taken as complete
+	firstRoundWait = 2 * time.Second        // after the start, for a global node to confirm the list of regions
 )
 
 // monitor keeps a current snapshot of the fleet: the status of every process. All users
@@ -41,71 +33,75 @@ const (
 type monitor struct {
 	// Set by New, then constant.
 	service     *service
-	targets     []string // host:port of global nodes
-	routers     []string // host:port of the other routers
-	dial        func(addr string) (*grpc.ClientConn, error)
-	dialRouters func(addr string) (*grpc.ClientConn, error)
+	collector   *health.Collector
+	roster      *rosterFile
 	changes     *history.Log
 	address     string        // host:port of this router's gRPC
-	file        string        // file that keeps the known members over restarts; empty for none
 	roundWanted chan struct{} // of size 1: a user waits for the next round
-	members     chan []byte   // of size 1: the next content of the file; while it is full, later contents are skipped
 	startedAt   time.Time
 
-	mu       sync.Mutex // guards the fields below
-	lastUse  time.Time
-	snapshot *overview.Snapshot
-	updated  chan struct{} // closed when the next snapshot is there
+	mu         sync.Mutex // guards the fields below
+	lastUse    time.Time
+	outdatedAt time.Time // snapshots of rounds that began before are no longer true
+	snapshot   *overview.Snapshot
+	updated    chan struct{} // closed when the next snapshot is there
 
 	// Owned by run.
-	regions map[fleet.Region]*trackedRegion
-	globals []overview.Global
-	peers   []overview.Peer
-
 	starvedAt time.Time // the end of the last round in which this process hardly ran
 }
 
-// newMonitor initializes l, whose constant fields are set.
-func newMonitor(l *monitor) *monitor {
-	l.roundWanted, l.updated, l.regions = make(chan struct{}, 1), make(chan struct{}), map[fleet.Region]*trackedRegion{}
-	l.members, l.startedAt = make(chan []byte, 1), time.Now()
-	kept := readMembers(l.file)
-	for name, members := range kept.Regions {
-		l.regions[fleet.Region(name)] = &trackedRegion{RegionReport: overview.RegionReport{Members: members, MembersComplete: true}}
+// newMonitor returns the monitor of a router, with the roster of its previous run. ask asks a
+// process at its address.
+func newMonitor(s *service, changes *history.Log, ask func(context.Context, health.Target, health.Request) health.Answer) *monitor {
+	l := &monitor{service: s, changes: changes, roundWanted: make(chan struct{}, 1), updated: make(chan struct{}), startedAt: time.Now()}
+	var seeds []health.Target
+	for _, address := range s.cfg.Globals {
+		seeds = append(seeds, health.Target{Role: trouble.RoleGlobal, Address: address})
 	}
-	for _, addr := range l.targets {
-		l.globals = append(l.globals, overview.Global{Address: addr, Last: kept.Others[addr]})
+	for _, address := range s.cfg.Routers {
+		seeds = append(seeds, health.Target{Role: trouble.RoleRouter, Address: address})
 	}
-	for _, addr := range l.routers {
-		l.peers = append(l.peers, overview.Peer{Address: addr, Last: kept.Others[addr]})
-	}
+	l.collector = health.New(health.Config{Seeds: seeds, Ask: ask, Self: s.status, AskRegion: l.askRegion, OnlyApps: s.directory.exclusiveApps})
+	l.roster = openRoster(s.cfg.Data, l.collector, changes, s.cfg.Logger)
 	return l
+}
+
+func (l *monitor) askRegion(ctx context.Context, region string, withPeers bool) (*regionv1.StatusResponse, coverage.Part) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	a := l.service.regions.client(fleet.Region(region)).askStatus(ctx, &regionv1.StatusRequest{Nodes: withPeers}, nil)
+	s, _ := a.message.(*regionv1.StatusResponse)
+	return s, a.part
 }
 
 // Snapshot returns the first snapshot with a number above after, and waits for it if
 // necessary. The snapshot is at most a few seconds old.
 func (l *monitor) Snapshot(ctx context.Context, after uint64) (*overview.Snapshot, error) {
-	return l.snapshotAfter(ctx, after, false)
+	recent := time.Now().Add(-roundEvery).UnixMilli()
+	return l.await(ctx, func(p *overview.Snapshot) bool { return p.Fleet.AtMS > recent }, after)
 }
 
-// snapshotAfter does the work of Snapshot. If every is set, it waits for a snapshot for
-// which every node was asked, not one gateway per region.
-func (l *monitor) snapshotAfter(ctx context.Context, after uint64, every bool) (*overview.Snapshot, error) {
-	for waited := false; ; waited = true {
+// snapshotSince returns a snapshot for which every node was asked, in a round that began at a time
+// or later.
+func (l *monitor) snapshotSince(ctx context.Context, at time.Time) (*overview.Snapshot, error) {
+	return l.await(ctx, func(p *overview.Snapshot) bool { return p.AllNodes && !p.At.Before(at) }, 0)
+}
+
+// await returns the first snapshot that is fresh enough and has a number above after. It asks for a
+// round while the newest one is not fresh enough.
+func (l *monitor) await(ctx context.Context, fresh func(*overview.Snapshot) bool, after uint64) (*overview.Snapshot, error) {
+	for {
 		l.mu.Lock()
 		idle := time.Since(l.lastUse) >= inUseFor
 		l.lastUse = time.Now()
-		p, moved := l.snapshot, l.updated
+		p, moved, outdated := l.snapshot, l.updated, l.outdatedAt
 		l.mu.Unlock()
-		old := p == nil || time.Since(p.At) >= roundEvery || every && !p.AllNodes
-		if p != nil && p.Number > after && (waited || !old) && (p.AllNodes || !every) {
+		usable := p != nil && fresh(p) && !p.At.Before(outdated)
+		if usable && p.Number > after {
 			return p, nil
 		}
-		if idle || old && !waited {
-			select {
-			case l.roundWanted <- struct{}{}:
-			default:
-			}
+		if idle || !usable {
+			signal(l.roundWanted)
 		}
 		select {
 		case <-moved:
@@ -113,6 +109,13 @@ func (l *monitor) snapshotAfter(ctx context.Context, after uint64, every bool) (
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// invalidate makes the next user wait for a new round.
+func (l *monitor) invalidate() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.outdatedAt = time.Now()
 }
 
 // last returns the newest snapshot, or nil before the first one.
@@ -124,6 +127,7 @@ func (l *monitor) last() *overview.Snapshot {
 
 // run makes one snapshot after the other until ctx ends.
 func (l *monitor) run(ctx context.Context) error {
+	l.awaitDirectory(ctx)
 	hurried := true
 	for n := 0; ; n++ {
 		begun := time.Now()
@@ -139,6 +143,18 @@ func (l *monitor) run(ctx context.Context) error {
 		var ok bool
 		if hurried, ok = l.waitForRound(ctx, begun, pause); !ok {
 			return nil
+		}
+	}
+}
+
+// awaitDirectory waits a moment for a global node, so that a router does not begin each run with
+// troubles that only say that it has started.
+func (l *monitor) awaitDirectory(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, firstRoundWait)
+	defer cancel()
+	for age, _ := l.service.directory.age(); age < 0; age, _ = l.service.directory.age() {
+		if backoff.Wait(ctx, firstRoundWait/40) != nil {
+			return
 		}
 	}
 }
@@ -175,97 +191,21 @@ func (l *monitor) inUse() bool {
 func (l *monitor) round(ctx context.Context, whole bool) {
 	begun, starved := time.Now(), measureStalls(ctx)
 	defer starved()
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	asking, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	self, err := l.service.Status(ctx, &routerv1.StatusRequest{})
-	if err != nil {
-		return // cannot happen: Status needs no other process
-	}
-	answers := make([]answer, len(self.GetRegions()))
-	var all sync.WaitGroup
-	for i, info := range self.GetRegions() {
-		all.Go(func() {
-			name := fleet.Region(info.GetRegion())
-			answers[i] = l.service.regions.client(name).askStatus(ctx, &regionv1.StatusRequest{Nodes: whole}, nil)
-			if s, ok := answers[i].message.(*regionv1.StatusResponse); ok && l.regions[name] != nil {
-				ctx, cancel := context.WithTimeout(ctx, refusedTimeout)
-				markRefused(ctx, l.service.cfg.Network, s.GetMembers(), l.regions[name].Members)
-				cancel()
-			}
-		})
-	}
-	l.askOthers(ctx, &all)
-	all.Wait()
-	if ctx.Err() != nil && context.Cause(ctx) == context.Canceled {
+	l.collector.Round(asking, whole)
+	if ctx.Err() != nil {
 		return // the router is stopping
 	}
-	said := map[fleet.Region]overview.RegionReport{}
-	var only map[fleet.Region]int
-	for i, info := range self.GetRegions() {
-		name := fleet.Region(info.GetRegion())
-		if l.regions[name] == nil {
-			l.regions[name] = &trackedRegion{}
-		}
-		h := l.regions[name]
-		h.update(answers[i], whole, time.Now())
-		record, _ := l.service.directory.record(name)
-		h.addGateways(record.Gateways)
-		if !h.Part.State.Covered() && (whole || h.OnlyApps == 0) {
-			if only == nil {
-				only = l.service.directory.exclusiveApps()
-			}
-			h.OnlyApps = only[name]
-		}
-		said[name] = l.regionReport(h, time.Now())
-	}
-	l.nameGlobals()
-	others := slices.DeleteFunc(slices.Clone(l.peers), func(r overview.Peer) bool { return r.Address == l.address || r.Last.Name == self.GetNode() })
-	f := overview.Summarize(self, said, l.globals, time.Now(), others...)
-	f.Nodes[len(f.Nodes)-1].GRPC = l.address // this router
 	if starved() {
 		l.starvedAt = time.Now()
 	}
-	if time.Since(l.starvedAt) < doubtFor {
-		f.DoubtSilence()
+	f := overview.Summarize(l.collector.Judge(time.Since(l.starvedAt) < doubtFor), l.address)
+	for i := range f.Regions { // otherwise a region that is down would block the list of Prometheus targets forever
+		f.Regions[i].MembersComplete = f.Regions[i].MembersComplete || time.Since(l.startedAt) > maxListWait
 	}
-	if whole {
-		select {
-		case l.members <- l.encodeMembers(self):
-		default:
-		}
-	}
+	l.roster.wake()
 	l.publish(f, begun, whole)
-}
-
-// regionReport returns what is known of a region. maxListWait after the router's start, the
-// known members count as complete: otherwise a region that is down would block the list of
-// Prometheus targets forever.
-func (l *monitor) regionReport(h *trackedRegion, now time.Time) overview.RegionReport {
-	s := h.RegionReport
-	s.MembersComplete = s.MembersComplete || now.Sub(l.startedAt) > maxListWait
-	return s
-}
-
-// markRefused marks members as dead if their neighbours suspect them and their host refuses
-// a connection to their port: their process has ended. The neighbours themselves need some
-// seconds longer to be sure.
-func markRefused(ctx context.Context, n network.Network, members []*regionv1.Member, known map[string]overview.Member) {
-	var all sync.WaitGroup
-	tried := 0
-	for _, m := range members {
-		if address := known[m.GetNode()].GRPC; m.GetState() == "suspected" && address != "" && tried < maxRefusedDials {
-			tried++
-			all.Go(func() {
-				conn, err := n.Dial(ctx, address)
-				if err == nil {
-					_ = conn.Close()
-				} else if errors.Is(err, syscall.ECONNREFUSED) {
-					m.State = "dead"
-				}
-			})
-		}
-	}
-	all.Wait()
 }
 
 // publish makes f the current snapshot and wakes all users that wait for it.
@@ -282,82 +222,6 @@ func (l *monitor) publish(f *overview.Fleet, begun time.Time, every bool) {
 	l.updated = make(chan struct{})
 	l.mu.Unlock()
 	l.changes.Observe(f)
-}
-
-// askOthers asks every global node and router in the configuration for its status.
-func (l *monitor) askOthers(ctx context.Context, all *sync.WaitGroup) {
-	for i := range l.globals {
-		all.Go(func() {
-			g := &l.globals[i]
-			g.Status, g.Err = ask(ctx, l.dial, g.Address, func(conn *grpc.ClientConn) (*globalv1.StatusResponse, error) {
-				return globalv1.NewDirectoryServiceClient(conn).Status(ctx, &globalv1.StatusRequest{})
-			})
-			if s := g.Status; s != nil {
-				g.AnsweredAt, g.Last = time.Now(), overview.Member{Name: s.GetNode(), CertificateEnds: s.GetCertificateEndsUnixMs()}
-			}
-		})
-	}
-	for i := range l.peers {
-		all.Go(func() {
-			r := &l.peers[i]
-			r.Status, r.Err = ask(ctx, l.dialRouters, r.Address, func(conn *grpc.ClientConn) (*routerv1.StatusResponse, error) {
-				return routerv1.NewRouterServiceClient(conn).Status(ctx, &routerv1.StatusRequest{})
-			})
-			if s := r.Status; s != nil {
-				r.AnsweredAt, r.Last = time.Now(), overview.Member{Name: s.GetNode(), CertificateEnds: s.GetCertificateEndsUnixMs()}
-			}
-		})
-	}
-}
-
-// ask calls one process once. It returns an error text for operators, without gRPC's
-// wrapping.
-func ask[S any](ctx context.Context, dial func(string) (*grpc.ClientConn, error), addr string, call func(*grpc.ClientConn) (*S, error)) (*S, error) {
-	conn, err := dial(addr)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	s, err := call(conn)
-	if err == nil {
-		return s, nil
-	}
-	if ctx.Err() != nil {
-		return nil, errors.New("no answer in time")
-	}
-	text := status.Convert(err).Message()
-	if i := strings.LastIndex(text, "desc = "); i >= 0 { // the connection's error is nested in that of the call
-		text = strings.Trim(text[i+len("desc = "):], `"`)
-	}
-	return nil, errors.New(strings.TrimPrefix(text, "transport: Error while dialing: "))
-}
-
-// nameGlobals names the global nodes that never answered, as the others know them.
-func (l *monitor) nameGlobals() {
-	names := map[string]string{}
-	var unseen []string
-	for _, g := range l.globals {
-		for _, m := range g.Status.GetMembers() {
-			names[m.GetGrpc()] = m.GetNode()
-			if !slices.Contains(unseen, m.GetNode()) {
-				unseen = append(unseen, m.GetNode())
-			}
-		}
-	}
-	var nameless []*overview.Global
-	for i := range l.globals {
-		g := &l.globals[i]
-		if g.Last.Name == "" && names[g.Address] != "" {
-			g.Last.Name = names[g.Address]
-		}
-		unseen = slices.DeleteFunc(unseen, func(name string) bool { return name == g.Last.Name })
-		if g.Last.Name == "" {
-			nameless = append(nameless, g)
-		}
-	}
-	if len(nameless) == 1 && len(unseen) == 1 { // only one name is left for it
-		nameless[0].Last.Name = unseen[0]
-	}
 }
 
 // watchCoverage records when a region becomes covered or stops being covered, until ctx

@@ -2,27 +2,20 @@ package router
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/grpc"
-
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/health"
 	"github.com/firebreak-dev/firebreak/router/history"
-	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
 func loadIdentity(t *testing.T) *identity.Source {
@@ -62,11 +55,15 @@ func TestEachIsAskedFourTimesAMinuteUnlessSomebodyLooks(t *testing.T) {
 		})
 		s := &service{cfg: Config{Identity: loadIdentity(t)}, control: switches, directory: c, regions: newRegions(&regions{})}
 		s.hub = idleHub(s)
+		if s.facts, err = facts.New(facts.Config{Identity: s.cfg.Identity}); err != nil {
+			t.Fatal(err)
+		}
 		var asked atomic.Int64
-		l := newMonitor(&monitor{service: s, targets: []string{"g1:1"}, changes: history.New(history.Config{}), dial: func(string) (*grpc.ClientConn, error) {
+		s.cfg.Globals, s.cfg.Data = []string{"g1:1"}, t.TempDir()
+		l := newMonitor(s, history.New(history.Config{}), func(context.Context, health.Target, health.Request) health.Answer {
 			asked.Add(1)
-			return nil, errors.New("down")
-		}})
+			return health.Answer{Reach: trouble.Closed}
+		})
 		go func() { _ = l.run(t.Context()) }()
 		time.Sleep(time.Hour)
 		if n := asked.Swap(0); n < 230 || n > 250 {
@@ -84,51 +81,4 @@ func TestEachIsAskedFourTimesAMinuteUnlessSomebodyLooks(t *testing.T) {
 			t.Errorf("an hour later: %+v, %v", next, err)
 		}
 	})
-}
-
-func TestASuspectWhosePortRefusesIsGone(t *testing.T) {
-	open, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer open.Close()
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closed.Close()
-	known := map[string]overview.Member{"busy": {GRPC: open.Addr().String()}, "killed": {GRPC: closed.Addr().String()}, "fresh": {GRPC: closed.Addr().String()}}
-	members := []*regionv1.Member{{Node: "busy", State: "suspected"}, {Node: "killed", State: "suspected"}, {Node: "fresh", State: "alive"}, {Node: "unknown", State: "suspected"}}
-	markRefused(t.Context(), network.Host{}, members, known)
-	var got []string
-	for _, m := range members {
-		got = append(got, m.GetState())
-	}
-	if want := []string{"suspected", "dead", "alive", "suspected"}; !slices.Equal(got, want) {
-		t.Errorf("states %q, want %q", got, want)
-	}
-}
-
-// counting is a network that counts dialed connections.
-type counting struct {
-	network.Host
-	dials atomic.Int64
-}
-
-func (c *counting) Dial(context.Context, string) (net.Conn, error) {
-	c.dials.Add(1)
-	return nil, syscall.ECONNREFUSED
-}
-
-func TestARegionOfSuspectsIsNotTriedWhole(t *testing.T) {
-	known, members := map[string]overview.Member{}, []*regionv1.Member(nil)
-	for i := range 1000 {
-		name := fmt.Sprint("w", i)
-		known[name] = overview.Member{GRPC: name + ":1"}
-		members = append(members, &regionv1.Member{Node: name, State: "suspected"})
-	}
-	var n counting
-	if markRefused(t.Context(), &n, members, known); n.dials.Load() != maxRefusedDials {
-		t.Errorf("%d connections were tried", n.dials.Load())
-	}
 }

@@ -37,8 +37,10 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
@@ -51,9 +53,9 @@ import (
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/health"
 	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/hub"
-	"github.com/firebreak-dev/firebreak/router/overview"
 	"github.com/firebreak-dev/firebreak/router/web"
 )
 
@@ -179,13 +181,8 @@ func (r *Router) assemble(m *metrics) {
 	}
 	changes := history.New(history.Config{Dir: cfg.Data, Router: string(cfg.Node), Logger: cfg.Logger})
 	c.onAppMoved = func(region fleet.Region, app fleet.App, there bool) { changes.App(string(region), string(app), there) }
-	r.monitor = newMonitor(&monitor{
-		service: r.service, targets: cfg.Globals, dial: dialGlobal, changes: changes, file: filepath.Join(cfg.Data, membersFile),
-		routers: cfg.Routers, dialRouters: func(addr string) (*grpc.ClientConn, error) {
-			return rpc.DialVia(cfg.Network, addr, cfg.Identity, identity.HasRole(cfg.Fleet, identity.Router))
-		},
-	})
-	r.service.fleetSnapshot = func(ctx context.Context) (*overview.Snapshot, error) { return r.monitor.snapshotAfter(ctx, 0, true) }
+	r.monitor = newMonitor(r.service, changes, r.askProcess)
+	r.service.monitor = r.monitor
 	r.follower = &follower{
 		router: string(cfg.Node), targets: cfg.Globals, control: r.control, directory: c, onChange: r.service.hub.DirectoryChanged, log: cfg.Logger, metrics: m,
 		loop: r.dog.Loop("follow global", loopBound), dial: dialGlobal,
@@ -194,6 +191,14 @@ func (r *Router) assemble(m *metrics) {
 		path: filepath.Join(cfg.Data, LastGood), directory: c, log: cfg.Logger, metrics: m,
 	} // the watchdog does not watch it: a hung disk delays no answer
 	r.machines = &machineSaver{path: filepath.Join(cfg.Data, LastMachines), fleet: cfg.Fleet, regions: r.service.regions, directory: c, log: cfg.Logger, metrics: m}
+}
+
+// askProcess asks a process at its address, unless the control file denies it.
+func (r *Router) askProcess(ctx context.Context, t health.Target, req health.Request) health.Answer {
+	if t.Role == trouble.RoleRegion && r.control.DenyNode(record.Node(t.Name)) {
+		return health.Answer{}
+	}
+	return health.Dialer{Network: r.cfg.Network, Identity: r.cfg.Identity, Timeout: askTimeout}.Ask(ctx, t, req)
 }
 
 // openHTTP opens the listener for the HTTP API and the page, unless Config.HTTP is empty.
@@ -253,7 +258,7 @@ func (r *Router) Run(ctx context.Context) error {
 		g.Go(func() error { return r.admin.Run(ctx) })
 	}
 	g.Go(func() error { return r.monitor.run(ctx) })
-	g.Go(func() error { return r.monitor.saveMembers(ctx) })
+	g.Go(func() error { return r.monitor.roster.run(ctx) })
 	g.Go(func() error { return r.monitor.watchCoverage(ctx) })
 	g.Go(func() error { return r.monitor.changes.Run(ctx) })
 	if r.http != nil {

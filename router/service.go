@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -15,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/hub"
@@ -34,10 +34,10 @@ type service struct {
 	start     time.Time // zero of the hub's monotonic clock
 	metrics   *metrics
 	facts     *facts.Monitor
+	monitor   *monitor
 
-	reports       sync.Map // *clientWatch → *routerv1.EdgeReport: what each client last said of itself
-	contests      contestFinder
-	fleetSnapshot func(ctx context.Context) (*overview.Snapshot, error) // returns a snapshot of the fleet for which every node was asked
+	reports  edgeReports
+	contests contestFinder
 }
 
 // ListRegions returns the regions of the directory.
@@ -65,14 +65,24 @@ func (s *service) regionInfos() []*routerv1.RegionInfo {
 	return out
 }
 
-// Status describes this router. It needs no other process.
-func (s *service) Status(context.Context, *routerv1.StatusRequest) (*routerv1.StatusResponse, error) {
+// Status describes this router. Other routers also get its roster.
+func (s *service) Status(ctx context.Context, _ *routerv1.StatusRequest) (*routerv1.StatusResponse, error) {
+	resp := s.status()
+	resp.EdgeReports = shortened(resp.GetEdgeReports())
+	if caller, _ := rpc.PeerID(ctx); caller.Role == identity.Router {
+		resp.Roster = s.monitor.collector.Shared()
+	}
+	return resp, nil
+}
+
+// status describes this router. It needs no other process.
+func (s *service) status() *routerv1.StatusResponse {
 	here, ever := s.directory.age()
 	resp := &routerv1.StatusResponse{
 		Fleet: s.cfg.Fleet, Node: string(s.cfg.Node), Version: s.cfg.Version, Protocol: uint32(release.Newest), Ready: s.notReady() == nil,
 		GlobalNode: s.directory.following(), DirectoryAgeMs: milliseconds(here), FromLastGood: here < 0 && ever >= 0,
 		Regions: s.regionInfos(), Watches: uint64(len(s.hub.Clients())),
-		CertificateEndsUnixMs: s.cfg.Identity.NotAfter().UnixMilli(), EdgeReports: s.edgeReports(),
+		CertificateEndsUnixMs: s.cfg.Identity.NotAfter().UnixMilli(), EdgeReports: s.reports.list(),
 	}
 	for _, r := range resp.Regions {
 		resp.Edges += r.GetApps()
@@ -82,7 +92,7 @@ func (s *service) Status(context.Context, *routerv1.StatusRequest) (*routerv1.St
 	resp.Facts.Callers = withoutRenewed(resp.Facts.Callers, resp.EdgeReports)
 	alarms := trouble.AlarmsOf(resp.Facts)
 	resp.Alarms, resp.AlarmKinds = alarms.Texts(), alarms.Kinds()
-	return resp, nil
+	return resp
 }
 
 // withoutRenewed drops the clients that report a later certificate than the one with which they
@@ -96,12 +106,19 @@ func withoutRenewed(callers []*clusterv1.Caller, reports []*routerv1.EdgeReport)
 }
 
 // Fleet describes every process of the fleet and lists the troubles.
-func (s *service) Fleet(ctx context.Context, _ *routerv1.FleetRequest) (*routerv1.FleetResponse, error) {
-	p, err := s.fleetSnapshot(ctx)
+func (s *service) Fleet(ctx context.Context, req *routerv1.FleetRequest) (*routerv1.FleetResponse, error) {
+	recent := time.Now().Add(-roundEvery).UnixMilli()
+	p, err := s.monitor.await(ctx, func(p *overview.Snapshot) bool { return p.AllNodes && p.Fleet.AtMS > recent }, 0)
 	if err != nil {
 		return nil, err
 	}
-	return p.Fleet.Proto(), nil
+	resp := p.Fleet.Proto(req)
+	for _, one := range resp.GetProcesses() {
+		if router := one.GetRouterStatus(); router != nil {
+			router.EdgeReports = shortened(router.GetEdgeReports())
+		}
+	}
+	return resp, nil
 }
 
 // directoryAlarms returns alarms about regions and apps that this router knows but the

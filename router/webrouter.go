@@ -78,7 +78,7 @@ func (v webRouter) machineClaims(ctx context.Context, regions []fleet.Region, as
 	if len(regions) == 0 {
 		return web.Claims{}, errNoRegion
 	}
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	answers := make([]answer, len(regions))
 	var all sync.WaitGroup
@@ -134,7 +134,7 @@ func (v webRouter) Node(ctx context.Context, region, name string) (proto.Message
 				return n.Status, nil
 			}
 		}
-		return nil, status.Errorf(codes.NotFound, "this router's configuration names no %s node %q", region, name)
+		return nil, status.Errorf(codes.NotFound, "this router knows no %s node %q", region, name)
 	}
 	if err := v.checkRegion(region); err != nil {
 		return nil, err

@@ -13,11 +13,12 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/health"
 	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 	"github.com/firebreak-dev/firebreak/router/web"
@@ -61,12 +62,11 @@ func (r *router) Snapshot(ctx context.Context, after uint64) (*overview.Snapshot
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	self, said := &routerv1.StatusResponse{Node: "r1"}, map[fleet.Region]overview.RegionReport{}
+	v := &health.View{At: time.Now(), Router: &routerv1.StatusResponse{Node: "r1"}}
 	for _, name := range r.snapshots[after] {
-		self.Regions = append(self.Regions, &routerv1.RegionInfo{Region: name})
-		said[fleet.Region(name)] = overview.RegionReport{Part: coverage.Part{State: coverage.Live}}
+		v.Regions = append(v.Regions, health.Region{Region: trouble.Region{Name: name}, Part: coverage.Part{State: coverage.Live}})
 	}
-	return overview.NewSnapshot(overview.Summarize(self, said, nil, time.Now()), after+1, time.Now()), nil
+	return overview.NewSnapshot(overview.Summarize(v, ""), after+1, time.Now()), nil
 }
 
 // get returns the response, within ten seconds.

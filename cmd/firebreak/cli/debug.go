@@ -143,7 +143,9 @@ func (e *env) collect(ctx context.Context, p endpoint, d *dialer) bundle {
 			lacks(file, err)
 		}
 	}
-	s, _ := e.statusOf(ctx, p, d)
+	status := e.collectStatus(ctx, []endpoint{p}, d, true)
+	e.addSwitches(ctx, status.processes[:1], d)
+	s := status.processes[0]
 	of := strings.TrimSpace(s.Role + " " + nodePath(s.Region, cmp.Or(s.Name, s.Address)))
 	err := e.askOne(ctx, "", p, d, handshakeTime(ctx, 1), func(ctx context.Context, conn *grpc.ClientConn, at endpoint) error {
 		keep("status.json", s, nil)

@@ -39,7 +39,7 @@ func documented(t *testing.T) map[string]bool {
 func TestEveryKeyOfTheJSONIsDocumented(t *testing.T) {
 	words := documented(t)
 	for _, v := range []any{
-		nodeStatus{}, trouble.Trouble{}, listedApp{}, listedContext{}, foundRegion{}, whereAnswer{}, explanation{}, aboutBundle{}, history.Change{}, queryAnswer{}, coverage{}, machine{}, Derived{}, writeAnswer{}, event{}, waitAnswer{}, withheldCells{}, verifyAnswer{}, canaryAnswer{},
+		nodeStatus{}, forgotten{}, trouble.Trouble{}, listedApp{}, listedContext{}, foundRegion{}, whereAnswer{}, explanation{}, aboutBundle{}, history.Change{}, queryAnswer{}, coverage{}, machine{}, Derived{}, writeAnswer{}, event{}, waitAnswer{}, withheldCells{}, verifyAnswer{}, canaryAnswer{},
 		schemaPlan{}, schemaStatus{}, schemaDifference{}, rolledRegion{}, schemaChange{}, executed{}, queryEvent{}, shell.Printed{}, imported{}, follow.Event{}, follow.Comparison{},
 		devfile.Dev{}, devfile.Node{},
 	} {
@@ -69,7 +69,9 @@ func jsonKeys(typ reflect.Type) []string {
 			out = append(out, key)
 		}
 		if f.Type != reflect.SliceOf(typ) { // a trouble has troubles
+			if f.Type != reflect.SliceOf(typ) {
 			out = append(out, jsonKeys(f.Type)...)
+		}
 		}
 	}
 	return out

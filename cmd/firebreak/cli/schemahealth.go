@@ -5,34 +5,43 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	fleetcoverage "github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/health"
 )
 
-// checkHealth returns the status of a region's nodes, or an error if the region
-// has a problem.
-func (r *rollout) checkHealth(ctx context.Context, g *rolledRegion) ([]nodeStatus, error) {
-	all, err := r.observe(ctx, g)
+// observation is the health of one region.
+type observation struct {
+	nodes    []nodeStatus      // that answer
+	troubles []trouble.Trouble // as trouble.Find returns them
+}
+
+// checkHealth returns the health of a region, or an error if the region has a problem.
+func (r *rollout) checkHealth(ctx context.Context, g *rolledRegion) (observation, error) {
+	seen, err := r.observe(ctx, g)
 	if err != nil {
-		return nil, err
+		return seen, err
 	}
-	for _, t := range trouble.Find(processes(all), time.Now()) {
-		if t.Uncovered() || t.Kind == trouble.NodeUnready {
-			return nil, fmt.Errorf("%s: %s", abbreviate(t.Where), t.What)
+	for _, t := range trouble.Lines(seen.troubles) {
+		if slices.ContainsFunc(append(t.Effects, t), func(t trouble.Trouble) bool { return t.Uncovered() || t.Kind == trouble.NodeUnready }) {
+			return seen, errors.New(describeTrouble(t))
 		}
 	}
-	return all, nil
+	return seen, nil
 }
+
+func describeTrouble(t trouble.Trouble) string { return abbreviate(t.Where) + ": " + t.What }
 
 // watch checks a region's health during the soak time. A problem counts only if
 // two consecutive checks find it, because a node may miss a single heartbeat.
 // So the watch ends only after a check without new problems.
-func (r *rollout) watch(ctx context.Context, g *rolledRegion, before []nodeStatus, soak time.Duration) error {
+func (r *rollout) watch(ctx context.Context, g *rolledRegion, before observation, soak time.Duration) error {
 	known := problems(before, before)
 	last := map[string]string{}
 	for left := soak; left > 0 || len(last) > 0; left -= healthCheckEvery {
@@ -60,36 +69,29 @@ func (r *rollout) watch(ctx context.Context, g *rolledRegion, before []nodeStatu
 	return nil
 }
 
-var digits = regexp.MustCompile(`\d+`)
-
-// problems returns the problems of a region. Each key consists of the place and
-// the text without its numbers. All texts about a node that does not answer
-// share one key, because that text changes while other nodes notice it. The
-// function compares with before to find new withheld records, nodes that
-// disappeared, and nodes that restarted.
-func problems(all, before []nodeStatus) map[string]string {
+// problems returns the problems of a region, by a key that stays the same while one lasts. It compares
+// with before to find new withheld records, nodes that disappeared, and nodes that restarted.
+func problems(now, before observation) map[string]string {
 	out := map[string]string{}
-	for _, b := range before {
+	for _, b := range before.nodes {
 		at := nodePath(b.Region, b.Name)
-		i := slices.IndexFunc(all, func(s nodeStatus) bool { return b.Role == s.Role && b.Name == s.Name })
+		i := slices.IndexFunc(now.nodes, func(s nodeStatus) bool { return b.Name == s.Name })
 		switch {
 		case i < 0:
 			out[at+missingKey] = at + ": no gateway of its region hears it any more"
-		case all[i].Boot != b.Boot:
+		case now.nodes[i].Boot != b.Boot:
 			out[at+" restart"] = at + ": it has restarted since this began to watch: its log says why"
 		}
-		if i >= 0 && all[i].Withheld > b.Withheld {
-			out[at+" withheld"] = fmt.Sprintf("%s withholds %d records more than before: firebreak withheld list --node %s", at, all[i].Withheld-b.Withheld, all[i].asked)
+		if i >= 0 && now.nodes[i].Withheld > b.Withheld {
+			out[at+" withheld"] = fmt.Sprintf("%s withholds %d records more than before: firebreak withheld list --node %s", at, now.nodes[i].Withheld-b.Withheld, now.nodes[i].Address)
 		}
 	}
-	for _, t := range trouble.Find(processes(all), time.Now()) {
-		for _, where := range t.Where {
-			key := " " + digits.ReplaceAllString(t.What, "#")
-			if t.Uncovered() {
-				key = missingKey
-			}
-			out[where+key] = where + ": " + t.What
+	for _, t := range now.troubles {
+		key := t.ID
+		if t.Uncovered() && len(t.Where) == 1 {
+			key = t.Where[0] + missingKey
 		}
+		out[key] = describeTrouble(t)
 	}
 	return out
 }
@@ -97,41 +99,54 @@ func problems(all, before []nodeStatus) map[string]string {
 // missingKey marks the problem that a node or region does not answer.
 const missingKey = " missing"
 
-// observe asks a router for the coverage of a region, and a gateway for the
-// status of its nodes.
-func (r *rollout) observe(ctx context.Context, g *rolledRegion) (all []nodeStatus, err error) {
+// observe asks a router for the coverage of a region, and a gateway for the status of its nodes.
+func (r *rollout) observe(ctx context.Context, g *rolledRegion) (seen observation, err error) {
 	asking, cancel := context.WithTimeout(ctx, r.e.timeout)
 	defer cancel()
 	regions, _, err := r.e.askRegions(asking)
 	if err != nil {
-		return nil, err
+		return seen, err
 	}
+	regions = slices.DeleteFunc(regions, func(i *routerpb.RegionInfo) bool { return i.GetRegion() != g.Region })
 	var endpoints []endpoint
 	for _, i := range regions {
-		if i.GetRegion() == g.Region {
-			covered := []regionStatus{{Region: g.Region, Coverage: oneCoverage(i.GetCoverage())}}
-			all = []nodeStatus{{Role: "router", Name: "router", Answers: true, Ready: true, Regions: covered}}
-			for _, address := range i.GetGateways() {
-				endpoints = append(endpoints, endpoint{role: "region", region: g.Region, address: address})
-			}
+		for _, address := range i.GetGateways() {
+			endpoints = append(endpoints, endpoint{role: "region", region: g.Region, address: address})
 		}
 	}
-	err = r.ask(ctx, r.e.timeout, endpoints, func(ctx context.Context, c regionpb.RegionServiceClient, p endpoint) error {
-		s, err := c.Status(ctx, &regionpb.StatusRequest{Nodes: true})
-		if err != nil {
-			return err
+	var answer *regionpb.StatusResponse
+	err = r.ask(ctx, r.e.timeout, endpoints, func(ctx context.Context, c regionpb.RegionServiceClient, p endpoint) (err error) {
+		if answer, err = c.Status(ctx, &regionpb.StatusRequest{Nodes: true}); err == nil {
+			answer.Grpc = p.address
 		}
-		for _, n := range append([]*regionpb.StatusResponse{s}, s.GetNodes()...) {
-			one := nodeStatus{Role: "region", Address: n.GetGrpc(), Answers: true, asked: n.GetGrpc()}
-			if n == s {
-				one.Address, one.asked = p.address, p.flag()
-			}
-			one.fillRegion(n)
-			all = append(all, one)
-		}
-		return nil
+		return err
 	})
-	return all, err
+	if err != nil {
+		return seen, err
+	}
+	return judgeRegion(ctx, regions, answer), nil
+}
+
+// judgeRegion returns the health of a region, from a router's list that has only this region, and a
+// gateway's answer about all nodes.
+func judgeRegion(ctx context.Context, regions []*routerpb.RegionInfo, answer *regionpb.StatusResponse) (seen observation) {
+	c := health.New(health.Config{
+		Self: func() *routerpb.StatusResponse {
+			return &routerpb.StatusResponse{Node: "router", Ready: true, Regions: regions}
+		},
+		AskRegion: func(context.Context, string, bool) (*regionpb.StatusResponse, fleetcoverage.Part) {
+			return answer, health.CoverageOf(answer, time.Now())
+		},
+	})
+	c.Round(ctx, true)
+	v := c.Judge(false)
+	for i, s := range statusOfView(v).processes {
+		if s.Role == trouble.RoleRegion && v.Processes[i].Answers {
+			seen.nodes = append(seen.nodes, s)
+		}
+	}
+	seen.troubles = slices.DeleteFunc(v.Troubles, func(t trouble.Trouble) bool { return t.Cause == trouble.ClockApart }) // the answer's time is not known here
+	return seen
 }
 
 // gatewaysIn returns the endpoints of the gateways, sorted by name. The order

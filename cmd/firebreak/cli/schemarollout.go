@@ -137,7 +137,7 @@ func (r *rollout) plan(ctx context.Context, g *rolledRegion) error {
 		return err
 	}
 	var p *regionpb.SchemaPlan
-	err = r.ask(ctx, r.e.timeout, gatewaysIn(all), func(ctx context.Context, c regionpb.RegionServiceClient, at endpoint) error {
+	err = r.ask(ctx, r.e.timeout, gatewaysIn(all.nodes), func(ctx context.Context, c regionpb.RegionServiceClient, at endpoint) error {
 		answer, err := c.PlanSchema(ctx, &regionpb.PlanSchemaRequest{Files: r.files})
 		p, g.node = answer.GetPlan(), at
 		return err
@@ -209,7 +209,7 @@ func (r *rollout) waitInEffect(ctx context.Context, g *rolledRegion) error {
 		if err != nil {
 			return err
 		}
-		lacks, err := r.notInEffect(ctx, g, all)
+		lacks, err := r.notInEffect(ctx, g, all.nodes)
 		if err != nil || lacks == "" {
 			return err
 		}
@@ -231,9 +231,6 @@ func (r *rollout) notInEffect(ctx context.Context, g *rolledRegion, all []nodeSt
 	var group errgroup.Group
 	group.SetLimit(parallelStatus)
 	for _, s := range all {
-		if s.Role != "region" {
-			continue
-		}
 		group.Go(func() error {
 			var answer *regionpb.SchemaStatusResponse
 			err := r.ask(ctx, r.e.timeout, []endpoint{{role: "region", address: s.Address}}, func(ctx context.Context, c regionpb.RegionServiceClient, _ endpoint) (err error) {

@@ -82,7 +82,7 @@ func (e *env) schemaEndpoints(ctx context.Context) (out []endpoint, silent []sil
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	found, lacks := make([][]nodeStatus, len(regions)), make([]error, len(regions))
+	found, lacks := make([]observation, len(regions)), make([]error, len(regions))
 	var g errgroup.Group
 	for i, r := range regions {
 		g.Go(func() error {
@@ -98,10 +98,8 @@ func (e *env) schemaEndpoints(ctx context.Context) (out []endpoint, silent []sil
 			silent = append(silent, silentRegion{r.name, r.ageMS})
 			continue
 		}
-		for _, s := range found[i] {
-			if s.Role == "region" {
-				out = append(out, endpoint{role: "region", region: s.Region, name: s.Name, address: s.Address})
-			}
+		for _, s := range found[i].nodes {
+			out = append(out, endpoint{role: "region", region: s.Region, name: s.Name, address: s.Address})
 		}
 	}
 	if len(out) == 0 {

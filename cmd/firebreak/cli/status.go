@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,121 +11,13 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
-	fleetcoverage "github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
-	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
-	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
-	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/overview"
 )
-
-// nodeStatus is one process in the answer of status.
-type nodeStatus struct {
-	Role    string   `json:"role"`
-	Region  string   `json:"region"`
-	Name    string   `json:"name"`
-	Address string   `json:"address"`
-	Answers bool     `json:"answers"`
-	Error   string   `json:"error,omitempty"` // why it does not answer
-	Ready   bool     `json:"ready"`           // region node: it is fit; global node: it serves
-	Because string   `json:"because,omitempty"`
-	Version string   `json:"version,omitempty"`
-	Alarms  []string `json:"alarms"`
-	kinds   []string // kind of each alarm
-	state   string   // state according to the router; empty if the process was asked directly
-	asked   string   // address for --node
-	denied  bool     // the process runs but refuses this caller
-
-	Protocol release.Protocol `json:"protocol,omitempty"` // the newest that it speaks
-
-	CertificateEnds int64 `json:"certificate_ends_unix_ms,omitempty"`
-
-	Switches *switches `json:"switches,omitempty"` // only operators and callers on the host may see them
-
-	Boot       uint64         `json:"boot,omitempty"`
-	Bits       string         `json:"bits,omitempty"` // hex
-	Generation string         `json:"generation,omitempty"`
-	Root       string         `json:"root,omitempty"` // region node: hash, equal on nodes with equal content
-	Machines   uint64         `json:"machines"`
-	Own        *uint64        `json:"own_machines,omitempty"` // machines of the node's own worker
-	Rows       uint64         `json:"rows"`
-	Gaps       uint64         `json:"gaps"`
-	Withheld   uint64         `json:"withheld"`
-	Gateway    bool           `json:"gateway,omitempty"`
-	Reporter   bool           `json:"reporter,omitempty"`
-	P50MS      int64          `json:"propagation_p50_ms,omitempty"` // negative if unknown
-	P99MS      int64          `json:"propagation_p99_ms,omitempty"`
-	Members    []memberStatus `json:"members,omitempty"`
-	Draining   []string       `json:"draining,omitempty"` // workers of the region that are being drained
-	Lanes      []laneStatus   `json:"lanes,omitempty"`    // global node: one per region
-
-	Checkpoints *copies `json:"checkpoints,omitempty"` // nil if the node makes no copies
-
-	// Routers.
-	GlobalNode     string         `json:"global_node,omitempty"`
-	DirectoryAgeMS int64          `json:"directory_age_ms,omitempty"` // negative if it never had a directory in this process
-	FromLastGood   bool           `json:"from_last_good,omitempty"`
-	Edges          uint64         `json:"edges,omitempty"`
-	Watches        uint64         `json:"watches,omitempty"`
-	Regions        []regionStatus `json:"regions,omitempty"` // routers and global nodes report them
-	edges          []nodeStatus   // the edges that watch at this router
-}
-
-// copies describes the checkpoints of a node. Times are Unix milliseconds.
-type copies struct {
-	To       string `json:"to"`
-	Complete int64  `json:"complete_unix_ms"` // zero before the first copy
-	Restored int64  `json:"restored_unix_ms"` // when a drill last found an intact copy; zero if none did
-	Survives string `json:"survives"`         // largest loss after which the copies still exist: nothing, disk or host; empty if unknown
-}
-
-func copiesOf(c *clusterpb.Checkpoints) *copies {
-	if c == nil {
-		return nil
-	}
-	return &copies{c.GetTo(), c.GetCompleteUnixMs(), c.GetRestoredUnixMs(), c.GetSurvives()}
-}
-
-// switches holds the kill switches that are in force.
-type switches struct {
-	FreezeEgress bool     `json:"freeze_egress"`
-	DenyNode     []string `json:"deny_node"`
-	Source       string   `json:"source"`
-	Error        string   `json:"error,omitempty"` // why the last change of the file is not in force
-}
-
-type memberStatus struct {
-	Node      string `json:"node"`
-	State     string `json:"state"`
-	Connected bool   `json:"connected"`
-	Address   string `json:"address"`
-	Behind    uint64 `json:"behind"`            // changesets that the member had and this node lacked
-	Gateway   string `json:"gateway,omitempty"` // host:port of its gRPC server if it is a gateway
-	StateAge  int64  `json:"state_age_ms,omitempty"`
-
-	Version  string           `json:"version,omitempty"`
-	Protocol release.Protocol `json:"protocol,omitempty"`
-}
-
-type laneStatus struct {
-	Region   string `json:"region"`
-	Root     string `json:"root"`
-	Rows     uint64 `json:"rows"`
-	Gaps     uint64 `json:"gaps"`
-	Withheld uint64 `json:"withheld"`
-}
-
-type regionStatus struct {
-	Region   string   `json:"region"`
-	Locality string   `json:"locality"`
-	Apps     uint64   `json:"apps"`
-	Gateways []string `json:"gateways"`
-	Coverage coverage `json:"coverage"`
-}
 
 // parallelStatus is how many processes are asked at the same time.
 const parallelStatus = 64
@@ -140,22 +31,122 @@ knows it (--router, or the dev federation), or what one node knows (--node,
 --socket). During an upgrade it also shows which processes run which version, and
 what waits for the older ones.
 
-Exit code 0: all processes answered and are ready, and no region or member is
-missing. 4: something is missing or not ready. 5: no process answered.`,
+Every process that was ever part of the fleet is expected until you take it out:
+see 'worker evict', 'edge forget' and 'router forget'.
+
+Exit code 0: nothing needs attention. 4: something does. 5: no process answered.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(c.Context(), e.timeout)
 			defer cancel()
-			if said, done := e.statusOfFleet(ctx); done {
-				return said
-			}
-			endpoints, d, err := e.statusEndpoints()
+			s, err := e.fleetStatus(ctx)
 			if err != nil {
 				return err
 			}
-			return e.status(ctx, endpoints, d)
+			if e.format != formatTable {
+				e.addSwitches(c.Context(), s.processes, s.dialer)
+			}
+			if err := e.printStatus(s.processes, s.troubles); err != nil {
+				return err
+			}
+			return s.exitError()
 		},
 	}, aRouter|aNode)
+}
+
+// fleetStatus is the answer of status.
+type fleetStatus struct {
+	processes []nodeStatus
+	troubles  []trouble.Trouble // as trouble.Lines arranges them
+	denied    bool              // a process has refused this command
+	dialer    *dialer
+}
+
+// fleetStatus asks a router. If the flags name a node, or no router answers, it asks the processes
+// itself.
+func (e *env) fleetStatus(ctx context.Context) (fleetStatus, error) {
+	if e.target.node == "" && e.target.socket == "" {
+		if s, err := e.statusAtRouter(ctx); err == nil {
+			return s, nil
+		}
+	}
+	endpoints, d, err := e.statusEndpoints()
+	if err != nil {
+		return fleetStatus{}, err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.timeout) // the routers may have used up the time
+	defer cancel()
+	return e.collectStatus(ctx, endpoints, d, e.target.node != "" || e.target.socket != ""), nil
+}
+
+// statusAtRouter returns what the first router that answers knows of the fleet.
+func (e *env) statusAtRouter(ctx context.Context) (fleetStatus, error) {
+	routers, d, err := e.target.routersToAsk()
+	if err != nil {
+		return fleetStatus{}, err
+	}
+	var reply *routerpb.FleetResponse
+	var by endpoint
+	err = e.askFirst(ctx, "router", routers, d, func(ctx context.Context, conn *grpc.ClientConn, p endpoint) (err error) {
+		by = p
+		reply, err = routerpb.NewRouterServiceClient(conn).Fleet(ctx, &routerpb.FleetRequest{Edges: true})
+		return err
+	})
+	if err != nil {
+		return fleetStatus{}, err
+	}
+	s := fleetStatus{processes: statusesOf(reply), troubles: overview.TroublesFromProto(reply.GetTroubles(), time.Now()), dialer: d}
+	s.add(e.collectStatus(ctx, slices.DeleteFunc(routers, func(p endpoint) bool { return p.address == by.address || s.hasRouter(p.name, p.address) }), d, true))
+	if len(e.target.routers) > 0 { // scripts expect the router that was asked first, and the other routers next
+		rank := func(p nodeStatus) int {
+			return slices.Index([]bool{p.Role == trouble.RoleRouter && p.Name == by.name, p.Role == trouble.RoleRouter, true}, true)
+		}
+		slices.SortStableFunc(s.processes, func(a, b nodeStatus) int { return rank(a) - rank(b) })
+	}
+	return s, nil
+}
+
+func (s *fleetStatus) hasRouter(name, address string) bool {
+	return slices.ContainsFunc(s.processes, func(p nodeStatus) bool {
+		return p.Role == trouble.RoleRouter && (p.Name == name || p.Address == address)
+	})
+}
+
+// add adds what a router cannot know: the routers that only the flags name, and the certificate of
+// this command.
+func (s *fleetStatus) add(more fleetStatus) {
+	for _, t := range more.troubles {
+		if t.Role == trouble.RoleCommand || t.Role == trouble.RoleRouter && !s.hasRouter(t.Where[0], t.Where[0]) {
+			s.troubles = append(s.troubles, t)
+		}
+	}
+	for _, p := range more.processes {
+		if p.Role == trouble.RoleRouter && !p.unasked && !s.hasRouter(p.Name, p.Address) {
+			s.processes = append(s.processes, p)
+		}
+	}
+}
+
+// exitError returns nil exactly if nothing needs attention.
+func (s fleetStatus) exitError() error {
+	var places []string
+	for _, t := range s.troubles {
+		places = append(places, t.Where...)
+	}
+	for _, p := range s.processes {
+		if len(s.troubles) == 0 && !p.unasked && !p.Answers { // an older router counts no stopped node as a trouble
+			places = append(places, nodePath(p.Region, p.Name))
+		}
+	}
+	switch answers := slices.ContainsFunc(s.processes, func(p nodeStatus) bool { return p.Answers }); {
+	case !answers && s.denied:
+		return exit.With(exit.Denied, errors.New("nobody answered"))
+	case !answers:
+		return exit.With(exit.Unanswered, errors.New("nobody answered"))
+	case len(places) > 0:
+		return exit.With(exit.Partial, fmt.Errorf("needs attention: %s", trouble.JoinNames(slices.Compact(places))))
+	}
+	return nil
 }
 
 // statusEndpoints returns the processes that status asks first: those that the
@@ -194,223 +185,32 @@ func (e *env) statusEndpoints() ([]endpoint, *dialer, error) {
 	return all, d, nil
 }
 
-func (e *env) status(ctx context.Context, endpoints []endpoint, d *dialer) error {
-	var out []nodeStatus
-	worst := exit.Complete
-	asked := map[string]bool{}
-	for len(endpoints) > 0 {
-		some, code := e.statusOfAll(ctx, endpoints, d)
-		out, worst = append(out, some...), max(worst, code)
-		for _, s := range some {
-			asked[s.Address] = true
-		}
-		endpoints = nil
-		if len(e.target.routers) > 0 {
-			endpoints = gatewaysOf(some, asked)
-		}
-	}
-	nameSilent(out)
-	out = slices.DeleteFunc(slices.Clone(out), func(s nodeStatus) bool { return evicted(out, s) })
-	out, hidden := withoutUnreachable(withEdges(out))
-	found := append(trouble.Find(processes(out), time.Now()), hidden...)
-	if err := e.printStatus(out, append(found, d.ownCertificate()...)); err != nil {
-		return err
-	}
-	if !slices.ContainsFunc(out, func(s nodeStatus) bool { return s.Answers }) {
-		return exit.With(max(worst, exit.Unanswered), errors.New("nobody answered"))
-	}
-	return statusError(out, found)
-}
+// switchesTime limits the request for the kill switches of one process. Routers
+// do not know the switches, and this host may be unable to reach the process.
+const switchesTime = time.Second
 
-// withEdges appends the edges that the routers have named.
-func withEdges(all []nodeStatus) []nodeStatus {
-	for _, s := range all {
-		all = append(all, s.edges...)
-	}
-	return all
-}
-
-// statusError returns an error that names what is missing or not ready, or nil.
-func statusError(all []nodeStatus, found []trouble.Trouble) error {
-	var unready, missing []string
-	for _, s := range all {
-		if s.state != "stopped" && s.Role != "edge" && !(s.Answers && s.Ready) {
-			unready = append(unready, nodePath(s.Region, cmp.Or(s.Name, s.Address)))
-		}
-	}
-	for _, t := range found {
-		if t.Uncovered() || t.Kind == trouble.RegionRemoved {
-			missing = append(missing, t.Where...)
-		}
-	}
-	switch {
-	case len(missing) > 0:
-		return exit.With(exit.Partial, fmt.Errorf("not there: %s", trouble.JoinNames(missing)))
-	case len(unready) > 0:
-		return exit.With(exit.Partial, fmt.Errorf("not ready: %s", trouble.JoinNames(unready)))
-	}
-	return nil
-}
-
-// statusOfAll asks processes in parallel. It also returns the highest exit
-// code.
-func (e *env) statusOfAll(ctx context.Context, endpoints []endpoint, d *dialer) ([]nodeStatus, int) {
-	out, codes := make([]nodeStatus, len(endpoints)), make([]int, len(endpoints))
+// addSwitches fetches the kill switches. Most callers may not see them, so errors are ignored.
+func (e *env) addSwitches(ctx context.Context, all []nodeStatus, d *dialer) {
+	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	defer cancel()
 	var g errgroup.Group
 	g.SetLimit(parallelStatus)
-	for i, p := range endpoints {
+	for i, s := range all {
+		local := s.Address == e.target.socket
+		if !s.Answers || s.unasked || s.Address == "" || s.Role == trouble.RoleEdge || !local && d.identity == nil {
+			continue
+		}
 		g.Go(func() error {
-			out[i], codes[i] = e.statusOf(ctx, p, d)
+			_ = e.askOne(ctx, "", endpoint{address: s.Address, local: local}, d, switchesTime, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
+				ctx, cancel := context.WithTimeout(ctx, switchesTime)
+				defer cancel()
+				if r, err := adminpb.NewAdminServiceClient(conn).Switches(ctx, &adminpb.SwitchesRequest{}); err == nil {
+					all[i].Switches = &switches{r.GetFreezeEgress(), append([]string{}, r.GetDenyNode()...), r.GetSource(), r.GetError()}
+				}
+				return nil
+			})
 			return nil
 		})
 	}
 	_ = g.Wait()
-	return out, slices.Max(codes)
-}
-
-// gatewaysOf lists the gateways that the answers mention and that were not
-// asked yet. Routers know the gateways of every region, region nodes those of
-// their own.
-func gatewaysOf(answers []nodeStatus, asked map[string]bool) []endpoint {
-	var out []endpoint
-	add := func(region, name, address string) {
-		if address != "" && !asked[address] {
-			asked[address] = true
-			out = append(out, endpoint{role: "region", region: region, name: name, address: address})
-		}
-	}
-	for _, s := range answers {
-		for _, r := range s.Regions {
-			for _, address := range r.Gateways {
-				add(r.Region, "", address)
-			}
-		}
-		for _, m := range s.Members {
-			add(s.Region, m.Node, m.Gateway)
-		}
-	}
-	return out
-}
-
-// statusOf asks one process. It also returns the exit code of its error.
-func (e *env) statusOf(ctx context.Context, p endpoint, d *dialer) (nodeStatus, int) {
-	s := nodeStatus{Role: p.role, Region: p.region, Name: p.name, Address: p.address, Alarms: []string{}, asked: p.flag()}
-	err := e.askOne(ctx, "", p, d, handshakeTime(ctx, 1), func(ctx context.Context, conn *grpc.ClientConn, p endpoint) error {
-		s.Role, s.Region, s.Name = p.role, p.region, p.name
-		s.askSwitches(ctx, conn)
-		return s.ask(ctx, conn)
-	})
-	if err != nil {
-		s.Error = err.Error()
-		if at, ok := errors.AsType[*endpointError](err); ok {
-			s.Error = at.err.Error()
-		}
-	}
-	s.Answers, s.denied = err == nil, exit.Code(err) == exit.Denied
-	return s, exit.Code(err)
-}
-
-// askSwitches fetches the kill switches. Most callers may not see them, so
-// errors are ignored.
-func (s *nodeStatus) askSwitches(ctx context.Context, conn *grpc.ClientConn) {
-	r, err := adminpb.NewAdminServiceClient(conn).Switches(ctx, &adminpb.SwitchesRequest{})
-	if err == nil {
-		s.Switches = &switches{r.GetFreezeEgress(), append([]string{}, r.GetDenyNode()...), r.GetSource(), r.GetError()}
-	}
-}
-
-func (s *nodeStatus) ask(ctx context.Context, conn *grpc.ClientConn) error {
-	switch s.Role {
-	case "global":
-		r, err := globalpb.NewDirectoryServiceClient(conn).Status(ctx, &globalpb.StatusRequest{})
-		if err != nil {
-			return err
-		}
-		s.fillGlobal(r)
-		regions, err := globalpb.NewDirectoryServiceClient(conn).ListRegions(ctx, &globalpb.ListRegionsRequest{})
-		if err == nil { // older nodes refuse this; their own status is complete without it
-			s.fillRegions(regions.GetRegions())
-		}
-		return nil
-	case "router":
-		r, err := routerpb.NewRouterServiceClient(conn).Status(ctx, &routerpb.StatusRequest{})
-		if err == nil {
-			s.fillRouter(r)
-		}
-		return err
-	}
-	r, err := regionpb.NewRegionServiceClient(conn).Status(ctx, &regionpb.StatusRequest{})
-	if err == nil {
-		askVersionsOfMembers(ctx, conn, r)
-		s.fillRegion(r)
-	}
-	return err
-}
-
-func (s *nodeStatus) fillRegion(r *regionpb.StatusResponse) {
-	s.Region, s.Name = r.GetRegion(), r.GetNode()
-	s.Ready, s.Because, s.Version = r.GetFit(), r.GetUnfitBecause(), r.GetVersion()
-	s.Protocol = release.Of(r.GetProtocol())
-	s.Boot, s.Bits = r.GetBoot(), fmt.Sprintf("%016x", r.GetBits())
-	s.Generation = generationText(r.GetGeneration())
-	s.Root, s.Machines, s.Rows, s.Gaps, s.Withheld = r.GetRoot(), r.GetMachines(), r.GetRows(), r.GetGaps(), r.GetWithheld()
-	s.Own = r.OwnMachines
-	s.Gateway, s.Reporter = r.GetGateway(), r.GetReporter()
-	s.P50MS, s.P99MS = r.GetPropagationP50Ms(), r.GetPropagationP99Ms()
-	s.Checkpoints, s.Draining = copiesOf(r.GetCheckpoints()), r.GetDraining()
-	s.Alarms, s.kinds, s.CertificateEnds = append(s.Alarms, r.GetAlarms()...), r.GetAlarmKinds(), r.GetCertificateEndsUnixMs()
-	for _, m := range r.GetMembers() {
-		s.Members = append(s.Members, memberStatus{
-			m.GetNode(), m.GetState(), m.GetConnected(), m.GetAddress(), m.GetBehind(), m.GetGateway(), m.GetStateAgeMs(),
-			m.GetVersion(), release.Protocol(m.GetProtocol()),
-		})
-	}
-}
-
-func (s *nodeStatus) fillGlobal(r *globalpb.StatusResponse) {
-	s.Name, s.Checkpoints = r.GetNode(), copiesOf(r.GetCheckpoints())
-	s.Ready, s.Because, s.Version = r.GetServing(), r.GetNotServingBecause(), r.GetVersion()
-	s.Protocol = release.Of(r.GetProtocol())
-	s.Boot, s.Bits = r.GetBoot(), fmt.Sprintf("%016x", r.GetBits())
-	s.Alarms, s.kinds, s.CertificateEnds = append(s.Alarms, r.GetAlarms()...), r.GetAlarmKinds(), r.GetCertificateEndsUnixMs()
-	for _, m := range r.GetMembers() {
-		s.Members = append(s.Members, memberStatus{m.GetNode(), m.GetState(), m.GetConnected(), m.GetAddress(), 0, "", 0, m.GetVersion(), release.Protocol(m.GetProtocol())})
-	}
-	for _, l := range r.GetLanes() {
-		s.Lanes = append(s.Lanes, laneStatus{l.GetRegion(), l.GetRoot(), l.GetRows(), l.GetGaps(), l.GetWithheld()})
-		s.Rows += l.GetRows()
-		s.Gaps += l.GetGaps()
-		s.Withheld += l.GetWithheld()
-	}
-}
-
-func (s *nodeStatus) fillRouter(r *routerpb.StatusResponse) {
-	s.Name, s.Ready, s.Version, s.Protocol = r.GetNode(), r.GetReady(), r.GetVersion(), release.Of(r.GetProtocol())
-	s.GlobalNode, s.DirectoryAgeMS, s.FromLastGood = r.GetGlobalNode(), r.GetDirectoryAgeMs(), r.GetFromLastGood()
-	s.Edges, s.Watches = r.GetEdges(), r.GetWatches()
-	s.Alarms, s.kinds, s.CertificateEnds = append(s.Alarms, r.GetAlarms()...), r.GetAlarmKinds(), r.GetCertificateEndsUnixMs()
-	for _, e := range r.GetEdgeReports() {
-		s.edges = append(s.edges, nodeStatus{
-			Role: "edge", Name: e.GetName(), Answers: true, Ready: !e.GetNotReady(), Version: e.GetVersion(),
-			Alarms: append([]string{}, e.GetAlarms()...), kinds: e.GetAlarmKinds(), CertificateEnds: e.GetCertificateEndsUnixMs(),
-		})
-	}
-	for _, i := range r.GetRegions() {
-		s.Regions = append(s.Regions, regionStatus{i.GetRegion(), i.GetLocality(), i.GetApps(), i.GetGateways(), oneCoverage(i.GetCoverage())})
-	}
-}
-
-// fillRegions records what a global node knows about the regions. As on routers,
-// a region is stale if its gateways have not confirmed their report recently.
-func (s *nodeStatus) fillRegions(regions []*globalpb.RegionInfo) {
-	for _, i := range regions {
-		c := coverage{State: "live", AgeMS: i.GetConfirmedAgeMs()}
-		switch {
-		case c.AgeMS < 0:
-			c = coverage{State: "unknown", Detail: "no gateway has reported since this global node started"}
-		case c.AgeMS > fleetcoverage.MaxAge.Milliseconds():
-			c.State = "stale"
-		}
-		s.Regions = append(s.Regions, regionStatus{i.GetRegion(), i.GetRecord().GetLocality(), i.GetApps(), []string{}, c})
-	}
 }

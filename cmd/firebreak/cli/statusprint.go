@@ -8,13 +8,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cell"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 
 func (e *env) printStatus(all []nodeStatus, found []trouble.Trouble) error {
 	run := programs(all)
 	versions, waits := release.Versions(run), release.Waits(run)
+	asked := slices.DeleteFunc(slices.Clone(all), func(s nodeStatus) bool { return s.unasked })
 	switch e.format {
 	case formatJSON:
 		return e.json(struct {
@@ -22,9 +25,9 @@ func (e *env) printStatus(all []nodeStatus, found []trouble.Trouble) error {
 			Attention []trouble.Trouble `json:"attention"`
 			Versions  []release.Version `json:"versions"`
 			Waiting   []release.Wait    `json:"waiting"`
-		}{all, append([]trouble.Trouble{}, found...), versions, waits})
+		}{asked, append([]trouble.Trouble{}, found...), versions, waits})
 	case formatNDJSON:
-		for _, s := range all {
+		for _, s := range asked {
 			if err := e.json(s); err != nil {
 				return err
 			}
@@ -39,10 +42,9 @@ func (e *env) printStatus(all []nodeStatus, found []trouble.Trouble) error {
 	}
 	var rows [][]string
 	for _, s := range all {
-		rows = append(rows, s.row())
-	}
-	for _, m := range trouble.MissingMembers(processes(all)) {
-		rows = append(rows, []string{m.Role, m.Region, m.Name, "", m.State, "", "", "", "", ""})
+		if !s.unasked || !s.Answers {
+			rows = append(rows, s.row())
+		}
 	}
 	rows = markDraining(rows, all)
 	if err := e.table([]string{"ROLE", "REGION", "NAME", "ADDRESS", "STATE", "MACHINES", "ROWS", "BEHIND", "WITHHELD", "ROOT"}, rows); err != nil {
@@ -84,16 +86,57 @@ func (e *env) printAttention(found []trouble.Trouble) error {
 	return e.attention(found)
 }
 
+// maxEffectsShown limits the effects that are printed below one trouble.
+const maxEffectsShown = 8
+
+// attention prints each trouble as a paragraph. Every command ends its line, so that it can be copied.
 func (e *env) attention(found []trouble.Trouble) error {
-	var rows [][]string
-	for _, t := range found {
-		age := ""
-		if t.AgeMS > 0 {
-			age = (time.Duration(t.AgeMS) * time.Millisecond).Round(time.Second).String()
+	lines := []string{"NEEDS ATTENTION"}
+	for i, t := range found {
+		if i > 0 {
+			lines = append(lines, "")
 		}
-		rows = append(rows, []string{abbreviate(t.Where), age, t.What})
+		lines = append(lines, troubleText(t, "")...)
+		for _, effect := range t.Effects[:min(len(t.Effects), maxEffectsShown)] {
+			if effect.Kind == t.Kind { // a part of it, with a remedy of its own
+				lines = append(lines, troubleText(effect, "  ")...)
+			} else {
+				lines = append(lines, "  also: "+effect.Title)
+			}
+		}
+		if more := len(t.Effects) - maxEffectsShown; more > 0 {
+			lines = append(lines, fmt.Sprintf("  and %d more: see --output json", more))
+		}
 	}
-	return e.table([]string{"NEEDS ATTENTION", "FOR", "WHAT"}, rows)
+	for _, line := range lines {
+		if _, err := fmt.Fprintln(e.out, cell.Printable(line)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// troubleText returns the title, text and steps of a trouble. That of an older router has only a text.
+func troubleText(t trouble.Trouble, indent string) []string {
+	notes := string(t.Severity)
+	if t.AgeMS >= 1000 {
+		notes += ", for " + ageText(t.AgeMS)
+	}
+	if t.Stale {
+		notes += ", as it last said"
+	}
+	head := cmp.Or(t.Title, abbreviate(t.Where))
+	if notes != "" {
+		head += " (" + strings.TrimPrefix(notes, ", ") + ")"
+	}
+	out := []string{indent + head, indent + "  " + cmp.Or(t.Text, t.What)}
+	for _, s := range t.Steps {
+		if s.Host != "" && len(s.Command) > 0 {
+			s.Text += " (on the host of " + s.Host + ")"
+		}
+		out = append(out, indent+"  "+s.String())
+	}
+	return out
 }
 
 // printCopies prints the state of the checkpoints, if any node makes some.
@@ -117,6 +160,9 @@ func (e *env) printCopies(all []nodeStatus) error {
 	return e.table([]string{"COPIES OF", "TO", "SURVIVE LOSS OF", "UP TO", "LAST RESTORED"}, rows)
 }
 
+// nodePath returns region/name, which --node accepts.
+func nodePath(region, name string) string { return trouble.NodePath(region, name) }
+
 // abbreviate lists up to three names. Of more, it lists two and counts the rest.
 func abbreviate(names []string) string {
 	if len(names) <= 3 {
@@ -129,11 +175,11 @@ func (s nodeStatus) row() []string {
 	state := "ready"
 	switch {
 	case !s.Answers:
-		state = cmp.Or(strings.Replace(s.state, "unreachable", "no answer", 1), "no answer")
+		state = cmp.Or(strings.Replace(s.State, "unreachable", "no answer", 1), "no answer")
 	case !s.Ready:
 		state = "not ready"
 	}
-	if ends := time.UnixMilli(s.CertificateEnds); s.CertificateEnds > 0 && time.Until(ends) < certificateNotice {
+	if ends := time.UnixMilli(s.CertificateEnds); s.CertificateEnds > 0 && time.Until(ends) < identity.ExpiryNotice {
 		state += ", certificate ends " + ends.UTC().Format(time.DateOnly)
 	}
 	n := func(v uint64) string { return strconv.FormatUint(v, 10) }

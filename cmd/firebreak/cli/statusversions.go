@@ -2,33 +2,11 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"slices"
 	"strconv"
 
-	"google.golang.org/grpc"
-
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
-	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
-
-// askVersionsOfMembers completes the members of a region node's status. A node of protocol 2
-// neither tells its version to its peers nor learns theirs, so the asked node collects the
-// status of each. If that fails, the versions stay unknown.
-func askVersionsOfMembers(ctx context.Context, conn *grpc.ClientConn, s *regionpb.StatusResponse) {
-	if !slices.ContainsFunc(s.GetMembers(), func(m *regionpb.Member) bool { return m.GetConnected() && m.GetVersion() == "" }) {
-		return
-	}
-	all, _ := regionpb.NewRegionServiceClient(conn).Status(ctx, &regionpb.StatusRequest{Nodes: true})
-	for _, n := range all.GetNodes() {
-		for _, m := range s.GetMembers() {
-			if m.GetNode() == n.GetNode() {
-				m.Version, m.Protocol = n.GetVersion(), uint32(release.Of(n.GetProtocol()))
-			}
-		}
-	}
-}
 
 // programs returns what each process runs. A process that gave no status of its own has the
 // version that its peers know.

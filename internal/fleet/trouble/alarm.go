@@ -1,8 +1,6 @@
 package trouble
 
 import (
-	"slices"
-
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
@@ -79,11 +77,11 @@ func AlarmsFromProto(all []*clusterv1.Alarm) (out Alarms) {
 }
 
 // ParseAlarms reads the alarms of a process that sends no facts: texts and kinds in two lists.
-// Unknown kinds become Other, because kinds are metric labels.
+// Unknown kinds become Other.
 func ParseAlarms(texts, kinds []string) (out Alarms) {
 	for i, text := range texts {
 		kind := Other
-		if len(kinds) == len(texts) && slices.Contains(knownKinds, Kind(kinds[i])) {
+		if len(kinds) == len(texts) && Kind(kinds[i]).isKnown() {
 			kind = Kind(kinds[i])
 		}
 		out.Add(kind, text)

@@ -1,6 +1,7 @@
 package trouble
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -39,10 +40,7 @@ func (a *Alarms) raiseDisk(d *clusterv1.Disk) {
 }
 
 func (a *Alarms) raiseCertificate(c *clusterv1.Certificate, nowMS int64) {
-	expiry := Args{"date": date(c.GetNotAfterUnixMs()), "file": c.GetFile()}
-	if c.GetIssuer() != "" {
-		expiry = Args{"date": expiry["date"], "issuer": c.GetIssuer(), "issuer_file": c.GetIssuerFile()}
-	}
+	expiry := expiryArgs(c, c.GetNotAfterUnixMs())
 	switch {
 	case c.GetNotAfterUnixMs() == 0:
 	case nowMS > c.GetNotAfterUnixMs():
@@ -58,6 +56,14 @@ func (a *Alarms) raiseCertificate(c *clusterv1.Certificate, nowMS int64) {
 	if c.GetLacksHost() != "" {
 		a.Raise(CertificateHost, Args{"file": c.GetFile(), "host": c.GetLacksHost()})
 	}
+}
+
+// expiryArgs describes a certificate that expires at a time. c may be nil.
+func expiryArgs(c *clusterv1.Certificate, unixMS int64) Args {
+	if c.GetIssuer() != "" {
+		return Args{"date": date(unixMS), "issuer": c.GetIssuer(), "issuer_file": c.GetIssuerFile()}
+	}
+	return Args{"date": date(unixMS), "file": cmp.Or(c.GetFile(), "it")}
 }
 
 func megabytes(n uint64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }

@@ -1,19 +1,17 @@
 package trouble
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // Kind identifies a kind of trouble or alarm by a short, stable name. Alert rules, tests
 // and this package match kinds, never texts.
 type Kind string
 
-// The kinds. Describe a new one in docs/reference/troubles.md too.
+// The kinds.
 const (
 	RegionSilent     Kind = "region-silent"     // no gateway of a region answers
 	RegionUnknown    Kind = "region-unknown"    // a region has not answered since the observing process started
 	RegionUnreported Kind = "region-unreported" // a region answers, but its reports do not reach the global nodes
+	RegionStale      Kind = "region-stale"      // a region answers, and none of its gateways can speak for it
 	RegionRemoved    Kind = "region-removed"    // nodes of a region that was removed still run
 	GlobalSilent     Kind = "global-silent"     // no global node answers
 	GlobalUnlisted   Kind = "global-unlisted"   // no region reports to a global node: none has it in its configuration
@@ -50,58 +48,8 @@ const (
 	Other            Kind = "alarm"             // any alarm without a kind of its own, and all alarms of older nodes
 )
 
-// knownKinds are all kinds of this version. They are metric labels, so kinds that other
-// processes send are accepted only if they are in this list.
-var knownKinds = []Kind{
-	RegionSilent, RegionUnknown, RegionUnreported, RegionRemoved, GlobalSilent, GlobalUnlisted, NodeSilent, RouterStarved, NodeDenied, NodeUnready,
-	NodeMissed, Alone, Certificate, BadCertificate, Disk, SlowDisk, Restarts, Flapping, NodeUnreachable, EdgeSilent, Copies, Clock, Schema, Withheld,
-	Switches, Apps, List, Ended, Contested, Machines, Reseed, Reports, TooManyApps, Held, Template, XDS, Other,
-}
-
-// harmlessCommands destroy nothing. They run as printed, on the host that the text names or
-// with FIREBREAK_ROUTER set.
-var harmlessCommands = []string{
-	"status", "explain", "where", "events", "machine get", "machine list", "region add", "region list", "schema status", "withheld list", "canary list", "canary deny", "tls renew --help",
-}
-
-// Commands returns the harmless commands in a text, ready to run.
-func Commands(text string) (out []string) {
-	for {
-		_, rest, found := strings.Cut(text, "firebreak ")
-		if !found {
-			return out
-		}
-		text = rest
-		one := arguments(rest)
-		isHarmless := func(verb string) bool { return one == verb || strings.HasPrefix(one, verb+" ") }
-		if slices.ContainsFunc(harmlessCommands, isHarmless) && !slices.Contains(out, "firebreak "+one) {
-			out = append(out, "firebreak "+one)
-		}
-	}
-}
-
-// arguments returns the command at the start of text, without the rest of the sentence.
-// Arguments with spaces are in quotes.
-func arguments(text string) string {
-	var words []string
-	for text != "" {
-		word, rest, _ := strings.Cut(text, " ")
-		if strings.HasPrefix(word, "'") {
-			if end := strings.Index(text[1:], "'"); end >= 0 {
-				word, rest = text[:end+2], strings.TrimPrefix(text[end+2:], " ")
-			}
-		}
-		if slices.Contains([]string{"says", "has", "and", "or", "names", "shows"}, word) || strings.HasPrefix(word, "(") {
-			break
-		}
-		bare := strings.TrimRight(word, ".,;:)")
-		if !strings.HasPrefix(word, "'") {
-			bare = strings.TrimSuffix(bare, "'") // the whole command stands in quotes
-		}
-		if words = append(words, bare); bare != word {
-			break
-		}
-		text = rest
-	}
-	return strings.Join(words, " ")
+// isKnown reports whether the table has a kind. Kinds are metric labels, so others are not accepted
+// from a process.
+func (k Kind) isKnown() bool {
+	return slices.ContainsFunc(table, func(r Row) bool { return r.Kind == k })
 }

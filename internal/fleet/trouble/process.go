@@ -1,79 +1,124 @@
 package trouble
 
-import "slices"
+import (
+	"time"
 
-// Process is the status of one process of the fleet, as far as it is known.
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+)
+
+// Fleet is the roster, and all that one observer knows of it at one time.
+type Fleet struct {
+	Now       time.Time
+	Observer  Process // a router, which is also among the processes, or a command
+	Starved   bool    // the observer has hardly run, so its timeouts prove nothing
+	Processes []Process
+	Regions   []Region
+}
+
+// The roles of processes.
+const (
+	RoleRegion  = "region"
+	RoleGlobal  = "global"
+	RoleRouter  = "router"
+	RoleEdge    = "edge"
+	RoleCommand = "command" // only as an observer
+)
+
+// Process is one process of the roster.
 type Process struct {
-	Role   string // region, global, router or edge
-	Region string // empty for global nodes and routers
-	Name   string // or the address, if the name is unknown
+	Role            string // empty if only its address is known
+	Region          string // of region nodes
+	Name            string // its address, if the name is unknown
+	Address         string // host:port of its gRPC, or of an edge's metrics; empty if unknown
+	Socket          bool   // Address is the path of a unix socket
+	Gateway         bool
+	ShortLived      bool   // an edge that leaves the roster by itself
+	Router          string // that an edge followed last
+	CertificateEnds int64  // Unix milliseconds; zero if unknown
 
-	Answers         bool
-	Error           string // why it does not answer; empty if it was not asked
-	SilentMS        int64  // time since its last answer; zero if unknown
-	Denied          bool   // it runs, but refuses requests of this caller
-	Ready           bool
-	NotReadyReason  string // why it is not ready; empty if it is, or if the reason is unknown
-	Alarms          Alarms // its alarms about itself
-	CertificateEnds int64  // expiry of its certificate in Unix milliseconds; zero if unknown
-	FollowsGlobal   bool   // router: a global node confirms its list of regions
-	NodeFlag        string // flag with which a command addresses it: " --node ADDRESS"; empty if commands need none
+	// What it says. If it does not answer, this is what it said last.
+	Answers bool          // directly, or through a peer or router
+	Quiet   time.Duration // since its last answer, or else since it entered the roster
+	Report  Report
 
-	Members []Member // other nodes of its cluster, as it sees them
-	Regions []Region // regions, as it sees them
+	// What others say of it.
+	Peers    string        // its state according to its cluster, or Alive for a router that follows a global node; empty if unknown
+	PeersAge time.Duration // time in that state; zero if unknown
+	Reach    Reach         // the observer's last attempt at Address
+	Error    string        // why that attempt failed
+	Reached  bool          // an attempt has succeeded once, so no firewall is meant to prevent it
 }
 
-// Member is another node as seen by a process.
-type Member struct {
-	Node, State     string
-	AgeMS           int64 // time in this state; zero if unknown
-	CertificateEnds int64 // expiry of its certificate in Unix milliseconds; zero if unknown
+// Report is what a process says of itself.
+type Report struct {
+	Ready      bool
+	Because    string // why it is not ready; may be empty
+	Version    string
+	Alarms     Alarms           // with those that its facts show
+	Facts      *clusterv1.Facts // nil from older releases
+	ClockAhead time.Duration    // how far its clock is ahead of the observer's, at least; negative if it is behind
+	NoGlobal   bool             // a router: no global node confirms its list of regions
 }
 
-// Region is the state of a region as seen by a process.
+// States of a node according to its cluster. In all others it has announced its stop.
+const (
+	Alive     = "alive"
+	Suspected = "suspected"
+	Dead      = "dead"
+)
+
+// Reach is the outcome of an attempt to reach a process at its address.
+type Reach string
+
+// The outcomes.
+const (
+	NotTried Reach = ""
+	Answered Reach = "answered"
+	Closed   Reach = "closed"    // its host refuses connections to the port
+	NoAnswer Reach = "no-answer" // no connection or no answer in time, or another process answers there
+	Denied   Reach = "denied"    // one side refuses the other's certificate, or the request
+)
+
+// Failed reports whether an attempt was made, and failed.
+func (r Reach) Failed() bool { return r != NotTried && r != Answered }
+
+// Path returns the name of a process as a place.
+func (p Process) Path() string { return NodePath(p.Region, p.Name) }
+
+// Heard reports whether other processes take it for alive.
+func (p Process) Heard() bool { return p.Peers == Alive || p.Peers == Suspected }
+
+// Reachable reports whether the observer should reach the process at its address. A firewall
+// may keep it from region nodes that are no gateways.
+func (p Process) Reachable() bool { return p.Role != RoleRegion || p.Gateway || p.Reached }
+
+// Region is one region of the roster.
 type Region struct {
-	Name       string
-	Covered    bool
-	NeverHeard bool  // it has not answered since the observing process started
-	AgeMS      int64 // time since it was last covered; zero if unknown
-	Detail     string
+	Name string
 
-	// What an outage of the region affects, as far as it is known.
-	OnlyApps        int    // number of apps that run in no other region; zero if unknown
-	LastMachines    uint64 // last known number of machines
-	Nodes           []string
-	ReportsToGlobal bool // it still reports to the global nodes, though it does not answer this process
+	// As the observer finds it.
+	Asked   bool          // the observer asks its gateways
+	Answers bool          // one of them answers
+	Stale   string        // why that gateway cannot speak for the region; empty if it can
+	Known   bool          // one of its nodes has ever answered
+	Quiet   time.Duration // since one did, or else since the region entered the roster
+
+	// As the global nodes find it.
+	Reports   Reporting
+	ReportAge time.Duration // since its last report; zero if unknown
+	Detail    string        // why its reports do not count; may be empty
+
+	// What an outage hurts.
+	OnlyApps int    // apps that run in no other region
+	Machines uint64 // as last known
 }
 
-// NodePath returns a process's name as the flag --node takes it.
-func NodePath(region, name string) string {
-	if region == "" {
-		return name
-	}
-	return region + "/" + name
-}
+// Reporting says whether a region's reports reach the global nodes.
+type Reporting int
 
-// Missing is a process that does not answer, or that other members report as missing.
-type Missing struct {
-	Role, Region, Name string
-	State              string // as other members report it; empty if none does
-	ageMS, ends        int64
-	err                string // why it did not answer; empty if it was not asked
-	denied             bool   // it runs, but refuses requests of this caller
-}
-
-// MissingMembers returns the nodes that other members report as not alive and that are not
-// in all themselves.
-func MissingMembers(all []Process) []Missing {
-	var out []Missing
-	for _, p := range all {
-		for _, m := range p.Members {
-			known := func(o Process) bool { return o.Role == p.Role && o.Region == p.Region && o.Name == m.Node }
-			told := func(o Missing) bool { return o.Role == p.Role && o.Region == p.Region && o.Name == m.Node }
-			if m.State != "alive" && m.State != "suspected" && !slices.ContainsFunc(all, known) && !slices.ContainsFunc(out, told) {
-				out = append(out, Missing{Role: p.Role, Region: p.Region, Name: m.Node, State: m.State, ageMS: m.AgeMS, ends: m.CertificateEnds})
-			}
-		}
-	}
-	return out
-}
+// The values of Reporting.
+const (
+	ReportsUnknown Reporting = iota // no global node tells the observer
+	ReportsArrive
+	ReportsMissing
+)

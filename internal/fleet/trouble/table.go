@@ -28,6 +28,7 @@ type Row struct {
 	Text     []string // sentences: what is wrong, and what that hurts
 	Steps    []Step   // the remedy; steps that destroy something come last
 	Subject  []string // arguments that tell two troubles of this cause at one place apart
+	Becomes  Cause    // what it turns into when it gets worse; both have one ID
 
 	// A trouble of this cause follows from one of these kinds, if there is one.
 	FollowsHere []Kind // at the same process
@@ -46,15 +47,20 @@ type Step struct {
 func firebreak(words ...string) []string { return append([]string{"firebreak"}, words...) }
 
 // table is constant after initialization.
-var table = slices.Concat(hostRows, alarmRows)
+var table = slices.Concat(contactRows, regionRows, hostRows, alarmRows)
 
 // Table returns all rows.
 func Table() []Row { return slices.Clone(table) }
 
 func rowOf(cause Cause) (Row, bool) {
-	i := slices.IndexFunc(table, func(r Row) bool { return r.Cause == cause })
-	if i < 0 {
-		return Row{}, false
-	}
-	return table[i], true
+	r, ok := rows[cause]
+	return r, ok
 }
+
+var rows = func() map[Cause]Row {
+	out := map[Cause]Row{}
+	for _, r := range table {
+		out[r.Cause] = r
+	}
+	return out
+}()

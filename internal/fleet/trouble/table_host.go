@@ -26,7 +26,7 @@ var hostRows = []Row{
 		Steps: []Step{{Text: "Make room on the disk of {path}, or repair it."}},
 	},
 	{
-		Cause: DiskLow, Kind: Disk, Severity: Warning, Alert: "FirebreakDiskFull", Title: "Disk almost full",
+		Cause: DiskLow, Kind: Disk, Severity: Warning, Alert: "FirebreakDiskFull", Title: "Disk almost full", Becomes: DiskUnwritable,
 		Text:  []string{"The disk has {free} left, and the process needs {needed}.", "Its writes will soon fail."},
 		Steps: []Step{{Text: "Make room on the disk of {path}."}},
 	},
@@ -36,7 +36,7 @@ var hostRows = []Row{
 		Steps: []Step{{Text: "Reduce the load on the disk of {path}, or replace it."}},
 	},
 	{
-		Cause: CertificateExpires, Kind: Certificate, Severity: Notice, Alert: "FirebreakCertificateEnds", Title: "Certificate expires",
+		Cause: CertificateExpires, Kind: Certificate, Severity: Notice, Alert: "FirebreakCertificateEnds", Title: "Certificate expires", Becomes: CertificateExpired,
 		Text:  []string{"The certificate expires on {date}.", "Then other processes refuse every new connection."},
 		Steps: renewSteps,
 	},

@@ -80,6 +80,7 @@ func makeRules() []Rule {
 		{global + "OperatorService", "", []identity.Role{identity.Operator}, "the list of regions"},
 		{router, "ReleaseHold", []identity.Role{identity.Operator}, "sends a row to all proxies that two did not survive"},
 		{router, "DenyHold", []identity.Role{identity.Operator}, "keeps a row from all proxies"},
+		{router, "Forget", []identity.Role{identity.Operator}, "ends the trouble of an edge or router that is gone"},
 		{router, "", edges, "answers that span regions"},
 		{"firebreak.admin.v1.AdminService", "", writers, "the process itself, and evictions of workers"},
 		{health, "", everyone, "load balancers and supervisors"},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -43,6 +44,17 @@ func DialVia(via network.Network, addr string, id *identity.Source, expect func(
 // DialSocket returns a connection to a unix socket of this host.
 func DialSocket(path string) (*grpc.ClientConn, error) {
 	return dial("unix:"+path, insecure.NewCredentials())
+}
+
+// Over returns a gRPC connection over one that is open and authenticated. It cannot connect again.
+func Over(conn net.Conn) (*grpc.ClientConn, error) {
+	var used atomic.Bool
+	return dial("passthrough:///firebreak", insecure.NewCredentials(), grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
+		if used.Swap(true) {
+			return nil, net.ErrClosed
+		}
+		return conn, nil
+	}))
 }
 
 func dial(target string, creds credentials.TransportCredentials, more ...grpc.DialOption) (*grpc.ClientConn, error) {

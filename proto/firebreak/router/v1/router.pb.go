@@ -1039,7 +1039,6 @@ type EdgeReport struct {
 	Metrics               string                 `protobuf:"bytes,9,opt,name=metrics,proto3" json:"metrics,omitempty"`                                   // host:port where it serves /metrics to certificates of the fleet; empty for none
 	MapAgeMs              int64                  `protobuf:"varint,10,opt,name=map_age_ms,json=mapAgeMs,proto3" json:"map_age_ms,omitempty"`             // how long its proxy has routed by an old map; zero while the map is current
 	ClockAheadMs          int64                  `protobuf:"varint,11,opt,name=clock_ahead_ms,json=clockAheadMs,proto3" json:"clock_ahead_ms,omitempty"` // the router puts here how far the clock in the facts was ahead of its own
-	AgeMs                 int64                  `protobuf:"varint,12,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`                        // the router puts here the time since the report came
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -1147,13 +1146,6 @@ func (x *EdgeReport) GetMapAgeMs() int64 {
 func (x *EdgeReport) GetClockAheadMs() int64 {
 	if x != nil {
 		return x.ClockAheadMs
-	}
-	return 0
-}
-
-func (x *EdgeReport) GetAgeMs() int64 {
-	if x != nil {
-		return x.AgeMs
 	}
 	return 0
 }
@@ -2778,6 +2770,9 @@ type Trouble struct {
 	Steps         []*Step                `protobuf:"bytes,13,rep,name=steps,proto3" json:"steps,omitempty"`     // the remedy
 	Follows       string                 `protobuf:"bytes,14,opt,name=follows,proto3" json:"follows,omitempty"` // id of the trouble that it follows from
 	Effects       []*Trouble             `protobuf:"bytes,15,rep,name=effects,proto3" json:"effects,omitempty"` // the troubles that follow from it
+	Role          string                 `protobuf:"bytes,16,opt,name=role,proto3" json:"role,omitempty"`       // this and the region are those of its first place
+	Region        string                 `protobuf:"bytes,17,opt,name=region,proto3" json:"region,omitempty"`
+	Stale         bool                   `protobuf:"varint,18,opt,name=stale,proto3" json:"stale,omitempty"` // its place does not answer, and had this trouble when it last did
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2915,6 +2910,27 @@ func (x *Trouble) GetEffects() []*Trouble {
 		return x.Effects
 	}
 	return nil
+}
+
+func (x *Trouble) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *Trouble) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *Trouble) GetStale() bool {
+	if x != nil {
+		return x.Stale
+	}
+	return false
 }
 
 // Step is one step of a remedy.
@@ -3573,7 +3589,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x05batch\x18\x01 \x01(\x04R\x05batch\x12\x18\n" +
 	"\afailure\x18\x02 \x01(\tR\afailure\"\t\n" +
 	"\aGoodbye\"\x0e\n" +
-	"\fConfirmation\"\x8f\x03\n" +
+	"\fConfirmation\"\xf8\x02\n" +
 	"\n" +
 	"EdgeReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -3589,8 +3605,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\n" +
 	"map_age_ms\x18\n" +
 	" \x01(\x03R\bmapAgeMs\x12$\n" +
-	"\x0eclock_ahead_ms\x18\v \x01(\x03R\fclockAheadMs\x12\x15\n" +
-	"\x06age_ms\x18\f \x01(\x03R\x05ageMs\"&\n" +
+	"\x0eclock_ahead_ms\x18\v \x01(\x03R\fclockAheadMs\"&\n" +
 	"\bWatchAck\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\fR\bposition\"\x98\x06\n" +
 	"\rWatchResponse\x12\x10\n" +
@@ -3711,7 +3726,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\rrouter_status\x18\n" +
 	" \x01(\v2#.firebreak.router.v1.StatusResponseR\frouterStatus\x12@\n" +
 	"\vedge_report\x18\v \x01(\v2\x1f.firebreak.router.v1.EdgeReportR\n" +
-	"edgeReport\"\x83\x04\n" +
+	"edgeReport\"\xc5\x04\n" +
 	"\aTrouble\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05where\x18\x02 \x03(\tR\x05where\x12\"\n" +
@@ -3728,7 +3743,10 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x04args\x18\f \x03(\v2&.firebreak.router.v1.Trouble.ArgsEntryR\x04args\x12/\n" +
 	"\x05steps\x18\r \x03(\v2\x19.firebreak.router.v1.StepR\x05steps\x12\x18\n" +
 	"\afollows\x18\x0e \x01(\tR\afollows\x126\n" +
-	"\aeffects\x18\x0f \x03(\v2\x1c.firebreak.router.v1.TroubleR\aeffects\x1a7\n" +
+	"\aeffects\x18\x0f \x03(\v2\x1c.firebreak.router.v1.TroubleR\aeffects\x12\x12\n" +
+	"\x04role\x18\x10 \x01(\tR\x04role\x12\x16\n" +
+	"\x06region\x18\x11 \x01(\tR\x06region\x12\x14\n" +
+	"\x05stale\x18\x12 \x01(\bR\x05stale\x1a7\n" +
 	"\tArgsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"d\n" +

@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// rosterCommand returns the commands for the processes of a role that only the roster lists: edge or
+// router.
+func (e *env) rosterCommand(role string) *cobra.Command {
+	c := &cobra.Command{Use: role, Short: "Take " + role + "s out of the roster"}
+	c.AddCommand(e.withTargetFlags(&cobra.Command{
+		Use: "forget NAME", Short: "Stop expecting one that will not come back",
+		Long: `Stop expecting one that will not come back, so that its silence is no trouble any more.
+NAME is the name in its certificate. One router is told, and tells the others. If the
+` + role + ` comes back after all, it is expected again.
+
+Exit code 1: it runs. 3: it is not expected.`,
+		Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(c *cobra.Command, args []string) error { return e.forget(c.Context(), role, args[0]) },
+	}, aRouter))
+	return c
+}
+
+func (e *env) forget(ctx context.Context, role, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	defer cancel()
+	routers, d, err := e.target.routersToAsk()
+	if err != nil {
+		return err
+	}
+	err = e.askFirst(ctx, "router", routers, d, func(ctx context.Context, conn *grpc.ClientConn, p endpoint) error {
+		_, err := routerpb.NewRouterServiceClient(conn).Forget(ctx, &routerpb.ForgetRequest{Role: role, Name: name})
+		switch s := status.Convert(err); s.Code() {
+		case codes.NotFound:
+			return exit.With(exit.NotFound, errors.New(s.Message()))
+		case codes.FailedPrecondition:
+			return exit.With(exit.Failed, errors.New(s.Message()))
+		case codes.Unimplemented:
+			return exit.With(exit.Failed, fmt.Errorf("%v keeps no roster: upgrade it", p))
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if e.format != formatTable {
+		return e.json(forgotten{role, name})
+	}
+	_, err = fmt.Fprintf(e.out, "%s %s is no longer expected\n", role, name)
+	return err
+}
+
+// forgotten is the answer of forget.
+type forgotten struct {
+	Role string `json:"role"`
+	Name string `json:"name"`
+}

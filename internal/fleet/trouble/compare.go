@@ -1,0 +1,126 @@
+package trouble
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+)
+
+// The troubles in this file need the facts of several processes.
+
+const (
+	// MaxDeaths is how many deaths in ten minutes make a node flap.
+	MaxDeaths = 3
+	// MaxClockGap is how far a clock may be from those of the fleet. The nodes of a region compare
+	// their clocks more closely themselves.
+	MaxClockGap = 5 * time.Second
+
+	maxDeathsListed = 16 // peers in the facts of one node
+)
+
+// addFlapping adds a trouble for each node of a cluster that dies and returns again and again. A
+// node that is cut off sees all its peers die, so it is no witness, but the one that flaps.
+func (f *finder) addFlapping(nodes []Process) {
+	deaths := map[string]uint32{}
+	for _, p := range nodes {
+		if !p.Answers {
+			continue
+		}
+		seen := maps.Clone(p.Report.Facts.GetGossip().GetDeaths())
+		maps.DeleteFunc(seen, func(_ string, n uint32) bool { return n < MaxDeaths })
+		if peers := len(nodes) - 1; peers > 1 && len(seen) >= min(peers, maxDeathsListed) {
+			seen = map[string]uint32{p.Name: slices.Min(slices.Collect(maps.Values(seen)))}
+		}
+		for name, n := range seen {
+			deaths[name] = max(deaths[name], n)
+		}
+	}
+	for _, p := range nodes {
+		if n := deaths[p.Name]; n > 0 {
+			f.add(troubleAt(p, NodeFlaps, Args{"count": strconv.Itoa(int(n)), "gossip": p.Report.Facts.GetGossip().GetAddress()}), 0)
+		}
+	}
+}
+
+// addClocks adds a trouble for each process whose clock is far from the fleet's.
+func (f *finder) addClocks() {
+	reference := f.fleetClock()
+	for _, p := range f.Processes {
+		gap := p.Report.ClockAhead - reference
+		saysSo := slices.ContainsFunc(p.Report.Alarms, func(a Alarm) bool { return a.Kind == Clock })
+		if !p.Answers || p.Report.Facts == nil || gap.Abs() <= MaxClockGap || saysSo {
+			continue
+		}
+		direction := "ahead of"
+		if gap < 0 {
+			direction = "behind"
+		}
+		f.add(troubleAt(p, ClockApart, Args{"gap": gap.Abs().Round(time.Second).String(), "direction": direction}), 0)
+	}
+}
+
+// fleetClock returns how far most clocks are ahead of the observer's. A region has one vote
+// however large it is, and edges have none.
+func (f *finder) fleetClock() time.Duration {
+	var votes []time.Duration
+	for name, processes := range f.clusters {
+		var clocks []time.Duration
+		for _, p := range processes {
+			if p.Answers && p.Report.Facts != nil {
+				clocks = append(clocks, p.Report.ClockAhead)
+			}
+		}
+		switch {
+		case name == RoleGlobal || name == RoleRouter:
+			votes = append(votes, clocks...)
+		case name != RoleEdge && len(clocks) > 0:
+			votes = append(votes, median(clocks))
+		}
+	}
+	return median(votes)
+}
+
+// median returns the middle value. Of two it takes the one nearer to zero.
+func median(all []time.Duration) time.Duration {
+	if len(all) == 0 {
+		return 0
+	}
+	slices.Sort(all)
+	low, high := all[(len(all)-1)/2], all[len(all)/2]
+	if low.Abs() < high.Abs() {
+		return low
+	}
+	return high
+}
+
+// addCallers adds a trouble for each certificate that calls the fleet and expires soon, unless its
+// owner is a process that says so itself.
+func (f *finder) addCallers() {
+	newest := map[string]*clusterv1.Caller{}
+	for _, p := range f.Processes {
+		for _, c := range p.Report.Facts.GetCallers() {
+			key := c.GetRole() + " " + c.GetName()
+			if isClient := c.GetRole() == "client" || c.GetRole() == "operator"; isClient && c.GetNotAfterUnixMs() > newest[key].GetNotAfterUnixMs() {
+				newest[key] = c
+			}
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(newest)) {
+		c := newest[key]
+		edge := Process{Role: RoleEdge, Name: c.GetName()}
+		if c.GetRole() == "client" && f.has(edge.id(string(CertificateExpired))) || c.GetNotAfterUnixMs() > f.Now.Add(maxNotice).UnixMilli() {
+			continue
+		}
+		verb := "expires"
+		if f.Now.UnixMilli() > c.GetNotAfterUnixMs() {
+			verb = "expired"
+		}
+		f.add(troubleAt(Process{Role: "caller", Name: key}, CallerExpires, Args{"verb": verb, "date": date(c.GetNotAfterUnixMs())}), 0)
+	}
+}
+
+// maxNotice is the longest time before its expiry at which a certificate is a trouble.
+const maxNotice = 14 * 24 * time.Hour

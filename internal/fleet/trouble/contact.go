@@ -1,0 +1,211 @@
+package trouble
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	// noticeWithin is the time in which the peers of a process notice its death. Until then it
+	// proves nothing that they take it for alive.
+	noticeWithin = 20 * time.Second
+	// connectWithin is the time in which a process that has started is connected with its peers,
+	// and a router with its edges.
+	connectWithin = 15 * time.Second
+)
+
+// addContact adds a trouble if a process does not answer, or if not everybody reaches it.
+func (f *finder) addContact(p Process) {
+	cause := f.contactCause(p)
+	if cause == "" {
+		return
+	}
+	args := Args{
+		"observer": f.observerName(), "address": p.Address, "error": strings.TrimSuffix(p.Error, "."),
+		"gossip": p.Report.Facts.GetGossip().GetAddress(),
+	}
+	if p.Role == RoleRegion {
+		args["worker"] = p.Name
+	} else if p.Role != "" && p.Name != p.Address {
+		args[p.Role] = p.Name
+	}
+	age := p.Quiet
+	if !p.Answers {
+		f.addEvictArgs(args, p)
+		if !p.Heard() {
+			age = max(age, p.PeersAge)
+		}
+	}
+	t := troubleAt(p, cause, args)
+	t.ID = p.contactID()
+	if !p.Answers {
+		t.Follows = f.silenceFollows(p)
+	}
+	f.add(t, age)
+}
+
+// contactCause returns what the facts show of a process, or "" if it is in contact.
+func (f *finder) contactCause(p Process) Cause {
+	unreachable := p.Reach.Failed() && p.Reachable()
+	switch {
+	case p.Role == RoleEdge:
+		return f.edgeCause(p)
+	case p.Answers && f.isIsolated(p):
+		return NodeIsolated
+	case p.Answers && p.Peers == Dead && !hasJustStarted(p):
+		return NodeCutOff
+	case p.Reach == Denied && (p.Reachable() || !p.Answers):
+		return NodeRefuses
+	case unreachable && (p.Answers || p.Heard() && p.Quiet > noticeWithin):
+		return NodeNotReached
+	case p.Answers:
+		return ""
+	case p.Peers != "" && p.Peers != Dead && !p.Heard():
+		return NodeStopped
+	case unreachable && p.Reach == Closed:
+		return NodeDown
+	case unreachable || !p.Heard():
+		return NodeQuiet
+	case p.Quiet > noticeWithin || f.had(p.contactID()):
+		return NodeMute
+	}
+	return "" // its peers hear it, and it was too slow for one round
+}
+
+func (f *finder) had(id string) bool {
+	_, ok := f.before[id]
+	return ok
+}
+
+// isIsolated reports whether a node hears no peer, although another node of its cluster runs.
+func (f *finder) isIsolated(p Process) bool {
+	gossip := p.Report.Facts.GetGossip()
+	if gossip == nil || gossip.GetHeard() > 0 || hasJustStarted(p) && !f.had(p.contactID()) {
+		return false
+	}
+	return slices.ContainsFunc(f.clusters[p.cluster()], func(o Process) bool { return o.Answers && o.Name != p.Name && !hasJustStarted(o) })
+}
+
+func hasJustStarted(p Process) bool {
+	facts := p.Report.Facts
+	return facts != nil && facts.GetClockUnixMs()-facts.GetStartedUnixMs() < connectWithin.Milliseconds()
+}
+
+// edgeCause returns why an edge is a trouble, or "". When its router has just started, it gets
+// some time to connect again.
+func (f *finder) edgeCause(p Process) Cause {
+	router, _ := f.routerOf(p)
+	switch {
+	case p.Answers, router.Answers && hasJustStarted(router) && !f.had(p.contactID()):
+		return ""
+	case p.ShortLived:
+		return ProxyGone
+	}
+	return EdgeGone
+}
+
+// routerOf returns the router that an edge followed last.
+func (f *finder) routerOf(edge Process) (Process, bool) {
+	routers := f.clusters[RoleRouter]
+	if i := slices.IndexFunc(routers, func(r Process) bool { return r.Name == edge.Router }); i >= 0 {
+		return routers[i], true
+	}
+	return Process{}, false
+}
+
+// silenceFollows returns the ID of the trouble that a process's silence is a part of, or "".
+func (f *finder) silenceFollows(p Process) string {
+	if p.Role == RoleEdge {
+		if router, ok := f.routerOf(p); ok && !router.Answers {
+			return router.contactID()
+		}
+		return ""
+	}
+	for _, id := range []string{silenceID(p.cluster()), nodesDownID(p.cluster())} {
+		if i, ok := f.index[id]; ok && f.isDown(p) && !slices.Contains(runningRegion, f.out[i].Cause) {
+			return id
+		}
+	}
+	return ""
+}
+
+// runningRegion are the troubles of a region in which nodes answer.
+var runningRegion = []Cause{RegionNoGateway, RegionNotFit, RegionNotReporting}
+
+// SaysGone reports whether the trouble is that a process gives no sign of life.
+func (t Trouble) SaysGone(p Process) bool {
+	return t.ID == p.contactID() && (t.Kind == EdgeSilent || slices.Contains(downCauses, t.Cause))
+}
+
+var downCauses = []Cause{NodeStopped, NodeDown, NodeQuiet}
+
+// isDown reports whether a process gives no sign of life.
+func (f *finder) isDown(p Process) bool { return slices.Contains(downCauses, f.contactCause(p)) }
+
+func silenceID(cluster string) string   { return cluster + ":contact" }
+func nodesDownID(cluster string) string { return cluster + ":nodes-down" }
+
+// addGlobal adds a trouble if all or several global nodes are down.
+func (f *finder) addGlobal() {
+	all := f.clusters[RoleGlobal]
+	followed := slices.ContainsFunc(f.clusters[RoleRouter], func(r Process) bool { return r.Answers && !r.Report.NoGlobal })
+	down, age := f.downOf(all)
+	allClosed := !slices.ContainsFunc(all, func(p Process) bool { return p.Reach != Closed })
+	if len(all) == 0 || len(down) < len(all) || followed && !allClosed {
+		f.addNodesDown(all)
+		return
+	}
+	t := New(GlobalDown, down, Args{"observer": f.observerName()})
+	t.ID, t.Role = silenceID(RoleGlobal), RoleGlobal
+	f.add(t, age)
+}
+
+// addNodesDown adds one trouble for all nodes of a cluster that are down, if there are several.
+func (f *finder) addNodesDown(all []Process) {
+	down, age := f.downOf(all)
+	if len(down) < 2 {
+		return
+	}
+	t := New(NodesDown, down, Args{"down": strconv.Itoa(len(down)), "all": strconv.Itoa(len(all)), "region": all[0].Region})
+	t.ID, t.Role, t.Region = nodesDownID(all[0].cluster()), all[0].Role, all[0].Region
+	f.add(t, age)
+}
+
+// downOf returns the processes that are down, and for how long all of them have been.
+func (f *finder) downOf(all []Process) (paths []string, age time.Duration) {
+	for _, p := range all {
+		if f.isDown(p) {
+			if len(paths) == 0 || p.Quiet < age {
+				age = p.Quiet
+			}
+			paths = append(paths, p.Path())
+		}
+	}
+	return paths, age
+}
+
+// addEvictArgs adds the arguments of the command that evicts a node, if a peer is there to run it.
+func (f *finder) addEvictArgs(args Args, p Process) {
+	peers := f.clusters[p.cluster()]
+	isGateway := func(o Process) bool { return o.Answers && o.Gateway && !o.Reach.Failed() }
+	i := slices.IndexFunc(peers, func(o Process) bool { return o.Answers && o.Reach == Answered })
+	switch {
+	case p.Role == RoleRouter || p.Role == RoleEdge || p.Name == p.Address:
+	case f.Observer.Role == RoleRouter && slices.ContainsFunc(peers, isGateway):
+		args["evict"] = p.Path()
+	case i < 0:
+	case peers[i].Socket:
+		args["evict"], args["socket"] = p.Name, peers[i].Address
+	default:
+		args["evict"], args["node"] = p.Name, peers[i].Address
+	}
+}
+
+func (f *finder) observerName() string {
+	if f.Observer.Role == RoleRouter {
+		return "router " + f.Observer.Name
+	}
+	return f.Observer.Name
+}

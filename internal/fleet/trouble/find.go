@@ -1,0 +1,154 @@
+package trouble
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Limits of what one process can put into the troubles.
+const (
+	maxAlarms    = 64
+	maxArgs      = 16   // of one alarm
+	maxTextBytes = 2000 // of one argument
+)
+
+func clip(text string) string {
+	if len(text) <= maxTextBytes {
+		return text
+	}
+	return strings.ToValidUTF8(text[:maxTextBytes], "") + "…"
+}
+
+// finder collects the troubles of one call of Find.
+type finder struct {
+	Fleet
+	before   map[string]Trouble   // by ID
+	clusters map[string][]Process // by cluster
+	out      []Trouble
+	index    map[string]int // in out, by ID
+}
+
+// Find returns one trouble for each thing that is wrong at each place. before is its result of
+// the last time, or nil: troubles keep their begin, and outlast the silence of their place.
+func Find(fleet Fleet, before []Trouble) []Trouble {
+	f := &finder{Fleet: fleet, before: map[string]Trouble{}, clusters: map[string][]Process{}, index: map[string]int{}}
+	for _, t := range before {
+		f.before[t.ID] = t
+	}
+	for _, p := range f.Processes {
+		f.clusters[p.cluster()] = append(f.clusters[p.cluster()], p)
+	}
+	f.addGlobal()
+	for _, r := range f.Regions {
+		f.addRegion(r)
+	}
+	for _, p := range f.Processes {
+		f.addContact(p)
+		f.addReport(p)
+	}
+	if f.Observer.Role == RoleCommand {
+		f.addReport(f.Observer)
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.clusters)) {
+		f.addFlapping(f.clusters[name])
+	}
+	f.addClocks()
+	f.addCallers()
+	f.keepStale(before)
+	f.link()
+	return f.out
+}
+
+func (p Process) cluster() string { return cluster(p.Role, p.Region) }
+
+// id returns the ID of a trouble of the process.
+func (p Process) id(what string) string { return p.Role + ":" + p.Path() + ":" + what }
+
+// contactID returns the ID that all troubles with reaching the process share, as one turns into
+// another.
+func (p Process) contactID() string { return p.id("contact") }
+
+// add appends a trouble, unless its ID is there already. age is for how long it has lasted at
+// least.
+func (f *finder) add(t Trouble, age time.Duration) {
+	if f.has(t.ID) {
+		return
+	}
+	t.SinceMS = cmp.Or(f.before[t.ID].SinceMS, f.Now.Add(-max(0, age)).UnixMilli())
+	t.AgeMS = max(1, f.Now.UnixMilli()-t.SinceMS)
+	f.index[t.ID], f.out = len(f.out), append(f.out, t)
+}
+
+func (f *finder) has(id string) bool {
+	_, ok := f.index[id]
+	return ok
+}
+
+// troubleAt returns the trouble of a cause at a process.
+func troubleAt(p Process, cause Cause, args Args) Trouble {
+	r, _ := rowOf(cause)
+	all := Args{}
+	for _, name := range slices.Sorted(maps.Keys(args)) {
+		if args[name] != "" && len(all) < maxArgs {
+			all[clip(name)] = clip(args[name])
+		}
+	}
+	all["place"] = p.Path()
+	t := New(cause, []string{p.Path()}, all)
+	t.ID, t.Role, t.Region = p.id(string(cmp.Or(r.Becomes, cause))), p.Role, p.Region
+	for _, name := range r.Subject {
+		t.ID += ":" + all[name]
+	}
+	return t
+}
+
+// addReport adds what a process says is wrong with it. Of a silent process it adds only that its
+// certificate has expired.
+func (f *finder) addReport(p Process) {
+	if !p.Answers {
+		if p.CertificateEnds > 0 && f.Now.UnixMilli() > p.CertificateEnds {
+			f.add(troubleAt(p, CertificateExpired, expiryArgs(p.Report.Facts.GetCertificate(), p.CertificateEnds)), f.Now.Sub(time.UnixMilli(p.CertificateEnds)))
+		}
+		return
+	}
+	if !p.Report.Ready {
+		f.add(troubleAt(p, NotReady, Args{"reason": strings.TrimSuffix(p.Report.Because, ".")}), 0)
+	}
+	if p.Report.NoGlobal {
+		f.add(troubleAt(p, NoGlobal, nil), 0)
+	}
+	for i, a := range p.Report.Alarms[:min(len(p.Report.Alarms), maxAlarms)] {
+		t := foreignTrouble(p, a)
+		if a.Cause != "" {
+			t = troubleAt(p, a.Cause, a.Args)
+		}
+		if f.has(t.ID) {
+			t.ID += ":" + strconv.Itoa(i)
+		}
+		f.add(t, 0)
+	}
+}
+
+// keepStale keeps the troubles of processes that do not answer, except those that only followed
+// from a trouble elsewhere.
+func (f *finder) keepStale(before []Trouble) {
+	silent := map[string]Process{}
+	for _, p := range f.Processes {
+		if !p.Answers {
+			silent[p.id("")] = p
+		}
+	}
+	for _, t := range before {
+		p, ok := silent[t.place()]
+		r, _ := rowOf(t.Cause)
+		followsElsewhere := t.Follows != "" && !t.Stale && !strings.HasPrefix(t.Follows, p.id("")) && len(r.FollowsNear) > 0
+		if ok && t.ID != p.contactID() && t.Kind != Flapping && !followsElsewhere {
+			t.Stale, t.Follows = true, ""
+			f.add(t, 0)
+		}
+	}
+}

@@ -1,0 +1,187 @@
+package health
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io/fs"
+	"net"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// Dialer asks processes at their addresses. Each request gets a new connection, because an old one
+// outlives an expired certificate and a new firewall rule. Safe for concurrent use.
+type Dialer struct {
+	Network  network.Network  // nil means the host's
+	Identity *identity.Source // nil for a command that asks only a unix socket
+	Timeout  time.Duration    // of one request; required
+}
+
+// Ask is for Config.Ask. If ctx leaves it less than half of its timeout, a timeout proves nothing.
+func (d Dialer) Ask(ctx context.Context, t Target, r Request) Answer {
+	if d.Identity == nil && !t.Socket {
+		return Answer{}
+	}
+	begun := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
+	defer cancel()
+	var a Answer
+	err := d.ask(ctx, t, r, &a)
+	switch a.Reach, a.Error = classify(err); {
+	case a.Reach != trouble.NoAnswer || ctx.Err() == nil && status.Code(err) != codes.DeadlineExceeded:
+	case time.Since(begun) < d.Timeout/2:
+		return Answer{}
+	default:
+		a.Error = "no answer in time"
+	}
+	return a
+}
+
+func (d Dialer) ask(ctx context.Context, t Target, r Request, a *Answer) error {
+	conn, err := d.connect(ctx, t, a)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if r == Handshake || t.Role != "" && t.Role != a.From.Role && t.Name != "" {
+		return nil
+	}
+	watched := &watchedConn{Conn: conn}
+	client, err := rpc.Over(watched)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	err = askStatus(ctx, client, r, a)
+	if refusal := watched.refusal.Load(); err != nil && refusal != nil {
+		return refusal
+	}
+	return err
+}
+
+// connect opens a connection, and puts into a who is at its other end.
+func (d Dialer) connect(ctx context.Context, t Target, a *Answer) (net.Conn, error) {
+	if t.Socket {
+		a.From.Role = trouble.RoleRegion
+		return (&net.Dialer{}).DialContext(ctx, "unix", t.Address)
+	}
+	conn, err := network.OrHost(d.Network).Dial(ctx, t.Address)
+	if err != nil {
+		return nil, err
+	}
+	cfg := d.Identity.Client(func(id identity.ID) (err error) {
+		a.From, err = targetOf(id)
+		return err
+	})
+	verify := cfg.VerifyConnection
+	cfg.VerifyConnection = func(cs tls.ConnectionState) error {
+		err := verify(cs)
+		if err != nil && len(cs.PeerCertificates) > 0 && time.Now().After(cs.PeerCertificates[0].NotAfter) {
+			a.CertificateEnds = cs.PeerCertificates[0].NotAfter
+		}
+		return err
+	}
+	secure := tls.Client(conn, cfg)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return secure, nil
+}
+
+func targetOf(id identity.ID) (Target, error) {
+	switch id.Role {
+	case identity.Node, identity.Gateway:
+		return Target{Role: trouble.RoleRegion, Region: id.Region, Name: id.Name}, nil
+	case identity.Global:
+		return Target{Role: trouble.RoleGlobal, Name: id.Name}, nil
+	case identity.Router:
+		return Target{Role: trouble.RoleRouter, Name: id.Name}, nil
+	}
+	return Target{}, errors.New("it is no node and no router")
+}
+
+func askStatus(ctx context.Context, conn *grpc.ClientConn, r Request, a *Answer) (err error) {
+	switch a.From.Role {
+	case trouble.RoleGlobal:
+		directory := globalv1.NewDirectoryServiceClient(conn)
+		if a.Status, err = directory.Status(ctx, &globalv1.StatusRequest{}); err == nil && r == WithRegions {
+			list, _ := directory.ListRegions(ctx, &globalv1.ListRegionsRequest{}) // a node that does not serve refuses this
+			a.Regions = list.GetRegions()
+		}
+	case trouble.RoleRouter:
+		a.Status, err = routerv1.NewRouterServiceClient(conn).Status(ctx, &routerv1.StatusRequest{})
+	default:
+		var s *regionv1.StatusResponse
+		s, err = regionv1.NewRegionServiceClient(conn).Status(ctx, &regionv1.StatusRequest{Nodes: r == WithPeers})
+		if a.Status = s; a.From.Region == "" { // a unix socket has no certificate
+			a.From.Region = s.GetRegion()
+		}
+	}
+	return err
+}
+
+// watchedConn remembers that the server has refused our certificate. In TLS 1.3 it says so only after
+// the handshake, and gRPC hides that.
+type watchedConn struct {
+	net.Conn
+	refusal atomic.Pointer[net.OpError]
+}
+
+func (c *watchedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if alert, ok := errors.AsType[*net.OpError](err); ok && isAlert(alert) {
+		c.refusal.Store(alert)
+	}
+	return n, err
+}
+
+// Write looks for a refusal if the server has closed the connection already.
+func (c *watchedConn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	if err != nil {
+		_, _ = c.Read(make([]byte, 1))
+	}
+	return n, err
+}
+
+// isAlert reports whether an error is a TLS alert of the other side, which crypto/tls marks this way.
+func isAlert(err *net.OpError) bool { return err.Op == "remote error" }
+
+// classify returns what an error shows, and its text without the address.
+func classify(err error) (trouble.Reach, string) {
+	if err == nil {
+		return trouble.Answered, ""
+	}
+	text := status.Convert(err).Message()
+	op, isOp := errors.AsType[*net.OpError](err)
+	if isOp {
+		text = op.Err.Error()
+	}
+	_, refused := errors.AsType[*identity.RefusedError](err)
+	switch code := status.Code(err); {
+	case isOp && isAlert(op):
+		return trouble.Denied, "it refused our certificate; its log says why (" + text + ")"
+	case errors.Is(err, fs.ErrPermission) && isOp && op.Net == "unix":
+		return trouble.Denied, "permission denied: run this as root, or as the node's user"
+	case refused, code == codes.PermissionDenied, code == codes.Unauthenticated:
+		return trouble.Denied, text
+	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, fs.ErrNotExist):
+		return trouble.Closed, text
+	}
+	return trouble.NoAnswer, text
+}

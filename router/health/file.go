@@ -1,0 +1,143 @@
+package health
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+)
+
+// maxKeptTroubles limits the troubles of one region or role in the file.
+const maxKeptTroubles = 1000
+
+// file is the roster on disk. It has the troubles too, so that a restart ends none.
+type file struct {
+	Processes []keptProcess     `json:"processes"`
+	Regions   []keptRegion      `json:"regions"`
+	Troubles  []trouble.Trouble `json:"troubles"`
+}
+
+type keptProcess struct {
+	Role            string        `json:"role"`
+	Region          string        `json:"region,omitempty"`
+	Name            string        `json:"name"`
+	Address         string        `json:"address,omitempty"`
+	Gateway         bool          `json:"gateway,omitempty"`
+	ShortLived      bool          `json:"short_lived,omitempty"`
+	Router          string        `json:"router,omitempty"`
+	Reached         bool          `json:"reached,omitempty"`
+	Reach           trouble.Reach `json:"reach,omitempty"`
+	CertificateEnds int64         `json:"certificate_ends_unix_ms,omitempty"`
+	Answered        int64         `json:"answered_unix_ms"`
+	Seen            int64         `json:"seen_unix_ms,omitempty"`
+	Left            int64         `json:"left_unix_ms,omitempty"`
+}
+
+type keptRegion struct {
+	Name     string `json:"name"`
+	Known    bool   `json:"known,omitempty"`
+	Listed   bool   `json:"listed,omitempty"`
+	Machines uint64 `json:"machines,omitempty"`
+	Answered int64  `json:"answered_unix_ms"`
+}
+
+// Encode returns the roster for a file. changes differs between two calls only if more has changed
+// than times and counts, so that the caller need not write each time.
+func (c *Collector) Encode() (data []byte, changes string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var f file
+	var stable []string
+	for _, p := range c.processes {
+		if p.Name == p.Address && p.expected() {
+			continue // the configuration or the directory names it again
+		}
+		kept := keptProcess{
+			Role: p.Role, Region: p.Region, Name: p.Name, Address: p.Address, Gateway: p.Gateway, ShortLived: p.ShortLived,
+			Router: p.Router, Reached: p.Reached, Reach: p.Reach, CertificateEnds: p.CertificateEnds, Left: unixMS(p.leftAt),
+		}
+		stable = append(stable, fmt.Sprint(kept, p.expected()))
+		kept.Answered, kept.Seen = unixMS(p.answeredAt), unixMS(p.seenAt)
+		f.Processes = append(f.Processes, kept)
+	}
+	slices.SortFunc(f.Processes, func(a, b keptProcess) int {
+		return cmp.Or(cmp.Compare(a.Role, b.Role), cmp.Compare(a.Region, b.Region), cmp.Compare(a.Name, b.Name))
+	})
+	for _, name := range slices.Sorted(maps.Keys(c.regions)) {
+		r := c.regions[name]
+		f.Regions = append(f.Regions, keptRegion{name, r.Known, r.Listed, r.Machines, unixMS(r.answeredAt)})
+		stable = append(stable, fmt.Sprint(name, r.Known, r.Listed))
+	}
+	count := map[string]int{}
+	for _, t := range c.troubles {
+		if count[t.Role+t.Region]++; count[t.Role+t.Region] <= maxKeptTroubles {
+			f.Troubles, stable = append(f.Troubles, t), append(stable, t.ID+string(t.Cause))
+		}
+	}
+	slices.Sort(stable)
+	data, _ = json.Marshal(f) // cannot fail: it has only strings and numbers
+	return data, fmt.Sprint(stable)
+}
+
+// Decode adds the roster of a file. Call it before the first round.
+func (c *Collector) Decode(data []byte) error {
+	var f file
+	if err := json.Unmarshal(data, &f); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, kept := range f.Regions {
+		r := c.region(kept.Name)
+		r.Known, r.Listed, r.Machines, r.answeredAt = kept.Known, kept.Listed, kept.Machines, c.orNow(kept.Answered)
+	}
+	for _, kept := range f.Processes {
+		p := c.nameSeed(key{kept.Role, kept.Region, kept.Name}, kept.Address)
+		p.Address, p.Gateway, p.ShortLived, p.Router = cmp.Or(p.Address, kept.Address), kept.Gateway, kept.ShortLived, kept.Router
+		p.Reached, p.Reach, p.CertificateEnds = p.Reached || kept.Reached, kept.Reach, kept.CertificateEnds
+		p.answeredAt, p.seenAt, p.leftAt = c.orNow(kept.Answered), fromUnixMS(kept.Seen), fromUnixMS(kept.Left)
+	}
+	c.troubles = slices.DeleteFunc(f.Troubles, func(t trouble.Trouble) bool { return len(t.Where) == 0 })
+	return nil
+}
+
+func (c *Collector) orNow(ms int64) time.Time {
+	if ms <= 0 {
+		return c.cfg.Now()
+	}
+	return time.UnixMilli(ms)
+}
+
+// DecodeMembers adds the processes of the file members.json, which the previous release writes.
+func (c *Collector) DecodeMembers(data []byte) error {
+	type member struct {
+		Name, GRPC      string
+		Gateway         bool
+		CertificateEnds int64 `json:"certificate_ends_unix_ms"`
+	}
+	var old struct {
+		Regions map[string]map[string]member // region → node
+		Others  map[string]member            // global nodes and routers, by their configured address
+	}
+	if err := json.Unmarshal(data, &old); err != nil {
+		return err
+	}
+	var f file
+	for region, nodes := range old.Regions {
+		f.Regions = append(f.Regions, keptRegion{Name: region, Known: true, Listed: true})
+		for name, m := range nodes {
+			f.Processes = append(f.Processes, keptProcess{Role: trouble.RoleRegion, Region: region, Name: name, Address: m.GRPC, Gateway: m.Gateway, CertificateEnds: m.CertificateEnds})
+		}
+	}
+	for _, seed := range c.cfg.Seeds {
+		if m := old.Others[seed.Address]; m.Name != "" {
+			f.Processes = append(f.Processes, keptProcess{Role: seed.Role, Name: m.Name, Address: seed.Address, CertificateEnds: m.CertificateEnds})
+		}
+	}
+	data, _ = json.Marshal(f) // cannot fail
+	return c.Decode(data)
+}

@@ -1,0 +1,171 @@
+// Package health collects what package trouble judges: the roster of a fleet, and what each
+// process in it says. A router runs the [Collector] all the time and keeps its roster on disk.
+// A command that finds no router runs one round of it.
+//
+// Every process that was ever seen stays in the roster until it is taken out:
+//
+//	region node   by an eviction, which its region then no longer lists, or with its region
+//	global node   by an eviction, which the other global nodes report
+//	router, edge  by [Collector.Forget]; routers pass that on to each other
+//
+// A short-lived edge also leaves by its goodbye, or [ShortLife] after it was last seen.
+//
+// A round asks in waves, because answers name further processes to ask. A region answers through
+// one gateway, which asks its peers. A node is asked at its own address if its peers miss it, and
+// now and then to see that it can still be reached there.
+package health
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// maxWaves suffices to get from a router to gateways, to their peers, and to those that they miss.
+const maxWaves = 5
+
+// Target is a process to ask. Only its address is required.
+type Target struct {
+	Role, Region, Name string
+	Address            string // host:port, or a path if Socket is set
+	Socket             bool
+}
+
+// Request says how much to ask a process.
+type Request int
+
+// The requests.
+const (
+	Handshake Request = iota // only whether it is there
+	Status
+	WithPeers   // of a region node: also the status of its peers
+	WithRegions // of a global node: also its list of regions
+)
+
+// Answer is the outcome of a request.
+type Answer struct {
+	Reach trouble.Reach // NotTried if there was too little time to tell
+	Error string
+	From  Target // the process at that address, as its certificate says
+
+	Status          proto.Message // the StatusResponse of its role; nil after a Handshake
+	Regions         []*globalv1.RegionInfo
+	CertificateEnds time.Time // of the certificate that it showed, also of one that has expired
+}
+
+// Config configures a Collector.
+type Config struct {
+	Seeds  []Target
+	Narrow bool             // ask only the seeds, and those of their peers that they miss
+	Now    func() time.Time // nil means time.Now
+
+	// Ask asks a process at its address. nil means that none is asked there.
+	Ask func(context.Context, Target, Request) Answer
+
+	// A router sets these three.
+	Self      func() *routerv1.StatusResponse
+	AskRegion func(ctx context.Context, region string, withPeers bool) (*regionv1.StatusResponse, coverage.Part) // over the connections of its queries
+	OnlyApps  func() map[string]int                                                                              // by region: its apps that run in no other
+
+	// A command sets this: its own name and facts.
+	Observer trouble.Process
+}
+
+// Collector keeps the roster. Safe for concurrent use, except that one goroutine calls Round.
+type Collector struct {
+	cfg Config
+
+	mu         sync.Mutex               // guards the fields below
+	round      int                      // counts the rounds
+	checks     int                      // handshakes of this round
+	edges      int                      // in the roster, also those that have left
+	globalView *globalv1.StatusResponse // of the global node that hears most others in this round
+	processes  map[key]*Process
+	regions    map[string]*Region
+	directory  *routerv1.StatusResponse // of the router whose list of regions counts; nil for none
+	troubles   []trouble.Trouble        // of the last round
+}
+
+// New returns a collector whose roster has the seeds.
+func New(cfg Config) *Collector {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	c := &Collector{cfg: cfg, processes: map[key]*Process{}, regions: map[string]*Region{}}
+	c.addSeeds()
+	return c
+}
+
+// Round asks the fleet, until ctx ends at the latest. If whole is false, it asks one gateway of
+// each region, and its peers only if something has changed.
+func (c *Collector) Round(ctx context.Context, whole bool) {
+	c.locked(func() { c.begin(whole) })
+	c.hearSelf()
+	for range maxWaves {
+		var calls []*call
+		c.locked(func() { calls = c.due() })
+		if len(calls) == 0 || ctx.Err() != nil {
+			break
+		}
+		var all sync.WaitGroup
+		for _, one := range calls {
+			all.Go(func() { c.ask(ctx, one) })
+		}
+		all.Wait()
+		c.locked(func() { c.hearAll(calls) })
+	}
+	c.hearSelf() // again, for edges that have come over from a router that was asked
+}
+
+// call is one request of a wave, and then its answer.
+type call struct {
+	process *Process // nil for a call of AskRegion
+	region  *Region
+	target  Target
+	request Request
+
+	Answer
+	part coverage.Part // of a call of AskRegion
+	span span
+}
+
+// span is the time in which a process made its answer.
+type span struct{ from, to time.Time }
+
+func (c *Collector) ask(ctx context.Context, one *call) {
+	one.span.from = c.cfg.Now()
+	if one.process != nil {
+		one.Answer = c.cfg.Ask(ctx, one.target, one.request)
+	} else if s, part := c.cfg.AskRegion(ctx, one.target.Region, one.request == WithPeers); s != nil {
+		one.Status, one.part = s, part
+	} else {
+		one.part = part
+	}
+	one.span.to = c.cfg.Now()
+}
+
+func (c *Collector) hearSelf() {
+	if c.cfg.Self == nil {
+		return
+	}
+	s, now := c.cfg.Self(), c.cfg.Now()
+	c.locked(func() {
+		p := c.enter(key{trouble.RoleRouter, "", s.GetNode()})
+		p.self = true
+		c.hearRouter(p, s, span{now, now})
+	})
+}
+
+func (c *Collector) locked(do func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	do()
+}

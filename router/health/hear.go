@@ -1,0 +1,213 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// hearAll takes the answers of a wave into the roster.
+func (c *Collector) hearAll(calls []*call) {
+	for _, one := range calls {
+		if one.process == nil {
+			c.hearRegion(one)
+		} else if c.processes[one.process.key()] == one.process {
+			c.hearProcess(one)
+		}
+	}
+	for _, r := range c.regions {
+		c.applyView(r)
+	}
+	c.applyGlobalView()
+}
+
+// hearProcess takes the answer of a process that was asked at its address.
+func (c *Collector) hearProcess(one *call) {
+	p := one.process
+	if one.Reach == trouble.NotTried {
+		return
+	}
+	p.Asked, p.triedAt, p.Reach, p.Error = true, one.span.to, one.Reach, one.Error
+	if one.Reach != trouble.Answered {
+		if !one.CertificateEnds.IsZero() {
+			p.CertificateEnds = one.CertificateEnds.UnixMilli()
+		}
+		return
+	}
+	from := key{one.From.Role, one.From.Region, one.From.Name}
+	if named, ok := one.Status.(interface{ GetNode() string }); ok {
+		from.name = cmp.Or(named.GetNode(), from.name)
+	}
+	if from != p.key() {
+		if p = c.hearOther(p, from); p == nil {
+			return
+		}
+	}
+	p.Reached = true
+	switch s := one.Status.(type) {
+	case *regionv1.StatusResponse:
+		c.hearView(c.region(p.Region), s, one)
+	case *globalv1.StatusResponse:
+		c.hearGlobal(p, s, one)
+	case *routerv1.StatusResponse:
+		c.hearRouter(p, s, one.span)
+	}
+}
+
+// hearOther handles an answer from another process than the one that was asked. It returns that
+// process if it now counts as the seed at this address, and else nil.
+func (c *Collector) hearOther(asked *Process, from key) *Process {
+	if asked.Name == asked.Address {
+		return c.nameSeed(from, asked.Address)
+	}
+	asked.Reach, asked.Error = trouble.NoAnswer, trouble.NodePath(from.region, from.name)+" answers there"
+	if !asked.Seed || from.role != asked.Role || from.region != asked.Region {
+		return nil
+	}
+	p := c.enter(from)
+	p.Address, p.Seed, p.Reach, p.Asked, p.askedIn, p.askedFor = asked.Address, true, trouble.Answered, true, c.round, asked.askedFor
+	asked.Seed = false
+	return p
+}
+
+// said is what the status messages of all roles have in common.
+type said interface {
+	GetVersion() string
+	GetAlarms() []string
+	GetAlarmKinds() []string
+	GetCertificateEndsUnixMs() int64
+	GetFacts() *clusterv1.Facts
+}
+
+// answered records that a process has answered within a span of time.
+func (c *Collector) answered(p *Process, s said, in span, ready bool, because string) {
+	p.Report = trouble.Report{Ready: ready, Because: because, Version: s.GetVersion(), Facts: s.GetFacts()}
+	if facts := s.GetFacts(); facts != nil {
+		p.Report.Alarms, p.Report.ClockAhead = trouble.AlarmsOf(facts), in.clockAhead(facts.GetClockUnixMs())
+	} else {
+		p.Report.Alarms = trouble.ParseAlarms(s.GetAlarms(), s.GetAlarmKinds())
+	}
+	p.CertificateEnds = s.GetCertificateEndsUnixMs()
+	p.Answers, p.Asked, p.known, p.answeredIn, p.answeredAt = true, true, true, c.round, in.to
+	p.see(in.to)
+}
+
+// clockAhead returns by how much a clock that was read within the span is ahead, at least.
+func (s span) clockAhead(unixMS int64) time.Duration {
+	read := time.UnixMilli(unixMS)
+	if read.Before(s.from) {
+		return read.Sub(s.from)
+	}
+	return max(0, read.Sub(s.to))
+}
+
+func (c *Collector) hearGlobal(p *Process, s *globalv1.StatusResponse, one *call) {
+	p.Status, p.Regions = s, one.Regions
+	c.answered(p, s, one.span, s.GetServing(), s.GetNotServingBecause())
+	if c.globalView == nil || countAlive(s.GetMembers()) > countAlive(c.globalView.GetMembers()) {
+		c.globalView = s
+	}
+	for _, f := range s.GetFollowers() {
+		if c.cfg.Narrow {
+			break
+		}
+		router := c.nameSeed(key{trouble.RoleRouter, "", f.GetName()}, f.GetAddress())
+		if router.Peers = trouble.Alive; !router.Seed && !router.self {
+			router.Address = cmp.Or(f.GetAddress(), router.Address)
+		}
+		router.see(one.span.to)
+	}
+	for _, info := range one.Regions {
+		if c.directory == nil {
+			c.region(info.GetRegion()).hearConfirmation(info.GetConfirmedAgeMs())
+		}
+	}
+}
+
+func countAlive[M interface{ GetState() string }](members []M) (n int) {
+	for _, m := range members {
+		if m.GetState() == trouble.Alive {
+			n++
+		}
+	}
+	return n
+}
+
+// applyGlobalView takes the states of the global nodes from the one that hears most of them.
+func (c *Collector) applyGlobalView() {
+	for _, m := range c.globalView.GetMembers() {
+		address := WithHost(m.GetGrpc(), m.GetAddress())
+		p := c.nameSeed(key{trouble.RoleGlobal, "", m.GetNode()}, address)
+		if p.Peers = m.GetState(); !p.Seed {
+			p.Address = cmp.Or(address, p.Address)
+		}
+		if p.Peers == trouble.Alive {
+			p.see(c.cfg.Now())
+		}
+	}
+	for _, name := range c.globalView.GetEvicted() {
+		if p := c.processes[key{trouble.RoleGlobal, "", name}]; p != nil && p.expected() && !p.Answers {
+			p.leave(c.cfg.Now())
+		}
+	}
+	c.nameLastGlobal()
+}
+
+// nameLastGlobal names a seed that has never answered, if only one global node is left that it can
+// be. Its address may differ from the one that the node advertises.
+func (c *Collector) nameLastGlobal() {
+	var unnamed, unplaced []*Process
+	for _, p := range c.processes {
+		switch {
+		case p.Role != trouble.RoleGlobal || p.Answers || !p.expected():
+		case p.Name == p.Address:
+			unnamed = append(unnamed, p)
+		case !p.Seed:
+			unplaced = append(unplaced, p)
+		}
+	}
+	if len(unnamed) == 1 && len(unplaced) == 1 {
+		c.nameSeed(unplaced[0].key(), unnamed[0].Address)
+	}
+}
+
+func (c *Collector) hearRouter(p *Process, s *routerv1.StatusResponse, in span) {
+	p.Status = s
+	c.answered(p, s, in, s.GetReady(), "")
+	if p.Report.NoGlobal = s.GetReady() && !IsCurrent(s); !s.GetReady() {
+		p.Report.Because = "it has no list of regions yet, because no global node has given it one"
+	}
+	p.Report.Alarms = slices.DeleteFunc(p.Report.Alarms, func(a trouble.Alarm) bool { return a.Kind == trouble.NodeUnready })
+	c.merge(s.GetRoster())
+	for _, report := range slices.Backward(s.GetEdgeReports()) { // of edges that share a certificate, one with alarms counts
+		c.hearEdge(p.Name, report)
+	}
+	if p.self || c.directory == nil && c.cfg.Self == nil {
+		c.hearDirectory(s)
+	}
+}
+
+// IsCurrent reports whether a global node confirms a router's list of regions.
+func IsCurrent(s *routerv1.StatusResponse) bool {
+	return s.GetDirectoryAgeMs() >= 0 && s.GetDirectoryAgeMs() <= coverage.MaxAge.Milliseconds()
+}
+
+// hearEdge takes the report of an edge that follows a router. It returns nil if the roster is full.
+func (c *Collector) hearEdge(router string, report *routerv1.EdgeReport) *Process {
+	k := key{trouble.RoleEdge, "", report.GetName()}
+	if c.processes[k] == nil && c.edges >= MaxProcesses {
+		return nil
+	}
+	p, now := c.enter(k), c.cfg.Now()
+	p.Status, p.Router, p.ShortLived, p.Address = report, router, !report.GetPermanent(), report.GetMetrics()
+	c.answered(p, report, span{now, now}, !report.GetNotReady(), "")
+	p.Report.ClockAhead = time.Duration(report.GetClockAheadMs()) * time.Millisecond
+	return p
+}

@@ -1,0 +1,230 @@
+package health
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+const (
+	// ShortLife is how long a short-lived edge is expected after it was last seen.
+	ShortLife = 10 * time.Minute
+	// MaxProcesses limits the roster's nodes of one region, and its edges.
+	MaxProcesses = 10_000
+
+	// rememberLeft is how long the roster remembers that a process was taken out, so that a router
+	// that was down meanwhile does not bring it back.
+	rememberLeft = 30 * 24 * time.Hour
+)
+
+type key struct{ role, region, name string }
+
+// Process is a process of the roster.
+type Process struct {
+	trouble.Process
+	Status  proto.Message          // the last StatusResponse or EdgeReport; nil if there was none
+	Regions []*globalv1.RegionInfo // of a global node that was asked for them
+	Seed    bool                   // the configuration or the command line names it
+	Asked   bool                   // at its own address, or it has answered
+
+	self       bool
+	known      bool      // it has answered once
+	answeredAt time.Time // or else when it entered the roster
+	seenAt     time.Time // when anybody last had a sign of life from it
+	leftAt     time.Time // when it was taken out; it is expected again once it is seen later
+	triedAt    time.Time // the last attempt at its address
+	listedBy   string    // the start of the node that listed it last
+
+	// The last round in which …
+	answeredIn int // … it answered
+	askedIn    int // … it was asked at its address
+	askedFor   Request
+}
+
+func (p *Process) key() key { return key{p.Role, p.Region, p.Name} }
+
+func (p *Process) expected() bool { return p.leftAt.IsZero() || p.seenAt.After(p.leftAt) }
+
+// see records a sign of life. It counts as later than a removal, whatever the clocks say.
+func (p *Process) see(now time.Time) {
+	p.seenAt = latest(p.seenAt, now, p.leftAt.Add(time.Millisecond))
+}
+
+func (p *Process) leave(now time.Time) { p.leftAt = latest(now, p.seenAt) }
+
+// latest returns the latest of some times, in whole milliseconds as other routers get them.
+func latest(times ...time.Time) time.Time {
+	return slices.MaxFunc(times, time.Time.Compare).Truncate(time.Millisecond)
+}
+
+// enter returns a process, which it adds to the roster if it is new.
+func (c *Collector) enter(k key) *Process {
+	p := c.processes[k]
+	if p == nil {
+		p = &Process{Process: trouble.Process{Role: k.role, Region: k.region, Name: k.name}, answeredAt: c.cfg.Now()}
+		c.processes[k] = p
+		if k.role == trouble.RoleRegion && k.region != "" {
+			c.region(k.region).nodes[k.name] = p
+		} else if k.role == trouble.RoleEdge {
+			c.edges++
+		}
+	}
+	return p
+}
+
+func (c *Collector) remove(p *Process) {
+	if p.Role == trouble.RoleEdge {
+		c.edges--
+	}
+	delete(c.processes, p.key())
+	if r := c.regions[p.Region]; r != nil && p.Role == trouble.RoleRegion {
+		delete(r.nodes, p.Name)
+	}
+}
+
+// addSeeds adds the seeds. One without a name has its address for a name until the name is known.
+func (c *Collector) addSeeds() {
+	for _, t := range c.cfg.Seeds {
+		p := c.enter(key{t.Role, t.Region, cmp.Or(t.Name, t.Address)})
+		p.Address, p.Socket, p.Seed, p.Reached = t.Address, t.Socket, true, true
+	}
+}
+
+// nameSeed returns the process with a key. It takes the place of an unnamed seed at its address.
+func (c *Collector) nameSeed(k key, address string) *Process {
+	p := c.enter(k)
+	for _, role := range []string{k.role, ""} {
+		for _, region := range []string{k.region, ""} {
+			if seed := c.processes[key{role, region, address}]; seed != nil && seed != p {
+				p.Address, p.Socket, p.Seed, p.Reached = seed.Address, seed.Socket, true, true
+				p.Reach, p.Error, p.Asked, p.askedIn, p.askedFor = seed.Reach, seed.Error, seed.Asked, seed.askedIn, seed.askedFor
+				c.remove(seed)
+			}
+		}
+	}
+	return p
+}
+
+// sorted returns the processes that are expected: by role and region, and then by name.
+func (c *Collector) sorted() []*Process {
+	roles := []string{trouble.RoleRegion, trouble.RoleGlobal, trouble.RoleRouter, trouble.RoleEdge}
+	all := slices.DeleteFunc(slices.Collect(maps.Values(c.processes)), func(p *Process) bool { return !p.expected() })
+	slices.SortFunc(all, func(a, b *Process) int {
+		return cmp.Or(
+			cmp.Compare(slices.Index(roles, a.Role), slices.Index(roles, b.Role)), cmp.Compare(a.Region, b.Region),
+			cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name),
+		)
+	})
+	return all
+}
+
+// expire removes short-lived edges that have not been seen, and forgets old removals.
+func (c *Collector) expire(now time.Time) {
+	for _, p := range c.processes {
+		if p.ShortLived && now.Sub(p.seenAt) > ShortLife || !p.expected() && !p.Seed && now.Sub(p.leftAt) > rememberLeft {
+			c.remove(p)
+		}
+	}
+}
+
+// Errors of Forget.
+var (
+	ErrUnknown = errors.New("not in the roster")
+	ErrRuns    = errors.New("it runs")
+)
+
+// Forget takes an edge or a router out of the roster, if the last round found no sign of life.
+func (c *Collector) Forget(role, name string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.processes[key{role, "", name}]
+	switch {
+	case p == nil || !p.expected() || !isShared(role):
+		return ErrUnknown
+	case !slices.ContainsFunc(c.troubles, func(t trouble.Trouble) bool { return t.SaysGone(p.Process) }):
+		return ErrRuns
+	}
+	p.leave(c.cfg.Now())
+	return nil
+}
+
+// isShared reports whether routers tell each other of the processes of a role. Nodes are listed by
+// their own cluster.
+func isShared(role string) bool { return role == trouble.RoleEdge || role == trouble.RoleRouter }
+
+// Shared returns the part of the roster that other routers get.
+func (c *Collector) Shared() (out []*routerv1.RosterEntry) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, p := range c.processes {
+		if isShared(p.Role) && !p.seenAt.IsZero() {
+			out = append(out, &routerv1.RosterEntry{
+				Role: p.Role, Name: p.Name, Address: p.Address, ShortLived: p.ShortLived, Router: p.Router,
+				SeenUnixMs: unixMS(p.seenAt), LeftUnixMs: unixMS(p.leftAt), CertificateEndsUnixMs: p.CertificateEnds,
+			})
+		}
+	}
+	return out
+}
+
+// merge adds what another router's roster knows better.
+func (c *Collector) merge(entries []*routerv1.RosterEntry) {
+	for _, e := range entries[:min(len(entries), 2*MaxProcesses)] {
+		if !isShared(e.GetRole()) || e.GetName() == "" {
+			continue
+		}
+		k, seen := key{e.GetRole(), "", e.GetName()}, fromUnixMS(e.GetSeenUnixMs())
+		p := c.enter(k)
+		if k.role == trouble.RoleRouter {
+			p = c.nameSeed(k, e.GetAddress())
+		}
+		if seen.After(p.seenAt) {
+			p.seenAt, p.ShortLived, p.Router, p.CertificateEnds = seen, e.GetShortLived(), e.GetRouter(), e.GetCertificateEndsUnixMs()
+			if !p.Seed {
+				p.Address = cmp.Or(e.GetAddress(), p.Address)
+			}
+			if p.Role == trouble.RoleEdge {
+				p.answeredAt = seen
+			}
+		}
+		p.leftAt = latest(p.leftAt, fromUnixMS(e.GetLeftUnixMs()))
+	}
+}
+
+// Departed records an edge whose connection to this router has ended, which a round may never have
+// seen. A short-lived edge that said goodbye leaves the roster.
+func (c *Collector) Departed(router string, report *routerv1.EdgeReport, goodbye bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p := c.processes[key{trouble.RoleEdge, "", report.GetName()}]; p != nil && p.Answers && p.Router != router {
+		return // it follows another router already
+	}
+	if p := c.hearEdge(router, report); p != nil {
+		p.answeredIn, p.Answers = 0, false
+		if goodbye && p.ShortLived {
+			p.leave(c.cfg.Now())
+		}
+	}
+}
+
+func unixMS(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixMilli()
+}
+
+func fromUnixMS(ms int64) time.Time {
+	if ms <= 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms)
+}

@@ -1,0 +1,63 @@
+package health
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// View is the fleet after one round. Nothing changes it later.
+type View struct {
+	At        time.Time
+	Router    *routerv1.StatusResponse // of the router whose list of regions counts; nil if none answers
+	Processes []Process                // by role and region, and then by name
+	Regions   []Region                 // by name
+	Troubles  []trouble.Trouble        // as trouble.Find returns them
+}
+
+// Judge compares the roster with what the last round has found. starved says that this process has
+// hardly run lately.
+func (c *Collector) Judge(starved bool) *View {
+	var only map[string]int
+	if c.cfg.OnlyApps != nil && c.missesRegion() {
+		only = c.cfg.OnlyApps()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v := &View{At: c.cfg.Now(), Router: c.directory}
+	f := trouble.Fleet{Now: v.At, Observer: c.cfg.Observer, Starved: starved}
+	c.expire(v.At)
+	for _, name := range slices.Sorted(maps.Keys(c.regions)) {
+		r := c.regions[name]
+		c.finish(r, v.At)
+		r.OnlyApps = only[name]
+		v.Regions, f.Regions = append(v.Regions, *r), append(f.Regions, r.Region)
+	}
+	for _, p := range c.sorted() {
+		if p.Quiet = 0; !p.Answers {
+			p.Quiet = max(0, v.At.Sub(p.answeredAt))
+		}
+		if p.self {
+			f.Observer = p.Process
+		}
+		v.Processes, f.Processes = append(v.Processes, *p), append(f.Processes, p.Process)
+	}
+	c.troubles = trouble.Find(f, c.troubles)
+	v.Troubles = c.troubles
+	return v
+}
+
+// missesRegion reports whether a region has not answered in this round.
+func (c *Collector) missesRegion() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range c.regions {
+		if !r.this.part.State.Covered() {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,138 @@
+package overview
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/health"
+)
+
+// unreachable is the state of a process that does not answer, if its peers do not say more.
+const unreachable = "unreachable"
+
+// Summarize builds the summary. address is that of the router that has collected the view, or empty.
+func Summarize(v *health.View, address string) *Fleet {
+	router := v.Router
+	f := &Fleet{
+		Name: router.GetFleet(), AtMS: v.At.UnixMilli(), Regions: []Region{}, Nodes: []Node{}, Edges: []Edge{},
+		Router: Router{router.GetNode(), router.GetVersion(), router.GetGlobalNode(), router.GetDirectoryAgeMs(), router.GetWatches()},
+		Alarms: trouble.Lines(v.Troubles), Troubles: v.Troubles,
+	}
+	reasons := reasonsOf(v.Troubles)
+	for _, p := range v.Processes {
+		if p.Role == trouble.RoleRouter && p.Name == router.GetNode() {
+			p.Address = cmp.Or(address, p.Address)
+		}
+		if reason := reasons[p.Role+" "+p.Path()]; p.Role == trouble.RoleEdge {
+			f.Edges = append(f.Edges, edgeOf(p, reason))
+		} else {
+			f.Nodes = append(f.Nodes, nodeOf(p, reason))
+		}
+	}
+	for _, r := range v.Regions {
+		part := coverageOf(r)
+		f.Coverage, f.Regions = append(f.Coverage, part), append(f.Regions, regionOf(r, part, f.Nodes))
+	}
+	f.Complete = router != nil && health.IsCurrent(router) && !slices.ContainsFunc(f.Coverage, func(p coverage.Part) bool { return !p.State.Covered() })
+	return f
+}
+
+// reasonsOf returns the text of each process's first trouble, by its role and path.
+func reasonsOf(all []trouble.Trouble) map[string]string {
+	out := map[string]string{}
+	for _, t := range slices.Backward(all) {
+		if len(t.Where) == 1 {
+			out[t.Role+" "+t.Where[0]] = t.Heading()
+		}
+	}
+	return out
+}
+
+func nodeOf(p health.Process, reason string) Node {
+	n := Node{
+		Role: p.Role, Region: p.Region, Name: p.Name, State: stateOf(p.Process), Reason: reason, Gateway: p.Gateway,
+		Version: p.Report.Version, CertificateEnds: p.CertificateEnds, GRPC: p.Address, Status: p.Status,
+	}
+	if n.State == trouble.Alive || n.State == trouble.Suspected {
+		n.Ready, n.Because, n.Alarms = p.Report.Ready, p.Report.Because, len(p.Report.Alarms)
+	}
+	if n.State != trouble.Alive { // it would change in every snapshot
+		n.StateAgeMS = cmp.Or(p.PeersAge, p.Quiet).Milliseconds()
+	}
+	if s, ok := p.Status.(*regionv1.StatusResponse); ok {
+		n.Behind = s.GetGaps()
+	}
+	return n
+}
+
+func stateOf(p trouble.Process) string {
+	switch {
+	case p.Answers:
+		return trouble.Alive
+	case p.Role != trouble.RoleRegion || p.Peers == "":
+		return unreachable
+	case p.Heard() && p.Reach == trouble.Closed && p.Reachable(): // its peers need some seconds longer to be sure
+		return trouble.Dead
+	}
+	return p.Peers
+}
+
+func edgeOf(p health.Process, reason string) Edge {
+	report, _ := p.Status.(*routerv1.EdgeReport)
+	return Edge{
+		Name: p.Name, State: stateOf(p.Process), StateAgeMS: p.Quiet.Milliseconds(), ShortLived: p.ShortLived, Ready: p.Answers && p.Report.Ready,
+		Reason: reason, Router: p.Router, MapAgeMS: report.GetMapAgeMs() + p.Quiet.Milliseconds(), Version: p.Report.Version,
+		CertificateEnds: p.CertificateEnds, Metrics: p.Address, Report: report,
+	}
+}
+
+// coverageOf combines the region's coverage as answered with its coverage in the directory. A region
+// that answers but does not report to the global nodes is not found from other regions.
+func coverageOf(r health.Region) coverage.Part {
+	p := r.Part
+	switch p.State {
+	case 0:
+		p.State, p.Detail = coverage.Unreachable, "it has not answered yet"
+	case coverage.Unreachable, coverage.Timeout: // the error text changes with each attempt
+		p.Detail = "no gateway of it answers this router"
+	}
+	if p.State.Covered() && r.Reports == trouble.ReportsMissing {
+		p = coverage.FromProto(r.Info.GetCoverage())
+		p.Withheld = r.Part.Withheld
+		p.Detail = cmp.Or(p.Detail, "it answers, and no gateway of it reports to the global nodes: its apps are not found from other regions")
+	}
+	p.Region = fleet.Region(r.Name)
+	return p
+}
+
+func regionOf(r health.Region, part coverage.Part, nodes []Node) Region {
+	info, s := r.Info, r.Status
+	out := Region{
+		Name: r.Name, Locality: info.GetLocality(), Covered: part.State.Covered(), Answers: r.Answers, Draining: info.GetDraining(),
+		Apps: info.GetApps(), Held: info.GetHeld(), Machines: r.Machines, Contested: s.GetContested(), Withheld: s.GetWithheld(),
+		Updates: r.Rate, P50MS: -1, P99MS: -1, ByGateway: s.GetNode(), MembersComplete: r.Listed, Transit: []Transit{},
+	}
+	for _, t := range info.GetTransit() {
+		out.Transit = append(out.Transit, Transit{t.GetTier(), float64(t.GetP50Us()) / 1000, float64(t.GetP99Us()) / 1000, t.GetSamples()})
+	}
+	if s != nil {
+		out.P50MS, out.P99MS = s.GetPropagationP50Ms(), s.GetPropagationP99Ms()
+	}
+	for _, n := range nodes {
+		switch {
+		case n.Region != r.Name:
+		case n.State == trouble.Alive:
+			out.NodesUp++
+		case n.State == trouble.Suspected || n.State == "restarting":
+			out.NodesDoubt++
+		default:
+			out.NodesDown++
+		}
+	}
+	return out
+}
