@@ -52,7 +52,9 @@ func (e *engine) statusOfAll(ctx context.Context) []*regionv1.StatusResponse {
 	}
 	all.Wait()
 	action.Trim(out)
-	return slices.DeleteFunc(out, func(s *regionv1.StatusResponse) bool { return s == nil })
+	out = slices.DeleteFunc(out, func(s *regionv1.StatusResponse) bool { return s == nil })
+	fitStatuses(out)
+	return out
 }
 
 func (e *engine) askStatus(ctx context.Context, node record.Node, kind byte) (*regionv1.StatusResponse, error) {

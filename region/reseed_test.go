@@ -55,6 +55,9 @@ func TestOldDiskImageStaysOutOfAReseededRegion(t *testing.T) {
 	}
 	w2.cancel = nil
 	w2 = again("w2")
+	if n := w2.status().GetFacts().GetCrashes(); n > 0 {
+		t.Errorf("the restart counts as %d crashes", n)
+	}
 	w1.publish(mach("new", "web"))
 	eventually(t, "the node has what its region has", func() bool { ms := w2.list("web"); return len(ms) == 1 && ms[0].GetId() == "new" })
 	if got := w1.list("web"); len(got) != 1 || w2.warns("--join") {

@@ -20,8 +20,9 @@ import (
 // process should exit.
 func (n *Node) Run(ctx context.Context) (err error) {
 	defer func() {
+		onPurpose := err == nil || errors.Is(err, ErrRestart)
 		err = errors.Join(err, n.close())
-		if err == nil || errors.Is(err, ErrRestart) {
+		if onPurpose {
 			n.facts.StoppedCleanly()
 		}
 	}()

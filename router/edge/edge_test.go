@@ -163,3 +163,17 @@ func TestTheEdgeAnswersItsRouterWithTheRefusalOfAnXDSClient(t *testing.T) {
 	}
 	routertest.Eventually(t, true, func() bool { return strings.HasSuffix(r.Ask()(), "no thanks") })
 }
+
+func TestTheReportHasFactsAndSaysWhetherTheEdgeIsPermanent(t *testing.T) {
+	for _, shortLived := range []bool{false, true} {
+		r := routertest.Start(t)
+		cfg := config(t, r)
+		cfg.ShortLived, cfg.Metrics = shortLived, "127.0.0.1:0"
+		e, stop := run(t, cfg)
+		routertest.Eventually(t, true, func() bool { return r.Report() != nil && r.Report().GetMapAgeMs() == 0 })
+		if got := r.Report(); got.GetPermanent() == shortLived || got.GetFacts().GetDisk().GetPath() != cfg.Data || got.GetMetrics() != e.Addresses().Metrics {
+			t.Errorf("short-lived is %v: %v", shortLived, got)
+		}
+		stop()
+	}
+}

@@ -71,7 +71,7 @@ func TestNodeOutlivesAFullDisk(t *testing.T) {
 	}
 	n.eventually("status says so", func() bool {
 		out, _ := n.call("status")
-		return strings.Contains(out, "this node cannot write: database or disk is full")
+		return strings.Contains(out, "cannot write: ")
 	})
 	if err := n.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)

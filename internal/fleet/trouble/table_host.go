@@ -16,7 +16,7 @@ const (
 // renewSteps have the argument "file" for a process's own certificate, or else "issuer".
 var renewSteps = []Step{
 	{Text: "Renew {file} on the host that has the authority, and copy it and its key back; the process needs no restart. To see how", Command: firebreak("tls", "renew", "--help")},
-	{Text: "The certificate in question is that of its issuer {issuer}: put the issuer's new certificate into {issuer_file}."},
+	{Text: "The certificate in question is that of its issuer {issuer}: put the issuer's new certificate into {issuer_file} on every host, and issue the certificates again if it has a new key."},
 }
 
 var hostRows = []Row{

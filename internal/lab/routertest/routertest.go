@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -71,6 +72,8 @@ type Router struct {
 	Stop     func()
 	t        testing.TB
 	scripted chan *Stream // nil unless the test plays the router
+
+	goodbyes atomic.Int32
 
 	mu      sync.Mutex
 	fleet   state
@@ -140,6 +143,9 @@ func (r *Router) Catalog(cfg catalog.Config) (_ *catalog.Client, stop func()) {
 	}
 	return c, Run(r.t, c.Run)
 }
+
+// Goodbyes returns how many clients have said goodbye.
+func (r *Router) Goodbyes() int { return int(r.goodbyes.Load()) }
 
 // Set replaces the machines of an app.
 func (r *Router) Set(app string, machines ...Machine) {

@@ -30,7 +30,11 @@ func (r *Router) Watch(stream routerv1.RouterService_WatchServer) error {
 	requests := make(chan *routerv1.WatchRequest)
 	go func() {
 		defer close(requests)
-		for req, err := stream.Recv(); err == nil && req.GetGoodbye() == nil; req, err = stream.Recv() {
+		for req, err := stream.Recv(); err == nil; req, err = stream.Recv() {
+			if req.GetGoodbye() != nil {
+				r.goodbyes.Add(1)
+				return
+			}
 			select {
 			case requests <- req:
 			case <-stream.Context().Done():

@@ -109,6 +109,9 @@ func TestFullDiskIsAnErrorAndNothingElse(t *testing.T) {
 	if db.withheld().all() != 0 || db.Failed() != nil {
 		t.Errorf("%d withheld, failed: %v", db.withheld().all(), db.Failed())
 	}
+	if err := db.WriteError(); !errors.As(err, &full) {
+		t.Errorf("the last write's error is %v", err)
+	}
 	scriptLocked(t, db, "PRAGMA max_page_count = 1000000")
 	if err := db.putRow(t, bigRow("w1", 1)); err != nil {
 		t.Errorf("local write with room again: %v", err)

@@ -40,6 +40,8 @@ func TestSlowFsyncIsMeasured(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantSlowest("after a fast fsync", time.Millisecond)
+		time.Sleep(15 * time.Second)
+		wantSlowest("while idle", 0)
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"testing"
 
 	"golang.org/x/sys/unix"
 )
@@ -32,6 +33,25 @@ func MountSmall(dir, scratch string) (Small, error) {
 		return Small{dir, "ext4"}, nil
 	}
 	return Small{dir, "tmpfs"}, unix.Mount("tmpfs", dir, "tmpfs", 0, "size=10m")
+}
+
+// MountTmpfs creates dir and mounts 64 MB of memory there until the test ends. It skips the test
+// if the user may not mount.
+func MountTmpfs(t testing.TB, dir string) Small {
+	t.Helper()
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=64m"); err != nil {
+		t.Skipf("mount a tmpfs: %v", err)
+	}
+	s := Small{dir, "tmpfs"}
+	t.Cleanup(func() {
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return s
 }
 
 // Fill uses up all space. The returned function frees it.
