@@ -233,6 +233,15 @@ func (b *browser) open(url string) {
 	b.must("Page.navigate", map[string]any{"url": url}, nil)
 }
 
+// press presses and releases a key.
+func (b *browser) press(key string, code int, text string) {
+	b.t.Helper()
+	event := map[string]any{"type": "keyDown", "key": key, "code": key, "windowsVirtualKeyCode": code, "text": text}
+	b.must("Input.dispatchKeyEvent", event, nil)
+	event["type"] = "keyUp"
+	b.must("Input.dispatchKeyEvent", event, nil)
+}
+
 // look sets the size of the window and the colours that its user prefers.
 func (b *browser) look(width, height int, scheme string) {
 	b.t.Helper()

@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
@@ -22,10 +20,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 )
-
-var shots = flag.String("shots", "", "write screenshots of every page to this directory, and look at nothing else")
 
 // federation is a running firebreak dev.
 type federation struct {
@@ -37,7 +34,7 @@ type federation struct {
 // command runs firebreak in this process.
 func command(ctx context.Context, args ...string) (string, int) {
 	var out bytes.Buffer
-	code := cli.Main(ctx, cli.Config{Args: args, In: strings.NewReader(""), Out: &out, Err: &out, Version: "test", Extra: []*cobra.Command{dev.Command("test")}})
+	code := cli.Main(ctx, cli.Config{Args: args, In: strings.NewReader(""), Out: &out, Err: &out, Version: "test", Extra: []*cobra.Command{dev.Command("test"), run.Command("test")}})
 	return out.String(), code
 }
 
@@ -150,6 +147,28 @@ func quote(s string) string {
 
 const axe = "../../../../.tools/axe/node_modules/axe-core/axe.min.js"
 
+// readChecker returns the source of the check of accessibility, or "" if it is not installed.
+func readChecker(t *testing.T) string {
+	source, err := os.ReadFile(axe)
+	if err != nil {
+		t.Log("without a check of accessibility: .ci/deps installs axe-core")
+	}
+	return string(source)
+}
+
+// usable checks accessibility on a desktop in light colours, and on a phone in dark ones.
+func (b *browser) usable(checker string) {
+	b.t.Helper()
+	b.accessible(checker)
+	b.look(390, 844, "dark")
+	b.accessible(checker)
+	var wide string
+	if b.eval("document.documentElement.scrollWidth > 391 ? location.pathname : ''", &wide); wide != "" {
+		b.t.Errorf("%s is wider than a phone", wide)
+	}
+	b.look(1240, 900, "light")
+}
+
 // accessible fails the test if a check of accessibility finds anything.
 func (b *browser) accessible(checker string) {
 	b.t.Helper()
@@ -194,11 +213,7 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 		t.Skip("starts a federation and a browser")
 	}
 	b := openBrowser(t)
-	source, err := os.ReadFile(axe)
-	if err != nil {
-		t.Log("without a check of accessibility: .ci/deps installs axe-core")
-	}
-	checker := string(source)
+	checker := readChecker(t)
 	f := startDev(t, "--regions", "ams,iad", "--workers", "2", "--globals", "1", "--traffic", "off", "--trace", trace(t), "--trace-columns", "id=id,app=app,create=create,delete=delete")
 	b.look(1240, 900, "light")
 	b.open(f.url)
@@ -239,6 +254,7 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 		{"/region/ams", "ams-2"},
 		{"/region/amz", "There is no region amz"},
 		{"/node/ams/ams-1", "nothing that a peer has"},
+		{"/edges", "edge-iad-1"},
 		{"/node/ams/ams-9", "has no node"},
 		{"/node/global/global-1", "What it has of each region"},
 		{"/node/router/router-1", "Follows"},
@@ -248,21 +264,16 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 		{"/nodes", "Near it: node"},
 	}
 	for _, p := range pages {
-		b.look(1240, 900, "light")
 		b.visit(f.url+p.path, p.text)
-		b.accessible(checker)
-		b.look(390, 844, "dark")
-		b.accessible(checker)
-		var wide bool
-		if b.eval("document.documentElement.scrollWidth > innerWidth + 1", &wide); wide {
-			t.Errorf("%s is wider than a phone", p.path)
-		}
+		b.usable(checker)
+	}
+	for _, path := range []string{"/node/ams/ams-1", "/node/global/global-1", "/node/router/router-1"} {
+		b.visit(f.url+path, "Last fsync")
 	}
 	var title string
 	if b.eval("document.title", &title); strings.Contains(title, "hacked") {
 		t.Error("a name of a machine did something")
 	}
-	b.look(1240, 900, "light")
 	b.keyboard(f.url)
 	for _, err := range b.troubles() {
 		if !strings.Contains(err, "404") && !strings.Contains(err, "400") { // which these pages ask for
@@ -311,7 +322,7 @@ func refusing(t *testing.T, router string, keepPath bool) (address string) {
 		}
 		r.SetURL(target)
 	}}
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case !strings.HasPrefix(r.URL.Path, "/fleet/"):
 			http.NotFound(w, r)
@@ -329,12 +340,7 @@ func refusing(t *testing.T, router string, keepPath bool) (address string) {
 			return
 		}
 		proxy.ServeHTTP(w, r)
-	}))
-	t.Cleanup(func() {
-		srv.CloseClientConnections() // streams go on without end
-		srv.Close()
-	})
-	return srv.URL + "/fleet/"
+	})) + "/fleet/"
 }
 
 // worksBehindAProxy opens the page below a path, and signs in once.
@@ -364,27 +370,21 @@ func (b *browser) keyboard(url string) {
 	b.t.Helper()
 	b.open(url)
 	b.shows("Regions")
-	press := func(key string, code int, text string) {
-		event := map[string]any{"type": "keyDown", "key": key, "code": key, "windowsVirtualKeyCode": code, "text": text}
-		b.must("Input.dispatchKeyEvent", event, nil)
-		event["type"] = "keyUp"
-		b.must("Input.dispatchKeyEvent", event, nil)
-	}
-	press("Tab", 9, "")
+	b.press("Tab", 9, "")
 	b.until("that one can skip to the content", "document.activeElement.className === 'skip'")
-	for range 5 {
-		press("Tab", 9, "")
+	for range 6 {
+		b.press("Tab", 9, "")
 	}
-	b.until("the search as sixth stop", "document.activeElement.id === 'find-text'")
+	b.until("the search as seventh stop", "document.activeElement.id === 'find-text'")
 	b.must("Input.insertText", map[string]any{"text": "worker"}, nil)
-	press("Enter", 13, "\r")
+	b.press("Enter", 13, "\r")
 	b.shows("App worker")
 	b.until("that the new page is where the keyboard is", "document.activeElement.id === 'main'")
 }
 
 // hurt is that the page begins with a region that is down.
 func hurt(region string) string {
-	return fmt.Sprintf("document.querySelector('main > .verdict.bad .where').innerText.startsWith('region %s')", region)
+	return fmt.Sprintf("document.querySelector('.trouble.critical h1').innerText.includes('region %s')", region)
 }
 
 // regionGoesAndComes looks on while a region is killed and healed.
@@ -402,38 +402,6 @@ func (b *browser) regionGoesAndComes(f *federation) {
 	b.until("what is hurt", hurt("ams"))
 	f.ctl("heal")
 	b.shows("All 2 regions answer. Nothing needs attention.")
+	b.until("the outage on the timeline", "/region ams\\s+over after/.test(document.querySelector('.events').innerText)")
 	b.until("its nodes again", "document.querySelectorAll('.plots .tile.up').length === 4")
-}
-
-// TestShots writes the screenshots of the README, and others to look at:
-// go test ./cmd/firebreak/e2e/page -run Shots -shots DIR
-func TestShots(t *testing.T) {
-	if *shots == "" {
-		t.Skip("only with -shots")
-	}
-	b := openBrowser(t)
-	f := startDev(t, "--traffic", "20/s")
-	b.look(1240, 720, "light")
-	b.open(f.url)
-	for range 39 { // of a p99 there are enough samples after six minutes
-		b.eval("new Promise(done => setTimeout(done, 10000))", nil)
-	}
-	b.shoot(filepath.Join(*shots, "overview.png"), false)
-	f.ctl("kill", "region", "ams")
-	b.until("what is hurt", hurt("ams"))
-	b.eval("new Promise(done => setTimeout(done, 15000))", nil)
-	b.look(1240, 720, "dark")
-	b.shoot(filepath.Join(*shots, "region-down.png"), false)
-	for _, scheme := range []string{"light", "dark"} {
-		b.look(1240, 900, scheme)
-		b.shoot(filepath.Join(*shots, "region-down-"+scheme+".png"), false)
-	}
-	for _, path := range []string{"/app/web", "/node/iad/iad-1", "/sql"} {
-		for _, scheme := range []string{"light", "dark"} {
-			b.look(1240, 900, scheme)
-			b.open(f.url + path)
-			b.until("the page", "document.querySelector('table') !== null")
-			b.shoot(filepath.Join(*shots, strings.ReplaceAll(path[1:], "/", "-")+"-"+scheme+".png"), false)
-		}
-	}
 }

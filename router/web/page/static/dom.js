@@ -1,7 +1,7 @@
 // What the page is made of. Text is always text: nothing here, or anywhere else in
 // these files, reads HTML from a string.
 
-const svg = new Set(['svg', 'path', 'line', 'circle', 'g']);
+const svg = new Set(['svg', 'path', 'rect', 'text', 'pattern', 'g']);
 
 // h makes an element. Children are elements, texts, numbers, lists of them, or
 // null and false for nothing.
@@ -34,7 +34,7 @@ export const inOrder = (a, b) => a.localeCompare(b, 'en', {numeric: true});
 export function morph(old, next) {
   for (const a of [...old.attributes]) if (!next.hasAttribute(a.name) && a.name !== 'open') old.removeAttribute(a.name);
   for (const a of next.attributes) if (old.getAttribute(a.name) !== a.value) old.setAttribute(a.name, a.value);
-  for (const key of ['onclick', 'onsubmit', 'oninput', 'onchange', 'onkeydown']) if (old[key] !== next[key]) old[key] = next[key];
+  for (const key of ['onclick', 'onsubmit', 'oninput', 'onchange', 'onkeydown', 'onblur', 'onpointerdown', 'onpointermove', 'onpointerleave']) if (old[key] !== next[key]) old[key] = next[key];
   const keyed = new Map([...old.childNodes].filter(c => c.dataset?.key).map(c => [c.dataset.key, c]));
   let at = old.firstChild;
   for (const want of [...next.childNodes]) {
@@ -61,9 +61,15 @@ export function morph(old, next) {
 
 export const count = n => Math.round(n).toLocaleString('en');
 export const rate = n => n < 0 ? '–' : n < 9.95 ? n.toFixed(1) : count(n);
+// duration is a time in milliseconds, in the unit that suits it.
+export const duration = ms => ms < 999.5 ? `${ms < 9.95 ? Number(ms.toFixed(1)) : Math.round(ms)} ms` : ms < 9950 ? `${Number((ms / 1000).toFixed(1))} s` : span(ms);
+// A change that takes slowMS to be seen is slow.
+export const slowMS = 2000;
 // delay says how soon a change is seen.
-export const delay = (p50, p99) => p50 < 0 ? 'not measured yet' : `${count(p50)} ms, p99 ${count(p99)} ms`;
-export const millis = n => n < 0 ? '–' : count(n);
+export function delay(p50, p99) {
+  if (p50 < 0) return 'not measured yet';
+  return [duration(p50), ', ', p99 < slowMS ? `p99 ${duration(p99)}` : h('span', {class: 'slow'}, `p99 ${duration(p99)}: slow`)];
+}
 export const plural = (n, one, many) => `${count(n)} ${n === 1 ? one : many ?? one + 's'}`;
 
 // word is a value of an enum as people say it; empty for none.
@@ -74,7 +80,7 @@ export function span(ms) {
   const s = Math.max(0, Math.round(ms / 1000));
   if (s < 60) return `${s} s`;
   if (s < 3600) return `${Math.floor(s / 60)} min` + (s < 600 && s % 60 ? ` ${s % 60} s` : '');
-  if (s < 86400) return `${Math.floor(s / 3600)} h ${Math.floor(s % 3600 / 60)} min`;
+  if (s < 86400) return `${Math.floor(s / 3600)} h` + (s % 3600 >= 60 ? ` ${Math.floor(s % 3600 / 60)} min` : '');
   return plural(Math.floor(s / 86400), 'day');
 }
 
@@ -89,6 +95,10 @@ export function bytes(n) {
 // unless that is today.
 export const day = ms => new Date(Number(ms)).toISOString().slice(0, 10);
 export const clock = ms => `${day(ms) === day(Date.now()) ? '' : `${day(ms)} `}${new Date(Number(ms)).toISOString().slice(11, 19)}Z`;
+export const hourAndMinute = ms => new Date(Number(ms)).toISOString().slice(11, 16);
+export const date = ms => new Date(Number(ms)).toLocaleDateString('en', {month: 'short', day: 'numeric', timeZone: 'UTC'});
+// minute is a moment in a sentence: 14:14, or Dec 25, 14:14.
+export const minute = ms => `${day(ms) === day(Date.now()) ? '' : `${date(ms)}, `}${hourAndMinute(ms)}`;
 export const moment = ms => h('time', {datetime: new Date(Number(ms)).toISOString(), title: new Date(Number(ms)).toLocaleString('en-GB', {dateStyle: 'medium', timeStyle: 'long'})}, clock(ms));
 
 // Links to everything.
@@ -99,16 +109,7 @@ export const regionLink = region => h('a', {href: `region/${part(region)}`}, nam
 export const machineLink = id => h('a', {href: `machine?id=${part(id)}`}, name(id));
 export const nodePath = (region, node, role) => `node/${part(region || role)}/${part(node)}`;
 export const nodeLink = (region, node, role) => h('a', {href: nodePath(region, node, role)}, name(node));
-
-// placeLink is a place as alarms name it: "region ams", "ams/ams-1" or "global-1".
-export function placeLink(text, nodes) {
-  const region = text.match(/^region (\S+)$/);
-  if (region) return h('span', {}, 'region ', regionLink(region[1]));
-  const [a, b] = text.split('/');
-  if (b) return h('span', {}, regionLink(a), '/', nodeLink(a, b));
-  const node = nodes?.find(n => n.name === text);
-  return node ? nodeLink('', text, node.role) : name(text);
-}
+export const edgeLink = edge => h('a', {href: `edges?name=${part(edge)}`}, name(edge));
 
 // number heads a column of numbers.
 export const number = text => ({text, number: true});
@@ -132,9 +133,15 @@ export const facts = list => h('dl', {class: 'facts'}, list.filter(([, v]) => v 
 // state is a mark with its word: shape and word say what the colour says.
 export const state = (kind, text) => h('span', {class: `state ${kind}`}, text);
 
+// expiry is the end of a certificate; empty if that is unknown.
+export function expiry(ms) {
+  const left = Number(ms) - Date.now();
+  return !Number(ms) ? '' : left < 0 ? state('down', `${day(ms)}, expired`) : `${day(ms)}, in ${span(left)}`;
+}
+
 // Coverage as a person reads it.
 export const coverageWords = {
-  live: 'answers', pruned: 'answers, and does not run it', stale: 'does not answer, shown as it was', pruned_stale: 'does not report', timeout: 'no answer in time',
+  live: 'answers', pruned: 'answers, and does not run it', stale: 'not confirmed, shown as it was', pruned_stale: 'does not report', timeout: 'no answer in time',
   unreachable: 'does not answer', refused: 'refuses', fenced: 'reports in another generation', held: 'went, and is kept by the brake',
 };
 export const covers = c => c?.state === 'live' || c?.state === 'pruned';
@@ -146,7 +153,7 @@ const plain = text => text.replace(/rpc error: code = \w+ desc = /g, '').replace
 export function gaps(coverage, complete) {
   const open = Object.entries(coverage ?? {}).filter(([, c]) => !covers(c)).sort();
   if (complete) return null;
-  return h('div', {class: 'notice', role: 'note'},
+  return h('div', {class: 'banner', role: 'note'},
     h('strong', {}, 'This is not all. '),
     open.length ? 'What is missing may be there:' : 'The list of regions is old: no global node answers this router.',
     open.length > 0 && h('ul', {}, open.map(([r, c]) => h('li', {}, regionLink(r), `: ${coverageWords[c.state] ?? c.state}`, c.detail && [' (', name(plain(c.detail)), ')']))));

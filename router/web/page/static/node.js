@@ -1,52 +1,67 @@
-// One node: what it lacks, its clock, disk, certificate and version, and its machines.
-import {appLink, bytes, count, day, delay, facts, h, inOrder, machineLink, moment, name, number, nodeLink, plural, regionLink, span, state, table, word} from './dom.js';
+// One node: its troubles, the facts that it reports of itself, and its machines.
+import {appLink, bytes, count, delay, duration, expiry, facts, h, inOrder, machineLink, moment, name, number, nodeLink, plural, regionLink, span, state, table, word} from './dom.js';
 import {get} from './api.js';
 import {traffic} from './app.js';
+import {watchFleet} from './fleet.js';
+import {troublesAt} from './troubles.js';
 
 const every = 3000;
 
 export async function node(place) {
   const [region = '', at = ''] = place.places;
-  const path = `api/v1/nodes/${encodeURIComponent(region)}/${encodeURIComponent(at)}`;
-  let machines = null, shown = false;
+  const inRegion = !['global', 'router'].includes(region);
+  let status = null, machines = null, failure = null;
+  // The fleet's stream says whether the page is live. It also has the troubles of a node that is down.
+  const again = watchFleet(place, () => {
+    const troubles = troublesAt(where => where === (inRegion ? `${region}/${at}` : at));
+    if (failure) {
+      place.show(`Node ${at}`, h('h1', {}, 'Node ', name(at)), troubles, h('p', {class: 'banner'}, name(failure.message)),
+        h('p', {}, h('a', {href: './'}, 'The overview'), ' has every node that is known.'));
+    } else if (status) place.show(`Node ${at}`, inRegion ? regionNode(region, status, troubles, machines) : (region === 'global' ? globalNode : routerNode)(status, troubles));
+  });
   while (!place.signal.aborted) {
     try {
-      const s = await get(path, place.signal);
-      if (!['global', 'router'].includes(region)) machines = await get(`api/v1/machines?region=${encodeURIComponent(region)}&worker=${encodeURIComponent(at)}`, place.signal).catch(() => machines);
-      place.heard();
-      shown = true;
-      place.show(`Node ${at}`, region === 'global' ? globalNode(s) : region === 'router' ? routerNode(s) : regionNode(region, s, machines));
+      status = await get(`api/v1/nodes/${encodeURIComponent(region)}/${encodeURIComponent(at)}`, place.signal);
+      if (inRegion) machines = await get(`api/v1/machines?region=${encodeURIComponent(region)}&worker=${encodeURIComponent(at)}`, place.signal).catch(() => machines);
+      failure = null;
     } catch (err) {
-      if (place.signal.aborted) return;
-      if (!shown || err.status === 404) {
-        place.show(`Node ${at}`, h('h1', {}, 'Node ', name(at)), h('p', {class: 'notice'}, name(err.message)), h('p', {}, h('a', {href: './'}, 'The overview'), ' has every node that is known.'));
-      } else place.lost(err);
+      failure = err;
     }
+    again();
     await new Promise(done => setTimeout(done, every));
     while (document.hidden && !place.signal.aborted) await new Promise(done => setTimeout(done, 500));
   }
 }
 
-const said = list => list.length > 0 && h('div', {class: 'alarms'}, h('ul', {}, list.map(a => h('li', {}, name(a)))));
-
-function certificate(ms) {
-  const left = (Number(ms) - Date.now()) / 864e5;
-  const text = `${day(ms)}, ${left < 0 ? 'over' : `${plural(Math.floor(left), 'day')} left`}`;
-  return left < 14 ? state(left < 0 ? 'down' : 'doubt', text) : text;
+// ownFacts lists what a process of any role reports of itself. An older release has no facts.
+// Whether a figure is bad is for the troubles to say.
+function ownFacts(s) {
+  const {disk, certificate, gossip, crashes, started_unix_ms: started = s.started_unix_ms} = s.facts ?? {};
+  const free = disk ? disk.free_bytes : Number(s.disk_free_bytes) || null;
+  const deaths = Object.entries(gossip?.deaths ?? {}).sort(([a], [b]) => inOrder(a, b));
+  return [
+    ['Version', s.version], ['Runs since', Number(started) > 0 && moment(started)],
+    ['Crashes in ten minutes', s.facts && (crashes ? count(crashes) : 'none')],
+    ['Certificate until', expiry(certificate?.not_after_unix_ms ?? s.certificate_ends_unix_ms)],
+    ['Disk', disk?.write_error ? state('down', name(disk.write_error)) : free != null && [`${bytes(free)} free`, disk && `, needs ${bytes(disk.needed_bytes)}`]],
+    ['Last fsync', disk && !disk.write_error && (Number(disk.fsync_ms) ? duration(Number(disk.fsync_ms)) : 'under 1 ms')],
+    ['Data directory', disk && name(disk.path)],
+    ['Peers heard', gossip && count(gossip.heard)],
+    ['Peers lost in ten minutes', deaths.length > 0 && name(deaths.map(([peer, n]) => `${peer} ${plural(n, 'time')}`).join(', '))],
+  ];
 }
 
-function regionNode(region, s, machines) {
-  const used = Number(s.database_bytes), free = Number(s.disk_free_bytes), apart = Number(s.clock_apart_ms);
+function regionNode(region, s, troubles, machines) {
+  const apart = Number(s.clock_apart_ms);
   return [
     h('h1', {}, regionLink(region), '/', name(s.node), ' ', s.fit ? state('up', 'ready') : state('down', 'not ready')),
-    !s.fit && h('p', {class: 'notice'}, s.unfit_because),
-    said(s.alarms),
+    !s.fit && h('p', {class: 'banner'}, s.unfit_because),
+    troubles,
     facts([
+      ...ownFacts(s),
       ['Lacks', s.gaps === '0' ? 'nothing that a peer has' : state('doubt', plural(Number(s.gaps), 'change'))],
       ['Clock', apart ? state('doubt', `its peers’ clocks are ${span(Math.abs(apart))} ${apart > 0 ? 'ahead' : 'behind'}`) : 'as its peers’'],
-      ['Disk', free ? h('span', {}, `${bytes(used)} used by the database, ${bytes(free)} free`) : bytes(used)],
-      ['Certificate until', certificate(s.certificate_ends_unix_ms)],
-      ['Version', s.version], ['Runs since', moment(s.started_unix_ms)],
+      ['Database', bytes(s.database_bytes)],
       ['A change is seen in', delay(Number(s.propagation_p50_ms), Number(s.propagation_p99_ms))],
       ['Rows', count(Number(s.rows))], ['Withheld records', s.withheld !== '0' && count(Number(s.withheld))],
       ['Gateway', s.gateway ? (s.reporter ? 'yes, and it reports for the region' : 'yes') : 'no'], ['gRPC', name(s.grpc)],
@@ -61,12 +76,12 @@ function regionNode(region, s, machines) {
   ];
 }
 
-function globalNode(s) {
+function globalNode(s, troubles) {
   return [
     h('h1', {}, 'Global node ', name(s.node), ' ', s.serving ? state('up', 'serves') : state('down', 'does not serve')),
-    !s.serving && h('p', {class: 'notice'}, s.not_serving_because),
-    said(s.alarms),
-    facts([['Certificate until', certificate(s.certificate_ends_unix_ms)], ['Version', s.version]]),
+    !s.serving && h('p', {class: 'banner'}, s.not_serving_because),
+    troubles,
+    facts(ownFacts(s)),
     h('h2', {}, 'What it has of each region'),
     table('Lanes', ['Region', number('Rows'), number('Lacks'), number('Withheld')], s.lanes.map(l => ({key: l.region, cells: [l.region ? regionLink(l.region) : 'list of regions', count(Number(l.rows)), count(Number(l.gaps)), count(Number(l.withheld))]}))),
     h('h2', {}, 'The others, as it sees them'),
@@ -74,13 +89,13 @@ function globalNode(s) {
   ];
 }
 
-function routerNode(s) {
+function routerNode(s, troubles) {
   return [
     h('h1', {}, 'Router ', name(s.node), ' ', s.ready ? state('up', 'ready') : state('down', 'not ready')),
-    said(s.alarms),
+    troubles,
     facts([
       ['Follows', s.global_node && nodeLink('', s.global_node, 'global')], ['Heard it', `${span(Number(s.directory_age_ms))} ago`], ['Apps by region', count(Number(s.edges))],
-      ['Watches', count(Number(s.watches))], ['Certificate until', certificate(s.certificate_ends_unix_ms)], ['Version', s.version],
+      ['Watches', count(Number(s.watches))], ...ownFacts(s),
     ]),
   ];
 }

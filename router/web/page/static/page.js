@@ -3,13 +3,15 @@
 // relative to where the page begins, which may be a path of a proxy.
 import {h, morph, name, span} from './dom.js';
 import {get, onSignIn, setToken} from './api.js';
-import {overview, region} from './overview.js';
+import {overview} from './overview.js';
+import {region} from './region.js';
+import {edges} from './edges.js';
 import {apps, app} from './app.js';
 import {machine} from './machine.js';
 import {node} from './node.js';
 import {sql} from './sql.js';
 
-const views = {'': overview, region, apps, app, machine, node, sql};
+const views = {'': overview, region, edges, apps, app, machine, node, sql};
 const main = document.getElementById('main'), live = document.getElementById('live');
 const root = new URL(document.baseURI).pathname;
 let ending = new AbortController();
@@ -40,7 +42,7 @@ function draw(moved) {
     // heard says that the view is current; lost, that it is not.
     heard() { said = Date.now(); trouble = ''; tell(); },
     lost(err) { trouble = err.message; tell(); },
-    fail(err) { place.show('Not shown', h('h1', {}, 'This cannot be shown'), h('p', {class: 'notice'}, err.message)); },
+    fail(err) { place.show('Not shown', h('h1', {}, 'This cannot be shown'), h('p', {class: 'banner'}, err.message)); },
   };
   said = 0;
   trouble = '';
@@ -96,7 +98,7 @@ export function go(path) {
   draw(true);
 }
 
-// Finding: an app by a part of its name, a node by its name, anything else is a
+// Finding: an app by a part of its name, a node or an edge by its name, anything else is a
 // machine's id.
 
 const find = document.getElementById('find'), known = document.getElementById('find-known');
@@ -115,11 +117,12 @@ find.addEventListener('submit', async e => {
   const text = find.elements.find.value.trim();
   if (!text) return;
   const part = encodeURIComponent(text);
-  const [list, fleet] = await Promise.all([get(`api/v1/apps?limit=50&name=${part}`), get('api/v1/fleet')]).catch(() => [{apps: []}, {nodes: [], regions: []}]);
+  const [list, fleet] = await Promise.all([get(`api/v1/apps?limit=50&name=${part}`), get('api/v1/fleet')]).catch(() => [{apps: []}, {nodes: [], regions: [], edges: []}]);
   const node = fleet.nodes.find(n => n.name === text || `${n.region}/${n.name}` === text);
   find.reset();
   if (list.apps.some(a => a.app === text)) go(`app/${part}`);
   else if (node) go(`node/${node.region || node.role}/${node.name}`);
+  else if (fleet.edges.some(e => e.name === text)) go(`edges?name=${part}`);
   else if (fleet.regions.some(r => r.region === text)) go(`region/${part}`);
   else if (list.apps.length) go(`apps?name=${part}`);
   else go(`machine?id=${part}`);

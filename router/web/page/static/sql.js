@@ -57,7 +57,7 @@ export async function sql(place) {
       run();
     }}, title)])),
     h('div', {role: 'status'}, result && !result.waiting && !result.error && h('p', {class: 'lead'}, `${plural(result.rows.length, 'row')} in ${count(result.took)} ms`, result.end && from(result.end.coverage)),
-      result?.error && h('p', {class: 'notice'}, name(result.error))),
+      result?.error && h('p', {class: 'banner'}, name(result.error))),
     result?.end && gaps(result.end.coverage, result.end.complete),
     result?.rows?.length > 0 && table('Rows', ['Region', ...result.columns.map((c, i) => result.rows.every(r => r.row[i] === null || typeof r.row[i] === 'number') ? number(c) : c)], result.rows.slice(0, maxRows).map(r => ({cells: [regionLink(r.region), ...r.row.map(value)]}))),
     result?.rows?.length > maxRows && h('p', {class: 'quiet'}, `Only ${count(maxRows)} are shown.`));

@@ -1,0 +1,100 @@
+// A region: its card on the overview, with a tile for each node, and its own view.
+import {count, coverageWords, delay, duration, expiry, facts, h, name, number, nodeLink, nodePath, plural, rate, regionLink, span, state, table} from './dom.js';
+import {fleet, watchFleet} from './fleet.js';
+import {troublesAt} from './troubles.js';
+
+const mostNamed = 12; // more tiles than this are small, and have no text
+const mostReasons = 5;
+
+// why says why a node is not green; empty if it is.
+const why = n => n.reason && `${n.reason}${n.state !== 'alive' && n.state_age_ms ? ` for ${span(n.state_age_ms)}` : ''}`;
+
+// unknown reports that nothing is known of a node, because its whole region is silent.
+const unknown = n => n.role === 'region' && fleet.regions.get(n.region)?.answers === false;
+
+function colour(n) {
+  if (unknown(n)) return 'off';
+  if (n.state === 'alive') return why(n) ? 'doubt' : 'up';
+  return ['draining', 'suspected', 'restarting'].includes(n.state) ? 'doubt' : 'down';
+}
+
+function tile(n, named) {
+  const kind = colour(n) === 'doubt' && n.state === 'alive' ? 'warn' : colour(n);
+  const text = `${n.name}: ${why(n) || 'up'}`;
+  return h('li', {'data-key': n.name}, h('a', {class: `tile ${kind}`, href: nodePath(n.region, n.name, n.role), title: text, 'aria-label': text}, named && name(n.name)));
+}
+
+// tiles shows nodes, and beneath them the reason of each colour.
+export function tiles(list) {
+  const odd = list.filter(n => why(n) && !unknown(n));
+  return [
+    h('ul', {class: list.length > mostNamed ? 'tiles many' : 'tiles'}, list.map(n => tile(n, list.length <= mostNamed))),
+    odd.length > 0 && h('ul', {class: 'reasons'}, odd.slice(0, mostReasons).map(n => h('li', {'data-key': n.name}, nodeLink(n.region, n.name, n.role), ': ', name(why(n)))),
+      odd.length > mostReasons && h('li', {}, `and ${odd.length - mostReasons} more`)),
+  ];
+}
+
+// condition returns the colour and the words of a region's state. A region can answer and
+// still not be covered, such as with too few nodes to confirm its reports.
+function condition(r) {
+  if (!r.answers) return ['down', coverageWords[fleet.head.coverage[r.region]?.state === 'refused' ? 'refused' : 'unreachable']];
+  if (!r.covered) return ['down', 'answers, not confirmed'];
+  if (r.nodes_down > 0) return ['doubt', `answers, ${plural(r.nodes_down, 'node')} down`];
+  return ['up', r.draining ? 'is being emptied' : 'answers'];
+}
+
+export function card(r) {
+  const [kind, words] = condition(r), total = r.transit.at(-1);
+  return h('article', {class: `plot ${kind === 'down' ? 'open' : kind}`, 'data-key': r.region, 'aria-label': `Region ${r.region}`},
+    h('header', {}, h('h3', {}, regionLink(r.region)), state(kind, words)),
+    tiles(fleet.nodes.get(r.region) ?? []),
+    h('div', {},
+      h('p', {class: 'quiet'},
+        r.gateway ? [plural(r.machines, 'machine'), ' of ', plural(r.apps, 'app')] : `${plural(r.apps, 'app')}; it has not answered since this router’s start`,
+        !r.answers && r.gateway && ', when it was last heard', r.covered && r.updates_per_second >= 0 && ` · ${rate(r.updates_per_second)} updates/s`),
+      r.covered && r.propagation_p50_ms >= 0 && h('p', {class: 'quiet'}, 'At other nodes in ', delay(r.propagation_p50_ms, r.propagation_p99_ms)),
+      r.covered && total && h('p', {class: 'quiet'}, 'At the edges in ', delay(total.p50_ms, total.p99_ms))));
+}
+
+const tiers = {
+  region: ['Region', 'from the worker’s commit until a gateway sends the change'],
+  router: ['Router', 'until this router sends it to an edge, after the canary'],
+  edge: ['Edge', 'until the edge confirms that it routes by it'],
+  total: ['Total', ''],
+};
+
+// transit shows how long changes of a region take to the edges of this router.
+function transit(r) {
+  const title = 'From a worker to an edge';
+  return h('section', {}, h('h2', {}, title), r.transit.length === 0
+    ? h('p', {class: 'quiet'}, 'No edge of this router has confirmed a change of this region in the last 30 minutes.')
+    : [table(title, ['Tier', number('p50'), number('p99'), 'Time'], r.transit.map(t => ({key: t.tier, cells: [tiers[t.tier][0], duration(t.p50_ms), duration(t.p99_ms), tiers[t.tier][1]]}))),
+      h('p', {class: 'quiet'}, `Of the latest ${plural(r.transit[0].samples, 'sample')}. The times of region and router compare the clocks of two hosts.`)]);
+}
+
+// region lists the nodes of one region.
+export function region(place) {
+  const at = place.places[0] ?? '';
+  watchFleet(place, () => {
+    const r = fleet.regions.get(at), list = fleet.nodes.get(at) ?? [];
+    if (!r) {
+      place.show('No such region', h('h1', {}, 'There is no region ', name(at)),
+        h('p', {}, 'The router knows ', [...fleet.regions.keys()].map((n, i) => [i > 0 && ', ', regionLink(n)]), '.'));
+      return;
+    }
+    const detail = fleet.head.coverage[at]?.detail;
+    place.show(`Region ${at}`,
+      h('h1', {}, 'Region ', name(at), ' ', state(...condition(r))),
+      troublesAt(where => where === `region ${at}` || where.startsWith(`${at}/`)) || detail && h('p', {class: 'banner'}, detail),
+      facts([
+        ['Machines', count(r.machines)], ['Apps', count(r.apps)], ['Locality', name(r.locality)],
+        ['Updates', `${rate(r.updates_per_second)} per second`], ['A change is seen in', delay(r.propagation_p50_ms, r.propagation_p99_ms)],
+        ['Told by', r.gateway && nodeLink(at, r.gateway)], ['Apps that went, kept by the brake', r.held], ['Records received and not shown', r.withheld], ['Machines that run twice', r.contested],
+      ]),
+      transit(r),
+      h('section', {}, h('h2', {}, 'Nodes'),
+        table(`Nodes of ${at}`, ['Node', 'State', number('Lacks'), number('Alarms'), 'Gateway', 'Version', 'Certificate until'], list.map(n => ({key: n.name, cells: [
+          nodeLink(at, n.name), state(colour(n), why(n) || 'up'), count(n.behind), n.alarms, n.gateway ? 'yes' : 'no', n.version, expiry(n.certificate_ends_unix_ms)],
+        })))));
+  });
+}
