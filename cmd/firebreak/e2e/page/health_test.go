@@ -109,7 +109,7 @@ func (b *browser) showsLastNight(now time.Time, checker string) {
 	b.t.Helper()
 	b.open(cannedRouter(b.t, healthy(now, 3), lastNight(now, history.Point{Machines: 240, Updates: 20, P99MS: 40})))
 	b.hasTexts("#timeline", "The last 24 hours")
-	b.hasTexts(".events li", "bob evicted", "Does not run: ams/ams-4over after 44 min", "Region is silent: region amsover after 42 min",
+	b.hasTexts(".events li", "bob evicted", "Does not run: ams/ams-4over after 44 min", "and ams/ams-4warning after 42 min",
 		"alice applied schema", "Disk almost full", "This router did not runfor 35 min")
 	b.until("the gap as unknown, in the ribbon and the curves",
 		"document.querySelector('.track .good ~ .gap') !== null && document.querySelector('.line').getAttribute('d').split('M').length === 3")

@@ -90,5 +90,5 @@ export function curve(axis, {points, step}, key, format) {
     h('path', {class: 'area', d: runs.map(run => `${line(run)}V${curveHeight}H${x(run[0])}Z`).join('')}),
     h('path', {class: 'line', d: runs.map(line).join('')}),
     h('rect', {class: 'floor', y: curveHeight - 1, width: '100%', height: 1}),
-    known.length > 0 && h('text', {y: 10}, `at most ${format(highest)}`));
+    known.length > 0 && [h('path', {class: 'highest', d: `M0 15H${axis.width}`}), h('text', {y: 10}, format(highest))]);
 }

@@ -42,13 +42,14 @@ export class History {
     const request = ++this.#requests, hours = this.hours;
     this.#loadAfter(reloadEvery);
     try {
-      const from = (fleet.head?.at_unix_ms ?? Date.now()) - hours * hour;
-      const [curves, list] = await Promise.all([
-        get(`api/v1/history?hours=${hours}`, this.#signal), get(`api/v1/changes?from=${from}&what=${History.kinds}`, this.#signal)]);
+      const now = fleet.head?.at_unix_ms ?? Date.now();
+      const list = await get(`api/v1/changes?from=${now - hours * hour}&what=${History.kinds}`, this.#signal);
+      const kept = Math.max(1, Math.ceil((now - list.kept_from_unix_ms) / hour)); // fewer hours have finer points
+      const curves = await get(`api/v1/history?hours=${Math.min(hours, kept)}`, this.#signal);
       if (request !== this.#requests) return;
       this.#loaded = {
-        hours, points: curves.points, step: curves.step_ms, changes: list.changes, pointsFrom: curves.kept_from_unix_ms,
-        changesFrom: list.cut ? list.changes[0].at_unix_ms : list.kept_from_unix_ms,
+        hours, points: curves.points, step: curves.step_ms, changes: list.changes, keptFrom: list.kept_from_unix_ms,
+        completeFrom: Math.max(list.kept_from_unix_ms, list.cut ? list.changes[0].at_unix_ms : 0, list.dropped_until_unix_ms ?? 0),
       };
       this.#error = '';
     } catch (err) {
@@ -61,29 +62,47 @@ export class History {
   // that is shorter than the chosen hours fills the whole axis.
   view() {
     const to = fleet.head.at_unix_ms;
-    const {hours = this.hours, points = [], step = 0, changes = [], changesFrom = to, pointsFrom = 0} = this.#loaded ?? {};
-    const earliest = to - hours * hour, from = Math.max(earliest, Math.min(changesFrom, pointsFrom, to - shortest));
+    const {hours = this.hours, points = [], step = 0, changes = [], keptFrom = 0, completeFrom = to} = this.#loaded ?? {};
+    const earliest = to - hours * hour, from = Math.max(earliest, Math.min(keptFrom, to - shortest));
     return {
-      from, to, hours, step, knownFrom: changesFrom, short: from > earliest, loaded: Boolean(this.#loaded), error: this.#error,
+      from, to, hours, step, completeFrom, incomplete: completeFrom > Math.max(from, keptFrom), short: from > earliest,
+      loaded: Boolean(this.#loaded), error: this.#error,
       points: [...points.filter(p => p.at_unix_ms >= from && p.at_unix_ms < to), currentPoint()],
-      events: [...changes.flatMap(eventOf), ...fleet.alarms.map(t => openEvent(t, to))].filter(e => e.to >= from).sort((a, b) => a.from - b.from),
+      events: [...changes.flatMap(eventOf), ...troubleEvents(changes, to)].filter(e => e.to >= from).sort((a, b) => a.from - b.from),
     };
   }
 }
 
-// eventOf returns the event of a change, if it has one. The start of a trouble has none: a
-// trouble is either still open, or has a change that ends it.
+// eventOf returns the event of an action, or of the gap before a router's start.
 function eventOf(c) {
-  const event = {key: `change ${c.number}`, from: c.since_unix_ms || c.at_unix_ms, to: c.at_unix_ms};
-  switch (c.what) {
-    case 'alarm': return c.good ? {...event, type: 'trouble', severity: c.severity, text: c.title} : [];
-    case 'action': return {...event, from: c.at_unix_ms, type: 'action', who: c.who, verb: c.verb, text: c.text};
-    case 'router': return c.since_unix_ms ? {...event, type: 'gap'} : [];
-  }
-  return [];
+  if (c.what === 'action') return {key: `change ${c.number}`, type: 'action', from: c.at_unix_ms, to: c.at_unix_ms, who: c.who, verb: c.verb, text: c.text};
+  return c.what === 'router' && c.since_unix_ms ? {key: `change ${c.number}`, type: 'gap', from: c.since_unix_ms, to: c.at_unix_ms} : [];
 }
 
-const openEvent = (t, now) => ({key: t.id, type: 'trouble', open: true, from: t.since_unix_ms || now, to: now, severity: t.severity, text: t.title});
+// troubleEvents returns an event for each time that a trouble had one severity. Its end is
+// "open", "over", or the next severity. The fleet has the troubles whose start is not among the changes.
+function troubleEvents(changes, now) {
+  const events = [], open = new Map();
+  const begin = (t, from) => {
+    events.push({key: `${t.id} ${from} ${t.severity}`, type: 'trouble', from, to: now, end: 'open', severity: t.severity, text: t.title});
+    open.set(t.id, events.at(-1));
+  };
+  for (const c of changes.filter(c => c.what === 'alarm')) {
+    const before = open.get(c.id);
+    if (!before) begin(c, c.since_unix_ms);
+    else if (before.severity === c.severity) before.text = c.title;
+    else {
+      Object.assign(before, {to: c.at_unix_ms, end: c.severity});
+      begin(c, c.at_unix_ms);
+    }
+    if (c.good) {
+      Object.assign(open.get(c.id), {to: c.at_unix_ms, end: 'over'});
+      open.delete(c.id);
+    }
+  }
+  for (const t of fleet.alarms) if (!open.has(t.id)) begin(t, t.since_unix_ms || now);
+  return events;
+}
 
 function currentPoint() {
   const covered = [...fleet.regions.values()].filter(r => r.covered);

@@ -42,7 +42,7 @@ function calm(regions, events) {
   const alive = role => nodes().filter(n => n.role === role && n.state === 'alive').length;
   const running = [plural(alive('region'), 'region node'), plural(alive('global'), 'global node'), plural(alive('router'), 'router'),
     plural(fleet.edges.filter(e => e.state === 'alive').length, 'edge')];
-  const last = events.filter(e => e.type === 'trouble').sort((a, b) => b.to - a.to)[0];
+  const last = events.filter(e => e.end === 'over').sort((a, b) => b.to - a.to)[0];
   return h('div', {class: 'calm', 'data-key': 'calm'},
     h('h1', {'aria-live': 'polite'}, headline, ' Nothing needs attention.'),
     h('p', {}, `Running: ${running.join(', ')}.`, last && ` The last trouble ended at ${minute(last.to)} UTC.`));

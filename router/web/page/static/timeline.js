@@ -41,7 +41,8 @@ export class Timeline {
       h('div', {class: 'panel'},
         this.#strip(axis, past),
         past.error && h('p', {class: 'banner'}, 'The history cannot be read: ', name(past.error)),
-        this.#list(past)));
+        this.#list(past),
+        past.loaded && past.incomplete && h('p', {class: 'quiet'}, `Too much happened to show all of it: events before ${minute(past.completeFrom)} may be missing.`)));
   }
 
   #strip(axis, past) {
@@ -57,7 +58,7 @@ export class Timeline {
       onkeydown: e => this.#key(e, axis, past.events),
     },
     backdrop(axis, past.events, this.#cursor),
-    row(h('p', {}, 'Troubles'), ribbon(axis, past.events, past.knownFrom), lane(axis, ofType('trouble'), e => e.text)),
+    row(h('p', {}, 'Troubles'), ribbon(axis, past.events, past.completeFrom), lane(axis, ofType('trouble'), e => e.text)),
     ofType('action').length > 0 && row(h('p', {}, 'Actions'), lane(axis, ofType('action'), e => `${e.who}: ${e.verb}`)),
     curves.map(c => row(h('p', {title: c.about}, c.title, h('strong', {class: slow(c) && 'slow'}, figure(c), slow(c) && h('small', {}, ' slow'))), curve(axis, past, c.key, c.format))),
     row(h('p', {class: 'picked'}, this.#cursor != null && `at ${minute(at)}`), scale(axis)));
@@ -65,14 +66,14 @@ export class Timeline {
 
   // list has the newest event first. It begins at the cursor, so that it shows what led up to that time.
   #list(past) {
-    if (past.events.length === 0) return past.loaded && h('p', {class: 'quiet none'}, 'No trouble, and no action of an operator.');
+    if (past.events.length === 0) return past.loaded && h('p', {class: 'quiet'}, 'No trouble, and no action of an operator.');
     const all = past.events.toReversed(), marked = e => this.#cursor != null && covers(e, this.#cursor);
     const first = this.#cursor == null ? 0 : all.findIndex(e => e.from <= this.#cursor);
     const start = Math.max(0, Math.min(first < 0 ? all.length : first, all.length - listed));
     return [
       h('ol', {class: 'events', 'aria-label': 'Troubles and actions'}, (this.#listAll ? all : all.slice(start, start + listed)).map(e =>
         h('li', {'data-key': e.key, class: marked(e) && 'marked'},
-          moment(e.from), badge(e.severity ?? (e.type === 'gap' ? 'unknown' : e.type)), h('span', {class: 'what'}, name(sentence(e))), h('span', {class: e.open ? 'lasts' : 'quiet'}, outcome(e))))),
+          moment(e.from), badge(e.severity ?? (e.type === 'gap' ? 'unknown' : e.type)), h('span', {class: 'what'}, name(sentence(e))), h('span', {class: e.end === 'open' ? 'lasts' : 'quiet'}, outcome(e))))),
       all.length > listed && h('button', {class: 'link', type: 'button', onclick: () => { this.#listAll = !this.#listAll; this.#changed(); }},
         this.#listAll ? 'Show fewer' : `Show all ${count(all.length)}`),
     ];
@@ -100,8 +101,8 @@ const sentence = e => e.type === 'gap' ? 'This router did not run' : e.type === 
 
 function outcome(e) {
   if (e.type === 'action') return '';
-  if (e.open) return e.from < e.to ? `open for ${span(e.to - e.from)}` : 'open';
-  return `${e.type === 'gap' ? 'for' : 'over after'} ${span(e.to - e.from)}`;
+  if (e.end === 'open') return e.from < e.to ? `open for ${span(e.to - e.from)}` : 'open';
+  return `${e.type === 'gap' ? 'for' : `${e.end} after`} ${span(e.to - e.from)}`;
 }
 
 // pointAt returns the point nearest to a time, unless the curves have a gap there.
