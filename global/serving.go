@@ -31,7 +31,7 @@ type servingState struct {
 // checkServing returns an error if this node does not serve routers.
 func (n *Node) checkServing() error {
 	if s := n.servingState.Load(); !s.serving {
-		return status.Errorf(codes.Unavailable, "this node is not serving yet: %s", s.because)
+		return status.Errorf(codes.Unavailable, "this node is not serving: %s", s.because)
 	}
 	return nil
 }
