@@ -1,6 +1,7 @@
 package edge_test
 
 import (
+	"cmp"
 	"crypto/tls"
 	"net/http"
 	"testing"
@@ -47,5 +48,15 @@ func TestOnlyCertificatesOfTheFleetReadTheMetrics(t *testing.T) {
 		if got := statusOf("https://"+e.Addresses().Metrics+tt.path, tt.as); got != tt.want {
 			t.Errorf("%s with %s certificate: status %d, want %d", tt.path, tt.caller, got, tt.want)
 		}
+	}
+}
+
+func TestTheRouterHearsWhereTheMetricsAre(t *testing.T) {
+	for _, advertise := range []string{"", "e1.example.com:7703"} {
+		r := routertest.Start(t)
+		cfg := config(t, r)
+		cfg.Metrics, cfg.MetricsAdvertise = "127.0.0.1:0", advertise
+		e, _ := run(t, cfg)
+		routertest.Eventually(t, cmp.Or(advertise, e.Addresses().Metrics), func() string { return r.Report().GetMetrics() })
 	}
 }
