@@ -8,6 +8,11 @@
 #
 # One cause is one alert: what follows from another alert is left out (unless). The label
 # kind is that of the trouble in docs/reference/troubles.md.
+#
+# A rule reads the metrics of the process itself where it can, so that it needs no router.
+# The routers' troubles add what no single process sees, and edges that are not scraped.
+# Their label follows is empty for a root. For an effect it is the kind of the root, which is
+# the effect's own kind if many alike troubles are listed as one.
 groups:
   - name: firebreak
     rules:
@@ -20,11 +25,43 @@ groups:
         expr: |-
           firebreak_router_region_covered
           or last_over_time(firebreak_router_region_covered[1d]) unless on () up{job="firebreak", role="router"} == 1
+      # The troubles of firebreak status, with the name of the process in the label node. While
+      # no router answers, the rule keeps its own last result. That has none of the troubles
+      # that ended earlier, as last_over_time would.
+      - record: firebreak:troubles
+        expr: |-
+          label_replace(
+            min by (kind, cause, severity, region, place, title, follows) (firebreak_router_trouble_since_seconds{role="router"}),
+            "node", "$1", "place", "(?:[^ ]+/)?([^ /]+)"
+          )
+          or firebreak:troubles unless on () up{job="firebreak", role="router"} == 1
       # Routers that hear no global node: what they say of regions is old.
       - record: firebreak:deaf_routers
         expr: firebreak:directory_age_seconds > 15 or firebreak:directory_age_seconds < 0
       - record: firebreak:open_regions
-        expr: min by (region) (firebreak:region_covered unless on (instance) firebreak:deaf_routers) == 0
+        expr: |-
+          min by (region) (firebreak:region_covered unless on (instance) firebreak:deaf_routers) == 0
+          or count by (region) (firebreak:troubles{kind=~"region-(silent|unknown|unreported|stale)", cause=~"region-.+|no-gateway", region!="", follows=""})
+      - record: firebreak:edge_up
+        expr: max by (node) (label_replace(firebreak_router_edge_up{role="router"}, "node", "$1", "edge", "(.+)"))
+      # Nodes that run, and that routers or Prometheus cannot reach. An edge may have the name of a
+      # node, and its certificate says nothing about that node.
+      - record: firebreak:unreachable_nodes
+        expr: |-
+          count by (region, node) (
+            firebreak:troubles{kind="node-unreachable", follows=~"|node-unreachable"}
+            or firebreak:troubles{cause="certificate-host", follows=~"|bad-certificate"} and on (region, node) up{job="firebreak"} == 0
+              unless on (node) firebreak:edge_up
+          )
+      # Nodes of the previous release have only the metrics of the third line.
+      - record: firebreak:full_disks
+        expr: |-
+          firebreak_disk_free_bytes < firebreak_disk_needed_bytes
+          or firebreak_disk_writable == 0
+          or firebreak_region_disk_free_bytes < 2 * firebreak_region_database_bytes unless firebreak_disk_writable
+          or firebreak:full_disks and on (instance) up{job="firebreak"} == 0
+      - record: firebreak:slow_disks
+        expr: firebreak_disk_fsync_seconds >= 2 or firebreak:slow_disks and on (instance) up{job="firebreak"} == 0
       - alert: FirebreakRegionNotCovered
         expr: firebreak:open_regions
         for: 1m
@@ -43,14 +80,54 @@ groups:
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakdirectoryold
       - alert: FirebreakNodeDown
         expr: |-
-          up{job="firebreak"} == 0
+          up{job="firebreak", role!="edge"} == 0
           unless on (role) (sum by (role) (up{job="firebreak", role="global"}) == 0 and on () firebreak:deaf_routers)
           unless on (region) firebreak:open_regions
+          unless on (region, node) firebreak:unreachable_nodes
+          unless on (region, node) firebreak:troubles{kind="alone", follows=~"|alone"}
+          unless on (region, node) firebreak:troubles{kind=~"node-(silent|unreachable|denied)", follows="certificate"}
         for: 2m
         labels: {severity: warning, kind: node-silent}
         annotations:
           summary: "{{ $labels.role }} node {{ $labels.node }} does not answer."
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknodedown
+      - alert: FirebreakNodeUnreachable
+        expr: |-
+          firebreak:unreachable_nodes
+          or up{job="firebreak", role="edge"} == 0 and on (node) firebreak:edge_up == 1
+        for: 2m
+        keep_firing_for: 5m
+        labels: {severity: warning, kind: node-unreachable}
+        annotations:
+          summary: "{{ $labels.node }} runs, and cannot be reached at its address."
+          runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknodeunreachable
+      - alert: FirebreakNodeAlone
+        expr: count by (region, node) (firebreak:troubles{kind="alone", follows=~"|alone"})
+        for: 2m
+        keep_firing_for: 5m
+        labels: {severity: warning, kind: alone}
+        annotations:
+          summary: "Node {{ $labels.node }} hears no other node of its cluster."
+          runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknodealone
+      - alert: FirebreakNodeFlapping
+        expr: count by (region, node) (firebreak:troubles{kind="flapping", follows=~"|flapping"})
+        keep_firing_for: 5m
+        labels: {severity: warning, kind: flapping}
+        annotations:
+          summary: "Node {{ $labels.node }} is declared dead and returns, again and again."
+          runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknodeflapping
+      - alert: FirebreakEdgeDown
+        expr: |-
+          count by (node) (
+            firebreak:troubles{kind="edge-silent", cause!="proxy-gone", follows!="router-starved"}
+            or up{job="firebreak", role="edge"} == 0 unless on () up{job="firebreak", role="router"} == 1
+          )
+        for: 1m
+        keep_firing_for: 5m
+        labels: {severity: critical, kind: edge-silent}
+        annotations:
+          summary: "Edge {{ $labels.node }} follows no router: its proxy gets no changes."
+          runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakedgedown
       - alert: FirebreakNoTargets
         expr: absent(up{job="firebreak"})
         for: 5m
@@ -59,10 +136,13 @@ groups:
           summary: "Prometheus knows no process of the fleet: no other alert can fire."
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknotargets
       - alert: FirebreakNodeRestarts
-        expr: changes(process_start_time_seconds{job="firebreak"}[30m]) > 3
-        labels: {severity: warning}
+        expr: |-
+          changes(process_start_time_seconds{job="firebreak"}[30m]) > 3
+          or firebreak_recent_crashes >= 3
+          or on (region, node) count by (region, node) (firebreak:troubles{kind="restarts"})
+        labels: {severity: warning, kind: restarts}
         annotations:
-          summary: "{{ $labels.role }} node {{ $labels.node }} has started {{ $value }} times in half an hour."
+          summary: "{{ $labels.node }} starts again and again."
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknoderestarts
       - alert: FirebreakNodeCannotSpeakForItsRegion
         expr: |-
@@ -71,11 +151,13 @@ groups:
             or last_over_time(firebreak_region_fit[1d]) and on (instance) up{job="firebreak"} == 0
           ) == 0
           unless on (region) firebreak:open_regions
+          unless on (region, node) firebreak:troubles{kind="node-unready", follows=~"alone|disk|disk-slow"}
+          or on (region, node) count by (region, node) (firebreak:troubles{kind=~"node-(unready|missed)", follows=~"|node-(unready|missed)"})
         for: 5m
         keep_firing_for: 5m
         labels: {severity: warning, kind: node-unready}
         annotations:
-          summary: "Node {{ $labels.region }}/{{ $labels.node }} is not fit: routers leave it out."
+          summary: "{{ $labels.node }} runs, and is not ready: firebreak status has the reason."
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknodecannotspeakforitsregion
       - alert: FirebreakNodeBehind
         expr: |-
@@ -160,21 +242,32 @@ groups:
             firebreak_certificate_not_after_seconds
             or last_over_time(firebreak_certificate_not_after_seconds[15d:5m]) and on (instance) up{job="firebreak"} == 0
           ) - time() < 7 * 86400
+          or on (region, node) count by (region, node, title) (firebreak:troubles{cause=~"certificate-expire[sd]"})
+          or count by (region, node, title) (firebreak:troubles{cause=~"caller-expire[sd]"})
+        keep_firing_for: 5m
         labels: {severity: warning, kind: certificate}
         annotations:
-          summary: "The certificate of {{ $labels.node }} {{ if lt $value 0.0 }}has ended{{ else }}ends in {{ $value | humanizeDuration }}{{ end }}."
+          summary: >-
+            {{ if $labels.title }}{{ $labels.title }}.
+            {{- else if lt $value 0.0 }}The certificate of {{ $labels.node }} has expired.
+            {{- else }}The certificate of {{ $labels.node }} expires in {{ $value | humanizeDuration }}.{{ end }}
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakcertificateends
       - alert: FirebreakDiskFull
-        expr: |-
-          firebreak_region_disk_free_bytes < 2 * firebreak_region_database_bytes
-          or last_over_time(firebreak_region_disk_free_bytes[1d]) < 2 * last_over_time(firebreak_region_database_bytes[1d])
-            and on (instance) up{job="firebreak"} == 0
-        for: 10m
+        expr: firebreak:full_disks or on (region, node) count by (region, node) (firebreak:troubles{cause=~"disk-low|disk-unwritable"})
+        for: 2m
         keep_firing_for: 5m
         labels: {severity: warning, kind: disk}
         annotations:
-          summary: "The disk of {{ $labels.node }} has {{ $value | humanize1024 }}B left."
+          summary: "The disk of {{ $labels.node }} is almost full, or takes no writes."
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakdiskfull
+      - alert: FirebreakDiskSlow
+        expr: firebreak:slow_disks or on (region, node) count by (region, node) (firebreak:troubles{kind="disk-slow"})
+        for: 2m
+        keep_firing_for: 5m
+        labels: {severity: warning, kind: disk-slow}
+        annotations:
+          summary: "An fsync of {{ $labels.node }} takes two seconds or more."
+          runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakdiskslow
       - alert: FirebreakCheckpointsBehind
         expr: |-
           time() - (
@@ -187,16 +280,12 @@ groups:
           summary: "Node {{ $labels.node }} has made no checkpoint for ten minutes."
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakcheckpointsbehind
       - alert: FirebreakProxyNotUpdated
-        expr: |-
-          (
-            max by (kind) (firebreak_router_troubles{kind=~"template|xds"})
-            or max by (kind) (last_over_time(firebreak_router_troubles{kind=~"template|xds"}[1d])) unless on () up{job="firebreak", role="router"} == 1
-          ) > 0
+        expr: count by (kind, node) (firebreak:troubles{kind=~"template|xds"})
         for: 2m
         keep_firing_for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A proxy routes by an old map ({{ $labels.kind }}): firebreak status names its edge and the reason."
+          summary: "The proxy of edge {{ $labels.node }} routes by an old map ({{ $labels.kind }}): firebreak status has the reason."
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakproxynotupdated
       - alert: FirebreakChangesHeld
         expr: |-
@@ -210,13 +299,16 @@ groups:
         annotations:
           summary: "An app's changes wait, because the proxies that got them first do not answer: firebreak status names the app and the proxies."
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakchangesheld
+      # It begins with a root trouble, and lasts while that is the effect of another one.
       - alert: FirebreakNeedsAttention
         expr: |-
           (
-            max by (kind, region) (firebreak_router_troubles{kind!~"region-un.+"})
-            or max by (kind, region) (last_over_time(firebreak_router_troubles{kind!~"region-un.+"}[1d])) unless on () up{job="firebreak", role="router"} == 1
-          ) > 0
+            max by (kind, region) (firebreak_router_troubles{kind!="node-missed"}) > 0
+            or count by (kind, region) (firebreak:troubles) and on (kind, region) ALERTS{alertname="FirebreakNeedsAttention"}
+          )
           unless on (kind, region) ALERTS{alertname!="FirebreakNeedsAttention", alertname=~"Firebreak.+", alertstate="firing"}
+          unless on (kind, region) (firebreak_router_troubles{kind=~"region-(un.+|stale)"} and on (region) firebreak:open_regions)
+          unless on (kind, region) (firebreak:troubles{cause="certificate-host"} and on (region, node) firebreak:unreachable_nodes)
         for: 15m
         keep_firing_for: 5m
         labels: {severity: info}

@@ -20,6 +20,16 @@ scrape_configs:
       ca_file: /etc/prometheus/ca.pem
       cert_file: /etc/prometheus/prometheus.pem
       key_file: /etc/prometheus/prometheus.key
+    # Any certificate of the role client can be an edge. It must not pose as a node or a router,
+    # so only the metrics of edges are kept, and it names no region.
+    metric_relabel_configs:
+      - source_labels: [role, __name__]
+        regex: (region|global|router);.+|edge;(firebreak_(edge|catalog|certificate|handshakes|disk|recent|build)|go|process)_.+
+        action: keep
+      - source_labels: [role]
+        regex: edge
+        target_label: region
+        replacement: ""
 
   - job_name: machines
     http_sd_configs:

@@ -121,13 +121,13 @@ var nodeRows = []Row{
 		Subject: []string{"file"},
 	},
 	{
-		Cause: EmptyDiskAlone, Kind: Alone, Severity: Critical, Title: "Empty disk, and no peer",
+		Cause: EmptyDiskAlone, Kind: Alone, Severity: Critical, Alert: "FirebreakNodeAlone", Title: "Empty disk, and no peer",
 		Text:        []string{"The node has an empty disk, and no other node of its region answers.", "It accepts no writes, because they may have rows that it wrote earlier."},
 		Steps:       []Step{{Text: "Start another node of the region."}, {Text: "If none is left, restart this one without 'seeds' in its configuration file."}},
 		FollowsNear: []Kind{Reseed, NodeSilent},
 	},
 	{
-		Cause: GlobalMetNoPeer, Kind: Alone, Severity: Warning, Title: "Hears no other global node",
+		Cause: GlobalMetNoPeer, Kind: Alone, Severity: Warning, Alert: "FirebreakNodeAlone", Title: "Hears no other global node",
 		Text:        []string{"The global node has met no other one since it started.", "It answers from its own disk, which may be out of date."},
 		Steps:       []Step{{Text: "Start the other global nodes. If they run, check 'seeds', and that UDP passes between their hosts."}},
 		FollowsNear: []Kind{NodeSilent},

@@ -21,13 +21,26 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/checkpointcmd"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 )
+
+// TestMain lets the test binary stand in for the program: as an edge, and as the process that
+// makes checkpoints.
+func TestMain(m *testing.M) {
+	if len(os.Args) < 2 || strings.HasPrefix(os.Args[1], "-") {
+		os.Exit(m.Run())
+	}
+	os.Exit(cli.Main(context.Background(), cli.Config{
+		Args: os.Args[1:], In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Version: "test", Extra: []*cobra.Command{run.Command("test"), checkpointcmd.Command()},
+	}))
+}
 
 // firebreak runs a command in this process.
 func firebreak(ctx context.Context, args ...string) (string, int) {
@@ -63,7 +76,8 @@ func startDev(t *testing.T) (dir string, d devfile.Dev) {
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan string, 1)
 	go func() {
-		out, _ := firebreak(ctx, "dev", "--data", dir, "--regions", "ams,iad", "--workers", "2", "--globals", "1", "--traffic", "20/s", "--requests", "off")
+		out, _ := firebreak(ctx, "dev", "--data", dir, "--regions", "ams,iad", "--workers", "2", "--globals", "1", "--traffic", "20/s", "--requests", "off",
+			"--checkpoints", filepath.Join(parent, "copies"))
 		ended <- out
 	}()
 	t.Cleanup(func() {
@@ -96,7 +110,7 @@ func startPrometheus(t *testing.T, d devfile.Dev) prometheus {
 	for name, change := range map[string]func(string) string{
 		"prometheus.yml": strings.NewReplacer("127.0.0.1:7603", router.HTTP, "/etc/prometheus/ca.pem", d.Operator.CA, "/etc/prometheus/prometheus.pem", d.Operator.Cert,
 			"/etc/prometheus/prometheus.key", d.Operator.Key, "scrape_interval: 15s", "scrape_interval: 1s\n  evaluation_interval: 1s",
-			"127.0.0.1:9093", told.address).Replace,
+			"127.0.0.1:9093", told.address, "# http.listen of a router", "\n        refresh_interval: 1s").Replace,
 		"alerts.yml": func(s string) string { return regexp.MustCompile(`for: \w+`).ReplaceAllString(s, "for: 0s") },
 	} {
 		data, err := os.ReadFile(deployed + "prometheus/" + name)
@@ -207,6 +221,18 @@ func (p prometheus) firing() (string, error) {
 	return strings.Join(names, ", "), err
 }
 
+// fires waits until an alert fires. It is given as in the result of firing.
+func (p prometheus) fires(alert string) {
+	p.t.Helper()
+	until(p.t, alert, func() error {
+		names, err := p.firing()
+		if !strings.Contains(names, alert) {
+			err = fmt.Errorf("%s: %w", names, errors.Join(err, errors.New("it does not fire")))
+		}
+		return err
+	})
+}
+
 // doubles has two workers, and then two regions, run one machine, and ends each as the
 // section of its alert says.
 func (p prometheus) doubles(dir string) {
@@ -223,27 +249,17 @@ func (p prometheus) doubles(dir string) {
 			p.t.Fatalf("withdraw at %s: %s", worker, out)
 		}
 	}
-	fires := func(alert string) {
-		p.t.Helper()
-		until(p.t, alert, func() error {
-			names, err := p.firing()
-			if !strings.Contains(names, alert) {
-				err = fmt.Errorf("%s: %w", names, errors.Join(err, errors.New("it does not fire")))
-			}
-			return err
-		})
-	}
 	watching, enough := context.WithCancel(p.t.Context())
 	defer enough()
 	go firebreak(watching, "watch", "twice", "--dev", dir)
 	for _, worker := range []string{"ams/ams-1", "ams/ams-2"} {
 		at(worker, "machine", "publish", "twin", "--app", "twice", "--address", "192.0.2.1")
 	}
-	fires("FirebreakMachinesContested ams")
+	p.fires("FirebreakMachinesContested ams")
 	at("ams/ams-2", "machine", "takeover", "twin")
 	ends("ams/ams-1")
 	at("iad/iad-1", "machine", "publish", "twin", "--app", "twice", "--address", "192.0.2.1")
-	fires("FirebreakMachinesInSeveralRegions")
+	p.fires("FirebreakMachinesInSeveralRegions")
 	ends("iad/iad-1")
 	until(p.t, "it is over", func() error {
 		names, err := p.firing()
@@ -255,17 +271,23 @@ func (p prometheus) doubles(dir string) {
 	ends("ams/ams-2")
 }
 
-func TestPrometheusFindsTheFleetAndItsAlertsFire(t *testing.T) {
+func needPrometheus(t *testing.T) {
+	t.Helper()
 	if testing.Short() {
-		t.Skip("starts a federation and Prometheus")
+		t.Skip("starts Prometheus")
 	}
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		t.Skip("Prometheus is not installed: .ci/deps does that on Debian")
 	}
+}
+
+func TestPrometheusFindsTheFleetAndItsAlertsFire(t *testing.T) {
+	needPrometheus(t)
 	dir, d := startDev(t)
+	killEdge := startEdge(t, dir, d)
 	p := startPrometheus(t, d)
 	until(t, "every process is found and scraped", func() error {
-		want := len(d.Of("region")) + len(d.Of("global")) + len(d.Of("router"))
+		want := len(d.Of("region")) + len(d.Of("global")) + len(d.Of("router")) + 1 // the edge
 		if err := p.has(fmt.Sprintf(`count(up{job="firebreak"} == 1) == %d`, want)); err != nil {
 			return fmt.Errorf("%w: %s", err, p.failures())
 		}
@@ -285,25 +307,7 @@ func TestPrometheusFindsTheFleetAndItsAlertsFire(t *testing.T) {
 		}
 		return nil
 	})
-	for _, name := range []string{"fleet", "region", "router"} {
-		data, err := os.ReadFile(deployed + "grafana/" + name + ".json")
-		if err != nil {
-			t.Fatal(err)
-		}
-		var dashboard struct {
-			Panels []struct{ Targets []struct{ Expr string } }
-		}
-		if err := json.Unmarshal(data, &dashboard); err != nil || len(dashboard.Panels) == 0 {
-			t.Fatalf("dashboard %s: %d panels, %v", name, len(dashboard.Panels), err)
-		}
-		for _, panel := range dashboard.Panels {
-			for _, target := range panel.Targets {
-				until(t, "a panel of "+name, func() error {
-					return p.has(strings.NewReplacer("$region", ".*", "$__rate_interval", "1m").Replace(target.Expr))
-				})
-			}
-		}
-	}
+	p.panelsHaveData("timeseries")
 	quiet := func() error {
 		names, err := p.firing()
 		if err == nil && names != "" {
@@ -312,6 +316,7 @@ func TestPrometheusFindsTheFleetAndItsAlertsFire(t *testing.T) {
 		return err
 	}
 	until(t, "nothing fires while all is well", quiet)
+	p.losesEdge(dir, killEdge)
 	p.doubles(dir)
 	until(t, "what was ended fires no more", quiet)
 	if out, code := firebreak(t.Context(), "dev", "ctl", "--data", dir, "kill", "region", "ams"); code != 0 {

@@ -2,6 +2,8 @@ package prometheus
 
 import (
 	"fmt"
+	"maps"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,7 +20,7 @@ const deployed = "../../../../deploy/"
 var times = []struct {
 	state   byte
 	minutes int
-}{{'+', 10}, {'-', 180}, {' ', 60}, {'0', 3}, {'-', 20}, {'+', 20}}
+}{{'+', 5}, {'-', 25}, {' ', 20}, {'0', 3}, {'-', 17}, {'+', 10}}
 
 // trip is what an alert looks at, and values of it.
 type trip struct {
@@ -28,6 +30,16 @@ type trip struct {
 	ages      bool    // values are moments: how many seconds ago
 }
 
+// none is the value of a series that is absent.
+var none = math.NaN()
+
+// listed is a trouble of node fra/f1 that a router lists while it lasts.
+func listed(kind, cause string) trip {
+	return trip{fmt.Sprintf(`firebreak_router_trouble_since_seconds{role="router",kind=%q,cause=%q,region="fra",place="fra/f1"}`, kind, cause), none, 600, none, false}
+}
+
+// trips has the histories that trip each alert, by its name. A further history of an alert has
+// a few words after the name.
 var trips = map[string][]trip{
 	"FirebreakRegionNotCovered": {
 		{`firebreak_router_region_covered{role="router",region="fra"}`, 1, 0, 1, false}, {`firebreak_router_directory_age_seconds{role="router"}`, 1, 1, -1, false},
@@ -43,12 +55,22 @@ var trips = map[string][]trip{
 	"FirebreakMachinesEnded":               {{`firebreak_region_machines_ended_at_once{role="region",region="fra"}`, 0, 150, 0, false}},
 	"FirebreakCertificateEnds":             {{`firebreak_certificate_not_after_seconds{role="global"}`, -30 * 86400, -86400, -86400, true}},
 	"FirebreakDiskFull": {
+		{`firebreak_disk_free_bytes{role="router"}`, 3000, 999, 3000, false}, {`firebreak_disk_needed_bytes{role="router"}`, 1000, 1000, 1000, false},
+	},
+	"FirebreakDiskFull at the previous release": {
 		{`firebreak_region_disk_free_bytes{role="region",region="fra"}`, 3000, 0, 0, false}, {`firebreak_region_database_bytes{role="region",region="fra"}`, 1000, 1000, 1000, false},
 	},
-	"FirebreakCheckpointsBehind": {{`firebreak_checkpoint_alive_timestamp_seconds{role="region",region="fra"}`, 60, 1e9, 1e9, true}},
-	"FirebreakProxyNotUpdated":   {{`firebreak_router_troubles{role="router",kind="template"}`, 0, 1, 0, false}},
-	"FirebreakChangesHeld":       {{`firebreak_router_canary_holds{role="router"}`, 0, 1, 0, false}},
-	"FirebreakNeedsAttention":    {{`firebreak_router_troubles{role="router",kind="schema",region="fra"}`, 0, 1, 0, false}},
+	"FirebreakDiskFull without writes":     {{`firebreak_disk_writable{role="global"}`, 1, 0, 1, false}},
+	"FirebreakDiskSlow":                    {{`firebreak_disk_fsync_seconds{role="edge"}`, 0, 8, 0, false}},
+	"FirebreakCertificateEnds of a caller": {listed("certificate", "caller-expires")},
+	"FirebreakNodeUnreachable":             {listed("node-unreachable", "unreachable")},
+	"FirebreakNodeAlone":                   {listed("alone", "isolated")},
+	"FirebreakNodeFlapping":                {listed("flapping", "flaps")},
+	"FirebreakEdgeDown":                    {listed("edge-silent", "edge-gone")},
+	"FirebreakCheckpointsBehind":           {{`firebreak_checkpoint_alive_timestamp_seconds{role="region",region="fra"}`, 60, 1e9, 1e9, true}},
+	"FirebreakProxyNotUpdated":             {listed("template", "template-fails")},
+	"FirebreakChangesHeld":                 {{`firebreak_router_canary_holds{role="router"}`, 0, 1, 0, false}},
+	"FirebreakNeedsAttention":              {{`firebreak_router_troubles{role="router",kind="schema",region="fra"}`, none, 1, none, false}, listed("schema", "schema-not-loaded")},
 }
 
 // history writes the values of a trip, one a minute.
@@ -61,8 +83,8 @@ func (t trip) history() string {
 				v = max(0, float64(60*len(out))-v)
 			}
 			text := fmt.Sprintf("%.0f", v)
-			if time.state == ' ' {
-				text = "_"
+			if time.state == ' ' || math.IsNaN(v) {
+				text = "stale" // as Prometheus marks a series that a scrape does not bring
 			}
 			out = append(out, text)
 		}
@@ -83,8 +105,41 @@ func up() string {
 	return strings.Join(out, " ")
 }
 
+// inputOf writes the series of process n1 that has some trips.
+func inputOf(trips []trip) string {
+	var text strings.Builder
+	for i, trip := range trips {
+		name, labels, _ := strings.Cut(strings.TrimSuffix(trip.series, "}"), "{")
+		const target = `node="n1",instance="n1:1",job="firebreak"`
+		fmt.Fprintf(&text, "  - {series: '%s{%s,%s}', values: '%s'}\n", name, labels, target, trip.history())
+		if i == 0 {
+			fmt.Fprintf(&text, "  - {series: 'up{%s,%s}', values: '%s'}\n", labels, target, up())
+		}
+	}
+	return text.String()
+}
+
+// alertNames lists the alerts of the rules.
+func alertNames(t *testing.T) (names []string) {
+	t.Helper()
+	rules, err := os.ReadFile(deployed + "prometheus/alerts.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(string(rules), -1) {
+		names = append(names, m[1])
+	}
+	return names
+}
+
 // promtool runs tests of the rules with Prometheus' own tool.
 func promtool(t *testing.T, tests string) {
+	t.Helper()
+	promtoolEvery(t, "1m", tests)
+}
+
+// promtoolEvery evaluates the rules at another interval. A longer one is quicker.
+func promtoolEvery(t *testing.T, interval, tests string) {
 	t.Helper()
 	tool, err := exec.LookPath("promtool")
 	if err != nil {
@@ -95,7 +150,7 @@ func promtool(t *testing.T, tests string) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "test.yml")
-	if err := os.WriteFile(file, fmt.Appendf(nil, "rule_files: [%q]\ntests:\n%s", path, tests), 0o600); err != nil {
+	if err := os.WriteFile(file, fmt.Appendf(nil, "rule_files: [%q]\nevaluation_interval: %s\ntests:\n%s", path, interval, tests), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := exec.CommandContext(t.Context(), tool, "test", "rules", file).CombinedOutput(); err != nil {
@@ -106,37 +161,25 @@ func promtool(t *testing.T, tests string) {
 // Each alert fires once what it looks at has gone wrong, and until it is well again,
 // whatever its process says, or does not say, in between.
 func TestAnAlertEndsWithItsTrouble(t *testing.T) {
-	rules, err := os.ReadFile(deployed + "prometheus/alerts.yml")
-	if err != nil {
-		t.Fatal(err)
+	for _, name := range alertNames(t) {
+		watchesAnswers := slices.Contains([]string{"FirebreakNodeDown", "FirebreakNoTargets", "FirebreakNodeRestarts"}, name)
+		if len(trips[name]) == 0 && !watchesAnswers {
+			t.Errorf("no history trips %s", name)
+		}
 	}
 	var text strings.Builder
-	for _, m := range regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(string(rules), -1) {
-		name := m[1]
-		if slices.Contains([]string{"FirebreakNodeDown", "FirebreakNoTargets", "FirebreakNodeRestarts"}, name) {
-			continue // these look at whether there is an answer
-		}
-		if len(trips[name]) == 0 {
-			t.Errorf("no history trips %s", name)
-			continue
-		}
-		fmt.Fprintf(&text, "- name: %s\n  interval: 1m\n  input_series:\n", name)
-		for i, trip := range trips[name] {
-			labels := strings.TrimSuffix(trip.series[strings.IndexByte(trip.series, '{'):], "}") + `,node="n1",instance="n1:1",job="firebreak"}`
-			fmt.Fprintf(&text, "  - {series: '%s%s', values: '%s'}\n", trip.series[:strings.IndexByte(trip.series, '{')], labels, trip.history())
-			if i == 0 {
-				fmt.Fprintf(&text, "  - {series: 'up%s', values: '%s'}\n", labels, up())
-			}
-		}
+	for _, history := range slices.Sorted(maps.Keys(trips)) {
+		name, _, _ := strings.Cut(history, " ")
+		fmt.Fprintf(&text, "- name: %s\n  interval: 1m\n  input_series:\n%s", history, inputOf(trips[history]))
 		text.WriteString("  promql_expr_test:\n")
 		firing := func(minute int, want string) {
 			fmt.Fprintf(&text, "  - {expr: 'count(ALERTS{alertname=\"%s\",alertstate=\"firing\"})', eval_time: %dm, exp_samples: %s}\n", name, minute, want)
 		}
-		firing(9, "[]")
-		for _, minute := range []int{40, 189, 190, 195, 220, 249, 250, 251, 252, 253, 254, 260, 272} {
+		firing(4, "[]")
+		for _, minute := range []int{29, 30, 36, 49, 50, 51, 52, 53, 54, 60, 69} {
 			firing(minute, "[{labels: '{}', value: 1}]")
 		}
-		firing(292, "[]")
+		firing(79, "[]")
 	}
 	promtool(t, text.String())
 }
@@ -208,7 +251,7 @@ func TestOneCauseIsOneAlert(t *testing.T) {
 			fmt.Fprintf(&text, "    - {labels: '{alertname=\"%s\"%s}', value: 1}\n", alert, of)
 		}
 	}
-	promtool(t, text.String())
+	promtoolEvery(t, "5m", text.String())
 }
 
 // A Prometheus that starts while its router is down has no series, which looks as if all
