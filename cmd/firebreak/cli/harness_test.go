@@ -73,7 +73,11 @@ func (f *fleet) write(name string, data []byte) string {
 // files issues a certificate and returns the paths of its files.
 func (f *fleet) files(id identity.ID) identity.Files {
 	f.t.Helper()
-	cert, key, err := f.ca.Issue(id, []string{"127.0.0.1"}, time.Hour)
+	hosts := []string{"127.0.0.1"}
+	if id.Role == identity.Global {
+		hosts = nil // they listen at other addresses, and a certificate for another host is a trouble
+	}
+	cert, key, err := f.ca.Issue(id, hosts, time.Hour)
 	if err != nil {
 		f.t.Fatal(err)
 	}
