@@ -187,7 +187,9 @@ func (c *Collector) hearRouter(p *Process, s *routerv1.StatusResponse, in span) 
 	p.Report.Alarms = slices.DeleteFunc(p.Report.Alarms, func(a trouble.Alarm) bool { return a.Kind == trouble.NodeUnready })
 	c.merge(s.GetRoster())
 	for _, report := range slices.Backward(s.GetEdgeReports()) { // of edges that share a certificate, one with alarms counts
-		c.hearEdge(p.Name, report)
+		if edge := c.hearEdge(p.Name, report); edge != nil {
+			edge.Report.ClockAhead += p.Report.ClockAhead // the report compares with the clock of its router
+		}
 	}
 	if p.self || c.directory == nil && c.cfg.Self == nil {
 		c.hearDirectory(s)

@@ -281,7 +281,7 @@ func TestStatusShowsTheSwitchesToAnOperatorOnly(t *testing.T) {
 		globalpb.RegisterDirectoryServiceServer(s, &fakeDirectory{})
 		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches))
 	})
-	if got := run(t, "", words("status --node "+addr, f.as(identity.Operator)...)...); got.code != 0 || !strings.Contains(got.out, "egress is frozen by "+f.dir) {
+	if got := run(t, "", words("status -o json --node "+addr, f.as(identity.Operator)...)...); got.code != 0 || !strings.Contains(got.out, `"freeze_egress":true`) {
 		t.Errorf("an operator: %v", got)
 	}
 	if got := run(t, "", words("status -o json --node "+addr, f.as(identity.Client)...)...); got.code != 0 || strings.Contains(got.out, "freeze_egress") {

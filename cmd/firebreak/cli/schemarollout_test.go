@@ -136,7 +136,7 @@ func TestRolloutGoesRegionByRegionAndOnWhereItStopped(t *testing.T) {
 			}
 		}
 	}
-	if got.code != 4 || !strings.Contains(got.err, "firebreak: region fra: Region fra answers, and its reports do not reach the global nodes: its gateways left") {
+	if got.code != 4 || !strings.Contains(got.err, "firebreak: region fra: Region fra answers, but the global nodes have no current report of it. Their reason: its gateways left") {
 		t.Errorf("a region in trouble: %v", got)
 	}
 

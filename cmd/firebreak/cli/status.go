@@ -134,7 +134,7 @@ func (s fleetStatus) exitError() error {
 		places = append(places, t.Where...)
 	}
 	for _, p := range s.processes {
-		if len(s.troubles) == 0 && !p.unasked && !p.Answers { // an older router counts no stopped node as a trouble
+		if len(s.troubles) == 0 && !p.unasked && !p.Ready { // an older router has no trouble for every such process
 			places = append(places, nodePath(p.Region, p.Name))
 		}
 	}

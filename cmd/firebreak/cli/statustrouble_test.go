@@ -27,7 +27,7 @@ func TestStatusShowsARegionThatIsDown(t *testing.T) {
 	f := newFleet(t)
 	addr := f.router(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{unreachable("ams", 25*time.Second)}}})
 	got := run(t, "", words("status --router "+addr, f.as(identity.Operator)...)...)
-	if got.code != 4 || !strings.Contains(got.out, "region ams       25s  Region ams is silent since") {
+	if got.code != 4 || !strings.Contains(got.out, "Region does not answer: region ams (critical, for 25s)") {
 		t.Error(got)
 	}
 }
@@ -40,7 +40,7 @@ func TestStatusOfAGlobalNodeShowsARegionThatIsDown(t *testing.T) {
 		}})
 	})
 	got := run(t, "", words("status --node "+addr, f.as(identity.Operator)...)...)
-	if got.code != 4 || !strings.Contains(got.out, "region ams       25s") || !strings.Contains(got.out, "region fra") || strings.Contains(got.out, "region iad") {
+	if got.code != 4 || !strings.Contains(got.out, "region ams (critical, for 25s)") || strings.Contains(got.out, "region remove") || !strings.Contains(got.out, "region fra") || strings.Contains(got.out, "region iad") {
 		t.Error(got)
 	}
 }
@@ -52,7 +52,7 @@ func TestStatusOfARouterNamesDrainedWorkers(t *testing.T) {
 	addr := f.router(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{gateway}, Coverage: live}}}})
 	me := f.as(identity.Operator)
 	got := run(t, "", words("status --router "+addr, me...)...)
-	if !regexp.MustCompile(`(?m)w1 .* ready, draining .*\n.*region +iad +w5 +draining`).MatchString(got.out) || got.code != 0 {
+	if !regexp.MustCompile(`(?m)w1 .* ready, draining .*\n.*\nregion +iad +w5 +draining`).MatchString(got.out) || got.code != 0 {
 		t.Error(got)
 	}
 	if got := run(t, "", words("status -o json --router "+addr, me...)...); !strings.Contains(got.out, `"draining":["w1","w5"]`) {
@@ -71,7 +71,7 @@ func TestStatusOfARouterAsksTheNodesToo(t *testing.T) {
 	addr := f.router(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{first, third}, Coverage: live}}}})
 	me := f.as(identity.Operator)
 	got := run(t, "", words("status --router "+addr, me...)...)
-	if got.code != 4 || !strings.Contains(got.out, "w2") || strings.Count(got.out, "iad/w3           40s  Node iad/w3 does not answer") != 1 || strings.Count(got.out, "Start iad/w4") != 1 || !strings.Contains(got.out, "firebreak worker evict w3 --node "+first) {
+	if got.code != 4 || !strings.Contains(got.out, "w2") || strings.Count(got.out, "Does not run: iad/w3 (warning, for 40s)") != 1 || strings.Count(got.out, "Does not answer: iad/w4") != 1 || !strings.Contains(got.out, "firebreak worker evict w3 --node "+first) {
 		t.Error(got)
 	}
 	got = run(t, "", words("status -o json --router "+addr, me...)...)
@@ -87,15 +87,6 @@ func TestStatusOfARouterAsksTheNodesToo(t *testing.T) {
 	}
 }
 
-func TestNodesThatOnlyRoutersReachAreNoTrouble(t *testing.T) {
-	f := newFleet(t)
-	addr := f.router(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{nowhere(t), nowhere(t)}, Coverage: live}}}})
-	got := run(t, "", words("status --router "+addr, f.as(identity.Operator)...)...)
-	if got.code != 0 || strings.Count(got.out, "its nodes do not answer this host") != 1 || strings.Contains(got.out, "evict") {
-		t.Error(got)
-	}
-}
-
 // dev.json still contains a node after its eviction.
 func TestANodeThatWasEvictedIsNoTrouble(t *testing.T) {
 	f := newFleet(t)
@@ -108,7 +99,7 @@ func TestANodeThatWasEvictedIsNoTrouble(t *testing.T) {
 	if err := dev.Write(dir); err != nil {
 		t.Fatal(err)
 	}
-	if got := run(t, "", "status", "--dev", dir); got.code != 4 || !strings.Contains(got.out, "firebreak worker evict w2 --node iad/w1") {
+	if got := run(t, "", "status", "--dev", dir); got.code != 4 || !strings.Contains(got.out, "firebreak worker evict w2 --node "+dev.Nodes[0].GRPC+"\n") {
 		t.Errorf("dead: %v", got)
 	}
 	region.members = nil
@@ -124,7 +115,7 @@ func TestEqualAlarmsStandThereOnce(t *testing.T) {
 	first := f.region(&fakeRegion{fit: false, node: "w1", alarms: []string{long}, members: []*regionpb.Member{{Node: "w2", State: "alive", Gateway: second}}})
 	addr := f.router(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{first}, Coverage: live}}}})
 	got := run(t, "", words("status --router "+addr, f.as(identity.Operator)...)...)
-	if strings.Count(got.out, long) != 1 || !strings.Contains(got.out, "iad/w1, iad/w2") || got.code != 4 {
+	if strings.Count(got.out, long) != 1 || !strings.Contains(got.out, "iad/w1 and iad/w2") || got.code != 4 {
 		t.Error(got)
 	}
 	_, table, _ := strings.Cut(got.out, "\n\n")
@@ -176,7 +167,7 @@ func TestMachineGetFindsTheRegion(t *testing.T) {
 func TestWhoMayNotAskIsNotToldToStartIt(t *testing.T) {
 	addr := newFleet(t).region(&fakeRegion{})
 	got := run(t, "", words("status --node "+addr, newFleet(t).as(identity.Operator)...)...)
-	if got.code != 6 || !strings.Contains(got.out, "may not be asked by you: ") || strings.Contains(got.out, "start it") {
+	if got.code != 6 || !strings.Contains(got.out, "this command may not ask it: ") || strings.Contains(got.out, "Start it") {
 		t.Error(got)
 	}
 }
@@ -197,7 +188,7 @@ func TestStatusIsWhatTheRouterSaysOfTheWholeFleet(t *testing.T) {
 		t.Errorf("all is well: %v", got)
 	}
 	fleet.Processes[0].GetNodeStatus().Fit = false
-	if got := run(t, "", words("status --router "+addr, me...)...); got.code != 4 || !strings.Contains(got.err, "not ready: iad/w7") {
+	if got := run(t, "", words("status --router "+addr, me...)...); got.code != 4 || !strings.Contains(got.err, "needs attention: iad/w7") {
 		t.Errorf("a node is not ready: %v", got)
 	}
 	fleet.Processes[1].State = "unreachable"
@@ -205,7 +196,7 @@ func TestStatusIsWhatTheRouterSaysOfTheWholeFleet(t *testing.T) {
 		Kind: "node-silent", Where: []string{"g1"}, SinceUnixMs: time.Now().Add(-time.Hour).UnixMilli(), What: "Start g1. If not: x", Commands: []string{"firebreak status"}, Danger: "If not: x",
 	}}
 	got = run(t, "", words("status --router "+addr, me...)...)
-	if got.code != 4 || !strings.HasPrefix(got.out, "NEEDS ATTENTION") || !strings.Contains(got.out, "Start g1.") || !strings.Contains(got.err, "not there: g1") {
+	if got.code != 4 || !strings.HasPrefix(got.out, "NEEDS ATTENTION") || !strings.Contains(got.out, "Start g1.") || !strings.Contains(got.err, "needs attention: g1") {
 		t.Errorf("a global node is gone: %v", got)
 	}
 	got = run(t, "", words("status -o json --router "+addr, me...)...)

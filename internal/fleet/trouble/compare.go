@@ -21,28 +21,40 @@ const (
 	maxDeathsListed = 16 // peers in the facts of one node
 )
 
-// addFlapping adds a trouble for each node of a cluster that dies and returns again and again. A
-// node that is cut off sees all its peers die, so it is no witness, but the one that flaps.
+// addFlapping adds a trouble for each node of a cluster that dies and returns again and again,
+// unless its crashes explain that.
 func (f *finder) addFlapping(nodes []Process) {
 	deaths := map[string]uint32{}
 	for _, p := range nodes {
-		if !p.Answers {
-			continue
-		}
-		seen := maps.Clone(p.Report.Facts.GetGossip().GetDeaths())
-		maps.DeleteFunc(seen, func(_ string, n uint32) bool { return n < MaxDeaths })
-		if peers := len(nodes) - 1; peers > 1 && len(seen) >= min(peers, maxDeathsListed) {
-			seen = map[string]uint32{p.Name: slices.Min(slices.Collect(maps.Values(seen)))}
-		}
-		for name, n := range seen {
+		for name, n := range f.flappersOf(p, nodes) {
 			deaths[name] = max(deaths[name], n)
 		}
 	}
 	for _, p := range nodes {
 		if n := deaths[p.Name]; n > 0 {
-			f.add(troubleAt(p, NodeFlaps, Args{"count": strconv.Itoa(int(n)), "gossip": p.Report.Facts.GetGossip().GetAddress()}), 0)
+			f.add(troubleAt(p, NodeFlaps, Args{"count": strconv.Itoa(int(n))}), 0)
 		}
 	}
+}
+
+// flappersOf returns the nodes that flap according to one node, with their deaths. A node that is
+// cut off sees all its peers die, so then it is the one that flaps.
+func (f *finder) flappersOf(witness Process, nodes []Process) map[string]uint32 {
+	seen := maps.Clone(witness.Report.Facts.GetGossip().GetDeaths())
+	maps.DeleteFunc(seen, func(name string, n uint32) bool {
+		return n < MaxDeaths || !witness.Answers || f.has(Process{Role: witness.Role, Region: witness.Region, Name: name}.id(string(Crashes)))
+	})
+	if len(seen) < 2 {
+		return seen
+	}
+	steady := func(p Process) bool {
+		gossips := p.Answers && p.Report.Facts.GetGossip().GetHeard() > 0
+		return gossips && p.Name != witness.Name && seen[p.Name] == 0 && !f.has(p.id(string(Crashes)))
+	}
+	if len(seen) < maxDeathsListed && slices.ContainsFunc(nodes, steady) {
+		return seen
+	}
+	return map[string]uint32{witness.Name: slices.Min(slices.Collect(maps.Values(seen)))}
 }
 
 // addClocks adds a trouble for each process whose clock is far from the fleet's.

@@ -118,8 +118,10 @@ func (f *finder) routerOf(edge Process) (Process, bool) {
 // silenceFollows returns the ID of the trouble that a process's silence is a part of, or "".
 func (f *finder) silenceFollows(p Process) string {
 	if p.Role == RoleEdge {
-		if router, ok := f.routerOf(p); ok && !router.Answers {
-			return router.contactID()
+		for _, router := range f.clusters[RoleRouter] { // it may follow a router that runs and is not reached
+			if !router.Answers && (router.Name == p.Router || router.Reach != Closed) {
+				return router.contactID()
+			}
 		}
 		return ""
 	}
@@ -168,7 +170,11 @@ func (f *finder) addNodesDown(all []Process) {
 	if len(down) < 2 {
 		return
 	}
-	t := New(NodesDown, down, Args{"down": strconv.Itoa(len(down)), "all": strconv.Itoa(len(all)), "region": all[0].Region})
+	state := "down"
+	if slices.ContainsFunc(all, func(p Process) bool { return f.contactCause(p) == NodeQuiet }) {
+		state = "down or cut off"
+	}
+	t := New(NodesDown, down, Args{"state": state, "down": strconv.Itoa(len(down)), "all": strconv.Itoa(len(all)), "region": all[0].Region})
 	t.ID, t.Role, t.Region = nodesDownID(all[0].cluster()), all[0].Role, all[0].Region
 	f.add(t, age)
 }

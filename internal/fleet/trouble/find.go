@@ -53,12 +53,12 @@ func Find(fleet Fleet, before []Trouble) []Trouble {
 	if f.Observer.Role == RoleCommand {
 		f.addReport(f.Observer)
 	}
+	f.keepStale(before)
 	for _, name := range slices.Sorted(maps.Keys(f.clusters)) {
 		f.addFlapping(f.clusters[name])
 	}
 	f.addClocks()
 	f.addCallers()
-	f.keepStale(before)
 	f.link()
 	return f.out
 }
@@ -146,7 +146,8 @@ func (f *finder) keepStale(before []Trouble) {
 		p, ok := silent[t.place()]
 		r, _ := rowOf(t.Cause)
 		followsElsewhere := t.Follows != "" && !t.Stale && !strings.HasPrefix(t.Follows, p.id("")) && len(r.FollowsNear) > 0
-		if ok && t.ID != p.contactID() && t.Kind != Flapping && !followsElsewhere {
+		isOver := t.Kind == Flapping || t.Kind == Restarts && p.Quiet > CountWindow // its peers still count deaths
+		if ok && t.ID != p.contactID() && !isOver && !followsElsewhere {
 			t.Stale, t.Follows = true, ""
 			f.add(t, 0)
 		}

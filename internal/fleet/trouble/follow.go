@@ -16,14 +16,14 @@ func (f *finder) link() {
 		if !f.has(t.Follows) {
 			f.out[i].Follows = ""
 		}
-		if t.Severity != Notice && (!t.Stale || t.Kind == Reseed) {
+		if t.Severity != Notice && (!t.Stale || t.explainsSilence()) {
 			here[t.place()+string(t.Kind)] = append(here[t.place()+string(t.Kind)], i)
 			near[t.cluster()+string(t.Kind)] = append(near[t.cluster()+string(t.Kind)], i)
 		}
 	}
 	for i, t := range f.out {
 		r := t.row()
-		if t.Stale {
+		if t.Stale && !t.explainsSilence() {
 			f.follow(i, t.place()+"contact")
 		}
 		for _, kind := range r.FollowsHere {
@@ -36,6 +36,7 @@ func (f *finder) link() {
 			}
 		}
 	}
+	f.blameGlobal()
 	f.blameObserver()
 	for i, t := range f.out {
 		if t.Follows != "" {
@@ -43,6 +44,9 @@ func (f *finder) link() {
 		}
 	}
 }
+
+// explainsSilence reports whether a trouble is still the cause when its process does not answer.
+func (t Trouble) explainsSilence() bool { return t.Kind == Reseed || t.Kind == Restarts }
 
 func (t Trouble) place() string { return t.Role + ":" + t.Where[0] + ":" }
 
@@ -83,6 +87,25 @@ func (f *finder) root(i int) int {
 		i = f.index[f.out[i].Follows]
 	}
 	return i
+}
+
+// blameGlobal makes the troubles that need a global node follow from those of the global nodes, if
+// none of them serves.
+func (f *finder) blameGlobal() {
+	if slices.ContainsFunc(f.clusters[RoleGlobal], func(p Process) bool { return p.Answers && p.Report.Ready }) {
+		return
+	}
+	var causes []int
+	for i, t := range f.out {
+		if t.Role == RoleGlobal && t.Follows == "" && t.Severity != Notice {
+			causes = append(causes, i)
+		}
+	}
+	for i, t := range f.out {
+		if t.Role == RoleRouter && t.Kind == GlobalSilent || t.Cause == RegionNotReporting {
+			f.followAny(i, causes)
+		}
+	}
 }
 
 // blameObserver makes the silence of others follow from the observer's own trouble, if it is

@@ -13,8 +13,11 @@ import (
 // Limits of the facts of a process. From here on they are troubles.
 const (
 	MaxFsync   = 2 * time.Second
-	MaxCrashes = 3 // in ten minutes
+	MaxCrashes = 3 // within CountWindow
 )
+
+// CountWindow is the time over which a process counts its crashes, and the deaths of its peers.
+const CountWindow = 10 * time.Minute
 
 // AlarmsOf returns all that is wrong according to the facts of one process, by its own clock:
 // with its disk, its certificate and its starts, and the alarms that it has raised.

@@ -24,7 +24,7 @@ func (f *finder) addRegion(r Region) {
 		return
 	}
 	age := r.Quiet
-	if runs || !r.Asked {
+	if runs || !r.Known && r.Reports == ReportsMissing {
 		age = r.ReportAge
 	}
 	t := New(cause, []string{place}, f.regionArgs(r, nodes))
@@ -51,7 +51,7 @@ func (f *finder) regionCause(r Region, runs bool) Cause {
 		return RegionNoGateway
 	case r.Reports == ReportsArrive && r.Quiet-r.ReportAge > noticeWithin:
 		return RegionCutOff
-	case !r.Known:
+	case !r.Known && f.Observer.Role == RoleRouter:
 		return RegionNeverSeen
 	case len(nodes) > 0 && !slices.ContainsFunc(nodes, func(p Process) bool { return p.Reach != Closed }):
 		return RegionDown
@@ -79,7 +79,7 @@ func (f *finder) regionArgs(r Region, nodes []Process) Args {
 	if r.Machines > 0 {
 		args["machines"] = strconv.FormatUint(r.Machines, 10)
 	}
-	if r.Reports != ReportsArrive || f.regionCause(r, false) == RegionDown {
+	if r.Known && (r.Reports != ReportsArrive || f.regionCause(r, false) == RegionDown) {
 		args["remove"] = r.Name
 	}
 	return args

@@ -61,7 +61,7 @@ var nodeRows = []Row{
 	},
 	{
 		Cause: BufferSmall, Kind: Other, Severity: Notice, Title: "UDP buffer too small",
-		Text: []string{"The host's buffer for UDP packets has {size}, so it drops bursts from other nodes."},
+		Text: []string{"The host's buffer for UDP packets has {size}, and has dropped packets of other nodes."},
 		Steps: []Step{
 			{Text: "Run 'sysctl -w net.core.rmem_max={bytes} net.core.wmem_max={bytes}', and restart the node."},
 			{Text: "To keep the setting, copy deploy/systemd/firebreak-sysctl.conf into /etc/sysctl.d."},

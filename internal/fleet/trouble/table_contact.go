@@ -41,7 +41,7 @@ func downRow(cause Cause, title, first, remedy string) Row {
 	return Row{
 		Cause: cause, Kind: NodeSilent, Severity: Warning, Alert: "FirebreakNodeDown", Title: title,
 		Text: slices.Concat([]string{first}, downText), Steps: slices.Concat([]Step{{Text: remedy}}, takeOutSteps),
-		FollowsHere: []Kind{Certificate, Flapping}, FollowsNear: []Kind{Reseed},
+		FollowsHere: []Kind{Certificate, Restarts, Flapping}, FollowsNear: []Kind{Reseed},
 	}
 }
 
@@ -58,8 +58,8 @@ var contactRows = []Row{
 		Steps: []Step{{Text: "Check the load of its host and disk, and read its log."}},
 	},
 	{
-		Cause: NodesDown, Kind: NodeSilent, Severity: Warning, Alert: "FirebreakNodeDown", Title: "Several nodes are down",
-		Text:        []string{"{down} of {all} nodes are down.", "Their machines in {region} get traffic only where no other can."},
+		Cause: NodesDown, Kind: NodeSilent, Severity: Warning, Alert: "FirebreakNodeDown", Title: "Several nodes are missing",
+		Text:        []string{"{down} of {all} nodes are {state}.", "Their machines in {region} get traffic only where no other can."},
 		Steps:       []Step{{Text: "Start them. If they run, check the network between their hosts."}},
 		FollowsNear: []Kind{Reseed},
 	},
@@ -78,7 +78,7 @@ var contactRows = []Row{
 		FollowsHere: []Kind{Certificate, Flapping},
 	},
 	{
-		Cause: NodeRefuses, Kind: NodeDenied, Severity: Warning, Title: "Connection refused for its certificate or role",
+		Cause: NodeRefuses, Kind: NodeDenied, Severity: Warning, Title: "Runs, but may not be asked",
 		Text:        []string{"It runs, but {observer} may not ask it: {error}."},
 		Steps:       []Step{{Text: "Check the certificates and the clocks of both sides."}},
 		FollowsHere: []Kind{Certificate, Clock},
@@ -111,7 +111,7 @@ var contactRows = []Row{
 		Cause: NoGlobal, Kind: GlobalSilent, Severity: Critical, Alert: "FirebreakDirectoryOld", Title: "Follows no global node",
 		Text:        []string{"No global node confirms the router's list of regions.", "Until one does, no answer is complete, and new apps are not found in other regions."},
 		Steps:       []Step{{Text: "Check globals in its configuration, and the network to those nodes."}},
-		FollowsHere: []Kind{Certificate, Switches}, FollowsNear: []Kind{GlobalSilent},
+		FollowsHere: []Kind{Certificate, Switches},
 	},
 	{
 		Cause: EdgeGone, Kind: EdgeSilent, Severity: Critical, Alert: "FirebreakEdgeDown", Title: "Edge follows no router",
@@ -120,13 +120,13 @@ var contactRows = []Row{
 			{Text: "Start it. If it runs, its log says why it reaches no router."},
 			{Text: "If it is gone for good", Command: firebreak("edge", "forget", "{edge}"), Destroys: true},
 		},
-		FollowsHere: []Kind{Certificate},
+		FollowsHere: []Kind{Certificate, Restarts},
 	},
 	{
 		Cause: ProxyGone, Kind: EdgeSilent, Severity: Warning, Title: "Proxy left without a goodbye",
 		Text:        []string{"The proxy has crashed, hangs or is cut off.", "It is short-lived, so it leaves the roster ten minutes after it was last seen."},
 		Steps:       []Step{{Text: "To take it out now", Command: firebreak("edge", "forget", "{edge}"), Destroys: true}},
-		FollowsHere: []Kind{Certificate},
+		FollowsHere: []Kind{Certificate, Restarts},
 	},
 	{
 		Cause: ClockApart, Kind: Clock, Severity: Warning, Title: "Wrong clock",

@@ -86,6 +86,7 @@ var want = map[string]string{
 	"/firebreak.router.v1.RouterService/Fleet":        "node gateway router operator client",
 	"/firebreak.router.v1.RouterService/ListCanaries": "node gateway router operator client",
 	"/firebreak.router.v1.RouterService/ReleaseHold":  "operator",
+	"/firebreak.router.v1.RouterService/Forget":       "operator",
 	"/firebreak.router.v1.RouterService/DenyHold":     "operator",
 
 	"/firebreak.admin.v1.AdminService/Info":     "operator local",

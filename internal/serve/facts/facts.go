@@ -20,7 +20,7 @@ import (
 )
 
 // window is the time over which crashes and the deaths of peers are counted.
-const window = 10 * time.Minute
+const window = trouble.CountWindow
 
 // Config configures a Monitor.
 type Config struct {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"github.com/prometheus/client_golang/prometheus"
 	quicgo "github.com/quic-go/quic-go"
@@ -163,26 +164,37 @@ const WantBuffer = 7 << 20
 
 // buffers returns the sizes of the socket's buffers, or zeros if the socket has none.
 func (p *port) buffers() (receive, send int) {
-	socket, ok := p.socket.(syscall.Conn)
-	if !ok {
-		return 0, 0
-	}
-	raw, err := socket.SyscallConn()
-	if err != nil {
-		return 0, 0
-	}
-	_ = raw.Control(func(fd uintptr) { // fails once the port is closed
+	p.control(func(fd uintptr) {
 		receive, _ = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF)
 		send, _ = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_SNDBUF)
 	})
 	return receive, send
 }
 
-// SmallBuffer returns the size of the receive buffer in bytes if it is below [WantBuffer],
-// or else zero.
+// drops returns how many packets the socket has dropped since it was opened.
+func (p *port) drops() uint32 {
+	var info [unix.SK_MEMINFO_VARS]uint32
+	p.control(func(fd uintptr) {
+		size := uint32(unsafe.Sizeof(info))
+		_, _, _ = unix.Syscall6(unix.SYS_GETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_MEMINFO, uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
+	})
+	return info[unix.SK_MEMINFO_DROPS]
+}
+
+// control calls do with the socket's descriptor, if it has one and is open.
+func (p *port) control(do func(fd uintptr)) {
+	if socket, ok := p.socket.(syscall.Conn); ok {
+		if raw, err := socket.SyscallConn(); err == nil {
+			_ = raw.Control(do)
+		}
+	}
+}
+
+// SmallBuffer returns the size of the receive buffer in bytes if it is below [WantBuffer] and
+// has overflowed, or else zero. The default of most hosts suffices for a small cluster.
 func (m *Mesh) SmallBuffer() int {
 	receive, _ := m.port.buffers()
-	if receive >= WantBuffer {
+	if receive >= WantBuffer || m.port.drops() == 0 {
 		return 0
 	}
 	return receive

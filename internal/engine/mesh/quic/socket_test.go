@@ -117,6 +117,14 @@ func TestASmallBufferIsReported(t *testing.T) {
 	if err := socket.SetReadBuffer(100 << 10); err != nil {
 		t.Fatal(err)
 	}
+	if size := m.SmallBuffer(); size != 0 {
+		t.Fatalf("a buffer of %d bytes is reported before it has overflowed", size)
+	}
+	for sent := 0; m.SmallBuffer() == 0 && sent < 100_000; sent++ {
+		if _, err := socket.WriteTo(make([]byte, 1200), socket.LocalAddr()); err != nil {
+			t.Fatal(err)
+		}
+	}
 	if size := m.SmallBuffer(); size != 200<<10 {
 		t.Fatalf("a small buffer of %d bytes", size)
 	}
