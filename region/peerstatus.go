@@ -14,7 +14,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -51,7 +50,6 @@ func (e *engine) statusOfAll(ctx context.Context) []*regionv1.StatusResponse {
 		all.Go(func() { out[i], _ = e.askStatus(ctx, p.Node, statusShort) })
 	}
 	all.Wait()
-	action.Trim(out)
 	out = slices.DeleteFunc(out, func(s *regionv1.StatusResponse) bool { return s == nil })
 	fitStatuses(out)
 	return out

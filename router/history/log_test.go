@@ -73,7 +73,7 @@ func TestManyAppsThatMoveAtOnceAreOneChange(t *testing.T) {
 func TestQueriesSelectChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(Config{})
-		for i, region := range []string{"ams", "iad", "ams", "iad"} {
+		for i, region := range []string{"ams", "ams", "ams", "iad"} {
 			time.Sleep(time.Hour)
 			l.Add(Change{What: "region", Region: region, Text: fmt.Sprint(i)})
 		}

@@ -1,7 +1,6 @@
 package history
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -96,7 +95,8 @@ func (l *Log) endTroubles(f *overview.Fleet, answers map[string]bool, now time.T
 			seen := *t
 			seen.seen = true
 			l.state.open[id] = &seen
-		case present[id], listed && !answering, !t.seen && now.Sub(l.started) < endAfter:
+		case present[id], listed && !answering:
+		case !t.seen && (now.Sub(l.started) < endAfter || anySilent(f, t.Where)):
 		default:
 			over := t.Change
 			over.AtMS, over.Text, over.Good = now.UnixMilli(), "over: "+t.Title, true
@@ -105,14 +105,24 @@ func (l *Log) endTroubles(f *overview.Fleet, answers map[string]bool, now time.T
 	}
 }
 
-func idOf(t trouble.Trouble) string { return clean(cmp.Or(t.ID, withoutNumbers(t.What)), maxLine) }
+// anySilent reports whether one of the places is a process that does not answer. A router that
+// has restarted cannot see the troubles that such a process had.
+func anySilent(f *overview.Fleet, places []string) bool {
+	silent := func(place, state string) bool {
+		return state != "alive" && state != "draining" && slices.Contains(places, place)
+	}
+	return slices.ContainsFunc(f.Nodes, func(n overview.Node) bool { return silent(trouble.NodePath(n.Region, n.Name), n.State) }) ||
+		slices.ContainsFunc(f.Edges, func(e overview.Edge) bool { return silent(e.Name, e.State) })
+}
+
+func idOf(t trouble.Trouble) string { return clean(t.ID, maxLine) }
 
 // troubleChange returns the change that says that a trouble began. The keys of regions are the
 // fleet's regions.
 func troubleChange(t trouble.Trouble, regions map[string]bool, now time.Time) Change {
 	c := Change{
 		AtMS: now.UnixMilli(), SinceMS: now.UnixMilli(), What: "alarm", ID: idOf(t), Severity: t.Severity,
-		Kind: trouble.Kind(clean(string(t.Kind), maxName)), Title: clean(cmp.Or(t.Title, string(t.Kind)), maxLine), Text: clean(cmp.Or(t.Text, t.What), maxText),
+		Kind: trouble.Kind(clean(string(t.Kind), maxName)), Title: clean(t.Title, maxLine), Text: clean(t.Text, maxText),
 	}
 	if t.SinceMS > 0 {
 		c.SinceMS = min(t.SinceMS, c.AtMS)

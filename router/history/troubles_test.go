@@ -80,6 +80,8 @@ func TestARestartNeitherEndsNorBeginsATrouble(t *testing.T) {
 		observe(l, lasts)
 		expect(t, changes(l, "alarm"), "! lasts: low", "! ends: dead")
 		time.Sleep(endAfter)
+		l.Observe(&overview.Fleet{Alarms: []trouble.Trouble{lasts}, Edges: []overview.Edge{{Name: "edge-1", State: "unreachable"}}})
+		expect(t, changes(l, "alarm"), "! lasts: low", "! ends: dead")
 		observe(l, lasts)
 		list := changes(l, "alarm")
 		expect(t, list, "! lasts: low", "! ends: dead", "over: ends")

@@ -116,30 +116,6 @@ func TestAHungDiskDelaysACallOnlyBrieflyAndLosesNothing(t *testing.T) {
 	})
 }
 
-func TestARegionsActionsFitInOneAnswer(t *testing.T) {
-	j := Open(Config{Dir: t.TempDir(), Region: "iad"})
-	j.write = func([]byte) error { return nil }
-	for i := range maxActions {
-		evict(j, fmt.Sprint("w", i))
-	}
-	all := j.Latest()
-	for _, others := range []int{2, maxActions} {
-		statuses := []*regionv1.StatusResponse{{Facts: &clusterv1.Facts{Actions: all}}, nil}
-		for range 1000 {
-			statuses = append(statuses, &regionv1.StatusResponse{Facts: &clusterv1.Facts{Actions: all[:others]}})
-		}
-		Trim(statuses)
-		size := 0
-		for _, s := range statuses {
-			size += proto.Size(s.GetFacts())
-		}
-		kept := statuses[0].GetFacts().GetActions()
-		if size > maxRelayed || kept[len(kept)-1] != all[maxActions-1] || others == 2 && len(kept) != maxActions {
-			t.Errorf("beside 1,000 nodes with %d actions, a busy one keeps %d; all take %d bytes", others, len(kept), size)
-		}
-	}
-}
-
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte(`{"actions":[{"atUnixMs":"1","who":"alice","verb":"evict","text":"evicted worker iad/w3","region":"iad"}]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
