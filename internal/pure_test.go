@@ -30,6 +30,7 @@ var pure = []string{
 	"internal/fleet/endpoint",
 	"internal/fleet/presence",
 	"internal/fleet/coverage",
+	"internal/fleet/trouble",
 	"internal/engine/replica",
 	"region/handover",
 	"region/report",

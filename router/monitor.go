@@ -62,7 +62,7 @@ func newMonitor(s *service, changes *history.Log, ask func(context.Context, heal
 		seeds = append(seeds, health.Target{Role: trouble.RoleRouter, Address: address})
 	}
 	l.collector = health.New(health.Config{Seeds: seeds, Ask: ask, Self: s.status, AskRegion: l.askRegion, OnlyApps: s.directory.exclusiveApps})
-	l.roster = openRoster(s.cfg.Data, l.collector, changes, s.cfg.Logger)
+	l.roster = openRoster(s.cfg, l.collector, changes)
 	return l
 }
 

@@ -41,7 +41,8 @@ type rosterFile struct {
 
 // openRoster reads the roster of the previous run into a collector. A file that cannot be read is
 // put aside. The router then learns the roster again from the regions and the other routers.
-func openRoster(dir string, c *health.Collector, changes *history.Log, log *slog.Logger) *rosterFile {
+func openRoster(cfg Config, c *health.Collector, changes *history.Log) *rosterFile {
+	dir, log := cfg.Data, cfg.Logger
 	f := &rosterFile{path: filepath.Join(dir, rosterName), collector: c, log: log, changed: make(chan struct{}, 1)}
 	data, err := os.ReadFile(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -56,7 +57,7 @@ func openRoster(dir string, c *health.Collector, changes *history.Log, log *slog
 	if err != nil {
 		_ = os.Rename(f.path, f.path+".unreadable") // the next write replaces it anyway
 		log.Error("roster not read: edges and routers that are down may be missing from it", "path", f.path, "err", err)
-		changes.Add(history.Change{What: "alarm", Name: rosterName, Text: "the roster could not be read, so edges and routers that are down may be missing from it"})
+		changes.Add(history.Change{What: "router", Name: string(cfg.Node), Text: "could not read its roster, so edges and routers that are down may be missing from it"})
 	}
 	return f
 }

@@ -34,6 +34,7 @@ func (l *Log) observeTroubles(f *overview.Fleet, now time.Time) {
 	for _, r := range f.Regions {
 		answers[r.Name] = r.Answers
 	}
+	l.renameTroubles(f)
 	l.endTroubles(f, answers, now)
 	if now.Sub(l.started) < beginAfter {
 		return
@@ -54,6 +55,29 @@ func (l *Log) observeTroubles(f *overview.Fleet, now time.Time) {
 			open[c.Region]++
 		}
 		l.beginTrouble(c, trouble.Cause(clean(string(t.Cause), maxName)), before)
+	}
+}
+
+// renameTroubles keeps a trouble at several places open while one of them has it. Its line has the ID
+// of the first place, so the ID changes when that place recovers.
+func (l *Log) renameTroubles(f *overview.Fleet) {
+	lines := map[string]bool{}
+	for _, t := range f.Alarms {
+		lines[idOf(t)] = true
+	}
+	for _, id := range slices.Sorted(maps.Keys(l.state.open)) {
+		open := *l.state.open[id]
+		continues := func(t trouble.Trouble) bool {
+			sharesPlace := slices.ContainsFunc(t.Where, func(place string) bool { return slices.Contains(open.Where, place) })
+			return t.Cause == open.Cause && t.SinceMS <= open.AtMS && sharesPlace && l.state.open[idOf(t)] == nil
+		}
+		if lines[id] || open.Cause == "" {
+			continue
+		}
+		if i := slices.IndexFunc(f.Alarms, continues); i >= 0 {
+			open.ID = idOf(f.Alarms[i])
+			l.commit(record{Opened: &open, Closed: id})
+		}
 	}
 }
 
@@ -86,6 +110,9 @@ func (l *Log) endTroubles(f *overview.Fleet, answers map[string]bool, now time.T
 		for _, effect := range root.Effects {
 			present[idOf(effect)] = true
 		}
+	}
+	for _, t := range f.Troubles { // a line lists only some of its effects
+		present[idOf(t)] = true
 	}
 	for _, id := range slices.Sorted(maps.Keys(l.state.open)) {
 		t := l.state.open[id]

@@ -53,6 +53,17 @@ func TestATroubleIsRecordedOnceForEachPlaceThatItSpreadsTo(t *testing.T) {
 	})
 }
 
+func TestATroubleAtSeveralPlacesIsOverWhenTheLastRecovers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(Config{})
+		observe(l, root("at w1", "low", "iad/w1", "iad/w2"))
+		observe(l, root("at w2", "low", "iad/w2"))
+		expect(t, changes(l, "alarm"), "! at w1: low")
+		observe(l)
+		expect(t, changes(l, "alarm"), "! at w1: low", "over: at w1")
+	})
+}
+
 func TestATroubleInASilentRegionStaysOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(Config{})

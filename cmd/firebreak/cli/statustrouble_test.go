@@ -52,7 +52,7 @@ func TestStatusOfARouterNamesDrainedWorkers(t *testing.T) {
 	addr := f.router(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{gateway}, Coverage: live}}}})
 	me := f.as(identity.Operator)
 	got := run(t, "", words("status --router "+addr, me...)...)
-	if !regexp.MustCompile(`(?m)w1 .* ready, draining .*\n.*\nregion +iad +w5 +draining`).MatchString(got.out) || got.code != 0 {
+	if !regexp.MustCompile(`(?m)w1 .* ready, draining (.*\n)+region +iad +w5 +draining`).MatchString(got.out) || got.code != 0 {
 		t.Error(got)
 	}
 	if got := run(t, "", words("status -o json --router "+addr, me...)...); !strings.Contains(got.out, `"draining":["w1","w5"]`) {

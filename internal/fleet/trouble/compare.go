@@ -21,12 +21,11 @@ const (
 	maxDeathsListed = 16 // peers in the facts of one node
 )
 
-// addFlapping adds a trouble for each node of a cluster that dies and returns again and again,
-// unless its crashes explain that.
+// addFlapping adds a trouble for each node of a cluster that dies and returns again and again.
 func (f *finder) addFlapping(nodes []Process) {
 	deaths := map[string]uint32{}
 	for _, p := range nodes {
-		for name, n := range f.flappersOf(p, nodes) {
+		for name, n := range f.flappersOf(p, nodes) { // in any order
 			deaths[name] = max(deaths[name], n)
 		}
 	}
@@ -41,20 +40,18 @@ func (f *finder) addFlapping(nodes []Process) {
 // cut off sees all its peers die, so then it is the one that flaps.
 func (f *finder) flappersOf(witness Process, nodes []Process) map[string]uint32 {
 	seen := maps.Clone(witness.Report.Facts.GetGossip().GetDeaths())
-	maps.DeleteFunc(seen, func(name string, n uint32) bool {
-		return n < MaxDeaths || !witness.Answers || f.has(Process{Role: witness.Role, Region: witness.Region, Name: name}.id(string(Crashes)))
-	})
-	if len(seen) < 2 {
+	maps.DeleteFunc(seen, func(_ string, n uint32) bool { return n < MaxDeaths || !witness.Answers })
+	crashes := func(name string) bool {
+		return f.has(Process{Role: witness.Role, Region: witness.Region, Name: name}.id(string(Crashes)))
+	}
+	isSteady := func(p Process) bool {
+		return p.Answers && p.Report.Facts.GetGossip().GetHeard() > 0 && p.Name != witness.Name && seen[p.Name] == 0
+	}
+	lost := slices.DeleteFunc(slices.Sorted(maps.Keys(seen)), crashes)
+	if len(lost) < 2 || len(seen) < maxDeathsListed && slices.ContainsFunc(nodes, isSteady) {
 		return seen
 	}
-	steady := func(p Process) bool {
-		gossips := p.Answers && p.Report.Facts.GetGossip().GetHeard() > 0
-		return gossips && p.Name != witness.Name && seen[p.Name] == 0 && !f.has(p.id(string(Crashes)))
-	}
-	if len(seen) < maxDeathsListed && slices.ContainsFunc(nodes, steady) {
-		return seen
-	}
-	return map[string]uint32{witness.Name: slices.Min(slices.Collect(maps.Values(seen)))}
+	return map[string]uint32{witness.Name: seen[lost[0]]}
 }
 
 // addClocks adds a trouble for each process whose clock is far from the fleet's.
@@ -78,7 +75,7 @@ func (f *finder) addClocks() {
 // however large it is, and edges have none.
 func (f *finder) fleetClock() time.Duration {
 	var votes []time.Duration
-	for name, processes := range f.clusters {
+	for name, processes := range f.clusters { // in any order
 		var clocks []time.Duration
 		for _, p := range processes {
 			if p.Answers && p.Report.Facts != nil {
@@ -113,6 +110,9 @@ func median(all []time.Duration) time.Duration {
 func (f *finder) addCallers() {
 	newest := map[string]*clusterv1.Caller{}
 	for _, p := range f.Processes {
+		if p.Quiet > CountWindow { // the certificate may have been renewed since
+			continue
+		}
 		for _, c := range p.Report.Facts.GetCallers() {
 			key := c.GetRole() + " " + c.GetName()
 			if isClient := c.GetRole() == "client" || c.GetRole() == "operator"; isClient && c.GetNotAfterUnixMs() > newest[key].GetNotAfterUnixMs() {
@@ -123,7 +123,7 @@ func (f *finder) addCallers() {
 	for _, key := range slices.Sorted(maps.Keys(newest)) {
 		c := newest[key]
 		edge := Process{Role: RoleEdge, Name: c.GetName()}
-		if c.GetRole() == "client" && f.has(edge.id(string(CertificateExpired))) || c.GetNotAfterUnixMs() > f.Now.Add(maxNotice).UnixMilli() {
+		if c.GetRenewed() || c.GetRole() == "client" && f.has(edge.id(string(CertificateExpired))) {
 			continue
 		}
 		verb := "expires"
@@ -133,6 +133,3 @@ func (f *finder) addCallers() {
 		f.add(troubleAt(Process{Role: "caller", Name: key}, CallerExpires, Args{"verb": verb, "date": date(c.GetNotAfterUnixMs())}), 0)
 	}
 }
-
-// maxNotice is the longest time before its expiry at which a certificate is a trouble.
-const maxNotice = 14 * 24 * time.Hour

@@ -79,13 +79,15 @@ func (f *finder) had(id string) bool {
 	return ok
 }
 
-// isIsolated reports whether a node hears no peer, although another node of its cluster runs.
+// isIsolated reports whether a node hears no peer, although another node of its cluster runs,
+// or did when that began.
 func (f *finder) isIsolated(p Process) bool {
 	gossip := p.Report.Facts.GetGossip()
 	if gossip == nil || gossip.GetHeard() > 0 || hasJustStarted(p) && !f.had(p.contactID()) {
 		return false
 	}
-	return slices.ContainsFunc(f.clusters[p.cluster()], func(o Process) bool { return o.Answers && o.Name != p.Name && !hasJustStarted(o) })
+	wasIsolated := f.before[p.contactID()].Cause == NodeIsolated && len(f.clusters[p.cluster()]) > 1
+	return wasIsolated || f.witnesses[p.cluster()].settled > witnesses{}.with(p).settled
 }
 
 func hasJustStarted(p Process) bool {
@@ -194,19 +196,41 @@ func (f *finder) downOf(all []Process) (paths []string, age time.Duration) {
 
 // addEvictArgs adds the arguments of the command that evicts a node, if a peer is there to run it.
 func (f *finder) addEvictArgs(args Args, p Process) {
-	peers := f.clusters[p.cluster()]
-	isGateway := func(o Process) bool { return o.Answers && o.Gateway && !o.Reach.Failed() }
-	i := slices.IndexFunc(peers, func(o Process) bool { return o.Answers && o.Reach == Answered })
-	switch {
+	switch w := f.witnesses[p.cluster()]; {
 	case p.Role == RoleRouter || p.Role == RoleEdge || p.Name == p.Address:
-	case f.Observer.Role == RoleRouter && slices.ContainsFunc(peers, isGateway):
+	case f.Observer.Role == RoleRouter && w.gateway:
 		args["evict"] = p.Path()
-	case i < 0:
-	case peers[i].Socket:
-		args["evict"], args["socket"] = p.Name, peers[i].Address
-	default:
-		args["evict"], args["node"] = p.Name, peers[i].Address
+	case w.socket != "":
+		args["evict"], args["socket"] = p.Name, w.socket
+	case w.address != "":
+		args["evict"], args["node"] = p.Name, w.address
 	}
+}
+
+// witnesses sums up the processes of one cluster that answer.
+type witnesses struct {
+	settled         int    // how many have not just started
+	gateway         bool   // one is a gateway that the observer reaches
+	address, socket string // of one that the observer has asked itself; empty for none
+}
+
+// with returns the sum with one more process.
+func (w witnesses) with(p Process) witnesses {
+	if !p.Answers {
+		return w
+	}
+	if !hasJustStarted(p) {
+		w.settled++
+	}
+	w.gateway = w.gateway || p.Gateway && !p.Reach.Failed()
+	switch {
+	case p.Reach != Answered:
+	case p.Socket:
+		w.socket = p.Address
+	case w.address == "":
+		w.address = p.Address
+	}
+	return w
 }
 
 func (f *finder) observerName() string {

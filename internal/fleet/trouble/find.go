@@ -26,21 +26,23 @@ func clip(text string) string {
 // finder collects the troubles of one call of Find.
 type finder struct {
 	Fleet
-	before   map[string]Trouble   // by ID
-	clusters map[string][]Process // by cluster
-	out      []Trouble
-	index    map[string]int // in out, by ID
+	before    map[string]Trouble   // by ID
+	clusters  map[string][]Process // by cluster
+	witnesses map[string]witnesses // by cluster
+	out       []Trouble
+	index     map[string]int // in out, by ID
 }
 
 // Find returns one trouble for each thing that is wrong at each place. before is its result of
 // the last time, or nil: troubles keep their begin, and outlast the silence of their place.
 func Find(fleet Fleet, before []Trouble) []Trouble {
-	f := &finder{Fleet: fleet, before: map[string]Trouble{}, clusters: map[string][]Process{}, index: map[string]int{}}
+	f := &finder{Fleet: fleet, before: map[string]Trouble{}, clusters: map[string][]Process{}, witnesses: map[string]witnesses{}, index: map[string]int{}}
 	for _, t := range before {
 		f.before[t.ID] = t
 	}
 	for _, p := range f.Processes {
-		f.clusters[p.cluster()] = append(f.clusters[p.cluster()], p)
+		name := p.cluster()
+		f.clusters[name], f.witnesses[name] = append(f.clusters[name], p), f.witnesses[name].with(p)
 	}
 	f.addGlobal()
 	for _, r := range f.Regions {
@@ -133,8 +135,7 @@ func (f *finder) addReport(p Process) {
 	}
 }
 
-// keepStale keeps the troubles of processes that do not answer, except those that only followed
-// from a trouble elsewhere.
+// keepStale keeps the troubles of processes that do not answer.
 func (f *finder) keepStale(before []Trouble) {
 	silent := map[string]Process{}
 	for _, p := range f.Processes {
@@ -144,10 +145,8 @@ func (f *finder) keepStale(before []Trouble) {
 	}
 	for _, t := range before {
 		p, ok := silent[t.place()]
-		r, _ := rowOf(t.Cause)
-		followsElsewhere := t.Follows != "" && !t.Stale && !strings.HasPrefix(t.Follows, p.id("")) && len(r.FollowsNear) > 0
 		isOver := t.Kind == Flapping || t.Kind == Restarts && p.Quiet > CountWindow // its peers still count deaths
-		if ok && t.ID != p.contactID() && !isOver && !followsElsewhere {
+		if ok && t.ID != p.contactID() && !isOver {
 			t.Stale, t.Follows = true, ""
 			f.add(t, 0)
 		}

@@ -30,6 +30,11 @@ type caller struct {
 	notBefore, notAfter time.Time
 	open                int       // connections
 	lastSeen            time.Time // when a connection last ended
+	renewedAt           time.Time // when it replaced a certificate that expired soon; zero if it did not
+}
+
+func (c *caller) expiresSoon(now time.Time) bool {
+	return !now.Before(identity.NoticeFrom(c.notBefore, c.notAfter))
 }
 
 func (c *caller) forgotten(now time.Time) bool {
@@ -82,6 +87,8 @@ func (c *Callers) entry(id identity.ID, one *caller, now time.Time) *caller {
 		return known
 	case one.compare(known) < 0 && !known.forgotten(now):
 		return one
+	case known.expiresSoon(now):
+		one.renewedAt = now
 	}
 	c.all[id] = one
 	return one
@@ -105,15 +112,15 @@ func (c *Callers) makeRoom(now time.Time) {
 	delete(c.all, last)
 }
 
-// expiring returns the callers whose certificates expire soon or have expired. Clients and
-// operators come first, because processes also report their own certificates; then the earliest.
+// expiring returns the callers whose certificates expire soon, have expired or were just renewed.
+// Clients and operators come first, because processes also report their own certificates; then the earliest.
 func (c *Callers) expiring(now time.Time) (out []*clusterv1.Caller) {
 	c.mu.Lock()
 	for id, one := range c.all {
 		if one.forgotten(now) {
 			delete(c.all, id)
-		} else if !now.Before(identity.NoticeFrom(one.notBefore, one.notAfter)) {
-			out = append(out, &clusterv1.Caller{Role: id.Role.String(), Region: id.Region, Name: id.Name, NotAfterUnixMs: one.notAfter.UnixMilli()})
+		} else if soon := one.expiresSoon(now); soon || now.Sub(one.renewedAt) < callerMemory {
+			out = append(out, &clusterv1.Caller{Role: id.Role.String(), Region: id.Region, Name: id.Name, NotAfterUnixMs: one.notAfter.UnixMilli(), Renewed: !soon})
 		}
 	}
 	c.mu.Unlock()

@@ -24,7 +24,9 @@ func wantCallers(t *testing.T, c *Callers, when, want string) {
 	t.Helper()
 	var names []string
 	for _, one := range c.expiring(time.Now()) {
-		names = append(names, one.GetName())
+		if names = append(names, one.GetName()); one.GetRenewed() {
+			names = append(names, "(renewed)")
+		}
 	}
 	if got := strings.Join(names, " "); got != want {
 		t.Errorf("%s: callers %q, want %q", when, got, want)
@@ -58,9 +60,9 @@ func TestOnlyTheNewestCertificateOfAnIdentityCounts(t *testing.T) {
 		connect(&c, "edge", 90*day, day)
 		wantCallers(t, &c, "at first", "edge")
 		connect(&c, "edge", 90*day, 90*day)()
-		wantCallers(t, &c, "after a renewal", "")
+		wantCallers(t, &c, "after a renewal", "edge (renewed)")
 		connect(&c, "edge", 90*day, day)()
-		wantCallers(t, &c, "after another call of the old one", "")
+		wantCallers(t, &c, "after another call of the old one", "edge (renewed)")
 		time.Sleep(time.Hour)
 		connect(&c, "edge", 90*day, day-time.Hour)()
 		wantCallers(t, &c, "when only the old one still calls", "edge")

@@ -950,6 +950,7 @@ type Caller struct {
 	Region         string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"` // of nodes and gateways
 	Name           string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	NotAfterUnixMs int64                  `protobuf:"varint,4,opt,name=not_after_unix_ms,json=notAfterUnixMs,proto3" json:"not_after_unix_ms,omitempty"` // of the newest certificate of that identity
+	Renewed        bool                   `protobuf:"varint,5,opt,name=renewed,proto3" json:"renewed,omitempty"`                                         // it has replaced one that expires soon, which other processes may still list
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1010,6 +1011,13 @@ func (x *Caller) GetNotAfterUnixMs() int64 {
 		return x.NotAfterUnixMs
 	}
 	return 0
+}
+
+func (x *Caller) GetRenewed() bool {
+	if x != nil {
+		return x.Renewed
+	}
+	return false
 }
 
 // Gossip is what a node hears of its cluster.
@@ -1298,12 +1306,13 @@ const file_firebreak_cluster_v1_cluster_proto_rawDesc = "" +
 	"issuerFile\x12\x1a\n" +
 	"\bunusable\x18\a \x01(\tR\bunusable\x12\x1d\n" +
 	"\n" +
-	"lacks_host\x18\b \x01(\tR\tlacksHost\"s\n" +
+	"lacks_host\x18\b \x01(\tR\tlacksHost\"\x8d\x01\n" +
 	"\x06Caller\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12)\n" +
-	"\x11not_after_unix_ms\x18\x04 \x01(\x03R\x0enotAfterUnixMs\"\xb5\x01\n" +
+	"\x11not_after_unix_ms\x18\x04 \x01(\x03R\x0enotAfterUnixMs\x12\x18\n" +
+	"\arenewed\x18\x05 \x01(\bR\arenewed\"\xb5\x01\n" +
 	"\x06Gossip\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05heard\x18\x02 \x01(\rR\x05heard\x12@\n" +

@@ -1,0 +1,256 @@
+package health_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/health"
+)
+
+// router is a collector with all that it is told. Package internal/lab/sim/health tests it against
+// combinations of faults.
+type router struct {
+	*health.Collector
+	t       *testing.T
+	name    string
+	now     time.Time
+	edges   []*routerv1.EdgeReport
+	regions map[string]func() *regionv1.StatusResponse // a result of nil means no answer
+	peer    *router
+
+	mu    sync.Mutex
+	asked int // calls at an address
+}
+
+func newRouter(t *testing.T, name string) *router {
+	r := &router{t: t, name: name, now: time.Unix(1_800_000_000, 0), regions: map[string]func() *regionv1.StatusResponse{}}
+	r.start()
+	return r
+}
+
+func (r *router) start(seeds ...health.Target) {
+	r.Collector = health.New(health.Config{Seeds: seeds, Now: func() time.Time { return r.now }, Self: r.status, Ask: r.ask, AskRegion: r.askRegion})
+}
+
+func (r *router) restart() {
+	data, _ := r.Encode()
+	r.start()
+	if err := r.Decode(data); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *router) status() *routerv1.StatusResponse {
+	s := &routerv1.StatusResponse{Node: r.name, Ready: true, EdgeReports: r.edges}
+	for name := range r.regions {
+		s.Regions = append(s.Regions, &routerv1.RegionInfo{Region: name, Coverage: coverage.Part{State: coverage.Pruned, AsOf: r.now}.Proto()})
+	}
+	return s
+}
+
+func (r *router) ask(_ context.Context, t health.Target, _ health.Request) health.Answer {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.asked++; t.Role != trouble.RoleRouter {
+		return health.Answer{Reach: trouble.NoAnswer}
+	}
+	s := r.peer.status()
+	s.Roster = r.peer.Shared()
+	return health.Answer{Reach: trouble.Answered, From: health.Target{Role: t.Role, Name: r.peer.name}, Status: s}
+}
+
+func (r *router) askRegion(_ context.Context, region string, _ bool) (*regionv1.StatusResponse, coverage.Part) {
+	if s := r.regions[region](); s != nil {
+		return s, health.CoverageOf(s, r.now)
+	}
+	return nil, coverage.Part{State: coverage.Unreachable}
+}
+
+// round runs a round a second later.
+func (r *router) round() *health.View {
+	r.now = r.now.Add(time.Second)
+	r.Round(r.t.Context(), true)
+	return r.Judge(false)
+}
+
+// finds runs a round, and checks the causes and places of its lines.
+func (r *router) finds(want string) {
+	r.t.Helper()
+	var got []string
+	for _, t := range trouble.Lines(r.round().Troubles) {
+		got = append(got, fmt.Sprint(t.Cause, " ", strings.Join(t.Where, " ")))
+	}
+	if strings.Join(got, "; ") != want {
+		r.t.Errorf("%s finds %q, want %q", r.name, got, want)
+	}
+}
+
+// gateway returns the status of w1, whose members are given as "name state".
+func gateway(fit bool, members ...string) func() *regionv1.StatusResponse {
+	return func() *regionv1.StatusResponse {
+		s := &regionv1.StatusResponse{Node: "w1", Fit: fit, Gateway: true}
+		for _, m := range members {
+			name, state, _ := strings.Cut(m, " ")
+			if s.Members = append(s.Members, &regionv1.Member{Node: name, State: state}); state == trouble.Alive {
+				s.Nodes = append(s.Nodes, &regionv1.StatusResponse{Node: name, Fit: true, Grpc: name + ":1"})
+			}
+		}
+		return s
+	}
+}
+
+func TestAStoppedNodeIsATroubleUntilItIsEvicted(t *testing.T) {
+	r := newRouter(t, "r1")
+	r.regions["iad"] = gateway(true, "w2 alive", "w3 stopped")
+	r.finds("stopped iad/w3")
+	r.now = r.now.Add(100 * 24 * time.Hour)
+	r.restart()
+	r.finds("stopped iad/w3")
+	r.regions["iad"] = gateway(true, "w2 alive")
+	r.finds("")
+}
+
+func TestANodeThatIsNotFitTakesOutOnlyWhatItHasListed(t *testing.T) {
+	r := newRouter(t, "r1")
+	r.regions["iad"] = gateway(false, "w2 dead", "w3 dead")
+	r.finds("several-down iad/w2 iad/w3")
+	r.regions["iad"] = gateway(false, "w2 dead")
+	r.finds("silent iad/w2")
+	r.restart()
+	r.regions["iad"] = gateway(false) // on an empty disk
+	r.finds("silent iad/w2")
+}
+
+func TestARemovedRegionLeavesWithItsNodes(t *testing.T) {
+	r := newRouter(t, "r1")
+	r.regions["iad"], r.regions["ams"] = gateway(true), gateway(true, "w2 dead")
+	r.finds("silent ams/w2")
+	delete(r.regions, "ams")
+	r.finds("")
+}
+
+func TestAShortLivedEdgeLeavesByItsGoodbyeOrAfterTenMinutes(t *testing.T) {
+	r := newRouter(t, "r1")
+	for name, goodbye := range map[string]bool{"polite": true, "crashed": false} {
+		r.Departed("r1", &routerv1.EdgeReport{Name: name}, goodbye)
+	}
+	r.Departed("r1", &routerv1.EdgeReport{Name: "permanent", Permanent: true}, true)
+	r.finds("edge-gone permanent; proxy-gone crashed")
+	r.now = r.now.Add(health.ShortLife - 3*time.Second)
+	r.restart()
+	r.finds("edge-gone permanent; proxy-gone crashed")
+	r.now = r.now.Add(3 * time.Second)
+	r.finds("edge-gone permanent")
+}
+
+func TestRoutersShareTheirEdgesAndWhatWasForgotten(t *testing.T) {
+	r1, r2 := newRouter(t, "r1"), newRouter(t, "r2")
+	r1.peer, r2.peer, r2.now = r2, r1, r2.now.Add(-time.Hour) // clocks differ
+	r1.start(health.Target{Role: trouble.RoleRouter, Address: "r2:1"})
+	r2.start(health.Target{Role: trouble.RoleRouter, Address: "r1:1"})
+	edge := &routerv1.EdgeReport{Name: "e1", Permanent: true}
+	r1.edges = []*routerv1.EdgeReport{edge}
+	r1.finds("")
+	if err := r1.Forget(trouble.RoleEdge, "e1"); !errors.Is(err, health.ErrRuns) {
+		t.Errorf("an edge that runs: %v", err)
+	}
+	r1.edges = nil
+	r2.finds("edge-gone e1")
+	if err := r2.Forget(trouble.RoleEdge, "e1"); err != nil {
+		t.Fatal(err)
+	}
+	r1.finds("")
+	r2.finds("")
+	if err := r1.Forget(trouble.RoleEdge, "e1"); !errors.Is(err, health.ErrUnknown) {
+		t.Errorf("an edge that was forgotten: %v", err)
+	}
+	r2.Departed("r2", edge, false) // it was back for a moment
+	r1.finds("edge-gone e1")
+}
+
+func TestARenewedCallerIsNoTroubleWhereItHasNotCalledYet(t *testing.T) {
+	r := newRouter(t, "r1")
+	calledBy := func(c *clusterv1.Caller) func() *regionv1.StatusResponse {
+		return func() *regionv1.StatusResponse {
+			s := gateway(true)()
+			s.Facts = &clusterv1.Facts{ClockUnixMs: r.now.UnixMilli(), Callers: []*clusterv1.Caller{c}}
+			return s
+		}
+	}
+	old := calledBy(&clusterv1.Caller{Role: "operator", Name: "ada", NotAfterUnixMs: r.now.Add(time.Hour).UnixMilli()})
+	r.regions["iad"], r.regions["ams"] = old, old
+	r.finds("caller-expires operator ada")
+	r.regions["ams"] = calledBy(&clusterv1.Caller{Role: "operator", Name: "ada", NotAfterUnixMs: r.now.Add(24 * time.Hour).UnixMilli(), Renewed: true})
+	r.finds("")
+}
+
+func TestTheMembersOfThePreviousReleaseAreExpected(t *testing.T) {
+	r := newRouter(t, "r1")
+	r.start(health.Target{Role: trouble.RoleGlobal, Address: "10.0.0.9:7501"})
+	err := r.DecodeMembers([]byte(`{"regions":{"iad":{"w1":{"grpc":"w1:1","gateway":true},"w2":{}}},"others":{"10.0.0.9:7501":{"name":"g1"}}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.regions["iad"] = gateway(false)
+	r.finds("silent iad/w2; unreachable iad/w1; silent g1")
+}
+
+func TestABadRegionFillsNothingAndSpeaksForNoOther(t *testing.T) {
+	r, round := newRouter(t, "r1"), 0
+	r.regions["iad"] = gateway(true, "w2 stopped")
+	r.regions["bad"] = func() *regionv1.StatusResponse {
+		round++
+		s := &regionv1.StatusResponse{Region: "iad", Node: "w1", Bits: uint64(round)}
+		for i := range 6000 {
+			name := fmt.Sprint(round, "-", i)
+			s.Members = append(s.Members, &regionv1.Member{Node: name, State: trouble.Dead, Gateway: name + ":1"})
+			s.Alarms = append(s.Alarms, strings.Repeat(name, 500))
+		}
+		return s
+	}
+	r.round()
+	r.round()
+	r.asked = 0
+	v := r.round()
+	lines := trouble.Lines(v.Troubles)
+	if len(v.Processes) > health.MaxProcesses+3 || r.asked > 200 || len(lines) > 4 {
+		t.Errorf("%d processes, %d calls, %d lines", len(v.Processes), r.asked, len(lines))
+	}
+	if data, _ := r.Encode(); len(data) > 4<<20 {
+		t.Errorf("the file has %d bytes", len(data))
+	}
+	var inIad []string
+	for _, l := range lines {
+		if l.Region == "iad" {
+			inIad = append(inIad, l.Title)
+		}
+	}
+	if fmt.Sprint(inIad) != "[Stopped: iad/w2]" {
+		t.Errorf("in the other region: %q", inIad)
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Add([]byte(`{"processes":[{"role":"region","region":"iad","name":"w1"},{"role":"edge","name":"e"}],"regions":[{"name":"x"}],"troubles":[{"id":"a","follows":"a","role":"edge","where":["e"]},{}]}`))
+	f.Add([]byte(`{"regions":{"iad":{"w1":{}}},"others":{}}`))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		r := newRouter(t, "r1")
+		r.peer, r.regions["iad"] = r, func() *regionv1.StatusResponse { return nil }
+		if r.Decode(data) != nil && r.DecodeMembers(data) != nil {
+			return
+		}
+		r.Collector.Judge(true)
+		trouble.Lines(r.Judge(false).Troubles)
+		r.restart()
+	})
+}
