@@ -131,7 +131,7 @@ type Global struct {
 type Router struct {
 	Common
 	Globals  []string `toml:"globals" doc:"host:port of the global nodes' gRPC"`
-	Routers  []string `toml:"routers" doc:"host:port of the gRPC of all routers, for status, the page and alerts"`
+	Routers  []string `toml:"routers" doc:"host:port of the gRPC of routers to expect before they have followed a global node; the others are found"`
 	NoCanary bool     `toml:"no_canary" doc:"send each change to all proxies at once, not to one of them first"`
 	GRPC     GRPC     `toml:"grpc"`
 	HTTP     Page     `toml:"http"`
