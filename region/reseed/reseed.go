@@ -109,6 +109,16 @@ func (d Dir) KeptGeneration() string {
 	return s.Kept
 }
 
+// Generation returns the generation of the scheduled reseed, or else of the last one; empty if
+// there is none.
+func (d Dir) Generation() string {
+	var s State
+	if d.read(scheduleFile, &s) != nil && d.read(stateFile, &s) != nil {
+		return ""
+	}
+	return s.Generation
+}
+
 // Apply performs the scheduled reseed, if any, and returns the state of the last reseed.
 // The state is zero if there never was one. Call it before the database is opened.
 func (d Dir) Apply() (State, error) {

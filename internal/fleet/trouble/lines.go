@@ -61,12 +61,15 @@ func groups(all []Trouble, key func(Trouble) string) (out [][]Trouble) {
 	return out
 }
 
-// mergeEqual makes one trouble of those with the same text and steps.
+// mergeEqual makes one trouble of those with the same text and steps. A step for the host of
+// the trouble's own place does not tell them apart: it names the first place, and then the next.
 func mergeEqual(all []Trouble) (out []Trouble) {
 	key := func(t Trouble) string {
 		text := string(t.Kind) + t.What
 		for _, s := range t.Steps {
-			text += s.Host
+			if s.Host != t.Args["place"] {
+				text += s.Host
+			}
 		}
 		return text
 	}

@@ -19,9 +19,11 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"golang.org/x/sys/unix"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/link"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/region/reseed"
 )
 
 // Build builds a program of this source tree, such as cmd/firebreak, and returns its path in
@@ -168,6 +170,15 @@ func (f *Fleet) writeConfig(n lab.Node) (string, error) {
 	return file, nil
 }
 
+// generation returns the generation for a region node's configuration. After a reseed it is the
+// new one, which an operator would write into the file.
+func (f *Fleet) generation(n lab.Node) presence.Generation {
+	if g, err := config.ParseGeneration(reseed.Dir(f.paths.node(n)).Generation()); err == nil {
+		return g
+	}
+	return f.plan.Generations[n.Region]
+}
+
 func (f *Fleet) config(n lab.Node) config.File {
 	files, data := f.paths.identity(n.ID()), f.paths.node(n)
 	common := config.Common{
@@ -191,7 +202,7 @@ func (f *Fleet) config(n lab.Node) config.File {
 		}
 	}
 	return &config.Region{
-		Common: common, Region: string(n.Region), Generation: f.plan.Generations[n.Region].String(),
+		Common: common, Region: string(n.Region), Generation: f.generation(n).String(),
 		Durability: "fsync", Schema: f.cfg.Schema, Socket: f.paths.socketOf(n), Globals: f.plan.Addresses(lab.Global), Gossip: gossip, GRPC: grpc,
 		HTTP: config.HTTP{Listen: n.HTTP}, Checkpoint: config.Checkpoint{Dir: f.copies(n)},
 	}

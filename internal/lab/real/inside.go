@@ -74,7 +74,7 @@ func (f *Fleet) openRole(ctx context.Context, n lab.Node, port *link.Port, reg *
 			Logger: log, Registry: reg, Version: f.cfg.Version,
 		})
 	}
-	g := f.plan.Generations[n.Region]
+	g := f.generation(n)
 	return region.New(ctx, region.Config{
 		Fleet: lab.FleetName, Region: n.Region, Node: n.Name, Locality: string(n.Where()), Generation: quic.Generation{Number: g.Number, Bits: g.Bits},
 		Data: data, Identity: id, Control: control, Network: port,

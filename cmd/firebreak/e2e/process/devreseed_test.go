@@ -71,7 +71,7 @@ func TestAPoisonedRegionIsReseededWhileItServes(t *testing.T) {
 	}
 	f.must(append(strings.Fields(strings.ReplaceAll(next[1], "'", "")), at...)...)
 	f.step("the region has spoken", healed, func() error {
-		if r := f.run(append([]string{"status"}, at...)...); r.code != 0 || strings.Contains(r.out, "goes on from") || !strings.Contains(r.out, "was reseeded") {
+		if r := f.run(append([]string{"status"}, at...)...); r.code != 0 || strings.Contains(r.out, "was reseeded") {
 			return fmt.Errorf("%v", r)
 		}
 		return nil

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -32,6 +34,25 @@ func (f *federation) again(prefix string) {
 func (f *federation) notes(worker string) string {
 	r := f.run(append([]string{"sql", "SELECT group_concat(id || '=' || v, ' ') FROM (SELECT * FROM notes ORDER BY id)", "--node", f.workers[worker], "-o", "json"}, f.as("ops")...)...)
 	return r.out + r.err
+}
+
+// onlyTrouble returns a check that status has one line, of a cause and with a text. With an empty
+// cause it must have none.
+func (f *federation) onlyTrouble(cause, text string) func() error {
+	return func() error {
+		var status struct {
+			Attention []struct{ Cause, Title, What string }
+		}
+		r := f.run(append([]string{"status", "-o", "json", "--router", f.routers[0]}, f.as("ops")...)...)
+		if err := json.Unmarshal([]byte(r.out), &status); err != nil {
+			return fmt.Errorf("%w: %v", err, r)
+		}
+		all := status.Attention
+		if cause == "" && r.code == 0 || len(all) == 1 && all[0].Cause == cause && strings.Contains(all[0].What, text) {
+			return nil
+		}
+		return fmt.Errorf("status has %+v", all)
+	}
 }
 
 // Bad data has spread in a region. It goes on from a copy of before: what workers
@@ -181,17 +202,21 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 			})
 		}
 	}
-	f.step("the region waits for its workers", healed, func() error {
-		if r := f.run(append([]string{"status"}, at...)...); !strings.Contains(r.out, "of 3 workers have said what they run") && !strings.Contains(r.out, "until its workers have said what they run") {
-			return fmt.Errorf("%v", r)
-		}
-		return nil
-	})
+	f.step("the region waits for its workers", healed, f.onlyTrouble("reseed-settling", plan.Generation))
 	speak()
 	f.step("all is found after the reseed", healed, f.complete)
-	if r := f.run(append([]string{"status"}, at...)...); !strings.Contains(r.out, plan.Generation) {
-		t.Errorf("nobody says that the configuration is behind: %v", r)
-	}
+	f.step("the configuration files are behind", healed, f.onlyTrouble("reseed-unwritten", plan.Generation))
+	f.each("iad-", func(p *process) {
+		text, err := os.ReadFile(p.file)
+		if err == nil {
+			err = os.WriteFile(p.file, regexp.MustCompile(`generation = ".*"`).ReplaceAll(text, fmt.Appendf(nil, "generation = %q", plan.Generation)), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
+	f.signal("iad-", syscall.SIGHUP)()
+	f.step("the reseed is over", healed, f.onlyTrouble("", ""))
 
 	if r := f.run(append([]string{"region", "reseed", "iad", "--undo=9-00000000000000aa"}, global...)...); r.code != 3 || !strings.Contains(r.err, "anything of generation 9") {
 		t.Errorf("back to a generation that nobody knows: %v", r)
