@@ -69,7 +69,7 @@ func (p person) sees(want func(outcome) bool, args ...string) outcome {
 	}
 }
 
-// Commands in alarms, errors and runbooks work as they are printed, both with
+// Commands in errors and runbooks work as they are printed, both with
 // only a router and on the host of a node.
 func TestEveryPrintedCommandFindsWhomToAsk(t *testing.T) {
 	lines := printedCommands(t)

@@ -1,0 +1,122 @@
+package cli_test
+
+import (
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"regexp"
+	"strings"
+)
+
+func oldCopyRuns(s *scene) {
+	w1, w2 := s.two()
+	w1.does("publish handover-m --app handover --address 10.0.0.1")
+	w2.has("handover-m")
+	w1.stop()
+	w1.start()
+	w2.does("takeover handover-m --app handover --address 10.0.0.2")
+	s.shows(trouble.HandoverWaits).run(1, "").ends()
+	s.shows(trouble.OldCopyRuns).run(0, "").ends()
+}
+
+func destroyedMachineRuns(s *scene) {
+	w1, w2 := s.two()
+	w1.does("publish destroyed-m --app destroyed --address 10.0.0.1")
+	w2.has("destroyed-m")
+	w2.does("destroy destroyed-m")
+	s.shows(trouble.DestroyedCopyRuns).run(0, "").ends()
+
+	w1.does("publish job0 --app destroyed --address 10.0.0.1")
+	w1.does("withdraw job0 --why destroyed")
+	s.me.runs("machine", "reconcile", "--socket", w1.socket, "-f", s.machines(1, `{"id":"job#","app":"destroyed","state":"started","addresses":["10.0.0.1"]}`))
+	s.shows(trouble.DestroyedButListed).run(0, "").ends()
+}
+
+// contest publishes the machines of a file on two workers that do not hear each other.
+func contest(w1, w2 *host, file string) {
+	w2.stop()
+	w1.does("publish -f " + file)
+	w1.stop()
+	w2.start().does("publish -f " + file)
+	w1.start().does("confirm")
+	w2.does("confirm")
+}
+
+func machinesAreContested(s *scene) {
+	w1, w2 := s.two()
+	contest(w1, w2, s.machines(11, `{"id":"it's #","app":"contested","state":"started","addresses":["10.0.0.1"]}`))
+	s.shows(trouble.MoreCopies).run(0, "contested")
+	for step := range 2 {
+		t := s.shows(trouble.MachineContested, "explain", "contested").run(step, "")
+		s.polls([]string{"machine", "get", t.Args["machine"], "-o", "json"}, func(o outcome) bool {
+			return strings.Contains(o.out, `"contested"`) && !regexp.MustCompile(`"contested": ?true`).MatchString(o.out)
+		})
+	}
+}
+
+func workerWithCopiesIsSilent(s *scene) {
+	w1, w2 := s.two()
+	w2.does("publish silent-old --app silent --address 10.0.0.1")
+	w2.does("publish silent-dead --app silent --address 10.0.0.2")
+	w1.has("silent-dead")
+	contest(w1, w2, s.machines(1, `{"id":"silent-twice","app":"silent","state":"started","addresses":["10.0.0.3"]}`))
+	s.shows(trouble.MachineContested)
+	w1.does("takeover silent-old --app silent --address 10.0.0.4")
+	w1.does("destroy silent-dead")
+	w2.stop()
+	const hint = "worker evict"
+	old := s.showsWith(trouble.OldCopyRuns, hint, "status").isGuarded(1, "--allow-shrink")
+	dead := s.showsWith(trouble.DestroyedCopyRuns, hint, "status").isGuarded(1, "--allow-shrink")
+	s.showsWith(trouble.MachineContested, hint, "status").isGuarded(2, "--allow-shrink").run(2, "evicted", "--allow-shrink").ends()
+	old.ends()
+	dead.ends()
+}
+
+func moveIsNotFinished(s *scene) {
+	w := s.one()
+	w.does("publish move-m --app move --address 10.0.0.1")
+	for _, step := range []int{2, 1} {
+		w.does("move move-m --to elsewhere/w9")
+		s.shows(trouble.MoveUnfinished).tryPrints(0, "move/w1").run(step, "").ends()
+	}
+}
+
+func machineRunsInTwoRegions(s *scene) {
+	here := s.one()
+	other := *s
+	other.region = "twin2"
+	there := other.one()
+	lines, _ := begin(s.t, "watch", "twin") // a router finds it only among the apps that it watches
+	go func() {
+		for range lines {
+		}
+	}()
+	for step := range 2 {
+		here.does("publish twin-m --app twin --address 10.0.0.1")
+		there.does("publish twin-m --app twin --address 10.0.0.2")
+		s.shows(trouble.MachineInRegions, "explain", "twin")
+		s.shows(trouble.MachineInRegions).run(step, "").ends()
+		s.me.runs("machine", "withdraw", "twin-m", "--socket", there.socket)
+		s.me.runs("machine", "withdraw", "twin-m", "--socket", here.socket)
+	}
+}
+
+func listsAreRefused(s *scene) {
+	w := s.one()
+	w.does("reconcile -f " + s.machines(12, `{"id":"lists-#","app":"lists","state":"started","addresses":["10.0.0.1"]}`))
+	w.says("reconcile -f -", 1, "--allow-shrink")
+	s.shows(trouble.ListShrinks).run(1, "12").ends()
+	w.says("reconcile -f "+s.machines(12, `{"id":"lists-#","app":"lists","state":"started"}`), 1, "--allow-shrink")
+	s.shows(trouble.ListLacksAddresses).run(1, "12").ends()
+	for _, step := range []int{1, 2} {
+		w.does("reconcile -f - --allow-shrink")
+		s.shows(trouble.MachinesEnded).run(step, "").ends()
+	}
+}
+
+func appGetsNoTraffic(s *scene) {
+	w := s.one()
+	w.does("publish idle-m --app idle")
+	s.shows(trouble.AppsUnroutable).tryPrints(0, "idle-m")
+	s.shows(trouble.MachineIdle, "explain", "idle").tryPrints(0, "it has no address")
+	w.does("publish idle-m --app idle --address 10.0.0.1 --port dns=53/udp")
+	s.shows(trouble.AppLacksService, "explain", "idle").tryPrints(1, "1 of 1 machines")
+}

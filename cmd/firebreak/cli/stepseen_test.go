@@ -1,0 +1,154 @@
+package cli_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+)
+
+// find returns the trouble of a cause, also if it follows from another one. In a fleet-wide list
+// it looks at the scene's region only. answered is false if out has no list of troubles.
+func (s *scene) find(cause trouble.Cause, fleetWide bool, out string) (found *trouble.Trouble, answered bool) {
+	var told struct{ Attention []trouble.Trouble }
+	if json.Unmarshal([]byte(out), &told) != nil {
+		return nil, false
+	}
+	all := told.Attention
+	for _, t := range told.Attention {
+		all = append(all, t.Effects...)
+	}
+	for _, t := range all {
+		region, _, _ := strings.Cut(cmp.Or(t.Args["region"], t.Args["worker"], strings.TrimPrefix(t.Where[0], "region ")), "/")
+		if t.Cause == cause && (region == s.region || !fleetWide) {
+			return &t, true
+		}
+	}
+	return nil, true
+}
+
+// seen is a trouble, and the command that has printed it.
+type seen struct {
+	trouble.Trouble
+	scene *scene
+	by    []string
+}
+
+// shows waits until a command prints a trouble. Without a command it runs status.
+func (s *scene) shows(cause trouble.Cause, command ...string) seen {
+	s.t.Helper()
+	if len(command) == 0 {
+		command = []string{"status"}
+	}
+	return s.showsWith(cause, "", command...)
+}
+
+// showsWith also waits for a text in the trouble.
+func (s *scene) showsWith(cause trouble.Cause, text string, command ...string) seen {
+	s.t.Helper()
+	s.t.Log("waiting for", cause, text)
+	out := seen{scene: s, by: append(slices.Clone(command), "-o", "json")}
+	s.polls(out.by, func(o outcome) bool {
+		t, _ := s.find(cause, command[0] == "status", o.out)
+		if t != nil {
+			out.Trouble = *t
+		}
+		return t != nil && strings.Contains(t.What, text)
+	})
+	return out
+}
+
+// ends waits until the trouble is over.
+func (t seen) ends() {
+	t.scene.t.Helper()
+	t.scene.t.Log("waiting for the end of", t.Cause)
+	t.scene.polls(t.by, func(o outcome) bool {
+		found, answered := t.scene.find(t.Cause, t.by[0] == "status", o.out)
+		return answered && found == nil
+	})
+}
+
+// polls repeats a command until want accepts its outcome.
+func (s *scene) polls(args []string, want func(outcome) bool) {
+	s.t.Helper()
+	s.repeats(func() outcome { return s.looks(args) }, want)
+}
+
+func (s *scene) repeats(run func() outcome, want func(outcome) bool) {
+	s.t.Helper()
+	tick := time.NewTicker(pollEvery)
+	defer tick.Stop()
+	for end := time.After(2 * time.Minute); ; {
+		got := run()
+		if want(got) {
+			return
+		}
+		select {
+		case <-end:
+			s.t.Fatalf("it goes on with %v", got)
+		case <-tick.C:
+		}
+	}
+}
+
+var argument = regexp.MustCompile(`\\\{[a-z_]+\\\}`)
+
+// try runs the command of the step that has an index in the trouble's row, as printed, and on the
+// host that the step names.
+func (t seen) try(index int, more ...string) outcome {
+	s := t.scene
+	s.t.Helper()
+	rows := trouble.Table()
+	template := rows[slices.IndexFunc(rows, func(r trouble.Row) bool { return r.Cause == t.Cause })].Steps[index].Text
+	pattern := regexp.MustCompile("^" + argument.ReplaceAllString(regexp.QuoteMeta(template), ".+") + "$")
+	i := slices.IndexFunc(t.Steps, func(s trouble.Step) bool { return pattern.MatchString(s.Text) })
+	if i < 0 {
+		s.t.Fatalf("%s lacks the step %q: %+v", t.Cause, template, t.Steps)
+	}
+	step, me := t.Steps[i], s.me
+	if !strings.Contains(t.What, step.Line()) {
+		s.t.Errorf("%q is not in the text %q", step.Line(), t.What)
+	}
+	if step.Host != "" {
+		h := s.hosts[step.Host]
+		if h == nil {
+			s.t.Fatalf("%s: no host %q", t.Cause, step.Host)
+		}
+		me = me.on(&h.worker)
+	}
+	s.ran.Store(stepID{t.Cause, index}, true)
+	return me.runs(slices.Concat(step.Command[1:], more, []string{"--timeout", "50s"})...) // for a busy host
+}
+
+// run runs the command of a step, which must succeed and print a text.
+func (t seen) run(index int, prints string, more ...string) seen {
+	t.scene.t.Helper()
+	if got := t.try(index, more...); !ok(got) || !strings.Contains(got.out, prints) {
+		t.scene.t.Fatalf("step %d of %s: %v\nwant %q", index, t.Cause, got, prints)
+	}
+	return t
+}
+
+// isGuarded runs the command of a step, which a guard must refuse with the name of a flag.
+func (t seen) isGuarded(index int, flag string) seen {
+	t.scene.t.Helper()
+	if got := t.try(index); got.code != 1 || !strings.Contains(got.err, flag) {
+		t.scene.t.Fatalf("step %d of %s: %v\nwant a refusal that names %s", index, t.Cause, got, flag)
+	}
+	return t
+}
+
+// tryPrints repeats the command of a step that only shows something, until it prints a text. Its
+// answer may be partial, because other cases stop nodes.
+func (t seen) tryPrints(index int, text string) seen {
+	t.scene.t.Helper()
+	t.scene.repeats(func() outcome { return t.try(index) }, func(o outcome) bool {
+		return (ok(o) || o.code == exit.Partial) && strings.Contains(o.out, text)
+	})
+	return t
+}
