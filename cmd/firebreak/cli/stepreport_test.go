@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
@@ -87,6 +88,8 @@ func regionGainsApps(s *scene) {
 func (s *scene) poison(n int) *host {
 	w := s.one()
 	w.does("publish " + s.region + "-good --app " + s.region + " --address 10.0.0.1")
+	s.polls([]string{"where", s.region}, func(o outcome) bool { return strings.Contains(o.out, s.region+"-good") })
+	var proxies []*catalog.Client
 	for i := range 3 {
 		files := s.files(identity.ID{Fleet: "acme", Role: identity.Client, Name: fmt.Sprint(s.region, "-proxy", i)})
 		var c *catalog.Client
@@ -104,9 +107,13 @@ func (s *scene) poison(n int) *host {
 		}
 		c.Watch(s.region)
 		s.goes(c.Run)
-		if _, err := c.Wait(s.t.Context(), s.region); err != nil {
-			s.t.Fatal(err)
-		}
+		proxies = append(proxies, c)
+	}
+	for _, c := range proxies { // or else the good machine is held together with the bad ones
+		eventually(s.t, "a proxy has the good machine", func() bool {
+			view, _ := c.Lookup(s.region)
+			return len(view.Endpoints) > 0
+		})
 	}
 	ready := regexp.MustCompile(s.region + `-proxy\d +ready`)
 	s.polls([]string{"canary", "list"}, func(o outcome) bool { return len(ready.FindAllString(o.out, -1)) == 3 })
