@@ -40,16 +40,15 @@ func TestShots(t *testing.T) {
 	}
 	const calm = "Nothing needs attention."
 	stopEdge := f.startEdge("edge-fra-1")
-	b.open(f.url)
 	b.wait(*warmUp)
+	b.open(f.url)
 	b.shows(calm)
+	b.shows("history begins")
 	shoot("good", 1240, 0, "light")
-	shoot("overview", 1240, 800, "light")
-	for name, path := range map[string]string{"node": "/node/iad/iad-1", "app": "/app/web", "sql": "/sql"} {
-		b.open(f.url + path)
-		b.until("the page", "document.querySelector('table') !== null")
-		shoot(name, 1240, 900, "light")
-	}
+	shoot("overview", 1240, 870, "light")
+	b.open(f.url + "/node/iad/iad-1")
+	b.shows("Last fsync")
+	shoot("node", 1240, 900, "light")
 
 	router, err := url.Parse(f.url)
 	if err != nil {
@@ -67,7 +66,7 @@ func TestShots(t *testing.T) {
 		b.shows(calm)
 		fault()
 		b.until(title, fmt.Sprintf("document.querySelector('.trouble h1').innerText.includes(%s)", quote(title)))
-		b.wait(30 * time.Second)
+		b.wait(20 * time.Second)
 	}
 	breaks("edge-fra-1", stopEdge)
 	shoot("edge", 1240, 0, "light")

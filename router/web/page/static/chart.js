@@ -49,11 +49,11 @@ export function ribbon(axis, events, knownFrom) {
 
 // lane shows events in rows, each with its label where that covers nothing. The newest get
 // their places first. An event without room is left to the ribbon and the list, or shares a row.
-export function lane(axis, events, label) {
+export function lane(axis, events) {
   const rows = Array.from({length: mostRows}, () => []);
   const freeRow = (left, right) => rows.findIndex(row => row.every(([l, r]) => right + 8 < l || r + 8 < left));
   const marks = events.toReversed().map(e => {
-    const {x, width} = box(axis, e), place = labelPlace(axis, x, width, label(e));
+    const {x, width} = box(axis, e), place = labelPlace(axis, x, width, e.text);
     const labelled = freeRow(place.left, place.right);
     const row = labelled >= 0 ? labelled : Math.max(0, freeRow(x, x + width)), y = row * rowHeight;
     rows[row].push(labelled >= 0 ? [place.left, place.right] : [x, x + width]);

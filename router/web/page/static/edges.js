@@ -7,6 +7,7 @@ const onOverview = 5;
 const atOnce = 100; // rows of the view, until all are asked for
 
 const alive = e => e.state === 'alive';
+const unknown = () => h('span', {class: 'quiet'}, 'unknown');
 
 // rank puts the edges that need attention first.
 const rank = e => !alive(e) ? 0 : e.reason || !e.ready ? 1 : e.map_age_ms > 0 ? 2 : 3;
@@ -18,12 +19,12 @@ function stateOf(e) {
 }
 
 function mapOf(e) {
-  if (!alive(e)) return h('span', {class: 'quiet'}, 'unknown');
+  if (!alive(e)) return unknown();
   return e.map_age_ms > 0 ? state('doubt', `${span(e.map_age_ms)} old`) : e.ready ? 'current' : 'none yet';
 }
 
 const heads = ['Edge', 'State', 'Map', 'Router', 'Version'];
-const cells = e => [edgeLink(e.name), stateOf(e), mapOf(e), e.router && [!alive(e) && 'was ', placeLink(e.router)], name(e.version)];
+const cells = e => [edgeLink(e.name), stateOf(e), mapOf(e), e.router && [!alive(e) && 'was ', placeLink(e.router)], e.version ? name(e.version) : unknown()];
 
 const tally = () => h('span', {class: 'quiet'}, `${count(fleet.edges.filter(alive).length)} of ${count(fleet.edges.length)} up`);
 

@@ -63,7 +63,8 @@ export class History {
   view() {
     const to = fleet.head.at_unix_ms;
     const {hours = this.hours, points = [], step = 0, changes = [], keptFrom = 0, completeFrom = to} = this.#loaded ?? {};
-    const earliest = to - hours * hour, from = Math.max(earliest, Math.min(keptFrom, to - shortest));
+    const actions = changes.filter(c => c.what === 'action').map(c => c.at_unix_ms); // some may be older than this router
+    const earliest = to - hours * hour, from = Math.max(earliest, Math.min(keptFrom, to - shortest, ...actions));
     return {
       from, to, hours, step, completeFrom, incomplete: completeFrom > Math.max(from, keptFrom), short: from > earliest,
       loaded: Boolean(this.#loaded), error: this.#error,
@@ -75,8 +76,8 @@ export class History {
 
 // eventOf returns the event of an action, or of the gap before a router's start.
 function eventOf(c) {
-  if (c.what === 'action') return {key: `change ${c.number}`, type: 'action', from: c.at_unix_ms, to: c.at_unix_ms, who: c.who, verb: c.verb, text: c.text};
-  return c.what === 'router' && c.since_unix_ms ? {key: `change ${c.number}`, type: 'gap', from: c.since_unix_ms, to: c.at_unix_ms} : [];
+  if (c.what === 'action') return {key: `change ${c.number}`, type: 'action', from: c.at_unix_ms, to: c.at_unix_ms, text: `${c.who} ${c.text}`};
+  return c.what === 'router' && c.since_unix_ms ? {key: `change ${c.number}`, type: 'gap', from: c.since_unix_ms, to: c.at_unix_ms, text: 'This router did not run'} : [];
 }
 
 // troubleEvents returns an event for each time that a trouble had one severity. Its end is

@@ -47,7 +47,7 @@ function ownFacts(s) {
     ['Last fsync', disk && !disk.write_error && (Number(disk.fsync_ms) ? duration(Number(disk.fsync_ms)) : 'under 1 ms')],
     ['Data directory', disk && name(disk.path)],
     ['Peers heard', gossip && count(gossip.heard)],
-    ['Peers lost in ten minutes', deaths.length > 0 && name(deaths.map(([peer, n]) => `${peer} ${plural(n, 'time')}`).join(', '))],
+    ['Peers lost in ten minutes', deaths.length > 0 && name(deaths.map(([peer, n]) => `${peer} (${plural(n, 'time')})`).join(', '))],
   ];
 }
 

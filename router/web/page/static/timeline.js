@@ -51,15 +51,15 @@ export class Timeline {
     const row = (label, ...content) => h('div', {class: 'track'}, label, h('div', {}, content));
     const figure = c => point?.[c.key] >= 0 ? c.format(point[c.key]) : '–', slow = c => point?.[c.key] >= c.slow;
     const pick = e => this.#move(timeAt(e, axis, past.events));
-    const words = [this.#cursor == null ? 'now' : clock(at), ...past.events.filter(e => covers(e, at)).map(sentence), ...curves.map(c => `${c.title} ${figure(c)}`)];
+    const words = [this.#cursor == null ? 'now' : clock(at), ...past.events.filter(e => covers(e, at)).map(e => e.text), ...curves.map(c => `${c.title} ${figure(c)}`)];
     return h('div', {
       class: 'strip', role: 'slider', tabindex: 0, 'aria-label': 'Time', 'aria-valuemin': axis.from, 'aria-valuemax': axis.to, 'aria-valuenow': at, 'aria-valuetext': words.join('; '),
       onpointerdown: pick, onpointermove: pick, onpointerleave: e => e.pointerType === 'mouse' && this.#move(null), onblur: () => this.#move(null),
       onkeydown: e => this.#key(e, axis, past.events),
     },
     backdrop(axis, past.events, this.#cursor),
-    row(h('p', {}, 'Troubles'), ribbon(axis, past.events, past.completeFrom), lane(axis, ofType('trouble'), e => e.text)),
-    ofType('action').length > 0 && row(h('p', {}, 'Actions'), lane(axis, ofType('action'), e => `${e.who}: ${e.verb}`)),
+    row(h('p', {}, 'Troubles'), ribbon(axis, past.events, past.completeFrom), lane(axis, ofType('trouble'))),
+    ofType('action').length > 0 && row(h('p', {}, 'Actions'), lane(axis, ofType('action'))),
     curves.map(c => row(h('p', {title: c.about}, c.title, h('strong', {class: slow(c) && 'slow'}, figure(c), slow(c) && h('small', {}, ' slow'))), curve(axis, past, c.key, c.format))),
     row(h('p', {class: 'picked'}, this.#cursor != null && `at ${minute(at)}`), scale(axis)));
   }
@@ -73,7 +73,7 @@ export class Timeline {
     return [
       h('ol', {class: 'events', 'aria-label': 'Troubles and actions'}, (this.#listAll ? all : all.slice(start, start + listed)).map(e =>
         h('li', {'data-key': e.key, class: marked(e) && 'marked'},
-          moment(e.from), badge(e.severity ?? (e.type === 'gap' ? 'unknown' : e.type)), h('span', {class: 'what'}, name(sentence(e))), h('span', {class: e.end === 'open' ? 'lasts' : 'quiet'}, outcome(e))))),
+          moment(e.from), badge(e.severity ?? (e.type === 'gap' ? 'unknown' : e.type)), h('span', {class: 'what'}, name(e.text)), h('span', {class: e.end === 'open' ? 'lasts' : 'quiet'}, outcome(e))))),
       all.length > listed && h('button', {class: 'link', type: 'button', onclick: () => { this.#listAll = !this.#listAll; this.#changed(); }},
         this.#listAll ? 'Show fewer' : `Show all ${count(all.length)}`),
     ];
@@ -96,8 +96,6 @@ export class Timeline {
 }
 
 const covers = (e, at) => e.from <= at && at <= e.to;
-
-const sentence = e => e.type === 'gap' ? 'This router did not run' : e.type === 'action' ? `${e.who} ${e.text}` : e.text;
 
 function outcome(e) {
   if (e.type === 'action') return '';
