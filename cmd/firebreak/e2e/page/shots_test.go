@@ -45,7 +45,7 @@ func TestShots(t *testing.T) {
 	b.shows(calm)
 	b.shows("history begins")
 	shoot("good", 1240, 0, "light")
-	shoot("overview", 1240, 870, "light")
+	shoot("overview", 1240, 850, "light")
 	b.open(f.url + "/node/iad/iad-1")
 	b.shows("Last fsync")
 	shoot("node", 1240, 900, "light")
@@ -55,7 +55,9 @@ func TestShots(t *testing.T) {
 		t.Fatal(err)
 	}
 	proxy := httputil.NewSingleHostReverseProxy(router)
-	b.open(serve(t, lastNight(time.Now(), history.Point{Machines: 240, Updates: 20, P99MS: 40}).over(proxy)))
+	var latest history.Point
+	b.eval("fetch('api/v1/history').then(r => r.json()).then(curve => curve.points.at(-1))", &latest)
+	b.open(serve(t, lastNight(time.Now(), latest).over(proxy)))
 	b.shows("alice")
 	shoot("morning", 1240, 0, "light")
 	b.click(".switch button:last-child")
@@ -71,6 +73,7 @@ func TestShots(t *testing.T) {
 	breaks("edge-fra-1", stopEdge)
 	shoot("edge", 1240, 0, "light")
 	b.open(f.url + "/edges")
+	b.shows("Certificate until")
 	shoot("edges", 1240, 900, "light")
 	f.run("edge", "forget", "edge-fra-1", "--dev", f.dir)
 

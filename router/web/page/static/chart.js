@@ -5,6 +5,7 @@ import {date, h, hourAndMinute} from './dom.js';
 const minute = 60e3, day = 1440 * minute;
 const curveHeight = 48, rowHeight = 19;
 const mostRows = 5;
+const severities = ['notice', 'warning', 'critical'];
 const letter = 7; // pixels that a letter of a label needs, at most
 const narrowest = 4; // pixels of a bar
 
@@ -44,24 +45,29 @@ export function ribbon(axis, events, knownFrom) {
   const part = (kind, e) => h('rect', {class: kind, ...box(axis, e), height: 10});
   return drawing(10,
     part('gap', axis), part('good', {from: knownFrom, to: axis.to}),
-    ['notice', 'warning', 'critical', 'gap'].map(kind => events.filter(e => (e.severity ?? e.type) === kind).map(e => part(kind, e))));
+    [...severities, 'gap'].map(kind => events.filter(e => (e.severity ?? e.type) === kind).map(e => part(kind, e))));
 }
 
-// lane shows events in rows, each with its label where that covers nothing. The newest get
-// their places first. An event without room is left to the ribbon and the list, or shares a row.
+// lane shows events in rows, each with its label where that covers nothing. The most severe get
+// their places first, and of those the newest.
 export function lane(axis, events) {
   const rows = Array.from({length: mostRows}, () => []);
-  const freeRow = (left, right) => rows.findIndex(row => row.every(([l, r]) => right + 8 < l || r + 8 < left));
-  const marks = events.toReversed().map(e => {
-    const {x, width} = box(axis, e), place = labelPlace(axis, x, width, e.text);
-    const labelled = freeRow(place.left, place.right);
-    const row = labelled >= 0 ? labelled : Math.max(0, freeRow(x, x + width)), y = row * rowHeight;
-    rows[row].push(labelled >= 0 ? [place.left, place.right] : [x, x + width]);
+  const apart = (a, b) => a.right + 8 < b.left || b.right + 8 < a.left;
+  const marks = events.toReversed().sort((a, b) => severities.indexOf(b.severity) - severities.indexOf(a.severity)).map(e => {
+    const {x, width} = box(axis, e), bar = {left: x, right: x + width}, label = labelPlace(axis, x, width, e.text);
+    const choices = [other => apart(label, other.label), other => apart(bar, other.label), other => apart(bar, other.bar)];
+    const row = choices.map(fits => rows.findIndex(others => others.every(fits))).find(i => i >= 0) ?? mostRows - 1;
+    const mark = {e, x, width, bar, label, row};
+    rows[row].push(mark);
+    return mark;
+  });
+  return drawing(rowHeight * (1 + rows.findLastIndex(row => row.length > 0)), marks.map(mark => {
+    const {e, x, width, label} = mark, y = mark.row * rowHeight;
+    mark.labelled = rows[mark.row].every(other => other === mark || apart(label, other.labelled ? other.label : other.bar));
     return h('g', {class: e.severity ?? e.type},
       e.type === 'action' ? h('path', {d: `M${x} ${y + 4}l5.5 5.5l-5.5 5.5l-5.5 -5.5z`}) : h('rect', {x, y: y + 2, width, height: 15, rx: 2}),
-      labelled >= 0 && h('text', {class: place.inside && 'inside', x: place.x, y: y + 14, 'text-anchor': place.anchor}, place.text));
-  });
-  return drawing(rowHeight * (1 + rows.findLastIndex(row => row.length > 0)), marks);
+      mark.labelled && h('text', {class: label.inside && 'inside', x: label.x, y: y + 14, 'text-anchor': label.anchor}, label.text));
+  }).reverse());
 }
 
 // labelPlace puts a label inside its bar, or else on the side that has room for more of it.
@@ -87,8 +93,8 @@ export function curve(axis, {points, step}, key, format) {
   });
   const line = run => `M${run.map(p => `${x(p)} ${y(p)}`).join('L')}h0`;
   return drawing(curveHeight,
+    known.length > 0 && [h('path', {class: 'highest', d: `M0 15H${axis.width}`}), h('text', {y: 10}, format(highest))],
     h('path', {class: 'area', d: runs.map(run => `${line(run)}V${curveHeight}H${x(run[0])}Z`).join('')}),
     h('path', {class: 'line', d: runs.map(line).join('')}),
-    h('rect', {class: 'floor', y: curveHeight - 1, width: '100%', height: 1}),
-    known.length > 0 && [h('path', {class: 'highest', d: `M0 15H${axis.width}`}), h('text', {y: 10}, format(highest))]);
+    h('rect', {class: 'floor', y: curveHeight - 1, width: '100%', height: 1}));
 }

@@ -7,7 +7,7 @@ const mostNamed = 12; // more tiles than this are small, and have no text
 const mostReasons = 5;
 
 // why says why a node is not green; empty if it is.
-const why = n => n.reason && `${n.reason}${n.state !== 'alive' && n.state_age_ms ? ` for ${span(n.state_age_ms)}` : ''}`;
+const why = n => n.reason && `${n.reason}${n.state !== 'alive' && n.state_age_ms ? `, for ${span(n.state_age_ms)}` : ''}`;
 
 // unknown reports that nothing is known of a node, because its whole region is silent.
 const unknown = n => n.role === 'region' && fleet.regions.get(n.region)?.answers === false;

@@ -45,7 +45,7 @@ function steps(all) {
   const safe = all.filter(s => !s.destroys), destructive = all.filter(s => s.destroys);
   return [
     safe.length > 0 && h('ul', {class: 'steps'}, safe.map(step)),
-    destructive.length > 0 && h('div', {class: 'danger'}, h('strong', {}, 'Cannot be undone'), h('ul', {}, destructive.map(step))),
+    destructive.length > 0 && h('div', {class: 'danger'}, h('strong', {}, 'Only if you are sure'), h('ul', {}, destructive.map(step))),
   ];
 }
 
