@@ -134,7 +134,7 @@ func (s fleetStatus) exitError() error {
 		places = append(places, t.Where...)
 	}
 	for _, p := range s.processes {
-		if len(s.troubles) == 0 && !p.unasked && !p.Ready { // an older router has no trouble for every such process
+		if len(s.troubles) == 0 && p.isOverlookedByOlderRouter() {
 			places = append(places, nodePath(p.Region, p.Name))
 		}
 	}
@@ -147,6 +147,15 @@ func (s fleetStatus) exitError() error {
 		return exit.With(exit.Partial, fmt.Errorf("needs attention: %s", trouble.JoinNames(slices.Compact(places))))
 	}
 	return nil
+}
+
+// isOverlookedByOlderRouter reports whether a process needs attention, although a router of the
+// previous release has no trouble for it: a node that was stopped, or an edge that is not ready.
+func (p nodeStatus) isOverlookedByOlderRouter() bool {
+	if p.Role == trouble.RoleEdge {
+		return p.Answers && !p.Ready
+	}
+	return !p.unasked && slices.Contains([]string{"restarting", "draining", "stopped"}, p.State)
 }
 
 // statusEndpoints returns the processes that status asks first: those that the
