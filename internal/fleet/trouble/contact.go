@@ -91,16 +91,19 @@ func (f *finder) isIsolated(p Process) bool {
 }
 
 func hasJustStarted(p Process) bool {
-	facts := p.Report.Facts
-	return facts != nil && facts.GetClockUnixMs()-facts.GetStartedUnixMs() < connectWithin.Milliseconds()
+	return p.Report.Facts != nil && uptime(p) < connectWithin
+}
+
+func uptime(p Process) time.Duration {
+	return time.Duration(p.Report.Facts.GetClockUnixMs()-p.Report.Facts.GetStartedUnixMs()) * time.Millisecond
 }
 
 // edgeCause returns why an edge is a trouble, or "". When its router has just started, it gets
-// some time to connect again.
+// some time to connect again, unless it has done so already.
 func (f *finder) edgeCause(p Process) Cause {
 	router, _ := f.routerOf(p)
 	switch {
-	case p.Answers, router.Answers && hasJustStarted(router) && !f.had(p.contactID()):
+	case p.Answers, router.Answers && hasJustStarted(router) && p.Quiet >= uptime(router) && !f.had(p.contactID()):
 		return ""
 	case p.ShortLived:
 		return ProxyGone
