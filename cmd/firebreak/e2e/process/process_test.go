@@ -224,3 +224,13 @@ func (f *federation) step(name string, bound time.Duration, check func() error) 
 		}
 	}
 }
+
+func (f *federation) signal(name string, s syscall.Signal) func() {
+	return func() {
+		f.each(name, func(p *process) {
+			if err := p.cmd.Process.Signal(s); err != nil {
+				f.t.Fatal(err)
+			}
+		})
+	}
+}

@@ -1,0 +1,149 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+)
+
+// remedy is a trouble that a test causes, and a command that the trouble prints.
+type remedy struct {
+	cause   trouble.Cause
+	command string // its first words
+	fault   func(*process) (end func())
+	victim  string
+	place   string // of the trouble; empty means the victim
+	via     string // the process at which status is asked; empty means the router
+	socket  bool   // it is asked at its unix socket
+	guard   string // the flag that the command's refusal has to name; empty if nothing refuses it
+	ends    bool   // the command ends the trouble
+	prints  string // a part of its output
+}
+
+// remedies has the cases for each of some fleets, in order.
+var remedies = map[string][]remedy{
+	"g1 iad/w1 iad/w2 iad/w3 r1": {
+		{cause: trouble.NodeStopped, command: "worker evict", fault: stop, victim: "iad/w3", guard: "--allow-shrink", ends: true},
+		{cause: trouble.NodeStopped, command: "worker evict", fault: stop, victim: "iad/w2", via: "iad/w1", socket: true, guard: "--allow-shrink", ends: true},
+		{cause: trouble.NodeDown, command: "worker evict", fault: kill, victim: "iad/w1", via: "iad/w2", guard: "--allow-shrink", ends: true},
+	},
+	"g1 g2 iad/w1 r1 r2": {
+		{cause: trouble.NodeDown, command: "worker evict", fault: kill, victim: "g2", ends: true},
+		{cause: trouble.NodeStopped, command: "worker evict", fault: stop, victim: "g2", via: "g1", ends: true},
+		{cause: trouble.NodeQuiet, command: "router forget", fault: suspend, victim: "r2", ends: true},
+	},
+	"g1 iad/w1 r1 r2 e1 e2": {
+		{cause: trouble.EdgeGone, command: "edge forget", fault: stop, victim: "e1", ends: true},
+		{cause: trouble.ProxyGone, command: "edge forget", fault: kill, victim: "e2", ends: true},
+		{cause: trouble.CertificateHost, command: "tls issue", fault: certifyOtherHost, victim: "e1", prints: "--host"},
+		{cause: trouble.CertificateExpires, command: "tls renew", fault: certifyFor(soonTTL), victim: "g1", prints: "Usage:"},
+		{cause: trouble.CallerExpires, command: "tls renew", fault: callWithOldCertificate, victim: "r1", place: "operator prometheus", prints: "Usage:"},
+		{cause: trouble.CertificateExpired, command: "tls renew", fault: expire, victim: "r2", prints: "Usage:"},
+	},
+	"g1 iad/w1 ams/w1 r1": {
+		{cause: trouble.RegionNotHeard, command: "status", fault: kill, victim: "ams/w1", place: "region ams", via: "g1", prints: "Start its nodes"},
+		{cause: trouble.RegionDown, command: "region remove", fault: kill, victim: "ams/w1", place: "region ams", guard: "--force", ends: true},
+	},
+	"g1 iad/w1 fra/w1 r1": {
+		{cause: trouble.RegionQuiet, command: "region remove", fault: suspend, victim: "fra/w1", place: "region fra", guard: "--force", ends: true},
+	},
+}
+
+func (r remedy) isFor(s trouble.Step) bool {
+	return strings.HasPrefix(strings.Join(s.Command, " "), "firebreak "+r.command)
+}
+
+// The rows of alarms have their own tests, beside the code that raises them.
+func TestEveryCommandOfTheTableHasACase(t *testing.T) {
+	var all []remedy
+	for _, some := range remedies {
+		all = append(all, some...)
+	}
+	for _, row := range trouble.Table() {
+		isAlarm := slices.ContainsFunc(trouble.AlarmRows(), func(a trouble.Row) bool { return a.Cause == row.Cause })
+		hasCase := slices.ContainsFunc(all, func(r remedy) bool { return r.cause == row.Cause })
+		for _, step := range row.Steps {
+			if len(step.Command) > 0 && !isAlarm && !(hasCase && slices.ContainsFunc(all, func(r remedy) bool { return r.isFor(step) })) {
+				t.Errorf("no case runs %q for the cause %s", step.Command, row.Cause)
+			}
+		}
+	}
+}
+
+func TestCommandsWorkAsPrinted(t *testing.T) {
+	t.Parallel()
+	for names, cases := range remedies {
+		t.Run(string(cases[0].cause)+" and more", func(t *testing.T) {
+			t.Parallel()
+			f := newFleet(t, strings.Fields(names)...).start()
+			for _, r := range cases {
+				t.Logf("%s at %s: %s", r.cause, r.victim, r.command)
+				f.try(r)
+			}
+		})
+	}
+}
+
+func (f *fleet) try(r remedy) {
+	victim := f.get(r.victim)
+	end := r.fault(victim)
+	s := f.awaitWith("the trouble is there", r.flags(f), only(cmp.Or(r.place, r.victim), r.cause))
+	steps := s.Attention[0].Steps
+	i := slices.IndexFunc(steps, r.isFor)
+	if i < 0 {
+		f.t.Fatalf("no step is %q: %+v", r.command, steps)
+	}
+	f.obey(r, steps[i].Command[1:])
+	if r.ends {
+		for _, router := range f.where(func(p *process) bool { return p.role == trouble.RoleRouter && p != victim }) {
+			f.await("the trouble has ended at "+router.String(), router, status.isQuiet)
+		}
+	}
+	if r.command != "region remove" { // a region does not come back by itself
+		end()
+		if r.command == "worker evict" && isNode(victim) { // its daemon would do this
+			f.await("its machine is back", f.router, has(r.victim, trouble.UnconfirmedAfterEviction))
+			f.succeeds("machine", "confirm", "--socket", victim.path("socket"))
+		}
+		f.awaitAllWell()
+	}
+}
+
+func (r remedy) flags(f *fleet) []string {
+	switch {
+	case r.socket:
+		return []string{"--socket", f.get(r.via).path("socket")}
+	case r.via != "":
+		return []string{"--node", f.get(r.via).grpc()}
+	}
+	return nil
+}
+
+// obey runs a printed command. If its guard refuses, it adds the flag that the refusal names.
+func (f *fleet) obey(r remedy, args []string) {
+	f.t.Logf("firebreak %s", strings.Join(args, " "))
+	if r.guard != "" {
+		f.eventually("its guard names "+r.guard, func() error {
+			got := f.run(args...)
+			if got.code == 0 {
+				f.t.Fatalf("no guard refuses it: %v", got)
+			} else if !strings.Contains(got.err, r.guard) {
+				return fmt.Errorf("%v", got)
+			}
+			return nil
+		})
+		args = append(slices.Clone(args), r.guard)
+	}
+	code := 0
+	if r.command == "status" {
+		code = exit.Partial
+	}
+	if got := f.exits(code, args...); !strings.Contains(got.out, r.prints) {
+		f.t.Errorf("want %q in its output: %v", r.prints, got)
+	}
+}

@@ -1,0 +1,114 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+)
+
+func TestEdgesAreExpected(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, "g1", "iad/w1", "r1", "e1").start()
+	for _, step := range []func(*fleet, *process){refuseToForget, killWithTrouble, startUnready, leaveWithGoodbye} {
+		step(f, f.get("e1"))
+		f.awaitAllWell()
+	}
+}
+
+func refuseToForget(f *fleet, edge *process) {
+	if r := f.run("edge", "forget", edge.String()); r.code != 1 || !strings.Contains(r.err, "runs") {
+		f.t.Errorf("forget an edge that runs: %v", r)
+	}
+}
+
+// killWithTrouble checks that a trouble stays when its edge dies, also over a restart of the router.
+func killWithTrouble(f *fleet, edge *process) {
+	repair := breakTemplate(edge)
+	f.await("the template fails", f.router, only("e1", trouble.TemplateFails))
+	start := kill(edge)
+	isWorse := func(s status) error {
+		return errors.Join(only("e1", trouble.EdgeGone)(s), has("e1", trouble.TemplateFails)(s))
+	}
+	before := f.await("the edge is gone, and its template still fails", f.router, isWorse)
+	f.restartRouter()
+	after := f.status()
+	if err := isWorse(after); err != nil || after.Attention[0].SinceMS != before.Attention[0].SinceMS {
+		f.t.Fatalf("after the router's restart: %v; status says:%v", err, after)
+	}
+	repair()
+	start()
+}
+
+// startUnready starts an edge that cannot write its first file.
+func startUnready(f *fleet, edge *process) {
+	edge.stop()
+	check(f.t, os.Remove(edge.path("proxy.conf")))
+	edge.startWith(strings.Replace(edge.config, "template = [{", `template = [{check = "false", `, 1))
+	f.await("the edge is not ready", f.router, has("e1", trouble.NotReady))
+	if r := f.run("status"); r.code != exit.Partial {
+		f.t.Errorf("status: %v", r)
+	}
+	edge.stop()
+	edge.start()
+}
+
+// leaveWithGoodbye runs a catalog, as a proxy does, and ends it.
+func leaveWithGoodbye(f *fleet, _ *process) {
+	id, err := identity.Load(f.issue(identity.ID{Role: identity.Client, Name: "proxy"}, filepath.Join(f.dir, "proxy"), longTTL, hub))
+	check(f.t, err)
+	c, err := catalog.New(catalog.Config{
+		Routers: []string{f.router.grpc()}, Client: "proxy", Fleet: fleetName, TLS: id.Client(identity.HasRole(fleetName, identity.Router)),
+	})
+	check(f.t, err)
+	c.Watch("web")
+	ctx, cancel := context.WithCancel(f.t.Context())
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() { ended <- c.Run(ctx) }()
+	awaitListed := func(want bool) {
+		f.await(fmt.Sprint("the proxy is in the roster: ", want), f.router, func(s status) error {
+			if got := slices.ContainsFunc(s.Nodes, func(n node) bool { return n.Name == "proxy" }); got != want {
+				return fmt.Errorf("in the roster: %t", got)
+			}
+			return s.isQuiet()
+		})
+	}
+	awaitListed(true)
+	cancel()
+	check(f.t, <-ended)
+	awaitListed(false)
+}
+
+func TestEdgeThatMovesToAnotherRouterIsNoTrouble(t *testing.T) {
+	t.Parallel()
+	for name, listed := range map[string]bool{"routers list each other": true, "routers list no router": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFleet(t, "g1", "iad/w1", "r1", "r2", "e1")
+			edge, routers := f.get("e1"), f.in(trouble.RoleRouter)
+			both := fmt.Sprintf("routers = %s\n", list(routers, (*process).grpc))
+			if !listed {
+				each(routers, func(r *process) { r.config = strings.Replace(r.config, both, "", 1) })
+			}
+			f.start()
+			for i, from := range routers { // whichever it follows at first, it moves at least once
+				start := stop(from)
+				f.await("the edge follows the other router", routers[1-i], func(s status) error {
+					return errors.Join(only(from.String(), trouble.NodeDown)(s), s.hasAnswersOf([]*process{edge}))
+				})
+				start()
+				f.awaitAllWell()
+			}
+		})
+	}
+}

@@ -1,0 +1,219 @@
+package health
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+)
+
+const (
+	patience  = 2 * time.Minute // for anything; several times what it takes on an idle machine
+	pollPause = 500 * time.Millisecond
+)
+
+// result is what a command did.
+type result struct {
+	code     int
+	out, err string
+}
+
+func (r result) String() string { return fmt.Sprintf("exit %d: %s%s", r.code, r.out, r.err) }
+
+// run runs a command as an operator who has set a certificate and a router.
+func (f *fleet) run(args ...string) result {
+	f.t.Helper()
+	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
+	defer cancel()
+	files := f.operator()
+	cmd := exec.CommandContext(ctx, f.binary, args...)
+	cmd.Env = []string{"HOME=" + f.dir, "FIREBREAK_CERT=" + files.Cert, "FIREBREAK_KEY=" + files.Key, "FIREBREAK_CA=" + files.CA}
+	if f.router != nil {
+		cmd.Env = append(cmd.Env, "FIREBREAK_ROUTER="+f.router.grpc())
+	}
+	var out, errs bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &errs
+	if err := cmd.Run(); cmd.ProcessState == nil {
+		f.t.Fatalf("firebreak %q: %v", args, err)
+	}
+	return result{cmd.ProcessState.ExitCode(), out.String(), errs.String()}
+}
+
+// succeeds repeats a command until it succeeds, and returns its output.
+func (f *fleet) succeeds(args ...string) string {
+	f.t.Helper()
+	return f.exits(0, args...).out
+}
+
+// exits repeats a command until it exits with a code.
+func (f *fleet) exits(code int, args ...string) (r result) {
+	f.t.Helper()
+	f.eventually("firebreak "+strings.Join(args[:min(len(args), 3)], " "), func() error {
+		if r = f.run(args...); r.code != code {
+			return fmt.Errorf("want exit %d, got %v", code, r)
+		}
+		return nil
+	})
+	return r
+}
+
+// eventually waits until a function returns nil.
+func (f *fleet) eventually(what string, holds func() error) {
+	f.t.Helper()
+	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
+	defer cancel()
+	start := time.Now()
+	for err := holds(); err != nil; err = holds() {
+		if backoff.Wait(ctx, pollPause) != nil {
+			f.t.Fatalf("%s: not within %v: %v", what, patience, err)
+		}
+	}
+	f.t.Logf("%5.1f s  %s", time.Since(start).Seconds(), what)
+}
+
+// status is the output of firebreak status.
+type status struct {
+	Attention []trouble.Trouble
+	Nodes     []node
+}
+
+type node struct {
+	Region, Name string
+	Answers      bool
+	Members      []struct{ Node, State string }
+}
+
+// status runs firebreak status. Its exit code has to be 0 exactly if it names no trouble.
+func (f *fleet) status(flags ...string) (s status) {
+	f.t.Helper()
+	if f.scraper != nil {
+		_, _ = f.fetch(*f.scraper, "/metrics") // fails while the router is down
+	}
+	r := f.run(append([]string{"status", "-o", "json"}, flags...)...)
+	if err := json.Unmarshal([]byte(r.out), &s); err != nil {
+		f.t.Fatalf("status %q: %v: %v", flags, err, r)
+	}
+	if (r.code == 0) != (len(s.Attention) == 0) || !slices.Contains([]int{0, exit.Partial, exit.Unanswered, exit.Denied}, r.code) {
+		f.t.Fatalf("status %q exits with %d: %s%v", flags, r.code, r.err, s)
+	}
+	return s
+}
+
+// await waits until the status at a router passes a check, and returns it.
+func (f *fleet) await(what string, router *process, holds func(status) error) status {
+	f.t.Helper()
+	return f.awaitWith(what, []string{"--router", router.grpc()}, holds)
+}
+
+func (f *fleet) awaitWith(what string, flags []string, holds func(status) error) (s status) {
+	f.t.Helper()
+	start, last := time.Now(), ""
+	f.eventually(what, func() error {
+		s = f.status(flags...)
+		if roots := s.roots(); roots != last {
+			f.t.Logf("%5.1f s    … %s", time.Since(start).Seconds(), roots)
+			last = roots
+		}
+		if err := holds(s); err != nil {
+			return fmt.Errorf("%w; status says:%v", err, s)
+		}
+		return nil
+	})
+	return s
+}
+
+func (s status) String() string {
+	var b strings.Builder
+	for _, t := range s.Attention {
+		fmt.Fprintf(&b, "\n  %s at %s: %s", t.Cause, t.Where, t.Text)
+		for _, e := range t.Effects {
+			fmt.Fprintf(&b, "\n      %s at %s (stale: %t): %s", e.Cause, e.Where, e.Stale, e.Text)
+		}
+	}
+	return b.String()
+}
+
+// roots returns the root troubles in one short line.
+func (s status) roots() (line string) {
+	for _, t := range s.Attention {
+		line += fmt.Sprint(t.Cause, t.Where, " ")
+	}
+	return line
+}
+
+// all returns the root troubles and their effects.
+func (s status) all() (out []trouble.Trouble) {
+	for _, t := range s.Attention {
+		out = append(append(out, t), t.Effects...)
+	}
+	return out
+}
+
+func (s status) answers(name string) bool {
+	for _, n := range s.Nodes {
+		if trouble.NodePath(n.Region, n.Name) == name {
+			return n.Answers
+		}
+	}
+	return false
+}
+
+func (s status) isQuiet() error {
+	if len(s.Attention) > 0 {
+		return errors.New("want no trouble")
+	}
+	return nil
+}
+
+func (s status) hasAnswersOf(all []*process) error {
+	for _, p := range all {
+		if !s.answers(p.String()) {
+			return fmt.Errorf("want an answer of %v", p)
+		}
+	}
+	return nil
+}
+
+// only returns a check for one line, with one of some causes at a place.
+func only(place string, causes ...trouble.Cause) func(status) error {
+	return func(s status) error {
+		if len(s.Attention) != 1 || !slices.Contains(causes, s.Attention[0].Cause) || !slices.Equal(s.Attention[0].Where, []string{place}) {
+			return fmt.Errorf("want only %s at %s", causes, place)
+		}
+		return nil
+	}
+}
+
+// has returns a check for a cause at a place, as a root or as an effect.
+func has(place string, cause trouble.Cause) func(status) error {
+	return func(s status) error {
+		if !slices.ContainsFunc(s.all(), func(t trouble.Trouble) bool { return t.Cause == cause && slices.Contains(t.Where, place) }) {
+			return fmt.Errorf("want %s at %s", cause, place)
+		}
+		return nil
+	}
+}
+
+// names reports whether a root or an effect at a place has one of some kinds.
+func (s status) names(place string, kinds []trouble.Kind) bool {
+	return slices.ContainsFunc(s.all(), func(t trouble.Trouble) bool { return slices.Contains(kinds, t.Kind) && slices.Contains(t.Where, place) })
+}
+
+// hasMember returns nil if the process that was asked sees a peer in a state.
+func (s status) hasMember(peer *process, state string) error {
+	for _, m := range s.Nodes[0].Members {
+		if m.Node == peer.id.Name && m.State == state {
+			return nil
+		}
+	}
+	return fmt.Errorf("want %v %s among %v", peer, state, s.Nodes[0].Members)
+}
