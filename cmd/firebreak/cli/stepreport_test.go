@@ -88,7 +88,7 @@ func regionGainsApps(s *scene) {
 func (s *scene) poison(n int) *host {
 	w := s.one()
 	w.does("publish " + s.region + "-good --app " + s.region + " --address 10.0.0.1")
-	s.polls([]string{"where", s.region}, func(o outcome) bool { return strings.Contains(o.out, s.region+"-good") })
+	s.polls([]string{"explain", s.region}, func(o outcome) bool { return strings.Contains(o.out, s.region+"-good") })
 	var proxies []*catalog.Client
 	for i := range 3 {
 		files := s.files(identity.ID{Fleet: "acme", Role: identity.Client, Name: fmt.Sprint(s.region, "-proxy", i)})
