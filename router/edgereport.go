@@ -90,7 +90,7 @@ func (e *edgeReports) list() []*routerv1.EdgeReport {
 // edge, so that other routers still know that it runs.
 func shortened(all []*routerv1.EdgeReport) (out []*routerv1.EdgeReport) {
 	size := 0
-	for _, r := range all[:min(len(all), health.MaxProcesses)] {
+	for _, r := range all[:min(len(all), health.MaxEdges)] {
 		if size += proto.Size(r); size > maxReportsBytes {
 			r = &routerv1.EdgeReport{Name: r.GetName(), Permanent: r.GetPermanent(), NotReady: r.GetNotReady(), Metrics: r.GetMetrics(), CertificateEndsUnixMs: r.GetCertificateEndsUnixMs()}
 		}

@@ -91,7 +91,7 @@ func (f *rosterFile) write(maxAge time.Duration) {
 	}
 }
 
-// Forget takes an edge or a router out of the roster.
+// Forget takes an edge, a router or a global node out of the roster.
 func (s *service) Forget(ctx context.Context, req *routerv1.ForgetRequest) (*routerv1.ForgetResponse, error) {
 	if _, err := s.monitor.snapshotSince(ctx, time.Now()); err != nil {
 		return nil, status.FromContextError(err).Err()

@@ -5,7 +5,7 @@
 // Every process that was ever seen stays in the roster until it is taken out:
 //
 //	region node   by an eviction, which its region then no longer lists, or with its region
-//	global node   by an eviction, which the other global nodes report
+//	global node   by an eviction, which the other global nodes report, or by [Collector.Forget]
 //	router, edge  by [Collector.Forget]; routers pass that on to each other
 //
 // A short-lived edge also leaves by its goodbye, or [ShortLife] after it was last seen.

@@ -9,12 +9,15 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/health"
+	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
 // router is a collector with all that it is told. Package internal/lab/sim/health tests it against
@@ -51,7 +54,7 @@ func (r *router) restart() {
 }
 
 func (r *router) status() *routerv1.StatusResponse {
-	s := &routerv1.StatusResponse{Node: r.name, Ready: true, EdgeReports: r.edges}
+	s := &routerv1.StatusResponse{Node: r.name, Ready: true, EdgeReports: r.edges, Facts: &clusterv1.Facts{ClockUnixMs: r.now.UnixMilli()}}
 	for name := range r.regions {
 		s.Regions = append(s.Regions, &routerv1.RegionInfo{Region: name, Coverage: coverage.Part{State: coverage.Pruned, AsOf: r.now}.Proto()})
 	}
@@ -137,6 +140,10 @@ func TestARemovedRegionLeavesWithItsNodes(t *testing.T) {
 	r.finds("silent ams/w2")
 	delete(r.regions, "ams")
 	r.finds("")
+	delete(r.regions, "iad")
+	if v := r.round(); len(v.Regions) > 0 {
+		t.Errorf("the last region stays: %+v", v.Regions)
+	}
 }
 
 func TestAShortLivedEdgeLeavesByItsGoodbyeOrAfterTenMinutes(t *testing.T) {
@@ -155,7 +162,7 @@ func TestAShortLivedEdgeLeavesByItsGoodbyeOrAfterTenMinutes(t *testing.T) {
 
 func TestRoutersShareTheirEdgesAndWhatWasForgotten(t *testing.T) {
 	r1, r2 := newRouter(t, "r1"), newRouter(t, "r2")
-	r1.peer, r2.peer, r2.now = r2, r1, r2.now.Add(-time.Hour) // clocks differ
+	r1.peer, r2.peer, r2.now = r2, r1, r2.now.Add(-3*time.Second) // clocks differ
 	r1.start(health.Target{Role: trouble.RoleRouter, Address: "r2:1"})
 	r2.start(health.Target{Role: trouble.RoleRouter, Address: "r1:1"})
 	edge := &routerv1.EdgeReport{Name: "e1", Permanent: true}
@@ -176,6 +183,57 @@ func TestRoutersShareTheirEdgesAndWhatWasForgotten(t *testing.T) {
 	}
 	r2.Departed("r2", edge, false) // it was back for a moment
 	r1.finds("edge-gone e1")
+}
+
+func TestAGoodbyeAtAnotherRouterIsNotLost(t *testing.T) {
+	r1, r2 := newRouter(t, "r1"), newRouter(t, "r2")
+	r1.peer, r1.now = r2, r1.now.Add(2*time.Second) // the time that r1's round takes
+	r1.start(health.Target{Role: trouble.RoleRouter, Address: "r2:1"})
+	proxy := &routerv1.EdgeReport{Name: "proxy"}
+	r2.edges = []*routerv1.EdgeReport{proxy}
+	r1.finds("")
+	r2.edges = nil
+	r2.Departed("r2", proxy, true)
+	r1.finds("")
+}
+
+func TestAProxyWithTheCertificateOfAnEdgeDoesNotTakeItOut(t *testing.T) {
+	r := newRouter(t, "r1")
+	r.Departed("r1", &routerv1.EdgeReport{Name: "e1", Permanent: true}, false)
+	r.Departed("r1", &routerv1.EdgeReport{Name: "e1"}, true)
+	r.finds("edge-gone e1")
+}
+
+func TestAGlobalNodeThatNobodyKnowsCanBeForgotten(t *testing.T) {
+	r := newRouter(t, "r1")
+	if err := r.Decode([]byte(`{"processes": [{"role": "global", "name": "g1", "address": "g1:1"}]}`)); err != nil {
+		t.Fatal(err)
+	}
+	r.finds("silent g1")
+	if err := r.Forget(trouble.RoleGlobal, "g1"); err != nil {
+		t.Fatal(err)
+	}
+	r.restart()
+	r.finds("")
+}
+
+func TestANodeOffersNoCommandAgainstAnotherRegion(t *testing.T) {
+	r := newRouter(t, "r1")
+	for _, row := range trouble.Table() {
+		args := map[string]string{"region": "iad", "remove": "iad", "evict": "iad/w1", "worker": "w1", "other": "iad/w1", "machine": "m1", "silent": "w1"}
+		r.regions["bad"] = func() *regionv1.StatusResponse {
+			s := gateway(true)()
+			s.Facts = &clusterv1.Facts{ClockUnixMs: r.now.UnixMilli(), Alarms: []*clusterv1.Alarm{{Cause: string(row.Cause), Args: args}}}
+			return s
+		}
+		for _, found := range r.round().Troubles {
+			for _, s := range found.Steps {
+				if s.Destroys && (strings.Contains(s.Line(), "iad") || strings.HasPrefix(s.Host, "iad")) {
+					t.Errorf("%s: %+v", row.Cause, s)
+				}
+			}
+		}
+	}
 }
 
 func TestARenewedCallerIsNoTroubleWhereItHasNotCalledYet(t *testing.T) {
@@ -210,8 +268,9 @@ func TestABadRegionFillsNothingAndSpeaksForNoOther(t *testing.T) {
 	r.regions["iad"] = gateway(true, "w2 stopped")
 	r.regions["bad"] = func() *regionv1.StatusResponse {
 		round++
-		s := &regionv1.StatusResponse{Region: "iad", Node: "w1", Bits: uint64(round)}
-		for i := range 6000 {
+		s := &regionv1.StatusResponse{Region: "iad", Node: "w1", Bits: uint64(round), Version: strings.Repeat("v", 3<<20)}
+		s.Members = []*regionv1.Member{{Node: strings.Repeat("n", 1<<20), State: trouble.Dead}}
+		for i := range 1500 {
 			name := fmt.Sprint(round, "-", i)
 			s.Members = append(s.Members, &regionv1.Member{Node: name, State: trouble.Dead, Gateway: name + ":1"})
 			s.Alarms = append(s.Alarms, strings.Repeat(name, 500))
@@ -223,11 +282,12 @@ func TestABadRegionFillsNothingAndSpeaksForNoOther(t *testing.T) {
 	r.asked = 0
 	v := r.round()
 	lines := trouble.Lines(v.Troubles)
-	if len(v.Processes) > health.MaxProcesses+3 || r.asked > 200 || len(lines) > 4 {
+	if len(v.Processes) > health.MaxNodes+3 || r.asked > 200 || len(lines) > 4 {
 		t.Errorf("%d processes, %d calls, %d lines", len(v.Processes), r.asked, len(lines))
 	}
-	if data, _ := r.Encode(); len(data) > 4<<20 {
-		t.Errorf("the file has %d bytes", len(data))
+	data, _ := r.Encode()
+	if answer := proto.Size(overview.Summarize(v, "").Proto(nil)); len(data) > 4<<20 || answer > 2<<20 {
+		t.Errorf("the file has %d bytes, and the answer about the fleet %d", len(data), answer)
 	}
 	var inIad []string
 	for _, l := range lines {

@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
@@ -77,8 +78,8 @@ func (c *Collector) hearOther(asked *Process, from key) *Process {
 	return p
 }
 
-// said is what the status messages of all roles have in common.
-type said interface {
+// anyStatus is what the status messages of all roles have in common.
+type anyStatus interface {
 	GetVersion() string
 	GetAlarms() []string
 	GetAlarmKinds() []string
@@ -87,8 +88,8 @@ type said interface {
 }
 
 // answered records that a process has answered within a span of time.
-func (c *Collector) answered(p *Process, s said, in span, ready bool, because string) {
-	p.Report = trouble.Report{Ready: ready, Because: because, Version: s.GetVersion(), Facts: s.GetFacts()}
+func (c *Collector) answered(p *Process, s anyStatus, in span, ready bool, because string) {
+	p.Report = trouble.Report{Ready: ready, Because: shorten(because), Version: shorten(s.GetVersion()), Facts: s.GetFacts()}
 	if facts := s.GetFacts(); facts != nil {
 		p.Report.Alarms, p.Report.ClockAhead = trouble.AlarmsOf(facts), in.clockAhead(facts.GetClockUnixMs())
 	} else {
@@ -96,7 +97,15 @@ func (c *Collector) answered(p *Process, s said, in span, ready bool, because st
 	}
 	p.CertificateEnds = s.GetCertificateEndsUnixMs()
 	p.Answers, p.Asked, p.known, p.answeredIn, p.answeredAt = true, true, true, c.round, in.to
-	p.see(in.to)
+	if p.Role != trouble.RoleEdge {
+		p.see(in.to)
+	}
+}
+
+// shorten cuts a text of a process to the length of a sentence.
+func shorten(text string) string {
+	const most = 500
+	return strings.ToValidUTF8(text[:min(len(text), most)], "")
 }
 
 // clockAhead returns by how much a clock that was read within the span is ahead, at least.
@@ -189,6 +198,11 @@ func (c *Collector) hearRouter(p *Process, s *routerv1.StatusResponse, in span) 
 	for _, report := range slices.Backward(s.GetEdgeReports()) { // of edges that share a certificate, one with alarms counts
 		if edge := c.hearEdge(p.Name, report); edge != nil {
 			edge.Report.ClockAhead += p.Report.ClockAhead // the report compares with the clock of its router
+			if facts := s.GetFacts(); p.self || facts == nil {
+				edge.see(in.to)
+			} else { // by the clock that will also time its goodbye
+				edge.seenAt = latest(edge.seenAt, time.UnixMilli(facts.GetClockUnixMs()))
+			}
 		}
 	}
 	if p.self || c.directory == nil && c.cfg.Self == nil {
@@ -204,11 +218,15 @@ func IsCurrent(s *routerv1.StatusResponse) bool {
 // hearEdge takes the report of an edge that follows a router. It returns nil if the roster is full.
 func (c *Collector) hearEdge(router string, report *routerv1.EdgeReport) *Process {
 	k := key{trouble.RoleEdge, "", report.GetName()}
-	if c.processes[k] == nil && c.edges >= MaxProcesses {
+	if c.processes[k] == nil && c.edges >= MaxEdges {
 		return nil
 	}
+	wasPermanent := c.processes[k] != nil && c.processes[k].expected() && !c.processes[k].ShortLived
 	p, now := c.enter(k), c.cfg.Now()
 	p.Status, p.Router, p.ShortLived, p.Address = report, router, !report.GetPermanent(), report.GetMetrics()
+	if wasPermanent && report.GetFacts() == nil { // a proxy that shares the edge's certificate, or the previous release
+		p.ShortLived = false
+	}
 	c.answered(p, report, span{now, now}, !report.GetNotReady(), "")
 	p.Report.ClockAhead = time.Duration(report.GetClockAheadMs()) * time.Millisecond
 	return p

@@ -105,7 +105,7 @@ func (c *Collector) isDoubted(r *Region, p *Process) bool {
 	case r.this.done || c.cfg.AskRegion == nil: // it could have answered through a gateway by now
 		return p.answeredIn != c.round
 	}
-	return !p.Answers || p.Peers == trouble.Dead || p.Reach.Failed() && p.Reachable() // as in the last round, so that the waits overlap
+	return !p.Answers || p.Peers == trouble.Dead || p.Reach.Failed() && p.Reachable() // doubted in the last round: ask it together with its region
 }
 
 // longestUntried sorts processes by the time of the last attempt.

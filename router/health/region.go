@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -14,6 +15,9 @@ import (
 
 // rateWindow is the time over which a region's changes are counted.
 const rateWindow = 10 * time.Second
+
+// maxAddress is the length of the longest host name, with a port.
+const maxAddress = 260
 
 // Region is a region of the roster.
 type Region struct {
@@ -32,7 +36,7 @@ type Region struct {
 
 // regionRound is what one round has found out about a region so far.
 type regionRound struct {
-	whole             bool // every node has to answer
+	whole             bool // every node is asked, not only one gateway
 	asked, askedPeers bool // with AskRegion
 	done              bool // AskRegion has returned
 	hasPeers          bool // the view came with the status of its peers
@@ -71,7 +75,7 @@ func (c *Collector) hearDirectory(s *routerv1.StatusResponse) {
 		}
 	}
 	for name, r := range c.regions {
-		if !listed[name] && len(listed) > 0 && c.cfg.Self != nil {
+		if !listed[name] && (len(listed) > 0 || IsCurrent(s)) && c.cfg.Self != nil {
 			for _, p := range r.nodes {
 				c.remove(p)
 			}
@@ -178,11 +182,14 @@ func (c *Collector) hearNode(r *Region, s *regionv1.StatusResponse, in span) {
 	r.Known, r.answeredAt = true, in.to
 }
 
-// enterNode returns a node of a region, or nil if the region has too many. A new address is tried at
+// enterNode returns a node of a region, or nil if the region has too many or the name is invalid. A new address is tried at
 // once.
 func (c *Collector) enterNode(r *Region, name, address string) *Process {
-	if r.nodes[name] == nil && len(r.nodes) >= MaxProcesses || name == "" {
+	if r.nodes[name] == nil && len(r.nodes) >= MaxNodes || fleet.Worker(name).Check() != nil {
 		return nil
+	}
+	if len(address) > maxAddress {
+		address = ""
 	}
 	p := c.enter(key{trouble.RoleRegion, r.Name, name})
 	if unnamed := r.nodes[address]; unnamed != nil && unnamed != p {
@@ -197,8 +204,8 @@ func (c *Collector) enterNode(r *Region, name, address string) *Process {
 }
 
 // applyView takes the states of a region's nodes from the best view of this round, and takes out
-// the nodes that were evicted. A node that is fit lists all others. Any node lists all that it has
-// listed before.
+// the nodes that were evicted. A node counts as evicted if the view lacks it although the viewing node
+// is fit, or has listed it earlier in the same run.
 func (c *Collector) applyView(r *Region) {
 	view := r.this.view
 	if view == nil {
@@ -216,7 +223,7 @@ func (c *Collector) applyView(r *Region) {
 		}
 		if p := c.enterNode(r, m.GetNode(), address); p != nil {
 			listed[p.Name], p.listedBy, p.Gateway = true, start, p.Gateway || address != ""
-			p.Peers, p.PeersAge = m.GetState(), time.Duration(m.GetStateAgeMs())*time.Millisecond
+			p.Peers, p.PeersAge = shorten(m.GetState()), time.Duration(m.GetStateAgeMs())*time.Millisecond
 		}
 	}
 	for name, p := range r.nodes {

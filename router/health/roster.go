@@ -17,8 +17,10 @@ import (
 const (
 	// ShortLife is how long a short-lived edge is expected after it was last seen.
 	ShortLife = 10 * time.Minute
-	// MaxProcesses limits the roster's nodes of one region, and its edges.
-	MaxProcesses = 10_000
+	// MaxEdges limits the edges in the roster.
+	MaxEdges = 10_000
+	// MaxNodes limits the nodes of one region in the roster.
+	MaxNodes = 2000
 
 	// rememberLeft is how long the roster remembers that a process was taken out, so that a router
 	// that was down meanwhile does not bring it back.
@@ -41,7 +43,7 @@ type Process struct {
 	seenAt     time.Time // when anybody last had a sign of life from it
 	leftAt     time.Time // when it was taken out; it is expected again once it is seen later
 	triedAt    time.Time // the last attempt at its address
-	listedBy   string    // the start of the node that listed it last
+	listedBy   string    // name and incarnation of the node that listed it last
 
 	// The last round in which …
 	answeredIn int // … it answered
@@ -104,7 +106,7 @@ func (c *Collector) nameSeed(k key, address string) *Process {
 	for _, role := range []string{k.role, ""} {
 		for _, region := range []string{k.region, ""} {
 			if seed := c.processes[key{role, region, address}]; seed != nil && seed != p {
-				p.Address, p.Socket, p.Seed, p.Reached = seed.Address, seed.Socket, true, true
+				p.Address, p.Socket, p.Seed, p.Reached = seed.Address, seed.Socket, p.Seed || seed.Seed, true
 				p.Reach, p.Error, p.Asked, p.askedIn, p.askedFor = seed.Reach, seed.Error, seed.Asked, seed.askedIn, seed.askedFor
 				c.remove(seed)
 			}
@@ -129,7 +131,7 @@ func (c *Collector) sorted() []*Process {
 // expire removes short-lived edges that have not been seen, and forgets old removals.
 func (c *Collector) expire(now time.Time) {
 	for _, p := range c.processes {
-		if p.ShortLived && now.Sub(p.seenAt) > ShortLife || !p.expected() && !p.Seed && now.Sub(p.leftAt) > rememberLeft {
+		if p.ShortLived && now.Sub(p.answeredAt) > ShortLife || !p.expected() && !p.Seed && now.Sub(p.leftAt) > rememberLeft {
 			c.remove(p)
 		}
 	}
@@ -141,7 +143,7 @@ var (
 	ErrRuns    = errors.New("it runs")
 )
 
-// Forget takes an edge or a router out of the roster, if the last round found no sign of life.
+// Forget takes an edge, a router or a global node out of the roster, if the last round found no sign of life.
 func (c *Collector) Forget(role, name string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -156,9 +158,11 @@ func (c *Collector) Forget(role, name string) error {
 	return nil
 }
 
-// isShared reports whether routers tell each other of the processes of a role. Nodes are listed by
-// their own cluster.
-func isShared(role string) bool { return role == trouble.RoleEdge || role == trouble.RoleRouter }
+// isShared reports whether routers tell each other of the processes of a role. Region nodes are listed
+// by their region.
+func isShared(role string) bool {
+	return role == trouble.RoleEdge || role == trouble.RoleRouter || role == trouble.RoleGlobal
+}
 
 // Shared returns the part of the roster that other routers get.
 func (c *Collector) Shared() (out []*routerv1.RosterEntry) {
@@ -177,24 +181,23 @@ func (c *Collector) Shared() (out []*routerv1.RosterEntry) {
 
 // merge adds what another router's roster knows better.
 func (c *Collector) merge(entries []*routerv1.RosterEntry) {
-	for _, e := range entries[:min(len(entries), 2*MaxProcesses)] {
+	for _, e := range entries[:min(len(entries), 2*MaxEdges)] {
 		if !isShared(e.GetRole()) || e.GetName() == "" {
 			continue
 		}
 		k, seen := key{e.GetRole(), "", e.GetName()}, fromUnixMS(e.GetSeenUnixMs())
 		p := c.enter(k)
-		if k.role == trouble.RoleRouter {
+		if k.role != trouble.RoleEdge {
 			p = c.nameSeed(k, e.GetAddress())
+			p.Address = cmp.Or(p.Address, e.GetAddress())
 		}
-		if seen.After(p.seenAt) {
-			p.seenAt, p.ShortLived, p.Router, p.CertificateEnds = seen, e.GetShortLived(), e.GetRouter(), e.GetCertificateEndsUnixMs()
-			if !p.Seed {
-				p.Address = cmp.Or(e.GetAddress(), p.Address)
-			}
+		if seen.After(p.seenAt) && !p.Answers {
+			p.CertificateEnds = e.GetCertificateEndsUnixMs()
 			if p.Role == trouble.RoleEdge {
-				p.answeredAt = seen
+				p.answeredAt, p.Address, p.ShortLived, p.Router = seen, e.GetAddress(), e.GetShortLived(), e.GetRouter()
 			}
 		}
+		p.seenAt = latest(p.seenAt, seen)
 		p.leftAt = latest(p.leftAt, fromUnixMS(e.GetLeftUnixMs()))
 	}
 }
@@ -209,6 +212,7 @@ func (c *Collector) Departed(router string, report *routerv1.EdgeReport, goodbye
 	}
 	if p := c.hearEdge(router, report); p != nil {
 		p.answeredIn, p.Answers = 0, false
+		p.see(c.cfg.Now())
 		if goodbye && p.ShortLived {
 			p.leave(c.cfg.Now())
 		}

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -11,16 +12,30 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
+// Parts of a message's 4 MiB. Each region gets an equal share, so that none can make the answer too
+// large. Beyond its share, a region's nodes have only a short status, and its troubles lack effects
+// or are left out.
+const (
+	maxStatusBytes  = 2 << 20
+	maxTroubleBytes = 1 << 20
+)
+
 // Proto returns the processes, each with its last status, and the troubles as a protobuf message.
 // Edges are among the processes on request, and else in the status of their router. The statuses
 // lack their facts, so that the answer about a large fleet fits into one message.
 func (f *Fleet) Proto(req *routerv1.FleetRequest) *routerv1.FleetResponse {
-	out := &routerv1.FleetResponse{Complete: f.Complete, Troubles: troublesToProto(f.Alarms)}
+	out := &routerv1.FleetResponse{Complete: f.Complete, Troubles: withinShares(troublesToProto(f.Alarms), maxTroubleBytes/(len(f.Regions)+1))}
+	used := map[string]int{} // by region
 	for _, n := range f.Nodes {
 		p := &routerv1.Process{Role: n.Role, Region: n.Region, Name: n.Name, Address: n.GRPC, State: n.State, StateAgeMs: n.StateAgeMS, Because: n.Reason}
 		switch s := proto.Clone(n.Status).(type) {
 		case *regionv1.StatusResponse:
 			p.NodeStatus, s.Facts = s, nil
+			if size := proto.Size(s); used[n.Region]+size <= maxStatusBytes/max(1, len(f.Regions)) {
+				used[n.Region] += size
+			} else {
+				p.NodeStatus = &regionv1.StatusResponse{Fit: s.GetFit(), Version: n.Version, Protocol: s.GetProtocol(), Gateway: s.GetGateway()}
+			}
 		case *globalv1.StatusResponse:
 			p.GlobalStatus, s.Facts = s, nil
 		case *routerv1.StatusResponse:
@@ -45,6 +60,30 @@ func (f *Fleet) Proto(req *routerv1.FleetRequest) *routerv1.FleetResponse {
 		out.Processes = append(out.Processes, &routerv1.Process{
 			Role: trouble.RoleEdge, Name: e.Name, Address: e.Metrics, State: e.State, StateAgeMs: e.StateAgeMS, Because: e.Reason, EdgeReport: report,
 		})
+	}
+	return out
+}
+
+// withinShares returns the troubles that fit into so many bytes for each region. Roots come before
+// effects, and the first root of a region always stays.
+func withinShares(all []*routerv1.Trouble, share int) (out []*routerv1.Trouble) {
+	used := map[string]int{}
+	fits := func(region string, t *routerv1.Trouble) bool {
+		size := proto.Size(t)
+		if used[region] > 0 && used[region]+size > share {
+			return false
+		}
+		used[region] += size
+		return true
+	}
+	effects := map[*routerv1.Trouble][]*routerv1.Trouble{}
+	for _, t := range all {
+		if effects[t], t.Effects = t.GetEffects(), nil; fits(t.GetRegion(), t) {
+			out = append(out, t)
+		}
+	}
+	for _, t := range out {
+		t.Effects = slices.DeleteFunc(effects[t], func(e *routerv1.Trouble) bool { return !fits(t.GetRegion(), e) })
 	}
 	return out
 }

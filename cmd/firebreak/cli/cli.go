@@ -103,7 +103,7 @@ partial (some region is not covered), 5 no router or node answered, 6 denied.`,
 	root.AddCommand(
 		e.statusCommand(), e.explainCommand(), e.eventsCommand(), e.topCommand(), e.debugCommand(), e.whereCommand(), e.queryCommand(), e.watchCommand(), e.waitCommand(),
 		e.machineCommand(), e.regionCommand(), e.schemaCommand(), tlscmd.Command(), configcmd.Command(), e.versionCommand(),
-		e.withheldCommand(), e.canaryCommand(), e.nodeCommand(), e.workerCommand(), e.rosterCommand("edge"), e.rosterCommand("router"), e.clockCommand(),
+		e.withheldCommand(), e.canaryCommand(), e.nodeCommand(), e.workerCommand(), e.rosterCommand("edge"), e.rosterCommand("router"), e.rosterCommand("global"), e.clockCommand(),
 		e.sqlCommand(), e.execCommand(), e.importCommand(), e.followCommand(), e.manualCommand(),
 	)
 	root.AddCommand(e.contextCommand(), e.appCommand(), e.templateCommand())

@@ -70,8 +70,8 @@ func jsonKeys(typ reflect.Type) []string {
 		}
 		if f.Type != reflect.SliceOf(typ) { // a trouble has troubles
 			if f.Type != reflect.SliceOf(typ) {
-			out = append(out, jsonKeys(f.Type)...)
-		}
+				out = append(out, jsonKeys(f.Type)...)
+			}
 		}
 	}
 	return out

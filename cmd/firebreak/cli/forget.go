@@ -10,19 +10,23 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// rosterCommand returns the commands for the processes of a role that only the roster lists: edge or
-// router.
+// rosterCommand returns the commands that change the roster for a role: edge, router or global.
 func (e *env) rosterCommand(role string) *cobra.Command {
-	c := &cobra.Command{Use: role, Short: "Take " + role + "s out of the roster"}
+	noun, note := role, ""
+	if role == trouble.RoleGlobal {
+		noun, note = "global node", "\n\nThis is for a global node that the others have never known. For any other, use\n'worker evict'."
+	}
+	c := &cobra.Command{Use: role, Short: "Take " + noun + "s out of the roster"}
 	c.AddCommand(e.withTargetFlags(&cobra.Command{
 		Use: "forget NAME", Short: "Stop expecting one that will not come back",
 		Long: `Stop expecting one that will not come back, so that its silence is no trouble any more.
 NAME is the name in its certificate. One router is told, and tells the others. If the
-` + role + ` comes back after all, it is expected again.
+` + noun + ` comes back after all, it is expected again.` + note + `
 
 Exit code 1: it runs. 3: it is not expected.`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,

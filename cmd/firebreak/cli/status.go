@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
@@ -37,9 +39,7 @@ see 'worker evict', 'edge forget' and 'router forget'.
 Exit code 0: nothing needs attention. 4: something does. 5: no process answered.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			ctx, cancel := context.WithTimeout(c.Context(), e.timeout)
-			defer cancel()
-			s, err := e.fleetStatus(ctx)
+			s, err := e.fleetStatus(c.Context())
 			if err != nil {
 				return err
 			}
@@ -65,8 +65,11 @@ type fleetStatus struct {
 // fleetStatus asks a router. If the flags name a node, or no router answers, it asks the processes
 // itself.
 func (e *env) fleetStatus(ctx context.Context) (fleetStatus, error) {
-	if e.target.node == "" && e.target.socket == "" {
-		if s, err := e.statusAtRouter(ctx); err == nil {
+	narrow := e.target.node != "" || e.target.socket != ""
+	var routerErr error
+	if !narrow {
+		var s fleetStatus
+		if s, routerErr = e.statusAtRouter(ctx); routerErr == nil {
 			return s, nil
 		}
 	}
@@ -74,13 +77,22 @@ func (e *env) fleetStatus(ctx context.Context) (fleetStatus, error) {
 	if err != nil {
 		return fleetStatus{}, err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.timeout) // the routers may have used up the time
+	ctx, cancel := context.WithTimeout(ctx, e.timeout)
 	defer cancel()
-	return e.collectStatus(ctx, endpoints, d, e.target.node != "" || e.target.socket != ""), nil
+	s := e.collectStatus(ctx, endpoints, d, narrow)
+	i := slices.IndexFunc(s.processes, func(p nodeStatus) bool { return p.Role == trouble.RoleRouter && p.Answers })
+	if !narrow && i >= 0 && !errors.Is(routerErr, errNoFleet) {
+		s.troubles = append(s.troubles, trouble.New(trouble.NoRoster, []string{s.processes[i].Name}, trouble.Args{"error": routerErr.Error()}))
+	}
+	return s, nil
 }
+
+var errNoFleet = errors.New("the router is too old to describe the fleet")
 
 // statusAtRouter returns what the first router that answers knows of the fleet.
 func (e *env) statusAtRouter(ctx context.Context) (fleetStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	defer cancel()
 	routers, d, err := e.target.routersToAsk()
 	if err != nil {
 		return fleetStatus{}, err
@@ -90,13 +102,16 @@ func (e *env) statusAtRouter(ctx context.Context) (fleetStatus, error) {
 	err = e.askFirst(ctx, "router", routers, d, func(ctx context.Context, conn *grpc.ClientConn, p endpoint) (err error) {
 		by = p
 		reply, err = routerpb.NewRouterServiceClient(conn).Fleet(ctx, &routerpb.FleetRequest{Edges: true})
+		if status.Code(err) == codes.Unimplemented {
+			return errNoFleet
+		}
 		return err
 	})
 	if err != nil {
 		return fleetStatus{}, err
 	}
 	s := fleetStatus{processes: statusesOf(reply), troubles: overview.TroublesFromProto(reply.GetTroubles(), time.Now()), dialer: d}
-	s.add(e.collectStatus(ctx, slices.DeleteFunc(routers, func(p endpoint) bool { return p.address == by.address || s.hasRouter(p.name, p.address) }), d, true))
+	s.add(e.collectStatus(ctx, slices.DeleteFunc(routers, func(p endpoint) bool { return p.address == by.address || s.has(trouble.RoleRouter, p.name, p.address) }), d, true))
 	if len(e.target.routers) > 0 { // scripts expect the router that was asked first, and the other routers next
 		rank := func(p nodeStatus) int {
 			return slices.Index([]bool{p.Role == trouble.RoleRouter && p.Name == by.name, p.Role == trouble.RoleRouter, true}, true)
@@ -106,22 +121,26 @@ func (e *env) statusAtRouter(ctx context.Context) (fleetStatus, error) {
 	return s, nil
 }
 
-func (s *fleetStatus) hasRouter(name, address string) bool {
+// has reports whether a process of a role is listed under a name or an address.
+func (s *fleetStatus) has(role, name, address string) bool {
 	return slices.ContainsFunc(s.processes, func(p nodeStatus) bool {
-		return p.Role == trouble.RoleRouter && (p.Name == name || p.Address == address)
+		return p.Role == role && (p.Name == name || address != "" && p.Address == address)
 	})
 }
 
-// add adds what a router cannot know: the routers that only the flags name, and the certificate of
-// this command.
+// add adds what a router may not know: the routers that only the flags name with their edges, and
+// the certificate of this command.
 func (s *fleetStatus) add(more fleetStatus) {
+	isNew := func(role, name, address string) bool {
+		return (role == trouble.RoleRouter || role == trouble.RoleEdge) && !s.has(role, name, address)
+	}
 	for _, t := range more.troubles {
-		if t.Role == trouble.RoleCommand || t.Role == trouble.RoleRouter && !s.hasRouter(t.Where[0], t.Where[0]) {
+		if t.Role == trouble.RoleCommand || isNew(t.Role, t.Where[0], t.Where[0]) {
 			s.troubles = append(s.troubles, t)
 		}
 	}
 	for _, p := range more.processes {
-		if p.Role == trouble.RoleRouter && !p.unasked && !s.hasRouter(p.Name, p.Address) {
+		if !p.unasked && isNew(p.Role, p.Name, p.Address) {
 			s.processes = append(s.processes, p)
 		}
 	}

@@ -1,6 +1,8 @@
 package trouble
 
 import (
+	"slices"
+
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
@@ -63,12 +65,13 @@ func (a Alarms) Proto() []*clusterv1.Alarm {
 	return out
 }
 
-// AlarmsFromProto reads the alarms in the facts of a process. An alarm whose cause is not in
-// the table keeps its text.
+// AlarmsFromProto reads the alarms in the facts of a process. An alarm keeps only its text if
+// the table lacks its cause, or if only an observer can find that.
 func AlarmsFromProto(all []*clusterv1.Alarm) (out Alarms) {
-	for _, a := range all {
-		if _, known := rowOf(Cause(a.GetCause())); known {
-			out.Raise(Cause(a.GetCause()), a.GetArgs())
+	for _, a := range all[:min(len(all), MaxAlarms)] {
+		cause := Cause(a.GetCause())
+		if slices.ContainsFunc(alarmRows, func(r Row) bool { return r.Cause == cause }) {
+			out.Raise(cause, a.GetArgs())
 		} else {
 			out = append(out, ParseAlarms([]string{a.GetText()}, []string{a.GetKind()})...)
 		}
@@ -79,7 +82,7 @@ func AlarmsFromProto(all []*clusterv1.Alarm) (out Alarms) {
 // ParseAlarms reads the alarms of a process that sends no facts: texts and kinds in two lists.
 // Unknown kinds become Other.
 func ParseAlarms(texts, kinds []string) (out Alarms) {
-	for i, text := range texts {
+	for i, text := range texts[:min(len(texts), MaxAlarms)] {
 		kind := Other
 		if len(kinds) == len(texts) && Kind(kinds[i]).isKnown() {
 			kind = Kind(kinds[i])

@@ -18,7 +18,7 @@ const (
 	// their clocks more closely themselves.
 	MaxClockGap = 5 * time.Second
 
-	maxDeathsListed = 16 // peers in the facts of one node
+	maxListed = 16 // callers, and peers with deaths, in the facts of one process
 )
 
 // addFlapping adds a trouble for each node of a cluster that dies and returns again and again.
@@ -40,6 +40,9 @@ func (f *finder) addFlapping(nodes []Process) {
 // cut off sees all its peers die, so then it is the one that flaps.
 func (f *finder) flappersOf(witness Process, nodes []Process) map[string]uint32 {
 	seen := maps.Clone(witness.Report.Facts.GetGossip().GetDeaths())
+	if len(seen) > maxListed {
+		return nil
+	}
 	maps.DeleteFunc(seen, func(_ string, n uint32) bool { return n < MaxDeaths || !witness.Answers })
 	crashes := func(name string) bool {
 		return f.has(Process{Role: witness.Role, Region: witness.Region, Name: name}.id(string(Crashes)))
@@ -48,7 +51,7 @@ func (f *finder) flappersOf(witness Process, nodes []Process) map[string]uint32 
 		return p.Answers && p.Report.Facts.GetGossip().GetHeard() > 0 && p.Name != witness.Name && seen[p.Name] == 0
 	}
 	lost := slices.DeleteFunc(slices.Sorted(maps.Keys(seen)), crashes)
-	if len(lost) < 2 || len(seen) < maxDeathsListed && slices.ContainsFunc(nodes, isSteady) {
+	if len(lost) < 2 || len(seen) < maxListed && slices.ContainsFunc(nodes, isSteady) {
 		return seen
 	}
 	return map[string]uint32{witness.Name: seen[lost[0]]}
@@ -108,13 +111,19 @@ func median(all []time.Duration) time.Duration {
 // addCallers adds a trouble for each certificate that calls the fleet and expires soon, unless its
 // owner is a process that says so itself.
 func (f *finder) addCallers() {
-	newest := map[string]*clusterv1.Caller{}
+	newest, added := map[string]*clusterv1.Caller{}, map[string]int{}
 	for _, p := range f.Processes {
 		if p.Quiet > CountWindow { // the certificate may have been renewed since
 			continue
 		}
-		for _, c := range p.Report.Facts.GetCallers() {
-			key := c.GetRole() + " " + c.GetName()
+		callers := p.Report.Facts.GetCallers()
+		for _, c := range callers[:min(len(callers), maxListed)] {
+			key := c.GetRole() + " " + clip(c.GetName())
+			if newest[key] == nil && added[p.cluster()] >= MaxAlarms {
+				continue
+			} else if newest[key] == nil {
+				added[p.cluster()]++
+			}
 			if isClient := c.GetRole() == "client" || c.GetRole() == "operator"; isClient && c.GetNotAfterUnixMs() > newest[key].GetNotAfterUnixMs() {
 				newest[key] = c
 			}

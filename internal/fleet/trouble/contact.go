@@ -26,10 +26,16 @@ func (f *finder) addContact(p Process) {
 		"observer": f.observerName(), "address": p.Address, "error": strings.TrimSuffix(p.Error, "."),
 		"gossip": p.Report.Facts.GetGossip().GetAddress(),
 	}
-	if p.Role == RoleRegion {
+	switch {
+	case p.Role == RoleRegion:
 		args["worker"] = p.Name
-	} else if p.Role != "" && p.Name != p.Address {
+	case p.Name != p.Address:
 		args[p.Role] = p.Name
+	case f.Observer.Role == RoleRouter:
+		args["configured"] = p.Address
+	}
+	if p.Role == RoleGlobal && p.Peers == "" && f.Observer.Role == RoleRouter && f.witnesses[RoleGlobal].address != "" {
+		args["unlisted"] = args[RoleGlobal]
 	}
 	age := p.Quiet
 	if !p.Answers {
@@ -68,6 +74,8 @@ func (f *finder) contactCause(p Process) Cause {
 		return NodeDown
 	case unreachable || !p.Heard():
 		return NodeQuiet
+	case p.Role == RoleRouter && p.Address == "":
+		return "" // one of the previous release follows a global node, and tells it no address
 	case p.Quiet > noticeWithin || f.had(p.contactID()):
 		return NodeMute
 	}

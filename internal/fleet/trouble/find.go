@@ -11,9 +11,10 @@ import (
 
 // Limits of what one process can put into the troubles.
 const (
-	maxAlarms    = 64
-	maxArgs      = 16   // of one alarm
-	maxTextBytes = 2000 // of one argument
+	MaxAlarms        = 64
+	maxClusterAlarms = 2000 // of all processes of a region or role
+	maxArgs          = 16   // of one alarm
+	maxTextBytes     = 2000 // of one argument
 )
 
 func clip(text string) string {
@@ -29,6 +30,7 @@ type finder struct {
 	before    map[string]Trouble   // by ID
 	clusters  map[string][]Process // by cluster
 	witnesses map[string]witnesses // by cluster
+	alarms    map[string]int       // troubles from alarms so far, by cluster
 	out       []Trouble
 	index     map[string]int // in out, by ID
 }
@@ -36,7 +38,7 @@ type finder struct {
 // Find returns one trouble for each thing that is wrong at each place. before is its result of
 // the last time, or nil: troubles keep their begin, and outlast the silence of their place.
 func Find(fleet Fleet, before []Trouble) []Trouble {
-	f := &finder{Fleet: fleet, before: map[string]Trouble{}, clusters: map[string][]Process{}, witnesses: map[string]witnesses{}, index: map[string]int{}}
+	f := &finder{Fleet: fleet, before: map[string]Trouble{}, clusters: map[string][]Process{}, witnesses: map[string]witnesses{}, alarms: map[string]int{}, index: map[string]int{}}
 	for _, t := range before {
 		f.before[t.ID] = t
 	}
@@ -123,16 +125,32 @@ func (f *finder) addReport(p Process) {
 	if p.Report.NoGlobal {
 		f.add(troubleAt(p, NoGlobal, nil), 0)
 	}
-	for i, a := range p.Report.Alarms[:min(len(p.Report.Alarms), maxAlarms)] {
-		t := foreignTrouble(p, a)
-		if a.Cause != "" {
-			t = troubleAt(p, a.Cause, a.Args)
-		}
+	for i, a := range p.Report.Alarms[:min(len(p.Report.Alarms), MaxAlarms, maxClusterAlarms-f.alarms[p.cluster()])] {
+		t := alarmAt(p, a)
 		if f.has(t.ID) {
 			t.ID += ":" + strconv.Itoa(i)
 		}
+		f.alarms[p.cluster()]++
 		f.add(t, 0)
 	}
+}
+
+// alarmAt returns the trouble of a process's own alarm. A region node speaks only of its region,
+// so that it cannot offer a command that harms another one.
+func alarmAt(p Process, a Alarm) Trouble {
+	if a.Cause == "" {
+		return foreignTrouble(p, a)
+	}
+	if p.Role != RoleRegion {
+		return troubleAt(p, a.Cause, a.Args)
+	}
+	args := maps.Clone(a.Args)
+	if args["region"] != "" {
+		args["region"] = p.Region
+	}
+	t := troubleAt(p, a.Cause, args)
+	t.setSteps(slices.DeleteFunc(t.Steps, func(s Step) bool { return s.Host != "" && !strings.HasPrefix(s.Host, p.Region+"/") }))
+	return t
 }
 
 // keepStale keeps the troubles of processes that do not answer.

@@ -21,6 +21,7 @@ const (
 	ProxyGone      Cause = "proxy-gone"
 	ClockApart     Cause = "clock-apart"
 	CallerExpires  Cause = "caller-expires"
+	NoRoster       Cause = "no-roster"
 	Starved        Cause = "starved"
 )
 
@@ -34,6 +35,8 @@ var downText = []string{
 
 var takeOutSteps = []Step{
 	{Text: "If its host is gone for good", Command: firebreak("worker", "evict", "{evict}", "--node", "{node}", "--socket", "{socket}"), Destroys: true},
+	{Text: "If the other global nodes have never known it", Command: firebreak("global", "forget", "{unlisted}"), Destroys: true},
+	{Text: "If it is gone for good, remove {configured} from the configuration of {observer}."},
 	{Text: "If it is gone for good", Command: firebreak("router", "forget", "{router}"), Destroys: true},
 }
 
@@ -137,6 +140,11 @@ var contactRows = []Row{
 		Cause: CallerExpires, Kind: Certificate, Severity: Notice, Alert: "FirebreakCertificateEnds", Title: "Certificate of a caller expires",
 		Text:  []string{"This certificate has called the fleet in the last hour, and {verb} on {date}.", "From then on every process refuses it."},
 		Steps: []Step{{Text: "Renew it on the host that has the authority. To see how", Command: firebreak("tls", "renew", "--help")}},
+	},
+	{
+		Cause: NoRoster, Kind: NodeUnready, Severity: Warning, Title: "Router gives no roster",
+		Text:  []string{"The router runs, but did not describe the fleet: {error}.", "So edges and routers that are down may be missing from this answer."},
+		Steps: []Step{{Text: "Try again with a longer --timeout, or ask another router."}},
 	},
 	{
 		Cause: Starved, Kind: RouterStarved, Severity: Warning, Title: "Too little processor time",

@@ -2179,7 +2179,7 @@ type StatusResponse struct {
 	EdgeReports           []*EdgeReport          `protobuf:"bytes,14,rep,name=edge_reports,json=edgeReports,proto3" json:"edge_reports,omitempty"` // of the clients that watch here and send one; those with alarms first
 	Protocol              uint32                 `protobuf:"varint,15,opt,name=protocol,proto3" json:"protocol,omitempty"`                         // the newest that it speaks; zero means 2
 	Facts                 *v1.Facts              `protobuf:"bytes,16,opt,name=facts,proto3" json:"facts,omitempty"`                                // absent from older routers
-	Roster                []*RosterEntry         `protobuf:"bytes,17,rep,name=roster,proto3" json:"roster,omitempty"`                              // the edges and routers that it expects, and those that have left
+	Roster                []*RosterEntry         `protobuf:"bytes,17,rep,name=roster,proto3" json:"roster,omitempty"`                              // what it expects, and what has left; without region nodes, and only for routers
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -2333,10 +2333,10 @@ func (x *StatusResponse) GetRoster() []*RosterEntry {
 	return nil
 }
 
-// RosterEntry is an edge or a router in the roster. It is expected if it was seen after it left.
+// RosterEntry is a process in the roster. It is expected if it was seen after it left.
 type RosterEntry struct {
 	state                 protoimpl.MessageState `protogen:"open.v1"`
-	Role                  string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"` // edge or router
+	Role                  string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"` // edge, router or global
 	Name                  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Address               string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
 	ShortLived            bool                   `protobuf:"varint,4,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"`
@@ -2436,7 +2436,7 @@ func (x *RosterEntry) GetRouter() string {
 
 type ForgetRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Role          string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"` // edge or router
+	Role          string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"` // edge, router or global
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

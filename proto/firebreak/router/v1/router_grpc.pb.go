@@ -51,7 +51,7 @@ type RouterServiceClient interface {
 	// Fleet describes every process that this router knows, and says what needs a
 	// person. Regions and global nodes are asked for it.
 	Fleet(ctx context.Context, in *FleetRequest, opts ...grpc.CallOption) (*FleetResponse, error)
-	// Forget takes an edge or a router that is gone for good out of the roster. The other
+	// Forget takes an edge, router or global node that is gone for good out of the roster. The other
 	// routers learn that from this one. It refuses a process that runs.
 	Forget(ctx context.Context, in *ForgetRequest, opts ...grpc.CallOption) (*ForgetResponse, error)
 	// ListCanaries lists the proxies that answer this router, and the rows for which apps wait.
@@ -199,7 +199,7 @@ type RouterServiceServer interface {
 	// Fleet describes every process that this router knows, and says what needs a
 	// person. Regions and global nodes are asked for it.
 	Fleet(context.Context, *FleetRequest) (*FleetResponse, error)
-	// Forget takes an edge or a router that is gone for good out of the roster. The other
+	// Forget takes an edge, router or global node that is gone for good out of the roster. The other
 	// routers learn that from this one. It refuses a process that runs.
 	Forget(context.Context, *ForgetRequest) (*ForgetResponse, error)
 	// ListCanaries lists the proxies that answer this router, and the rows for which apps wait.
