@@ -74,5 +74,8 @@ var examples = map[string]string{
 	"firebreak withheld release": `  firebreak withheld release 9f86d081884c7d65 --node iad/iad-1`,
 	"firebreak withheld show":    `  firebreak withheld show 9f86d081884c7d65 --node iad/iad-1`,
 	"firebreak worker drain":     `  firebreak worker drain --node iad/iad-3`,
+	"firebreak edge forget":      `  firebreak edge forget edge-iad-1`,
+	"firebreak router forget":    `  firebreak router forget router-2`,
+	"firebreak global forget":    `  firebreak global forget global-3`,
 	"firebreak worker evict":     `  firebreak worker evict iad-3 --allow-shrink --node iad/iad-1`,
 }

@@ -51,8 +51,8 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 		{"1 of 4 machines of web get traffic, says router r1; a global node confirmed"},
 		{"iad", "3", "1", "it answered", ".* ago"}, {"ams", "1", "0", "it answered"},
 		{"good", "iad/iad-1", "routable"}, {"bare", "iad/iad-1", "it has no address"}, {"slow", "ams/ams-1", "its state is starting"},
-		{"iad/iad-1", "Machine bare, bare2: it has no address. To see what comes next: firebreak machine get bare$"},
-		{"iad/iad-1", "No machine has a port, so only A and AAAA records lead to them"},
+		{"Started, and gets no traffic: iad/iad-1"}, {" *Machine bare, bare2: it has no address."}, {" *To see what comes next: firebreak machine get bare$"},
+		{" *No machine has a port, so only A and AAAA records lead to them"},
 	}
 	got := comesTo(t, func(o outcome) bool {
 		return ok(o) && !slices.ContainsFunc(lines, func(cells []string) bool { return !row(o.out, cells...) })
@@ -96,7 +96,8 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 
 	s.workers["ams"].stop()
 	comesTo(t, func(o outcome) bool {
-		return o.code == exit.Partial && row(o.out, "ams", "1 or more", "unknown", "it cannot be reached") && strings.Contains(o.out, "1 or more in ams, which is silent since ") && row(o.out, "region ams", ".*Region ams is silent since .* Start ams-1. .*: firebreak region remove ams --force")
+		return o.code == exit.Partial && row(o.out, "ams", "1 or more", "unknown", "it cannot be reached") && strings.Contains(o.out, "1 or more in ams, which is silent since ") &&
+			row(o.out, " *Start its nodes: ams-1.") && row(o.out, " *If the region is closed for good: firebreak region remove ams$")
 	}, ask...)
 	watched, _ := begin(t, words("watch web", s.flags...)...) // the router keeps the machines of watched apps
 	reads(t, watched, "good")

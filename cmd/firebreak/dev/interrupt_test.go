@@ -97,6 +97,7 @@ func whole(path string, d fs.DirEntry) error {
 	switch {
 	case d.Type()&fs.ModeSocket != 0:
 		return fmt.Errorf("%s is left", path)
+	case name == ".running" || name == ".crashes" || name == ".write-test": // the facts of a process that was killed
 	case strings.HasPrefix(name, ".") && !strings.HasPrefix(name, ".firebreak-dev"), strings.Contains(name, ".tmp"):
 		return fmt.Errorf("%s was not written to its end", path)
 	case filepath.Ext(name) == ".json" || name == ".firebreak-dev":

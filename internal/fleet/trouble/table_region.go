@@ -31,7 +31,7 @@ var regionRows = []Row{
 	outageRow(RegionDown, RegionSilent, "Region does not run", "The hosts of region {region} refuse connections to all its nodes.",
 		Step{Text: "Start its nodes: {nodes}."}, removeStep),
 	outageRow(RegionQuiet, RegionSilent, "Region does not answer", "No node of region {region} answers {observer}.",
-		Step{Text: "Start its nodes: {nodes}. If they run, check the network to them."}, removeStep),
+		Step{Text: "Start its nodes: {nodes}."}, Step{Text: "If its nodes run, check the network to them."}, removeStep),
 	outageRow(RegionCutOff, RegionSilent, "Region runs, but cannot be reached", "Region {region} reports to the global nodes, but {observer} cannot reach it.",
 		Step{Text: "Check the network from {observer} to the TCP ports of the region's gateways."}),
 	outageRow(RegionNeverSeen, RegionUnknown, "Region not seen yet", "No node of region {region} has ever answered {observer}.",
