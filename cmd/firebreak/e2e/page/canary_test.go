@@ -195,8 +195,11 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 	t.Run("deny", func(t *testing.T) {
 		p := shop
 		publish(t, "shop", "next", "iad/iad-1")
-		prints(t, 2, `! .*shop-bad`, "events")
-		prints(t, 1, "Changes of app shop in region iad wait, because .*shop-bad.*firebreak canary list", "explain", "shop")
+		eventually(t, "events names the hold", func() (string, bool) { // how often depends on when the routers compared their holds
+			out, _ := command(t.Context(), "events")
+			return out, regexp.MustCompile(`! .*shop-bad`).MatchString(out)
+		})
+		prints(t, 1, `Changes of app shop in region iad wait, because .*shop-bad.*\n.*firebreak canary list`, "explain", "shop")
 		prints(t, 1, `(?m)^.*shop-next`, "explain", "shop") // the newest rows, though they are held
 		t.Run("page", func(t *testing.T) { openBrowser(t).showsHold(f.url) })
 		if n := p.with("next", "bad"); n > 0 {
