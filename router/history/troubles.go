@@ -91,7 +91,7 @@ func (l *Log) beginTrouble(c Change, cause trouble.Cause, before *openTrouble) {
 				places = append(places, p)
 			}
 		}
-		if cause == before.Cause && len(places) == len(before.Where) {
+		if cause == before.Cause && c.Severity == before.Severity && len(places) == len(before.Where) {
 			return
 		}
 		c.SinceMS = before.SinceMS
