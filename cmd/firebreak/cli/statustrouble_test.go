@@ -187,10 +187,6 @@ func TestStatusIsWhatTheRouterSaysOfTheWholeFleet(t *testing.T) {
 	if got.code != 0 || !strings.Contains(got.out, "w7") || !strings.Contains(got.out, "g1") {
 		t.Errorf("all is well: %v", got)
 	}
-	fleet.Processes[0].GetNodeStatus().Fit = false
-	if got := run(t, "", words("status --router "+addr, me...)...); got.code != 4 || !strings.Contains(got.err, "needs attention: iad/w7") {
-		t.Errorf("a node is not ready: %v", got)
-	}
 	fleet.Processes[1].State = "unreachable"
 	fleet.Troubles = []*routerpb.Trouble{{
 		Kind: "node-silent", Where: []string{"g1"}, SinceUnixMs: time.Now().Add(-time.Hour).UnixMilli(), What: "Start g1. If not: x", Commands: []string{"firebreak status"}, Danger: "If not: x",

@@ -45,7 +45,7 @@ func TestCommandsAreOnlyInStepsAndSkipNoGuard(t *testing.T) {
 }
 
 func TestAnArgumentStaysOneWordAndIsNoFlag(t *testing.T) {
-	for edge, want := range map[string]string{"e1": "firebreak edge forget e1", "a b; c": "firebreak edge forget 'a b; c'", "--all": "", "": ""} {
+	for edge, want := range map[string]string{"e1": "firebreak edge forget e1", "a b; c": "firebreak edge forget 'a b; c'", "--all": "firebreak edge forget -- --all", "": ""} {
 		got := ""
 		for _, s := range trouble.New(trouble.EdgeGone, []string{"e"}, trouble.Args{"edge": edge}).Steps {
 			got += s.Line()

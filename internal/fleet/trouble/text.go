@@ -2,6 +2,7 @@ package trouble
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -52,17 +53,24 @@ func (a Args) steps(templates []Step) []Step {
 func (a Args) command(templates []string) (words []string, ok bool) {
 	for i, template := range templates {
 		word, known := a.fill(template)
+		isValue := i > 0 && isFlag(templates[i-1])
 		switch {
-		case !known && i > 0 && strings.HasPrefix(templates[i-1], "--"):
+		case !known && isValue:
 			words = words[:len(words)-1]
-		case !known, word != template && strings.HasPrefix(word, "-"):
+		case !known:
+			return nil, false
+		case word == template || isValue || !isFlag(word):
+			words = append(words, word)
+		case slices.ContainsFunc(templates[i:], isFlag):
 			return nil, false
 		default:
-			words = append(words, word)
+			words = append(words, "--", word)
 		}
 	}
 	return words, true
 }
+
+func isFlag(word string) bool { return strings.HasPrefix(word, "-") }
 
 // Line returns the command as a shell takes it, or "".
 func (s Step) Line() string {
