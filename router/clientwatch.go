@@ -31,7 +31,8 @@ type clientWatch struct {
 	wakeup  chan struct{} // of size 1: a wake-up that is pending covers later ones
 	transit *transit.Client
 
-	saidGoodbye bool
+	saidGoodbye  bool
+	clockAheadMS int64 // according to its last report
 }
 
 // Watch streams the machines of the client's apps in all regions. A client that reads
@@ -142,7 +143,10 @@ func (w *clientWatch) run(ctx context.Context, requests <-chan *routerv1.WatchRe
 func (w *clientWatch) handle(req *routerv1.WatchRequest) error {
 	switch part := req.GetPart().(type) {
 	case *routerv1.WatchRequest_Report:
-		w.reports.set(w, boundedReport(w.stream.Context(), part.Report))
+		report := boundedReport(w.stream.Context(), part.Report)
+		// A report that was delayed makes its clock seem behind, so it takes two to say that.
+		report.ClockAheadMs, w.clockAheadMS = max(report.GetClockAheadMs(), min(0, w.clockAheadMS)), report.GetClockAheadMs()
+		w.reports.set(w, report)
 	case *routerv1.WatchRequest_Confirmation:
 		if region, sample, ok := w.transit.Confirmed(time.Now()); ok {
 			w.metrics.timed(region, sample)

@@ -27,7 +27,7 @@ func TestStatusShowsARegionThatIsDown(t *testing.T) {
 	f := newFleet(t)
 	addr := f.router(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{unreachable("ams", 25*time.Second)}}})
 	got := run(t, "", words("status --router "+addr, f.as(identity.Operator)...)...)
-	if got.code != 4 || !strings.Contains(got.out, "Region does not answer: region ams (critical") {
+	if got.code != 4 || !strings.Contains(got.out, "Does not answer: region ams (critical") {
 		t.Error(got)
 	}
 }

@@ -169,7 +169,7 @@ func (f *finder) addGlobal() {
 	down, age := f.downOf(all)
 	allClosed := !slices.ContainsFunc(all, func(p Process) bool { return p.Reach != Closed })
 	if len(all) == 0 || len(down) < len(all) || followed && !allClosed {
-		f.addNodesDown(all)
+		f.addNodesDown(all, "")
 		return
 	}
 	t := New(GlobalDown, down, Args{"observer": f.observerName()})
@@ -178,7 +178,8 @@ func (f *finder) addGlobal() {
 }
 
 // addNodesDown adds one trouble for all nodes of a cluster that are down, if there are several.
-func (f *finder) addNodesDown(all []Process) {
+// stale is their region if its answers are stale, and else empty.
+func (f *finder) addNodesDown(all []Process, stale string) {
 	down, age := f.downOf(all)
 	if len(down) < 2 {
 		return
@@ -187,7 +188,7 @@ func (f *finder) addNodesDown(all []Process) {
 	if slices.ContainsFunc(all, func(p Process) bool { return f.contactCause(p) == NodeQuiet }) {
 		state = "down or cut off"
 	}
-	t := New(NodesDown, down, Args{"state": state, "down": strconv.Itoa(len(down)), "all": strconv.Itoa(len(all)), "region": all[0].Region})
+	t := New(NodesDown, down, Args{"state": state, "stale": stale, "down": strconv.Itoa(len(down)), "all": strconv.Itoa(len(all)), "region": all[0].Region})
 	t.ID, t.Role, t.Region = nodesDownID(all[0].cluster()), all[0].Role, all[0].Region
 	f.add(t, age)
 }

@@ -111,7 +111,9 @@ func (f *finder) blameGlobal() {
 // blameObserver makes the silence of others follow from the observer's own trouble, if it is
 // starved or its certificate has expired.
 func (f *finder) blameObserver() {
-	doubtful := func(t Trouble) bool { return t.Follows == "" && slices.Contains(timeoutKinds, t.Kind) }
+	doubtful := func(t Trouble) bool {
+		return t.Follows == "" && (slices.Contains(timeoutKinds, t.Kind) || t.Cause == ClockApart && t.Role == RoleEdge)
+	}
 	if f.Starved && slices.ContainsFunc(f.out, doubtful) {
 		f.add(troubleAt(f.Observer, Starved, nil), 0)
 	}

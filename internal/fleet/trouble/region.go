@@ -12,8 +12,10 @@ func (f *finder) addRegion(r Region) {
 	place := regionPlace(r.Name)
 	nodes := f.clusters[place]
 	runs := r.Answers || slices.ContainsFunc(nodes, func(p Process) bool { return p.Answers })
-	if runs {
-		f.addNodesDown(nodes)
+	if runs && r.Stale != "" {
+		f.addNodesDown(nodes, r.Name)
+	} else if runs {
+		f.addNodesDown(nodes, "")
 	}
 	cause := f.regionCause(r, runs)
 	if cause == "" {

@@ -62,7 +62,10 @@ var contactRows = []Row{
 	},
 	{
 		Cause: NodesDown, Kind: NodeSilent, Severity: Warning, Alert: "FirebreakNodeDown", Title: "Several nodes are missing",
-		Text:        []string{"{down} of {all} nodes are {state}.", "Their machines in {region} get traffic only where no other can."},
+		Text: []string{
+			"{down} of {all} nodes are {state}.", "Their machines in {region} get traffic only where no other can.",
+			"No gateway can speak for {stale}, so answers about it are marked as stale.",
+		},
 		Steps:       []Step{{Text: "Start them. If they run, check the network between their hosts."}},
 		FollowsNear: []Kind{Reseed},
 	},

@@ -18,7 +18,7 @@ const (
 func outageRow(cause Cause, kind Kind, title, first string, steps ...Step) Row {
 	return Row{
 		Cause: cause, Kind: kind, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: title, Steps: steps,
-		Text: []string{first, "Apps that run only there: {apps}.", "Edges go on with its last known machines: {machines}.", "Not affected: {others}."},
+		Text: []string{first, "Apps that run only there: {apps}.", "Edges go on with the machines last known there ({machines}).", "Not affected: {others}."},
 	}
 }
 
@@ -28,13 +28,13 @@ var removeStep = Step{Text: "If the region is closed for good", Command: firebre
 var nodeKinds = []Kind{Reseed, NodeSilent, Alone, NodeUnreachable, NodeDenied, Disk, SlowDisk, NodeUnready}
 
 var regionRows = []Row{
-	outageRow(RegionDown, RegionSilent, "Region does not run", "The hosts of region {region} refuse connections to all its nodes.",
+	outageRow(RegionDown, RegionSilent, "Does not run", "The hosts of region {region} refuse connections to all its nodes.",
 		Step{Text: "Start its nodes: {nodes}."}, removeStep),
-	outageRow(RegionQuiet, RegionSilent, "Region does not answer", "No node of region {region} answers {observer}.",
+	outageRow(RegionQuiet, RegionSilent, "Does not answer", "No node of region {region} answers {observer}.",
 		Step{Text: "Start its nodes: {nodes}."}, Step{Text: "If its nodes run, check the network to them."}, removeStep),
-	outageRow(RegionCutOff, RegionSilent, "Region runs, but cannot be reached", "Region {region} reports to the global nodes, but {observer} cannot reach it.",
+	outageRow(RegionCutOff, RegionSilent, "Runs, but cannot be reached", "Region {region} reports to the global nodes, but {observer} cannot reach it.",
 		Step{Text: "Check the network from {observer} to the TCP ports of the region's gateways."}),
-	outageRow(RegionNeverSeen, RegionUnknown, "Region not seen yet", "No node of region {region} has ever answered {observer}.",
+	outageRow(RegionNeverSeen, RegionUnknown, "Not seen yet", "No node of region {region} has ever answered {observer}.",
 		Step{Text: "Start its nodes. If they run, check the network to them."}),
 	{
 		Cause: RegionNoGateway, Kind: RegionSilent, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "No gateway answers",
@@ -43,7 +43,7 @@ var regionRows = []Row{
 		FollowsNear: slices.Concat([]Kind{RegionUnreported}, nodeKinds),
 	},
 	{
-		Cause: RegionNotHeard, Kind: RegionSilent, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "Region does not report",
+		Cause: RegionNotHeard, Kind: RegionSilent, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "Does not report",
 		Text:        []string{"The global node has no current report of region {region}.", "The region's nodes were not asked."},
 		Steps:       []Step{{Text: "Ask a router, which knows whether they run", Command: firebreak("status")}},
 		FollowsNear: []Kind{GlobalUnlisted},
@@ -54,7 +54,7 @@ var regionRows = []Row{
 		FollowsNear: nodeKinds,
 	},
 	{
-		Cause: RegionNotReporting, Kind: RegionUnreported, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "Region runs, but does not report",
+		Cause: RegionNotReporting, Kind: RegionUnreported, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "Runs, but does not report",
 		Text: []string{
 			"Region {region} answers, but the global nodes have no current report of it.", "Their reason: {reason}.",
 			"An app that comes there is not found from other regions.",
