@@ -72,13 +72,17 @@ var contactKinds = []trouble.Kind{
 	trouble.RegionSilent, trouble.RegionUnreported, trouble.RegionStale,
 }
 
-// kindsOf returns the kinds of which status has to name one for a fault. If another fault silences
-// its witnesses, the facts may show only that its place is out of contact.
-func (c combination) kindsOf(x fault) []trouble.Kind {
-	blurs := func(y fault) bool {
+// isBlurred reports whether another fault silences the witnesses of a fault. The facts may then
+// show only that its place is out of contact.
+func (c combination) isBlurred(x fault) bool {
+	return x.silences && slices.ContainsFunc(c, func(y fault) bool {
 		return y.String() != x.String() && y.silences && (y.p.cluster() == x.p.cluster() || isGlobal(y.p))
-	}
-	if x.silences && slices.ContainsFunc(c, blurs) {
+	})
+}
+
+// kindsOf returns the kinds of which status has to name one for a fault.
+func (c combination) kindsOf(x fault) []trouble.Kind {
+	if c.isBlurred(x) {
 		return slices.Concat(x.shows, contactKinds)
 	}
 	return x.shows
@@ -144,7 +148,15 @@ func (c combination) countSilenced(all []*process) (n int) {
 }
 
 // isTold returns nil if a status tells the faults, and nothing else.
-func (c combination) isTold(s status) error { return errors.Join(c.isNamed(s), c.isExplained(s)) }
+func (c combination) isTold(s status) error {
+	err := errors.Join(c.isNamed(s), c.isExplained(s))
+	for _, x := range c {
+		if x.cause != "" && !c.isBlurred(x) {
+			err = errors.Join(err, has(x.places()[0], x.cause)(s))
+		}
+	}
+	return err
+}
 
 // lasting returns the faults whose troubles stay after their end.
 func (c combination) lasting() combination {

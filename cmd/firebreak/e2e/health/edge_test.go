@@ -19,7 +19,7 @@ import (
 func TestEdgesAreExpected(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, "g1", "iad/w1", "r1", "e1").start()
-	for _, step := range []func(*fleet, *process){refuseToForget, killWithTrouble, startUnready, leaveWithGoodbye} {
+	for _, step := range []func(*fleet, *process){refuseToForget, killWithTrouble, startUnready, leaveWithGoodbye, renewWhileConnected, expireAndReconnect} {
 		step(f, f.get("e1"))
 		f.awaitAllWell()
 	}
@@ -60,6 +60,25 @@ func startUnready(f *fleet, edge *process) {
 	}
 	edge.stop()
 	edge.start()
+}
+
+// renewWhileConnected renews a certificate that the edge's connection goes on using.
+func renewWhileConnected(f *fleet, edge *process) {
+	edge.stop()
+	renew := certifyFor(soonTTL)(edge)
+	edge.start()
+	f.await("its certificate expires", f.router, only("e1", trouble.CertificateExpires))
+	renew()
+}
+
+// expireAndReconnect checks that an edge which can no longer connect is missed for that reason.
+func expireAndReconnect(f *fleet, edge *process) {
+	renew := expire(edge)
+	f.restartRouter()
+	f.await("the edge is gone for its certificate", f.router, func(s status) error {
+		return errors.Join(only("e1", trouble.CertificateExpired)(s), has("e1", trouble.EdgeGone)(s))
+	})
+	renew()
 }
 
 // leaveWithGoodbye runs a catalog, as a proxy does, and ends it.

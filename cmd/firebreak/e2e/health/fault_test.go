@@ -3,6 +3,7 @@ package health
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -20,6 +21,7 @@ type kind struct {
 	begin func(*process) (end func()) // is called once, for the drawn process
 
 	shows []trouble.Kind        // status has to name one of these; none for what is no fault
+	cause trouble.Cause         // that it has to end at if no other fault blurs it; empty for any
 	place func(*process) string // where; nil means at each process that it hits
 
 	silences bool // it keeps processes from their peers or from the router, so it can hide other faults
@@ -58,18 +60,18 @@ var kinds = []kind{
 	{name: "broken template", at: isEdge, begin: breakTemplate, shows: []trouble.Kind{trouble.Template}},
 	{name: "kill switch", at: func(p *process) bool { return !isEdge(p) }, begin: setSwitch, shows: []trouble.Kind{trouble.Switches}},
 
-	{name: "certificate expired", at: isNotAsked, begin: expire, shows: ofCertificate, silences: true, dies: true},
-	{name: "UDP dropped", at: gossips, begin: dropUDP, shows: []trouble.Kind{trouble.Alone}, silences: true, dies: true},
+	{name: "certificate expired", at: isNotAsked, begin: expire, cause: trouble.CertificateExpired, shows: ofCertificate, silences: true, dies: true},
+	{name: "UDP dropped", at: gossips, begin: dropUDP, cause: trouble.NodeIsolated, shows: []trouble.Kind{trouble.Alone}, silences: true, dies: true},
 	{name: "TCP port dropped", at: isDialed, begin: dropTCP, shows: []trouble.Kind{trouble.NodeUnreachable}, silences: true},
 	{name: "cut from global", at: isNode, wide: wholeCluster, begin: cutFromGlobal, shows: []trouble.Kind{trouble.RegionUnreported}, place: (*process).cluster, silences: true},
-	{name: "cut from the router", at: isNode, wide: wholeCluster, begin: cutFromRouter, shows: []trouble.Kind{trouble.RegionSilent}, place: (*process).cluster, silences: true},
+	{name: "cut from the router", at: isNode, wide: wholeCluster, begin: cutFromRouter, cause: trouble.RegionCutOff, shows: []trouble.Kind{trouble.RegionSilent}, place: (*process).cluster, silences: true},
 	{name: "goodbye", at: isShortLived, begin: stop, silences: true},
 	{name: "clean stop", at: func(p *process) bool { return isNotAsked(p) && !isShortLived(p) }, begin: stop, shows: silent, silences: true},
 	{name: "misspelt key", at: func(p *process) bool { return isNotAsked(p) && !isShortLived(p) }, begin: misspell, shows: silent, silences: true},
 	{name: "kill", at: isNotAsked, begin: kill, shows: silent, silences: true, dies: true},
 	{name: "SIGSTOP", at: isNotAsked, begin: suspend, shows: silent, silences: true, dies: true},
-	{name: "both peers down", at: hasTwoPeers, wide: func(p *process) []*process { return p.f.peersOf(p) }, begin: killPeers, shows: silent, silences: true, dies: true},
-	{name: "region down", at: isNode, wide: wholeCluster, begin: killCluster, shows: []trouble.Kind{trouble.RegionSilent}, place: (*process).cluster, silences: true, dies: true},
+	{name: "both peers down", at: hasTwoPeers, wide: func(p *process) []*process { return p.f.peersOf(p) }, begin: killPeers, cause: trouble.NodesDown, shows: silent, silences: true, dies: true},
+	{name: "region down", at: isNode, wide: wholeCluster, begin: killCluster, cause: trouble.RegionDown, shows: []trouble.Kind{trouble.RegionSilent}, place: (*process).cluster, silences: true, dies: true},
 	{name: "all globals down", at: isGlobal, wide: wholeCluster, begin: killCluster, shows: []trouble.Kind{trouble.GlobalSilent}, silences: true, dies: true},
 }
 
@@ -203,5 +205,5 @@ func breakTemplate(p *process) func() {
 
 func setSwitch(p *process) func() {
 	p.write("control.toml", "deny_node = [\"stranger\"]\n")
-	return func() { p.write("control.toml", "") }
+	return func() { check(p.f.t, os.Remove(p.path("control.toml"))) }
 }

@@ -1,30 +1,32 @@
 package health
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 )
 
-var seedRange = flag.String("seeds", "", "run the combinations of the seeds FIRST-LAST")
-
-// usualSeeds fit into one fleet.
-var usualSeeds = []uint64{3, 4}
+// The default seeds fit into one fleet.
+var seedList = flag.String("seeds", "2365,533,121,627", "the combinations to run: seeds and ranges FIRST-LAST, separated by commas")
 
 func seedsToRun(t *testing.T) (seeds []uint64) {
-	if *seedRange == "" {
-		return usualSeeds
-	}
-	var first, last uint64
-	_, err := fmt.Sscanf(*seedRange, "%d-%d", &first, &last)
-	check(t, err)
-	for seed := first; seed <= last; seed++ {
-		seeds = append(seeds, seed)
+	for part := range strings.SplitSeq(*seedList, ",") {
+		from, to, _ := strings.Cut(part, "-")
+		first, err := strconv.ParseUint(from, 10, 32)
+		check(t, err)
+		last, err := strconv.ParseUint(cmp.Or(to, from), 10, 32)
+		check(t, err)
+		for seed := first; seed <= last; seed++ {
+			seeds = append(seeds, seed)
+		}
 	}
 	return seeds
 }
@@ -82,9 +84,12 @@ func (f *fleet) suffer(c combination) {
 	for _, end := range ends {
 		end()
 	}
-	f.await("all is well again", f.router, func(s status) error {
-		return errors.Join(c.lasting().isExplained(s), s.hasAnswersOf(f.processes), f.doorsAgree(s))
-	})
+	for _, router := range f.in(trouble.RoleRouter) {
+		f.await("all is well again at "+router.String(), router, func(s status) error {
+			return errors.Join(c.lasting().isExplained(s), s.hasAnswersOf(f.processes))
+		})
+	}
+	f.await("the other doors agree", f.router, f.doorsAgree)
 	f.scraper = nil
 }
 
@@ -98,6 +103,6 @@ func (f *fleet) checkRestart(c combination) {
 		if err := c.isNamed(s); err != nil {
 			f.t.Fatalf("after the restart of %v: %v; status says:%v", f.router, err, s)
 		}
-		return c.isExplained(s)
+		return c.isTold(s)
 	})
 }
