@@ -134,12 +134,16 @@ func (c *Client) session(ctx context.Context, addr string, files chan []byte) er
 	return g.Wait()
 }
 
-// receive reads until the stream ends. After the end of ctx it drops the messages.
+// receive reads until the stream ends. Once ctx has ended it drops every message: drive may still
+// empty the queue, and a message after a dropped one would leave a gap in the catalog.
 func receive(ctx context.Context, stream watchStream, messages chan<- *routerv1.WatchResponse) error {
 	for {
 		msg, err := stream.Recv()
 		if err != nil {
 			return fmt.Errorf("receive: %w", err)
+		}
+		if ctx.Err() != nil {
+			continue
 		}
 		select {
 		case messages <- msg:
