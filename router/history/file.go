@@ -17,7 +17,7 @@ const File = "history.jsonl"
 const (
 	asideSuffix = ".unreadable" // of a file that could not be read
 	maxRead     = 128 << 20     // bytes; far above any file that a router writes
-	maxNumber   = 1 << 52       // of a change; JavaScript reads twice that exactly
+	maxNumber   = 1 << 52       // of a change; JavaScript is exact only up to 1<<53
 )
 
 // encode returns the record's line.
@@ -68,7 +68,7 @@ func (r record) follows(s *state) bool {
 	if c := r.Change; c != nil && (classes[c.What] == "" || c.Number <= s.Number || c.Number > maxNumber) {
 		return false
 	}
-	return r.Opened == nil || r.Opened.ID != "" && r.Opened.What == "alarm"
+	return r.Number <= maxNumber && (r.Opened == nil || r.Opened.ID != "" && r.Opened.What == "alarm")
 }
 
 // putAside keeps an unreadable file for a person to look at, and records that.

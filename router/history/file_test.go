@@ -48,6 +48,24 @@ func killed(t *testing.T) ([]byte, Change) {
 	return data, changes(l, "node")[0]
 }
 
+func TestNumbersKeepRisingAfterAllChangesHaveExpired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(Config{})
+		for range 10 {
+			l.Add(Change{What: "node"})
+		}
+		time.Sleep(Retention + time.Hour)
+		l.recordAlive()
+		dir := t.TempDir()
+		if err := replaceFile(filepath.Join(dir, File), l.state.records()); err != nil {
+			t.Fatal(err)
+		}
+		if next := changes(New(Config{Dir: dir}))[0]; next.Number <= l.state.Number {
+			t.Errorf("after change %d comes %+v", l.state.Number, next)
+		}
+	})
+}
+
 func TestAKillLosesOnlyTheTornLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now().UnixMilli()

@@ -20,6 +20,7 @@ type record struct {
 	Closed  string       `json:"closed,omitempty"` // ID of a trouble
 	Cursor  *cursor      `json:"cursor,omitempty"`
 	AliveMS int64        `json:"alive_unix_ms,omitempty"` // the router ran at this time
+	Number  uint64       `json:"number,omitempty"`        // of the last change, which may have expired
 }
 
 // header is the part of the state that does not follow from the records that are kept.
@@ -73,6 +74,7 @@ func (s *state) apply(r record, size int) {
 	if r.AliveMS != 0 {
 		s.AliveMS = r.AliveMS
 	}
+	s.Number = max(s.Number, r.Number)
 }
 
 func (s *state) addChange(c *Change, size int) {
@@ -122,5 +124,5 @@ func (s *state) records() []record {
 	for _, c := range s.cursors.all() {
 		out = append(out, record{Cursor: &c})
 	}
-	return append(out, record{AliveMS: s.AliveMS})
+	return append(out, record{AliveMS: s.AliveMS, Number: s.Number})
 }
