@@ -25,7 +25,7 @@ type gatewayStart struct {
 type gatewaySet struct {
 	mu        sync.Mutex
 	connected []gatewayStart          // one for each session
-	evicted   map[fleet.Worker]uint64 // the last evicted boot
+	evicted   map[fleet.Worker]uint64 // the boot that was evicted last
 }
 
 // connect adds a session until the returned function is called.
@@ -63,15 +63,17 @@ func (s *gatewaySet) evict(starts []*globalv1.GatewayStart) {
 	}
 	for _, m := range starts {
 		if g := (gatewayStart{fleet.Worker(m.GetNode()), m.GetBoot()}); slices.Contains(s.connected, g) {
-			s.evicted[g.node] = max(s.evicted[g.node], g.boot)
+			s.evicted[g.node] = g.boot
 		}
 	}
 }
 
+// isEvicted reports whether exactly this start was evicted. A lower boot may be a later start: a
+// node with an empty disk takes its boot from the clock, which may have been set back.
 func (s *gatewaySet) isEvicted(g gatewayStart) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return g.boot > 0 && g.boot <= s.evicted[g.node]
+	return g.boot > 0 && g.boot == s.evicted[g.node]
 }
 
 // checkNotEvicted returns the error that ends the session of an evicted gateway.

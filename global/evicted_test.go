@@ -11,7 +11,7 @@ import (
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
-func TestEvictedGatewayIsRefusedUntilALaterStart(t *testing.T) {
+func TestEvictedGatewayIsRefusedUntilItRestarts(t *testing.T) {
 	w := newWorld(t)
 	g1 := w.start("g1")
 	w.addRegion(g1, "iad")
@@ -36,8 +36,7 @@ func TestEvictedGatewayIsRefusedUntilALaterStart(t *testing.T) {
 	}
 	wantRefused("the open session", evicted)
 	wantRefused("the same start", connect("iad-2", 7))
-	wantRefused("an earlier start", connect("iad-2", 6))
-	for app, boot := range map[string]uint64{"later": 8, "previous-release": 0} {
+	for app, boot := range map[string]uint64{"later": 8, "clock-set-back": 6, "previous-release": 0} {
 		g := connect("iad-2", boot)
 		g.presence(g.record(app, 1, nowMs()))
 		if got := g.accepted(); got != 1 {
