@@ -70,6 +70,35 @@ func TestANodeWithAFullDiskServesAgainOnlyWhenItHasCaughtUp(t *testing.T) {
 	}
 }
 
+func TestTheLastNodeGoesOnServingWhenAllDisksAreFull(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	disk1 := diskfault.MountTmpfs(t, filepath.Join(w.dir, "g1"))
+	disk2 := diskfault.MountTmpfs(t, filepath.Join(w.dir, "g2"))
+	g1 := w.start("g1")
+	g2 := w.start("g2", g1.Addresses().Gossip)
+	w.wantStatus(g1, "g1 serves", (*globalv1.StatusResponse).GetServing)
+	w.wantStatus(g2, "g2 serves", (*globalv1.StatusResponse).GetServing)
+
+	if _, err := disk2.Fill(); err != nil {
+		t.Fatal(err)
+	}
+	w.wantStatus(g2, "g2 stops serving", func(s *globalv1.StatusResponse) bool { return !s.GetServing() })
+	if _, err := disk1.Fill(); err != nil {
+		t.Fatal(err)
+	}
+	var since int64 // when g1 first said that it cannot write
+	w.wantStatus(g1, "g1 cannot write for two seconds", func(s *globalv1.StatusResponse) bool {
+		if !s.GetServing() {
+			t.Fatalf("g1 does not serve: %s", s.GetNotServingBecause())
+		}
+		if since == 0 && s.GetFacts().GetDisk().GetWriteError() != "" {
+			since = nowMs()
+		}
+		return since > 0 && nowMs()-since > 2000
+	})
+}
+
 func TestStatusListsTheRoutersThatFollow(t *testing.T) {
 	w := newWorld(t)
 	n := w.start("g1")

@@ -206,7 +206,7 @@ func (n *Node) openReplication(laneName string, db store.Store, via runner.Sende
 	loop := n.watchdog.Loop("replica "+laneName, loopTimeout)
 	r, err := runner.New(runner.Config{
 		Node: record.Node(n.cfg.Node), Lane: laneName, Store: db, Mesh: via, Packing: n.packing,
-		Fit: func() bool { return n.checkServing() == nil }, Freeze: n.control.FreezeEgress, Seed: n.start.UnixNano(),
+		Fit: n.isFit, Freeze: n.control.FreezeEgress, Seed: n.start.UnixNano(),
 		Logger: n.cfg.Logger, Metrics: n.cfg.Registry, Progress: loop.Mark,
 	})
 	if err != nil {

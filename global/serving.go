@@ -48,8 +48,9 @@ func (n *Node) setState(s servingState) {
 }
 
 // runServing decides whether this node serves routers, until ctx ends. A node that cannot
-// write cannot keep its directory up to date. It stops serving, so that routers follow another
-// node, and catches up before it serves again.
+// write cannot keep its directory up to date. If a peer is fit, the node stops serving so that
+// routers follow that peer, and catches up before it serves again. Otherwise it goes on: global
+// nodes have the same data, so their disks may fill together, and routers need one of them.
 func (n *Node) runServing(ctx context.Context) error {
 	begin := time.Now()
 	if !n.waitCaughtUp(ctx, begin) {
@@ -65,10 +66,26 @@ func (n *Node) runServing(ctx context.Context) error {
 			return nil
 		case <-beat.Next(time.Second):
 		}
-		if n.checkWritable() != nil && !n.waitCaughtUp(ctx, begin) {
+		if n.checkWritable() != nil && n.hasFitPeer(ctx) && !n.waitCaughtUp(ctx, begin) {
 			return nil
 		}
 	}
+}
+
+// isFit reports whether this node serves and can write. A node is unfit before it asks for a fit
+// peer, so two nodes never stop serving in favour of each other.
+func (n *Node) isFit() bool { return n.checkServing() == nil && n.checkWritable() == nil }
+
+// hasFitPeer asks the live peers whether one of them is fit.
+func (n *Node) hasFitPeer(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	for _, r := range n.list.runner.Survey(ctx, n.alivePeers()) {
+		if r.Err == nil && r.Fit {
+			return true
+		}
+	}
+	return false
 }
 
 func (n *Node) checkWritable() error {
