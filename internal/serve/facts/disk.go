@@ -126,8 +126,8 @@ func (d *disk) test() {
 func (d *disk) write() error {
 	path := filepath.Join(d.dir, testFile)
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if errors.Is(err, unix.EMFILE) {
-		return nil // the process has too many open files, which says nothing about the disk
+	if errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) {
+		return nil // the process or the host has too many open files, which says nothing about the disk
 	} else if err != nil {
 		return err
 	}
