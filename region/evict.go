@@ -30,7 +30,7 @@ type evictor struct {
 const (
 	endPatience = 5 * time.Second
 	endInterval = 250 * time.Millisecond
-	lastAttempt = 2*askTimeout + 2*endInterval // left of a caller's deadline when the waiting ends
+	lastAttempt = 2*askTimeout + 2*endInterval // the waiting ends this long before the caller's deadline
 )
 
 // evictWorker makes every node of the region delete the rows that a worker owned. They

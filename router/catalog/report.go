@@ -22,7 +22,7 @@ type Report struct {
 	Permanent bool
 	MapAge    time.Duration    // how long the proxy has routed by an old map; zero while the map is current
 	Metrics   string           // host:port where it serves /metrics to certificates of the fleet; empty for none
-	Facts     *clusterv1.Facts // as an edge measures them; nil for none. The catalog sets their clock
+	Facts     *clusterv1.Facts // the proxy's disk, crashes and certificate; nil for none. The catalog sets the clock
 }
 
 // Alarm is a trouble that needs a person.

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	maxOffered       = 256         // actions that are read from one status
-	maxCursors       = 2000        // of one region; the oldest is dropped
-	maxRecentActions = 512         // that a new action is compared with
+	maxOffered       = 256         // at most this many actions are read from one status
+	maxCursors       = 2000        // per region; beyond that, the oldest cursor is dropped
+	maxRecentActions = 512         // a new action is compared with this many earlier ones, to find duplicates
 	atOnce           = time.Minute // within this time, the same action on several processes is one
 )
 

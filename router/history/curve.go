@@ -9,8 +9,8 @@ import (
 
 const (
 	pointEvery  = 30 * time.Second
-	maxPoints   = int(Retention/pointEvery) + 1 // that are kept
-	curvePoints = 720                           // in one answer, and one more for a step that has just begun
+	maxPoints   = int(Retention/pointEvery) + 1 // the history keeps at most this many points
+	curvePoints = 720                           // an answer has at most this many, plus one for the current step
 )
 
 // Point has the fleet's figures at one time, summed over the regions that answered.

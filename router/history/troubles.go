@@ -15,7 +15,7 @@ const (
 	beginAfter = 5 * time.Second // no trouble begins this soon after the start
 	endAfter   = time.Minute     // no trouble from before the start ends this soon
 
-	maxPlaces = 64  // that a change lists
+	maxPlaces = 64  // a change lists at most this many places
 	maxOpen   = 256 // troubles of one region; further ones are recorded when others have ended
 )
 
@@ -58,8 +58,8 @@ func (l *Log) observeTroubles(f *overview.Fleet, now time.Time) {
 	}
 }
 
-// renameTroubles keeps a trouble at several places open while one of them has it. Its line has the ID
-// of the first place, so the ID changes when that place recovers.
+// renameTroubles follows a trouble whose ID has changed, so that it stays open. A trouble at several
+// places has the ID of the first one, and gets another ID when that place recovers.
 func (l *Log) renameTroubles(f *overview.Fleet) {
 	lines := map[string]bool{}
 	for _, t := range f.Alarms {

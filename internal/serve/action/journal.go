@@ -26,9 +26,9 @@ import (
 const File = "actions.json"
 
 const (
-	maxActions = 256            // that are kept
+	maxActions = 256            // the journal keeps this many of the latest actions
 	offerFor   = 24 * time.Hour // a router that was down for longer misses actions
-	maxFile    = 1 << 20        // bytes that are read
+	maxFile    = 1 << 20        // Open reads at most this many bytes
 	diskWait   = time.Second    // a call waits this long for the file
 )
 
@@ -129,7 +129,7 @@ func (j *Journal) add(a *clusterv1.Action) <-chan struct{} {
 	j.actions = newest(append(j.actions, a), maxActions) // append copies, since the slice is clipped
 	if j.saved == nil {
 		j.saved = make(chan struct{})
-		go j.save(j.saved) // at most one runs, and nobody can wait for it on a hung disk
+		go j.save(j.saved) // at most one runs; a stop does not wait for it, since the disk may hang
 	}
 	return j.saved
 }
@@ -148,7 +148,8 @@ func (j *Journal) save(done chan struct{}) {
 	}
 }
 
-// unsaved returns all actions if one follows last. Otherwise it notes that saving has ended.
+// unsaved returns all actions if one was added after last. Otherwise it returns nil, and the next
+// add starts a new save.
 func (j *Journal) unsaved(last *clusterv1.Action) []*clusterv1.Action {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 const (
 	callerMemory = time.Hour // after the caller's last connection has ended
 	maxCallers   = 4096      // beyond that, the caller whose certificate expires last is forgotten
-	maxListed    = 16        // callers, and peers with deaths, in the facts
+	maxListed    = 16        // the facts list at most this many callers, and as many peers that died
 )
 
 // Callers remembers the newest certificate of each identity that connects to the process. It
@@ -74,8 +74,8 @@ func (c *Callers) Count(next http.Handler) http.Handler {
 	})
 }
 
-// entry returns the entry that counts the connections of a certificate. That of a superseded
-// certificate is not in the map.
+// entry returns the entry that counts the connections of a certificate. If the identity has called
+// with a newer certificate, the entry is not stored.
 func (c *Callers) entry(id identity.ID, one *caller, now time.Time) *caller {
 	known := c.all[id]
 	switch {

@@ -8,8 +8,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 )
 
-// Answers reports whether a server that expect accepts completes a TLS handshake at host:port
-// before ctx ends. It makes no call, so it works also if the server admits no calls from id.
+// Answers reports whether the server at host:port completes a TLS handshake before ctx ends, and has
+// an identity that expect accepts. It makes no call, so id needs no permission on that server.
 func Answers(ctx context.Context, via network.Network, addr string, id *identity.Source, expect func(identity.ID) error) bool {
 	conn, err := via.Dial(ctx, addr)
 	if err != nil {

@@ -46,7 +46,7 @@ func (d *logSync) wait(commits uint64, last func() uint64, fsync func() error) e
 	}
 }
 
-// syncTimer times one fsync after the other. Any goroutine may call slowest.
+// syncTimer measures fsyncs, which must not overlap. Any goroutine may call slowest.
 type syncTimer struct {
 	started atomic.Pointer[time.Time] // start of the fsync in progress; nil if there is none
 	last    atomic.Pointer[timedSync] // nil before the first fsync has ended
