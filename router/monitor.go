@@ -169,7 +169,12 @@ func (l *monitor) waitForRound(ctx context.Context, begun time.Time, pause time.
 		next.Reset(time.Until(begun.Add(minRoundPause)))
 		hurried = true
 	case <-next.C:
-		return false, true
+		select { // after a long round both are due
+		case <-l.roundWanted:
+			return true, true
+		default:
+			return false, true
+		}
 	case <-ctx.Done():
 		return false, false
 	}

@@ -82,3 +82,16 @@ func TestEachIsAskedFourTimesAMinuteUnlessSomebodyLooks(t *testing.T) {
 		}
 	})
 }
+
+// While something hangs, each round outlasts the pause. A user must not wait for several of them.
+func TestAUserWhoWaitsGetsTheRoundAfterALongOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &monitor{roundWanted: make(chan struct{}, 1)}
+		for range 64 { // select chooses at random
+			signal(l.roundWanted)
+			if hurried, _ := l.waitForRound(t.Context(), time.Now().Add(-roundTimeout), roundEvery); !hurried {
+				t.Fatal("the next round does not ask every node")
+			}
+		}
+	})
+}
