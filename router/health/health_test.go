@@ -1,6 +1,7 @@
 package health_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,7 @@ type router struct {
 	edges   []*routerv1.EdgeReport
 	regions map[string]func() *regionv1.StatusResponse // a result of nil means no answer
 	peer    *router
+	facts   *clusterv1.Facts // nil means only its clock
 
 	mu    sync.Mutex
 	asked int // calls at an address
@@ -54,7 +56,7 @@ func (r *router) restart() {
 }
 
 func (r *router) status() *routerv1.StatusResponse {
-	s := &routerv1.StatusResponse{Node: r.name, Ready: true, EdgeReports: r.edges, Facts: &clusterv1.Facts{ClockUnixMs: r.now.UnixMilli()}}
+	s := &routerv1.StatusResponse{Node: r.name, Ready: true, EdgeReports: r.edges, Facts: cmp.Or(r.facts, &clusterv1.Facts{ClockUnixMs: r.now.UnixMilli()})}
 	for name := range r.regions {
 		s.Regions = append(s.Regions, &routerv1.RegionInfo{Region: name, Coverage: coverage.Part{State: coverage.Pruned, AsOf: r.now}.Proto()})
 	}
@@ -132,6 +134,16 @@ func TestANodeThatIsNotFitTakesOutOnlyWhatItHasListed(t *testing.T) {
 	r.restart()
 	r.regions["iad"] = gateway(false) // on an empty disk
 	r.finds("silent iad/w2")
+}
+
+func TestSeveralNodesAreDownOnlyWhileSeveralAre(t *testing.T) {
+	r := newRouter(t, "r1")
+	r.regions["iad"] = gateway(true, "w2 dead", "w3 dead")
+	r.finds("several-down iad/w2 iad/w3")
+	r.regions["iad"] = gateway(true, "w2 dead", "w3 alive")
+	if got := r.round().Troubles; len(got) != 1 {
+		t.Errorf("want only the silence of w2, got %+v", got)
+	}
 }
 
 func TestARemovedRegionLeavesWithItsNodes(t *testing.T) {
@@ -249,6 +261,18 @@ func TestARenewedCallerIsNoTroubleWhereItHasNotCalledYet(t *testing.T) {
 	r.regions["iad"], r.regions["ams"] = old, old
 	r.finds("caller-expires operator ada")
 	r.regions["ams"] = calledBy(&clusterv1.Caller{Role: "operator", Name: "ada", NotAfterUnixMs: r.now.Add(24 * time.Hour).UnixMilli(), Renewed: true})
+	r.finds("")
+}
+
+func TestACallerHasTimeToCallARestartedRouter(t *testing.T) {
+	r := newRouter(t, "r1")
+	r.facts = &clusterv1.Facts{ClockUnixMs: r.now.UnixMilli(), Callers: []*clusterv1.Caller{{Role: "operator", Name: "ada", NotAfterUnixMs: r.now.Add(time.Hour).UnixMilli()}}}
+	r.finds("caller-expires operator ada")
+	r.restart()
+	r.facts = &clusterv1.Facts{ClockUnixMs: r.now.UnixMilli(), StartedUnixMs: r.now.UnixMilli()}
+	r.finds("caller-expires operator ada")
+	r.now = r.now.Add(time.Hour)
+	r.facts.ClockUnixMs = r.now.UnixMilli()
 	r.finds("")
 }
 

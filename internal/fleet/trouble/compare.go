@@ -141,4 +141,23 @@ func (f *finder) addCallers() {
 		}
 		f.add(troubleAt(Process{Role: "caller", Name: key}, CallerExpires, Args{"verb": verb, "date": date(c.GetNotAfterUnixMs())}), 0)
 	}
+	f.keepCallers(newest)
+}
+
+// callAgainWithin is the time in which a regular caller, such as Prometheus, calls a router that
+// has started.
+const callAgainWithin = 2 * time.Minute
+
+// keepCallers keeps the troubles of callers that the observer has forgotten by its restart. listed
+// has those that some process knows.
+func (f *finder) keepCallers(listed map[string]*clusterv1.Caller) {
+	if f.Observer.Report.Facts == nil || uptime(f.Observer) >= callAgainWithin {
+		return
+	}
+	for _, id := range slices.Sorted(maps.Keys(f.before)) {
+		if t := f.before[id]; t.Cause == CallerExpires && listed[t.Where[0]] == nil {
+			t.Follows = ""
+			f.add(t, 0)
+		}
+	}
 }
