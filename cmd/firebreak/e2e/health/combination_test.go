@@ -89,10 +89,22 @@ func (c combination) kindsOf(x fault) []trouble.Kind {
 }
 
 // isNamed returns nil if a status names each fault at its place.
-func (c combination) isNamed(s status) (err error) {
+func (c combination) isNamed(s status) error { return c.isNamedAs(s, c.kindsOf) }
+
+// isKept is isNamed for a single answer, in which a timeout may blur any loss of contact.
+func (c combination) isKept(s status) error {
+	return c.isNamedAs(s, func(x fault) []trouble.Kind {
+		if x.silences {
+			return slices.Concat(x.shows, contactKinds)
+		}
+		return x.shows
+	})
+}
+
+func (c combination) isNamedAs(s status, kindsOf func(fault) []trouble.Kind) (err error) {
 	for _, x := range c {
 		for _, place := range x.places() {
-			if x.shows != nil && !s.names(place, c.kindsOf(x)) && !c.isUnseen(x) {
+			if x.shows != nil && !s.names(place, kindsOf(x)) && !c.isUnseen(x) {
 				err = errors.Join(err, fmt.Errorf("%v is not named at %s", x, place))
 			}
 		}

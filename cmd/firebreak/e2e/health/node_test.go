@@ -1,6 +1,7 @@
 package health
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -55,4 +56,16 @@ func TestExpiredCertificateOfTheOnlyRouterIsOneLine(t *testing.T) {
 	f.await("one line has the cause", f.router, only(f.router.grpc(), trouble.CertificateExpired))
 	renew()
 	f.awaitAllWell()
+}
+
+func TestRegionThatTheRouterCannotReachIsSaidToRun(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, "g1", "iad/w1", "r1").start()
+	node := f.get("iad/w1")
+	slowFsync(node)
+	f.await("its disk is slow", f.router, only("iad/w1", trouble.DiskSlow))
+	cutFromRouter(node)
+	f.await("it runs, and its disk stays slow", f.router, func(s status) error {
+		return errors.Join(only("region iad", trouble.RegionCutOff)(s), has("iad/w1", trouble.DiskSlow)(s))
+	})
 }

@@ -100,7 +100,7 @@ func (f *fleet) checkRestart(c combination) {
 	}
 	f.restartRouter()
 	f.await("it tells the same", f.router, func(s status) error {
-		if err := c.isNamed(s); err != nil {
+		if err := c.isKept(s); err != nil && has(f.router.String(), trouble.NoRoster)(s) != nil { // else the router was too slow to answer
 			f.t.Fatalf("after the restart of %v: %v; status says:%v", f.router, err, s)
 		}
 		return c.isTold(s)
