@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -50,8 +51,23 @@ var remedies = map[string][]remedy{
 		{cause: trouble.RegionDown, command: "region remove", fault: kill, victim: "ams/w1", place: "region ams", guard: "--force", ends: true},
 	},
 	"g1 iad/w1 fra/w1 r1": {
+		{cause: trouble.NodeDown, command: "global forget", fault: killStrayGlobal, victim: "g1", place: "g9", ends: true},
 		{cause: trouble.RegionQuiet, command: "region remove", fault: suspend, victim: "fra/w1", place: "region fra", guard: "--force", ends: true},
 	},
+}
+
+// killStrayGlobal lets the router meet a global node that never joins the known one, and kills it.
+func killStrayGlobal(known *process) func() {
+	f, before := known.f, known.f.processes
+	f.add("g9")
+	stray := f.get("g9")
+	f.router.config = f.configOf(f.router)
+	f.processes = before                                                                      // nobody waits for its return
+	stray.startWith(strings.Replace(f.configOf(stray), strconv.Quote(known.gossip()), "", 1)) // without seeds
+	f.restartRouter()
+	f.await("the router has met it", f.router, func(s status) error { return s.hasAnswersOf([]*process{stray}) })
+	stray.kill()
+	return func() {}
 }
 
 func (r remedy) isFor(s trouble.Step) bool {
@@ -78,7 +94,7 @@ func TestEveryCommandOfTheTableHasACase(t *testing.T) {
 func TestCommandsWorkAsPrinted(t *testing.T) {
 	t.Parallel()
 	for names, cases := range remedies {
-		t.Run(string(cases[0].cause)+" and more", func(t *testing.T) {
+		t.Run(strings.ReplaceAll(names, "/", "-"), func(t *testing.T) {
 			t.Parallel()
 			f := newFleet(t, strings.Fields(names)...).start()
 			for _, r := range cases {
@@ -92,13 +108,15 @@ func TestCommandsWorkAsPrinted(t *testing.T) {
 func (f *fleet) try(r remedy) {
 	victim := f.get(r.victim)
 	end := r.fault(victim)
-	s := f.awaitWith("the trouble is there", r.flags(f), only(cmp.Or(r.place, r.victim), r.cause))
+	s := f.awaitWith("the trouble prints the command", r.flags(f), func(s status) error {
+		err := only(cmp.Or(r.place, r.victim), r.cause)(s)
+		if err == nil && !slices.ContainsFunc(s.Attention[0].Steps, r.isFor) {
+			return fmt.Errorf("want %q among %+v", r.command, s.Attention[0].Steps)
+		}
+		return err
+	})
 	steps := s.Attention[0].Steps
-	i := slices.IndexFunc(steps, r.isFor)
-	if i < 0 {
-		f.t.Fatalf("no step is %q: %+v", r.command, steps)
-	}
-	f.obey(r, steps[i].Command[1:])
+	f.obey(r, steps[slices.IndexFunc(steps, r.isFor)].Command[1:])
 	if r.ends {
 		for _, router := range f.where(func(p *process) bool { return p.role == trouble.RoleRouter && p != victim }) {
 			f.await("the trouble has ended at "+router.String(), router, status.isQuiet)
