@@ -39,6 +39,7 @@ type Process struct {
 
 	self       bool
 	known      bool      // it has answered once
+	wasHeard   bool      // by others, in the last round that has ended; their word would bring it back at once
 	answeredAt time.Time // or else when it entered the roster
 	seenAt     time.Time // when anybody last had a sign of life from it
 	leftAt     time.Time // when it was taken out; it is expected again once it is seen later
@@ -151,7 +152,7 @@ func (c *Collector) Forget(role, name string) error {
 	switch {
 	case p == nil || !p.expected() || !isShared(role):
 		return ErrUnknown
-	case !slices.ContainsFunc(c.troubles, func(t trouble.Trouble) bool { return t.SaysGone(p.Process) }):
+	case p.wasHeard, !slices.ContainsFunc(c.troubles, func(t trouble.Trouble) bool { return t.SaysGone(p.Process) }):
 		return ErrRuns
 	}
 	p.leave(c.cfg.Now())

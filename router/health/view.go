@@ -40,6 +40,7 @@ func (c *Collector) Judge(starved bool) *View {
 		if p.Quiet = 0; !p.Answers {
 			p.Quiet = max(0, v.At.Sub(p.answeredAt))
 		}
+		p.wasHeard = p.Heard()
 		if p.self {
 			f.Observer = p.Process
 		}
