@@ -44,7 +44,7 @@ func (c *Collector) due() (calls []*call) {
 		r := c.regions[name]
 		if c.cfg.AskRegion != nil && (!r.this.asked || r.this.whole && r.this.part.State.Covered() && !r.this.askedPeers) {
 			r.this.asked, r.this.askedPeers = true, r.this.whole
-			calls = append(calls, &call{region: r, target: Target{Region: name}, request: map[bool]Request{false: Status, true: WithPeers}[r.this.whole]})
+			calls = append(calls, &call{region: r, target: Target{Region: name}, request: statusOr(WithPeers, r.this.whole)})
 		}
 		if r.this.whole && c.cfg.Ask != nil {
 			doubted, others := c.dueNodes(r)
@@ -60,11 +60,20 @@ func (c *Collector) due() (calls []*call) {
 		calls = append(calls, c.call(p, Handshake))
 	}
 	for _, p := range c.sorted() {
-		if c.regions[p.Region] == nil && p.Role != trouble.RoleEdge && !p.self && c.mayAsk(p, Status) && (p.Seed || !c.cfg.Narrow || p.Role == trouble.RoleGlobal && !p.Heard()) {
-			calls = append(calls, c.call(p, map[bool]Request{false: Status, true: WithRegions}[c.cfg.Self == nil]))
+		isWanted := p.Seed || !c.cfg.Narrow || p.Role == trouble.RoleGlobal && !p.Heard()
+		if c.regions[p.Region] == nil && p.Role != trouble.RoleEdge && !p.self && isWanted && c.mayAsk(p, Status) {
+			calls = append(calls, c.call(p, statusOr(WithRegions, c.cfg.Self == nil)))
 		}
 	}
 	return calls
+}
+
+// statusOr returns a larger request if that is needed, and else Status.
+func statusOr(larger Request, needed bool) Request {
+	if needed {
+		return larger
+	}
+	return Status
 }
 
 // dueNodes returns the calls to nodes of a region whose state is in doubt, and the other nodes that

@@ -39,17 +39,16 @@ type Process struct {
 
 	self       bool
 	known      bool      // it has answered once
-	wasHeard   bool      // by others, in the last round that has ended; their word would bring it back at once
+	wasHeard   bool      // others heard it in the last complete round, so it would return to the roster at once
 	answeredAt time.Time // or else when it entered the roster
 	seenAt     time.Time // when anybody last had a sign of life from it
 	leftAt     time.Time // when it was taken out; it is expected again once it is seen later
 	triedAt    time.Time // the last attempt at its address
 	listedBy   string    // name and incarnation of the node that listed it last
 
-	// The last round in which …
-	answeredIn int // … it answered
-	askedIn    int // … it was asked at its address
-	askedFor   Request
+	answeredIn int     // the last round in which it answered
+	askedIn    int     // the last round in which it was asked at its address
+	askedFor   Request // in that round
 }
 
 func (p *Process) key() key { return key{p.Role, p.Region, p.Name} }

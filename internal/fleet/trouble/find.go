@@ -164,7 +164,7 @@ func (f *finder) keepStale(before []Trouble) {
 	for _, t := range before {
 		p, ok := silent[t.place()]
 		isOver := t.Kind == Flapping || t.Kind == Restarts && p.Quiet > CountWindow // its peers still count deaths
-		isOwn := strings.HasPrefix(t.ID, p.id(""))                                  // else it is of several processes, and p is the first
+		isOwn := strings.HasPrefix(t.ID, p.id(""))                                  // otherwise it concerns several processes
 		if ok && isOwn && t.ID != p.contactID() && !isOver {
 			t.Stale, t.Follows = true, ""
 			f.add(t, 0)

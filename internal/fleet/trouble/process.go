@@ -36,12 +36,12 @@ type Process struct {
 	Router          string // that an edge followed last
 	CertificateEnds int64  // Unix milliseconds; zero if unknown
 
-	// What it says. If it does not answer, this is what it said last.
+	// Its own report. If it does not answer, this is its last one.
 	Answers bool          // directly, or through a peer or router
 	Quiet   time.Duration // since its last answer, or else since it entered the roster
 	Report  Report
 
-	// What others say of it.
+	// The reports of others about it.
 	Peers    string        // its state according to its cluster, or Alive for a router that follows a global node; empty if unknown
 	PeersAge time.Duration // time in that state; zero if unknown
 	Reach    Reach         // the observer's last attempt at Address
@@ -108,7 +108,7 @@ type Region struct {
 	ReportAge time.Duration // since its last report; zero if unknown
 	Detail    string        // why its reports do not count; may be empty
 
-	// What an outage hurts.
+	// The size of an outage.
 	OnlyApps int    // apps that run in no other region
 	Machines uint64 // as last known
 }

@@ -7,7 +7,7 @@
 //   - A trouble claims only what a fact shows. "Does not run" needs a closed port, and "runs"
 //     needs an answer or a peer that hears the process.
 //   - No trouble ends by getting worse: what a process said last stays while it is silent.
-//   - One cause is one line. What follows from a trouble is among its effects.
+//   - One cause is one line. Troubles that follow from another one are its effects.
 //
 // A trouble is a row of the [Table] and its arguments. Its text is made last, and nothing reads
 // it again. The commands, the page, alerts and events only print troubles.
