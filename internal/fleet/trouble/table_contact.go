@@ -145,7 +145,7 @@ var contactRows = []Row{
 		Steps: []Step{{Text: "Renew it on the host that has the authority. To see how", Command: firebreak("tls", "renew", "--help")}},
 	},
 	{
-		Cause: NoRoster, Kind: NodeUnready, Severity: Warning, Title: "Router gives no roster",
+		Cause: NoRoster, Kind: Other, Severity: Warning, Title: "Router gives no roster",
 		Text:  []string{"The router runs, but did not describe the fleet: {error}.", "So edges and routers that are down may be missing from this answer."},
 		Steps: []Step{{Text: "Try again with a longer --timeout, or ask another router."}},
 	},

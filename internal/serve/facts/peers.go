@@ -12,8 +12,13 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
-// maxDeaths is the number of deaths that are counted for one peer.
-const maxDeaths = 100
+const (
+	// maxDeaths is the number of deaths that are counted for one peer.
+	maxDeaths = 100
+	// minDeath is how long a peer has to be dead. Around an announced restart, messages can overtake
+	// each other and show it as dead for a moment.
+	minDeath = 2 * time.Second
+)
 
 // Peers counts the peers that a node hears, and their deaths. The zero value is ready. Safe for
 // concurrent use.
@@ -30,6 +35,9 @@ func (p *Peers) Changed(peer mesh.Peer, connected bool) {
 	defer p.mu.Unlock()
 	if p.alive == nil {
 		p.alive, p.deaths = map[record.Node]bool{}, map[record.Node][]time.Time{}
+	}
+	if peer.State != mesh.Dead {
+		p.deaths[peer.Node] = slices.DeleteFunc(p.deaths[peer.Node], func(at time.Time) bool { return time.Since(at) < minDeath })
 	}
 	if peer.State == mesh.Alive || peer.State == mesh.Suspected {
 		p.alive[peer.Node] = connected
@@ -56,7 +64,12 @@ func (p *Peers) gossip(address string, now time.Time) *clusterv1.Gossip {
 			delete(p.deaths, node)
 			continue
 		}
-		p.deaths[node], out.Deaths[string(node)] = times, uint32(len(times))
+		if p.deaths[node] = times; now.Sub(times[len(times)-1]) < minDeath {
+			times = times[:len(times)-1]
+		}
+		if len(times) > 0 {
+			out.Deaths[string(node)] = uint32(len(times))
+		}
 	}
 	p.mu.Unlock()
 	keepMost(out.Deaths)

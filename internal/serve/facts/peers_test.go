@@ -15,6 +15,9 @@ import (
 func passThrough(p *Peers, node string, states ...mesh.State) {
 	for _, s := range states {
 		p.Changed(mesh.Peer{Node: record.Node(node), State: s}, s == mesh.Alive)
+		if s == mesh.Dead {
+			time.Sleep(minDeath)
+		}
 	}
 }
 
@@ -26,6 +29,9 @@ func TestOnlyAnUnannouncedEndOfALivePeerIsADeath(t *testing.T) {
 		passThrough(&p, "flaps", mesh.Alive, mesh.Dead, mesh.Alive)
 		passThrough(&p, "restarts", mesh.Alive, mesh.Restarting, mesh.Dead, mesh.Alive)
 		passThrough(&p, "drains", mesh.Alive, mesh.Draining, mesh.Dead)
+		passThrough(&p, "announces late", mesh.Alive)
+		p.Changed(mesh.Peer{Node: "announces late", State: mesh.Dead}, false)
+		passThrough(&p, "announces late", mesh.Restarting)
 		passThrough(&p, "long dead", mesh.Dead)
 		passThrough(&p, "not connected", mesh.Suspected)
 		for _, step := range []struct {
@@ -42,12 +48,14 @@ func TestOnlyAnUnannouncedEndOfALivePeerIsADeath(t *testing.T) {
 }
 
 func TestThePeersWithTheMostDeathsAreListed(t *testing.T) {
-	var p Peers
-	for i := range 2 * maxDeaths {
-		passThrough(&p, fmt.Sprint("w", i), mesh.Alive, mesh.Dead)
-		passThrough(&p, "worst", mesh.Alive, mesh.Dead)
-	}
-	if got := p.gossip("", time.Now()).GetDeaths(); len(got) != maxListed || got["worst"] != maxDeaths {
-		t.Errorf("deaths: %v", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		var p Peers
+		for i := range 2 * maxDeaths {
+			passThrough(&p, fmt.Sprint("w", i), mesh.Alive, mesh.Dead)
+			passThrough(&p, "worst", mesh.Alive, mesh.Dead)
+		}
+		if got := p.gossip("", time.Now()).GetDeaths(); len(got) != maxListed || got["worst"] != maxDeaths {
+			t.Errorf("deaths: %v", got)
+		}
+	})
 }
