@@ -46,6 +46,9 @@ func (d day) rowPrefix() string {
 	return badPrefix
 }
 
+// losesProxies reports whether a router can lose the connection of a proxy on this day.
+func (d day) losesProxies() bool { return d.strike != nil || d.badRow || d.starved }
+
 var days = []day{
 	{name: "6 proxies, 300 ms away: the canary is killed", proxies: 6, distance: 300 * time.Millisecond, every: 10 * time.Second,
 		strike: func(ctx context.Context, r *dayRun) error { return r.replaceQuickest(ctx, 1) }},

@@ -57,7 +57,7 @@ func (s *stage) play(ctx context.Context, d day, c *churn) (outcome, error) {
 		defer func() { r.outcome.troubles = troubles }()
 		defer background(ctx, func(ctx context.Context) {
 			for backoff.Wait(ctx, statusEvery) == nil {
-				_ = r.troubles(ctx, troubles) // a starved router may not answer
+				_ = r.troubles(ctx, troubles, func(string) bool { return d.losesProxies() }) // a starved router may not answer
 			}
 		})()
 		if err := r.suffer(ctx); err != nil {
@@ -71,6 +71,9 @@ func (s *stage) play(ctx context.Context, d day, c *churn) (outcome, error) {
 
 // prepare starts the proxies, and waits until they are current.
 func (r *dayRun) prepare(ctx context.Context) error {
+	if err := await(ctx, patience, r.emptyRosters); err != nil {
+		return err
+	}
 	for range r.day.proxies {
 		if err := r.add(ctx, ""); err != nil {
 			return err
@@ -148,7 +151,10 @@ func (r *dayRun) calm(ctx context.Context, within time.Duration) error {
 		}
 	}
 	left := map[string]string{}
-	if err := r.troubles(ctx, left); err != nil || len(left) == 0 {
+	runs := func(name string) bool {
+		return slices.ContainsFunc(r.proxies, func(p *proxy) bool { return p.name == name })
+	}
+	if err := r.troubles(ctx, left, func(name string) bool { return !runs(name) }); err != nil || len(left) == 0 {
 		return err
 	}
 	return fmt.Errorf("status names %v", left)
@@ -174,20 +180,6 @@ func (r *dayRun) look() time.Duration {
 	}
 	o.oldest, o.other = max(o.oldest, ages[0]), max(o.other, slices.Max(ages[1:]))
 	return slices.Max(ages)
-}
-
-// troubles adds what firebreak status would name to a map of texts by kind.
-func (r *dayRun) troubles(ctx context.Context, into map[string]string) error {
-	for _, n := range r.Plan().Of(lab.Router) {
-		answer, err := r.Router(n).Fleet(ctx, &routerv1.FleetRequest{})
-		if err != nil {
-			return fmt.Errorf("status at %v: %w", n, err)
-		}
-		for _, t := range answer.GetTroubles() {
-			into[t.GetKind()] = t.GetWhat()
-		}
-	}
-	return nil
 }
 
 // add starts a proxy. An empty name makes a new one.

@@ -1,0 +1,52 @@
+package proof
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// troubles adds what firebreak status would name to a map of texts by kind. It leaves out the
+// silence of proxies that are gone.
+func (r *dayRun) troubles(ctx context.Context, into map[string]string, isGone func(proxy string) bool) error {
+	for _, n := range r.Plan().Of(lab.Router) {
+		answer, err := r.Router(n).Fleet(ctx, &routerv1.FleetRequest{})
+		if err != nil {
+			return fmt.Errorf("status at %v: %w", n, err)
+		}
+		for _, t := range answer.GetTroubles() {
+			if t.GetKind() != string(trouble.EdgeSilent) || slices.ContainsFunc(t.GetWhere(), func(name string) bool { return !isGone(name) }) {
+				into[t.GetKind()] = t.GetWhat()
+			}
+		}
+	}
+	return nil
+}
+
+// emptyRosters takes the proxies of the day before out of the routers' rosters. It returns an error
+// if there were any.
+func (r *dayRun) emptyRosters(ctx context.Context) error {
+	var g errgroup.Group
+	for _, n := range r.Plan().Of(lab.Router) {
+		answer, err := r.Router(n).Fleet(ctx, &routerv1.FleetRequest{Edges: true})
+		if err != nil {
+			return errors.Join(err, g.Wait())
+		}
+		for _, p := range answer.GetProcesses() {
+			if p.GetRole() == trouble.RoleEdge {
+				g.Go(func() error {
+					_, err := r.Router(n).Forget(ctx, &routerv1.ForgetRequest{Role: p.GetRole(), Name: p.GetName()})
+					return errors.Join(fmt.Errorf("%v still expects %s", n, p.GetName()), err)
+				})
+			}
+		}
+	}
+	return g.Wait()
+}
