@@ -31,6 +31,7 @@ type router struct {
 	edges   []*routerv1.EdgeReport
 	regions map[string]func() *regionv1.StatusResponse // a result of nil means no answer
 	peer    *router
+	lapse   time.Duration    // age of the regions' confirmed reports, if that is too old; else zero
 	facts   *clusterv1.Facts // nil means only its clock
 
 	mu    sync.Mutex
@@ -58,7 +59,11 @@ func (r *router) restart() {
 func (r *router) status() *routerv1.StatusResponse {
 	s := &routerv1.StatusResponse{Node: r.name, Ready: true, EdgeReports: r.edges, Facts: cmp.Or(r.facts, &clusterv1.Facts{ClockUnixMs: r.now.UnixMilli()})}
 	for name := range r.regions {
-		s.Regions = append(s.Regions, &routerv1.RegionInfo{Region: name, Coverage: coverage.Part{State: coverage.Pruned, AsOf: r.now}.Proto()})
+		part := coverage.Part{State: coverage.Pruned, AsOf: r.now}
+		if r.lapse > 0 {
+			part = coverage.Part{State: coverage.PrunedStale, Age: r.lapse}
+		}
+		s.Regions = append(s.Regions, &routerv1.RegionInfo{Region: name, Coverage: part.Proto()})
 	}
 	return s
 }
@@ -144,6 +149,14 @@ func TestSeveralNodesAreDownOnlyWhileSeveralAre(t *testing.T) {
 	if got := r.round().Troubles; len(got) != 1 {
 		t.Errorf("want only the silence of w2, got %+v", got)
 	}
+}
+
+func TestABriefLapseOfConfirmationsIsNoTrouble(t *testing.T) {
+	r := newRouter(t, "r1")
+	r.regions["iad"], r.lapse = gateway(true), 17*time.Second
+	r.finds("")
+	r.lapse = 31 * time.Second
+	r.finds("region-not-reporting region iad")
 }
 
 func TestARemovedRegionLeavesWithItsNodes(t *testing.T) {

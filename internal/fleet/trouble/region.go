@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // addRegion adds a trouble if answers do not cover a region, and one for its nodes that are down.
@@ -45,7 +46,7 @@ func (f *finder) regionCause(r Region, runs bool) Cause {
 		return ""
 	case r.Answers && r.Stale != "":
 		return RegionNotFit
-	case r.Answers && r.Reports == ReportsMissing:
+	case r.Answers && r.Reports == ReportsMissing && !f.isBriefLapse(r):
 		return RegionNotReporting
 	case r.Answers:
 		return ""
@@ -59,6 +60,15 @@ func (f *finder) regionCause(r Region, runs bool) Cause {
 		return RegionDown
 	}
 	return RegionQuiet
+}
+
+// maxLapse is how old the last confirmed report of a region that answers may be. While its apps come
+// and go quickly, several confirmations in a row can miss the list that the router has.
+const maxLapse = 30 * time.Second
+
+// isBriefLapse reports whether a region's reports have only just stopped to count, for no known reason.
+func (f *finder) isBriefLapse(r Region) bool {
+	return r.Detail == "" && r.ReportAge > 0 && r.ReportAge < maxLapse && !f.had(silenceID(regionPlace(r.Name)))
 }
 
 func (f *finder) regionArgs(r Region, nodes []Process) Args {
