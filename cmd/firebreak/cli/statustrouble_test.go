@@ -118,7 +118,7 @@ func TestEqualAlarmsStandThereOnce(t *testing.T) {
 	if strings.Count(got.out, long) != 1 || !strings.Contains(got.out, "iad/w1 and iad/w2") || got.code != 4 {
 		t.Error(got)
 	}
-	_, table, _ := strings.Cut(got.out, "\n\n")
+	_, table, _ := strings.Cut(got.out, "\nROLE ")
 	for line := range strings.Lines(table) {
 		if len(line) > 120 {
 			t.Errorf("a long reason widens the table: %q", line)
