@@ -23,16 +23,16 @@ type Change struct {
 	// last sign of life before; zero on its first start.
 	SinceMS int64 `json:"since_unix_ms,omitempty"`
 
-	Apps []string `json:"apps,omitempty"` // What is "apps": many apps that came to a region or left it at once
+	Apps []string `json:"apps,omitempty"` // Set if What is "apps": many apps that came to a region or left it at once
 
-	// What is "alarm": a trouble began or changed its cause, or it is over (Good).
+	// Set if What is "alarm": a trouble began or changed its cause, or it is over (Good).
 	ID       string           `json:"id,omitempty"` // of the trouble
 	Kind     trouble.Kind     `json:"kind,omitempty"`
 	Severity trouble.Severity `json:"severity,omitempty"`
 	Title    string           `json:"title,omitempty"`
 	Where    []string         `json:"where,omitempty"` // its first 64 places
 
-	// What is "action": an operator did something.
+	// Set if What is "action": an operator did something.
 	Who  string `json:"who,omitempty"` // name in the operator's certificate; "local" on a unix socket
 	Verb string `json:"verb,omitempty"`
 }

@@ -26,7 +26,7 @@ type nodeStatus struct {
 	Version string   `json:"version,omitempty"`
 	Alarms  []string `json:"alarms"`
 	State   string   `json:"state"` // as on the page
-	unasked bool     // only its peers tell of it
+	unasked bool     // only its peers report its state
 
 	Protocol release.Protocol `json:"protocol,omitempty"` // the newest that it speaks
 

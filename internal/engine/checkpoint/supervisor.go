@@ -115,7 +115,7 @@ type Status struct {
 	Restored time.Time // when a drill last found an intact copy; zero if never
 	Survives string    // the largest loss that the copies survive: see address.Address.Survives
 
-	// What needs a person; each is empty if all is well.
+	// Problems for an operator to fix; each is empty if all is well.
 	Trouble string // see Supervisor.Trouble
 	Unread  string // since when no drill could read a copy, and why
 	Unsound string // when a drill found a damaged copy, and how it is damaged

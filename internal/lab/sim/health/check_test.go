@@ -99,7 +99,7 @@ func (r *run) explains(t trouble.Trouble) bool {
 		return true // it has lost all its peers each time, so the same holds here
 	case t.Kind == trouble.NodeSilent && slices.ContainsFunc(at, func(p *process) bool { return p.firewalled }):
 		if !slices.ContainsFunc(r.inRegion(t.Region), func(p *process) bool { return r.answers(p) && p.gossips() }) {
-			return true // only a gateway that is cut off tells of it
+			return true // only a gateway that is cut off reports its state
 		}
 	}
 	return slices.ContainsFunc(r.faults, func(f *fault) bool {
