@@ -32,6 +32,10 @@ compiler:
 build: compiler ## Build bin/firebreak
 	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/firebreak ./cmd/firebreak
 
+.PHONY: lab
+lab: compiler ## Build bin/lab: the simulator, the benches and the checks of the claims
+	$(GO) build -buildvcs=false -o bin/lab ./cmd/lab
+
 .PHONY: demo
 demo: build ## Run a whole federation with a little traffic until Ctrl-C (EXIT_AFTER=20s checks itself and exits)
 	bin/firebreak dev --traffic 20/s $(if $(EXIT_AFTER),--exit-after $(EXIT_AFTER))
@@ -126,12 +130,12 @@ race: $(TOOLS)/gotestsum ## Short tests of the packages with goroutines, under t
 	$(call TEST,./internal/host/... ./internal/engine/... ./internal/serve/... ./region/... ./global/... ./router/...,-p 6 -race -short -timeout 20m)
 
 # With SEED, one seed again: make sim SEED=157 (and SIM='-nodes 128 …' as the failure says).
-SIMULATE := $(GO) run ./cmd/sim
+SIMULATE := bin/lab sim
 SIM_LONG ?= 1h
 SIM_EQUAL ?= 30
 
 .PHONY: sim
-sim: ## Replication under the simulator: 1,000 small seeds, each twice, and one of 128 nodes (SEED=n runs one again)
+sim: lab ## Replication under the simulator: 1,000 small seeds, each twice, and one of 128 nodes (SEED=n runs one again)
 ifdef SEED
 	$(SIMULATE) -v $(SIM) -seed $(SEED)
 else
@@ -140,29 +144,31 @@ else
 	$(SIMULATE) -seed 5005 -seeds 6 -sqlite -once
 	$(SIMULATE) -seeds 1000 -must-hit
 	$(SIMULATE) -contain all -seeds 5
-	$(MAKE) sim-equal
+	$(MAKE) -o lab sim-equal
 endif
 
 .PHONY: sim-equal
-sim-equal: ## The same seeds take one course on one processor, on two, and under the race detector
-	@for how in '1 run' '2 run' '2 run -race'; do \
-	  read -r procs run <<< "$$how"; \
-	  out=$$(GOMAXPROCS=$$procs $(GO) $$run ./cmd/sim -once -seeds $(SIM_EQUAL)) || { echo "$$out"; exit 1; }; \
+sim-equal: lab ## The same seeds take one course on one processor, on two, and under the race detector
+	$(GO) build -race -buildvcs=false -ldflags -w -o bin/lab-race ./cmd/lab
+	@for how in '1 lab' '2 lab' '2 lab-race'; do \
+	  read -r procs program <<< "$$how"; \
+	  out=$$(GOMAXPROCS=$$procs bin/$$program sim -once -seeds $(SIM_EQUAL)) || { echo "$$out"; exit 1; }; \
 	  got=$$(grep -o 'traces [0-9a-f]*' <<< "$$out"); \
-	  echo "$(SIM_EQUAL) seeds, GOMAXPROCS=$$procs go $$run: $$got"; \
+	  echo "$(SIM_EQUAL) seeds, GOMAXPROCS=$$procs $$program: $$got"; \
 	  if [ "$$got" != "$${first:=$$got}" ]; then echo "the same seeds took another course"; exit 1; fi; \
 	done
 
+# The commands of the page say go run too, so all share one program in the build cache.
 .PHONY: claims
 claims: compiler ## Run every command of docs/claims.md (SHORT=1, ONLY=word, CORROSION=program, REWRITE=1)
-	$(GO) run ./cmd/claims $(if $(SHORT),-short) $(if $(REWRITE),-rewrite) -only '$(ONLY)'
+	$(GO) run ./cmd/lab claims $(if $(SHORT),-short) $(if $(REWRITE),-rewrite) -only '$(ONLY)'
 
 # The same as a test, so that a claim which fails runs once more. The target alone has the
 # claims that judge time.
 .PHONY: claims-short
 claims-short: export CLAIMS := 1
 claims-short: $(TOOLS)/gotestsum
-	$(call TEST,./cmd/claims,-count=1 -parallel 3 -timeout 30m -run ShortForm)
+	$(call TEST,./internal/lab/claims,-count=1 -parallel 3 -timeout 30m -run ShortForm)
 
 .PHONY: package
 package: build $(TOOLS)/nfpm ## Build dist/: a tarball, a deb and an rpm
@@ -182,7 +188,7 @@ mutants: ## Leave out each rule of replication, one at a time: the simulator mus
 	$(GO) test -count=1 -v -timeout 30m -run TestMutants ./internal/lab/sim -mutant-seeds 2000 | grep -v --line-buffered '^=== '
 
 .PHONY: sim-long
-sim-long: ## The same for SIM_LONG (1h), with 256 nodes too, from a seed of this moment
+sim-long: lab ## The same for SIM_LONG (1h), with 256 nodes too, from a seed of this moment
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -must-hit
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -sqlite -once
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -regions 1 -nodes 256 -globals -1 -actions 300
@@ -190,9 +196,9 @@ sim-long: ## The same for SIM_LONG (1h), with 256 nodes too, from a seed of this
 	$(SIMULATE) -contain all -seeds 200
 
 .PHONY: bench
-bench: ## Measure against the targets, within 10 minutes; writes the results and the table in docs/performance.md
-	$(GO) run ./cmd/bench
-	$(GO) run ./cmd/bench -docs
+bench: lab ## Measure against the targets, within 10 minutes; writes the results and the table in docs/performance.md
+	bin/lab bench
+	bin/lab bench -docs
 
 .PHONY: clean
 clean: ## Remove what was built

@@ -15,8 +15,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
-	"strings"
 	"time"
 )
 
@@ -44,24 +42,6 @@ type Run struct {
 	notes   []string
 	dirs    []string
 	read    func(processes []int) (reading, error) // the clocks
-}
-
-// Select returns the benches of these names, in the order of all; no names select
-// all but the slow ones. An unknown name is an error that lists the known ones.
-func Select(all []Bench, names []string) ([]Bench, error) {
-	if len(names) == 0 {
-		return slices.DeleteFunc(slices.Clone(all), func(b Bench) bool { return b.Slow }), nil
-	}
-	var known []string
-	for _, b := range all {
-		known = append(known, b.Name)
-	}
-	for _, n := range names {
-		if !slices.Contains(known, n) {
-			return nil, fmt.Errorf("unknown bench %q: there are %s", n, strings.Join(known, ", "))
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(all), func(b Bench) bool { return !slices.Contains(names, b.Name) }), nil
 }
 
 // Measure runs the bench. If it fails, the result says why and has no figures.

@@ -62,7 +62,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// String returns the flags of cmd/sim that repeat the run.
+// String returns the flags of "lab sim" that repeat the run.
 func (o Options) String() string {
 	s := fmt.Sprintf("-seed %d -regions %d -nodes %d -globals %d -machines %d -reseeds %d -actions %d -spread %v -sqlite=%v", o.Seed, o.Regions, o.Nodes, cmp.Or(o.Globals, -1), cmp.Or(o.Machines, -1), cmp.Or(o.Reseeds, -1), o.Actions, o.Spread, o.SQLite)
 	if o.Mutant != "" {

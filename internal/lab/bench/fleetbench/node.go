@@ -56,9 +56,9 @@ func nodeCost(ctx context.Context, r *bench.Run) error {
 	})
 }
 
-// startBareNode starts the program barenode, which runs until ctx ends, and connects to it.
+// startBareNode starts a process for RunBareNode, which runs until ctx ends, and connects to it.
 func startBareNode(ctx context.Context, r *bench.Run) (*exec.Cmd, net.Conn, error) {
-	program, err := real.Build(ctx, "cmd/bench/barenode")
+	program, err := real.Build(ctx, "cmd/lab")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -66,7 +66,7 @@ func startBareNode(ctx context.Context, r *bench.Run) (*exec.Cmd, net.Conn, erro
 	if err != nil {
 		return nil, nil, err
 	}
-	cmd := exec.CommandContext(ctx, program, filepath.Join(dir, "bare.db"))
+	cmd := exec.CommandContext(ctx, program, "barenode", filepath.Join(dir, "bare.db"))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	if err == nil {

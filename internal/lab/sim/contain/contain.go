@@ -44,7 +44,7 @@ type Failure struct {
 }
 
 func (f *Failure) Error() string {
-	again := fmt.Sprintf("go run ./cmd/sim -contain %s -seed %d -seeds 1", f.Kind, f.Seed)
+	again := fmt.Sprintf("go run ./cmd/lab sim -contain %s -seed %d -seeds 1", f.Kind, f.Seed)
 	if f.Mutant != "" {
 		again += fmt.Sprintf(" -mutant %q", f.Mutant)
 	}

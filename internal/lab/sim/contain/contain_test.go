@@ -138,7 +138,7 @@ func TestFailureSaysHowToPlayItAgain(t *testing.T) {
 	_, err := Execute(Plan{Kind: "region-dies", Seed: 7, Seeds: 2, Mutant: waitsForAll})
 	for _, want := range []string{
 		"kind region-dies, seed 7", "with the event: ", "without the event: ",
-		`go run ./cmd/sim -contain region-dies -seed 7 -seeds 1 -mutant "a fan-out waits for all regions"`,
+		`go run ./cmd/lab sim -contain region-dies -seed 7 -seeds 1 -mutant "a fan-out waits for all regions"`,
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q in: %v", want, err)

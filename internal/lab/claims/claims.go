@@ -1,16 +1,14 @@
-// Command claims runs the commands of docs/claims.md, prints their output, and says which claims
-// held. It exits with 1 if one did not. Run it from the repository's root, as make claims does.
-package main
+// Package claims runs the commands of docs/claims.md, prints their output, and says which claims
+// held. The page is the only list of claims: each of its sections has a command and its last output.
+package claims
 
 import (
 	"bytes"
 	"context"
-	"flag"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
-	"os/signal"
 	"runtime"
 	"strings"
 	"syscall"
@@ -21,42 +19,31 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 )
 
-// options are the values of the flags.
-type options struct {
-	page, only     string
-	short, rewrite bool
+// Config says which claims to run, and how.
+type Config struct {
+	Page    string // path of the page; required
+	Only    string // runs the claims whose title contains it, in any case; empty runs all
+	Short   bool   // runs the short forms
+	Rewrite bool   // writes the output of each claim that held into the page
 }
 
-func main() {
-	var o options
-	flag.StringVar(&o.page, "page", "docs/claims.md", "the page")
-	flag.StringVar(&o.only, "only", "", "run the claims whose title contains this text")
-	flag.BoolVar(&o.short, "short", false, "run the short forms")
-	flag.BoolVar(&o.rewrite, "rewrite", false, "write the output of each claim that held into the page")
-	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	defer stop()
-	if err := o.run(ctx, os.Stdout); err != nil {
-		fmt.Fprintln(os.Stderr, "claims:", err)
-		os.Exit(1)
-	}
-}
-
-func (o options) run(ctx context.Context, out io.Writer) error {
-	_, claims, err := read(o.page)
+// Run runs claims in the current directory, and returns an error if one did not hold.
+func Run(ctx context.Context, cfg Config, out io.Writer) error {
+	_, claims, err := read(cfg.Page)
 	if err != nil {
 		return err
 	}
 	var ran, open int
 	var titles, failed []string
 	for i, c := range claims {
-		if titles = append(titles, c.title); !strings.Contains(strings.ToLower(c.title), strings.ToLower(o.only)) {
+		titles = append(titles, c.title)
+		if !strings.Contains(strings.ToLower(c.title), strings.ToLower(cfg.Only)) {
 			continue
 		}
 		ran++
-		fmt.Fprintf(out, "## %s\n\n%s\n\n", c.title, c.script(o.short))
+		fmt.Fprintf(out, "## %s\n\n%s\n\n", c.title, c.script(cfg.Short))
 		begun := time.Now()
-		output, err := c.run(ctx, ".", o.short)
+		output, err := c.run(ctx, ".", cfg.Short)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -71,16 +58,18 @@ func (o options) run(ctx context.Context, out io.Writer) error {
 		}
 		output += "\n" + stamp(verdict, begun) + "\n"
 		fmt.Fprintln(out, output)
-		if o.rewrite {
-			if err := rewrite(o.page, i, output); err != nil {
+		if cfg.Rewrite {
+			if err := rewrite(cfg.Page, i, output); err != nil {
 				return err
 			}
 		}
 	}
 	if ran == 0 {
-		return fmt.Errorf("no title contains %q: there are %q", o.only, titles)
+		return fmt.Errorf("no title contains %q: there are %q", cfg.Only, titles)
 	}
-	if fmt.Fprintf(out, "%d of %d claims held; %d failed, %d not decided.\n", ran-len(failed)-open, ran, len(failed), open); len(failed) > 0 {
+	held := ran - len(failed) - open
+	fmt.Fprintf(out, "%d of %d claims held; %d failed, %d not decided.\n", held, ran, len(failed), open)
+	if len(failed) > 0 {
 		return fmt.Errorf("these did not hold: %q", failed)
 	}
 	return nil
@@ -127,5 +116,6 @@ const notMeasured = "not measured"
 // stamp says when and where a claim was checked, and how long that took.
 func stamp(verdict string, begun time.Time) string {
 	processor, _ := bench.ThisMachine()
-	return fmt.Sprintf("%s on %s, in %.0f s on %d CPUs (%s).", verdict, begun.UTC().Format(time.DateOnly), time.Since(begun).Seconds(), runtime.NumCPU(), processor)
+	return fmt.Sprintf("%s on %s, in %.0f s on %d CPUs (%s).",
+		verdict, begun.UTC().Format(time.DateOnly), time.Since(begun).Seconds(), runtime.NumCPU(), processor)
 }

@@ -1,28 +1,17 @@
-// Command barenode is the least that a node in Go can do for an update: it wakes for a UDP packet,
-// and stores it in SQLite as one row. The bench "node" measures it beside a real node.
-//
-//	barenode FILE
-//
-// It prints the address of its socket, and runs until it is killed.
-package main
+package fleetbench
 
 import (
 	"fmt"
-	"log"
+	"io"
 	"net"
-	"os"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
 )
 
-func main() {
-	if len(os.Args) != 2 {
-		log.Fatal("usage: barenode FILE")
-	}
-	log.Fatal(run(os.Args[1]))
-}
-
-func run(path string) error {
+// RunBareNode does the least that a node in Go can do for an update: it wakes for a UDP packet,
+// and stores it in SQLite as one row. It prints the address of its socket, and runs until its
+// process is killed.
+func RunBareNode(path string, out io.Writer) error {
 	db, err := plain.Open(path, plain.Config{})
 	if err != nil {
 		return err
@@ -34,7 +23,7 @@ func run(path string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Println(socket.LocalAddr())
+	fmt.Fprintln(out, socket.LocalAddr())
 	const rows = 200
 	packet := make([]byte, 1200)
 	for i := int64(0); ; i++ {

@@ -1,4 +1,4 @@
-package main
+package claims
 
 import (
 	"os"
@@ -9,7 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 )
 
-const thePage = "../../docs/claims.md"
+const thePage = "../../../docs/claims.md"
 
 func TestClaimsHoldInTheirShortForm(t *testing.T) {
 	if os.Getenv("CLAIMS") == "" {
@@ -37,7 +37,7 @@ func runShort(t *testing.T, chosen func(claim) bool) {
 			if !c.timed {
 				t.Parallel()
 			}
-			output, err := c.run(t.Context(), "../..", true)
+			output, err := c.run(t.Context(), "../../..", true)
 			if t.Log("\n" + output); err != nil || !strings.Contains(output, "|") {
 				t.Errorf("%s: want a table, got %v", c.script(true), err)
 			}
@@ -60,20 +60,20 @@ func TestEveryClaimOfThePageShowsAnOutput(t *testing.T) {
 const sample = "# Claims\n\n## True\n\n```sh\necho one\n```\n\nThe short form adds `two`.\n\n```text\nold\n```\n\n" +
 	"## False\n\n```sh\necho why >&2; false | cat\n```\n\n```text\nkept\n```\n"
 
-func runSample(t *testing.T, text string, o options) (page, printed string, err error) {
+func runSample(t *testing.T, text string, cfg Config) (page, printed string, err error) {
 	t.Helper()
-	o.page = filepath.Join(t.TempDir(), "claims.md")
-	if err := os.WriteFile(o.page, []byte(text), 0o600); err != nil {
+	cfg.Page = filepath.Join(t.TempDir(), "claims.md")
+	if err := os.WriteFile(cfg.Page, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	err = o.run(t.Context(), &out)
-	after, _ := os.ReadFile(o.page)
+	err = Run(t.Context(), cfg, &out)
+	after, _ := os.ReadFile(cfg.Page)
 	return string(after), out.String(), err
 }
 
 func TestAClaimThatFailsFailsTheRunAndKeepsItsOldOutput(t *testing.T) {
-	page, printed, err := runSample(t, sample, options{rewrite: true})
+	page, printed, err := runSample(t, sample, Config{Rewrite: true})
 	if err == nil || !strings.Contains(err.Error(), `"False"`) || !strings.Contains(printed, "why") || !strings.Contains(printed, "1 of 2 claims held") {
 		t.Errorf("%v, and it printed:\n%s", err, printed)
 	}
@@ -83,24 +83,24 @@ func TestAClaimThatFailsFailsTheRunAndKeepsItsOldOutput(t *testing.T) {
 }
 
 func TestAClaimThatWasNotMeasuredDoesNotCountAsHeld(t *testing.T) {
-	_, printed, err := runSample(t, strings.Replace(sample, "echo one", "echo not measured", 1), options{only: "true"})
+	_, printed, err := runSample(t, strings.Replace(sample, "echo one", "echo not measured", 1), Config{Only: "true"})
 	if err != nil || strings.Contains(printed, "Held on") || !strings.Contains(printed, "0 of 1 claims held; 0 failed, 1 not decided") {
 		t.Errorf("%v, and it printed:\n%s", err, printed)
 	}
 }
 
 func TestTheShortFormOfOneClaim(t *testing.T) {
-	page, printed, err := runSample(t, sample, options{short: true, only: "true"})
+	page, printed, err := runSample(t, sample, Config{Short: true, Only: "true"})
 	if err != nil || page != sample || !strings.Contains(printed, "\none two\n") {
 		t.Errorf("%v, and it printed:\n%s", err, printed)
 	}
 }
 
 func TestARunThatWouldShowNothingFails(t *testing.T) {
-	if _, _, err := runSample(t, sample, options{only: "nothing"}); err == nil || !strings.Contains(err.Error(), `"True"`) {
+	if _, _, err := runSample(t, sample, Config{Only: "nothing"}); err == nil || !strings.Contains(err.Error(), `"True"`) {
 		t.Errorf("an unknown title: %v", err)
 	}
-	if _, _, err := runSample(t, sample+"\n## Words\n\nOnly.\n", options{}); err == nil || !strings.Contains(err.Error(), `"Words"`) {
+	if _, _, err := runSample(t, sample+"\n## Words\n\nOnly.\n", Config{}); err == nil || !strings.Contains(err.Error(), `"Words"`) {
 		t.Errorf("a claim without a command: %v", err)
 	}
 }

@@ -1,0 +1,95 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"runtime/pprof"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/lab/bench"
+	"github.com/firebreak-dev/firebreak/internal/lab/bench/enginebench"
+	"github.com/firebreak-dev/firebreak/internal/lab/bench/fleetbench"
+)
+
+// The latest results, and the page that shows them.
+const (
+	resultsFile = "internal/lab/bench/results.json"
+	document    = "docs/performance.md"
+)
+
+// runBench measures Firebreak against its targets, and prints a verdict for each figure.
+func runBench(flags *flag.FlagSet, args []string, stdout io.Writer) error {
+	s := bench.Suite{All: slices.Concat(fleetbench.Benches(), enginebench.Benches())}
+	s.Say = func(format string, args ...any) { fmt.Fprintf(flags.Output(), format+"\n", args...) }
+	flags.Func("only", "names of benches, separated by commas (default all)", func(names string) error {
+		s.Only = strings.Split(names, ",")
+		return nil
+	})
+	flags.StringVar(&s.File, "results", resultsFile, "file for the results of a run of all benches; empty keeps none")
+	flags.BoolVar(&s.Keep, "keep", false, "with -only: replace the results of these benches in the file of -results")
+	flags.StringVar(&s.Memory, "memory", "/dev/shm", "directory on tmpfs, for what is judged by CPU time")
+	flags.StringVar(&s.Disk, "disk", os.TempDir(), "directory on a disk, for what waits for it")
+	flags.Uint64Var(&s.Seed, "seed", 1, "of everything random")
+	flags.StringVar(&s.Incumbent, "incumbent", "", `program of Corrosion, for the bench "incumbent"`)
+	output := flags.String("o", "table", "table or json")
+	profile := flags.String("cpuprofile", "", "file for a CPU profile of this process")
+	list := flags.Bool("list", false, "list the benches and exit")
+	docs := flags.Bool("docs", false, "show the latest results in "+document+" and exit")
+	if err := parse(flags, args); err != nil {
+		return err
+	}
+	chosen, err := s.Chosen()
+	switch {
+	case err != nil:
+		return exit.With(exit.Usage, err)
+	case *output != "table" && *output != "json":
+		return usageError("-o %s: want table or json", *output)
+	case s.Keep && s.File == "":
+		return usageError("-keep: want a file in -results")
+	case *docs:
+		return bench.WriteDocument(document, s.File)
+	case *list:
+		for _, b := range chosen {
+			fmt.Fprintf(stdout, "%-10s %s\n", b.Name, b.About)
+		}
+		return nil
+	}
+	return measure(s, *profile, *output, stdout)
+}
+
+func measure(s bench.Suite, profile, output string, stdout io.Writer) error {
+	if profile != "" {
+		file, err := os.Create(profile)
+		if err == nil {
+			defer file.Close()
+			err = pprof.StartCPUProfile(file)
+		}
+		if err != nil {
+			return fmt.Errorf("CPU profile: %w", err)
+		}
+		defer pprof.StopCPUProfile()
+	}
+	ctx, stop := untilSignal()
+	defer stop()
+	found, err := s.Measure(ctx)
+	switch {
+	case ctx.Err() != nil:
+		return err
+	case output == "json":
+		return errors.Join(err, json.NewEncoder(stdout).Encode(found))
+	}
+	return errors.Join(err, found.Print(stdout))
+}
+
+func runBareNode(_ *flag.FlagSet, args []string, stdout io.Writer) error {
+	if len(args) != 1 {
+		return usageError("want the path of a database")
+	}
+	return fleetbench.RunBareNode(args[0], stdout)
+}

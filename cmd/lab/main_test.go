@@ -1,0 +1,65 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/lab/bench"
+)
+
+const root = "../../"
+
+// After another run, `go run ./cmd/lab bench -docs` makes them equal.
+func TestTheDocumentShowsTheLatestResults(t *testing.T) {
+	r, err := bench.Load(root + resultsFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(root + document)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, err := bench.Splice(string(text), r.Markdown())
+	if err != nil || want != string(text) {
+		t.Errorf("%s does not show the latest results: run go run ./cmd/lab bench -docs (%v)", document, err)
+	}
+}
+
+func call(t *testing.T, args ...string) (code int, out, errs string) {
+	t.Helper()
+	var o, e bytes.Buffer
+	code = run(args, &o, &e)
+	return code, o.String(), e.String()
+}
+
+func TestBadInputIsAClearError(t *testing.T) {
+	damaged := filepath.Join(t.TempDir(), "results.json")
+	if err := os.WriteFile(damaged, []byte(`{"benches": [`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		args []string
+		code int
+		want string
+	}{
+		{[]string{"bench", "-only", "apply,B99"}, exit.Usage, `unknown bench "B99": there are path`},
+		{nil, exit.Usage, "usage: lab COMMAND"},
+		{[]string{"prove", "nothing"}, exit.Usage, "want one of canaries"},
+		{[]string{"prove", "lost", "-rounds", "0"}, exit.Usage, "above zero"},
+		{[]string{"sim", "-nothing"}, exit.Usage, "not defined: -nothing"},
+		{[]string{"sim", "-script", "/nonexistent"}, exit.Usage, "/nonexistent"},
+		{[]string{"claims", "-page", "/nonexistent"}, exit.Failed, "from the repository's root"},
+		{[]string{"bench", "-o", "yaml"}, exit.Usage, "table or json"},
+		{[]string{"bench", "apply"}, exit.Usage, "unexpected argument"},
+		{[]string{"bench", "-docs", "-results", damaged}, exit.Failed, "restore the file from git"},
+		{[]string{"bench", "-only", "apply", "-results", "", "-memory", "/nonexistent"}, exit.Failed, "/nonexistent"},
+	} {
+		if code, _, errs := call(t, c.args...); code != c.code || !strings.Contains(errs, c.want) {
+			t.Errorf("%v: exit %d, want %d: %q, want %q", c.args, code, c.code, errs, c.want)
+		}
+	}
+}

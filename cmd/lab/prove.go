@@ -1,0 +1,55 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/proof"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
+)
+
+var experiments = map[string]func(context.Context, proof.Config) (proof.Table, error){
+	"lost": proof.Lost, "deleted": proof.Deleted, "complete": proof.Complete, "down": proof.Down,
+	"speed": proof.Speed, "growth": proof.Growth, "cold": proof.Cold,
+	"canaries": proof.Canaries, "starved": proof.Starved,
+}
+
+// runProve runs the experiment that its first argument names, and fails if the claim does not hold.
+func runProve(flags *flag.FlagSet, args []string, stdout io.Writer) (err error) {
+	cfg := proof.Config{Say: func(line string) { fmt.Fprintln(flags.Output(), line) }}
+	flags.StringVar(&cfg.Binary, "program", "", "the program firebreak, for all but speed (default: built from source)")
+	flags.StringVar(&cfg.Incumbent, "incumbent", "", "the program of Corrosion, for speed")
+	flags.IntVar(&cfg.Rounds, "rounds", 5, "of each fault of lost and deleted; speed times 20 writes for each")
+	flags.DurationVar(&cfg.Hold, "hold", 20*time.Second, "how long each fault of complete, canaries and starved lasts")
+	flags.StringVar(&cfg.Only, "only", "", "play the days of canaries whose name contains this `text`")
+	if len(args) == 0 || experiments[args[0]] == nil {
+		flags.Usage()
+		return usageError("want one of %s", strings.Join(slices.Sorted(maps.Keys(experiments)), ", "))
+	}
+	if err := parse(flags, args[1:]); err != nil {
+		return err
+	}
+	if cfg.Rounds < 1 || cfg.Hold <= 0 {
+		return usageError("want -rounds and -hold above zero")
+	}
+	ctx, stop := untilSignal()
+	defer stop()
+	if cfg.Binary == "" {
+		if cfg.Binary, err = real.Build(ctx, "cmd/firebreak"); err != nil {
+			return err
+		}
+	}
+	table, err := experiments[args[0]](ctx, cfg)
+	if len(table) > 1 {
+		err = errors.Join(err, lab.WriteTable(stdout, table))
+	}
+	return err
+}

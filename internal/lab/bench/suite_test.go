@@ -1,0 +1,32 @@
+package bench
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestKeepReplacesOnlyTheBenchesThatRan(t *testing.T) {
+	all := []Bench{{Name: "path"}, {Name: "canary"}, {Name: "blast"}}
+	s := Suite{All: all, Only: []string{"canary", "blast"}, File: filepath.Join(t.TempDir(), "results.json")}
+	before := Results{Machine: Machine{Commit: "old"}, Benches: []Result{{Name: "path", Seconds: 1}, {Name: "blast", Seconds: 1}}}
+	if err := before.Save(s.File); err != nil {
+		t.Fatal(err)
+	}
+	later := Results{Machine: Machine{Commit: "new"}, Benches: []Result{{Name: "canary", Seconds: 2}, {Name: "blast", Seconds: 2}}}
+	notes := []string{"measured apart from the others, " + later.Machine.String()}
+	merged := Results{Machine: before.Machine, Benches: []Result{
+		{Name: "path", Seconds: 1}, {Name: "canary", Seconds: 2, Notes: notes}, {Name: "blast", Seconds: 2, Notes: notes},
+	}}
+	for _, want := range []Results{before, merged} {
+		if err := s.save(later); err != nil {
+			t.Fatal(err)
+		}
+		got, err := Load(s.File)
+		if diff := cmp.Diff(want, got); diff != "" || err != nil {
+			t.Errorf("-keep=%t (-want +got):\n%s%v", s.Keep, diff, err)
+		}
+		s.Keep = true
+	}
+}
