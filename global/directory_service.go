@@ -8,6 +8,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
@@ -35,7 +36,7 @@ func (s *directoryService) Lookup(_ context.Context, in *globalv1.LookupRequest)
 				now := s.node.now()
 				out.Regions = append(out.Regions, &globalv1.Found{
 					Region: string(l.region), Class: uint32(class), ConfirmedAgeMs: ageMs(c, now),
-					Held: c.Held(app), Draining: c.Override(directory.Drain).Until > now.Wall,
+					Held: c.Held(app), Draining: c.Override(directory.Drain).Until > now.UnixMilli(),
 				})
 			}
 		})
@@ -75,7 +76,7 @@ func (s *directoryService) ListRegions(context.Context, *globalv1.ListRegionsReq
 	return out, nil
 }
 
-func ageMs(c *directory.Core, now directory.Instant) int64 {
+func ageMs(c *directory.Core, now instant.Instant) int64 {
 	if age, ok := c.Age(now); ok {
 		return age.Milliseconds()
 	}
@@ -84,8 +85,8 @@ func ageMs(c *directory.Core, now directory.Instant) int64 {
 
 // untilIfActive returns the end of an operator's order in Unix milliseconds, or zero if
 // it is over.
-func untilIfActive(o directory.Override, now directory.Instant) int64 {
-	if o.Until <= now.Wall {
+func untilIfActive(o directory.Override, now instant.Instant) int64 {
+	if o.Until <= now.UnixMilli() {
 		return 0
 	}
 	return o.Until

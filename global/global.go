@@ -39,6 +39,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
@@ -237,8 +238,8 @@ func (n *Node) openLaneStore(ctx context.Context, name string, tables []schema.T
 }
 
 // now returns the current time for the directories.
-func (n *Node) now() directory.Instant {
-	return directory.Instant{Mono: time.Since(n.start), Wall: time.Now().UnixMilli()}
+func (n *Node) now() instant.Instant {
+	return instant.Of(time.Now(), time.Since(n.start))
 }
 
 // Addresses returns the addresses of the node's listeners.

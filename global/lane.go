@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 )
@@ -35,7 +36,7 @@ type lane struct {
 	region       fleet.Region
 	submissions  chan submission
 	budget       *rate.Limiter
-	now          func() directory.Instant
+	now          func() instant.Instant
 	loop         *watchdog.Loop
 	sessionSlots chan struct{} // capacity maxSessions; has one element per open session
 	readers      *signalSet    // signalled when the directory changes
@@ -63,7 +64,7 @@ type outcome struct {
 	err     error
 }
 
-func newLane(region fleet.Region, l *laneStore, core *directory.Core, now func() directory.Instant, loop *watchdog.Loop) *lane {
+func newLane(region fleet.Region, l *laneStore, core *directory.Core, now func() instant.Instant, loop *watchdog.Loop) *lane {
 	n := &lane{
 		laneStore: l, region: region, core: core, now: now, loop: loop,
 		submissions: make(chan submission, submissionQueue), sessionSlots: make(chan struct{}, maxSessions),

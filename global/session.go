@@ -15,6 +15,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -36,7 +37,7 @@ const (
 type reportService struct {
 	globalv1.UnimplementedReportServiceServer
 	lanes   *lanes
-	now     func() directory.Instant
+	now     func() instant.Instant
 	frozen  func() bool
 	metrics *metrics
 }

@@ -28,6 +28,7 @@ var pure = []string{
 	"internal/fleet",
 	"internal/fleet/claim",
 	"internal/fleet/endpoint",
+	"internal/fleet/instant",
 	"internal/fleet/presence",
 	"internal/fleet/coverage",
 	"internal/fleet/trouble",

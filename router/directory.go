@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
@@ -29,15 +30,15 @@ func (h *lockedRegion) with(fn func(*directory.Region)) {
 type directoryCopy struct {
 	// Set at the start, then constant.
 	fleet      string
-	now        func() directory.Instant
+	now        func() instant.Instant
 	onAppMoved func(region fleet.Region, app fleet.App, there bool) // called when an app came to a region or left it; may be nil
 
 	regions atomic.Pointer[map[fleet.Region]*lockedRegion] // replaced as a whole, never modified
 
-	mu           sync.Mutex        // guards the fields below; held only briefly
-	answeredAt   directory.Instant // when a global node last answered
-	everAnswered bool              // answeredAt is set, perhaps from the last-good file
-	answeredHere bool              // a global node answered this process
+	mu           sync.Mutex      // guards the fields below; held only briefly
+	answeredAt   instant.Instant // when a global node last answered
+	everAnswered bool            // answeredAt is set, perhaps from the last-good file
+	answeredHere bool            // a global node answered this process
 	followed     string
 	snapshot     *snapshotSource // in progress, or nil
 	dirty        bool            // changed since it was last written to the file
@@ -48,7 +49,7 @@ type snapshotSource struct {
 	replace bool
 }
 
-func newDirectoryCopy(fleetName string, now func() directory.Instant) *directoryCopy {
+func newDirectoryCopy(fleetName string, now func() instant.Instant) *directoryCopy {
 	c := &directoryCopy{fleet: fleetName, now: now}
 	c.regions.Store(&map[fleet.Region]*lockedRegion{})
 	return c
@@ -188,7 +189,7 @@ func (c *directoryCopy) confirm(conf directory.Confirmation) bool {
 
 // setAnswered records that the global node source answered a request sent at asked, after
 // its whole snapshot.
-func (c *directoryCopy) setAnswered(source string, asked directory.Instant) {
+func (c *directoryCopy) setAnswered(source string, asked instant.Instant) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.answeredAt, c.everAnswered, c.answeredHere, c.followed = asked, true, true, source

@@ -14,6 +14,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
@@ -145,7 +146,7 @@ type globalSession struct {
 	// Used by the receiver only.
 	source   string
 	synced   bool
-	syncedAt directory.Instant // when synced was set
+	syncedAt instant.Instant // when synced was set
 }
 
 // send sends the router's name and address, and then a token every 2 s. A token is the time of its

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
@@ -26,7 +27,7 @@ const (
 
 // readLastGood reads the last-good file. Regions whose part of the file is damaged are
 // logged and left out.
-func readLastGood(dir, fleetName string, now directory.Instant, log *slog.Logger) directory.File {
+func readLastGood(dir, fleetName string, now instant.Instant, log *slog.Logger) directory.File {
 	path := filepath.Join(dir, LastGood)
 	data, err := readBounded(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -118,7 +119,7 @@ func (c *directoryCopy) clearDirty() bool {
 // answered this process.
 func (c *directoryCopy) encode() (data []byte, ok bool) {
 	c.mu.Lock()
-	f := directory.File{Fleet: c.fleet, Written: c.now().Wall, Heard: c.answeredAt.Wall}
+	f := directory.File{Fleet: c.fleet, Written: c.now().UnixNano, Heard: c.answeredAt.UnixNano}
 	ok = c.answeredHere
 	c.mu.Unlock()
 	if !ok {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
@@ -42,7 +43,7 @@ var errLastMachines = errors.New("file of last machines refused")
 
 // readLastMachines reads the file of the previous run. Without it, no machines are known of
 // a region until it answers.
-func readLastMachines(dir, fleetName string, now directory.Instant, log *slog.Logger) map[fleet.Region][]watch.LastKnown {
+func readLastMachines(dir, fleetName string, now instant.Instant, log *slog.Logger) map[fleet.Region][]watch.LastKnown {
 	path := filepath.Join(dir, LastMachines)
 	data, err := readBounded(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -66,7 +67,7 @@ func encodeMachines(fleetName string, regions map[fleet.Region][]watch.LastKnown
 		lasts := newestApps(regions[name], room)
 		b = binary.AppendUvarint(varint.AppendString(b, string(name)), uint64(len(lasts)))
 		for _, l := range lasts {
-			at := l.At.Wall - l.At.Wall%savedTimeStep
+			at := l.At.UnixNano - l.At.UnixNano%savedTimeStep
 			b = binary.AppendVarint(varint.AppendString(b, string(l.App)), at)
 			b = binary.AppendUvarint(b, uint64(len(l.Machines)))
 			for _, m := range l.Machines {
@@ -89,7 +90,7 @@ func newestApps(lasts []watch.LastKnown, room int) []watch.LastKnown {
 	return lasts[from:]
 }
 
-func decodeMachines(data []byte, fleetName string, now directory.Instant) (map[fleet.Region][]watch.LastKnown, error) {
+func decodeMachines(data []byte, fleetName string, now instant.Instant) (map[fleet.Region][]watch.LastKnown, error) {
 	if len(data) < len(machinesMagic)+8 || string(data[:len(machinesMagic)]) != machinesMagic {
 		return nil, fmt.Errorf("%w: it does not begin with %q", errLastMachines, machinesMagic[:len(machinesMagic)-1])
 	}

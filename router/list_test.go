@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -65,9 +66,9 @@ func (l *listener) next(t *testing.T, want func(*routerv1.WatchResponse) bool) *
 // regions for 15 s, and complete again when one does.
 func TestWatchSaysWhenTheListOfRegionsIsOld(t *testing.T) {
 	var passed atomic.Int64
-	now := func() directory.Instant {
+	now := func() instant.Instant {
 		d := time.Duration(passed.Load())
-		return directory.Instant{Wall: int64(time.Hour) + int64(d), Mono: d}
+		return instant.Instant{UnixNano: int64(time.Hour) + int64(d), Mono: d}
 	}
 	m := newMetrics(nil)
 	c := newDirectoryCopy("test", now)

@@ -7,8 +7,8 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
@@ -28,7 +28,7 @@ func sealed(body []byte) []byte {
 
 // The previous release writes a number for each app after the machines.
 func TestTheFileOfMachinesOfThePreviousReleaseOpensWhole(t *testing.T) {
-	all, err := decodeMachines(sealed(append(machinesBody(), 2, 1, 0)), "test", directory.Instant{})
+	all, err := decodeMachines(sealed(append(machinesBody(), 2, 1, 0)), "test", instant.Instant{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func TestTheFileOfMachinesOfThePreviousReleaseOpensWhole(t *testing.T) {
 func FuzzDecodeMachines(f *testing.F) {
 	f.Add(machinesBody())
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if all, err := decodeMachines(sealed(body), "test", directory.Instant{}); err != nil && all != nil {
+		if all, err := decodeMachines(sealed(body), "test", instant.Instant{}); err != nil && all != nil {
 			t.Errorf("machines beside the error %v", err)
 		}
 	})

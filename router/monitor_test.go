@@ -9,11 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
-	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/health"
 	"github.com/firebreak-dev/firebreak/router/history"
 )
@@ -50,8 +50,8 @@ func TestEachIsAskedFourTimesAMinuteUnlessSomebodyLooks(t *testing.T) {
 			t.Fatal(err)
 		}
 		start := time.Now()
-		c := newDirectoryCopy("test", func() directory.Instant {
-			return directory.Instant{Wall: time.Now().UnixNano(), Mono: time.Since(start)}
+		c := newDirectoryCopy("test", func() instant.Instant {
+			return instant.Instant{UnixNano: time.Now().UnixNano(), Mono: time.Since(start)}
 		})
 		s := &service{cfg: Config{Identity: loadIdentity(t)}, control: switches, directory: c, regions: newRegions(&regions{})}
 		s.hub = idleHub(s)

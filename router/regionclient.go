@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
 
@@ -38,14 +38,14 @@ type regionClient struct {
 	self     string // the router's name: routers try the gateways in different orders
 	dial     func(addr string) (*grpc.ClientConn, error)
 	record   func() presence.Region // the region's current record in the directory
-	now      func() directory.Instant
+	now      func() instant.Instant
 	log      *slog.Logger
 	metrics  *metrics
 	inFlight chan struct{} // one element per running request, at most maxAsks
 
 	mu              sync.Mutex // guards the fields below; never held during I/O
 	conns           map[string]*grpc.ClientConn
-	failed          map[string]directory.Instant // time of the last failure by address
+	failed          map[string]instant.Instant // time of the last failure by address
 	breaker         plan.Breaker
 	latency         plan.Latency
 	hedges          plan.TokenBucket
@@ -58,7 +58,7 @@ type regionClient struct {
 func newRegionClient(c *regionClient) *regionClient {
 	c.inFlight = make(chan struct{}, maxAsks)
 	c.conns = map[string]*grpc.ClientConn{}
-	c.failed = map[string]directory.Instant{}
+	c.failed = map[string]instant.Instant{}
 	c.hedges = plan.TokenBucket{Rate: hedgeRate, Burst: hedgeBurst}
 	c.unprovenLookups = plan.TokenBucket{Rate: lookupRate, Burst: lookupBurst}
 	return c

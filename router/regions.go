@@ -13,9 +13,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/hub"
 	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
@@ -31,7 +31,7 @@ type regions struct {
 	dial    func(addr string, region fleet.Region) (*grpc.ClientConn, error)
 	record  func(fleet.Region) presence.Region
 	denied  func(record.Node) bool // reports whether the control file denies a gateway
-	now     func() directory.Instant
+	now     func() instant.Instant
 	hub     *hub.Hub
 	log     *slog.Logger
 	metrics *metrics

@@ -13,9 +13,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/hub"
 	"github.com/firebreak-dev/firebreak/router/position"
 	"github.com/firebreak-dev/firebreak/router/transit"
@@ -41,7 +41,7 @@ type regionWatch struct {
 	requestsReady chan struct{} // of size 1: the feed may have requests to send
 
 	// Owned by run.
-	switchedAt directory.Instant
+	switchedAt instant.Instant
 	failures   int // streams that failed since the last one that lasted for recoveredAfter
 }
 
@@ -211,7 +211,7 @@ type watchStream = grpc.BidiStreamingClient[regionv1.WatchRequest, regionv1.Watc
 // send sends the core's requests and checks the stream every second. If the gateway is not
 // fit, it calls leaveUnfit, which ends the stream if another gateway is fit. If there is
 // none, an unfit gateway is better than no stream.
-func (h *regionWatch) send(ctx context.Context, stream watchStream, cancel context.CancelCauseFunc, begun directory.Instant, leaveUnfit func()) error {
+func (h *regionWatch) send(ctx context.Context, stream watchStream, cancel context.CancelCauseFunc, begun instant.Instant, leaveUnfit func()) error {
 	t := time.NewTicker(checkEvery)
 	defer t.Stop()
 	idle := h.client.now()
@@ -244,7 +244,7 @@ func (h *regionWatch) send(ctx context.Context, stream watchStream, cancel conte
 
 // checkStream returns why the stream should end, or nil. errUnfit means that the caller
 // should first look for a fit gateway.
-func (h *regionWatch) checkStream(begun, idle directory.Instant) error {
+func (h *regionWatch) checkStream(begun, idle instant.Instant) error {
 	now := h.client.now()
 	var silent time.Duration
 	var spoke, fit bool

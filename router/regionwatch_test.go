@@ -15,10 +15,10 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/hub"
 	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
@@ -40,7 +40,7 @@ func watchOf(c *regionClient) *regionWatch {
 // locked, the other regions would be stopped too.
 func TestPanicOverOneRegionKeepsNoLock(t *testing.T) {
 	c := newRegionClient(&regionClient{
-		name: "iad", log: slog.New(slog.DiscardHandler), metrics: newMetrics(nil), now: func() directory.Instant { return directory.Instant{Wall: 1, Mono: 1} },
+		name: "iad", log: slog.New(slog.DiscardHandler), metrics: newMetrics(nil), now: func() instant.Instant { return instant.Instant{UnixNano: 1, Mono: 1} },
 	})
 	h := watchOf(c)
 	const sub = 1
@@ -63,10 +63,10 @@ func TestPanicOverOneRegionKeepsNoLock(t *testing.T) {
 // A region may list its second gateway only after the watch has begun.
 func TestAWatchLeavesAnUnfitGatewayOnceThereIsAnother(t *testing.T) {
 	rec := presence.Region{Gateways: make([]presence.Gateway, 1)}
-	now := directory.Instant{Wall: int64(time.Hour), Mono: time.Hour}
+	now := instant.Instant{UnixNano: int64(time.Hour), Mono: time.Hour}
 	h := watchOf(newRegionClient(&regionClient{
 		name: "iad", log: slog.New(slog.DiscardHandler), metrics: newMetrics(nil),
-		now: func() directory.Instant { return now }, record: func() presence.Region { return rec },
+		now: func() instant.Instant { return now }, record: func() presence.Region { return rec },
 	}))
 	begun := now
 	now = now.Add(unfitPatience + time.Second)
@@ -109,7 +109,7 @@ func TestAnUnfitGatewayIsLeftForAFitOneOnly(t *testing.T) {
 	var rec presence.Region
 	c := newRegionClient(&regionClient{
 		name: "iad", log: slog.New(slog.DiscardHandler), metrics: newMetrics(nil),
-		now:    func() directory.Instant { return directory.Instant{Wall: 1, Mono: 1} },
+		now:    func() instant.Instant { return instant.Instant{UnixNano: 1, Mono: 1} },
 		record: func() presence.Region { return rec },
 		dial: func(addr string) (*grpc.ClientConn, error) {
 			return grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -135,9 +135,9 @@ func TestAnUnfitGatewayIsLeftForAFitOneOnly(t *testing.T) {
 
 func TestAnOutageIsTwoLinesOfTheLog(t *testing.T) {
 	var log strings.Builder
-	now := directory.Instant{Wall: int64(time.Hour), Mono: time.Hour}
+	now := instant.Instant{UnixNano: int64(time.Hour), Mono: time.Hour}
 	h := watchOf(newRegionClient(&regionClient{
-		name: "iad", log: slog.New(slog.NewTextHandler(&log, nil)), metrics: newMetrics(nil), now: func() directory.Instant { return now },
+		name: "iad", log: slog.New(slog.NewTextHandler(&log, nil)), metrics: newMetrics(nil), now: func() instant.Instant { return now },
 	}))
 	h.feed.Update(func(core *watch.Region) {
 		core.Connected(1, now)
@@ -151,7 +151,7 @@ func TestAnOutageIsTwoLinesOfTheLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	begun := directory.Instant{Wall: now.Wall - int64(recoveredAfter), Mono: now.Mono - recoveredAfter}
+	begun := instant.Instant{UnixNano: now.UnixNano - int64(recoveredAfter), Mono: now.Mono - recoveredAfter}
 	if err := h.checkStream(begun, now); err != nil {
 		t.Fatal(err)
 	}

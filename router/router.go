@@ -39,6 +39,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -52,7 +53,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/health"
 	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/hub"
@@ -151,9 +151,9 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 // assemble creates the parts of the router. It starts none of them.
 func (r *Router) assemble(m *metrics) {
 	start := time.Now()
-	now := func() directory.Instant {
+	now := func() instant.Instant {
 		t := time.Now()
-		return directory.Instant{Wall: t.UnixNano(), Mono: t.Sub(start)}
+		return instant.Of(t, t.Sub(start))
 	}
 	cfg := r.cfg
 	c := newDirectoryCopy(cfg.Fleet, now)

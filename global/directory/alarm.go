@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 )
 
@@ -16,9 +17,9 @@ const (
 )
 
 // Alarms returns the troubles of the region that need a person.
-func (c *Core) Alarms(now Instant) (out trouble.Alarms) {
+func (c *Core) Alarms(now instant.Instant) (out trouble.Alarms) {
 	region := string(c.cfg.Region)
-	lost, base, losing := c.counts.brake(now.Wall).LossAlarm(now.Wall)
+	lost, base, losing := c.counts.brake(now.UnixMilli()).LossAlarm(now.UnixMilli())
 	switch {
 	case c.held > 0:
 		out.Raise(trouble.WithdrawalsHeld, trouble.Args{"region": region, "count": strconv.Itoa(c.held)})
@@ -27,7 +28,7 @@ func (c *Core) Alarms(now Instant) (out trouble.Alarms) {
 	case losing && !c.Released(now):
 		out.Raise(trouble.AppsLost, trouble.Args{"region": region, "count": strconv.Itoa(lost), "total": strconv.Itoa(base), "age": c.cfg.Age.String()})
 	}
-	if before := c.counts.present(now.Wall - growthWindow.Milliseconds()); before > 0 && c.present >= max(growthFactor*before, before+minGrowth) {
+	if before := c.counts.present(now.UnixMilli() - growthWindow.Milliseconds()); before > 0 && c.present >= max(growthFactor*before, before+minGrowth) {
 		out.Raise(trouble.AppsGrew, trouble.Args{"region": region, "before": strconv.Itoa(before), "count": strconv.Itoa(c.present)})
 	}
 	return out

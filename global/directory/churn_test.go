@@ -74,7 +74,7 @@ func live(c *directory.Core, stays []stay) (held int, alarms map[string]bool) {
 	alarms = map[string]bool{}
 	for _, x := range changes {
 		now := at(x.at)
-		v := c.Judge(now, "iad-1", []presence.Record{rec(x.app, x.class, now.Wall)})
+		v := c.Judge(now, "iad-1", []presence.Record{rec(x.app, x.class, now.UnixMilli())})
 		held += v.Held
 		store(c, v)
 		if x.class == 0 {
@@ -169,7 +169,7 @@ func withdrawAll(c *directory.Core, when time.Duration) int {
 	var offers []presence.Record
 	for _, e := range c.ChangesSince(0, 1<<30) {
 		if e.Presence != nil && e.Presence.Class > 0 {
-			offers = append(offers, rec(string(e.Presence.App), 0, at(when).Wall))
+			offers = append(offers, rec(string(e.Presence.App), 0, at(when).UnixMilli()))
 		}
 	}
 	v := c.Judge(at(when), "iad-1", offers)
@@ -201,7 +201,7 @@ func TestTheBrakeCountsAppsThatCameBeforeThatWasNoted(t *testing.T) {
 	c := directory.New(directory.Config{Fleet: "test", Region: "iad", Age: presence.MinBrakeAge})
 	c.PutGeneration(generation, "1")
 	for i := range 60 {
-		c.Put(rec("app-"+strconv.Itoa(i), 1, at(0).Wall), "1")
+		c.Put(rec("app-"+strconv.Itoa(i), 1, at(0).UnixMilli()), "1")
 	}
 	if n := withdrawAll(c, time.Minute); n != 30 {
 		t.Errorf("%d of 60 withdrawals go through, want 30", n)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
@@ -30,7 +31,7 @@ type confirmation struct {
 
 // Confirm stores a confirmation. It returns an error if the generation is wrong or the
 // age is negative.
-func (c *Core) Confirm(now Instant, in Confirmation) error {
+func (c *Core) Confirm(now instant.Instant, in Confirmation) error {
 	if g, known := c.Generation(); !known || in.Generation != g {
 		return fmt.Errorf("generation %v is not the region's", in.Generation)
 	}
@@ -67,7 +68,7 @@ func (c *Core) forgetOldest() {
 }
 
 // Confirmations returns the newest confirmation of each reporter, sorted by reporter.
-func (c *Core) Confirmations(now Instant) []Confirmation {
+func (c *Core) Confirmations(now instant.Instant) []Confirmation {
 	out := make([]Confirmation, len(c.confirmations))
 	for i, a := range c.confirmations {
 		out[i] = a.Confirmation
@@ -77,7 +78,7 @@ func (c *Core) Confirmations(now Instant) []Confirmation {
 }
 
 // Confirmed returns the reporters with a confirmation that is at most ConfirmedFor old.
-func (c *Core) Confirmed(now Instant) []fleet.Worker {
+func (c *Core) Confirmed(now instant.Instant) []fleet.Worker {
 	var out []fleet.Worker
 	for _, a := range c.confirmations {
 		if now.Mono-a.sent <= ConfirmedFor {
@@ -88,7 +89,7 @@ func (c *Core) Confirmed(now Instant) []fleet.Worker {
 }
 
 // Age returns the age of the newest confirmation, and false if there is none.
-func (c *Core) Age(now Instant) (time.Duration, bool) {
+func (c *Core) Age(now instant.Instant) (time.Duration, bool) {
 	if len(c.confirmations) == 0 {
 		return 0, false
 	}
@@ -105,7 +106,7 @@ func (c *Core) ConfirmedVersion() uint64 { return c.confirmedVersion }
 func (c *Core) bumpConfirmedVersion() { c.confirmedVersion++ }
 
 // Tick updates the confirmed reporters and forgets old withdrawals. Call it regularly.
-func (c *Core) Tick(now Instant) {
+func (c *Core) Tick(now instant.Instant) {
 	if confirmed := c.Confirmed(now); !slices.Equal(confirmed, c.confirmed) {
 		c.confirmed = confirmed
 		c.bumpConfirmedVersion()

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
@@ -27,13 +28,6 @@ const (
 	maxReporters = 16               // number of reporters whose confirmations are kept
 	forgetEvery  = time.Hour
 )
-
-// Instant is a point in time. Mono is monotonic; Wall is in Unix milliseconds and may
-// jump.
-type Instant struct {
-	Mono time.Duration
-	Wall int64
-}
 
 // Config configures a Core.
 type Config struct {
@@ -263,13 +257,13 @@ func (c *Core) apps() []fleet.App {
 
 // forget removes apps that were withdrawn more than presence.ForgetAfter ago. The store
 // keeps their rows, so older reports that arrive late still lose there.
-func (c *Core) forget(now Instant) {
+func (c *Core) forget(now instant.Instant) {
 	if now.Mono-c.forgotAt < forgetEvery {
 		return
 	}
 	c.forgotAt = now.Mono
 	for _, app := range c.apps() {
-		if r := c.rows[app]; r.Class == 0 && r.WithdrawnSince < now.Wall-presence.ForgetAfter.Milliseconds() {
+		if r := c.rows[app]; r.Class == 0 && r.WithdrawnSince < now.UnixMilli()-presence.ForgetAfter.Milliseconds() {
 			c.counts.remove(r.Record)
 			delete(c.rows, app)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
@@ -17,8 +18,8 @@ var generation = presence.Generation{Number: 1, Bits: 5}
 
 const wall = 1_700_000_000_000
 
-func at(d time.Duration) directory.Instant {
-	return directory.Instant{Mono: d, Wall: wall + d.Milliseconds()}
+func at(d time.Duration) instant.Instant {
+	return instant.Of(time.UnixMilli(wall).Add(d), d)
 }
 
 func newCore(observe bool) *directory.Core {
@@ -148,7 +149,7 @@ func TestHeldWithdrawalsDoNotErodeOverDaysAndNodes(t *testing.T) {
 	first := int64(wall + 1000)
 	for day := range 5 {
 		now := at(time.Duration(day)*24*time.Hour + time.Second)
-		v := c.Judge(now, "iad-1", withdrawals(200, first, now.Wall))
+		v := c.Judge(now, "iad-1", withdrawals(200, first, now.UnixMilli()))
 		store(c, v)
 		if c.Present() != 100 || len(c.HeldApps()) != 100 {
 			t.Fatalf("day %d: %d present and %d held, want 100 and 100", day, c.Present(), len(c.HeldApps()))
@@ -165,7 +166,7 @@ func TestAFirstOfferOutlivesItsReporter(t *testing.T) {
 	for d := time.Duration(0); d < 26*time.Hour; d += 55 * time.Second { // the withdrawal is reported again and again
 		c.Tick(at(d))
 		now := at(d)
-		store(c, c.Judge(now, "iad-1", withdrawals(60, now.Wall, now.Wall))) // each time with a new stamp as the first one
+		store(c, c.Judge(now, "iad-1", withdrawals(60, now.UnixMilli(), now.UnixMilli()))) // each time with a new stamp as the first one
 	}
 	if c.Present() != 30 {
 		t.Errorf("%d present a day later, want the 30 that were held", c.Present())
@@ -200,7 +201,7 @@ func TestAHoldOutlivesTheNodeThatJudged(t *testing.T) {
 	}
 	later := at(26 * time.Hour)
 	store(again, again.Judge(later, "iad-2", func() (out []presence.Record) {
-		for _, r := range withdrawals(100, later.Wall, later.Wall) {
+		for _, r := range withdrawals(100, later.UnixMilli(), later.UnixMilli()) {
 			r.Rank.Reporter = "iad-2"
 			out = append(out, r)
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
@@ -52,7 +53,7 @@ func (v *Verdict) refuse(app fleet.App, code Code, winning uint64, format string
 
 // Judge judges presence records that a reporter sent. Records with unchanged content
 // need no write, whatever their stamp is.
-func (c *Core) Judge(now Instant, reporter fleet.Worker, offers []presence.Record) Verdict {
+func (c *Core) Judge(now instant.Instant, reporter fleet.Worker, offers []presence.Record) Verdict {
 	var v Verdict
 	var down []presence.Record
 	seen := make(map[fleet.App]bool, len(offers))
@@ -108,8 +109,8 @@ func (c *Core) needsNoWrite(v *Verdict, r presence.Record, have *row) bool {
 }
 
 // judgeRank refuses a record if its reporter, generation or stamp is not permitted.
-func (c *Core) judgeRank(now Instant, v *Verdict, app fleet.App, reporter fleet.Worker, r presence.Rank) bool {
-	top := max(uint64(max(now.Wall, 0))+Drift, c.maxStamp+1)
+func (c *Core) judgeRank(now instant.Instant, v *Verdict, app fleet.App, reporter fleet.Worker, r presence.Rank) bool {
+	top := max(uint64(max(now.UnixMilli(), 0))+Drift, c.maxStamp+1)
 	switch g, known := c.Generation(); {
 	case r.Reporter != reporter:
 		v.refuse(app, BadRecord, 0, "reporter %q in a session of %q", r.Reporter, reporter)
@@ -126,7 +127,7 @@ func (c *Core) judgeRank(now Instant, v *Verdict, app fleet.App, reporter fleet.
 }
 
 // JudgeRegion judges the record that a reporter sent about its region.
-func (c *Core) JudgeRegion(now Instant, reporter fleet.Worker, r presence.Region) Verdict {
+func (c *Core) JudgeRegion(now instant.Instant, reporter fleet.Worker, r presence.Region) Verdict {
 	var v Verdict
 	err := r.Check()
 	if err == nil && r.Name != c.cfg.Region {
@@ -153,7 +154,7 @@ func (c *Core) JudgeRegion(now Instant, reporter fleet.Worker, r presence.Region
 
 // judgeWithdrawals asks the brake for each withdrawal, in the order that
 // presence.CompareWithdrawals defines.
-func (c *Core) judgeWithdrawals(now Instant, v *Verdict, down []presence.Record) {
+func (c *Core) judgeWithdrawals(now instant.Instant, v *Verdict, down []presence.Record) {
 	if len(down) == 0 {
 		return
 	}
@@ -164,7 +165,7 @@ func (c *Core) judgeWithdrawals(now Instant, v *Verdict, down []presence.Record)
 	slices.SortFunc(down, func(a, b presence.Record) int {
 		return presence.CompareWithdrawals(terms[a.App], terms[b.App], string(a.App), string(b.App))
 	})
-	brake := c.counts.brake(now.Wall)
+	brake := c.counts.brake(now.UnixMilli())
 	released := c.Released(now)
 	for _, r := range down {
 		have := c.rows[r.App]
@@ -173,7 +174,7 @@ func (c *Core) judgeWithdrawals(now Instant, v *Verdict, down []presence.Record)
 			r.WithdrawnSince = min(r.WithdrawnSince, have.HeldSince)
 		}
 		switch {
-		case r.Residence(now.Wall) < c.counts.minAge: // a short-lived app, such as a job or a preview, ended
+		case r.Residence(now.UnixMilli()) < c.counts.minAge: // a short-lived app, such as a job or a preview, ended
 		case released:
 			brake.CountLost(r.WithdrawnSince)
 		case brake.Admit(r.WithdrawnSince):

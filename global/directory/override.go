@@ -3,6 +3,8 @@ package directory
 import (
 	"encoding/binary"
 	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 )
 
 // OverrideKind is a kind of order that operators give about a region.
@@ -51,8 +53,8 @@ func (c *Core) Override(k OverrideKind) Override { return c.overrides[k] }
 func (c *Core) Removed() bool { return c.overrides[Removal].Until > 0 }
 
 // Released reports whether an operator's order lets all withdrawals through.
-func (c *Core) Released(now Instant) bool {
-	return slices.ContainsFunc(c.overrides[:], func(o Override) bool { return now.Wall < o.Until })
+func (c *Core) Released(now instant.Instant) bool {
+	return slices.ContainsFunc(c.overrides[:], func(o Override) bool { return now.UnixMilli() < o.Until })
 }
 
 // listRank returns the rank of a generation entry. It consists of the rank of the

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
@@ -93,7 +94,7 @@ func New(cfg Config) *Core {
 }
 
 // Step processes one input.
-func (c *Core) Step(now Instant, in Input) {
+func (c *Core) Step(now instant.Instant, in Input) {
 	switch in := in.(type) {
 	case Counts:
 		c.setCounts(now, in)
@@ -132,7 +133,7 @@ func (c *Core) Step(now Instant, in Input) {
 }
 
 // Tick performs what is due. Call it at least four times a second.
-func (c *Core) Tick(now Instant) {
+func (c *Core) Tick(now instant.Instant) {
 	c.updateRole(now)
 	c.forget(now)
 	mode := c.mode(now)
@@ -151,10 +152,10 @@ func (c *Core) Ready() []Message {
 }
 
 // Active reports whether this node is the reporter of its region.
-func (c *Core) Active(now Instant) bool { return c.mode(now) == reporting }
+func (c *Core) Active(now instant.Instant) bool { return c.mode(now) == reporting }
 
 // Confirms reports whether this node answers tokens.
-func (c *Core) Confirms(now Instant) bool {
+func (c *Core) Confirms(now instant.Instant) bool {
 	m := c.mode(now)
 	return m == reporting || m == raiseOnly && c.alone
 }
@@ -172,13 +173,13 @@ func (c *Core) global(i int) *global {
 
 // restartHolds restarts the hold time of every change. It is called when the node
 // becomes fit: rows that were missing until then may still be on their way.
-func (c *Core) restartHolds(now Instant) {
+func (c *Core) restartHolds(now instant.Instant) {
 	for _, a := range c.sortedApps {
 		a.wantedSince = now.Mono
 	}
 }
 
-func (c *Core) setCounts(now Instant, counts Counts) {
+func (c *Core) setCounts(now instant.Instant, counts Counts) {
 	c.countsKnown = true
 	c.round++
 	for _, n := range counts {
@@ -201,7 +202,7 @@ func (c *Core) setCounts(now Instant, counts Counts) {
 
 // app returns the entry of an app and creates it if necessary. A new entry counts as
 // wanted since now, so a Core that has just started holds changes too.
-func (c *Core) app(now Instant, name fleet.App) *app {
+func (c *Core) app(now instant.Instant, name fleet.App) *app {
 	if a := c.apps[name]; a != nil {
 		return a
 	}
@@ -219,7 +220,7 @@ func (c *Core) app(now Instant, name fleet.App) *app {
 
 // setGlobalRows stores what a global node holds of this region. Invalid records and
 // records of other regions are ignored.
-func (c *Core) setGlobalRows(now Instant, in GlobalRows) {
+func (c *Core) setGlobalRows(now instant.Instant, in GlobalRows) {
 	g := c.global(in.Global)
 	if g == nil || !g.connected {
 		return
@@ -275,7 +276,7 @@ func (c *Core) KnownApps() int { return len(c.apps) }
 
 // forget removes apps that were withdrawn more than presence.ForgetAfter ago. Global nodes
 // do the same.
-func (c *Core) forget(now Instant) {
+func (c *Core) forget(now instant.Instant) {
 	if now.Mono-c.forgotAt < forgetEvery {
 		return
 	}
@@ -283,7 +284,7 @@ func (c *Core) forget(now Instant) {
 	known := map[fleet.App]bool{}
 	for i := range c.globals {
 		maps.DeleteFunc(c.globals[i].presence, func(app fleet.App, r presence.Record) bool {
-			old := r.Class == 0 && r.WithdrawnSince < now.Wall-presence.ForgetAfter.Milliseconds()
+			old := r.Class == 0 && r.WithdrawnSince < now.UnixMilli()-presence.ForgetAfter.Milliseconds()
 			known[app] = known[app] || !old
 			return old
 		})

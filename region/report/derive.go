@@ -3,12 +3,13 @@ package report
 import (
 	"slices"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 // sendDifferences sends the ingress those records that differ from the region's rows
 // and are due.
-func (c *Core) sendDifferences(now Instant, m mode) {
+func (c *Core) sendDifferences(now instant.Instant, m mode) {
 	g := &c.globals[c.ingress]
 	disputed := c.disputed()
 	lower := m == reporting && !disputed
@@ -54,7 +55,7 @@ func (c *Core) heldClass(g *global, a *app) (class presence.Class, ours bool) {
 
 // mustSend reports whether the wanted class of an app must be sent now. `held` is the
 // class at the ingress.
-func (c *Core) mustSend(now Instant, a *app, held presence.Class, ours bool) bool {
+func (c *Core) mustSend(now instant.Instant, a *app, held presence.Class, ours bool) bool {
 	if a.wanted == held && (ours || held == 0) {
 		a.differsSince, a.firstOffer, a.sent = -1, 0, sentRecord{}
 		return false
@@ -83,7 +84,7 @@ func (c *Core) mustSend(now Instant, a *app, held presence.Class, ours bool) boo
 
 // sendPresence sends the wanted classes of apps in batches, until the ingress has
 // maxUnanswered messages to answer. The others follow in a later Tick.
-func (c *Core) sendPresence(now Instant, g *global, apps []*app) {
+func (c *Core) sendPresence(now instant.Instant, g *global, apps []*app) {
 	for batch := range slices.Chunk(apps, Batch) {
 		if g.unanswered >= maxUnanswered {
 			return
@@ -98,7 +99,7 @@ func (c *Core) sendPresence(now Instant, g *global, apps []*app) {
 
 // record returns the record to send for an app. It repeats the last one if the class is
 // the same and its stamp still wins, and otherwise creates one with a new stamp.
-func (c *Core) record(now Instant, g *global, a *app) presence.Record {
+func (c *Core) record(now instant.Instant, g *global, a *app) presence.Record {
 	if s := &a.sent; s.pending && s.record.Class == a.wanted && s.record.Rank.Stamp > g.presence[a.name].Rank.Stamp {
 		s.at = now.Mono
 		return s.record
@@ -112,12 +113,12 @@ func (c *Core) record(now Instant, g *global, a *app) presence.Record {
 	return r
 }
 
-func (c *Core) nextRank(now Instant) presence.Rank {
+func (c *Core) nextRank(now instant.Instant) presence.Rank {
 	return presence.Rank{Generation: c.cfg.Generation, Stamp: c.stamps.next(now), Reporter: c.cfg.Node}
 }
 
 // enqueue adds a message that g will answer.
-func (c *Core) enqueue(now Instant, g *global, m Message) {
+func (c *Core) enqueue(now instant.Instant, g *global, m Message) {
 	if g.unanswered == 0 {
 		g.answeredAt = now.Mono
 	}
@@ -128,7 +129,7 @@ func (c *Core) enqueue(now Instant, g *global, m Message) {
 // sendRegion sends the region's own record if it differs. If another reporter is
 // confirmed too, it sends only a missing record: two reporters with different
 // configurations would otherwise replace each other's record forever.
-func (c *Core) sendRegion(now Instant, g *global, sure bool) {
+func (c *Core) sendRegion(now instant.Instant, g *global, sure bool) {
 	want := c.region()
 	if g.region != nil && g.region.Rank.Generation == c.cfg.Generation && (want.SameContent(*g.region) || !sure) {
 		g.regionSent = nil
@@ -151,7 +152,7 @@ func (c *Core) region() presence.Region {
 
 // confirm answers a token if this node may confirm and knows what the global node
 // holds.
-func (c *Core) confirm(now Instant, in Token) {
+func (c *Core) confirm(now instant.Instant, in Token) {
 	g := c.global(in.Global)
 	if g == nil || !g.connected || !g.complete || !c.countsKnown || !c.Confirms(now) {
 		return

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/region/report"
 )
@@ -13,7 +14,7 @@ import (
 // these rows.
 func reporting(counts report.Counts, rows ...presence.Record) *report.Core {
 	c := report.New(report.Config{Fleet: "test", Region: "iad", Node: "n1", Boot: 1, Generation: presence.Generation{Number: 1}, Globals: 1})
-	now := report.Instant{Wall: heldWall}
+	now := instant.Of(time.UnixMilli(heldWall), 0)
 	c.Step(now, report.Members{Fit: true, Candidates: []fleet.Worker{"n1"}})
 	c.Step(now, counts)
 	c.Step(now, report.Connected{Up: true})
@@ -34,7 +35,7 @@ func heldRow(app fleet.App, class presence.Class, since, held int64) presence.Re
 func said(c *report.Core) map[fleet.App]presence.Class {
 	out := map[fleet.App]presence.Class{}
 	for at := time.Duration(0); at < 20*time.Second; at += 250 * time.Millisecond {
-		c.Tick(report.Instant{Mono: at, Wall: heldWall + at.Milliseconds()})
+		c.Tick(instant.Of(time.UnixMilli(heldWall).Add(at), at))
 		for _, m := range c.Ready() {
 			for _, r := range m.Presence {
 				out[r.App] = r.Class
@@ -65,7 +66,7 @@ func TestAnAppThatIsBackEndsTheHoldOfItsWithdrawal(t *testing.T) {
 func TestAReporterForgetsAppsThatAreLongGone(t *testing.T) {
 	day := 24 * time.Hour.Milliseconds()
 	c := reporting(report.Counts{{App: "web", Claims: 1}}, heldRow("web", 1, 0, 0), heldRow("old", 0, heldWall-31*day, 0), heldRow("late", 0, heldWall-day, 0))
-	c.Tick(report.Instant{Mono: 2 * time.Hour, Wall: heldWall + 2*60*60*1000})
+	c.Tick(instant.Of(time.UnixMilli(heldWall), 0).Add(2 * time.Hour))
 	if got := c.KnownApps(); got != 2 {
 		t.Errorf("%d names are kept, want those of the app that runs and of the one that ended yesterday", got)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/region/report"
 )
@@ -65,11 +66,9 @@ func (h *history) restart(g *gateway) {
 	g.up, g.seq, g.told = make([]bool, len(h.globals)), make([]uint64, len(h.globals)), make([]uint64, len(h.globals))
 }
 
-func (h *history) now() report.Instant {
-	return report.Instant{Mono: h.mono, Wall: 1_700_000_000_000 + h.mono.Milliseconds()}
+func (h *history) now() instant.Instant {
+	return instant.Of(time.Unix(1_700_000_000, 0), 0).Add(h.mono)
 }
-
-func (h *history) there() directory.Instant { return directory.Instant(h.now()) }
 
 func (h *history) fatalf(format string, args ...any) {
 	h.t.Helper()
@@ -87,7 +86,7 @@ func (h *history) step() {
 		h.gossip = h.gossip[1:]
 	}
 	for _, c := range h.globals {
-		c.Tick(h.there())
+		c.Tick(h.now())
 	}
 	for _, g := range h.gateways {
 		h.drive(g)
@@ -162,7 +161,7 @@ func (h *history) drive(g *gateway) {
 
 func (h *history) own(g *gateway, i int, whole bool) report.GlobalRows {
 	c := h.globals[i]
-	in := report.GlobalRows{Global: i, Full: whole, Last: true, Confirmed: c.Confirmed(h.there())}
+	in := report.GlobalRows{Global: i, Full: whole, Last: true, Confirmed: c.Confirmed(h.now())}
 	for _, e := range c.ChangesSince(g.seq[i], 1000) {
 		if e.Presence != nil {
 			in.Presence = append(in.Presence, *e.Presence)
@@ -186,10 +185,10 @@ func (h *history) carry(g *gateway, m report.Message) {
 		h.confirm(c, *m.Confirmation)
 		return
 	case m.Region != nil:
-		v = c.JudgeRegion(h.there(), g.name, *m.Region)
+		v = c.JudgeRegion(h.now(), g.name, *m.Region)
 	default:
 		h.checkWithdrawals(g, m.Presence)
-		v = c.Judge(h.there(), g.name, m.Presence)
+		v = c.Judge(h.now(), g.name, m.Presence)
 	}
 	h.sent++
 	h.version++
@@ -263,7 +262,7 @@ func (h *history) confirm(c *directory.Core, in report.Confirmation) {
 			}
 		}
 	}
-	if err := c.Confirm(h.there(), directory.Confirmation{Generation: in.Generation, Reporter: in.Reporter, Boot: in.Boot, Digest: in.Digest}); err != nil {
+	if err := c.Confirm(h.now(), directory.Confirmation{Generation: in.Generation, Reporter: in.Reporter, Boot: in.Boot, Digest: in.Digest}); err != nil {
 		h.fatalf("confirmation refused: %v", err)
 	}
 }
@@ -284,7 +283,7 @@ func (h *history) settle() {
 				h.fatalf("global %d shows %s as class %d, want %d", i, app, got, want)
 			}
 		}
-		if got := c.Confirmed(h.there()); len(got) != 1 {
+		if got := c.Confirmed(h.now()); len(got) != 1 {
 			h.fatalf("global %d shows %v confirmed, want one", i, got)
 		}
 	}

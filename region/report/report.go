@@ -56,13 +56,6 @@ const (
 	retryAfterLost = 100 * time.Millisecond // pause before a report is repeated that lost to a higher stamp
 )
 
-// Instant is a point in time. Mono is monotonic and used for durations; Wall is in Unix
-// milliseconds, may jump, and is used for stamps.
-type Instant struct {
-	Mono time.Duration
-	Wall int64
-}
-
 // Config configures a Core.
 type Config struct {
 	Fleet      string

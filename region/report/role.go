@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
@@ -19,7 +20,7 @@ const (
 )
 
 // mode returns the current mode of this node.
-func (c *Core) mode(now Instant) mode {
+func (c *Core) mode(now instant.Instant) mode {
 	if now.Mono < c.pausedUntil || !c.membersKnown {
 		return silent
 	}
@@ -44,7 +45,7 @@ func (c *Core) reportingOrder() []fleet.Worker {
 
 // updateRole decides from the confirmed reporters whether this node takes over or stops
 // reporting.
-func (c *Core) updateRole(now Instant) {
+func (c *Core) updateRole(now instant.Instant) {
 	connected, confirmed := c.confirmedReporters()
 	others := slices.DeleteFunc(confirmed, func(w fleet.Worker) bool { return w == c.cfg.Node })
 	if !connected || len(others) > 0 {
@@ -70,7 +71,7 @@ func (c *Core) updateRole(now Instant) {
 
 // mayTakeOver reports whether the global nodes have shown no other reporter for long
 // enough, given this node's place in `order`.
-func (c *Core) mayTakeOver(now Instant, order []fleet.Worker) bool {
+func (c *Core) mayTakeOver(now instant.Instant, order []fleet.Worker) bool {
 	place := slices.Index(order, c.cfg.Node)
 	return place >= 0 && c.noReporter && now.Mono-c.noReporterSince >= Takeover*time.Duration(place)
 }
@@ -106,7 +107,7 @@ func (c *Core) disputed() bool {
 // chooseIngress selects the global node that receives the reports, and reports whether
 // there is one. It keeps the current one while that is usable. The search starts at a
 // different node for each region, to spread the load.
-func (c *Core) chooseIngress(now Instant) bool {
+func (c *Core) chooseIngress(now instant.Instant) bool {
 	good := func(i int) bool {
 		g := &c.globals[i]
 		if g.unanswered > 0 && now.Mono-g.answeredAt > answerTimeout {
@@ -140,7 +141,7 @@ func (c *Core) leaveIngress() {
 }
 
 // handleRefusal reacts to a refused report.
-func (c *Core) handleRefusal(now Instant, in Refused) {
+func (c *Core) handleRefusal(now instant.Instant, in Refused) {
 	g := c.global(in.Global)
 	if g == nil {
 		return
@@ -166,7 +167,7 @@ func (c *Core) handleRefusal(now Instant, in Refused) {
 
 // avoidGlobal avoids a global node that refused a report. Once two nodes (or all) have
 // refused, it pauses reporting, so that another gateway may try.
-func (c *Core) avoidGlobal(now Instant, in Refused) {
+func (c *Core) avoidGlobal(now instant.Instant, in Refused) {
 	c.globals[in.Global].avoidUntil = now.Mono + AvoidFor
 	if !slices.Contains(c.refusals, in.Global) {
 		c.refusals = append(c.refusals, in.Global)

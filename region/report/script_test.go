@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/region/report"
 )
@@ -66,8 +67,8 @@ type player struct {
 	mono time.Duration
 }
 
-func (p *player) now() report.Instant {
-	return report.Instant{Mono: p.mono, Wall: wallAtStart + p.mono.Milliseconds()}
+func (p *player) now() instant.Instant {
+	return instant.Of(time.UnixMilli(wallAtStart), 0).Add(p.mono)
 }
 
 func play(t *testing.T, script string) string {

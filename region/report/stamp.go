@@ -3,6 +3,7 @@ package report
 import (
 	"math"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
@@ -25,9 +26,9 @@ func (s *stamps) observe(g presence.Generation, stamp uint64) {
 // next returns a stamp that is above every stamp returned or seen before, and at least the
 // wall clock. Within one Tick it returns the same stamp, so that many records do not push
 // stamps ahead of the clock.
-func (s *stamps) next(now Instant) uint64 {
+func (s *stamps) next(now instant.Instant) uint64 {
 	if !s.drawn {
-		s.last, s.drawn = max(uint64(max(now.Wall, 1)), s.last+1, s.highest+1), true
+		s.last, s.drawn = max(uint64(max(now.UnixMilli(), 1)), s.last+1, s.highest+1), true
 	}
 	return s.last
 }

@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
@@ -35,25 +36,6 @@ import (
 const MaxAge = presence.ForgetAfter
 
 const maxRank = 256 // bytes of an entry's rank
-
-// Instant is a time on both the wall clock and the monotonic clock of this process. The
-// wall clock can jump; the monotonic clock can stop while the host sleeps.
-type Instant struct {
-	Wall int64         // Unix nanoseconds
-	Mono time.Duration // since the start of the process
-}
-
-// Since returns the time from then to i: the larger difference of the two clocks, at least
-// zero.
-func (i Instant) Since(then Instant) time.Duration {
-	return max(time.Duration(i.Wall-then.Wall), i.Mono-then.Mono, 0)
-}
-
-// Add returns i + d.
-func (i Instant) Add(d time.Duration) Instant { return Instant{i.Wall + int64(d), i.Mono + d} }
-
-// Time returns the wall clock time.
-func (i Instant) Time() time.Time { return time.Unix(0, i.Wall).UTC() }
 
 // Entry is one row of the directory. Exactly one of the pointers is set.
 type Entry struct {
@@ -75,8 +57,8 @@ type Confirmation struct {
 	Digest     presence.Digest
 	Algorithm  uint32
 	Withheld   uint64
-	Isolated   bool    // too many nodes of the region do not answer
-	At         Instant // the region's report was still true at this time, or later
+	Isolated   bool            // too many nodes of the region do not answer
+	At         instant.Instant // the region's report was still true at this time, or later
 }
 
 // FromEntry converts and validates an entry from a global node.
@@ -108,7 +90,7 @@ func FromEntry(e *globalv1.DirectoryEntry) (Entry, error) {
 
 // FromConfirmation converts and validates a confirmation. It answers a token that was sent
 // at sent.
-func FromConfirmation(c *globalv1.Confirmation, sent Instant) (Confirmation, error) {
+func FromConfirmation(c *globalv1.Confirmation, sent instant.Instant) (Confirmation, error) {
 	out := Confirmation{
 		Region: fleet.Region(c.GetRegion()), Reporter: fleet.Worker(c.GetReporter()),
 		Algorithm: c.GetAlgorithm(), Withheld: c.GetWithheld(), Isolated: c.GetAlone(), At: sent,

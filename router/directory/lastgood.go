@@ -11,6 +11,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
 )
@@ -57,7 +58,7 @@ func confirmedWall(r *Region) int64 {
 	if !r.everConfirmed {
 		return 0
 	}
-	return r.confirmedAt.Wall
+	return r.confirmedAt.UnixNano
 }
 
 // Section is one region's part of a file.
@@ -101,7 +102,7 @@ var ErrFile = errors.New("last-good file refused")
 // ReadFile reads the last-good file of a fleet. refused has an error for each region whose
 // section is damaged; the other regions are in f. If the header is damaged or the file
 // belongs to another fleet, f is empty and err is an ErrFile.
-func ReadFile(data []byte, fleetName string, now Instant) (f File, refused []error, err error) {
+func ReadFile(data []byte, fleetName string, now instant.Instant) (f File, refused []error, err error) {
 	if len(data) < len(fileMagic) || string(data[:len(fileMagic)]) != fileMagic {
 		return File{}, nil, fmt.Errorf("%w: it does not begin with %q", ErrFile, fileMagic[:len(fileMagic)-1])
 	}
@@ -146,7 +147,7 @@ func ReadFile(data []byte, fleetName string, now Instant) (f File, refused []err
 	return f, refused, nil
 }
 
-func readRegion(s Section, fleetName string, now Instant) (*Region, error) {
+func readRegion(s Section, fleetName string, now instant.Instant) (*Region, error) {
 	if err := s.Region.Check(); err != nil {
 		return nil, err
 	}
@@ -186,7 +187,7 @@ func readRegion(s Section, fleetName string, now Instant) (*Region, error) {
 
 // FromFile converts a wall clock time from a file to an Instant. Its monotonic time is set
 // so that both clocks give the same age now.
-func FromFile(wall int64, now Instant) Instant {
-	wall = max(0, min(wall, now.Wall))
-	return Instant{Wall: wall, Mono: now.Mono - time.Duration(now.Wall-wall)}
+func FromFile(wall int64, now instant.Instant) instant.Instant {
+	wall = max(0, min(wall, now.UnixNano))
+	return instant.Instant{UnixNano: wall, Mono: now.Mono - time.Duration(now.UnixNano-wall)}
 }

@@ -31,7 +31,7 @@ func file(regions ...*directory.Region) []byte {
 	for _, r := range regions {
 		sections = append(sections, directory.Section{Region: r.Name(), Data: r.Section()})
 	}
-	return directory.AppendFile(nil, directory.File{Fleet: "test", Written: at(0).Wall, Heard: at(0).Wall}, sections)
+	return directory.AppendFile(nil, directory.File{Fleet: "test", Written: at(0).UnixNano, Heard: at(0).UnixNano}, sections)
 }
 
 func TestFileComesBackAsItWas(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
@@ -30,7 +31,7 @@ func (b *outrankedEntries) empty() bool { return len(b.rows) == 0 && b.record ==
 // acceptLosses removes the missing apps and adopts the outranked entries, if the
 // confirmation c has exactly the digest of the resulting rows. If the global node only
 // lags, the region's digest does not match.
-func (r *Region) acceptLosses(c Confirmation, now Instant) bool {
+func (r *Region) acceptLosses(c Confirmation, now instant.Instant) bool {
 	if r.missing == 0 && r.outranked.empty() || r.fenced(c) || c.Algorithm != presence.DigestAlgorithm || now.Since(c.At) >= coverage.MaxAge {
 		return false
 	}
@@ -83,7 +84,7 @@ func (r *Region) digestWithOutranked() presence.Digest {
 }
 
 // adoptOutranked replaces the copy's rows by the outranked entries.
-func (r *Region) adoptOutranked(now Instant) {
+func (r *Region) adoptOutranked(now instant.Instant) {
 	for _, app := range slices.Sorted(maps.Keys(r.outranked.rows)) {
 		r.putRow(app, rowOf(r.outranked.rows[app], r.rows[app]), now)
 	}
@@ -109,7 +110,7 @@ func (r *Region) MissingApps() []fleet.App {
 }
 
 // drop removes an app without a withdrawal, so that an entry of any rank brings it back.
-func (r *Region) drop(app fleet.App, now Instant) {
+func (r *Region) drop(app fleet.App, now instant.Instant) {
 	r.clearMissing(app)
 	r.putRow(app, row{withdrawnAt: now.Time().UnixMilli()}, now)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
@@ -40,8 +41,8 @@ type Region struct {
 	history []digestPeriod
 	first   uint64 // sequence number of history[0]
 
-	confirmations []Confirmation // the latest one of each reporter
-	confirmedAt   Instant        // time of the newest confirmation
+	confirmations []Confirmation  // the latest one of each reporter
+	confirmedAt   instant.Instant // time of the newest confirmation
 	everConfirmed bool
 
 	snapshot  *snapshot        // in progress, or nil
@@ -62,7 +63,7 @@ type row struct {
 
 type digestPeriod struct {
 	digest presence.Digest
-	from   Instant
+	from   instant.Instant
 }
 
 // snapshot records what a snapshot in progress has contained so far.
@@ -76,7 +77,7 @@ type snapshot struct {
 }
 
 // NewRegion returns the empty copy of a region.
-func NewRegion(fleetName string, name fleet.Region, now Instant) *Region {
+func NewRegion(fleetName string, name fleet.Region, now instant.Instant) *Region {
 	return &Region{
 		name: name, hasher: presence.NewHasher(fleetName, name),
 		rows: map[fleet.App]row{}, history: []digestPeriod{{from: now}},
@@ -95,7 +96,7 @@ func (r *Region) BeginSnapshot(source string, replace bool) {
 
 // Merge merges an entry of this region, from a snapshot or a later change. It reports
 // whether that changed the copy.
-func (r *Region) Merge(e Entry, now Instant) bool {
+func (r *Region) Merge(e Entry, now instant.Instant) bool {
 	switch {
 	case e.Presence != nil:
 		return r.mergePresence(e, now)
@@ -130,7 +131,7 @@ func (r *Region) Merge(e Entry, now Instant) bool {
 	return false
 }
 
-func (r *Region) mergePresence(e Entry, now Instant) bool {
+func (r *Region) mergePresence(e Entry, now instant.Instant) bool {
 	app := e.Presence.App
 	old := r.rows[app]
 	fresh := false
@@ -157,7 +158,7 @@ func rowOf(e Entry, old row) row {
 	return row{class: e.Presence.Class, held: e.Held, withdrawnAt: e.Presence.WithdrawnSince, rank: e.Rank, hash: old.hash}
 }
 
-func (r *Region) putRecord(e Entry, now Instant) {
+func (r *Region) putRecord(e Entry, now instant.Instant) {
 	r.record, r.recordRank = *e.Record, e.Rank
 	term := r.hasher.Region(r.record)
 	r.setDigest(r.digest.Sub(r.recordHash).Add(term), now)
@@ -165,7 +166,7 @@ func (r *Region) putRecord(e Entry, now Instant) {
 }
 
 // putRow replaces the row of an app and updates digest and counts.
-func (r *Region) putRow(app fleet.App, next row, now Instant) {
+func (r *Region) putRow(app fleet.App, next row, now instant.Instant) {
 	old := r.rows[app]
 	next.changedAt = old.changedAt
 	was, is := old.class > 0, next.class > 0
@@ -204,7 +205,7 @@ func (r *Region) clearMissing(app fleet.App) bool {
 // EndSnapshot must be called when the snapshot is complete. It reports whether that changed
 // the copy. Apps that the snapshot lacked are marked as missing, since the global cluster
 // may have lost them with its disks. If the snapshot replaces the copy, they are removed.
-func (r *Region) EndSnapshot(now Instant) bool {
+func (r *Region) EndSnapshot(now instant.Instant) bool {
 	s := r.snapshot
 	if s == nil {
 		return false
@@ -241,7 +242,7 @@ func (r *Region) Unlisted() bool { return r.unlisted }
 
 // Confirm merges a confirmation. It reports whether that changed rows: if the region
 // confirms exactly the rows that the followed global node has, the copy gives up its own.
-func (r *Region) Confirm(c Confirmation, now Instant) bool {
+func (r *Region) Confirm(c Confirmation, now instant.Instant) bool {
 	i := slices.IndexFunc(r.confirmations, func(o Confirmation) bool { return o.Reporter == c.Reporter })
 	switch {
 	case i >= 0 && r.confirmations[i].At.Since(c.At) > 0 && c.At.Since(r.confirmations[i].At) == 0:
@@ -266,7 +267,7 @@ func (r *Region) Confirm(c Confirmation, now Instant) bool {
 }
 
 // Trim drops rows and history that are no longer needed. Call it regularly.
-func (r *Region) Trim(now Instant) {
+func (r *Region) Trim(now instant.Instant) {
 	limit := now.Time().Add(-MaxAge).UnixMilli()
 	recent := now.Time().Add(-2 * coverage.MaxAge).UnixMilli()
 	r.trimHistory(now)
@@ -282,7 +283,7 @@ func (r *Region) Trim(now Instant) {
 	}
 }
 
-func (r *Region) setDigest(d presence.Digest, now Instant) {
+func (r *Region) setDigest(d presence.Digest, now instant.Instant) {
 	r.digest = d
 	if last := &r.history[len(r.history)-1]; last.from == now {
 		last.digest = d
@@ -293,7 +294,7 @@ func (r *Region) setDigest(d presence.Digest, now Instant) {
 }
 
 // trimHistory drops the periods that ended more than coverage.MaxAge ago.
-func (r *Region) trimHistory(now Instant) {
+func (r *Region) trimHistory(now instant.Instant) {
 	n := max(0, len(r.history)-maxHistory)
 	for n+1 < len(r.history) && now.Since(r.history[n+1].from) > coverage.MaxAge {
 		n++
@@ -348,7 +349,7 @@ func (r *Region) EachApp(fn func(app fleet.App, class presence.Class)) {
 }
 
 // age returns the age of the newest confirmation, negative for none.
-func (r *Region) age(now Instant) time.Duration {
+func (r *Region) age(now instant.Instant) time.Duration {
 	if !r.everConfirmed {
 		return -1
 	}

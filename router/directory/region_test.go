@@ -13,14 +13,15 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
 var gen = presence.Generation{Number: 1, Bits: 7}
 
-func at(d time.Duration) directory.Instant {
-	return directory.Instant{Wall: int64(1_700_000_000*time.Second) + int64(d), Mono: time.Hour + d}
+func at(d time.Duration) instant.Instant {
+	return instant.Instant{UnixNano: int64(1_700_000_000*time.Second) + int64(d), Mono: time.Hour + d}
 }
 
 func entry(app string, class presence.Class, rank int) directory.Entry {
@@ -40,7 +41,7 @@ func digest(apps ...string) presence.Digest {
 	return d
 }
 
-func confirm(d presence.Digest, when directory.Instant) directory.Confirmation {
+func confirm(d presence.Digest, when instant.Instant) directory.Confirmation {
 	return directory.Confirmation{Region: "iad", Generation: gen, Reporter: "w1", Digest: d, Algorithm: presence.DigestAlgorithm, At: when}
 }
 
@@ -106,10 +107,10 @@ func TestEitherClockAgesAConfirmation(t *testing.T) {
 	r := newRegion()
 	r.Confirm(confirm(digest(), at(time.Second)), at(time.Second))
 	slept, stepped := at(2*time.Second), at(2*time.Second)
-	slept.Wall += int64(time.Minute) // the monotonic clock stood still
-	stepped.Wall -= int64(time.Hour) // the wall clock was set back
+	slept.UnixNano += int64(time.Minute) // the monotonic clock stood still
+	stepped.UnixNano -= int64(time.Hour) // the wall clock was set back
 	stepped.Mono += time.Minute
-	for name, now := range map[string]directory.Instant{"slept": slept, "wall set back": stepped} {
+	for name, now := range map[string]instant.Instant{"slept": slept, "wall set back": stepped} {
 		if r.AppStatus("web", now).MayPrune() {
 			t.Errorf("%s: an old confirmation counts as fresh", name)
 		}
@@ -254,7 +255,7 @@ type history struct {
 	wire   []directory.Entry             // on the way to the router
 	follow int
 	copy   *directory.Region
-	was    map[directory.Instant]map[string]bool // confirmation → the region's apps when it was made
+	was    map[instant.Instant]map[string]bool // confirmation → the region's apps when it was made
 	latest directory.Confirmation
 }
 
@@ -329,10 +330,10 @@ func (h *history) step() {
 
 // wrong counts, in one simulated history, how often prune ruled out an app that the region
 // had when it sent the confirmation, and how often it ruled out any app.
-func wrong(seed uint64, steps int, prune func(h *history, app string) (bool, directory.Instant)) (bad, all int) {
+func wrong(seed uint64, steps int, prune func(h *history, app string) (bool, instant.Instant)) (bad, all int) {
 	h := &history{
 		rng: rand.New(rand.NewPCG(seed, 1)), truth: map[string]bool{}, copy: newRegion(),
-		was: map[directory.Instant]map[string]bool{}, rows: [2]map[string]directory.Entry{{}, {}}, old: [2]map[string]directory.Entry{{}, {}},
+		was: map[instant.Instant]map[string]bool{}, rows: [2]map[string]directory.Entry{{}, {}}, old: [2]map[string]directory.Entry{{}, {}},
 	}
 	for range steps {
 		h.step()
@@ -348,18 +349,18 @@ func wrong(seed uint64, steps int, prune func(h *history, app string) (bool, dir
 	return bad, all
 }
 
-func byRule(h *history, app string) (bool, directory.Instant) {
+func byRule(h *history, app string) (bool, instant.Instant) {
 	part := h.copy.AppStatus(fleet.App(app), at(h.now)).Part
 	for when := range h.was {
 		if part.State == coverage.Pruned && when.Time().Equal(part.AsOf) {
 			return true, when
 		}
 	}
-	return false, directory.Instant{}
+	return false, instant.Instant{}
 }
 
 // withoutDigest is a broken rule that checks only the confirmation's age.
-func withoutDigest(h *history, app string) (bool, directory.Instant) {
+func withoutDigest(h *history, app string) (bool, instant.Instant) {
 	_, there := slices.BinarySearch(h.copy.Apps(), fleet.App(app))
 	return !there && h.latest.Algorithm != 0 && at(h.now).Since(h.latest.At) < coverage.MaxAge, h.latest.At
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
@@ -29,7 +30,7 @@ func (s AppStatus) MayPrune() bool { return s.Part.State == coverage.Pruned }
 // many of the region's nodes do not answer. It is Pruned if a fresh confirmation proves
 // that the region does not run the app, and PrunedStale without one. It is Fenced if the
 // region reports in another generation than the directory's. No region runs the app "".
-func (r *Region) AppStatus(app fleet.App, now Instant) AppStatus {
+func (r *Region) AppStatus(app fleet.App, now instant.Instant) AppStatus {
 	w := r.rows[app]
 	s := AppStatus{Region: r.name, Class: w.class, Held: w.held, Missing: w.missing, Locality: r.record.Locality}
 	s.Draining = r.drainedUntil > now.Time().UnixMilli()
@@ -72,7 +73,7 @@ func (s AppStatus) Cover(p coverage.Part) coverage.Part {
 // digest must match the copy's rows at some time in the last 15 s; if w is absent, it must
 // have been absent then too. fenced is a fresh confirmation of another generation, if there
 // is one.
-func (r *Region) proof(w row, now Instant) (best, fenced *Confirmation) {
+func (r *Region) proof(w row, now instant.Instant) (best, fenced *Confirmation) {
 	for i := range r.confirmations {
 		c := &r.confirmations[i]
 		switch {
@@ -88,7 +89,7 @@ func (r *Region) proof(w row, now Instant) (best, fenced *Confirmation) {
 
 // hadDigest reports whether the copy had the digest d at some time in the last 15 s. If w
 // is absent now, it must have been absent then too.
-func (r *Region) hadDigest(d presence.Digest, w row, now Instant) bool {
+func (r *Region) hadDigest(d presence.Digest, w row, now instant.Instant) bool {
 	for i := len(r.history) - 1; i >= 0; i-- {
 		if i+1 < len(r.history) && now.Since(r.history[i+1].from) > coverage.MaxAge {
 			return false // this period, and all earlier ones, ended too long ago
@@ -110,7 +111,7 @@ func (r *Region) fenced(c Confirmation) bool {
 
 // Confirmed returns the age of the newest confirmation, negative for none, and whether a
 // fresh one matches the copy's rows.
-func (r *Region) Confirmed(now Instant) (age time.Duration, proven bool) {
+func (r *Region) Confirmed(now instant.Instant) (age time.Duration, proven bool) {
 	best, _ := r.proof(row{}, now)
 	return r.age(now), best != nil
 }

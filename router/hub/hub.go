@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/router/canary"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
@@ -44,7 +45,7 @@ type Locker interface {
 // Config configures a Hub. Its functions must not block.
 type Config struct {
 	Directory  Directory
-	Now        func() directory.Instant
+	Now        func() instant.Instant
 	Feed       func(fleet.Region) *Feed // returns a region's feed, which it makes with NewFeed the first time
 	Reschedule func()                   // Advance must be called sooner than it has said
 	Report     func(canary.Event)       // nil discards

@@ -6,7 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 )
 
 // Breaker is the circuit breaker of one region. After maxFailures failures in a row it
@@ -15,9 +15,9 @@ import (
 type Breaker struct {
 	failures  int
 	openings  int // how often it opened in a row
-	openUntil directory.Instant
+	openUntil instant.Instant
 	probing   bool
-	probedAt  directory.Instant // start of the attempt that it let through
+	probedAt  instant.Instant // start of the attempt that it let through
 }
 
 const (
@@ -29,7 +29,7 @@ const (
 
 // Allow reports whether an attempt may be made now. The caller must report the outcome of
 // that attempt with Record.
-func (b *Breaker) Allow(now directory.Instant) bool {
+func (b *Breaker) Allow(now instant.Instant) bool {
 	if b.failures < maxFailures {
 		return true
 	}
@@ -42,7 +42,7 @@ func (b *Breaker) Allow(now directory.Instant) bool {
 
 // Record records the outcome of an attempt. jitter is random in [0,1); it spreads the
 // retries of many routers.
-func (b *Breaker) Record(ok bool, now directory.Instant, jitter float64) {
+func (b *Breaker) Record(ok bool, now instant.Instant, jitter float64) {
 	b.probing = false
 	if ok {
 		*b = Breaker{}
@@ -58,11 +58,11 @@ func (b *Breaker) Record(ok bool, now directory.Instant, jitter float64) {
 }
 
 // Open reports whether the breaker refuses attempts now.
-func (b *Breaker) Open(now directory.Instant) bool {
+func (b *Breaker) Open(now instant.Instant) bool {
 	return b.failures >= maxFailures && !reached(now, b.openUntil)
 }
 
-func reached(now, at directory.Instant) bool { return now.Mono >= at.Mono }
+func reached(now, at instant.Instant) bool { return now.Mono >= at.Mono }
 
 // Latency records the latency of a region's last 64 answers. The zero value has none.
 type Latency struct {
@@ -103,11 +103,11 @@ type TokenBucket struct {
 	Burst float64
 
 	used float64
-	last directory.Instant
+	last instant.Instant
 }
 
 // Take takes one token. It returns false if there is none.
-func (b *TokenBucket) Take(now directory.Instant) bool {
+func (b *TokenBucket) Take(now instant.Instant) bool {
 	b.used = max(0, b.used-b.Rate*now.Since(b.last).Seconds())
 	b.last = now
 	if b.used+1 > b.Burst {
@@ -122,7 +122,7 @@ type LookupAnswer struct {
 	Machines  int
 	Part      coverage.Part
 	NewestEnd time.Time // when the newest ended machine of the app ended there; zero for none
-	At        directory.Instant
+	At        instant.Instant
 }
 
 // LookupCache keeps lookup answers for a short time, so that many lookups of one app cost
@@ -137,7 +137,7 @@ const (
 )
 
 // Get returns the cached answer for an app, if it is fresh.
-func (a *LookupCache) Get(app fleet.App, now directory.Instant) (LookupAnswer, bool) {
+func (a *LookupCache) Get(app fleet.App, now instant.Instant) (LookupAnswer, bool) {
 	got, ok := a.answers[app]
 	return got, ok && now.Since(got.At) < answerMaxAge
 }

@@ -4,16 +4,16 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
 // allApps is the state of the list of all apps, for a client that watches them.
 type allApps struct {
-	known    bool              // UpdateAllApps was called
-	complete bool              // no app can be missing
-	since    directory.Instant // when complete got its value
-	due      bool              // the client has not been told that value
+	known    bool            // UpdateAllApps was called
+	complete bool            // no app can be missing
+	since    instant.Instant // when complete got its value
+	due      bool            // the client has not been told that value
 }
 
 // BeginAllApps sends the first message of a watch of all apps. It tells the client that this
@@ -23,7 +23,7 @@ func (s *Session) BeginAllApps() {
 }
 
 // UpdateAllApps sets whether the watched apps include all apps of the fleet.
-func (s *Session) UpdateAllApps(complete bool, now directory.Instant) {
+func (s *Session) UpdateAllApps(complete bool, now instant.Instant) {
 	if !s.all.known || s.all.complete != complete {
 		s.all = allApps{known: true, complete: complete, since: now, due: true}
 	}

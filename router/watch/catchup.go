@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
-	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/position"
 )
 
@@ -27,7 +27,7 @@ type catchup struct {
 	interest    *interest
 	from        position.Position
 	subscribers []Subscriber
-	startedAt   directory.Instant // when the wait began, on this stream
+	startedAt   instant.Instant // when the wait began, on this stream
 
 	id      uint64            // of the interest; 0 while it is not requested
 	done    bool              // the response is complete
@@ -45,7 +45,7 @@ func (r *Region) Resumes() ResumeCounts { return r.resumes }
 
 // Resume subscribes sub to an app whose machines it already has, as of a position. If the
 // position cannot be used, this is the same as Add.
-func (r *Region) Resume(sub Subscriber, from position.Position, now directory.Instant) {
+func (r *Region) Resume(sub Subscriber, from position.Position, now instant.Instant) {
 	if !from.Usable() || r.connected && from.Gateway != r.gateway {
 		r.resumes.Lost++
 		r.Add(sub, from.App, now)
@@ -82,7 +82,7 @@ func (it *interest) has(sub Subscriber) bool {
 
 // advanceCatchups does the next possible step of each catch-up of an app. Without a stream
 // nothing happens: the subscribers keep the machines they have.
-func (r *Region) advanceCatchups(it *interest, now directory.Instant) {
+func (r *Region) advanceCatchups(it *interest, now instant.Instant) {
 	for _, c := range slices.Clone(it.catchups) {
 		switch {
 		case !r.connected:
@@ -114,7 +114,7 @@ func (r *Region) requestCatchup(c *catchup) {
 }
 
 // handleCatchup processes a message that answers the request of a catch-up.
-func (r *Region) handleCatchup(c *catchup, msg *regionv1.WatchResponse, now directory.Instant) {
+func (r *Region) handleCatchup(c *catchup, msg *regionv1.WatchResponse, now instant.Instant) {
 	switch e := msg.GetEvent().(type) {
 	case *regionv1.WatchResponse_Machine:
 		r.noteChange(c, e.Machine.GetWorker(), e.Machine.GetId(), changed, now)
@@ -129,7 +129,7 @@ func (r *Region) handleCatchup(c *catchup, msg *regionv1.WatchResponse, now dire
 	r.requestQueued(now)
 }
 
-func (r *Region) noteChange(c *catchup, worker, id string, w keyChange, now directory.Instant) {
+func (r *Region) noteChange(c *catchup, worker, id string, w keyChange, now instant.Instant) {
 	k := Key{fleet.Worker(worker), fleet.MachineID(id)}
 	if k.Worker.Check() != nil || k.ID.Check() != nil || len(c.changed) >= maxChanged {
 		r.failCatchup(c, now)
@@ -139,7 +139,7 @@ func (r *Region) noteChange(c *catchup, worker, id string, w keyChange, now dire
 }
 
 // requestQueued sends requests of queued catch-ups while there is room.
-func (r *Region) requestQueued(now directory.Instant) {
+func (r *Region) requestQueued(now instant.Instant) {
 	for len(r.queuedCatchups) > 0 && len(r.activeCatchups) < maxCatchups {
 		c := r.queuedCatchups[0]
 		r.queuedCatchups = r.queuedCatchups[1:]
@@ -175,7 +175,7 @@ func (r *Region) finishCatchup(c *catchup) {
 }
 
 // failCatchup sends its subscribers all machines anew.
-func (r *Region) failCatchup(c *catchup, now directory.Instant) {
+func (r *Region) failCatchup(c *catchup, now instant.Instant) {
 	r.removeCatchup(c)
 	for _, sub := range c.subscribers {
 		r.resumes.Lost++
@@ -200,7 +200,7 @@ func (r *Region) removeCatchup(c *catchup) {
 }
 
 // resetCatchups marks all catch-ups as not requested, because their stream has ended.
-func (r *Region) resetCatchups(now directory.Instant) {
+func (r *Region) resetCatchups(now instant.Instant) {
 	clear(r.activeCatchups)
 	r.queuedCatchups = nil
 	for _, app := range slices.Sorted(maps.Keys(r.interests)) {

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
 func status(s clusterv1.CoverageState) *regionv1.WatchResponse {
@@ -17,9 +17,9 @@ const live, stale = clusterv1.CoverageState_COVERAGE_STATE_LIVE, clusterv1.Cover
 
 func setup(t *testing.T) (*Region, func(...*regionv1.WatchResponse)) {
 	r := NewRegion("ams")
-	now := directory.Instant{Mono: time.Second, Wall: 1}
+	now := instant.Instant{Mono: time.Second, UnixNano: 1}
 	r.Add(1, "web", now)
-	r.Connected(1, directory.Instant{Mono: time.Second, Wall: 1})
+	r.Connected(1, instant.Instant{Mono: time.Second, UnixNano: 1})
 	h := func(ms ...*regionv1.WatchResponse) {
 		for _, m := range ms {
 			if m.GetStatus() == nil {
@@ -60,8 +60,8 @@ func TestAMachineThatAnUnfitGatewayLostIsJudgedOnceItIsFit(t *testing.T) {
 func TestAMachineThatAnUnfitGatewayLostIsJudgedByTheNextOneAfterAResume(t *testing.T) {
 	r, h := setup(t)
 	was := r.interests["web"].id
-	r.Lost("unfit", directory.Instant{Mono: 2 * time.Second, Wall: 2})
-	r.Connected(1, directory.Instant{Mono: time.Second, Wall: 1})
+	r.Lost("unfit", instant.Instant{Mono: 2 * time.Second, UnixNano: 2})
+	r.Connected(1, instant.Instant{Mono: time.Second, UnixNano: 1})
 	h(status(live), &regionv1.WatchResponse{Position: []byte("p3"), Event: &regionv1.WatchResponse_Synced{}}) // resumed
 	if r.interests["web"].id == was || afterSnapshot(r, h) {
 		t.Error("no new snapshot was asked for, or it did not count")

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
 // MaxLastKnown limits the memory for the machines of apps that nobody watches, in bytes as
@@ -20,7 +20,7 @@ const MaxLastKnown = 100 << 20
 // region does not answer.
 type LastKnown struct {
 	App      fleet.App
-	At       directory.Instant // when they were last confirmed
+	At       instant.Instant // when they were last confirmed
 	Machines []*regionv1.Machine
 }
 
@@ -151,7 +151,7 @@ func (r *Region) restoreLastKnown(it *interest) {
 
 // ConnectLate must be called when opening a stream takes too long. Clients then get the
 // last known machines; the stream can still open.
-func (r *Region) ConnectLate(now directory.Instant) {
+func (r *Region) ConnectLate(now instant.Instant) {
 	if !r.connected && r.lostReason == "" && len(r.interests) > 0 {
 		r.Lost("no gateway has taken a watch yet", now)
 	}

@@ -6,8 +6,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
 // outbox holds the events that wait for one subscriber. It holds at most one per machine,
@@ -85,7 +85,7 @@ func (r *Region) TakeToWake() []Subscriber {
 
 // Drain returns the next events for sub, about limit of them, and reports whether there are
 // more.
-func (r *Region) Drain(sub Subscriber, limit int, now directory.Instant) (events []Event, more bool) {
+func (r *Region) Drain(sub Subscriber, limit int, now instant.Instant) (events []Event, more bool) {
 	c := r.outboxes[sub]
 	if c == nil {
 		return nil, false
@@ -141,7 +141,7 @@ func machineEvent(app fleet.App, k Key, m *regionv1.Machine, w keyChange) Event 
 }
 
 // drainStatus appends what follows the app's machines: its status, Synced and the position.
-func (r *Region) drainStatus(events []Event, sub Subscriber, d *pendingApp, it *interest, now directory.Instant) []Event {
+func (r *Region) drainStatus(events []Event, sub Subscriber, d *pendingApp, it *interest, now instant.Instant) []Event {
 	r.updateStatus(it, now) // the status is computed once for all subscribers
 	if d.status || d.synced {
 		missing := r.missing(it, sub)

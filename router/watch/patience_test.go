@@ -7,6 +7,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/watch"
@@ -21,7 +22,7 @@ type watched struct {
 	sub watch.Subscriber
 }
 
-func (w *watched) begin(now directory.Instant) {
+func (w *watched) begin(now instant.Instant) {
 	w.AddApp("web", now)
 	if w.UpdateStatus("web", runsIt, func() bool { return false }) == watch.Subscribe {
 		w.r.Add(w.sub, "web", now)
@@ -29,7 +30,7 @@ func (w *watched) begin(now directory.Instant) {
 }
 
 // told returns the messages that the client gets at a time, and the AppSynced among them.
-func (w *watched) told(now directory.Instant) (msgs []*routerv1.WatchResponse, done *routerv1.AppSynced) {
+func (w *watched) told(now instant.Instant) (msgs []*routerv1.WatchResponse, done *routerv1.AppSynced) {
 	events, _ := w.r.Drain(w.sub, all, now)
 	w.Handle("iad", events)
 	w.Announce([]fleet.Region{"iad"}, 0, func(fleet.Region, fleet.App) directory.AppStatus { return runsIt }, now)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/router/position"
 )
 
@@ -14,7 +14,7 @@ const bookmarkEvery = 20 * time.Second
 
 // setPosition stores the gateway's position for an app. quiet is set if no change came with
 // it.
-func (r *Region) setPosition(it *interest, at []byte, quiet bool, now directory.Instant) {
+func (r *Region) setPosition(it *interest, at []byte, quiet bool, now instant.Instant) {
 	it.position, it.gateway, it.atPosition = at, r.gateway, true
 	p := position.Position{Region: r.name, App: it.app, Gateway: r.gateway, Token: string(at)}
 	it.encodedPosition = p.Append(nil)

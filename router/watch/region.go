@@ -10,9 +10,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
-	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
 // Region is the state of one region's watch. Not safe for concurrent use.
@@ -28,7 +28,7 @@ type Region struct {
 	gateway       uint64        // position.GatewayHash of the current gateway, or the last one
 	lostReason    string        // why the last stream failed; empty if none has failed since an app is watched
 	gatewayStatus coverage.Part // the gateway's last status of itself
-	statusAt      directory.Instant
+	statusAt      instant.Instant
 	hasStatus     bool
 
 	requests []*regionv1.WatchRequest
@@ -65,15 +65,15 @@ type interest struct {
 	gateway         uint64 // gateway that sent it
 	encodedPosition []byte // the same position, encoded for subscribers
 	atPosition      bool   // nothing changed since position
-	bookmarkedAt    directory.Instant
+	bookmarkedAt    instant.Instant
 
-	synced       bool              // the snapshot or the resumed stream is complete
-	fit          bool              // the gateway was fit when the snapshot began
-	complete     bool              // machines are exactly those that a fit gateway has
-	everComplete bool              // complete was true once
-	liveAt       directory.Instant // when the machines were last confirmed as complete
-	fault        string            // why this app's data cannot be trusted; empty if it can
-	toldState    coverage.State    // state that subscribers were last told
+	synced       bool            // the snapshot or the resumed stream is complete
+	fit          bool            // the gateway was fit when the snapshot began
+	complete     bool            // machines are exactly those that a fit gateway has
+	everComplete bool            // complete was true once
+	liveAt       instant.Instant // when the machines were last confirmed as complete
+	fault        string          // why this app's data cannot be trusted; empty if it can
+	toldState    coverage.State  // state that subscribers were last told
 	toldDetail   string
 	toldPending  bool // Pending that subscribers were last told
 }
@@ -114,7 +114,7 @@ func (r *Region) Running() (out []*regionv1.Machine) {
 
 // Add subscribes sub to an app. The subscriber gets all known machines, in place of what it
 // had.
-func (r *Region) Add(sub Subscriber, app fleet.App, now directory.Instant) {
+func (r *Region) Add(sub Subscriber, app fleet.App, now instant.Instant) {
 	it := r.interest(app)
 	r.restoreLastKnown(it)
 	if !slices.Contains(it.subscribers, sub) {
@@ -221,7 +221,7 @@ func (r *Region) Leave(sub Subscriber) {
 // Connected must be called when a stream to a gateway begins. It requests every watched app
 // again. A request resumes from the last position if the gateway is the same one and
 // nothing changed since that position.
-func (r *Region) Connected(gateway uint64, now directory.Instant) {
+func (r *Region) Connected(gateway uint64, now instant.Instant) {
 	r.connected, r.hasStatus, r.lostReason, r.gateway = true, false, "", gateway
 	r.requests = nil
 	r.resetCatchups(now)
@@ -237,11 +237,11 @@ func (r *Region) Connected(gateway uint64, now directory.Instant) {
 }
 
 // Closed must be called when the stream was closed because no app was watched.
-func (r *Region) Closed(now directory.Instant) { r.Lost("", now) }
+func (r *Region) Closed(now instant.Instant) { r.Lost("", now) }
 
 // Lost must be called when the stream ended or could not be opened. The known machines
 // stay.
-func (r *Region) Lost(why string, now directory.Instant) {
+func (r *Region) Lost(why string, now instant.Instant) {
 	r.connected, r.lostReason, r.requests = false, why, nil
 	if len(r.interests) == 0 {
 		r.lostReason = ""
@@ -262,7 +262,7 @@ func addRequest(id uint64, app fleet.App, from []byte) *regionv1.WatchRequest {
 
 // Handle processes one message of the stream. It returns an error if the message was
 // malformed; the app then has the state Refused until the next snapshot.
-func (r *Region) Handle(msg *regionv1.WatchResponse, now directory.Instant) error {
+func (r *Region) Handle(msg *regionv1.WatchResponse, now instant.Instant) error {
 	if st := msg.GetStatus(); st != nil {
 		r.gatewayStatus, r.statusAt, r.hasStatus = coverage.FromProto(st.GetCoverage()), now, true
 		r.Tick(now)
@@ -352,7 +352,7 @@ func (r *Region) Live() bool {
 // reconcile removes the machines that a complete snapshot of a fit gateway lacks, and
 // updates the subscribers' status. If the gateway was not fit when the snapshot began, it
 // requests a new snapshot instead.
-func (r *Region) reconcile(it *interest, now directory.Instant) {
+func (r *Region) reconcile(it *interest, now instant.Instant) {
 	defer r.reportSnapshot(it)
 	if it.synced && !it.complete && r.Live() && it.fault == "" {
 		left := r.notInSnapshot(it)
@@ -416,6 +416,6 @@ func (r *Region) TakeRequests() []*regionv1.WatchRequest {
 
 // SinceStatus returns the time since the gateway's last status, and whether it sent any on
 // this stream.
-func (r *Region) SinceStatus(now directory.Instant) (time.Duration, bool) {
+func (r *Region) SinceStatus(now instant.Instant) (time.Duration, bool) {
 	return now.Since(r.statusAt), r.hasStatus
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
@@ -35,9 +36,9 @@ type Session struct {
 type watchedApp struct {
 	regions  map[fleet.Region]*regionShare // the subscribed regions
 	claims   map[fleet.MachineID][]*clientClaim
-	added    directory.Instant
-	lastNews directory.Instant // when a region without Synced last sent an event
-	hasNews  bool              // such an event came since lastNews was set
+	added    instant.Instant
+	lastNews instant.Instant // when a region without Synced last sent an event
+	hasNews  bool            // such an event came since lastNews was set
 
 	announced bool // the client got AppSynced
 }
@@ -76,7 +77,7 @@ func (s *Session) Apps() []fleet.App { return slices.Sorted(maps.Keys(s.apps)) }
 func (s *Session) AppCount() int { return len(s.apps) }
 
 // AddApp starts to watch an app. Call UpdateStatus for each region afterwards.
-func (s *Session) AddApp(app fleet.App, now directory.Instant) {
+func (s *Session) AddApp(app fleet.App, now instant.Instant) {
 	if s.apps[app] == nil {
 		s.apps[app] = &watchedApp{
 			regions: map[fleet.Region]*regionShare{}, claims: map[fleet.MachineID][]*clientClaim{}, added: now, lastNews: now,
@@ -263,7 +264,7 @@ func (s *Session) sendPosition(app fleet.App, region fleet.Region, at []byte) {
 // Announce sends AppSynced, with the coverage of all known regions, for new apps whose
 // regions have all answered or have had their time. status returns the status of regions in
 // which the app is not subscribed. It returns the announced apps.
-func (s *Session) Announce(known []fleet.Region, listAge time.Duration, status func(fleet.Region, fleet.App) directory.AppStatus, now directory.Instant) (announced []fleet.App) {
+func (s *Session) Announce(known []fleet.Region, listAge time.Duration, status func(fleet.Region, fleet.App) directory.AppStatus, now instant.Instant) (announced []fleet.App) {
 	if len(known) == 0 {
 		return nil // without the list of regions nothing can be said
 	}

@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 )
 
 // Tick updates what depends on the time. Call it about once a second.
-func (r *Region) Tick(now directory.Instant) {
+func (r *Region) Tick(now instant.Instant) {
 	for _, app := range slices.Sorted(maps.Keys(r.interests)) {
 		r.reconcile(r.interests[app], now)
 	}
@@ -19,7 +19,7 @@ func (r *Region) Tick(now directory.Instant) {
 }
 
 // updateStatus queues the app's status for all subscribers if it changed.
-func (r *Region) updateStatus(it *interest, now directory.Instant) {
+func (r *Region) updateStatus(it *interest, now instant.Instant) {
 	p, waits := r.part(it, now), r.pending(it)
 	if p.State == it.toldState && p.Detail == it.toldDetail && waits == it.toldPending {
 		return
@@ -32,7 +32,7 @@ func (r *Region) updateStatus(it *interest, now directory.Instant) {
 }
 
 // part returns the app's coverage in this region.
-func (r *Region) part(it *interest, now directory.Instant) coverage.Part {
+func (r *Region) part(it *interest, now instant.Instant) coverage.Part {
 	p := coverage.Part{Region: r.name, State: coverage.Stale, Age: -1}
 	if it.everComplete {
 		p.Age = now.Since(it.liveAt)

@@ -9,10 +9,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
-	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
 // untried is a machine whose newest version has not passed a canary. A subscriber has the passed
@@ -296,7 +296,7 @@ func (r *Region) missing(it *interest, sub Subscriber) (keys []Key) {
 }
 
 // statusFor returns the app's status as a subscriber gets it. missing is its result of r.missing.
-func (r *Region) statusFor(it *interest, sub Subscriber, missing []Key, now directory.Instant) Event {
+func (r *Region) statusFor(it *interest, sub Subscriber, missing []Key, now instant.Instant) Event {
 	e := Event{App: it.app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it)}
 	role, listed := r.outboxes[sub].role, false
 	for _, k := range missing {

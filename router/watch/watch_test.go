@@ -12,6 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -19,8 +20,8 @@ import (
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
-func at(d time.Duration) directory.Instant {
-	return directory.Instant{Wall: int64(1_700_000_000*time.Second) + int64(d), Mono: time.Hour + d}
+func at(d time.Duration) instant.Instant {
+	return instant.Instant{UnixNano: int64(1_700_000_000*time.Second) + int64(d), Mono: time.Hour + d}
 }
 
 func status(s clusterv1.CoverageState) *regionv1.WatchResponse {

@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	"github.com/firebreak-dev/firebreak/region/report"
@@ -42,8 +43,8 @@ func newDirectory(r *replica) *regionDirectory {
 	return d
 }
 
-func (d *regionDirectory) now() directory.Instant {
-	return directory.Instant{Mono: d.replica.fed.world.Now(), Wall: d.replica.proc.Wall().UnixMilli()}
+func (d *regionDirectory) now() instant.Instant {
+	return instant.Of(d.replica.proc.Wall(), d.replica.fed.world.Now())
 }
 
 func (d *regionDirectory) tick() {

@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/region/report"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -60,8 +61,8 @@ func (p *process) startReports() {
 	p.reporter.tick()
 }
 
-func (o *reporter) now() report.Instant {
-	return report.Instant{Mono: o.proc.World.Now(), Wall: o.proc.Wall().UnixMilli()}
+func (o *reporter) now() instant.Instant {
+	return instant.Of(o.proc.Wall(), o.proc.World.Now())
 }
 
 // tick takes news from the global nodes, feeds the core with the region's state, and sends its

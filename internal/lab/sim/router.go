@@ -7,6 +7,7 @@ import (
 	global "github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	"github.com/firebreak-dev/firebreak/router/directory"
@@ -58,9 +59,9 @@ func (t *router) crash() { t.stop() }
 // Up reports whether the router runs.
 func (t *router) Up() bool { return t.life != nil }
 
-func (t *router) now() directory.Instant {
+func (t *router) now() instant.Instant {
 	now := t.fed.world.Now()
-	return directory.Instant{Wall: t.fed.world.Epoch.Add(now).UnixNano(), Mono: now}
+	return instant.Of(t.fed.world.Epoch.Add(now), now)
 }
 
 func (t *router) tick() {

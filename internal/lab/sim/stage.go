@@ -9,6 +9,7 @@ import (
 
 	global "github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	"github.com/firebreak-dev/firebreak/region/report"
 	"github.com/firebreak-dev/firebreak/router/directory"
@@ -86,7 +87,7 @@ func (s *Stage) Directory(region fleet.Region) *directory.Region {
 }
 
 // Instant returns the router's time.
-func (s *Stage) Instant() directory.Instant { return s.fed.router.now() }
+func (s *Stage) Instant() instant.Instant { return s.fed.router.now() }
 
 // globalsSpared lists the actions that a background script leaves out at global nodes. After
 // them a global node may refuse or lack the reports of every region for a long time.

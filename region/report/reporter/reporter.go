@@ -25,6 +25,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -200,6 +201,6 @@ func (r *Reporter) Run(ctx context.Context) error {
 }
 
 // now returns the current time for the core.
-func (r *Reporter) now() report.Instant {
-	return report.Instant{Mono: time.Since(r.start), Wall: r.cfg.Now().UnixMilli()}
+func (r *Reporter) now() instant.Instant {
+	return instant.Of(r.cfg.Now(), time.Since(r.start))
 }

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
-	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
 const ms = time.Millisecond
@@ -99,8 +99,8 @@ func newWorld(seed uint64, regions, routers int, apps []string, m mutant) *world
 	return w
 }
 
-func (w *world) instant() directory.Instant {
-	return directory.Instant{Wall: int64(1_700_000_000*time.Second + w.Now()), Mono: time.Hour + w.Now()}
+func (w *world) instant() instant.Instant {
+	return instant.Instant{UnixNano: int64(1_700_000_000*time.Second + w.Now()), Mono: time.Hour + w.Now()}
 }
 
 // After is the scheduler's, on a host that may be starved.
