@@ -16,11 +16,15 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
+	"github.com/firebreak-dev/firebreak/internal/lab/session"
 	"github.com/firebreak-dev/firebreak/internal/lab/trace"
 )
 
 // defaultRequests is a rate that a small machine can answer beside everything else.
 const defaultRequests = "50/s"
+
+// dataUsage is the help of --data.
+const dataUsage = "directory of the federation (default $" + devfile.EnvDir + ", else firebreak/dev in $XDG_STATE_HOME)"
 
 // flags are the command's flags as they were given.
 type flags struct {
@@ -49,76 +53,64 @@ func (f *flags) register(set *pflag.FlagSet) {
 	set.IntVar(&f.globals, "globals", 3, "global nodes")
 	set.IntVar(&f.routers, "routers", 1, "routers")
 	set.Uint64Var(&f.seed, "seed", 1, "seed of the invented traffic")
-	set.StringVar(&f.data, "data", "", "directory of the federation (default $"+devfile.EnvDir+", else firebreak/dev in $XDG_STATE_HOME)")
+	set.StringVar(&f.data, "data", "", dataUsage)
 	set.BoolVar(&f.resume, "resume", false, "go on with what the directory holds, instead of emptying it")
 	set.BoolVar(&f.processes, "processes", false, "run each node as a process of its own")
-	set.StringVar(&f.brakes, "brakes", "observe", "what mass withdrawals of apps that ran for a minute meet (a day with --processes): observe or enforce")
+	set.StringVar(&f.brakes, "brakes", "observe",
+		"what mass withdrawals of apps that ran for a minute meet (a day with --processes): observe or enforce")
 	set.StringVar(&f.traffic, "traffic", "20/s", "invented changes, as N/s, or off")
-	set.StringVar(&f.requestRate, "requests", defaultRequests, "requests through the edges, as N/s, or off (default with --trace)")
-	set.StringVar(&f.moveRate, "migrations", "off", "machines that move to another worker while they serve, as N/s: one of four to another region")
+	set.StringVar(&f.requestRate, "requests", defaultRequests,
+		"requests through the edges, as N/s, or off (default with --trace)")
+	set.StringVar(&f.moveRate, "migrations", "off",
+		"machines that move to another worker while they serve, as N/s: one of four to another region")
 	set.StringVar(&f.trace, "trace", "", "CSV file with the churn of a fleet to replay, plain or gzip")
 	set.StringVar(&f.traceColumns, "trace-columns", "", "its columns, as id=NAME,app=NAME,create=NAME,delete=NAME")
 	set.Float64Var(&f.traceSpeed, "trace-speed", 3600, "trace seconds per second")
 	set.StringVar(&f.traceUntil, "trace-until", "", "stop at this trace time, in seconds, check, and exit")
 	set.DurationVar(&f.exitAfter, "exit-after", 0, "check and exit after this long (default: run until Ctrl-C)")
-	set.DurationVar(&f.upgrades, "upgrades", 0, "restart a region node this often, while its machines run on (default: never)")
+	set.DurationVar(&f.upgrades, "upgrades", 0,
+		"restart a region node this often, while its machines run on (default: never)")
 	set.StringVar(&f.script, "script", "", "file of faults, a line each: 5s kill region iad")
-	set.StringVar(&f.schema, "schema", "", "schema files for every region node: a directory of *.sql, or one file; followed while it runs")
-	set.StringVar(&f.checkpoints, "checkpoints", "", "directory for copies of the databases, from which 'firebreak region reseed' restores a region")
+	set.StringVar(&f.schema, "schema", "",
+		"schema files for every region node: a directory of *.sql, or one file; followed while it runs")
+	set.StringVar(&f.checkpoints, "checkpoints", "",
+		"directory for copies of the databases, from which 'firebreak region reseed' restores a region")
 	set.StringVar(&f.latency, "latency", "none", "of the network between the nodes: none, wan, or a file")
 	set.StringVar(&f.proxy, "edge", "", "run the role edge with this proxy, which must be installed: "+proxy.Names())
-	set.StringVar(&f.edges, "edges", "", "`number` of dev's own edges, spread over the regions (default: one in each of the first 3)")
+	set.StringVar(&f.edges, "edges", "",
+		"`number` of dev's own edges, spread over the regions (default: one in each of the first 3)")
 	set.BoolVar(&f.noCanary, "no-canary", false, "routers send each change to all edges at once, to see the difference")
 	set.BoolVar(&f.flat, "flat", false, "put the workers of all regions into one, to see the difference")
 	set.StringVar(&f.report, "report", "", "write a JSON report to this file after the check")
 }
 
-// options are flags that make sense together, and what they say.
-type options struct {
-	flags
-	given    map[string]bool // which flags were given
-	spec     lab.Spec
-	guest    bool    // add a worker without a daemon
-	enforce  bool    // the brakes hold mass withdrawals
-	rate     float64 // of invented traffic, per second; zero for none
-	requests float64 // through the edges, per second; zero for none
-	moves    float64 // of machines to other workers, per second; zero for none
-	replay   *replayOptions
-
-	edgeCount int // zero for the default
-}
-
-type replayOptions struct {
-	file    string
-	columns trace.Columns
-	speed   float64
-	until   trace.Time // Never means to the end
-}
-
 // parse checks the flags and reports every problem at once. Given has the names of those
 // that were given. It touches no file.
-func (f flags) parse(given map[string]bool) (options, error) {
-	o := options{
-		flags: f, given: given, enforce: f.brakes == "enforce", guest: f.trace == "",
-		spec: lab.Spec{Workers: f.workers, Globals: f.globals, Routers: f.routers},
+func (f flags) parse(given map[string]bool) (session.Config, error) {
+	cfg := session.Config{
+		Spec: lab.Spec{Workers: f.workers, Globals: f.globals, Routers: f.routers},
+		Data: f.data, Resume: f.resume, Processes: f.processes, Guest: f.trace == "",
+		Enforce: f.brakes == "enforce", NoCanary: f.noCanary, Seed: f.seed, Proxy: proxy.Kind(f.proxy),
+		Script: f.script, Latency: f.latency, Upgrades: f.upgrades,
+		ExitAfter: f.exitAfter, Report: f.report, Given: given,
 	}
 	if f.schema != "" {
-		o.schema, _ = filepath.Abs(f.schema) // fails only where there is no working directory
+		cfg.Schema, _ = filepath.Abs(f.schema) // fails only where there is no working directory
 	}
 	if f.checkpoints != "" {
-		o.checkpoints, _ = filepath.Abs(f.checkpoints)
+		cfg.Checkpoints, _ = filepath.Abs(f.checkpoints)
 	}
 	for _, r := range f.regions {
-		o.spec.Regions = append(o.spec.Regions, fleet.Region(strings.TrimSpace(r)))
+		cfg.Spec.Regions = append(cfg.Spec.Regions, fleet.Region(strings.TrimSpace(r)))
 	}
 	var errs []error
 	problem := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	if err := o.spec.Check(); err != nil {
+	if err := cfg.Spec.Check(); err != nil {
 		errs = append(errs, err)
 	}
 	if f.flat && len(errs) == 0 {
-		o.spec = o.spec.Flat()
-		errs = append(errs, o.spec.Check())
+		cfg.Spec = cfg.Spec.Flat()
+		errs = append(errs, cfg.Spec.Check())
 	}
 	if f.brakes != "observe" && f.brakes != "enforce" {
 		problem("--brakes %q: want observe or enforce", f.brakes)
@@ -126,39 +118,39 @@ func (f flags) parse(given map[string]bool) (options, error) {
 	if strings.Contains(f.checkpoints, "://") {
 		problem("--checkpoints %q: want a directory", f.checkpoints)
 	}
-	if f.exitAfter < 0 || f.exitAfter == 0 && o.given["exit-after"] {
+	if f.exitAfter < 0 || f.exitAfter == 0 && given["exit-after"] {
 		problem("--exit-after %v: want a time above zero, as in 20s", f.exitAfter)
 	}
-	if f.upgrades < 0 || f.upgrades == 0 && o.given["upgrades"] {
+	if f.upgrades < 0 || f.upgrades == 0 && given["upgrades"] {
 		problem("--upgrades %v: want a time above zero, as in 30s", f.upgrades)
 	}
 	if f.upgrades > 0 && f.script != "" {
 		problem("--upgrades: not with --script: its verdicts would count these restarts")
 	}
 	var err error
-	if o.edgeCount, err = f.parseEdges(); err != nil {
+	if cfg.Edges, err = f.parseEdges(); err != nil {
 		errs = append(errs, err)
 	}
-	if o.rate, err = parseRate(f.traffic); err != nil {
+	if cfg.Rate, err = parseRate(f.traffic); err != nil {
 		problem("--traffic: %w", err)
 	}
-	if o.moves, err = parseRate(f.moveRate); err != nil {
+	if cfg.Moves, err = parseRate(f.moveRate); err != nil {
 		problem("--migrations: %w", err)
 	}
-	if f.trace == "" || o.given["requests"] { // a replay is measured: nothing else runs beside it unasked
-		if o.requests, err = parseRate(f.requestRate); err != nil {
+	if f.trace == "" || given["requests"] { // a replay is measured: nothing else runs beside it unasked
+		if cfg.Requests, err = parseRate(f.requestRate); err != nil {
 			problem("--requests: %w", err)
 		}
 	}
-	if o.data == "" {
-		if o.data, err = devfile.DefaultDir(); err != nil {
+	if cfg.Data == "" {
+		if cfg.Data, err = devfile.DefaultDir(); err != nil {
 			errs = append(errs, err)
 		}
 	}
-	if o.replay, err = f.parseReplay(o.given); err != nil {
+	if cfg.Replay, err = f.parseReplay(given); err != nil {
 		errs = append(errs, err)
 	}
-	return o, errors.Join(errs...)
+	return cfg, errors.Join(errs...)
 }
 
 // parseEdges checks --edge and --edges, which are easily mixed up. It returns the number of
@@ -167,19 +159,22 @@ func (f flags) parseEdges() (n int, err error) {
 	isProxy := func(s string) bool { return slices.Contains(proxy.Kinds(), proxy.Kind(s)) }
 	var errs []error
 	if _, err := strconv.Atoi(f.proxy); err == nil {
-		errs = append(errs, fmt.Errorf("--edge %s: want one of %s; for a number of edges, write --edges %[1]s", f.proxy, proxy.Names()))
+		errs = append(errs, fmt.Errorf("--edge %s: want one of %s; for a number of edges, write --edges %[1]s",
+			f.proxy, proxy.Names()))
 	} else if f.proxy != "" && !isProxy(f.proxy) {
 		errs = append(errs, fmt.Errorf("--edge %q: want one of %s", f.proxy, proxy.Names()))
 	}
-	if n, err = strconv.Atoi(f.edges); isProxy(f.edges) {
-		errs = append(errs, fmt.Errorf("--edges %s: want a number; to run that proxy, write firebreak dev --edge %[1]s", f.edges))
-	} else if f.edges != "" && (err != nil || n < 1 || n > maxEdges) {
-		errs = append(errs, fmt.Errorf("--edges %q: want a number in 1..%d", f.edges, maxEdges))
+	n, err = strconv.Atoi(f.edges)
+	if isProxy(f.edges) {
+		errs = append(errs, fmt.Errorf("--edges %s: want a number; to run that proxy, write firebreak dev --edge %[1]s",
+			f.edges))
+	} else if f.edges != "" && (err != nil || n < 1 || n > session.MaxEdges) {
+		errs = append(errs, fmt.Errorf("--edges %q: want a number in 1..%d", f.edges, session.MaxEdges))
 	}
 	return n, errors.Join(errs...)
 }
 
-func (f flags) parseReplay(given map[string]bool) (*replayOptions, error) {
+func (f flags) parseReplay(given map[string]bool) (*session.Replay, error) {
 	var errs []error
 	if f.trace == "" {
 		for _, name := range []string{"trace", "trace-columns", "trace-speed", "trace-until"} {
@@ -189,16 +184,16 @@ func (f flags) parseReplay(given map[string]bool) (*replayOptions, error) {
 		}
 		return nil, errors.Join(errs...)
 	}
-	r := &replayOptions{file: f.trace, speed: f.traceSpeed, until: trace.Never}
+	r := &session.Replay{File: f.trace, Speed: f.traceSpeed, Until: trace.Never}
 	var err error
-	if r.columns, err = trace.ParseColumns(f.traceColumns); err != nil {
+	if r.Columns, err = trace.ParseColumns(f.traceColumns); err != nil {
 		errs = append(errs, fmt.Errorf("--trace-columns: %w", err))
 	}
-	if !(r.speed > 0) || math.IsInf(r.speed, 0) {
-		errs = append(errs, fmt.Errorf("--trace-speed %v: want a number above zero", r.speed))
+	if !(r.Speed > 0) || math.IsInf(r.Speed, 0) {
+		errs = append(errs, fmt.Errorf("--trace-speed %v: want a number above zero", r.Speed))
 	}
 	if given["trace-until"] {
-		if r.until, err = trace.ParseTime(f.traceUntil); err != nil {
+		if r.Until, err = trace.ParseTime(f.traceUntil); err != nil {
 			errs = append(errs, fmt.Errorf("--trace-until: %w", err))
 		}
 	}
@@ -210,24 +205,6 @@ func givenIn(set *pflag.FlagSet) map[string]bool {
 	out := map[string]bool{}
 	set.Visit(func(x *pflag.Flag) { out[x.Name] = true })
 	return out
-}
-
-// former returns the plan of an earlier run, unless a flag that was given contradicts it.
-func (o options) former(p lab.Plan) (*lab.Plan, error) {
-	if err := p.Spec.Check(); err != nil {
-		return nil, fmt.Errorf("--resume: the directory's plan: %w", err)
-	}
-	var errs []error
-	same := func(flag string, got, former any) {
-		if o.given[flag] && fmt.Sprint(got) != fmt.Sprint(former) {
-			errs = append(errs, fmt.Errorf("--resume: --%s %v, but the directory has %v", flag, got, former))
-		}
-	}
-	same("regions", o.spec.Regions, p.Spec.Regions)
-	same("workers", o.spec.Workers, p.Spec.Workers)
-	same("globals", o.spec.Globals, p.Spec.Globals)
-	same("routers", o.spec.Routers, p.Spec.Routers)
-	return &p, errors.Join(errs...)
 }
 
 // maxRate bounds every rate. No single machine can do more.

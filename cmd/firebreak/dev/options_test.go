@@ -1,6 +1,9 @@
 package dev
 
 import (
+	"errors"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,11 +13,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/session"
 	"github.com/firebreak-dev/firebreak/internal/lab/trace"
 )
 
-func parse(t *testing.T, args ...string) (options, error) {
+func parse(t *testing.T, args ...string) (session.Config, error) {
 	t.Helper()
 	t.Setenv("FIREBREAK_DEV", "/state/dev")
 	var f flags
@@ -32,10 +37,10 @@ func TestDefaultsAreASmallFederation(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := lab.Spec{Regions: []fleet.Region{"iad", "ams", "nrt"}, Workers: 3, Globals: 3, Routers: 1}
-	if diff := cmp.Diff(want, o.spec); diff != "" {
+	if diff := cmp.Diff(want, o.Spec); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if o.rate != 20 || o.requests != 50 || o.seed != 1 || o.enforce || o.processes || o.replay != nil || o.data != "/state/dev" {
+	if o.Rate != 20 || o.Requests != 50 || o.Seed != 1 || o.Enforce || o.Processes || o.Replay != nil || o.Data != "/state/dev" {
 		t.Errorf("got %+v", o)
 	}
 }
@@ -46,11 +51,11 @@ func TestFlagsAreRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := &replayOptions{file: "t.csv", columns: trace.Columns{ID: "x", App: "app", Create: "create", Delete: "delete"}, speed: 60_000, until: 1_800_000e9}
-	if diff := cmp.Diff(want, o.replay, cmp.AllowUnexported(replayOptions{})); diff != "" {
+	want := &session.Replay{File: "t.csv", Columns: trace.Columns{ID: "x", App: "app", Create: "create", Delete: "delete"}, Speed: 60_000, Until: 1_800_000e9}
+	if diff := cmp.Diff(want, o.Replay); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if o.rate != 0 || !o.enforce || o.exitAfter != 20*time.Second || o.data != "/x" {
+	if !o.Given["regions"] || o.Given["workers"] || o.Rate != 0 || !o.Enforce || o.ExitAfter != 20*time.Second || o.Data != "/x" {
 		t.Errorf("got %+v", o)
 	}
 }
@@ -64,8 +69,8 @@ func TestAReplayRunsWithoutRequestsUnlessAsked(t *testing.T) {
 		{[]string{"--trace", "t.csv", "--requests", "30/s"}, 30},
 		{[]string{"--requests", "off"}, 0},
 	} {
-		if o, err := parse(t, c.args...); err != nil || o.requests != c.want {
-			t.Errorf("%v: %v, %v", c.args, o.requests, err)
+		if o, err := parse(t, c.args...); err != nil || o.Requests != c.want {
+			t.Errorf("%v: %v, %v", c.args, o.Requests, err)
 		}
 	}
 }
@@ -102,31 +107,6 @@ func TestBadFlagsAreRefusedTogetherWithTheirReasons(t *testing.T) {
 	}
 }
 
-func TestResumeRefusesAnotherFederationThanTheFormer(t *testing.T) {
-	former, err := lab.NewPlan(lab.Spec{Regions: []fleet.Region{"a"}, Workers: 2, Globals: 1, Routers: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	o, err := parse(t, "--resume")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if p, err := o.former(former); err != nil || p.Spec.Workers != 2 {
-		t.Errorf("without flags: %v", err)
-	}
-	if o, err = parse(t, "--resume", "--workers", "3", "--regions", "a", "--routers", "2"); err != nil {
-		t.Fatal(err)
-	}
-	_, err = o.former(former)
-	if err == nil || !strings.Contains(err.Error(), "--workers 3, but the directory has 2") ||
-		!strings.Contains(err.Error(), "--routers 2") || strings.Contains(err.Error(), "--regions") {
-		t.Errorf("got %v", err)
-	}
-	if _, err := o.former(lab.Plan{}); err == nil {
-		t.Error("an empty plan is taken")
-	}
-}
-
 func TestABadTraceIsRefusedBeforeTheDirectoryIsTouched(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "dev")
 	_, code, errText := command(t, "--data", data, "--trace", writeFile(t, "id,app,create,delete\na,web,5,4\n"))
@@ -148,5 +128,66 @@ func TestOnlyRatesPerSecondAreTaken(t *testing.T) {
 		if got, err := parseRate(in); err == nil {
 			t.Errorf("%q: taken as %v", in, got)
 		}
+	}
+}
+
+func TestBadFaultsAreRefusedBeforeAnythingStarts(t *testing.T) {
+	for _, c := range []struct {
+		args []string
+		want string
+	}{
+		{[]string{"--script", writeFile(t, "1s heal\n2s explode\n")}, `line 2: unknown fault "explode"`},
+		{[]string{"--script", writeFile(t, "1s kill region lhr\n")}, `line 1: kill: there is no region "lhr"`},
+		{[]string{"--script", writeFile(t, "1s poison region lhr\n")}, `line 1: poison: there is no region "lhr"`},
+		{[]string{"--script", "/nowhere/script"}, "--script: open /nowhere/script"},
+		{[]string{"--latency", "/nowhere/map"}, "--latency /nowhere/map: open"},
+		{[]string{"--latency", writeFile(t, "iad lhr 5ms\n")}, `line 1: there is no site "lhr"`},
+		{[]string{"--flat", "--workers", "90"}, "workers: 270 is not in"},
+		{[]string{"--regions", "iad,iad"}, "iad is named twice"},
+		{[]string{"--workers", "0"}, "workers: 0"},
+		{[]string{"--regions", many(65)}, "regions: 65 is not in 0..64"},
+		{[]string{"--edge", "30"}, "for a number of edges, write --edges 30"},
+		{[]string{"--edges", "haproxy"}, "to run that proxy, write firebreak dev --edge haproxy"},
+		{[]string{"--edges", "0"}, `--edges "0": want a number in 1..256`},
+		{[]string{"compare", "--fault", "poison-edge burn"}, `"burn": want hang or crash`},
+		{[]string{"compare"}, "--fault: want one"},
+		{[]string{"compare", "--fault", "explode", "--duration", "1s", "-o", "xml", "--traffic", "x"}, `unknown fault "explode"`},
+		{[]string{"compare", "--fault", "delay"}, "want a time"},
+	} {
+		args := c.args
+		data := filepath.Join(t.TempDir(), "dev")
+		if args[0] != "compare" {
+			args = append(args, "--data", data)
+		}
+		_, code, errText := command(t, args...)
+		if code != 2 || !strings.Contains(errText, c.want) {
+			t.Errorf("%v: exit %d, %s", c.args, code, errText)
+		}
+		if exists(filepath.Join(data, "iad")) {
+			t.Errorf("%v: something was started", c.args)
+		}
+	}
+}
+
+// many names n regions.
+func many(n int) string {
+	var out []string
+	for i := range n {
+		out = append(out, "r"+strings.Repeat("x", i%8)+string(rune('a'+i/8)))
+	}
+	return strings.Join(out, ",")
+}
+
+func TestADirectoryOfAnybodyElseIsRefused(t *testing.T) {
+	data := t.TempDir()
+	if err := os.WriteFile(filepath.Join(data, "mine"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, code, errText := command(t, "--data", data)
+	if code != 2 || !strings.Contains(errText, `"mine"`) {
+		t.Errorf("exit %d: %s", code, errText)
+	}
+	if _, err := os.Stat(filepath.Join(data, devfile.Name)); !errors.Is(err, fs.ErrNotExist) {
+		t.Error("something was written")
 	}
 }

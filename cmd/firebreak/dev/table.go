@@ -5,52 +5,25 @@ import (
 	"io"
 
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/session"
 )
 
-// side is what a fault did to one federation.
-type side struct {
-	Nodes    int   `json:"nodes"`             // of regions, all in all
-	Touched  int   `json:"nodes_touched"`     // region nodes that took rows of the faulted workers, or ended
-	Rows     int64 `json:"rows_written"`      // rows of the faulted workers that nodes took, in all
-	Bytes    int64 `json:"bytes"`             // between region nodes, from the fault to the end of the check
-	Restarts int64 `json:"restarts"`          // of region nodes
-	Withheld int   `json:"nodes_withholding"` // region nodes that could not show a record
-	Requests int   `json:"requests"`          // through the edges
-	Failed   int   `json:"requests_failed"`
-
-	Edges    int  `json:"edges"`
-	Lost     int  `json:"edges_lost"`                    // that hung or crashed
-	AtLost   int  `json:"requests_failed_at_lost_edges"` // among Failed
-	Stopped  int  `json:"tries_of_stopped_machines"`     // that had stopped over 2 s before
-	Canaries bool `json:"canaries"`                      // the router had them
-}
-
-// table shows what one fault did to two federations of the same nodes: one of two levels, and
-// one that is flat.
-type table struct {
-	Fault     string  `json:"fault"`
-	Regions   int     `json:"regions"`
-	Workers   int     `json:"workers"` // of each region
-	Seed      uint64  `json:"seed"`
-	Duration  float64 `json:"duration_s"`
-	Version   string  `json:"version"`
-	TwoLevels side    `json:"two_levels"`
-	Flat      side    `json:"flat"`
-
-	ofEdges bool // the fault is about edges, and the flat federation had no canaries
-}
+// table prints a comparison.
+type table session.Comparison
 
 // row is one line of a table.
 type row struct {
 	what string
-	cell func(side) string
+	cell func(session.Side) string
 }
 
 // write prints the table in the form of Markdown.
 func (t table) write(w io.Writer) error {
-	head, rows := []string{fmt.Sprintf("%s, %d regions × %d workers", t.Fault, t.Regions, t.Workers), "two levels", "one flat cluster"}, t.nodeRows()
-	if t.ofEdges {
-		head, rows = []string{fmt.Sprintf("%s, %d edges", t.Fault, t.TwoLevels.Edges), "two levels, canaries", "one flat cluster, no canaries"}, edgeRows()
+	title := fmt.Sprintf("%s, %d regions × %d workers", t.Fault, t.Regions, t.Workers)
+	head, rows := []string{title, "two levels", "one flat cluster"}, t.nodeRows()
+	if t.OfEdges {
+		title = fmt.Sprintf("%s, %d edges", t.Fault, t.TwoLevels.Edges)
+		head, rows = []string{title, "two levels, canaries", "one flat cluster, no canaries"}, edgeRows()
 	}
 	cells := [][]string{head}
 	for _, row := range rows {
@@ -62,13 +35,14 @@ func (t table) write(w io.Writer) error {
 // nodeRows are the rows for a fault of region nodes.
 func (t table) nodeRows() []row {
 	rows := []row{
-		{"region nodes touched", func(s side) string { return lab.OutOf(s.Touched, s.Nodes) }},
-		{"rows written", func(s side) string { return fmt.Sprint(s.Rows) }},
-		{"bytes between region nodes", func(s side) string { return size(s.Bytes) }},
-		{"restarts", func(s side) string { return fmt.Sprint(s.Restarts) }},
+		{"region nodes touched", func(s session.Side) string { return lab.OutOf(s.Touched, s.Nodes) }},
+		{"rows written", func(s session.Side) string { return fmt.Sprint(s.Rows) }},
+		{"bytes between region nodes", func(s session.Side) string { return size(s.Bytes) }},
+		{"restarts", func(s session.Side) string { return fmt.Sprint(s.Restarts) }},
 	}
 	if t.TwoLevels.Withheld+t.Flat.Withheld > 0 {
-		rows = append(rows, row{"nodes that withhold a row", func(s side) string { return lab.OutOf(s.Withheld, s.Nodes) }})
+		withholding := func(s session.Side) string { return lab.OutOf(s.Withheld, s.Nodes) }
+		rows = append(rows, row{"nodes that withhold a row", withholding})
 	}
 	return append(rows, row{"failed requests", served})
 }
@@ -76,15 +50,15 @@ func (t table) nodeRows() []row {
 // edgeRows are the rows for a fault of edges. The last two show whether other apps were late.
 func edgeRows() []row {
 	return []row{
-		{"edges lost", func(s side) string { return lab.OutOf(s.Lost, s.Edges) }},
+		{"edges lost", func(s session.Side) string { return lab.OutOf(s.Lost, s.Edges) }},
 		{"failed requests", served},
-		{"of them at edges that still ran", func(s side) string { return fmt.Sprint(s.Failed - s.AtLost) }},
-		{"tries of machines that had stopped", func(s side) string { return fmt.Sprint(s.Stopped) }},
+		{"of them at edges that still ran", func(s session.Side) string { return fmt.Sprint(s.Failed - s.AtLost) }},
+		{"tries of machines that had stopped", func(s session.Side) string { return fmt.Sprint(s.Stopped) }},
 	}
 }
 
 // served says how many requests failed, if there were any.
-func served(s side) string {
+func served(s session.Side) string {
 	if s.Requests == 0 {
 		return "nothing was served"
 	}

@@ -1,18 +1,21 @@
 package dev
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/session"
 )
 
 func TestTheTableIsMarkdown(t *testing.T) {
 	var b strings.Builder
 	err := table{
 		Fault: "storm region iad", Regions: 3, Workers: 3,
-		TwoLevels: side{Nodes: 9, Touched: 3, Rows: 100, Bytes: 900, Requests: 50},
-		Flat:      side{Nodes: 9, Touched: 9, Rows: 300, Bytes: 20 << 20, Restarts: 1, Requests: 50, Failed: 2},
+		TwoLevels: session.Side{Nodes: 9, Touched: 3, Rows: 100, Bytes: 900, Requests: 50},
+		Flat:      session.Side{Nodes: 9, Touched: 9, Rows: 300, Bytes: 20 << 20, Restarts: 1, Requests: 50, Failed: 2},
 	}.write(&b)
 	want := `| storm region iad, 3 regions × 3 workers | two levels | one flat cluster |
 |---                                      |---         |---               |
@@ -29,7 +32,7 @@ func TestTheTableIsMarkdown(t *testing.T) {
 
 func TestASideWithoutRequestsGetsNoVerdict(t *testing.T) {
 	var b strings.Builder
-	if err := (table{TwoLevels: side{Requests: 3}}).write(&b); err != nil || !strings.Contains(b.String(), "| 0 of 3     | nothing was served |") {
+	if err := (table{TwoLevels: session.Side{Requests: 3}}).write(&b); err != nil || !strings.Contains(b.String(), "| 0 of 3     | nothing was served |") {
 		t.Errorf("%s%v", &b, err)
 	}
 }
@@ -37,9 +40,9 @@ func TestASideWithoutRequestsGetsNoVerdict(t *testing.T) {
 func TestTheTableOfPoisonedEdgesShowsWhetherOtherAppsWereLate(t *testing.T) {
 	var b strings.Builder
 	err := table{
-		Fault: "poison-edge region iad", ofEdges: true,
-		TwoLevels: side{Edges: 30, Lost: 2, Requests: 90, Failed: 7, AtLost: 6, Stopped: 4},
-		Flat:      side{Edges: 30, Lost: 30, Requests: 90, Failed: 70, AtLost: 70},
+		Fault: "poison-edge region iad", OfEdges: true,
+		TwoLevels: session.Side{Edges: 30, Lost: 2, Requests: 90, Failed: 7, AtLost: 6, Stopped: 4},
+		Flat:      session.Side{Edges: 30, Lost: 30, Requests: 90, Failed: 70, AtLost: 70},
 	}.write(&b)
 	want := `| poison-edge region iad, 30 edges   | two levels, canaries | one flat cluster, no canaries |
 |---                                 |---                   |---                            |
@@ -50,5 +53,23 @@ func TestTheTableOfPoisonedEdgesShowsWhetherOtherAppsWereLate(t *testing.T) {
 `
 	if diff := cmp.Diff(want, b.String()); diff != "" || err != nil {
 		t.Errorf("(-want +got):\n%s%v", diff, err)
+	}
+}
+
+func TestCompareShowsThatOneRegionKeepsItsMassDelete(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs two federations one after the other, 20 s")
+	}
+	t.Parallel()
+	out, code, errText := command(t, "compare", "--fault", "mass-delete", "--regions", "iad,ams", "--workers", "1", "--duration", "4s", "--traffic", "60/s", "--requests", "off", "-o", "json")
+	if code != 0 {
+		t.Fatalf("exit %d: %s", code, errText)
+	}
+	var got session.Comparison
+	if err := json.Unmarshal([]byte(out), &got); err != nil {
+		t.Fatal(err)
+	}
+	if got.TwoLevels.Touched != 1 || got.Flat.Touched != 2 || got.Flat.Rows <= got.TwoLevels.Rows || got.Fault != "mass-delete region iad" {
+		t.Errorf("%+v", got)
 	}
 }

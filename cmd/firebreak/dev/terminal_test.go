@@ -2,9 +2,11 @@ package dev
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -17,30 +19,54 @@ import (
 // report still checks.
 func TestARunningDevServesOtherTerminals(t *testing.T) {
 	t.Parallel()
-	s := two(t, "")
-	s.guest, s.rate, s.requests, s.exitAfter = true, 20, 20, 0
+	data, report := filepath.Join(t.TempDir(), "dev"), filepath.Join(t.TempDir(), "report.json")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	done := launch(ctx, t, s)
+	dev := Command("test")
+	dev.SetOut(t.Output())
+	dev.SetErr(t.Output())
+	dev.SetArgs([]string{
+		"--data", data, "--report", report, "--regions", "iad,ams", "--workers", "2", "--globals", "1", "--requests", "20/s",
+	})
+	done := make(chan error, 1)
+	go func() { done <- dev.ExecuteContext(ctx) }()
+	awaitStatus(t, data, done, func(string) bool { return true })
 	t.Run("a second dev on its directory is refused", func(t *testing.T) {
-		_, code, errText := command(t, "--data", s.data)
+		_, code, errText := command(t, "--data", data)
 		if code != 2 || !strings.Contains(errText, "in use by another dev") {
 			t.Errorf("exit %d: %s", code, errText)
 		}
 	})
-	t.Run("a person publishes a machine on the guest worker", func(t *testing.T) { publishOnGuest(t, s.data) })
-	t.Run("faults", func(t *testing.T) { injectFromOutside(t, s.data) })
-	await(t, done, func() bool { return s.tally.Report().Requests > 0 })
+	t.Run("a person publishes a machine on the guest worker", func(t *testing.T) { publishOnGuest(t, data) })
+	t.Run("faults", func(t *testing.T) { injectFromOutside(t, data) })
+	awaitStatus(t, data, done, func(status string) bool { return !strings.Contains(status, "edges: 0 requests") })
 	stop()
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	r := readReport(t, s.report)
+	r := readReport(t, report)
 	if n := r.Apps["hello"].Machines; n != 1 || !r.OK || len(r.Checks) == 0 {
 		t.Errorf("%d machines of a person at the end, checks %+v", n, r.Checks)
 	}
-	if _, code, errText := command(t, "ctl", "--data", s.data, "heal"); code != 1 || !strings.Contains(errText, "no dev runs there") {
+	if _, code, errText := command(t, "ctl", "--data", data, "heal"); code != 1 || !strings.Contains(errText, "no dev runs there") {
 		t.Errorf("after the end: exit %d, %s", code, errText)
+	}
+}
+
+// awaitStatus waits until a dev answers `dev ctl status`, and ok accepts the answer.
+func awaitStatus(t *testing.T, data string, done <-chan error, ok func(status string) bool) {
+	t.Helper()
+	tick := time.NewTicker(50 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		if status, code, _ := command(t, "ctl", "--data", data, "status"); code == 0 && ok(status) {
+			return
+		}
+		select {
+		case <-tick.C:
+		case err := <-done:
+			t.Fatalf("it ended by itself: %v", err)
+		}
 	}
 }
 

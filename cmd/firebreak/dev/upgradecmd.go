@@ -1,39 +1,32 @@
 package dev
 
 import (
-	"cmp"
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/audit"
-	"github.com/firebreak-dev/firebreak/internal/lab/propagation"
+	"github.com/firebreak-dev/firebreak/internal/lab/session"
 	"github.com/firebreak-dev/firebreak/internal/lab/upgrade"
 )
 
-// rehearsal is the flags of `firebreak dev upgrade`, and its result.
+// rehearsal is the flags of `firebreak dev upgrade`.
 type rehearsal struct {
 	flags
-	from, to, output, version string
-	pause                     time.Duration
-
-	rolls []upgrade.Result // up, then back
+	from, to, output string
+	pause            time.Duration
 }
 
 // upgradeCommand returns `firebreak dev upgrade`.
 func upgradeCommand(version string) *cobra.Command {
-	r := rehearsal{version: version, flags: flags{globals: 3, routers: 2, brakes: "observe", processes: true}}
+	r := rehearsal{flags: flags{globals: 3, routers: 2, brakes: "observe", processes: true}}
 	cmd := &cobra.Command{
 		Use:   "upgrade --from PROGRAM",
 		Short: "Rehearse an upgrade and the way back, under traffic",
@@ -44,7 +37,7 @@ change, edges pass requests, and every node and router is written to or asked.
 Exit code 0: no request failed or went to a wrong machine, no answer was older
 than 15 seconds, no row was lost, and no deleted row came back. Otherwise it is 1.`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return r.run(cmd) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return r.run(cmd, version) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&r.from, "from", "", "the older `program`, such as /usr/bin/firebreak")
@@ -60,16 +53,17 @@ than 15 seconds, no row was lost, and no deleted row came back. Otherwise it is 
 	return cmd
 }
 
-// options checks the flags, and makes the paths of both programs absolute.
-func (r *rehearsal) options() (options, error) {
-	o, err := r.parse(map[string]bool{"data": true})
+// config checks the flags, and makes the paths of both programs absolute.
+func (r *rehearsal) config() (session.Config, error) {
+	cfg, err := r.parse(map[string]bool{"data": true})
 	errs := []error{err}
 	problem := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	if err == nil && (o.rate == 0 || o.requests == 0) {
+	if err == nil && (cfg.Rate == 0 || cfg.Requests == 0) {
 		problem("--traffic and --requests: want a rate, because an upgrade without traffic shows nothing")
 	}
 	if r.workers < 2 {
-		problem("--workers %d: want at least 2, because a region of one node does not answer while it restarts", r.workers)
+		problem("--workers %d: want at least 2, because a region of one node does not answer while it restarts",
+			r.workers)
 	}
 	if r.pause < 0 {
 		problem("--pause %v: want a time, as in 2s", r.pause)
@@ -90,8 +84,8 @@ func (r *rehearsal) options() (options, error) {
 	if err != nil {
 		problem("--to: %w", err)
 	}
-	o.guest = false
-	return o, errors.Join(errs...)
+	cfg.Guest = false
+	return cfg, errors.Join(errs...)
 }
 
 func findProgram(name string) (string, error) {
@@ -102,82 +96,46 @@ func findProgram(name string) (string, error) {
 	return filepath.Abs(path)
 }
 
-func (r *rehearsal) run(cmd *cobra.Command) error {
-	o, err := r.options()
+func (r *rehearsal) run(cmd *cobra.Command, version string) error {
+	cfg, err := r.config()
 	if err != nil {
 		return exit.With(exit.Usage, err)
 	}
-	dir, err := os.MkdirTemp("", "firebreak-upgrade-")
-	if err != nil {
-		return fmt.Errorf("directory of the federation: %w", err)
-	}
-	o.data, o.checkpoints = filepath.Join(dir, "fleet"), filepath.Join(dir, "copies")
-	if o.schema, err = audit.WriteSchema(dir); err != nil {
+	result, err := session.Rehearse(cmd.Context(), attach(cfg, cmd, version), r.from, r.to, r.pause)
+	switch {
+	case result == nil:
 		return err
+	case r.output == "json":
+		return errors.Join(writeJSON(cmd.OutOrStdout(), result), err)
 	}
-	s := &session{options: o, version: r.version, out: io.Discard, say: newProgress(cmd.ErrOrStderr()), throwAway: true, binary: r.from, drive: r.drive}
-	err = s.run(cmd.Context())
-	if cmd.Context().Err() != nil {
-		return errors.Join(errInterrupted, os.RemoveAll(dir))
-	}
-	if s.result.Checks != nil {
-		err = cmp.Or(r.report(cmd.OutOrStdout(), s.result), err)
-	}
-	if err != nil {
-		return fmt.Errorf("%w\nthe logs of the nodes are in %s", err, o.data)
-	}
-	return os.RemoveAll(dir)
+	return errors.Join(writeRehearsal(cmd.OutOrStdout(), result), err)
 }
 
-// drive rolls the federation to the newer program and back.
-func (r *rehearsal) drive(ctx context.Context, s *session) error {
-	u := upgrade.New(upgrade.Config{Fleet: s.world, Copies: s.checkpoints, Requests: s.tally, Pause: r.pause, Say: s.say.say})
-	if !s.awaitRequests(ctx) {
-		return nil
-	}
-	for _, program := range []string{r.to, r.from} {
-		result, err := u.Roll(ctx, program)
-		if ctx.Err() != nil {
-			return nil // Ctrl-C
-		} else if err != nil {
-			return err
-		}
-		r.rolls = append(r.rolls, result)
-	}
-	return nil
-}
-
-// report prints the result, and returns the checks that failed as an error. Final describes the
-// federation after both rolls.
-func (r *rehearsal) report(out io.Writer, final report) error {
-	up, back := r.rolls[0], r.rolls[1]
-	catalogs := upgrade.CheckCatalogs(final.Propagation[propagation.Catalog])
-	all := lab.Result{Checks: slices.Concat(up.Checks("up"), back.Checks("back"), []lab.Check{catalogs}, final.Checks)}
-	if r.output == "json" {
-		enc := json.NewEncoder(out)
-		enc.SetIndent("", "  ")
-		return errors.Join(enc.Encode(map[string]any{"ok": all.Err() == nil, "up": up, "back": back, "checks": all.Checks}), all.Err())
-	}
-	rows := [][]string{{fmt.Sprintf("%s to %s", up.From, up.To), "up", "back"}}
-	for _, line := range []struct {
-		name string
-		cell func(upgrade.Result) string
-	}{
-		{"processes restarted", func(r upgrade.Result) string { return fmt.Sprintf("%d in %.0f s", r.Restarts, r.Seconds) }},
-		{"longest restart", func(r upgrade.Result) string { return fmt.Sprintf("%.1f s", r.AwaySeconds) }},
-		{"requests that failed", func(r upgrade.Result) string { return lab.OutOf(r.Requests.Failed, r.Requests.Sent) }},
-		{"requests lost to a stall of this machine", func(r upgrade.Result) string { return fmt.Sprint(r.Requests.Excused) }},
-		{"requests to a wrong machine", func(r upgrade.Result) string { return lab.OutOf(r.Requests.WrongMachine, r.Requests.Sent) }},
-		{"writes and queries that failed", func(r upgrade.Result) string { return lab.OutOf(r.Answers.Failed, r.Answers.Calls) }},
-		{"answers marked as partial", func(r upgrade.Result) string { return fmt.Sprint(r.Answers.Partial) }},
-		{"oldest answer", func(r upgrade.Result) string { return fmt.Sprintf("%.2f s", r.Answers.OldestSeconds) }},
-		{"rows lost", func(r upgrade.Result) string { return lab.OutOf(r.Rows.Lost, r.Rows.Live) }},
-		{"deleted rows that came back", func(r upgrade.Result) string { return lab.OutOf(r.Rows.Returned, r.Rows.Deleted) }},
-		{"messages that a node did not know", func(r upgrade.Result) string { return fmt.Sprint(r.Unknown) }},
-	} {
-		rows = append(rows, []string{line.name, line.cell(up), line.cell(back)})
+// writeRehearsal prints both rolls side by side.
+func writeRehearsal(out io.Writer, r *session.Rehearsal) error {
+	rows := [][]string{{fmt.Sprintf("%s to %s", r.Up.From, r.Up.To), "up", "back"}}
+	back := column(r.Back)
+	for i, row := range column(r.Up) {
+		rows = append(rows, append(row, back[i][1]))
 	}
 	err := lab.WriteTable(out, rows)
-	fmt.Fprintf(out, "\n%s.\n", catalogs.Detail)
-	return errors.Join(err, all.Err())
+	fmt.Fprintf(out, "\n%s.\n", r.Catalogs.Detail)
+	return err
+}
+
+// column returns the figures of a roll, each behind its name.
+func column(r upgrade.Result) [][]string {
+	return [][]string{
+		{"processes restarted", fmt.Sprintf("%d in %.0f s", r.Restarts, r.Seconds)},
+		{"longest restart", fmt.Sprintf("%.1f s", r.AwaySeconds)},
+		{"requests that failed", lab.OutOf(r.Requests.Failed, r.Requests.Sent)},
+		{"requests lost to a stall of this machine", fmt.Sprint(r.Requests.Excused)},
+		{"requests to a wrong machine", lab.OutOf(r.Requests.WrongMachine, r.Requests.Sent)},
+		{"writes and queries that failed", lab.OutOf(r.Answers.Failed, r.Answers.Calls)},
+		{"answers marked as partial", fmt.Sprint(r.Answers.Partial)},
+		{"oldest answer", fmt.Sprintf("%.2f s", r.Answers.OldestSeconds)},
+		{"rows lost", lab.OutOf(r.Rows.Lost, r.Rows.Live)},
+		{"deleted rows that came back", lab.OutOf(r.Rows.Returned, r.Rows.Deleted)},
+		{"messages that a node did not know", fmt.Sprint(r.Unknown)},
+	}
 }

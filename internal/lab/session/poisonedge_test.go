@@ -1,4 +1,4 @@
-package dev
+package session
 
 import (
 	"context"
@@ -33,9 +33,9 @@ func TestARowThatPoisonsEdgesCostsTwoWithCanariesAndAllWithout(t *testing.T) {
 		t.Run(fmt.Sprintf("%s/lost=%d", c.how, c.lost), func(t *testing.T) {
 			t.Parallel()
 			s := small(t, filepath.Join(t.TempDir(), "dev"))
-			s.spec.Regions, s.spec.Workers, s.requests = []fleet.Region{"iad", "ams"}, 1, 100
-			s.edgeCount, s.noCanary = edges, c.noCanary
-			if s.processes = c.processes; c.processes {
+			s.Spec.Regions, s.Spec.Workers, s.Requests = []fleet.Region{"iad", "ams"}, 1, 100
+			s.Edges, s.NoCanary = edges, c.noCanary
+			if s.Processes = c.processes; c.processes {
 				s.binary = nodeBinary(t)
 			}
 			ctx, stop := context.WithCancel(t.Context())
@@ -65,18 +65,9 @@ func TestARowThatPoisonsEdgesCostsTwoWithCanariesAndAllWithout(t *testing.T) {
 			if err := <-done; err != nil {
 				t.Fatal(err)
 			}
-			if v := readReport(t, s.report).Faults[0]; !allowed(v.Edges) || !slices.Equal(v.Scope, []string{"iad", "edges"}) {
+			if v := readReport(t, s.Report).Faults[0]; !allowed(v.Edges) || !slices.Equal(v.Scope, []string{"iad", "edges"}) {
 				t.Errorf("%+v", v)
 			}
 		})
 	}
-}
-
-func mustCtl(t *testing.T, s *session, words ...string) string {
-	t.Helper()
-	out, code, errText := command(t, append([]string{"ctl", "--data", s.data}, words...)...)
-	if code != 0 {
-		t.Fatalf("ctl %v: exit %d, %s%s", words, code, out, errText)
-	}
-	return out
 }

@@ -1,4 +1,4 @@
-package dev
+package session
 
 import (
 	"bytes"
@@ -21,7 +21,7 @@ func TestCtrlCAtAnyMomentLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "dev")
 	has := func(name string) func(*session) bool {
-		return func(s *session) bool { return exists(filepath.Join(s.data, name)) }
+		return func(s *session) bool { return exists(filepath.Join(s.Data, name)) }
 	}
 	for _, c := range []struct {
 		moment string
@@ -36,10 +36,10 @@ func TestCtrlCAtAnyMomentLeavesNothingBehind(t *testing.T) {
 		{"nodes are down", func(s *session) bool { return s.ready() && len(s.federation.Down()) == 1 }, false},
 	} {
 		s := small(t, data)
-		s.processes, s.binary, s.rate, s.requests = true, nodeBinary(t), 50, 20
-		s.script = writeFile(t, "0s kill node iad/iad-2\n1m heal\n")
+		s.Processes, s.binary, s.Rate, s.Requests = true, nodeBinary(t), 50, 20
+		s.Script = writeFile(t, "0s kill node iad/iad-2\n1m heal\n")
 		if !c.report {
-			s.report = ""
+			s.Report = ""
 		}
 		if err := os.RemoveAll(data); err != nil {
 			t.Fatal(err)

@@ -1,4 +1,4 @@
-package dev
+package session
 
 import (
 	"path/filepath"
@@ -16,7 +16,7 @@ func TestFaultFilesAreReadHoweverTheyWereSaved(t *testing.T) {
 		return writeFile(t, s)
 	}
 	s := small(t, filepath.Join(t.TempDir(), "dev"))
-	s.script, s.latency = wide("3s kill region iad\r\n9s heal\r\n"), wide("iad * 2ms\r\n")
+	s.Script, s.Latency = wide("3s kill region iad\r\n9s heal\r\n"), wide("iad * 2ms\r\n")
 	if _, err := s.readFaults(nil); err != nil || len(s.steps) != 2 {
 		t.Errorf("%d steps, %v", len(s.steps), err)
 	}

@@ -1,4 +1,4 @@
-package dev
+package session
 
 import (
 	"fmt"
@@ -16,10 +16,10 @@ import (
 func TestADeadProcessIsNamedAndNoneIsLeft(t *testing.T) {
 	t.Parallel()
 	s := small(t, filepath.Join(t.TempDir(), "dev"))
-	s.processes, s.binary, s.rate, s.exitAfter = true, nodeBinary(t), 50, time.Second
+	s.Processes, s.binary, s.Rate, s.ExitAfter = true, nodeBinary(t), 50, time.Second
 	var nodes []devfile.Node
 	s.beforeCheck = func(*lab.Truth) {
-		dev, err := devfile.Read(s.data)
+		dev, err := devfile.Read(s.Data)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,13 +42,12 @@ func TestADeadProcessIsNamedAndNoneIsLeft(t *testing.T) {
 	if len(nodes) != 4 {
 		t.Errorf("%d nodes in dev.json", len(nodes))
 	}
-	checkNothingLeft(t, s.data)
+	checkNothingLeft(t, s.Data)
 }
 
 func TestAMassWithdrawalThatTheBrakeHoldsIsReportedAsHeld(t *testing.T) {
 	t.Parallel()
 	var rows strings.Builder
-	rows.WriteString("id,app,create,delete\n")
 	for i := range 50 {
 		end := ""
 		if i < 45 {
@@ -57,17 +56,12 @@ func TestAMassWithdrawalThatTheBrakeHoldsIsReportedAsHeld(t *testing.T) {
 		fmt.Fprintf(&rows, "m%d,app-%d,,%s\n", i, i, end)
 	}
 	s := small(t, filepath.Join(t.TempDir(), "dev"))
-	s.enforce, s.brakeAge = true, time.Nanosecond
-	var f flags
-	f.trace, f.traceUntil, f.traceSpeed = writeFile(t, rows.String()), "3", 10
-	var err error
-	if s.replay, err = f.parseReplay(map[string]bool{"trace-until": true}); err != nil {
-		t.Fatal(err)
-	}
+	s.Enforce, s.brakeAge = true, time.Nanosecond
+	s.Replay = replayOf(t, rows.String())
 	if err := s.run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range readReport(t, s.report).Checks {
+	for _, c := range readReport(t, s.Report).Checks {
 		if c.Name == "directory global-1" && !strings.Contains(c.Detail, "held by the brake: iad/app-") {
 			t.Errorf("nothing is said to be held: %s", c.Detail)
 		}

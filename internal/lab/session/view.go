@@ -1,4 +1,4 @@
-package dev
+package session
 
 import (
 	"context"
@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev/screen"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/edge"
 	"github.com/firebreak-dev/firebreak/internal/lab/propagation"
+	"github.com/firebreak-dev/firebreak/internal/lab/session/screen"
 )
 
 // viewEvery is how often a terminal is drawn anew.
@@ -20,11 +20,11 @@ const viewEvery = time.Second
 // view shows the state of the federation at the bottom of the terminal until ctx ends. Without a
 // terminal it shows nothing.
 func (s *session) view(ctx context.Context) error {
-	width, ok := screen.Terminal(s.out)
+	width, ok := screen.Terminal(s.Out)
 	if !ok {
 		return nil
 	}
-	v := screen.New(s.out, width, os.Getenv("NO_COLOR") == "")
+	v := screen.New(s.Out, width, os.Getenv("NO_COLOR") == "")
 	s.say.above(v)
 	defer s.say.above(nil)
 	defer v.End()

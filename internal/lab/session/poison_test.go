@@ -1,4 +1,4 @@
-package dev
+package session
 
 import (
 	"path/filepath"
@@ -23,9 +23,9 @@ func TestAPoisonedRowIsWithheldInItsRegionAlone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := small(t, filepath.Join(t.TempDir(), "dev"))
-			s.spec.Regions, s.spec.Workers, s.rate = []fleet.Region{"iad", "ams"}, 3, 20
+			s.Spec.Regions, s.Spec.Workers, s.Rate = []fleet.Region{"iad", "ams"}, 3, 20
 			reason, ends := "panic", int64(0)
-			if s.processes = processes; processes {
+			if s.Processes = processes; processes {
 				s.binary = nodeBinary(t)
 				reason, ends = "crash", 6
 			}
@@ -40,7 +40,7 @@ func TestAPoisonedRowIsWithheldInItsRegionAlone(t *testing.T) {
 				}
 			}
 			during(t, s, ok, func() { poisonAndHeal(t, s, reason) })
-			r := readReport(t, s.report)
+			r := readReport(t, s.Report)
 			v, iad, ams := r.Faults[0], r.Faults[0].Regions["iad"], r.Faults[0].Regions["ams"]
 			if !v.OK || !slices.Equal(v.Touched, []fleet.Region{"iad"}) || v.Held != 2 {
 				t.Errorf("%+v", v)

@@ -1,4 +1,4 @@
-package dev
+package session
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 func TestEveryRequestIsAnsweredByARightMachineWhileNodesAreUpgraded(t *testing.T) {
 	alone.Require(t)
 	s := small(t, filepath.Join(t.TempDir(), "dev"))
-	s.version, s.rate, s.requests, s.upgrades = "test", 40, 100, 2*time.Second
+	s.Version, s.Rate, s.Requests, s.Upgrades = "test", 40, 100, 2*time.Second
 	ends := func() (n int) {
 		for _, node := range s.federation.Plan().Nodes {
 			n += s.federation.Ends(node)
@@ -33,7 +33,7 @@ func TestEveryRequestIsAnsweredByARightMachineWhileNodesAreUpgraded(t *testing.T
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	whole := readReport(t, s.report)
+	whole := readReport(t, s.Report)
 	if whole.Versions["test"] != 4 || whole.Bytes["push"] == 0 || whole.Goroutines < 10 {
 		t.Errorf("versions %v, bytes %v, %d goroutines", whole.Versions, whole.Bytes, whole.Goroutines)
 	}
@@ -70,7 +70,7 @@ func (f *forgetful) Lookup(app string) (catalog.View, bool) {
 func TestAnEdgeThatIgnoresRemovalsIsFound(t *testing.T) {
 	t.Parallel()
 	s := small(t, filepath.Join(t.TempDir(), "dev"))
-	s.rate, s.requests, s.checkWithin = 60, 100, time.Second
+	s.Rate, s.Requests, s.checkWithin = 60, 100, time.Second
 	s.edgeCatalog = func(c edge.Catalog) edge.Catalog { return &forgetful{Catalog: c, seen: map[string]catalog.Endpoint{}} }
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -86,7 +86,7 @@ func TestAnEdgeThatIgnoresRemovalsIsFound(t *testing.T) {
 			t.Errorf("%v does not say %q", err, want)
 		}
 	}
-	r := readReport(t, s.report)
+	r := readReport(t, s.Report)
 	if r.OK || r.Edges.StoppedMachine == 0 || r.Edges.WrongMachine != 0 || r.Edges.Regions["iad"].StoppedMachine != r.Edges.StoppedMachine {
 		t.Errorf("counted %+v", r.Edges)
 	}

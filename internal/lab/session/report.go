@@ -1,4 +1,4 @@
-package dev
+package session
 
 import (
 	"cmp"
@@ -21,11 +21,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/propagation"
 )
 
-// report is the file of --report. Its keys are a contract:
+// Report is the file of --report. Its keys are a contract:
 // docs/reference/dev-report.md.
-type report struct {
+type Report struct {
 	TraceTime   *float64                                 `json:"trace_time"`
-	Apps        map[fleet.App]appReport                  `json:"apps"`
+	Apps        map[fleet.App]AppReport                  `json:"apps"`
 	Regions     map[fleet.Region]lab.RegionReport        `json:"regions"`
 	Propagation map[propagation.Tier]propagation.Summary `json:"propagation_ms"`
 	Edges       edge.Report                              `json:"edges"`
@@ -43,23 +43,24 @@ type report struct {
 	Version     string                                   `json:"version"`
 }
 
-type appReport struct {
+// AppReport is an app at the end of the run.
+type AppReport struct {
 	Machines int `json:"machines"`
 }
 
-func (s *session) makeReport(ctx context.Context, result lab.Result, verdicts []lab.Verdict) report {
-	r := report{
-		Apps: map[fleet.App]appReport{}, Regions: result.Regions,
+func (s *session) makeReport(ctx context.Context, result lab.Result, verdicts []lab.Verdict) Report {
+	r := Report{
+		Apps: map[fleet.App]AppReport{}, Regions: result.Regions,
 		Propagation: s.tracker.Report(time.Now()), Edges: s.tally.Report(), Checks: result.Checks, Faults: verdicts,
-		Seed: s.seed, OK: result.Err() == nil, Version: s.version,
+		Seed: s.Seed, OK: result.Err() == nil, Version: s.Version,
 		Duration: time.Since(s.say.start).Seconds(), Lost: s.pulse.Total().Seconds(),
 	}
-	if s.replay != nil {
+	if s.Replay != nil {
 		at := s.reached.Seconds()
 		r.TraceTime = &at
 	}
 	for app, n := range result.Truth.Apps() {
-		r.Apps[app] = appReport{n}
+		r.Apps[app] = AppReport{n}
 	}
 	s.ask(ctx, &r)
 	for _, pid := range slices.Compact(slices.Sorted(slices.Values(append(s.federation.PIDs(), os.Getpid())))) {
@@ -70,7 +71,7 @@ func (s *session) makeReport(ctx context.Context, result lab.Result, verdicts []
 	return r
 }
 
-func (r report) write(file string) error {
+func (r Report) write(file string) error {
 	b, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		return fmt.Errorf("write report: %w", err)
@@ -89,7 +90,7 @@ const askWithin = 10 * time.Second
 
 // ask asks every node for its version and its metrics. A node that does not answer adds nothing
 // to the sums.
-func (s *session) ask(ctx context.Context, r *report) {
+func (s *session) ask(ctx context.Context, r *Report) {
 	r.Versions, r.Bytes, r.Goroutines = map[string]int{}, map[string]int64{}, int64(runtime.NumGoroutine())
 	for _, n := range s.federation.Plan().Nodes {
 		ctx, cancel := context.WithTimeout(ctx, askWithin)

@@ -1,4 +1,4 @@
-package dev
+package session
 
 import (
 	"context"
@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev/ctl"
 	"github.com/firebreak-dev/firebreak/internal/lab/alone"
+	"github.com/firebreak-dev/firebreak/internal/lab/session/ctl"
 )
 
 var migrations = flag.Int("migrations", 100, "machines that move in TestMachinesMoveWhileTheyServe, up to 10 a second")
@@ -23,14 +23,14 @@ var movingFaults = []string{"loss region iad 5%", "kill node iad/iad-2", "heal",
 func TestMachinesMoveWhileTheyServe(t *testing.T) {
 	alone.Require(t)
 	s := two(t, "")
-	s.spec.Workers = 3
-	s.requests, s.moves, s.exitAfter, s.warm = 100, 10, 0, true
+	s.Spec.Workers = 3
+	s.Requests, s.Moves, s.ExitAfter, s.warm = 100, 10, 0, true
 	s.foundWithin = 10 * time.Second // as is promised: every app has a machine that moved just now
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	done := begin(ctx, t, s, s.ready)
 	call := func(command string) error {
-		return ctl.Call(t.Context(), s.data, strings.Fields(command), func(line string) { t.Log(line) })
+		return ctl.Call(t.Context(), s.Data, strings.Fields(command), func(line string) { t.Log(line) })
 	}
 	await(t, done, func() bool { return call("migrate web ams") == nil }) // at first the fleet has no machine of it
 	// Only machines that have served for a while, and since before a fault, are asked for.

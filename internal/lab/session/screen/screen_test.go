@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev/screen"
+	"github.com/firebreak-dev/firebreak/internal/lab/session/screen"
 )
 
 var sequence = regexp.MustCompile(`^\x1b\[(\d*)([AJm])`)

@@ -1,8 +1,7 @@
-package dev
+package session
 
 import (
 	"context"
-	"encoding/json"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,10 +17,10 @@ import (
 func two(t *testing.T, script string) *session {
 	t.Helper()
 	s := small(t, filepath.Join(t.TempDir(), "dev"))
-	s.spec.Regions = []fleet.Region{"iad", "ams"}
-	s.rate, s.exitAfter = 40, 4*time.Second
+	s.Spec.Regions = []fleet.Region{"iad", "ams"}
+	s.Rate, s.ExitAfter = 40, 4*time.Second
 	if script != "" {
-		s.script = writeFile(t, script)
+		s.Script = writeFile(t, script)
 	}
 	return s
 }
@@ -51,10 +50,10 @@ func TestFaultsTouchTheirRegionAloneFailNoRequestAndHeal(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := two(t, everyFault)
 			s.warm = true
-			if s.processes = processes; processes {
+			if s.Processes = processes; processes {
 				s.binary = nodeBinary(t)
 			}
-			s.requests, s.exitAfter, s.latency = 60, 0, writeFile(t, "* * 1ms\n")
+			s.Requests, s.ExitAfter, s.Latency = 60, 0, writeFile(t, "* * 1ms\n")
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
 			done := launch(ctx, t, s)
@@ -65,7 +64,7 @@ func TestFaultsTouchTheirRegionAloneFailNoRequestAndHeal(t *testing.T) {
 			if err := <-done; err != nil {
 				t.Fatal(err)
 			}
-			r := readReport(t, s.report)
+			r := readReport(t, s.Report)
 			if e := r.Edges; e.Errors != 0 || e.Regions["iad"].Requests < 20 || e.WrongMachine != 0 {
 				t.Errorf("counted %+v", e)
 			}
@@ -104,7 +103,7 @@ func checkVerdicts(t *testing.T, faults []lab.Verdict) {
 func TestTheCheckFailsIfAFaultTouchesAnotherRegion(t *testing.T) {
 	t.Parallel()
 	s := two(t, "0s kill node iad/iad-2\n")
-	s.rate, s.exitAfter = 0, 0
+	s.Rate, s.ExitAfter = 0, 0
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	done := launch(ctx, t, s)
@@ -117,7 +116,7 @@ func TestTheCheckFailsIfAFaultTouchesAnotherRegion(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "fault kill node iad/iad-2: region ams was touched: 1 nodes ended") {
 		t.Errorf("the check said %v", err)
 	}
-	if r := readReport(t, s.report); r.OK || !slices.Contains(r.Faults[0].Touched, "ams") {
+	if r := readReport(t, s.Report); r.OK || !slices.Contains(r.Faults[0].Touched, "ams") {
 		t.Errorf("ok %v, %+v", r.OK, r.Faults)
 	}
 }
@@ -136,84 +135,13 @@ func await(t *testing.T, done <-chan error, ok func() bool) {
 	}
 }
 
-func TestBadFaultsAreRefusedBeforeAnythingStarts(t *testing.T) {
-	for _, c := range []struct {
-		args []string
-		want string
-	}{
-		{[]string{"--script", writeFile(t, "1s heal\n2s explode\n")}, `line 2: unknown fault "explode"`},
-		{[]string{"--script", writeFile(t, "1s kill region lhr\n")}, `line 1: kill: there is no region "lhr"`},
-		{[]string{"--script", writeFile(t, "1s poison region lhr\n")}, `line 1: poison: there is no region "lhr"`},
-		{[]string{"--script", "/nowhere/script"}, "--script: open /nowhere/script"},
-		{[]string{"--latency", "/nowhere/map"}, "--latency /nowhere/map: open"},
-		{[]string{"--latency", writeFile(t, "iad lhr 5ms\n")}, `line 1: there is no site "lhr"`},
-		{[]string{"--flat", "--workers", "90"}, "workers: 270 is not in"},
-		{[]string{"--regions", "iad,iad"}, "iad is named twice"},
-		{[]string{"--workers", "0"}, "workers: 0"},
-		{[]string{"--regions", many(65)}, "regions: 65 is not in 0..64"},
-		{[]string{"--edge", "30"}, "for a number of edges, write --edges 30"},
-		{[]string{"--edges", "haproxy"}, "to run that proxy, write firebreak dev --edge haproxy"},
-		{[]string{"--edges", "0"}, `--edges "0": want a number in 1..256`},
-		{[]string{"compare", "--fault", "poison-edge burn"}, `"burn": want hang or crash`},
-		{[]string{"compare"}, "--fault: want one"},
-		{[]string{"compare", "--fault", "explode", "--duration", "1s", "-o", "xml", "--traffic", "x"}, `unknown fault "explode"`},
-		{[]string{"compare", "--fault", "delay"}, "want a time"},
-	} {
-		args := c.args
-		data := filepath.Join(t.TempDir(), "dev")
-		if args[0] != "compare" {
-			args = append(args, "--data", data)
-		}
-		_, code, errText := command(t, args...)
-		if code != 2 || !strings.Contains(errText, c.want) {
-			t.Errorf("%v: exit %d, %s", c.args, code, errText)
-		}
-		if exists(filepath.Join(data, "iad")) {
-			t.Errorf("%v: something was started", c.args)
-		}
-	}
-}
-
-// many names n regions.
-func many(n int) string {
-	var out []string
-	for i := range n {
-		out = append(out, "r"+strings.Repeat("x", i%8)+string(rune('a'+i/8)))
-	}
-	return strings.Join(out, ",")
-}
-
-func TestCompareShowsThatOneRegionKeepsItsMassDelete(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs two federations one after the other, 20 s")
-	}
-	t.Parallel()
-	out, code, errText := command(t, "compare", "--fault", "mass-delete", "--regions", "iad,ams", "--workers", "1", "--duration", "4s", "--traffic", "60/s", "--requests", "off", "-o", "json")
-	if code != 0 {
-		t.Fatalf("exit %d: %s", code, errText)
-	}
-	var got table
-	if err := json.Unmarshal([]byte(out), &got); err != nil {
-		t.Fatal(err)
-	}
-	if got.TwoLevels.Touched != 1 || got.Flat.Touched != 2 || got.Flat.Rows <= got.TwoLevels.Rows || got.Fault != "mass-delete region iad" {
-		t.Errorf("%+v", got)
-	}
-}
-
 func TestAnInterruptedCompareSaysSo(t *testing.T) {
 	t.Parallel()
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
-	c := comparison{fault: "storm", output: "table", flags: flags{
-		regions: []string{"iad"}, workers: 1, globals: 1, routers: 1, traffic: "1/s", requestRate: "off", moveRate: "off", brakes: "observe", exitAfter: 5 * time.Second,
-	}}
-	o, what, err := c.options()
-	if err != nil {
-		t.Fatal(err)
-	}
-	o.data = filepath.Join(t.TempDir(), "dev")
-	if _, err := c.measure(ctx, o, what, newProgress(testWriter{t})); err == nil {
+	cfg := small(t, "").Config
+	cfg.Rate, cfg.ExitAfter, cfg.Report = 1, 5*time.Second, ""
+	if _, err := Compare(ctx, cfg, lab.Command{Kind: lab.Storm, Target: lab.Target{Region: "iad"}}); err == nil {
 		t.Error("it made a table of nothing")
 	}
 }

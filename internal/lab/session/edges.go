@@ -1,4 +1,4 @@
-package dev
+package session
 
 import (
 	"cmp"
@@ -14,20 +14,19 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/edge"
 	"github.com/firebreak-dev/firebreak/internal/lab/poison"
-	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-const (
-	defaultEdges = 3 // or one for each region, if those are fewer
-	maxEdges     = 256
-)
+// MaxEdges is the greatest value of Config.Edges.
+const MaxEdges = 256
+
+const defaultEdges = 3 // or one for each region, if those are fewer
 
 // openEdges makes the edges, each with a certificate of its own. The regions get them in turn.
 func (s *session) openEdges(ctx context.Context, plan lab.Plan, routers []string) error {
 	regions := plan.Spec.Regions
 	s.tally = edge.NewTally(regions)
-	for i := range cmp.Or(s.edgeCount, min(len(regions), defaultEdges)) {
+	for i := range cmp.Or(s.Edges, min(len(regions), defaultEdges)) {
 		region := regions[i%len(regions)]
 		name := fmt.Sprintf("edge-%s-%d", region, 1+i/len(regions))
 		tls, err := s.federation.ProxyTLS(name)
@@ -35,7 +34,7 @@ func (s *session) openEdges(ctx context.Context, plan lab.Plan, routers []string
 			return err
 		}
 		p, err := edge.OpenProgram(ctx, edge.ProgramConfig{
-			Proxy:   edge.Config{Region: region, Tally: s.tally, Pulse: &s.pulse, Seed: s.seed + uint64(i)},
+			Proxy:   edge.Config{Region: region, Tally: s.tally, Pulse: &s.pulse, Seed: s.Seed + uint64(i)},
 			Catalog: catalog.Config{Routers: routers, TLS: tls, Client: name, Locality: string(region)},
 			Sees:    s.edgeCatalog,
 		})
@@ -80,7 +79,7 @@ func (s *session) checkEdges(l *lab.Look) []lab.Check {
 	checks := []lab.Check{edge.CheckCatalog(l, "catalog", s.catalog), lab.NewCheck("edges", lost, fmt.Sprintf("%d run", len(s.edges)))}
 	checks = append(checks, s.edges.CheckCatalogs(l)...)
 	if s.proxyHost != nil {
-		checks = append(checks, s.proxyHost.Check(proxy.Kind(s.proxy), l.Truth))
+		checks = append(checks, s.proxyHost.Check(s.Proxy, l.Truth))
 	}
 	return append(checks, s.tally.Check(s.faults.Count() > 0))
 }
@@ -97,7 +96,7 @@ const (
 // must know: those with a machine that has served for long enough, also before present faults.
 func (s *session) users() edge.UsersConfig {
 	within := cmp.Or(s.foundWithin, settled)
-	if s.processes {
+	if s.Processes {
 		within = settledByOthers
 	}
 	before := func(heard time.Time) time.Time { return heard.Add(-within - s.pulse.Lost(heard.Add(-within), heard)) }
@@ -118,5 +117,5 @@ func (s *session) users() edge.UsersConfig {
 		edges[e.Addr()], addresses = e, append(addresses, e.Addr())
 	}
 	lost := func(address string) bool { return edges[address].Lost() }
-	return edge.UsersConfig{Rate: s.requests, Edges: addresses, Lost: lost, Found: found, Judged: judged, Tally: s.tally, Pulse: &s.pulse, Seed: s.seed}
+	return edge.UsersConfig{Rate: s.Requests, Edges: addresses, Lost: lost, Found: found, Judged: judged, Tally: s.tally, Pulse: &s.pulse, Seed: s.Seed}
 }

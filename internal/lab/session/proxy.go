@@ -1,4 +1,4 @@
-package dev
+package session
 
 import (
 	"context"
@@ -19,7 +19,7 @@ const (
 
 // startProxy starts the proxy of --edge with its edge, in the first region.
 func (s *session) startProxy(ctx context.Context) error {
-	kind := proxy.Kind(s.proxy)
+	kind := s.Proxy
 	listen, err := real.FreeAddress(proxyAddress)
 	if err != nil {
 		return err
@@ -35,10 +35,10 @@ func (s *session) startProxy(ctx context.Context) error {
 // sayProxy prints where the proxy answers, once it has a machine of the app. Browsers send every
 // name below localhost to this host.
 func (s *session) sayProxy(ctx context.Context, app fleet.App) {
-	address := s.proxyHost.Addr(proxy.Kind(s.proxy))
+	address := s.proxyHost.Addr(s.Proxy)
 	_, port, _ := net.SplitHostPort(address)
 	dnsHost, dnsPort, _ := net.SplitHostPort(s.proxyHost.DNS)
-	s.say.sayf("%s listens on %s; its files and those of its edge are in %s", s.proxy, address, s.proxyHost.Dir)
+	s.say.sayf("%s listens on %s; its files and those of its edge are in %s", s.Proxy, address, s.proxyHost.Dir)
 	for {
 		if _, err := proxy.Request(ctx, address, app); err == nil {
 			break
@@ -48,5 +48,5 @@ func (s *session) sayProxy(ctx context.Context, app fleet.App) {
 		}
 	}
 	s.say.sayf("ask the edge by DNS: dig @%s -p %s SRV %s.firebreak.internal", dnsHost, dnsPort, app)
-	s.say.sayf("open app %s through %s in a browser: http://%s.localhost:%s/", app, s.proxy, app, port)
+	s.say.sayf("open app %s through %s in a browser: http://%s.localhost:%s/", app, s.Proxy, app, port)
 }

@@ -1,75 +1,30 @@
-package dev
+package session
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"os/signal"
 	"syscall"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev/ctl"
+	"golang.org/x/sync/errgroup"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/edge"
 	"github.com/firebreak-dev/firebreak/internal/lab/poison"
 	"github.com/firebreak-dev/firebreak/internal/lab/propagation"
-	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/trace"
 	"github.com/firebreak-dev/firebreak/internal/lab/traffic"
 	"github.com/firebreak-dev/firebreak/router/catalog"
-
-	"golang.org/x/sync/errgroup"
 )
 
 // syncWithin bounds the wait for the first load and for the watches.
 const syncWithin = 2 * time.Minute
-
-// session is one run.
-type session struct {
-	options
-	version string
-	out     io.Writer // data
-	say     *progress
-
-	// Only subcommands and tests set these.
-	throwAway bool                                  // the caller removes the directory, so nobody is told how to use it
-	binary    string                                // program of the processes; empty for this one
-	drive     func(context.Context, *session) error // runs beside the traffic, which ends with it; nil for none
-
-	// Only tests set these.
-	warm        bool                            // the invented fleet is complete at the start, and the script waits until users ask for its apps
-	beforeCheck func(*lab.Truth)                // called before the check; nil for no call
-	checkWithin time.Duration                   // how long checks may fail; zero for the default
-	foundWithin time.Duration                   // how long after its start edges must know a machine; zero for settled or settledByOthers
-	brakeAge    time.Duration                   // see ageOfBrake; zero for the default
-	edgeCatalog func(edge.Catalog) edge.Catalog // changes what an edge sees of its catalog; nil for no change
-
-	// Made by run.
-	events     []trace.Event // of the trace
-	steps      lab.Script
-	federation *real.Fleet
-	ctl        *ctl.Server
-
-	// Made by prepare.
-	world   *real.World
-	tracker *propagation.Tracker
-	watches *propagation.Watches
-	catalog *catalog.Client
-	edges   edge.Programs
-	tally   *edge.Tally
-	pulse   edge.Pulse
-	meter   *lab.Meter
-	faults  *lab.Faults
-
-	proxyHost *proxy.Host // made by live; nil without --edge
-	reached   trace.Time  // where the replay is at its end
-	result    report      // made by judge
-}
 
 // prepare makes everything that connects to the federation, which is ready. It starts nothing.
 func (s *session) prepare(ctx context.Context) (err error) {
@@ -80,14 +35,14 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	}
 	s.meter = &lab.Meter{Plan: plan, Ends: s.federation.Ends, Metrics: s.federation.Metrics, Told: func(p lab.Place) int64 { return s.world.Daemons[p].Told() }}
 	s.watches, s.tracker = propagation.Watch(propagation.WatchConfig{Nodes: s.federation, Catalog: s.catalog, Apps: s.apps(), Row: s.meter.Row})
-	if s.world, err = real.NewWorld(ctx, real.WorldConfig{Fleet: s.federation, Tracker: s.tracker, Shown: s.shown, Seed: s.seed}); err != nil {
+	if s.world, err = real.NewWorld(ctx, real.WorldConfig{Fleet: s.federation, Tracker: s.tracker, Shown: s.shown, Seed: s.Seed}); err != nil {
 		return err
 	}
 	if err := s.openEdges(ctx, plan, routers); err != nil {
 		return err
 	}
 	s.meter.Errors = func(r fleet.Region) int64 { return int64(s.tally.Report().Regions[r].Errors) }
-	s.faults = lab.NewFaults(lab.FaultsConfig{World: s.world, Edges: s.edges, Routers: s.federation, Rate: s.rate, Sample: s.meter.Sample})
+	s.faults = lab.NewFaults(lab.FaultsConfig{World: s.world, Edges: s.edges, Routers: s.federation, Rate: s.Rate, Sample: s.meter.Sample})
 	return nil
 }
 
@@ -114,7 +69,7 @@ func (s *session) work(ctx context.Context) error {
 // apps lists the apps that are known beforehand.
 func (s *session) apps() []fleet.App {
 	out := []fleet.App{lab.StormApp, lab.BesideApp, poison.App, poison.HangApp, poison.CrashApp}
-	if s.rate > 0 {
+	if s.Rate > 0 {
 		out = append(out, traffic.Apps()...)
 	}
 	seen := map[fleet.App]bool{}
@@ -130,10 +85,10 @@ func (s *session) apps() []fleet.App {
 // load starts the first machines: those from before a trace, or those that the nodes have from a
 // former run.
 func (s *session) load(ctx context.Context) error {
-	if s.replay != nil {
+	if s.Replay != nil {
 		return s.player().Initial(ctx, s.world)
 	}
-	if !s.resume {
+	if !s.Resume {
 		return nil
 	}
 	for _, d := range s.world.Daemons {
@@ -152,7 +107,7 @@ func (s *session) live(ctx context.Context) error {
 		}
 		return err
 	}
-	if s.proxy != "" {
+	if s.Proxy != "" {
 		if err := s.startProxy(ctx); err != nil {
 			return err
 		}
@@ -164,7 +119,7 @@ func (s *session) live(ctx context.Context) error {
 	if err := s.feed(ctx); err != nil {
 		return err
 	}
-	if ctx.Err() != nil && s.report == "" {
+	if ctx.Err() != nil && s.Report == "" {
 		return nil // after Ctrl-C there is a check only for a report
 	}
 	// From here on the next Ctrl-C ends it.
@@ -200,7 +155,7 @@ func (s *session) settle(ctx context.Context) error {
 
 // exampleApp returns the app that the printed commands ask for.
 func (s *session) exampleApp() fleet.App {
-	if s.rate == 0 && len(s.events) > 0 {
+	if s.Rate == 0 && len(s.events) > 0 {
 		return s.events[0].App
 	}
 	return "web"
@@ -209,8 +164,8 @@ func (s *session) exampleApp() fleet.App {
 // sayReady prints commands to try.
 func (s *session) sayReady() {
 	plan, bin, hint := s.federation.Plan(), os.Args[0], ""
-	if s.given["data"] {
-		hint = " (with FIREBREAK_DEV=" + s.data + ")"
+	if s.Given["data"] {
+		hint = " (with FIREBREAK_DEV=" + s.Data + ")"
 	}
 	app := s.exampleApp()
 	s.say.say("see all of it in a browser: http://" + plan.Of(lab.Router)[0].HTTP)
@@ -226,7 +181,7 @@ func (s *session) sayReady() {
 	} {
 		s.say.say("  " + line)
 	}
-	if s.exitAfter == 0 && (s.replay == nil || s.replay.until == trace.Never) {
+	if s.ExitAfter == 0 && (s.Replay == nil || s.Replay.Until == trace.Never) {
 		s.say.say("Ctrl-C ends it")
 	}
 }
@@ -236,39 +191,39 @@ const warmChanges = 100
 
 // feed makes traffic until it is time to end.
 func (s *session) feed(ctx context.Context) error {
-	if s.exitAfter > 0 {
+	if s.ExitAfter > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, s.exitAfter)
+		ctx, cancel = context.WithTimeout(ctx, s.ExitAfter)
 		defer cancel()
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	if s.rate > 0 {
-		model := traffic.NewModel(s.seed, len(s.world.Daemons), fmt.Sprintf("dev-%d", time.Now().UnixMilli()))
+	if s.Rate > 0 {
+		model := traffic.NewModel(s.Seed, len(s.world.Daemons), fmt.Sprintf("dev-%d", time.Now().UnixMilli()))
 		for i := 0; s.warm && i < warmChanges*len(s.world.Daemons); i++ {
 			worker, change := model.Next()
 			if err := s.world.Offer(ctx, worker, change); err != nil {
 				return err
 			}
 		}
-		g.Go(func() error { return traffic.Invent(ctx, model, s.rate, s.world) })
+		g.Go(func() error { return traffic.Invent(ctx, model, s.Rate, s.world) })
 	}
-	if s.requests > 0 {
+	if s.Requests > 0 {
 		g.Go(func() error { return edge.SendRequests(ctx, s.users()) })
 	}
-	if s.replay != nil {
+	if s.Replay != nil {
 		g.Go(func() (err error) {
-			if s.reached, err = s.player().Run(ctx, s.world); err == nil && s.replay.until != trace.Never {
+			if s.reached, err = s.player().Run(ctx, s.world); err == nil && s.Replay.Until != trace.Never {
 				end()
 			}
 			return err
 		})
 	}
-	if s.moves > 0 {
-		g.Go(func() error { return s.world.Platform.Migrate(ctx, s.moves) })
+	if s.Moves > 0 {
+		g.Go(func() error { return s.world.Platform.Migrate(ctx, s.Moves) })
 	}
-	if s.upgrades > 0 {
+	if s.Upgrades > 0 {
 		g.Go(func() error { return s.upgradeNodes(ctx) })
 	}
 	if s.drive != nil {
@@ -291,7 +246,7 @@ func (s *session) feed(ctx context.Context) error {
 
 func (s *session) player() traffic.Replay {
 	return traffic.Replay{
-		Events: s.events, Until: s.replay.until, Speed: s.replay.speed, Workers: len(s.world.Daemons),
+		Events: s.events, Until: s.Replay.Until, Speed: s.Replay.Speed, Workers: len(s.world.Daemons),
 		Progress: func(now trace.Time, done int) {
 			waiting := 0
 			for _, d := range s.world.Daemons {
@@ -309,9 +264,9 @@ const upgradeWithin = time.Minute
 // seed.
 func (s *session) upgradeNodes(ctx context.Context) error {
 	nodes := s.federation.Plan().Of(lab.Region)
-	rnd := rand.New(rand.NewPCG(s.seed, 0x75706772616465))
+	rnd := rand.New(rand.NewPCG(s.Seed, 0x75706772616465))
 	rnd.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	t := time.NewTicker(s.upgrades)
+	t := time.NewTicker(s.Upgrades)
 	defer t.Stop()
 	for i := 0; ; i++ {
 		select {
@@ -375,10 +330,10 @@ func (s *session) judge(ctx context.Context) error {
 		if !c.OK {
 			word = "FAILED"
 		}
-		fmt.Fprintf(s.out, "%-7s %-24s %s\n", word, c.Name, c.Detail)
+		fmt.Fprintf(s.Out, "%-7s %-24s %s\n", word, c.Name, c.Detail)
 	}
-	if s.report != "" {
-		if err := s.result.write(s.report); err != nil {
+	if s.Report != "" {
+		if err := s.result.write(s.Report); err != nil {
 			return err
 		}
 	}

@@ -1,4 +1,4 @@
-package dev
+package session
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev/ctl"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/textfile"
 	"github.com/firebreak-dev/firebreak/internal/lab"
@@ -17,15 +16,15 @@ import (
 // readFaults reads the files of --script and --latency, and checks that the federation has the
 // nodes and regions that they name.
 func (s *session) readFaults(former *lab.Plan) (*link.Links, error) {
-	p, err := lab.NewPlan(s.spec)
+	p, err := lab.NewPlan(s.Spec)
 	if former != nil {
 		p, err = *former, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	if s.script != "" {
-		text, err := textfile.Read(s.script)
+	if s.Script != "" {
+		text, err := textfile.Read(s.Script)
 		if err != nil {
 			return nil, fmt.Errorf("--script: %w", err)
 		}
@@ -33,27 +32,27 @@ func (s *session) readFaults(former *lab.Plan) (*link.Links, error) {
 			err = s.steps.Check(p)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("--script %s: %w", s.script, err)
+			return nil, fmt.Errorf("--script %s: %w", s.Script, err)
 		}
 	}
 	quality, err := s.readLatency(p)
 	if err != nil {
-		return nil, fmt.Errorf("--latency %s: %w", s.latency, err)
+		return nil, fmt.Errorf("--latency %s: %w", s.Latency, err)
 	}
-	return link.New(link.Config{Seed: s.seed, Quality: quality}), nil
+	return link.New(link.Config{Seed: s.Seed, Quality: quality}), nil
 }
 
 // readLatency returns how good the links are; nil if they are perfect.
 func (s *session) readLatency(p lab.Plan) (func(from, to link.Node) link.Quality, error) {
 	sites, at := sitesOf(p)
 	var m link.Map
-	switch s.latency {
+	switch s.Latency {
 	case "", "none":
 		return nil, nil
 	case "wan":
 		m = link.WAN(sites)
 	default:
-		text, err := textfile.Read(s.latency)
+		text, err := textfile.Read(s.Latency)
 		if err != nil {
 			return nil, err
 		}
@@ -81,19 +80,6 @@ func sitesOf(p lab.Plan) ([]link.Site, map[link.Node]link.Site) {
 		at[link.Node(n.String())] = link.Site(n.Where())
 	}
 	return sites, at
-}
-
-// listenToOthers opens the socket of dev ctl before dev.json says that all nodes are ready.
-// Commands wait until the federation runs.
-func (s *session) listenToOthers() (err error) {
-	s.ctl, err = ctl.Listen(s.data, func(ctx context.Context, words []string, say func(string)) error {
-		do, err := parseAction(words)
-		if err != nil {
-			return err
-		}
-		return do(ctx, s, say)
-	})
-	return err
 }
 
 // inject carries out a command. Its messages also go to dev's terminal.

@@ -1,0 +1,111 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/firebreak-dev/firebreak/internal/lab"
+)
+
+// Comparison shows what one fault did to two federations of the same nodes: one of two levels, and
+// one that is flat. It is the output of `dev compare -o json`.
+type Comparison struct {
+	Fault     string  `json:"fault"`
+	Regions   int     `json:"regions"`
+	Workers   int     `json:"workers"` // of each region
+	Seed      uint64  `json:"seed"`
+	Duration  float64 `json:"duration_s"`
+	Version   string  `json:"version"`
+	TwoLevels Side    `json:"two_levels"`
+	Flat      Side    `json:"flat"`
+
+	OfEdges bool `json:"-"` // the fault is about edges, and the flat federation had no canaries
+}
+
+// Side is what a fault did to one federation.
+type Side struct {
+	Nodes    int   `json:"nodes"`             // of regions, all in all
+	Touched  int   `json:"nodes_touched"`     // region nodes that took rows of the faulted workers, or ended
+	Rows     int64 `json:"rows_written"`      // rows of the faulted workers that nodes took, in all
+	Bytes    int64 `json:"bytes"`             // between region nodes, from the fault to the end of the check
+	Restarts int64 `json:"restarts"`          // of region nodes
+	Withheld int   `json:"nodes_withholding"` // region nodes that could not show a record
+	Requests int   `json:"requests"`          // through the edges
+	Failed   int   `json:"requests_failed"`
+
+	Edges    int  `json:"edges"`
+	Lost     int  `json:"edges_lost"`                    // that hung or crashed
+	AtLost   int  `json:"requests_failed_at_lost_edges"` // among Failed
+	Stopped  int  `json:"tries_of_stopped_machines"`     // that had stopped over 2 s before
+	Canaries bool `json:"canaries"`                      // the router had them
+}
+
+// poisonedEdges is the default number of edges with the fault poison-edge.
+const poisonedEdges = 30
+
+// Compare runs a fault against the regions of cfg, and then against the same nodes as one flat
+// region. Each run lasts for cfg.ExitAfter, in a temporary directory. The fault begins after a
+// quarter of that time.
+func Compare(ctx context.Context, cfg Config, fault lab.Command) (Comparison, error) {
+	c := Comparison{
+		Fault: fault.String(), Regions: len(cfg.Spec.Regions), Workers: cfg.Spec.Workers,
+		Seed: cfg.Seed, Duration: cfg.ExitAfter.Seconds(), Version: cfg.Version, OfEdges: fault.Kind == lab.PoisonEdge,
+	}
+	dir, err := os.MkdirTemp("", "firebreak-compare-")
+	if err != nil {
+		return c, fmt.Errorf("directory of the federations: %w", err)
+	}
+	defer os.RemoveAll(dir)
+	if c.OfEdges {
+		cfg.Edges = cmp.Or(cfg.Edges, poisonedEdges)
+	}
+	say := newProgress(cfg.Progress)
+	for _, federation := range []struct {
+		name string
+		spec lab.Spec
+		into *Side
+	}{{"two-levels", cfg.Spec, &c.TwoLevels}, {"flat", cfg.Spec.Flat(), &c.Flat}} {
+		say.sayf("running %s for %v; with its start and its check that takes a minute or two",
+			federation.name, cfg.ExitAfter)
+		cfg.Spec, cfg.Data, cfg.Out = federation.spec, filepath.Join(dir, federation.name), io.Discard
+		cfg.NoCanary = c.OfEdges && federation.into == &c.Flat
+		if *federation.into, err = measure(ctx, cfg, fault, say); err != nil {
+			return c, fmt.Errorf("%s: %w", federation.name, err)
+		}
+	}
+	if cfg.Requests > 0 && min(c.TwoLevels.Requests, c.Flat.Requests) == 0 {
+		say.sayf("nothing was served within %v, so the table says nothing about requests: take a longer --duration",
+			cfg.ExitAfter)
+	}
+	return c, nil
+}
+
+var errInterrupted = errors.New("interrupted")
+
+// measure runs one federation, and returns what the fault did to it.
+func measure(ctx context.Context, cfg Config, fault lab.Command, say *progress) (Side, error) {
+	s := &session{Config: cfg, say: say, throwAway: true}
+	s.steps = lab.Script{{At: cfg.ExitAfter / 4, Command: fault, Line: 1}}
+	if err := s.run(ctx); err != nil {
+		return Side{}, err
+	}
+	if len(s.result.Faults) == 0 {
+		return Side{}, errors.Join(errInterrupted, ctx.Err())
+	}
+	v, e := s.result.Faults[0], s.result.Edges
+	out := Side{
+		Nodes: len(s.federation.Plan().Of(lab.Region)), Touched: v.Nodes, Rows: v.Written, Withheld: v.Held,
+		Requests: e.Requests, Failed: e.Errors, AtLost: e.LostEdge, Stopped: e.StoppedMachine,
+		Edges: len(s.edges), Lost: v.Edges, Canaries: !cfg.NoCanary,
+	}
+	for _, r := range v.Regions {
+		out.Bytes += r.Bytes
+		out.Restarts += r.Restarts
+	}
+	return out, nil
+}

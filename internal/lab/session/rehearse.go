@@ -1,0 +1,85 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/audit"
+	"github.com/firebreak-dev/firebreak/internal/lab/propagation"
+	"github.com/firebreak-dev/firebreak/internal/lab/upgrade"
+)
+
+// Rehearsal is the result of an upgrade and the way back. Its keys are a contract:
+// docs/reference/dev-report.md.
+type Rehearsal struct {
+	Back   upgrade.Result `json:"back"`
+	Checks []lab.Check    `json:"checks"` // of both rolls, and of the federation after them
+	OK     bool           `json:"ok"`
+	Up     upgrade.Result `json:"up"`
+
+	Catalogs lab.Check `json:"-"` // also among Checks
+}
+
+// Rehearse starts a federation of processes with one program, and rolls it to another and back,
+// with a pause between two restarts. The result is nil if the run did not reach its check. The
+// federation's temporary directory stays after a failure, and the error names it.
+func Rehearse(ctx context.Context, cfg Config, from, to string, pause time.Duration) (*Rehearsal, error) {
+	dir, err := os.MkdirTemp("", "firebreak-upgrade-")
+	if err != nil {
+		return nil, fmt.Errorf("directory of the federation: %w", err)
+	}
+	cfg.Data, cfg.Checkpoints, cfg.Out = filepath.Join(dir, "fleet"), filepath.Join(dir, "copies"), io.Discard
+	if cfg.Schema, err = audit.WriteSchema(dir); err != nil {
+		return nil, err
+	}
+	r := &Rehearsal{}
+	s := &session{Config: cfg, say: newProgress(cfg.Progress), throwAway: true, binary: from}
+	s.drive = func(ctx context.Context, s *session) error { return r.roll(ctx, s, from, to, pause) }
+	err = s.run(ctx)
+	if ctx.Err() != nil {
+		return nil, errors.Join(errInterrupted, os.RemoveAll(dir))
+	}
+	if s.result.Checks == nil {
+		r = nil
+	} else {
+		err = cmp.Or(r.judge(s.result), err)
+	}
+	if err != nil {
+		return r, fmt.Errorf("%w\nthe logs of the nodes are in %s", err, cfg.Data)
+	}
+	return r, os.RemoveAll(dir)
+}
+
+// roll rolls the federation to the newer program and back.
+func (r *Rehearsal) roll(ctx context.Context, s *session, from, to string, pause time.Duration) (err error) {
+	if !s.awaitRequests(ctx) {
+		return nil
+	}
+	u := upgrade.New(upgrade.Config{Fleet: s.world, Copies: s.Checkpoints, Requests: s.tally, Pause: pause, Say: s.say.say})
+	r.Up, err = u.Roll(ctx, to)
+	if err == nil {
+		r.Back, err = u.Roll(ctx, from)
+	}
+	if ctx.Err() != nil {
+		return nil // Ctrl-C
+	}
+	return err
+}
+
+// judge collects the checks, and returns those that failed as an error. Final describes the
+// federation after both rolls.
+func (r *Rehearsal) judge(final Report) error {
+	r.Catalogs = upgrade.CheckCatalogs(final.Propagation[propagation.Catalog])
+	r.Checks = slices.Concat(r.Up.Checks("up"), r.Back.Checks("back"), []lab.Check{r.Catalogs}, final.Checks)
+	err := lab.Result{Checks: r.Checks}.Err()
+	r.OK = err == nil
+	return err
+}
