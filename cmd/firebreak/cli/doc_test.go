@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cell"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/follow"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/shell"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	follow "github.com/firebreak-dev/firebreak/internal/corrosion"
+	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/router/history"

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/follow"
+	follow "github.com/firebreak-dev/firebreak/internal/corrosion"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/textfile"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cell"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/follow"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	follow "github.com/firebreak-dev/firebreak/internal/corrosion"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 

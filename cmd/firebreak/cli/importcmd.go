@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/load"
+	"github.com/firebreak-dev/firebreak/internal/ops/load"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/textfile"

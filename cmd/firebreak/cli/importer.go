@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cell"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/load"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/ops/load"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cell"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 )
 
 // format is the output format of an answer.

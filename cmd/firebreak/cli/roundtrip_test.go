@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cell"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 )
 

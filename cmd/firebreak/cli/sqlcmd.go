@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/shell"
+	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )

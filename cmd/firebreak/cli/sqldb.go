@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cell"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/shell"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"

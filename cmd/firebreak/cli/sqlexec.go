@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cell"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/shell"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/textfile"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"

@@ -13,7 +13,7 @@ import (
 	"github.com/peterh/liner"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/screen"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/shell"
+	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 )
 
 // terminal reports whether r is the terminal on standard input.

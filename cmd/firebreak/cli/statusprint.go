@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cell"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"

@@ -1,0 +1,214 @@
+package corrosion
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/maphash"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+)
+
+// looksPerGrace is how often a comparison reads a row that differs before it decides.
+const looksPerGrace = 10
+
+// Comparison is the result of one round. Scripts rely on its keys.
+type Comparison struct {
+	Equal    bool            `json:"equal"` // there is no lasting difference and no problem
+	Tables   []ComparedTable `json:"tables"`
+	Problems []Problem       `json:"problems"`
+}
+
+// ComparedTable is the result for one table.
+type ComparedTable struct {
+	Table         string       `json:"table"`
+	KeyColumns    []string     `json:"key_columns"`
+	CorrosionRows int          `json:"corrosion_rows"`
+	FirebreakRows int          `json:"firebreak_rows"`
+	InFlight      int          `json:"in_flight"` // rows that differed, and then became equal or changed on both sides
+	Lasting       int          `json:"lasting"`
+	Differences   []Difference `json:"differences"` // the oldest of the lasting ones
+}
+
+// Difference is a row that has differed for at least the grace period.
+type Difference struct {
+	Key     []cell.Value `json:"key"`
+	Missing string       `json:"missing_in,omitempty"` // "corrosion" or "firebreak"
+	Columns []string     `json:"columns,omitempty"`    // that differ, if both have the row
+	ForMs   int64        `json:"for_ms"`               // since the comparer first saw it
+}
+
+// Comparer compares both sides, and writes nothing. It remembers differences from one
+// round to the next, so their ages grow. Not safe for concurrent use.
+type Comparer struct {
+	cfg      Config
+	seed     maphash.Seed
+	suspects map[string]map[key]suspect // by the identity of the pair; nil before the first round
+}
+
+// NewComparer returns a comparer that has seen nothing yet.
+func NewComparer(cfg Config) *Comparer {
+	return &Comparer{cfg: cfg.withDefaults(), seed: maphash.MakeSeed()}
+}
+
+// Round compares all tables, and lists at most limit rows of each. If rows differ, it
+// looks at them repeatedly for the grace period.
+func (c *Comparer) Round(ctx context.Context, limit int) (Comparison, error) {
+	l, err := readLayout(ctx, c.cfg, false)
+	if err == nil && c.suspects == nil {
+		err = l.check(ctx, c.cfg)
+	}
+	if err != nil {
+		return Comparison{}, err
+	}
+	out := Comparison{Equal: len(l.problems) == 0, Tables: []ComparedTable{}, Problems: append([]Problem{}, l.problems...)}
+	suspects := map[string]map[key]suspect{}
+	for _, p := range l.pairs {
+		d, err := p.diff(ctx, func() error { return nil })
+		if err != nil {
+			return Comparison{}, fmt.Errorf("table %s: %w", p.name.Agent, err)
+		}
+		rows, before := map[key]suspect{}, c.suspects[p.identity()]
+		for _, k := range slices.Concat(d.stale, d.extra) {
+			rows[k] = before[k]
+		}
+		suspects[p.identity()] = rows
+		t := ComparedTable{Table: p.name.Agent, KeyColumns: p.from.columns[:p.from.keys], CorrosionRows: d.sourceRows, FirebreakRows: d.targetRows, InFlight: len(rows)}
+		if c.cfg.Back {
+			t.CorrosionRows, t.FirebreakRows = t.FirebreakRows, t.CorrosionRows
+		}
+		out.Tables = append(out.Tables, t)
+	}
+	c.suspects = suspects
+	now, err := c.observe(ctx, l.pairs)
+	if err != nil {
+		return Comparison{}, err
+	}
+	for i, p := range l.pairs {
+		t, lasting := &out.Tables[i], c.lasting(p, now)
+		t.Lasting, t.InFlight, t.Differences = len(lasting), t.InFlight-len(lasting), lasting[:min(len(lasting), limit)]
+		out.Equal = out.Equal && t.Lasting == 0
+	}
+	return out, nil
+}
+
+// observe looks at the suspects until none is left or the grace period is over. It
+// returns the time of its last look.
+func (c *Comparer) observe(ctx context.Context, pairs []pair) (time.Time, error) {
+	began := c.cfg.Now()
+	for now := began; ; now = c.cfg.Now() {
+		left := 0
+		for _, p := range pairs {
+			rows := c.suspects[p.identity()]
+			err := p.lookAt(ctx, slices.Sorted(maps.Keys(rows)), func(looks []look) error {
+				for _, l := range looks {
+					if rows[l.key] = rows[l.key].update(c.mismatches(l), now); len(rows[l.key]) == 0 {
+						delete(rows, l.key)
+					}
+				}
+				return nil
+			})
+			if err != nil {
+				return now, fmt.Errorf("table %s: %w", p.name.Agent, err)
+			}
+			left += len(rows)
+		}
+		if left == 0 || now.Sub(began) >= c.cfg.Grace {
+			return now, nil
+		}
+		if err := c.cfg.Pause(ctx, c.cfg.Grace/looksPerGrace); err != nil {
+			return now, err
+		}
+	}
+}
+
+// mismatches returns what differs in a row now.
+func (c *Comparer) mismatches(l look) (out suspect) {
+	switch {
+	case l.extra():
+		return suspect{{column: notInSource}}
+	case l.source.inside && !l.target.inside:
+		return suspect{{column: notInTarget}}
+	case !l.stale():
+		return nil
+	}
+	hash := func(v record.Value) uint64 { return maphash.Comparable(c.seed, v) }
+	for i, v := range l.source.cells {
+		if other := l.target.cells[i]; !v.Equal(other) {
+			out = append(out, mismatch{column: i, values: [2]uint64{hash(v), hash(other)}})
+		}
+	}
+	return out
+}
+
+// lasting returns the differences of a table that are as old as the grace period, the
+// oldest first.
+func (c *Comparer) lasting(p pair, now time.Time) []Difference {
+	source, target := "corrosion", "firebreak"
+	if c.cfg.Back {
+		source, target = target, source
+	}
+	out, rows := []Difference{}, c.suspects[p.identity()]
+	for _, k := range slices.Sorted(maps.Keys(rows)) {
+		var d Difference
+		for _, m := range rows[k] {
+			if m.age(now) < c.cfg.Grace {
+				continue
+			}
+			d.Key, d.ForMs = cellsOf(k), max(d.ForMs, m.age(now).Milliseconds())
+			switch m.column {
+			case notInSource:
+				d.Missing = source
+			case notInTarget:
+				d.Missing = target
+			default:
+				d.Columns = append(d.Columns, p.from.columns[m.column])
+			}
+		}
+		if d.Key != nil {
+			out = append(out, d)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b Difference) int { return cmp.Compare(b.ForMs, a.ForMs) })
+	return out
+}
+
+// suspect is what differs in one row.
+type suspect []mismatch
+
+// Columns of a mismatch that stand for the whole row.
+const (
+	notInSource = -1
+	notInTarget = -2
+)
+
+// mismatch is a column that has differed at every look since some time.
+type mismatch struct {
+	column int
+	values [2]uint64    // hashes of the source's and the target's value
+	since  [2]time.Time // when each value was first seen
+}
+
+// age is how long one side has kept its value. A column that changes on both sides
+// all the time never grows old: its writes are in flight, however often it differs.
+func (m mismatch) age(now time.Time) time.Duration {
+	return max(now.Sub(m.since[0]), now.Sub(m.since[1]))
+}
+
+// update returns the mismatches of a new look, with the times of values that s had too.
+func (s suspect) update(next suspect, now time.Time) suspect {
+	for i := range next {
+		at := slices.IndexFunc(s, func(m mismatch) bool { return m.column == next[i].column })
+		for side := range 2 {
+			next[i].since[side] = now
+			if at >= 0 && s[at].values[side] == next[i].values[side] {
+				next[i].since[side] = s[at].since[side]
+			}
+		}
+	}
+	return next
+}

@@ -1,0 +1,154 @@
+package corrosion
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/ops/load"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+)
+
+// definition is a table as sqlite_schema describes it. Package sqlfile cannot read
+// it, because that refuses tables which Firebreak cannot replicate, and a user may
+// follow such a table into a corrected one.
+type definition struct {
+	name       string // as declared
+	sql        string
+	indexes    map[string]string // statements, by name in lower case
+	columns    []column
+	key        []string
+	replicated bool // cr-sqlite keeps a clock for it
+}
+
+type column struct {
+	name      string // empty if there is no such column
+	affinity  schema.Affinity
+	generated bool
+	quoted    bool // its declaration has the name in quotes
+}
+
+// readDefinitions returns the users' tables of a side, by name in lower case.
+func readDefinitions(ctx context.Context, s side) (map[string]*definition, error) {
+	rows, err := s.query(ctx, sqlOf("SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE type IN ('table', 'index') AND sql IS NOT NULL ORDER BY type DESC"))
+	if err != nil {
+		return nil, fmt.Errorf("read the schema: %w", err)
+	}
+	all := map[string]*definition{}
+	for _, r := range rows {
+		if len(r) != 4 {
+			return nil, fmt.Errorf("read the schema: a row from %v has %d cells", s, len(r))
+		}
+		if name := schema.Lower(r[1].Data); r[0].Data == "table" {
+			all[name] = parseDefinition(r[1].Data, r[3].Data)
+		} else if d := all[schema.Lower(r[2].Data)]; d != nil {
+			d.indexes[name] = r[3].Data
+		}
+	}
+	for name, d := range all {
+		d.replicated = all[name+"__crsql_clock"] != nil
+	}
+	maps.DeleteFunc(all, func(name string, _ *definition) bool {
+		_, isAgent := s.(*Agent)
+		if isAgent && strings.HasPrefix(name, "fleet_") { // reserved in Firebreak only
+			return strings.Contains(name, "__crsql_")
+		}
+		return load.IsInternal(name) || strings.HasPrefix(name, "sqlite_") || strings.Contains(name, "__crsql_")
+	})
+	return all, nil
+}
+
+func withoutComments(tokens []sqltext.Token) []sqltext.Token {
+	return slices.DeleteFunc(tokens, func(t sqltext.Token) bool { return t.Kind == sqltext.Comment })
+}
+
+// find returns the position of the first of the words outside of parentheses, or the
+// number of tokens.
+func find(tokens []sqltext.Token, words ...string) int {
+	for i := 0; i < len(tokens); i++ {
+		if slices.ContainsFunc(words, tokens[i].Is) {
+			return i
+		} else if tokens[i].Is("(") {
+			i = sqltext.Closing(tokens, i)
+		}
+	}
+	return len(tokens)
+}
+
+// listIn returns the items of the first list in parentheses.
+func listIn(tokens []sqltext.Token) [][]sqltext.Token {
+	at := find(tokens, "(")
+	if at >= len(tokens)-1 {
+		return nil
+	}
+	inside, _ := sqltext.Inside(tokens, at)
+	return slices.DeleteFunc(sqltext.Split(inside, ","), func(item []sqltext.Token) bool { return len(item) == 0 })
+}
+
+// parseDefinition finds the columns and the key in a CREATE TABLE statement.
+func parseDefinition(name, sql string) *definition {
+	d := &definition{name: name, sql: sql, indexes: map[string]string{}}
+	for _, item := range listIn(withoutComments(sqltext.Lex(sql))) {
+		primary := find(item, "PRIMARY")
+		if find(item, "CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN") == 0 {
+			for _, term := range listIn(item[primary:]) {
+				d.key = append(d.key, term[0].Ident())
+			}
+			continue
+		}
+		rest := item[1:]
+		declared := rest[:find(rest, "CONSTRAINT", "PRIMARY", "NOT", "NULL", "UNIQUE", "CHECK", "DEFAULT", "COLLATE", "REFERENCES", "GENERATED", "AS")]
+		d.columns = append(d.columns, column{
+			name: item[0].Ident(), affinity: schema.Table{}.Affinity(schema.Upper(sqltext.Text(declared))),
+			generated: find(rest, "AS") < len(rest), quoted: item[0].Kind != sqltext.Word,
+		})
+		if primary < len(item) {
+			d.key = []string{item[0].Ident()}
+		}
+	}
+	return d
+}
+
+func sameName(a, b string) bool { return schema.Lower(a) == schema.Lower(b) }
+
+func (d *definition) column(name string) column {
+	if i := slices.IndexFunc(d.columns, func(c column) bool { return sameName(c.name, name) }); i >= 0 {
+		return d.columns[i]
+	}
+	return column{}
+}
+
+func (d *definition) inKey(name string) bool {
+	return slices.ContainsFunc(d.key, func(k string) bool { return sameName(k, name) })
+}
+
+// indexName returns the name of an index if the table is called as.
+func (d *definition) indexName(index, as string) string {
+	if sameName(as, d.name) && !strings.HasPrefix(index, "fleet_") {
+		return index
+	}
+	return as + "_" + index
+}
+
+// source returns a schema file that makes the table and its indexes under a name.
+func (d *definition) source(as string) string {
+	body := func(sql string) string { // from the first parenthesis on
+		tokens := withoutComments(sqltext.Lex(sql))
+		return " " + sqltext.Text(tokens[find(tokens, "("):]) + ";\n"
+	}
+	if sameName(as, d.name) {
+		as = d.name
+	}
+	out := "CREATE TABLE " + schema.Quote(as) + body(d.sql)
+	for _, name := range slices.Sorted(maps.Keys(d.indexes)) {
+		create := "CREATE INDEX "
+		if strings.HasPrefix(d.indexes[name], "CREATE UNIQUE") { // SQLite stores these words in upper case
+			create = "CREATE UNIQUE INDEX "
+		}
+		out += create + schema.Quote(d.indexName(name, as)) + " ON " + schema.Quote(as) + body(d.indexes[name])
+	}
+	return out
+}

@@ -1,0 +1,155 @@
+package corrosion
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// who names the follower in the node's logs and in the history of its schema.
+const who = "follow corrosion"
+
+// Node is a client of a region node.
+type Node struct {
+	client regionpb.RegionServiceClient
+	gate   gate
+}
+
+// NewNode returns a client that waits for each answer until the timeout. The
+// connection must reconnect by itself.
+func NewNode(client regionpb.RegionServiceClient, timeout time.Duration) *Node {
+	return &Node{client, newGate(timeout)}
+}
+
+func (n *Node) String() string { return "Firebreak" }
+
+func (n *Node) read(column string) string { return quote(column) }
+
+func (n *Node) bind(s *statement, v record.Value) { s.add("?", v) }
+
+// nodeError removes gRPC's wording from an error, and recognizes refusals.
+func nodeError(err error) error {
+	s, isStatus := status.FromError(err)
+	switch {
+	case err == nil || !isStatus:
+		return err
+	case s.Code() == codes.InvalidArgument, s.Code() == codes.ResourceExhausted:
+		return &refusal{why: s.Message(), slow: s.Code() == codes.ResourceExhausted}
+	}
+	return exit.With(exit.Code(err), fmt.Errorf("the Firebreak node: %s", s.Message()))
+}
+
+func (n *Node) query(ctx context.Context, s statement) (rows [][]record.Value, err error) {
+	err = n.gate.pass(ctx, func(ctx context.Context) error {
+		stream, err := n.client.Query(ctx, &regionpb.QueryRequest{Sql: string(s.sql), Args: sqlvalue.ToRow(s.args).GetValues()})
+		for err == nil {
+			var m *regionpb.QueryResponse
+			m, err = stream.Recv()
+			for _, r := range m.GetRows() {
+				rows = append(rows, sqlvalue.FromRow(r))
+			}
+			if m.GetEnd() != nil {
+				return nil
+			}
+		}
+		return err
+	})
+	return rows, nodeError(err)
+}
+
+func (n *Node) exec(ctx context.Context, statements []statement) error {
+	_, err := n.transact(ctx, statements, false)
+	if s := status.Convert(err); s.Code() == codes.PermissionDenied { // the lease has shown that we may write
+		return &refusal{why: s.Message() + "; run a follower on each owner, with --where for its rows"}
+	}
+	return nodeError(err)
+}
+
+// transact runs one transaction, and returns gRPC's error. Local allows it to create
+// and drop tables of this node alone.
+func (n *Node) transact(ctx context.Context, statements []statement, local bool) (answer *regionpb.ExecResponse, err error) {
+	req := &regionpb.ExecRequest{LocalTables: local}
+	for _, s := range statements {
+		req.Statements = append(req.Statements, &regionpb.Statement{Sql: string(s.sql), Args: sqlvalue.ToRow(s.args).GetValues()})
+	}
+	err = n.gate.pass(ctx, func(ctx context.Context) error {
+		answer, err = n.client.Exec(ctx, req)
+		return err
+	})
+	return answer, err
+}
+
+// addSchema adds what the region lacks of a table's definition.
+func (n *Node) addSchema(ctx context.Context, sql string) (plan *regionpb.SchemaPlan, err error) {
+	err = n.gate.pass(ctx, func(ctx context.Context) error {
+		answer, err := n.client.AddSchema(ctx, &regionpb.AddSchemaRequest{Files: []*regionpb.SchemaFile{{Sql: sql}}, Who: who})
+		plan = answer.GetPlan()
+		return err
+	})
+	if s := status.Convert(err); s.Code() == codes.Unimplemented {
+		return nil, &refusal{why: "the node is of an older release"}
+	} else if s.Code() == codes.FailedPrecondition {
+		return nil, &refusal{why: s.Message()}
+	}
+	return plan, nodeError(err)
+}
+
+// listen watches the whole table. Unlike the watch of a query, that has no limit on rows.
+func (n *Node) listen(ctx context.Context, t *table, b *backlog) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := n.client.Watch(ctx)
+	if err != nil {
+		return nodeError(err)
+	}
+	interest := &regionpb.WatchInterest{Id: 1, What: &regionpb.WatchInterest_Table{Table: schema.Lower(t.definition.name)}}
+	// Recv returns the reason if a Send fails.
+	_ = stream.Send(&regionpb.WatchRequest{Part: &regionpb.WatchRequest_Hello{Hello: &regionpb.WatchHello{Client: who}}})
+	_ = stream.Send(&regionpb.WatchRequest{Part: &regionpb.WatchRequest_Add{Add: interest}})
+	for synced := false; err == nil; {
+		var m *regionpb.WatchResponse
+		switch m, err = stream.Recv(); {
+		case m.GetRefused() != nil:
+			err = &refusal{why: m.GetRefused().GetReason()}
+		case m.GetSnapshot() != nil:
+			synced = false
+		case m.GetSynced() != nil:
+			synced = true
+			b.connected()
+		case m.GetRow() != nil && synced:
+			err = markRow(b, t, m.GetRow(), false)
+		case m.GetDeleted() != nil:
+			err = markRow(b, t, m.GetDeleted(), true)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return errCut
+	}
+	return nodeError(err)
+}
+
+func markRow(b *backlog, t *table, row *regionpb.WatchRow, gone bool) error {
+	cells := sqlvalue.FromRow(row.GetRow())
+	values := make([]record.Value, t.keys)
+	for i := range values {
+		at := slices.IndexFunc(row.GetColumns(), func(c string) bool { return sameName(c, t.columns[i]) })
+		if at < 0 || at >= len(cells) {
+			return fmt.Errorf("a row of the node's watch lacks the column %s", t.columns[i])
+		}
+		values[i] = cells[at]
+	}
+	b.mark(keyOf(values), gone)
+	return nil
+}

@@ -1,0 +1,179 @@
+package corrosion
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+)
+
+// key is the encoded primary key of a row.
+type key string
+
+func keyOf(values []record.Value) key { return key(appendValues(nil, values)) }
+
+func appendValues(b []byte, values []record.Value) []byte {
+	for _, v := range values {
+		b = record.AppendValue(b, v)
+	}
+	return b
+}
+
+func (k key) values() (out []record.Value) {
+	for rest := string(k); rest != ""; {
+		v, after, err := record.CutValue(rest)
+		if err != nil {
+			panic(err) // only keyOf makes keys
+		}
+		out, rest = append(out, v), after
+	}
+	return out
+}
+
+// table is a table of one side, and makes its statements. Immutable.
+type table struct {
+	side       side
+	definition *definition
+	columns    []string // that are copied; the key comes first
+	keys       int      // columns of the key
+	filter     string   // SQL condition; empty selects all rows
+}
+
+// quote uses backquotes, because SQLite takes an unknown name in double quotes for a
+// text, and would return that for a dropped column.
+func quote(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
+
+func quoteAll(names []string) string {
+	out := make([]string, len(names))
+	for i, name := range names {
+		out[i] = quote(name)
+	}
+	return strings.Join(out, ", ")
+}
+
+func (t *table) name() string { return quote(t.definition.name) }
+
+func (t *table) condition() string {
+	if t.filter == "" {
+		return "1"
+	}
+	return "(" + t.filter + ")"
+}
+
+// results returns the list of a SELECT that reads all columns.
+func (t *table) results() string {
+	out := quoteAll(t.columns[:t.keys])
+	for _, c := range t.columns[t.keys:] {
+		out += ", " + t.side.read(c)
+	}
+	return out
+}
+
+// addList adds values in parentheses.
+func (t *table) addList(s *statement, values []record.Value) {
+	s.add("(")
+	for i, v := range values {
+		if i > 0 {
+			s.add(", ")
+		}
+		t.side.bind(s, v)
+	}
+	s.add(")")
+}
+
+// query runs a SELECT whose rows must have width cells.
+func (t *table) query(ctx context.Context, s statement, width int) ([][]record.Value, error) {
+	rows, err := t.side.query(ctx, s)
+	if slices.ContainsFunc(rows, func(r []record.Value) bool { return len(r) != width }) {
+		return nil, fmt.Errorf("a row from %v does not have %d cells", t.side, width)
+	}
+	return rows, err
+}
+
+// pageRows is the number of rows that one query of a scan reads. With rows of the
+// largest size, that is half of what a node returns at most.
+const pageRows = 2000
+
+// scan calls fn with all rows that pass the filter, page by page. No request is open
+// while fn runs, and the pages are not of one moment.
+func (t *table) scan(ctx context.Context, fn func([][]record.Value) error) error {
+	order := quoteAll(t.definition.key)
+	var after []record.Value
+	for {
+		s := sqlOf("SELECT " + t.results() + " FROM " + t.name() + " WHERE " + t.condition())
+		if after != nil {
+			s.add(" AND (" + order + ") > ")
+			t.addList(&s, after)
+		}
+		s.add(fmt.Sprintf(" ORDER BY %s LIMIT %d", order, pageRows))
+		rows, err := t.query(ctx, s, len(t.columns))
+		if err == nil {
+			err = fn(rows)
+		}
+		if err != nil || len(rows) < pageRows {
+			return err
+		}
+		after = nil
+		for _, name := range t.definition.key { // this side's order of the key
+			at := slices.IndexFunc(t.columns, func(c string) bool { return sameName(c, name) })
+			after = append(after, rows[pageRows-1][at])
+		}
+	}
+}
+
+// found is the result of a lookup for one key. The zero value means no row.
+type found struct {
+	cells  []record.Value
+	inside bool // the row passes the filter
+}
+
+// lookup reads the rows with the given keys, also those outside of the filter.
+func (t *table) lookup(ctx context.Context, keys []key) (map[key]found, error) {
+	// With a plain VALUES list, older versions of SQLite read the whole table.
+	s := sqlOf(fmt.Sprintf("SELECT %s, CASE WHEN %s THEN 1 ELSE 0 END FROM %s WHERE (%s) IN (SELECT * FROM (VALUES ",
+		t.results(), t.condition(), t.name(), quoteAll(t.columns[:t.keys])))
+	for i, k := range keys {
+		if i > 0 {
+			s.add(", ")
+		}
+		t.addList(&s, k.values())
+	}
+	s.add("))")
+	rows, err := t.query(ctx, s, len(t.columns)+1)
+	out := make(map[key]found, len(rows))
+	for _, r := range rows {
+		out[keyOf(r[:t.keys])] = found{r[:len(t.columns)], r[len(t.columns)].Int == 1}
+	}
+	return out, err
+}
+
+// upsert returns the statement that writes a row. It keeps columns that are not
+// copied. If guarded is set, it does not change a row outside of the filter.
+func (t *table) upsert(row []record.Value, guarded bool) statement {
+	s := sqlOf("INSERT INTO " + t.name() + " (" + quoteAll(t.columns) + ") VALUES ")
+	t.addList(&s, row)
+	s.add(" ON CONFLICT (" + quoteAll(t.columns[:t.keys]) + ") DO ")
+	if len(t.columns) == t.keys {
+		s.add("NOTHING")
+		return s
+	}
+	separator := "UPDATE SET "
+	for _, c := range t.columns[t.keys:] {
+		s.add(separator + quote(c) + " = excluded." + quote(c))
+		separator = ", "
+	}
+	if guarded {
+		s.add(" WHERE " + t.condition())
+	}
+	return s
+}
+
+// remove returns the statement that deletes a row, unless it has left the filter.
+func (t *table) remove(k key) statement {
+	s := sqlOf("DELETE FROM " + t.name() + " WHERE (" + quoteAll(t.columns[:t.keys]) + ") = ")
+	t.addList(&s, k.values())
+	s.add(" AND " + t.condition())
+	return s
+}

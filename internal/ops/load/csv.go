@@ -1,0 +1,234 @@
+package load
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/host/csvfile"
+	"github.com/firebreak-dev/firebreak/internal/host/textfile"
+)
+
+// Format holds the options for CSV files. Their zero values detect the format.
+type Format struct {
+	csvfile.Options
+	Null    []string // unquoted texts that mean NULL; nil: the empty field
+	Decimal byte     // '.' or ','; 0: detect it from the numbers
+}
+
+// CSV is a source of rows in a CSV file.
+type CSV struct {
+	*countingReader
+	Notes []string // what was detected in the file, for the user
+
+	file     *csvfile.File
+	table    Table
+	kinds    []kind // of the file's columns
+	booleans []bool // for each column, whether all its values are words for true and false
+	escape   bool   // backslashes begin escapes, as in tab-separated files of PostgreSQL and MySQL
+	null     []string
+	format   Format
+}
+
+// NewCSV opens a CSV file for a table. The columns of the table help to find
+// the header line and the numeric columns.
+func NewCSV(text *io.SectionReader, table Table, format Format) (*CSV, error) {
+	c := &CSV{countingReader: &countingReader{r: text}, table: table, format: format}
+	c.null = append([]string{`\N`}, format.Null...) // how PostgreSQL and MySQL write NULL
+	c.format.Names = append(slices.Clone(table.Columns), table.Computed...)
+	var err error
+	c.file, err = csvfile.Open(c.countingReader, c.format.Options)
+	if errors.Is(err, csvfile.ErrNoNames) {
+		err = fmt.Errorf("%w: put their names there, or give them with --columns", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var errs []error
+	for i, name := range c.file.Columns {
+		c.kinds, c.booleans = append(c.kinds, table.kind(name)), append(c.booleans, true)
+		if !contains(table.Columns, name) {
+			errs = append(errs, table.Unknown(name))
+		}
+		if contains(c.file.Columns[:i], name) {
+			errs = append(errs, fmt.Errorf("column %s is there twice", name))
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
+	}
+	return c, c.detect()
+}
+
+// detect finds the decimal mark and the boolean columns. It also collects notes
+// about likely mistakes: a misplaced quote joins many rows into one field, the
+// key "a-1 " is not "a-1", and the number 17 is not the text '17'.
+func (c *CSV) detect() error {
+	found := decimalMarks{sure: map[byte]string{}}
+	var long, spaced, numbers, escapes, nulls, words occurrences
+	word, others := "", false // the first word that may mean NULL; whether some backslashes begin no escape
+	err := c.file.Rows(func(r csvfile.Row) error {
+		for i, f := range r.Fields {
+			at := place{r.Line, c.file.Columns[i]}
+			if !f.Quoted && c.file.Separator == '\t' && strings.Contains(f.Text, `\`) {
+				if f.Text == `\N` {
+					nulls.add(at)
+				} else {
+					escapes.add(at)
+					others = others || !escaped.MatchString(f.Text)
+				}
+			}
+			switch {
+			case c.kinds[i] >= integer:
+				if word := strings.TrimSpace(f.Text); word != "" && !slices.Contains(c.null, word) {
+					found.add(word, c.kinds[i], at)
+					_, ok := parseBool(word)
+					c.booleans[i] = c.booleans[i] && ok
+				}
+			case f.Quoted && strings.Contains(f.Text, "\n"):
+				long.add(at)
+			case !f.Quoted && strings.TrimSpace(f.Text) != f.Text:
+				spaced.add(at)
+			case !f.Quoted && slices.Contains(nullWords, f.Text) && !slices.Contains(c.null, f.Text):
+				words.add(at)
+				word = cmp.Or(word, f.Text)
+			case !f.Quoted && c.kinds[i] == anything:
+				if t := cell.FromField(f.Text).Type; t == record.Integer || t == record.Real {
+					numbers.add(at)
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	long.note(c, "%d texts go over several lines, the first in %s")
+	spaced.note(c, "%d texts keep the spaces around them, the first in %s")
+	numbers.note(c, "%d fields are stored as numbers, for their column takes any type, the first in %s: put those that are texts in quotes")
+	words.note(c, "%d texts are "+word+" or the like, the first in %s: with --null "+word+" it is no value")
+	if c.escape = nulls.n > 0 && !others; c.escape {
+		escapes.note(c, `%d texts have escapes as PostgreSQL and MySQL write them, the first in %s: \t, \n and \\ are read as a tab, a line end and a backslash`)
+	} else if !others {
+		escapes.note(c, `%d texts keep their backslashes, the first in %s: if PostgreSQL or MySQL wrote them for tabs, line ends and backslashes, have it write CSV`)
+	}
+	if c.file.Literal {
+		c.Notes = append(c.Notes, "quotes are kept as characters of the texts (--literal-quotes=false takes them away)")
+	}
+	if c.format.Decimal != 0 {
+		return nil
+	}
+	if c.format.Decimal, err = found.decimal(c.file.Separator); c.format.Decimal == ',' {
+		c.Notes = append(c.Notes, "numbers have a decimal comma: "+found.sure[','])
+	}
+	return err
+}
+
+// nullWords are texts that programs write for NULL. They may also be ordinary
+// texts.
+var nullWords = []string{"NULL", "null", "(null)", "<null>", "None", "NaN", "nan", "#N/A", "N/A"}
+
+// escaped matches a text in which every backslash begins an escape.
+var (
+	escaped  = regexp.MustCompile(`^([^\\]|\\[bfnrtv\\])*$`)
+	unescape = strings.NewReplacer(`\b`, "\b", `\f`, "\f", `\n`, "\n", `\r`, "\r", `\t`, "\t", `\v`, "\v", `\\`, `\`)
+)
+
+// place is the position of a field in a file.
+type place struct {
+	line   int
+	column string
+}
+
+func (p place) String() string { return fmt.Sprintf("line %d, column %s", p.line, p.column) }
+
+// occurrences counts fields with a property, and remembers the first.
+type occurrences struct {
+	n     int
+	first place
+}
+
+func (s *occurrences) add(at place) {
+	if s.n++; s.n == 1 {
+		s.first = at
+	}
+}
+
+func (s *occurrences) note(c *CSV, format string) {
+	if s.n > 0 {
+		c.Notes = append(c.Notes, fmt.Sprintf(format, s.n, s.first))
+	}
+}
+
+// Each implements [Source].
+func (c *CSV) Each(ctx context.Context, fn func(Row) error) error {
+	return c.file.Rows(func(from csvfile.Row) error {
+		r := Row{Place: fmt.Sprintf("line %d", from.Line), Columns: slices.Clone(c.file.Columns), Err: from.Err}
+		var wrong []string
+		for i, f := range from.Fields {
+			v, err := c.value(i, f)
+			if err != nil {
+				wrong = append(wrong, fmt.Sprintf("column %s: %v", c.file.Columns[i], err))
+			}
+			r.Values = append(r.Values, v)
+		}
+		if len(wrong) > 0 {
+			r.Err = errors.New(strings.Join(wrong, "; "))
+		}
+		return errors.Join(fn(r), ctx.Err())
+	})
+}
+
+// value converts a field to the type of its column.
+func (c *CSV) value(i int, f csvfile.Field) (cell.Value, error) {
+	column, k := c.file.Columns[i], c.kinds[i]
+	if !utf8.ValidString(f.Text) {
+		return cell.Value{}, textfile.ErrEncoding
+	}
+	if k >= integer {
+		if slices.Contains(c.null, strings.TrimSpace(f.Text)) {
+			return cell.Value{}, nil
+		}
+		is, word := parseBool(f.Text)
+		if word && c.booleans[i] {
+			return cell.Value(record.Of(is)), nil
+		}
+		v, err := parseNumber(f.Text, k, c.format.Decimal)
+		switch {
+		case k == integer && cell.Shortened(f.Text):
+			err = fmt.Errorf("%q %w, or write the number with a small e if it is exact", f.Text, errShortened)
+		case errors.Is(err, errNoNumber) && word:
+			err = fmt.Errorf("%.40q %w, and its column has other values than true and false: correct those, or write 1 and 0", f.Text, err)
+		case errors.Is(err, errNoNumber):
+			err = fmt.Errorf("%.40q %w: correct it, or say --null %.40q if it stands for no value", f.Text, err, f.Text)
+		case err != nil:
+			err = fmt.Errorf("%.40q %w", f.Text, err)
+		}
+		return v, err
+	}
+	switch {
+	case f.Quoted:
+		return cell.Value{Type: record.Text, Data: f.Text}, nil
+	case slices.Contains(c.null, f.Text):
+		return cell.Value{}, nil
+	case f.Text == "" && c.format.Null == nil && (!contains(c.table.Required, column) || contains(c.table.Key, column)):
+		return cell.Value{}, nil
+	case cell.Shortened(f.Text):
+		return cell.Value{}, fmt.Errorf("%q %w, or put it in quotes if it is a text", f.Text, errShortened)
+	case c.escape:
+		f.Text = unescape.Replace(f.Text)
+	}
+	v := cell.Value{Type: record.Text, Data: f.Text}
+	if k == anything || strings.HasPrefix(f.Text, "x'") {
+		v = cell.FromField(f.Text)
+	}
+	return v, nil
+}
