@@ -32,6 +32,8 @@ var floors = [][]string{
 	{"internal/engine"},
 	{"internal/serve"},
 	{"region", "global", "router"},
+	{"internal/client", "internal/corrosion"},
+	{"internal/ops"},
 	{"internal/lab"},
 	{"cmd", "deploy"},
 }

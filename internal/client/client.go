@@ -1,54 +1,146 @@
-// Package operator finds the dev federation and the certificate with which a command
-// calls the processes of a fleet.
-package operator
+// Package client decides which process of a fleet a command asks, and asks it.
+//
+// The addresses and the certificate come from flags, from the FIREBREAK_ variables or from a named
+// context, in that order. Without any, the client asks the region node of this host, or a running
+// dev federation.
+//
+//	c, err := client.New(client.Config{Settings: client.Settings{Router: routers}})
+//	…
+//	err = c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error {
+//		reply, err = conn.Router().Lookup(ctx, request)
+//		return err
+//	})
+//
+// AskRouter, AskNode and AskGlobal find the process and apply the timeout. Ask and AskFirst take
+// endpoints and limit only the handshake, so they serve streams. All asks many at once.
+//
+// Each error names the process and has an exit code (package exit).
+package client
 
 import (
+	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 
-// ErrTogether says that only some of the three files are given.
-var ErrTogether = errors.New("--cert, --key and --ca belong together")
+// DefaultTimeout is the default of Config.Timeout.
+const DefaultTimeout = 10 * time.Second
 
-// Federation returns the running dev federation in a directory, or nil if there is none.
-// An empty dir means the default.
-func Federation(dir string) (*devfile.Dev, error) {
-	if dir == "" {
-		var err error
-		if dir, err = devfile.DefaultDir(); err != nil {
-			return nil, nil // without a home directory there is no federation
-		}
-	}
-	d, err := devfile.Read(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, exit.With(exit.Usage, fmt.Errorf("dev federation: %w", err))
-	}
-	return &d, nil
+// defaultSocketDir is the directory of sockets in the packaged configuration.
+const defaultSocketDir = "/run/firebreak"
+
+// Config holds what the user has given on the command line.
+type Config struct {
+	Settings
+	Context   string        // name of a context; empty means the current one
+	Dev       string        // directory of a dev federation; empty means the default
+	SocketDir string        // directory with the sockets of this host's nodes; empty means /run/firebreak
+	Timeout   time.Duration // for an answer; zero means DefaultTimeout
 }
 
-// Identity loads the given certificate, or else that of the operator of a dev federation,
-// which may be nil.
-func Identity(given identity.Files, dev *devfile.Dev) (*identity.Source, error) {
-	switch {
-	case given.Cert == "" && given.Key == "" && given.CA == "":
-		if dev == nil || dev.Operator == nil {
-			return nil, exit.With(exit.Usage, errors.New("no certificate to call with: give --cert, --key and --ca"))
-		}
-		given = identity.Files{Cert: dev.Operator.Cert, Key: dev.Operator.Key, CA: dev.Operator.CA}
-	case given.Cert == "" || given.Key == "" || given.CA == "":
-		return nil, exit.With(exit.Usage, ErrTogether)
+// Client asks the processes of one fleet. It holds no connection, and is safe for concurrent use.
+type Client struct {
+	cfg   Config   // completed from the variables and the context
+	flags []string // the address flags that the user has given
+
+	// Each loads its files once, when they are first needed.
+	federation func() (*devfile.Dev, error)
+	identity   func() (*identity.Source, error)
+}
+
+// New completes cfg from the variables and the context. It connects to nothing.
+func New(cfg Config) (*Client, error) {
+	if cfg.Context != "" && cfg.Dev != "" {
+		return nil, exit.With(exit.Usage, errors.New("--context and --dev name two places: give one"))
 	}
-	source, err := identity.Load(given)
+	cfg.SocketDir = cmp.Or(cfg.SocketDir, defaultSocketDir)
+	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
+	flags := cfg.addressFlags()
+	if cfg.Dev != "" || len(flags) > 0 && !cfg.hasAddress() { // the latter names a node of a dev federation
+		return newClient(cfg, flags), nil
+	}
+	more, err := savedSettings(cfg)
 	if err != nil {
-		return nil, exit.With(exit.Usage, err)
+		return nil, err
 	}
-	return source, nil
+	if more.isSet() || len(flags) > 0 {
+		cfg.Settings = cfg.withDefaults(more)
+	} else {
+		cfg.Socket = cfg.hostSocket()
+	}
+	return newClient(cfg, flags), nil
+}
+
+func newClient(cfg Config, flags []string) *Client {
+	c := &Client{cfg: cfg, flags: flags}
+	c.federation = sync.OnceValues(c.loadFederation)
+	c.identity = sync.OnceValues(c.loadIdentity)
+	return c
+}
+
+// savedSettings returns the settings of the variables and the context.
+func savedSettings(cfg Config) (Settings, error) {
+	var more Settings
+	if cfg.Context == "" {
+		more = environment()
+	}
+	if cfg.Context == "" && !more.isSet() && !cfg.isSet() && os.Getenv(devfile.EnvDir) != "" {
+		return more, nil // the variable for a dev federation goes before the current context
+	}
+	all, err := ReadContexts()
+	if err != nil {
+		return more, err
+	}
+	named, err := all.Get(cmp.Or(cfg.Context, all.Current))
+	return more.withDefaults(named), err
+}
+
+// hostSocket returns the socket of this host's region node. It returns "" if there is none, or if
+// the user may mean another fleet or a running dev federation.
+func (cfg Config) hostSocket() string {
+	if cfg.Context != "" || cfg.Dev != "" {
+		return ""
+	}
+	socket := filepath.Join(cfg.SocketDir, "region.sock")
+	if info, err := os.Stat(socket); err != nil || info.Mode().Type() != fs.ModeSocket {
+		return ""
+	}
+	if len(cfg.Router) == 0 {
+		if dev, err := Federation(""); dev != nil || err != nil || os.Getenv(devfile.EnvDir) != "" {
+			return ""
+		}
+	}
+	return socket
+}
+
+// Timeout returns how long a command waits for an answer.
+func (c *Client) Timeout() time.Duration { return c.cfg.Timeout }
+
+// WithTimeout returns a client like c with another timeout.
+func (c *Client) WithTimeout(timeout time.Duration) *Client {
+	other := *c
+	other.cfg.Timeout = timeout
+	return &other
+}
+
+// HasRouter reports whether the client has the address of a router.
+func (c *Client) HasRouter() bool { return len(c.cfg.Router) > 0 }
+
+// HasNode reports whether the client has one node to ask: an address, a name or a socket.
+func (c *Client) HasNode() bool { return c.cfg.Node != "" || c.cfg.Socket != "" }
+
+// Split returns two clients for a command that asks both routers and a node. Otherwise the flags
+// for the two exclude each other.
+func (c *Client) Split() (routers, node *Client) {
+	cfg := c.cfg
+	cfg.Node, cfg.Socket = "", ""
+	return newClient(cfg, nil), newClient(c.cfg, nil)
 }

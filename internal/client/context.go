@@ -1,4 +1,4 @@
-package cli
+package client
 
 import (
 	"cmp"
@@ -17,12 +17,14 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/configfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
-// settings holds addresses and a certificate. They come from flags, from
+// Settings holds addresses and a certificate. They come from flags, from
 // environment variables ($FIREBREAK_ROUTER for --router) or from a named
 // context.
-type settings struct {
+type Settings struct {
 	Router []string `toml:"router,omitempty" json:"router,omitempty"`
 	Node   string   `toml:"node,omitempty" json:"node,omitempty"`
 	Socket string   `toml:"socket,omitempty" json:"socket,omitempty"`
@@ -31,13 +33,32 @@ type settings struct {
 	CA     string   `toml:"ca,omitempty" json:"ca,omitempty"`
 }
 
-// hasAddress reports whether the settings contain an address.
-func (s settings) hasAddress() bool { return len(s.Router) > 0 || s.Node != "" || s.Socket != "" }
+// isSet reports whether the settings name a process.
+func (s Settings) isSet() bool { return len(s.Router) > 0 || s.Node != "" || s.Socket != "" }
+
+// hasAddress reports whether the settings need no dev federation to find a process.
+func (s Settings) hasAddress() bool {
+	return len(s.Router) > 0 || s.Socket != "" || strings.Contains(s.Node, ":")
+}
+
+// addressFlags returns the flags that stand for the addresses which are set.
+func (s Settings) addressFlags() (flags []string) {
+	if len(s.Router) > 0 {
+		flags = append(flags, "--router")
+	}
+	if s.Node != "" {
+		flags = append(flags, "--node")
+	}
+	if s.Socket != "" {
+		flags = append(flags, "--socket")
+	}
+	return flags
+}
 
 // environment returns the settings from the FIREBREAK_ variables.
-func environment() settings {
+func environment() Settings {
 	get := func(name string) string { return os.Getenv("FIREBREAK_" + name) }
-	return settings{
+	return Settings{
 		Router: strings.FieldsFunc(get("ROUTER"), func(r rune) bool { return r == ',' || r == ' ' }),
 		Node:   get("NODE"), Socket: get("SOCKET"), Cert: get("CERT"), Key: get("KEY"), CA: get("CA"),
 	}
@@ -45,21 +66,21 @@ func environment() settings {
 
 // withDefaults fills empty settings from another source. It takes addresses
 // only if s has none, so that it never combines addresses of different fleets.
-func (s settings) withDefaults(more settings) settings {
-	if !s.hasAddress() {
+func (s Settings) withDefaults(more Settings) Settings {
+	if !s.isSet() {
 		s.Router, s.Node, s.Socket = more.Router, more.Node, more.Socket
 	}
 	s.Cert, s.Key, s.CA = cmp.Or(s.Cert, more.Cert), cmp.Or(s.Key, more.Key), cmp.Or(s.CA, more.CA)
 	return s
 }
 
-// devContext is the context of the running 'firebreak dev'. It always exists.
-const devContext = "dev"
+// DevContext is the context of the running 'firebreak dev'. It always exists.
+const DevContext = "dev"
 
-// contexts is the content of the file of named contexts.
-type contexts struct {
+// Contexts is the content of the file of named contexts.
+type Contexts struct {
 	Current  string              `toml:"current"` // empty if none is chosen
-	Contexts map[string]settings `toml:"contexts"`
+	Contexts map[string]Settings `toml:"contexts"`
 
 	unread error // why the file cannot be read; nil if it can
 }
@@ -73,9 +94,9 @@ func contextsPath() (string, error) {
 	return filepath.Join(dir, "firebreak", "contexts.toml"), nil
 }
 
-// readContexts reads the file. If it does not exist, there are no contexts.
-func readContexts() (contexts, error) {
-	all := contexts{Contexts: map[string]settings{}}
+// ReadContexts reads the file. If it does not exist, there are no contexts.
+func ReadContexts() (Contexts, error) {
+	all := Contexts{Contexts: map[string]Settings{}}
 	path, err := contextsPath()
 	if err != nil {
 		return all, nil // without a home directory there are no contexts
@@ -91,7 +112,8 @@ func readContexts() (contexts, error) {
 	return all, exit.With(exit.Usage, err)
 }
 
-func (c contexts) write() error {
+// Write saves the contexts.
+func (c Contexts) Write() error {
 	if c.unread != nil {
 		return c.unread // writing would delete the existing contexts
 	}
@@ -109,19 +131,62 @@ func (c contexts) write() error {
 	return renameio.WriteFile(path, data, 0o600)
 }
 
-// get returns the settings of a context. Those of devContext are empty.
-func (c contexts) get(name string) (settings, error) {
+// Get returns the settings of a context. Those of DevContext are empty.
+func (c Contexts) Get(name string) (Settings, error) {
 	s, ok := c.Contexts[name]
-	if !ok && name != devContext && name != "" {
+	if !ok && name != DevContext && name != "" {
 		if c.unread != nil {
 			return s, c.unread
 		}
-		return s, exit.With(exit.Usage, fmt.Errorf("there is no context %q: there are %s", name, strings.Join(c.names(), ", ")))
+		return s, exit.With(exit.Usage, fmt.Errorf("there is no context %q: there are %s", name, strings.Join(c.Names(), ", ")))
 	}
 	return s, nil
 }
 
-// names lists the contexts, with devContext first.
-func (c contexts) names() []string {
-	return append([]string{devContext}, slices.Sorted(maps.Keys(c.Contexts))...)
+// Names lists the contexts, with DevContext first.
+func (c Contexts) Names() []string {
+	return append([]string{DevContext}, slices.Sorted(maps.Keys(c.Contexts))...)
+}
+
+// Set makes or replaces a context.
+func (c Contexts) Set(name string, s Settings) error {
+	if name == DevContext || strings.TrimSpace(name) != name || name == "" {
+		return exit.With(exit.Usage, fmt.Errorf("context %q: choose another name", name))
+	}
+	if err := s.check(); err != nil {
+		return exit.With(exit.Usage, err)
+	}
+	c.Contexts[name] = s
+	return nil
+}
+
+// check refuses settings with which commands could not work, and makes paths
+// absolute.
+func (s *Settings) check() error {
+	if !s.isSet() {
+		return errors.New("give --router, --node or --socket")
+	}
+	for _, a := range append(s.Router, s.Node) {
+		if a != "" {
+			if err := config.CheckDialable(a); err != nil {
+				return err
+			}
+		}
+	}
+	for _, path := range []*string{&s.Socket, &s.Cert, &s.Key, &s.CA} {
+		if *path != "" {
+			var err error
+			if *path, err = filepath.Abs(*path); err != nil {
+				return err
+			}
+		}
+	}
+	if s.Cert == "" && s.Key == "" && s.CA == "" && len(s.Router) == 0 && s.Node == "" {
+		return nil // sockets require no certificate
+	}
+	if s.Cert == "" || s.Key == "" || s.CA == "" {
+		return ErrTogether
+	}
+	_, err := identity.Load(identity.Files{Cert: s.Cert, Key: s.Key, CA: s.CA})
+	return err
 }

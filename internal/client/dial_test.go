@@ -1,4 +1,4 @@
-package cli
+package client
 
 import (
 	"context"
@@ -17,10 +17,10 @@ func TestOnePlaceHasTheWholeTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
-		if got := handshakeTime(ctx, 1); got != 30*time.Second {
+		if got := handshakeTime(ctx, 1, time.Minute); got != 30*time.Second {
 			t.Errorf("one place has %v", got)
 		}
-		if got := handshakeTime(ctx, 3); got != 10*time.Second {
+		if got := handshakeTime(ctx, 3, time.Minute); got != 10*time.Second {
 			t.Errorf("each of three has %v", got)
 		}
 	})
@@ -47,11 +47,10 @@ func TestASilentServerIsSaidToBeSilent(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	source, err := identity.Load(files)
+	c, err := New(Config{Settings: Settings{Node: lis.Addr().String(), Cert: files.Cert, Key: files.Key, CA: files.CA}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &dialer{identity: source}
 	dir, err := os.MkdirTemp("", "fb") // a unix socket's path must be short
 	if err != nil {
 		t.Fatal(err)
@@ -62,9 +61,9 @@ func TestASilentServerIsSaidToBeSilent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer socket.Close()
-	for _, p := range []endpoint{{address: lis.Addr().String()}, {address: socket.Addr().String(), local: true}} {
+	for _, p := range []Endpoint{{Address: lis.Addr().String()}, {Address: socket.Addr().String(), Socket: true}} {
 		for limit := 50 * time.Millisecond; ; limit *= 2 { // a busy machine needs longer to start a handshake
-			_, _, err = d.dial(t.Context(), p, limit)
+			_, err = c.dial(t.Context(), p, limit)
 			if err != nil && strings.Contains(err.Error(), "did not answer the handshake within "+limit.String()) {
 				break
 			}

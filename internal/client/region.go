@@ -1,72 +1,61 @@
-package cli
+package client
 
 import (
 	"context"
-	"fmt"
-	"strings"
 
-	"google.golang.org/grpc"
-
-	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
-// regionGateways is a region with the endpoints of its gateways.
-type regionGateways struct {
-	name      string
-	endpoints []endpoint
-	ageMS     int64 // since the region last answered; zero if it is covered
+// Gateways is a region with its gateways.
+type Gateways struct {
+	Region    string
+	Endpoints []Endpoint
+	AgeMS     int64 // since the region last answered the router; zero if it is covered
 }
 
-// silentRegion is a region whose gateways do not answer.
-type silentRegion struct {
-	Region string `json:"region"`
-	AgeMS  int64  `json:"age_ms"` // since the region last answered; zero if unknown
-}
-
-// warnSilent prints a note for each silent region. It returns an error with the
-// exit code for a partial answer, or nil if there are none.
-func (e *env) warnSilent(all []silentRegion) error {
-	var names []string
-	for _, r := range all {
-		names = append(names, r.Region)
-		e.note("region %s is silent%s: what it has is not in this answer", r.Region, sinceText(r.AgeMS))
-	}
-	if len(names) == 0 {
-		return nil
-	}
-	return exit.With(exit.Partial, fmt.Errorf("the answer is partial: region %s is silent", strings.Join(names, ", ")))
-}
-
-// askRegions returns the regions that a router knows. It uses the first router
-// that answers.
-func (e *env) askRegions(ctx context.Context) ([]*routerpb.RegionInfo, *dialer, error) {
-	endpoints, d, err := e.target.routersToAsk()
-	if err != nil {
-		return nil, nil, err
-	}
-	var out []*routerpb.RegionInfo
-	err = e.askFirst(ctx, "router", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-		r, err := routerpb.NewRouterServiceClient(conn).ListRegions(ctx, &routerpb.ListRegionsRequest{})
-		out = r.GetRegions()
+// Regions returns the regions that the first router to answer knows.
+func (c *Client) Regions(ctx context.Context) (regions []*routerpb.RegionInfo, err error) {
+	err = c.AskRouter(ctx, func(ctx context.Context, conn *Conn) error {
+		reply, err := conn.Router().ListRegions(ctx, &routerpb.ListRegionsRequest{})
+		regions = reply.GetRegions()
 		return err
 	})
-	return out, d, err
+	return regions, err
 }
 
-// gateways returns the gateways of every region that a router knows.
-func (e *env) gateways(ctx context.Context) ([]regionGateways, *dialer, error) {
-	regions, d, err := e.askRegions(ctx)
-	var out []regionGateways
+// Gateways returns the gateways of every region that a router knows.
+func (c *Client) Gateways(ctx context.Context) ([]Gateways, error) {
+	regions, err := c.Regions(ctx)
+	var out []Gateways
 	for _, r := range regions {
-		one := regionGateways{name: r.GetRegion()}
-		if c := oneCoverage(r.GetCoverage()); !c.covered() {
-			one.ageMS = max(0, c.AgeMS)
+		one := Gateways{Region: r.GetRegion()}
+		switch r.GetCoverage().GetState() {
+		case clusterpb.CoverageState_COVERAGE_STATE_LIVE, clusterpb.CoverageState_COVERAGE_STATE_PRUNED:
+		default:
+			one.AgeMS = max(0, r.GetCoverage().GetAgeMs())
 		}
 		for _, address := range r.GetGateways() {
-			one.endpoints = append(one.endpoints, endpoint{role: "region", region: one.name, address: address})
+			one.Endpoints = append(one.Endpoints, Endpoint{Role: Region, Region: one.Region, Address: address})
 		}
 		out = append(out, one)
 	}
-	return out, d, err
+	return out, err
+}
+
+// Globals returns the global node that the user has named, or the global nodes that a router knows,
+// or those of the dev federation.
+func (c *Client) Globals(ctx context.Context) (globals []Endpoint, err error) {
+	if !c.HasRouter() {
+		return c.Nodes(Global)
+	}
+	var fleet overview.Fleet
+	err = c.AskRouter(ctx, func(ctx context.Context, conn *Conn) error { return conn.Get(ctx, "fleet", &fleet) })
+	for _, n := range fleet.Nodes {
+		if n.Role == Global && n.GRPC != "" {
+			globals = append(globals, Endpoint{Role: Global, Name: n.Name, Address: n.GRPC})
+		}
+	}
+	return globals, err
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/operator"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -65,7 +65,7 @@ func (t *target) dial(role string) (places, error) {
 	var dev *devfile.Dev // if the flags name addresses, a federation that happens to run is ignored
 	if t.dev != "" || len(t.routers)+len(t.nodes) == 0 {
 		var err error
-		if dev, err = operator.Federation(t.dev); err != nil {
+		if dev, err = client.Federation(t.dev); err != nil {
 			return nil, err
 		}
 		if dev == nil {
@@ -73,7 +73,7 @@ func (t *target) dial(role string) (places, error) {
 			return nil, exit.With(exit.Usage, fmt.Errorf("no %s to call: give its address, or start 'firebreak dev' (none runs in %s)", role, where))
 		}
 	}
-	source, err := operator.Identity(t.identity, dev)
+	source, err := client.LoadIdentity(t.identity, dev)
 	if err != nil {
 		return nil, err
 	}

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -34,16 +34,16 @@ Exit code 4: some region is not covered, so apps may be missing.`,
 }
 
 func (e *env) listApps(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
-	endpoints, d, err := e.target.routersToAsk()
+	endpoints, err := e.client.Routers()
 	if err != nil {
 		return err
 	}
 	var r queryResult
-	err = e.askFirst(ctx, "router", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-		s, err := routerpb.NewRouterServiceClient(conn).Query(ctx, &routerpb.QueryRequest{
-			Sql: `SELECT app, count(*) FROM fleet_current GROUP BY app`, TimeoutMs: e.timeout.Milliseconds(),
+	err = e.client.AskFirst(ctx, client.Router, endpoints, func(ctx context.Context, conn *client.Conn) error {
+		s, err := conn.Router().Query(ctx, &routerpb.QueryRequest{
+			Sql: `SELECT app, count(*) FROM fleet_current GROUP BY app`, TimeoutMs: e.client.Timeout().Milliseconds(),
 		})
 		if err == nil {
 			r, err = receiveRouter(s)

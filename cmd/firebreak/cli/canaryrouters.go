@@ -8,12 +8,12 @@ import (
 	"slices"
 	"sync"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -38,31 +38,31 @@ type canaryRouter struct {
 	Canaries []canary `json:"canaries,omitempty"`
 
 	err      error
-	peers    []endpoint // the routers that it knows
+	peers    []client.Endpoint // the routers that it knows
 	peersErr error
 }
 
 func (r *canaryRouter) String() string { return cmp.Or(r.Name, r.Address) }
 
 // canaryCall makes the request of a command to one router, and stores the answer in r.
-type canaryCall func(ctx context.Context, client routerpb.RouterServiceClient, r *canaryRouter) error
+type canaryCall func(ctx context.Context, router routerpb.RouterServiceClient, r *canaryRouter) error
 
 // askAllRouters calls the given routers, and then the other routers that these know. Each
 // of the two rounds has the whole timeout, so a router that hangs keeps the request from no
 // other. It fails only if no router answers.
 func (e *env) askAllRouters(ctx context.Context, call canaryCall) (canaryAnswer, error) {
-	given, d, err := e.target.routersToAsk()
+	given, err := e.client.Routers()
 	if err != nil {
 		return canaryAnswer{}, err
 	}
 	var a canaryAnswer
-	e.askRouters(ctx, d, a.add(given), call, true)
-	var peers []endpoint
+	e.askRouters(ctx, a.add(given), call, true)
+	var peers []client.Endpoint
 	var peersErr error
 	for _, r := range a.Routers {
 		peers, peersErr = append(peers, r.peers...), cmp.Or(peersErr, r.peersErr)
 	}
-	e.askRouters(ctx, d, a.add(peers), call, false)
+	e.askRouters(ctx, a.add(peers), call, false)
 	code := exit.Unanswered
 	for _, r := range a.Routers {
 		if r.err == nil {
@@ -85,14 +85,14 @@ func (e *env) askAllRouters(ctx context.Context, call canaryCall) (canaryAnswer,
 }
 
 // add adds the routers whose address and name are new, and returns them.
-func (a *canaryAnswer) add(routers []endpoint) []*canaryRouter {
+func (a *canaryAnswer) add(routers []client.Endpoint) []*canaryRouter {
 	known := len(a.Routers)
 	for _, p := range routers {
-		same := func(r *canaryRouter) bool { return r.Address == p.address || p.name != "" && r.Name == p.name }
+		same := func(r *canaryRouter) bool { return r.Address == p.Address || p.Name != "" && r.Name == p.Name }
 		if i := slices.IndexFunc(a.Routers, same); i >= 0 {
-			a.Routers[i].Name = cmp.Or(a.Routers[i].Name, p.name)
+			a.Routers[i].Name = cmp.Or(a.Routers[i].Name, p.Name)
 		} else {
-			a.Routers = append(a.Routers, &canaryRouter{Name: p.name, Address: p.address, Holds: []hold{}})
+			a.Routers = append(a.Routers, &canaryRouter{Name: p.Name, Address: p.Address, Holds: []hold{}})
 		}
 	}
 	return a.Routers[known:]
@@ -100,23 +100,24 @@ func (a *canaryAnswer) add(routers []endpoint) []*canaryRouter {
 
 // askRouters calls routers concurrently. With withPeers, it also asks each for the routers
 // that it knows.
-func (e *env) askRouters(ctx context.Context, d *dialer, routers []*canaryRouter, call canaryCall, withPeers bool) {
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+func (e *env) askRouters(ctx context.Context, routers []*canaryRouter, call canaryCall, withPeers bool) {
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
 	var all sync.WaitGroup
 	for _, r := range routers {
 		all.Go(func() {
-			at := endpoint{name: r.Name, address: r.Address}
-			r.err = e.askOne(ctx, "router", at, d, e.timeout, func(ctx context.Context, conn *grpc.ClientConn, p endpoint) error {
-				client := routerpb.NewRouterServiceClient(conn)
-				r.Name = p.name
-				err := call(ctx, client, r)
+			at := client.Endpoint{Name: r.Name, Address: r.Address}
+			r.err = e.client.Ask(ctx, client.Router, at, func(ctx context.Context, conn *client.Conn) error {
+				p := conn.At
+				router := conn.Router()
+				r.Name = p.Name
+				err := call(ctx, router, r)
 				if status.Code(err) == codes.Unimplemented {
 					r.Older, err = true, nil
 				}
 				if withPeers {
-					r.peers, r.peersErr = routersKnownTo(ctx, client)
-					r.peersErr = serverError(p, r.peersErr)
+					r.peers, r.peersErr = routersKnownTo(ctx, router)
+					r.peersErr = conn.Explain(r.peersErr)
 				}
 				return err
 			})
@@ -126,15 +127,15 @@ func (e *env) askRouters(ctx context.Context, d *dialer, routers []*canaryRouter
 }
 
 // routersKnownTo returns the routers in a router's description of the fleet.
-func routersKnownTo(ctx context.Context, client routerpb.RouterServiceClient) (out []endpoint, err error) {
-	reply, err := client.Fleet(ctx, &routerpb.FleetRequest{})
+func routersKnownTo(ctx context.Context, router routerpb.RouterServiceClient) (out []client.Endpoint, err error) {
+	reply, err := router.Fleet(ctx, &routerpb.FleetRequest{})
 	for _, p := range reply.GetProcesses() {
 		if p.GetRole() != "router" || p.GetAddress() == "" {
 			continue
 		}
-		peer := endpoint{address: p.GetAddress()}
+		peer := client.Endpoint{Address: p.GetAddress()}
 		if p.GetName() != p.GetAddress() { // the address stands in for an unknown name
-			peer.name = p.GetName()
+			peer.Name = p.GetName()
 		}
 		out = append(out, peer)
 	}

@@ -11,7 +11,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -20,30 +19,27 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/configcmd"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/tlscmd"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
 // env is what all commands of one invocation share.
 type env struct {
-	in       io.Reader
-	out, err io.Writer
-	version  string
-	pause    func(context.Context, time.Duration) error
+	printer
+	in      io.Reader
+	version string
+	pause   func(context.Context, time.Duration) error
 
 	// Set by flags.
-	format  format
-	target  target
-	timeout time.Duration
+	target client.Config
 
-	started bool // the arguments are parsed
+	// Set once the arguments are parsed.
+	started bool
+	client  *client.Client
 }
-
-// defaultTimeout limits how long a command waits for an answer.
-const defaultTimeout = 10 * time.Second
 
 // Config configures Main.
 type Config struct {
@@ -59,11 +55,11 @@ type Config struct {
 // Main runs one command until it finishes or ctx ends, and returns the exit
 // code of the process.
 func Main(ctx context.Context, cfg Config) int {
-	e := &env{in: cfg.In, out: cfg.Out, err: cfg.Err, version: cfg.Version, format: formatTable, pause: cfg.Pause}
+	e := &env{printer: printer{cfg.Out, cfg.Err, formatTable}, in: cfg.In, version: cfg.Version, pause: cfg.Pause}
 	if e.pause == nil {
 		e.pause = backoff.Wait
 	}
-	e.target.socketDir = cmp.Or(cfg.Run, defaultRun)
+	e.target.SocketDir = cfg.Run
 	root := e.root(cfg.Extra)
 	root.SetArgs(cfg.Args)
 	c, err := root.ExecuteContextC(ctx)
@@ -135,7 +131,7 @@ func (e *env) prepare(c *cobra.Command) {
 				return err
 			}
 			e.started = true // the arguments are parsed
-			if err := e.target.resolve(c.Flags()); err != nil {
+			if err := e.findFleet(c); err != nil {
 				return err
 			}
 			return run(c, args)
@@ -146,38 +142,13 @@ func (e *env) prepare(c *cobra.Command) {
 	}
 }
 
-// withNodeFlags adds the flags of commands that ask one node.
-func (e *env) withNodeFlags(c *cobra.Command) *cobra.Command { return e.withTargetFlags(c, aNode) }
-
-// withTargetFlags adds the flags of commands that ask processes of the given
-// kinds.
-func (e *env) withTargetFlags(c *cobra.Command, kinds processKinds) *cobra.Command {
-	e.withOutputFlag(c)
-	e.target.registerOf(c, kinds)
-	cmdflag.Positive(c.Flags(), &e.timeout, "timeout", defaultTimeout, "how long to wait for an answer")
-	return c
-}
-
-// withOutputFlag adds the flags that choose the output format.
-func (e *env) withOutputFlag(c *cobra.Command) *cobra.Command {
-	c.Flags().VarP(&e.format, "output", "o", "table, json or ndjson")
-	cmdflag.Offer(c, "output", formats()...)
-	c.Flags().Var(jsonFlag{&e.format}, "json", "the same as -o json")
-	c.Flags().Lookup("json").NoOptDefVal = "true"
-	return c
-}
-
 func (e *env) versionCommand() *cobra.Command {
 	return e.withOutputFlag(&cobra.Command{
 		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			if e.format == formatTable {
-				_, err := fmt.Fprintln(e.out, e.version)
-				return err
-			}
-			return e.json(struct {
+			return e.print(struct {
 				Version string `json:"version"`
-			}{e.version})
+			}{e.version}, e.line("%s", e.version))
 		},
 	})
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -27,7 +27,7 @@ func (e *env) completeNames(c *cobra.Command) {
 	offers := func(look func(context.Context) []string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(context.Background(), completionTime)
 		defer cancel()
-		if e.target.resolve(c.Flags()) != nil {
+		if e.findFleet(c) != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		return look(ctx), cobra.ShellCompDirectiveNoFileComp
@@ -64,8 +64,8 @@ func (e *env) completeNames(c *cobra.Command) {
 func argumentName(name string) string { return strings.Trim(name, "[].…") }
 
 func contextNames(context.Context) []string {
-	all, _ := readContexts()
-	return all.names()
+	all, _ := client.ReadContexts()
+	return all.Names()
 }
 
 func (e *env) appNames(ctx context.Context) []string {
@@ -84,17 +84,17 @@ func (e *env) machineNames(ctx context.Context) []string {
 // router, or else one node. It returns nothing if no process answers.
 func (e *env) column(ctx context.Context, sql string) []string {
 	var r queryResult
-	if endpoints, d, err := e.target.routersToAsk(); err == nil {
-		_ = e.askFirst(ctx, "router", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-			s, err := routerpb.NewRouterServiceClient(conn).Query(ctx, &routerpb.QueryRequest{Sql: sql})
+	if endpoints, err := e.client.Routers(); err == nil {
+		_ = e.client.AskFirst(ctx, client.Router, endpoints, func(ctx context.Context, conn *client.Conn) error {
+			s, err := conn.Router().Query(ctx, &routerpb.QueryRequest{Sql: sql})
 			if err == nil {
 				r, err = receiveRouter(s)
 			}
 			return err
 		})
-	} else if endpoints, d, err := e.target.nodesToAsk("region", nil); err == nil {
-		_ = e.askFirst(ctx, "region", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-			s, err := regionpb.NewRegionServiceClient(conn).Query(ctx, &regionpb.QueryRequest{Sql: sql})
+	} else if endpoints, err := e.client.Nodes(client.Region); err == nil {
+		_ = e.client.AskFirst(ctx, client.Region, endpoints, func(ctx context.Context, conn *client.Conn) error {
+			s, err := conn.Region().Query(ctx, &regionpb.QueryRequest{Sql: sql})
 			if err == nil {
 				r, err = receiveRegion(s)
 			}
@@ -121,12 +121,11 @@ func (e *env) regionNames(ctx context.Context) []string {
 // lists the gateways that a router knows.
 func (e *env) nodeNames(ctx context.Context) []string {
 	var out []string
-	if !e.target.hasAddress() {
-		if dev, err := e.target.federation(); err == nil && dev != nil {
-			for _, p := range endpointsOf(dev.Nodes) {
-				if p.role != "router" {
-					out = append(out, p.flag())
-				}
+	if e.client.Dev() != nil {
+		all, _ := e.client.Processes()
+		for _, p := range all {
+			if p.Role != client.Router {
+				out = append(out, p.Flag())
 			}
 		}
 		return out
@@ -140,6 +139,6 @@ func (e *env) nodeNames(ctx context.Context) []string {
 // knownRegions returns the regions that a router knows, or nothing if no router
 // answers.
 func (e *env) knownRegions(ctx context.Context) []*routerpb.RegionInfo {
-	out, _, _ := e.askRegions(ctx)
+	out, _ := e.client.Regions(ctx)
 	return out
 }

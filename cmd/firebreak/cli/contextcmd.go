@@ -1,17 +1,13 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/operator"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
 func (e *env) contextCommand() *cobra.Command {
@@ -30,21 +26,21 @@ dev'.`}
 type listedContext struct {
 	Name    string `json:"name"`
 	Current bool   `json:"current"`
-	settings
+	client.Settings
 }
 
 func (e *env) contextListCommand() *cobra.Command {
 	return e.withOutputFlag(&cobra.Command{
 		Use: "list", Short: "List the contexts", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			all, err := readContexts()
+			all, err := client.ReadContexts()
 			if err != nil {
 				return err
 			}
 			list := []listedContext{}
 			var rows [][]string
-			for _, name := range all.names() {
-				one := listedContext{name, name == all.Current || name == devContext && all.Current == "", all.Contexts[name]}
+			for _, name := range all.Names() {
+				one := listedContext{name, name == all.Current || name == client.DevContext && all.Current == "", all.Contexts[name]}
 				list = append(list, one)
 				mark := ""
 				if one.Current {
@@ -66,15 +62,15 @@ func (e *env) contextUseCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "use CONTEXT", Short: "Choose the context that commands use without flags", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			all, err := readContexts()
+			all, err := client.ReadContexts()
 			if err != nil {
 				return err
 			}
-			if _, err := all.get(args[0]); err != nil {
+			if _, err := all.Get(args[0]); err != nil {
 				return err
 			}
 			all.Current = args[0]
-			if err := all.write(); err != nil {
+			if err := all.Write(); err != nil {
 				return err
 			}
 			_, err = fmt.Fprintf(e.out, "commands use context %s\n", args[0])
@@ -84,19 +80,18 @@ func (e *env) contextUseCommand() *cobra.Command {
 }
 
 func (e *env) contextSetCommand() *cobra.Command {
-	var s settings
+	var s client.Settings
 	c := &cobra.Command{
 		Use: "set CONTEXT", Short: "Make a context, or replace it", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if err := s.check(args[0]); err != nil {
-				return exit.With(exit.Usage, err)
-			}
-			all, err := readContexts()
+			all, err := client.ReadContexts()
 			if err != nil {
 				return err
 			}
-			all.Contexts[args[0]] = s
-			if err := all.write(); err != nil {
+			if err := all.Set(args[0], s); err != nil {
+				return err
+			}
+			if err := all.Write(); err != nil {
 				return err
 			}
 			_, err = fmt.Fprintf(e.out, "context %s is set; 'firebreak context use %s' chooses it\n", args[0], args[0])
@@ -113,45 +108,11 @@ func (e *env) contextSetCommand() *cobra.Command {
 	return c
 }
 
-// check refuses settings with which commands could not work, and makes paths
-// absolute.
-func (s *settings) check(name string) error {
-	if name == devContext || strings.TrimSpace(name) != name || name == "" {
-		return fmt.Errorf("context %q: choose another name", name)
-	}
-	if !s.hasAddress() {
-		return errors.New("give --router, --node or --socket")
-	}
-	for _, a := range append(s.Router, s.Node) {
-		if a != "" {
-			if err := config.CheckDialable(a); err != nil {
-				return err
-			}
-		}
-	}
-	for _, path := range []*string{&s.Socket, &s.Cert, &s.Key, &s.CA} {
-		if *path != "" {
-			var err error
-			if *path, err = filepath.Abs(*path); err != nil {
-				return err
-			}
-		}
-	}
-	if s.Cert == "" && s.Key == "" && s.CA == "" && len(s.Router) == 0 && s.Node == "" {
-		return nil // sockets require no certificate
-	}
-	if s.Cert == "" || s.Key == "" || s.CA == "" {
-		return operator.ErrTogether
-	}
-	_, err := identity.Load(identity.Files{Cert: s.Cert, Key: s.Key, CA: s.CA})
-	return err
-}
-
 func (e *env) contextRemoveCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "remove CONTEXT", Short: "Delete a context, but not its certificate files", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			all, err := readContexts()
+			all, err := client.ReadContexts()
 			if err != nil {
 				return err
 			}
@@ -162,7 +123,7 @@ func (e *env) contextRemoveCommand() *cobra.Command {
 			if all.Current == args[0] {
 				all.Current = ""
 			}
-			if err := all.write(); err != nil {
+			if err := all.Write(); err != nil {
 				return err
 			}
 			_, err = fmt.Fprintf(e.out, "context %s is removed\n", args[0])

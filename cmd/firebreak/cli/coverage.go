@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -95,4 +97,42 @@ func generationText(g *clusterpb.Generation) string {
 		return ""
 	}
 	return presence.Generation{Number: g.GetNumber(), Bits: g.GetBits()}.String()
+}
+
+// silentRegion is a region whose gateways do not answer.
+type silentRegion struct {
+	Region string `json:"region"`
+	AgeMS  int64  `json:"age_ms"` // since the region last answered; zero if unknown
+}
+
+// warnSilent prints a note for each silent region. It returns an error with the
+// exit code for a partial answer, or nil if there are none.
+func (e *env) warnSilent(all []silentRegion) error {
+	var names []string
+	for _, r := range all {
+		names = append(names, r.Region)
+		e.note("region %s is silent%s: what it has is not in this answer", r.Region, sinceText(r.AgeMS))
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return exit.With(exit.Partial, fmt.Errorf("the answer is partial: region %s is silent", strings.Join(names, ", ")))
+}
+
+// ageText formats a duration for people: 4s, 12m30s, 3h0m0s.
+func ageText(ms int64) string {
+	d := time.Duration(max(0, ms)) * time.Millisecond
+	if d < time.Second {
+		return d.String()
+	}
+	return d.Round(time.Second).String()
+}
+
+// withRouterView calls the first router that answers, without a time limit.
+func (e *env) withRouterView(ctx context.Context, call client.Call) error {
+	routers, err := e.client.Routers()
+	if err != nil {
+		return err
+	}
+	return e.client.AskFirst(ctx, client.Router, routers, call)
 }

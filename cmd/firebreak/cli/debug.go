@@ -18,9 +18,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 )
@@ -67,22 +66,22 @@ about.json in the archive lists what is missing. Exit code 4: something is missi
 5: no process answered.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			ctx, cancel := context.WithTimeout(c.Context(), e.timeout)
+			ctx, cancel := context.WithTimeout(c.Context(), e.client.Timeout())
 			defer cancel()
-			endpoints, d, err := e.statusEndpoints()
+			endpoints, err := e.client.Processes()
 			if err != nil {
 				return err
 			}
-			return e.debug(ctx, endpoints, d, cmp.Or(file, time.Now().UTC().Format("firebreak-debug-20060102-150405.tar.gz")))
+			return e.debug(ctx, endpoints, cmp.Or(file, time.Now().UTC().Format("firebreak-debug-20060102-150405.tar.gz")))
 		},
 	}
-	e.target.registerOf(c, aRouter|aNode)
-	cmdflag.Positive(c.Flags(), &e.timeout, "timeout", defaultTimeout, "how long to wait for an answer")
+	e.addTargetFlags(c, aRouter|aNode)
+	e.addTimeoutFlag(c)
 	c.Flags().StringVarP(&file, "output", "o", "", "file to write, which must not exist (default firebreak-debug-TIME.tar.gz here)")
 	return c
 }
 
-func (e *env) debug(ctx context.Context, endpoints []endpoint, d *dialer, file string) error {
+func (e *env) debug(ctx context.Context, endpoints []client.Endpoint, file string) error {
 	out, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, os.ErrExist) {
 		return exit.With(exit.Usage, fmt.Errorf("%s is there already: give another name by --output", file))
@@ -93,7 +92,7 @@ func (e *env) debug(ctx context.Context, endpoints []endpoint, d *dialer, file s
 	var g errgroup.Group
 	g.SetLimit(parallelStatus)
 	for i, p := range endpoints {
-		g.Go(func() error { parts[i] = e.collect(ctx, p, d); return nil })
+		g.Go(func() error { parts[i] = e.collect(ctx, p); return nil })
 	}
 	_ = g.Wait() // the errors are in parts
 	all := bundle{map[string][]byte{}, aboutBundle{e.version, time.Now().UnixMilli(), []missing{}}}
@@ -129,7 +128,7 @@ func (e *env) debug(ctx context.Context, endpoints []endpoint, d *dialer, file s
 }
 
 // collect fetches all files of one process.
-func (e *env) collect(ctx context.Context, p endpoint, d *dialer) bundle {
+func (e *env) collect(ctx context.Context, p client.Endpoint) bundle {
 	own := map[string][]byte{}
 	var b bundle
 	lacks := func(file string, err error) {
@@ -143,14 +142,15 @@ func (e *env) collect(ctx context.Context, p endpoint, d *dialer) bundle {
 			lacks(file, err)
 		}
 	}
-	status := e.collectStatus(ctx, []endpoint{p}, d, true)
-	e.addSwitches(ctx, status.processes[:1], d)
+	status := e.collectStatus(ctx, []client.Endpoint{p}, true)
+	e.addSwitches(ctx, status.processes[:1])
 	s := status.processes[0]
 	of := strings.TrimSpace(s.Role + " " + nodePath(s.Region, cmp.Or(s.Name, s.Address)))
-	err := e.askOne(ctx, "", p, d, handshakeTime(ctx, 1), func(ctx context.Context, conn *grpc.ClientConn, at endpoint) error {
+	err := e.client.Ask(ctx, client.AnyRole, p, func(ctx context.Context, conn *client.Conn) error {
+		at := conn.At
 		keep("status.json", s, nil)
 		if err := receiveFiles(ctx, conn, own); err != nil {
-			lacks("configuration, metrics, goroutines and log", serverError(at, err))
+			lacks("configuration, metrics, goroutines and log", conn.Explain(err))
 		} else {
 			for _, file := range ownFiles {
 				if len(own[file]) == 0 {
@@ -158,12 +158,10 @@ func (e *env) collect(ctx context.Context, p endpoint, d *dialer) bundle {
 				}
 			}
 		}
-		if at.role == "router" {
-			v := d.view(at)
-			defer v.client.CloseIdleConnections()
+		if at.Role == "router" {
 			for _, view := range []string{"fleet", "changes"} {
 				var told json.RawMessage
-				err := v.get(ctx, view, &told)
+				err := conn.Get(ctx, view, &told)
 				keep(view+".json", told, err)
 			}
 		}
@@ -192,8 +190,8 @@ func pathSafe(r rune) rune {
 }
 
 // receiveFiles stores the files that a process sends in a map.
-func receiveFiles(ctx context.Context, conn *grpc.ClientConn, into map[string][]byte) error {
-	s, err := adminpb.NewAdminServiceClient(conn).Debug(ctx, &adminpb.DebugRequest{})
+func receiveFiles(ctx context.Context, conn *client.Conn, into map[string][]byte) error {
+	s, err := conn.Admin().Debug(ctx, &adminpb.DebugRequest{})
 	if err != nil {
 		return err
 	}

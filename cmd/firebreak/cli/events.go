@@ -13,11 +13,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/router/history"
 )
 
@@ -65,9 +66,9 @@ continues with another one.`,
 			if follow {
 				return w.follow(c.Context())
 			}
-			ctx, cancel := context.WithTimeout(c.Context(), e.timeout)
+			ctx, cancel := context.WithTimeout(c.Context(), e.client.Timeout())
 			defer cancel()
-			return e.withRouterView(ctx, func(ctx context.Context, v routerView) error {
+			return e.withRouterView(ctx, func(ctx context.Context, v *client.Conn) error {
 				_, err := w.list(ctx, v)
 				return err
 			})
@@ -83,8 +84,8 @@ continues with another one.`,
 
 // list prints the changes that a router knows and that were not printed yet. It
 // returns the number of the router's latest change.
-func (w *events) list(ctx context.Context, v routerView) (last uint64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, w.env.timeout)
+func (w *events) list(ctx context.Context, v routerAPI) (last uint64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, w.env.client.Timeout())
 	defer cancel()
 	told, err := w.fetch(ctx, v)
 	if err != nil {
@@ -116,7 +117,7 @@ func (w *events) list(ctx context.Context, v routerView) (last uint64, err error
 }
 
 // fetch returns the router's changes since w.from, or its latest ones if that is zero.
-func (w *events) fetch(ctx context.Context, v routerView) (all history.Changes, err error) {
+func (w *events) fetch(ctx context.Context, v routerAPI) (all history.Changes, err error) {
 	query := url.Values{}
 	if w.app != "" {
 		query.Set("app", w.app)
@@ -125,11 +126,11 @@ func (w *events) fetch(ctx context.Context, v routerView) (all history.Changes, 
 		query.Set("from", strconv.FormatInt(w.from, 10))
 		query.Set("limit", "10000")
 	}
-	err = v.get(ctx, "changes?"+query.Encode(), &all)
+	err = v.Get(ctx, "changes?"+query.Encode(), &all)
 	for err == nil && w.from > 0 && all.Cut && len(all.Changes) > 0 {
 		var older history.Changes
 		query.Set("before", strconv.FormatUint(all.Changes[0].Number, 10))
-		err = v.get(ctx, "changes?"+query.Encode(), &older)
+		err = v.Get(ctx, "changes?"+query.Encode(), &older)
 		all.Changes, all.Cut = append(older.Changes, all.Changes...), older.Cut
 	}
 	return all, err
@@ -156,14 +157,14 @@ func (w *events) follow(ctx context.Context) error {
 	retry := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
 	connected := false
 	for {
-		err := w.env.withRouterView(ctx, func(ctx context.Context, v routerView) error {
+		err := w.env.withRouterView(ctx, func(ctx context.Context, v *client.Conn) error {
 			last, err := w.list(ctx, v)
 			if err != nil {
 				return err
 			}
 			connected = true
 			retry.Reset()
-			return v.follow(ctx, fmt.Sprintf("changes/watch?since=%d", last), func(line json.RawMessage) error {
+			return v.Follow(ctx, fmt.Sprintf("changes/watch?since=%d", last), func(line json.RawMessage) error {
 				var told struct{ Change history.Change }
 				if err := json.Unmarshal(line, &told); err != nil {
 					return err
@@ -175,7 +176,7 @@ func (w *events) follow(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case !connected || !noAnswer(err):
+		case !connected || !client.NoAnswer(err):
 			return err
 		}
 		w.env.note("lost the router, trying again: %v", err)
@@ -222,4 +223,9 @@ func (w *events) print(c history.Change) error {
 func concerns(c history.Change, region string) bool {
 	inRegion := func(place string) bool { return history.RegionOf(place) == region }
 	return c.Region == region || c.What == "router" || c.What == "alarm" && (inRegion(c.Name) || slices.ContainsFunc(c.Where, inRegion))
+}
+
+// routerAPI reads the JSON API of a router.
+type routerAPI interface {
+	Get(ctx context.Context, path string, v any) error
 }

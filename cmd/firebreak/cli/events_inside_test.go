@@ -1,11 +1,15 @@
 package cli
 
 import (
+	"context"
+	"encoding/json"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/web"
@@ -19,15 +23,26 @@ type historyRouter struct {
 
 func (r historyRouter) History() *history.Log { return r.log }
 
+// handlerAPI reads the JSON API without a socket.
+type handlerAPI struct{ http.Handler }
+
+func (h handlerAPI) Get(ctx context.Context, path string, v any) error {
+	reply := httptest.NewRecorder()
+	h.ServeHTTP(reply, httptest.NewRequestWithContext(ctx, http.MethodGet, "/api/v1/"+path, nil))
+	return json.Unmarshal(reply.Body.Bytes(), v)
+}
+
 // listEvents returns what w prints of a history.
 func listEvents(t *testing.T, w events, log *history.Log) (stdout, stderr string) {
 	t.Helper()
 	api, _ := web.New(web.Config{Router: historyRouter{log: log}})
-	srv := httptest.NewTLSServer(api)
-	defer srv.Close()
 	var out, notes strings.Builder
-	w.env = &env{format: formatTable, out: &out, err: &notes, timeout: time.Minute}
-	if _, err := w.list(t.Context(), routerView{client: srv.Client(), at: endpoint{address: srv.Listener.Addr().String()}}); err != nil {
+	c, err := client.New(client.Config{Dev: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.env = &env{printer: printer{format: formatTable, out: &out, err: &notes}, client: c}
+	if _, err := w.list(t.Context(), handlerAPI{api}); err != nil {
 		t.Fatal(err)
 	}
 	return out.String(), notes.String()

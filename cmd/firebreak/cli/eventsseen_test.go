@@ -75,7 +75,7 @@ func TestExplainSaysThatMachinesWhoseChecksFailAreTried(t *testing.T) {
 	} {
 		var out strings.Builder
 		x.App = "web"
-		if err := (&env{format: formatTable, out: &out}).printExplanation(x); err != nil || !strings.HasPrefix(out.String(), want) {
+		if err := (&env{printer: printer{format: formatTable, out: &out}}).printExplanation(x); err != nil || !strings.HasPrefix(out.String(), want) {
 			t.Errorf("%v, %s", err, out.String())
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	rule "github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
@@ -79,16 +80,16 @@ Exit codes are those of where.`,
 			if err := fleet.App(args[0]).Check(); err != nil {
 				return exit.With(exit.Usage, err)
 			}
-			ctx, cancel := context.WithTimeout(c.Context(), e.timeout)
+			ctx, cancel := context.WithTimeout(c.Context(), e.client.Timeout())
 			defer cancel()
-			return e.withRouterView(ctx, func(ctx context.Context, w routerView) error { return e.explain(ctx, w, args[0], service) })
+			return e.withRouterView(ctx, func(ctx context.Context, w *client.Conn) error { return e.explain(ctx, w, args[0], service) })
 		},
 	}, aRouter)
 	c.Flags().StringVar(&service, "service", "", "the service whose traffic to explain, as `NAME` or NAME/udp (default http)")
 	return c
 }
 
-func (e *env) explain(ctx context.Context, w routerView, app, service string) error {
+func (e *env) explain(ctx context.Context, w *client.Conn, app, service string) error {
 	var told struct {
 		Locality       string // of the router; older ones do not say
 		DirectoryAgeMS int64  `json:"directory_age_ms"`
@@ -105,9 +106,9 @@ func (e *env) explain(ctx context.Context, w routerView, app, service string) er
 	var around overview.Fleet
 	var holds []hold
 	g, both := errgroup.WithContext(ctx)
-	g.Go(func() error { return w.get(both, "apps/"+url.PathEscape(app), &told) })
-	g.Go(func() error { return w.get(both, "fleet", &around) })
-	g.Go(func() (err error) { holds, err = w.holds(both); return err })
+	g.Go(func() error { return w.Get(both, "apps/"+url.PathEscape(app), &told) })
+	g.Go(func() error { return w.Get(both, "fleet", &around) })
+	g.Go(func() (err error) { holds, err = askHolds(both, w); return err })
 	if err := g.Wait(); err != nil {
 		return err
 	}
@@ -115,7 +116,7 @@ func (e *env) explain(ctx context.Context, w routerView, app, service string) er
 		return errNoRegions
 	}
 	x := explanation{
-		App: app, Router: w.at.name, DirectoryAgeMS: told.DirectoryAgeMS, Coverage: told.Coverage, Complete: told.Complete, Near: told.Near,
+		App: app, Router: w.At.Name, DirectoryAgeMS: told.DirectoryAgeMS, Coverage: told.Coverage, Complete: told.Complete, Near: told.Near,
 		Regions: []explainedRegion{}, Machines: []explainedMachine{}, Attention: []trouble.Trouble{},
 	}
 	reported, localities, drained := map[string]int{}, map[string]string{}, map[string]bool{}
@@ -125,7 +126,7 @@ func (e *env) explain(ctx context.Context, w routerView, app, service string) er
 	for _, raw := range told.Machines {
 		m, err := explainMachine(raw, around.Nodes, told.Coverage)
 		if err != nil {
-			return fmt.Errorf("%v: %w", w.at, err)
+			return fmt.Errorf("%v: %w", w.At, err)
 		}
 		m.listed.Locality, m.listed.Drained = localities[m.Region], drained[m.Region]
 		if m.Routable && m.listed.Drained {
@@ -158,9 +159,9 @@ func (e *env) explain(ctx context.Context, w routerView, app, service string) er
 }
 
 // findChanges fetches recent changes of an app that has no machines.
-func (x *explanation) findChanges(ctx context.Context, w routerView) error {
+func (x *explanation) findChanges(ctx context.Context, w *client.Conn) error {
 	var told struct{ Changes []history.Change }
-	if err := w.get(ctx, "changes?limit=5&app="+url.QueryEscape(x.App), &told); err != nil {
+	if err := w.Get(ctx, "changes?limit=5&app="+url.QueryEscape(x.App), &told); err != nil {
 		return err
 	}
 	x.Changes = changesOf(x.App, told.Changes)

@@ -8,13 +8,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// holds returns the holds of the router. An older router has none.
-func (w routerView) holds(ctx context.Context) ([]hold, error) {
-	reply, err := routerpb.NewRouterServiceClient(w.conn).ListCanaries(ctx, &routerpb.ListCanariesRequest{})
+// askHolds returns the holds of the router. An older router has none.
+func askHolds(ctx context.Context, conn *client.Conn) ([]hold, error) {
+	reply, err := conn.Router().ListCanaries(ctx, &routerpb.ListCanariesRequest{})
 	if status.Code(err) == codes.Unimplemented {
 		return nil, nil
 	}

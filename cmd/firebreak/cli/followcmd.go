@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	follow "github.com/firebreak-dev/firebreak/internal/corrosion"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/textfile"
@@ -52,7 +53,7 @@ func (e *env) followCommand() *cobra.Command {
 	c := e.withNodeFlags(&cobra.Command{
 		Use: "corrosion", Short: "Copy the rows of a running Corrosion agent and their changes, or copy them back", Long: followHelp, Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if err := errors.Join(in.checkMode(c), in.fill(&cfg, e.timeout)); err != nil {
+			if err := errors.Join(in.checkMode(c), in.fill(&cfg, e.client.Timeout())); err != nil {
 				return exit.With(exit.Usage, err)
 			}
 			defer cfg.Agent.Close()
@@ -132,8 +133,8 @@ func (e *env) follow(ctx context.Context, in followFlags, cfg follow.Config) err
 		e.printFollowEvent(ev)
 	}
 	var result error // not returned to the session, which would try other nodes when Corrosion is down
-	err := e.session(ctx, func(ctx context.Context, n regionpb.RegionServiceClient, _ endpoint) error {
-		switch cfg.Node = follow.NewNode(n, e.timeout); {
+	err := e.session(ctx, func(ctx context.Context, n regionpb.RegionServiceClient, _ client.Endpoint) error {
+		switch cfg.Node = follow.NewNode(n, e.client.Timeout()); {
 		case in.compare:
 			result = e.compare(ctx, in, cfg)
 		case in.once:

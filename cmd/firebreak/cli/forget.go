@@ -6,10 +6,10 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -36,14 +36,15 @@ Exit code 1: it runs. 3: it is not expected.`,
 }
 
 func (e *env) forget(ctx context.Context, role, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
-	routers, d, err := e.target.routersToAsk()
+	routers, err := e.client.Routers()
 	if err != nil {
 		return err
 	}
-	err = e.askFirst(ctx, "router", routers, d, func(ctx context.Context, conn *grpc.ClientConn, p endpoint) error {
-		_, err := routerpb.NewRouterServiceClient(conn).Forget(ctx, &routerpb.ForgetRequest{Role: role, Name: name})
+	err = e.client.AskFirst(ctx, client.Router, routers, func(ctx context.Context, conn *client.Conn) error {
+		p := conn.At
+		_, err := conn.Router().Forget(ctx, &routerpb.ForgetRequest{Role: role, Name: name})
 		switch s := status.Convert(err); s.Code() {
 		case codes.NotFound:
 			return exit.With(exit.NotFound, errors.New(s.Message()))

@@ -12,13 +12,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
-	"github.com/firebreak-dev/firebreak/internal/ops/load"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/textfile"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/ops/load"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -45,8 +46,8 @@ const outage = 30 * time.Second
 const progressEvery = time.Second
 
 func (im *importer) run(ctx context.Context, use func(context.Context) error) error {
-	return im.env.session(ctx, func(ctx context.Context, n regionpb.RegionServiceClient, _ endpoint) error {
-		im.db = &nodeDB{node: n, timeout: im.env.timeout}
+	return im.env.session(ctx, func(ctx context.Context, n regionpb.RegionServiceClient, _ client.Endpoint) error {
+		im.db = &nodeDB{node: n, timeout: im.env.client.Timeout()}
 		// Check access first: later, PermissionDenied means that another worker owns
 		// a row.
 		if _, err := im.exec(ctx, &regionpb.ExecRequest{}); status.Code(err) == codes.PermissionDenied {
@@ -266,7 +267,7 @@ func (im *importer) write(ctx context.Context, t load.Table, stmts []load.Statem
 		case s.Code() == codes.InvalidArgument, s.Code() == codes.PermissionDenied, tookTooLong(s) && len(stmts) > 1:
 			return 0, &load.RefusedError{Err: errors.New(s.Message())}
 		case exit.Code(err) != exit.Unanswered && !tookTooLong(s), len(t.Key) == 0, time.Now().After(until):
-			return 0, plainError(err)
+			return 0, client.PlainError(err)
 		default:
 			im.env.note("%s: not written yet, trying again: %s", t.Name, s.Message())
 		}
@@ -282,7 +283,7 @@ func (im *importer) write(ctx context.Context, t load.Table, stmts []load.Statem
 func tookTooLong(s *status.Status) bool { return s.Code() == codes.ResourceExhausted }
 
 func (im *importer) exec(ctx context.Context, req *regionpb.ExecRequest) (*regionpb.ExecResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, im.env.timeout)
+	ctx, cancel := context.WithTimeout(ctx, im.env.client.Timeout())
 	defer cancel()
 	return im.db.node.Exec(ctx, req)
 }

@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -54,14 +54,14 @@ func (e *env) machineCommand() *cobra.Command {
 
 // onNode calls ask with the region node that the flags name.
 func (e *env) onNode(ctx context.Context, ask func(context.Context, regionpb.RegionServiceClient) error) error {
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
-	endpoints, d, err := e.target.oneNode("region")
+	node, err := e.client.Node(client.Region)
 	if err != nil {
 		return err
 	}
-	return e.askFirst(ctx, "region", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-		return ask(ctx, regionpb.NewRegionServiceClient(conn))
+	return e.client.Ask(ctx, client.Region, node, func(ctx context.Context, conn *client.Conn) error {
+		return ask(ctx, conn.Region())
 	})
 }
 
@@ -180,10 +180,10 @@ func parsePort(s string) (service, error) {
 // --timeout applies to each transaction of a long list. If writing stops early,
 // the error says how much was written.
 func (e *env) writeList(ctx context.Context, l machineList, write func(context.Context, regionpb.RegionServiceClient, []*regionpb.Machine) error) error {
-	return e.session(ctx, func(ctx context.Context, n regionpb.RegionServiceClient, _ endpoint) error {
+	return e.session(ctx, func(ctx context.Context, n regionpb.RegionServiceClient, _ client.Endpoint) error {
 		machines := l.machines
 		if l.printed {
-			asking, cancel := context.WithTimeout(ctx, e.timeout)
+			asking, cancel := context.WithTimeout(ctx, e.client.Timeout())
 			defer cancel()
 			s, err := n.Status(asking, &regionpb.StatusRequest{})
 			if err != nil {
@@ -193,20 +193,20 @@ func (e *env) writeList(ctx context.Context, l machineList, write func(context.C
 				e.note("%d machines of other workers are left out: this is %s", len(l.machines)-len(machines), s.GetNode())
 			}
 		}
-		writing, cancel := context.WithTimeout(ctx, e.timeout*time.Duration(1+len(machines)/unaryMachines))
+		writing, cancel := context.WithTimeout(ctx, e.client.Timeout()*time.Duration(1+len(machines)/unaryMachines))
 		defer cancel()
 		err := write(writing, n, machines)
 		if exit.Code(err) != exit.Unanswered || writing.Err() == nil && len(machines) <= unaryMachines {
 			return err
 		}
-		return exit.With(exit.Partial, fmt.Errorf("%w\n%s: run this again, which leaves what is written as it is", plainError(err), e.countPublished(ctx, n, machines)))
+		return exit.With(exit.Partial, fmt.Errorf("%w\n%s: run this again, which leaves what is written as it is", client.PlainError(err), e.countPublished(ctx, n, machines)))
 	})
 }
 
 // countPublished describes how many machines of a list the node has after a
 // write that stopped early.
 func (e *env) countPublished(ctx context.Context, n regionpb.RegionServiceClient, machines []*regionpb.Machine) string {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.timeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.client.Timeout())
 	defer cancel()
 	s, err := n.Status(ctx, &regionpb.StatusRequest{})
 	if err == nil {

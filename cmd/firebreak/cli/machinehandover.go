@@ -9,12 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -141,11 +141,8 @@ there.`,
 // fleets, a node knows only its own region, so there is no check; a move to an
 // unknown worker has no effect.
 func (e *env) checkRegion(p claim.Location) error {
-	if e.target.hasAddress() {
-		return nil
-	}
-	dev, err := e.target.federation()
-	if err != nil || dev == nil {
+	dev := e.client.Dev()
+	if dev == nil {
 		return nil
 	}
 	var regions []string
@@ -187,7 +184,7 @@ machine. 4: some region did not answer; repeat the command later.`,
 			if err := fleet.MachineID(args[0]).Check(); err != nil {
 				return exit.With(exit.Usage, err)
 			}
-			if e.target.node == "" && e.target.socket == "" {
+			if !e.client.HasNode() {
 				return e.destroyEverywhere(c.Context(), args[0], all)
 			}
 			return e.onNode(c.Context(), func(ctx context.Context, n regionpb.RegionServiceClient) error {
@@ -223,22 +220,22 @@ const destroyRetry = 300 * time.Millisecond
 
 // destroyEverywhere ends a machine in each region until no region shows it.
 func (e *env) destroyEverywhere(ctx context.Context, id string, all bool) error {
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
-	regions, d, err := e.gateways(ctx)
+	regions, err := e.client.Gateways(ctx)
 	if err != nil {
 		return err
 	}
 	out, known := destroyed{ID: id}, false
 	for first := true; ; first = false {
-		found, lacks := e.claimsIn(ctx, regions, d, id)
+		found, lacks := e.claimsIn(ctx, regions, id)
 		out.Unanswered = unanswered(regions, lacks)
 		machines := slices.Concat(found...)
 		if first && !all && contested(machines) {
 			return exit.With(exit.Failed, fmt.Errorf("machine %q runs in several places, which may be two machines of one id: 'firebreak machine get %s' shows them; --all ends them all", id, id))
 		}
 		known = known || len(machines) > 0
-		var shown []regionGateways
+		var shown []client.Gateways
 		for i, r := range regions {
 			if slices.ContainsFunc(found[i], func(m machine) bool { return first || m.Current }) {
 				shown = append(shown, r)
@@ -247,7 +244,7 @@ func (e *env) destroyEverywhere(ctx context.Context, id string, all bool) error 
 		if len(shown) == 0 {
 			break
 		}
-		stops, err := e.destroyIn(ctx, shown, d, id)
+		stops, err := e.destroyIn(ctx, shown, id)
 		for _, s := range stops {
 			if !slices.Contains(out.Stops, s) {
 				out.Stops = append(out.Stops, s)
@@ -276,26 +273,26 @@ func (e *env) destroyEverywhere(ctx context.Context, id string, all bool) error 
 	return nil
 }
 
-func unanswered(regions []regionGateways, lacks []error) []string {
+func unanswered(regions []client.Gateways, lacks []error) []string {
 	out := []string{}
 	for i, err := range lacks {
 		if err != nil {
-			out = append(out, regions[i].name)
+			out = append(out, regions[i].Region)
 		}
 	}
 	return out
 }
 
 // destroyIn ends a machine in the given regions.
-func (e *env) destroyIn(ctx context.Context, regions []regionGateways, d *dialer, id string) (stops []string, err error) {
+func (e *env) destroyIn(ctx context.Context, regions []client.Gateways, id string) (stops []string, err error) {
 	found := make([][]string, len(regions))
 	var g errgroup.Group
 	for i, r := range regions {
 		g.Go(func() error {
-			return e.askFirst(ctx, "region", r.endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
+			return e.client.AskFirst(ctx, client.Region, r.Endpoints, func(ctx context.Context, conn *client.Conn) error {
 				// All: true, because the caller has already checked for contested copies
 				// across all regions.
-				r, err := regionpb.NewRegionServiceClient(conn).Destroy(ctx, &regionpb.DestroyRequest{Id: id, All: true})
+				r, err := conn.Region().Destroy(ctx, &regionpb.DestroyRequest{Id: id, All: true})
 				found[i] = r.GetStops()
 				return err
 			})

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -85,7 +85,7 @@ was not found, but some region did not answer, or a node may lack some machines.
 			if err := fleet.MachineID(args[0]).Check(); err != nil {
 				return exit.With(exit.Usage, err)
 			}
-			if e.target.node == "" && e.target.socket == "" {
+			if !e.client.HasNode() {
 				return e.getEverywhere(c.Context(), args[0])
 			}
 			return e.onNode(c.Context(), func(ctx context.Context, n regionpb.RegionServiceClient) error {
@@ -133,13 +133,13 @@ func claims(ctx context.Context, n regionpb.RegionServiceClient, id string) ([]m
 
 // getEverywhere asks one gateway of every region.
 func (e *env) getEverywhere(ctx context.Context, id string) error {
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
-	regions, d, err := e.gateways(ctx)
+	regions, err := e.client.Gateways(ctx)
 	if err != nil {
 		return err
 	}
-	found, lacks := e.claimsIn(ctx, regions, d, id)
+	found, lacks := e.claimsIn(ctx, regions, id)
 	machines := slices.Concat(found...)
 	markAcrossRegions(machines)
 	if err := e.printStory(append([]machine{}, machines...), ""); err != nil {
@@ -149,7 +149,7 @@ func (e *env) getEverywhere(ctx context.Context, id string) error {
 	for i, err := range lacks {
 		if err != nil {
 			complete = false
-			e.note("region %s: %v", regions[i].name, err)
+			e.note("region %s: %v", regions[i].Region, err)
 		}
 	}
 	if len(machines) > 0 {

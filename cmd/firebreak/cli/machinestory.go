@@ -7,24 +7,23 @@ import (
 	"slices"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // claimsIn asks a gateway of each region for the claims of a machine. lacks has
 // an error for each region whose claims may be missing.
-func (e *env) claimsIn(ctx context.Context, regions []regionGateways, d *dialer, id string) (found [][]machine, lacks []error) {
+func (e *env) claimsIn(ctx context.Context, regions []client.Gateways, id string) (found [][]machine, lacks []error) {
 	found, lacks = make([][]machine, len(regions)), make([]error, len(regions))
 	var g errgroup.Group
 	for i, r := range regions {
 		g.Go(func() error {
-			lacks[i] = e.askFirst(ctx, "region", r.endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-				machines, s, err := claims(ctx, regionpb.NewRegionServiceClient(conn), id)
+			lacks[i] = e.client.AskFirst(ctx, client.Region, r.Endpoints, func(ctx context.Context, conn *client.Conn) error {
+				machines, s, err := claims(ctx, conn.Region(), id)
 				for j := range machines {
-					machines[j].Region = r.name
+					machines[j].Region = r.Region
 				}
 				found[i] = machines
 				if err == nil && !s.GetFit() {

@@ -3,81 +3,88 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 )
 
-// format is the output format of an answer.
-type format string
-
-const (
-	formatTable  format = "table"  // for people; may change between versions
-	formatJSON   format = "json"   // one document, on one line
-	formatNDJSON format = "ndjson" // one document per line, printed as it arrives
-)
-
-func formats() []string {
-	return []string{string(formatTable), string(formatJSON), string(formatNDJSON)}
+// printer writes answers in the format that the user has chosen. Only this file asks which one that
+// is.
+type printer struct {
+	out, err io.Writer
+	format   format
 }
 
-// Set implements pflag.Value.
-func (f *format) Set(s string) error {
-	switch v := format(s); v {
-	case formatTable, formatJSON, formatNDJSON:
-		*f = v
-		return nil
+// text prints an answer for people.
+type text func() error
+
+// print prints an answer: the document as JSON, or the text.
+func (p *printer) print(document any, forPeople text) error {
+	return p.printList(document, []any{document}, forPeople)
+}
+
+// printList prints an answer that ndjson splits into lines. A nil document prints nothing.
+func (p *printer) printList(document any, lines []any, forPeople text) error {
+	switch p.format {
+	case formatTable:
+		return forPeople()
+	case formatJSON:
+		lines = []any{document}
 	}
-	return fmt.Errorf("want table, json or ndjson")
-}
-
-// String implements pflag.Value.
-func (f *format) String() string { return string(*f) }
-
-// Type implements pflag.Value.
-func (*format) Type() string { return "format" }
-
-// jsonFlag is the flag --json, which sets the format.
-type jsonFlag struct{ *format }
-
-// Set implements pflag.Value.
-func (f jsonFlag) Set(text string) error {
-	on, err := strconv.ParseBool(text)
-	if err == nil && on {
-		*f.format = formatJSON
+	for _, line := range lines {
+		if line == nil {
+			continue
+		}
+		if err := p.json(line); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
-// Type implements pflag.Value. For the type bool, the flag takes no value.
-func (jsonFlag) Type() string { return "bool" }
+// linesOf returns the items of a list as lines for printList.
+func linesOf[T any](items []T) []any {
+	lines := make([]any, len(items))
+	for i, item := range items {
+		lines[i] = item
+	}
+	return lines
+}
 
-// String implements pflag.Value.
-func (jsonFlag) String() string { return "false" }
+// forPeople reports whether answers are printed as text.
+func (p *printer) forPeople() bool { return p.format == formatTable }
+
+// line returns a text of one line.
+func (p *printer) line(format string, args ...any) text {
+	return func() error {
+		_, err := fmt.Fprintf(p.out, format+"\n", args...)
+		return err
+	}
+}
 
 // json prints v as one line of JSON.
-func (e *env) json(v any) error {
-	enc := json.NewEncoder(e.out)
+func (p *printer) json(v any) error {
+	enc := json.NewEncoder(p.out)
 	enc.SetEscapeHTML(false)
 	return enc.Encode(v)
 }
 
 // table prints rows in columns under a heading. Line breaks become semicolons.
-func (e *env) table(heading []string, rows [][]string) error {
-	return e.columns(heading, rows, cell.OneLine)
+func (p *printer) table(heading []string, rows [][]string) error {
+	return p.columns(heading, rows, cell.OneLine)
 }
 
 // values prints a table of stored values. It escapes line breaks, so that the
 // values are exact.
-func (e *env) values(heading []string, rows [][]string) error {
-	return e.columns(heading, rows, cell.Printable)
+func (p *printer) values(heading []string, rows [][]string) error {
+	return p.columns(heading, rows, cell.Printable)
 }
 
-func (e *env) columns(heading []string, rows [][]string, show func(string) string) error {
-	w := tabwriter.NewWriter(e.out, 0, 0, 2, ' ', 0)
+func (p *printer) columns(heading []string, rows [][]string, show func(string) string) error {
+	w := tabwriter.NewWriter(p.out, 0, 0, 2, ' ', 0)
 	for _, r := range append([][]string{slices.Clone(heading)}, rows...) {
 		for i, text := range r {
 			r[i] = show(text)
@@ -88,6 +95,6 @@ func (e *env) columns(heading []string, rows [][]string, show func(string) strin
 }
 
 // note prints a line to standard error.
-func (e *env) note(format string, args ...any) {
-	fmt.Fprintln(e.err, cell.OneLine(fmt.Sprintf(format, args...)))
+func (p *printer) note(format string, args ...any) {
+	fmt.Fprintln(p.err, cell.OneLine(fmt.Sprintf(format, args...)))
 }

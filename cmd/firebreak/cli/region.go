@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -46,8 +46,8 @@ partial. 'firebreak region remove' removes the region again.`,
 				}
 				req.Generation = &clusterpb.Generation{Number: g.Number, Bits: g.Bits}
 			}
-			return e.onGlobal(c.Context(), func(ctx context.Context, conn *grpc.ClientConn) error {
-				r, err := globalpb.NewOperatorServiceClient(conn).AddRegion(ctx, req)
+			return e.onGlobal(c.Context(), func(ctx context.Context, conn *client.Conn) error {
+				r, err := conn.Operator().AddRegion(ctx, req)
 				if err != nil {
 					return err
 				}

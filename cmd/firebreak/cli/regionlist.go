@@ -10,52 +10,25 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
-	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
 // onGlobal calls ask with the first global node that answers.
-func (e *env) onGlobal(ctx context.Context, ask func(context.Context, *grpc.ClientConn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+func (e *env) onGlobal(ctx context.Context, ask func(context.Context, *client.Conn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
-	endpoints, d, err := e.globals(ctx)
+	endpoints, err := e.client.Globals(ctx)
 	if err != nil {
 		return err
 	}
-	return e.askFirst(ctx, "global", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error { return ask(ctx, conn) })
-}
-
-// globals returns the global node that the flags name, or the global nodes that
-// a router knows, or those of the dev federation.
-func (e *env) globals(ctx context.Context) (out []endpoint, d *dialer, err error) {
-	if len(e.target.routers) == 0 {
-		return e.target.nodesToAsk("global", func(devfile.Node) bool { return true })
-	}
-	_, d, err = e.target.routersToAsk()
-	if err != nil {
-		return nil, nil, err
-	}
-	err = e.withRouterView(ctx, func(ctx context.Context, w routerView) error {
-		var around overview.Fleet
-		if err := w.get(ctx, "fleet", &around); err != nil {
-			return err
-		}
-		for _, n := range around.Nodes {
-			if n.Role == "global" && n.GRPC != "" {
-				out = append(out, endpoint{role: "global", name: n.Name, address: n.GRPC})
-			}
-		}
-		return nil
-	})
-	return out, d, err
+	return e.client.AskFirst(ctx, client.Global, endpoints, func(ctx context.Context, conn *client.Conn) error { return ask(ctx, conn) })
 }
 
 // listedRegion is one region in the answer of region list.
@@ -79,8 +52,8 @@ last confirmed them, how many withdrawals the brake holds back, and whether the
 region is draining or released.`,
 		Example: "  firebreak region list",
 		RunE: func(c *cobra.Command, _ []string) error {
-			return e.onGlobal(c.Context(), func(ctx context.Context, conn *grpc.ClientConn) error {
-				r, err := globalpb.NewDirectoryServiceClient(conn).ListRegions(ctx, &globalpb.ListRegionsRequest{})
+			return e.onGlobal(c.Context(), func(ctx context.Context, conn *client.Conn) error {
+				r, err := conn.Directory().ListRegions(ctx, &globalpb.ListRegionsRequest{})
 				if err != nil {
 					return err
 				}
@@ -156,8 +129,8 @@ func (e *env) regionChange(c *cobra.Command, change func(context.Context, global
 		if err := fleet.Region(region).Check(); err != nil {
 			return exit.With(exit.Usage, err)
 		}
-		return e.onGlobal(c.Context(), func(ctx context.Context, conn *grpc.ClientConn) error {
-			said, fields, err := change(ctx, globalpb.NewOperatorServiceClient(conn), region)
+		return e.onGlobal(c.Context(), func(ctx context.Context, conn *client.Conn) error {
+			said, fields, err := change(ctx, conn.Operator(), region)
 			if err != nil {
 				return notFound(err)
 			}

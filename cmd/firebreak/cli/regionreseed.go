@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -37,7 +37,6 @@ type reseed struct {
 	budget uint64 // megabytes that nodes may restore at the same time
 	join   string // host:port of a node that missed the last reseed
 
-	d         *dialer
 	current   presence.Generation   // generation that the global tier knows
 	nodes     map[string]reseedNode // nodes that answer, by name
 	missing   map[string]bool       // members that do not answer
@@ -153,8 +152,8 @@ func (r *reseed) run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w\nnothing has changed: the region goes on as it was", err)
 	}
-	err = r.e.onGlobal(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
-		_, err := globalpb.NewOperatorServiceClient(conn).RaiseGeneration(ctx, &globalpb.RaiseGenerationRequest{Region: r.region, Generation: generationProto(next)})
+	err = r.e.onGlobal(ctx, func(ctx context.Context, conn *client.Conn) error {
+		_, err := conn.Operator().RaiseGeneration(ctx, &globalpb.RaiseGenerationRequest{Region: r.region, Generation: generationProto(next)})
 		return err
 	})
 	if err != nil {
@@ -209,7 +208,7 @@ func (r *reseed) joinNode(ctx context.Context) error {
 		return err
 	}
 	now := generationProto(r.current)
-	err := r.callNode(ctx, reseedNode{endpoint: endpoint{role: "region", region: r.region, name: r.join, address: r.join}}, func(ctx context.Context, c regionpb.RegionServiceClient) error {
+	err := r.callNode(ctx, reseedNode{Endpoint: client.Endpoint{Role: "region", Region: r.region, Name: r.join, Address: r.join}}, func(ctx context.Context, c regionpb.RegionServiceClient) error {
 		_, err := c.Reseed(ctx, &regionpb.ReseedRequest{Generation: now, Back: now})
 		return err
 	})
@@ -235,7 +234,7 @@ func (r *reseed) restore(ctx context.Context, n reseedNode) (out *regionpb.Prepa
 	err = r.callNode(ctx, n, func(ctx context.Context, c regionpb.RegionServiceClient) (err error) {
 		out, err = c.PrepareReseed(ctx, req)
 		if status.Code(err) == codes.NotFound {
-			return exit.With(exit.NotFound, fmt.Errorf("%v: %s", n.endpoint, status.Convert(err).Message()))
+			return exit.With(exit.NotFound, fmt.Errorf("%v: %s", n.Endpoint, status.Convert(err).Message()))
 		}
 		return err
 	})
@@ -249,9 +248,9 @@ func (r *reseed) restoreFirst(ctx context.Context, nodes []reseedNode) (has rese
 	nodes = slices.Clone(nodes)
 	slices.SortStableFunc(nodes, func(a, b reseedNode) int {
 		switch {
-		case a.name == r.of:
+		case a.Name == r.of:
 			return -1
-		case b.name == r.of:
+		case b.Name == r.of:
 			return 1
 		}
 		return 0
@@ -260,7 +259,7 @@ func (r *reseed) restoreFirst(ctx context.Context, nodes []reseedNode) (has rese
 		if out, err = r.restore(ctx, n); exit.Code(err) != exit.NotFound {
 			return n, out, lacks, err
 		}
-		lacks = append(lacks, n.name)
+		lacks = append(lacks, n.Name)
 	}
 	return has, nil, lacks, err
 }
@@ -284,12 +283,12 @@ func (r *reseed) prepare(ctx context.Context, nodes []reseedNode) error {
 		return err
 	}
 	atOnce := min(max(1, r.budget<<20/max(1, first.GetBytes())), uint64(len(nodes)))
-	r.e.note("%s has restored %d MB; %d others follow, %d at a time", has.name, first.GetBytes()>>20, len(nodes)-1-len(lacks), atOnce)
+	r.e.note("%s has restored %d MB; %d others follow, %d at a time", has.Name, first.GetBytes()>>20, len(nodes)-1-len(lacks), atOnce)
 	var mu sync.Mutex // protects r.empty
 	restoring, ctx := errgroup.WithContext(ctx)
 	restoring.SetLimit(int(atOnce))
 	for _, n := range nodes {
-		if n.name == has.name || slices.Contains(lacks, n.name) {
+		if n.Name == has.Name || slices.Contains(lacks, n.Name) {
 			continue
 		}
 		restoring.Go(func() error {
@@ -297,7 +296,7 @@ func (r *reseed) prepare(ctx context.Context, nodes []reseedNode) error {
 			if exit.Code(err) == exit.NotFound || err == nil && got.GetMomentUnixMs() != first.GetMomentUnixMs() { // the node's own directory has an older copy
 				mu.Lock()
 				defer mu.Unlock()
-				r.lacksCopy[n.name] = true
+				r.lacksCopy[n.Name] = true
 				return nil
 			}
 			return err
@@ -320,7 +319,7 @@ func (r *reseed) begin(ctx context.Context, nodes []reseedNode, next, back prese
 	var all errgroup.Group
 	for i, n := range nodes {
 		req := &regionpb.ReseedRequest{Generation: generationProto(next)}
-		if r.lacksCopy[n.name] {
+		if r.lacksCopy[n.Name] {
 			req.Back = req.GetGeneration()
 		} else if back != (presence.Generation{}) {
 			req.Back = generationProto(back)
@@ -337,9 +336,9 @@ func (r *reseed) begin(ctx context.Context, nodes []reseedNode, next, back prese
 	var begun, missed []string
 	for i, n := range nodes {
 		if errs[i] == nil {
-			begun = append(begun, n.name)
+			begun = append(begun, n.Name)
 		} else {
-			missed = append(missed, n.name)
+			missed = append(missed, n.Name)
 		}
 	}
 	missed = append(missed, slices.Sorted(maps.Keys(r.missing))...)

@@ -8,8 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc"
-
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
@@ -17,7 +16,7 @@ import (
 )
 
 type reseedNode struct {
-	endpoint
+	client.Endpoint
 	generation presence.Generation
 	aside      presence.Generation // of the database that it has put aside; zero if none
 }
@@ -42,17 +41,17 @@ func (r *reseed) findNodes(ctx context.Context) error {
 	r.nodes, r.missing = map[string]reseedNode{}, map[string]bool{}
 	var errs []error
 	for _, g := range gateways { // ask all gateways: after an incomplete reseed, they do not know each other
-		limit := r.e.timeout / time.Duration(len(gateways))
+		limit := r.e.client.Timeout() / time.Duration(len(gateways))
 		asking, cancel := context.WithTimeout(ctx, limit)
-		errs = append(errs, r.e.askOne(asking, "region", g, r.d, limit, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-			s, err := regionpb.NewRegionServiceClient(conn).Status(ctx, &regionpb.StatusRequest{Nodes: true})
+		errs = append(errs, r.e.client.Ask(asking, client.Region, g, func(ctx context.Context, conn *client.Conn) error {
+			s, err := conn.Region().Status(ctx, &regionpb.StatusRequest{Nodes: true})
 			if err != nil {
 				return err
 			}
 			for _, n := range append(s.GetNodes(), s) {
 				g, aside := n.GetGeneration(), n.GetPutAside()
 				r.nodes[n.GetNode()] = reseedNode{
-					endpoint{role: "region", region: r.region, name: n.GetNode(), address: n.GetGrpc()},
+					client.Endpoint{Role: "region", Region: r.region, Name: n.GetNode(), Address: n.GetGrpc()},
 					presence.Generation{Number: g.GetNumber(), Bits: g.GetBits()}, presence.Generation{Number: aside.GetNumber(), Bits: aside.GetBits()},
 				}
 			}
@@ -63,7 +62,7 @@ func (r *reseed) findNodes(ctx context.Context) error {
 		}))
 		cancel()
 	}
-	maps.DeleteFunc(r.missing, func(name string, _ bool) bool { return r.nodes[name].name != "" })
+	maps.DeleteFunc(r.missing, func(name string, _ bool) bool { return r.nodes[name].Name != "" })
 	if len(r.nodes) == 0 {
 		return exit.With(exit.Unanswered, fmt.Errorf("%w\na reseed is done by the region's running nodes: start them, or restore by hand: docs/runbooks/region-gone.md#restore-a-copy", errors.Join(errs...)))
 	}
@@ -72,24 +71,23 @@ func (r *reseed) findNodes(ctx context.Context) error {
 
 // gateways asks the global tier for the region's gateways, and sets r.current. Just after a
 // reseed there are none.
-func (r *reseed) gateways(ctx context.Context) (out []endpoint, err error) {
-	ctx, cancel := context.WithTimeout(ctx, r.e.timeout)
+func (r *reseed) gateways(ctx context.Context) (out []client.Endpoint, err error) {
+	ctx, cancel := context.WithTimeout(ctx, r.e.client.Timeout())
 	defer cancel()
-	endpoints, d, err := r.e.globals(ctx)
+	endpoints, err := r.e.client.Globals(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r.d = d
 	listed := false
-	err = r.e.askFirst(ctx, "global", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-		all, err := globalpb.NewDirectoryServiceClient(conn).ListRegions(ctx, &globalpb.ListRegionsRequest{})
+	err = r.e.client.AskFirst(ctx, client.Global, endpoints, func(ctx context.Context, conn *client.Conn) error {
+		all, err := conn.Directory().ListRegions(ctx, &globalpb.ListRegionsRequest{})
 		for _, i := range all.GetRegions() {
 			if i.GetRegion() != r.region {
 				continue
 			}
 			listed, r.current = true, presence.Generation{Number: i.GetGeneration().GetNumber(), Bits: i.GetGeneration().GetBits()}
 			for _, g := range i.GetRecord().GetGateways() {
-				out = append(out, endpoint{role: "region", region: r.region, name: g.GetNode(), address: g.GetAddress()})
+				out = append(out, client.Endpoint{Role: "region", Region: r.region, Name: g.GetNode(), Address: g.GetAddress()})
 			}
 		}
 		return err
@@ -106,7 +104,7 @@ func (r *reseed) gateways(ctx context.Context) (out []endpoint, err error) {
 // callNode calls do with a connection to a node. There is no time limit for the
 // call.
 func (r *reseed) callNode(ctx context.Context, n reseedNode, do func(context.Context, regionpb.RegionServiceClient) error) error {
-	return r.e.askOne(ctx, "region", n.endpoint, r.d, r.e.timeout, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-		return do(ctx, regionpb.NewRegionServiceClient(conn))
+	return r.e.client.Ask(ctx, client.Region, n.Endpoint, func(ctx context.Context, conn *client.Conn) error {
+		return do(ctx, conn.Region())
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	fleetcoverage "github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -101,23 +102,23 @@ const missingKey = " missing"
 
 // observe asks a router for the coverage of a region, and a gateway for the status of its nodes.
 func (r *rollout) observe(ctx context.Context, g *rolledRegion) (seen observation, err error) {
-	asking, cancel := context.WithTimeout(ctx, r.e.timeout)
+	asking, cancel := context.WithTimeout(ctx, r.e.client.Timeout())
 	defer cancel()
-	regions, _, err := r.e.askRegions(asking)
+	regions, err := r.e.client.Regions(asking)
 	if err != nil {
 		return seen, err
 	}
 	regions = slices.DeleteFunc(regions, func(i *routerpb.RegionInfo) bool { return i.GetRegion() != g.Region })
-	var endpoints []endpoint
+	var endpoints []client.Endpoint
 	for _, i := range regions {
 		for _, address := range i.GetGateways() {
-			endpoints = append(endpoints, endpoint{role: "region", region: g.Region, address: address})
+			endpoints = append(endpoints, client.Endpoint{Role: "region", Region: g.Region, Address: address})
 		}
 	}
 	var answer *regionpb.StatusResponse
-	err = r.ask(ctx, r.e.timeout, endpoints, func(ctx context.Context, c regionpb.RegionServiceClient, p endpoint) (err error) {
+	err = r.ask(ctx, r.e.client.Timeout(), endpoints, func(ctx context.Context, c regionpb.RegionServiceClient, p client.Endpoint) (err error) {
 		if answer, err = c.Status(ctx, &regionpb.StatusRequest{Nodes: true}); err == nil {
-			answer.Grpc = p.address
+			answer.Grpc = p.Address
 		}
 		return err
 	})
@@ -151,13 +152,13 @@ func judgeRegion(ctx context.Context, regions []*routerpb.RegionInfo, answer *re
 
 // gatewaysIn returns the endpoints of the gateways, sorted by name. The order
 // is stable because a plan depends on what its node has loaded before.
-func gatewaysIn(all []nodeStatus) []endpoint {
-	var out []endpoint
+func gatewaysIn(all []nodeStatus) []client.Endpoint {
+	var out []client.Endpoint
 	for _, s := range all {
 		if s.Gateway {
-			out = append(out, endpoint{role: "region", region: s.Region, name: s.Name, address: s.Address})
+			out = append(out, client.Endpoint{Role: "region", Region: s.Region, Name: s.Name, Address: s.Address})
 		}
 	}
-	slices.SortFunc(out, func(a, b endpoint) int { return strings.Compare(a.name, b.name) })
+	slices.SortFunc(out, func(a, b client.Endpoint) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -28,7 +28,6 @@ const (
 // it: only this command coordinates them, from outside.
 type rollout struct {
 	e        *env
-	d        *dialer
 	dir, who string
 	files    []*regionpb.SchemaFile
 	soak     time.Duration
@@ -46,7 +45,7 @@ type rolledRegion struct {
 	Next   []string     `json:"next,omitempty"` // commands that continue the rollout or revert it
 
 	hash   string
-	node   endpoint // node that made the plan; a plan depends on what its node has loaded before
+	node   client.Endpoint // node that made the plan; a plan depends on what its node has loaded before
 	loaded bool
 }
 
@@ -64,13 +63,12 @@ func (e *env) rollOut(ctx context.Context, dir, who string, names []string, soak
 		return err
 	}
 	r := &rollout{e: e, dir: dir, who: who, files: files, soak: soak}
-	asking, cancel := context.WithTimeout(ctx, e.timeout)
+	asking, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
-	known, d, err := e.askRegions(asking)
+	known, err := e.client.Regions(asking)
 	if err != nil {
 		return err
 	}
-	r.d = d
 	var all []string
 	for _, i := range known {
 		all = append(all, i.GetRegion())
@@ -109,7 +107,7 @@ func (r *rollout) run(ctx context.Context) error {
 			first = g
 		case g.hash != first.hash:
 			return r.stop(g, fmt.Errorf("the files would change other things than in region %s, so nothing was changed: 'firebreak schema plan %s --node %s' shows what",
-				first.Region, r.dir, g.node.flag()))
+				first.Region, r.dir, g.node.Flag()))
 		}
 	}
 	for _, g := range r.regions {
@@ -137,7 +135,7 @@ func (r *rollout) plan(ctx context.Context, g *rolledRegion) error {
 		return err
 	}
 	var p *regionpb.SchemaPlan
-	err = r.ask(ctx, r.e.timeout, gatewaysIn(all.nodes), func(ctx context.Context, c regionpb.RegionServiceClient, at endpoint) error {
+	err = r.ask(ctx, r.e.client.Timeout(), gatewaysIn(all.nodes), func(ctx context.Context, c regionpb.RegionServiceClient, at client.Endpoint) error {
 		answer, err := c.PlanSchema(ctx, &regionpb.PlanSchemaRequest{Files: r.files})
 		p, g.node = answer.GetPlan(), at
 		return err
@@ -159,14 +157,14 @@ func (r *rollout) load(ctx context.Context, g *rolledRegion) error {
 	}
 	if g.State != rollUnchanged {
 		g.loaded = true // set before the request: if it is refused, reverting it changes nothing
-		err := r.ask(ctx, effectLimit, []endpoint{g.node}, func(ctx context.Context, c regionpb.RegionServiceClient, _ endpoint) error {
+		err := r.ask(ctx, effectLimit, []client.Endpoint{g.node}, func(ctx context.Context, c regionpb.RegionServiceClient, _ client.Endpoint) error {
 			_, err := c.ApplySchema(ctx, &regionpb.ApplySchemaRequest{Files: r.files, Hash: g.hash, Who: r.who})
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		r.e.note("%s: loaded at %s; the others follow", g.Region, g.node.name)
+		r.e.note("%s: loaded at %s; the others follow", g.Region, g.node.Name)
 	}
 	if err := r.waitInEffect(ctx, g); err != nil {
 		return err
@@ -190,7 +188,7 @@ func (r *rollout) load(ctx context.Context, g *rolledRegion) error {
 
 // changed returns when the schema of a region last changed.
 func (r *rollout) changed(ctx context.Context, g *rolledRegion) (last time.Time, err error) {
-	err = r.ask(ctx, r.e.timeout, []endpoint{g.node}, func(ctx context.Context, c regionpb.RegionServiceClient, _ endpoint) error {
+	err = r.ask(ctx, r.e.client.Timeout(), []client.Endpoint{g.node}, func(ctx context.Context, c regionpb.RegionServiceClient, _ client.Endpoint) error {
 		h, err := c.SchemaHistory(ctx, &regionpb.SchemaHistoryRequest{})
 		for _, change := range h.GetChanges() {
 			if at := time.UnixMilli(change.GetUnixMs()); at.After(last) {
@@ -233,7 +231,7 @@ func (r *rollout) notInEffect(ctx context.Context, g *rolledRegion, all []nodeSt
 	for _, s := range all {
 		group.Go(func() error {
 			var answer *regionpb.SchemaStatusResponse
-			err := r.ask(ctx, r.e.timeout, []endpoint{{role: "region", address: s.Address}}, func(ctx context.Context, c regionpb.RegionServiceClient, _ endpoint) (err error) {
+			err := r.ask(ctx, r.e.client.Timeout(), []client.Endpoint{{Role: "region", Address: s.Address}}, func(ctx context.Context, c regionpb.RegionServiceClient, _ client.Endpoint) (err error) {
 				answer, err = c.SchemaStatus(ctx, &regionpb.SchemaStatusRequest{})
 				return err
 			})
@@ -241,7 +239,7 @@ func (r *rollout) notInEffect(ctx context.Context, g *rolledRegion, all []nodeSt
 			defer mu.Unlock()
 			if err == nil {
 				have = append(have, answer)
-			} else if !s.Gateway && noAnswer(err) && ctx.Err() == nil {
+			} else if !s.Gateway && client.NoAnswer(err) && ctx.Err() == nil {
 				silent, err = append(silent, s.Name), nil
 			}
 			return err
@@ -270,11 +268,12 @@ func (r *rollout) notInEffect(ctx context.Context, g *rolledRegion, all []nodeSt
 
 // ask calls ask with the first of the region nodes that answers. If the files
 // are refused, the error has the exit code for wrong usage.
-func (r *rollout) ask(ctx context.Context, limit time.Duration, endpoints []endpoint, ask func(context.Context, regionpb.RegionServiceClient, endpoint) error) error {
+func (r *rollout) ask(ctx context.Context, limit time.Duration, endpoints []client.Endpoint, ask func(context.Context, regionpb.RegionServiceClient, client.Endpoint) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	return r.e.askFirst(ctx, "region", endpoints, r.d, func(ctx context.Context, conn *grpc.ClientConn, p endpoint) error {
-		return usageIfRefused(ask(ctx, regionpb.NewRegionServiceClient(conn), p))
+	return r.e.client.AskFirst(ctx, client.Region, endpoints, func(ctx context.Context, conn *client.Conn) error {
+		p := conn.At
+		return usageIfRefused(ask(ctx, conn.Region(), p))
 	})
 }
 
@@ -299,7 +298,7 @@ func (r *rollout) print(stopped error) error {
 			what += "; to go on: " + again
 		}
 		if stopped != nil && g.loaded {
-			back := "firebreak schema apply FORMER --node " + g.node.flag()
+			back := "firebreak schema apply FORMER --node " + g.node.Flag()
 			g.Next = append(g.Next, back)
 			what += "; to take it back, with the files as they were in FORMER: " + back
 		}

@@ -9,9 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
 
-	"github.com/firebreak-dev/firebreak/internal/host/devfile"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -25,7 +24,7 @@ nodes on which it differs, and how to resolve that.
 
 Exit code 4: some node does not answer, or does not have the whole schema in effect.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			endpoints, silent, d, err := e.schemaEndpoints(c.Context())
+			endpoints, silent, err := e.schemaEndpoints(c.Context())
 			if err != nil {
 				return err
 			}
@@ -34,10 +33,10 @@ Exit code 4: some node does not answer, or does not have the whole schema in eff
 			g.SetLimit(parallelStatus)
 			for i, p := range endpoints {
 				g.Go(func() error {
-					ctx, cancel := context.WithTimeout(c.Context(), e.timeout)
+					ctx, cancel := context.WithTimeout(c.Context(), e.client.Timeout())
 					defer cancel()
-					lacks[i] = e.askFirst(ctx, "region", []endpoint{p}, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) (err error) {
-						answers[i], err = regionpb.NewRegionServiceClient(conn).SchemaStatus(ctx, &regionpb.SchemaStatusRequest{})
+					lacks[i] = e.client.AskFirst(ctx, client.Region, []client.Endpoint{p}, func(ctx context.Context, conn *client.Conn) (err error) {
+						answers[i], err = conn.Region().SchemaStatus(ctx, &regionpb.SchemaStatusRequest{})
 						return err
 					})
 					return nil
@@ -50,7 +49,7 @@ Exit code 4: some node does not answer, or does not have the whole schema in eff
 				switch {
 				case err == nil:
 					all = append(all, answers[i])
-				case len(endpoints) > 1 && noAnswer(err):
+				case len(endpoints) > 1 && client.NoAnswer(err):
 					e.note("not asked: %v", err)
 					missing = err
 				default:
@@ -61,7 +60,7 @@ Exit code 4: some node does not answer, or does not have the whole schema in eff
 				return missing
 			}
 			err = e.printSchemaStatus(all, silent)
-			if err == nil && missing != nil && len(e.target.routers) == 0 {
+			if err == nil && missing != nil && !e.client.HasRouter() {
 				err = exit.With(exit.Partial, errors.New("some nodes did not answer"))
 			}
 			return cmp.Or(e.warnSilent(silent), err)
@@ -71,41 +70,41 @@ Exit code 4: some node does not answer, or does not have the whole schema in eff
 
 // schemaEndpoints returns the nodes whose schemas are compared, and the regions
 // that do not answer.
-func (e *env) schemaEndpoints(ctx context.Context) (out []endpoint, silent []silentRegion, d *dialer, err error) {
-	if len(e.target.routers) == 0 || e.target.node != "" || e.target.socket != "" {
-		out, d, err = e.target.nodesToAsk("region", func(n devfile.Node) bool { return n.Role == "region" })
-		return out, nil, d, err
+func (e *env) schemaEndpoints(ctx context.Context) (out []client.Endpoint, silent []silentRegion, err error) {
+	if !e.client.HasRouter() || e.client.HasNode() {
+		out, err = e.client.Nodes(client.Region)
+		return out, nil, err
 	}
-	asking, cancel := context.WithTimeout(ctx, e.timeout)
+	asking, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
-	regions, d, err := e.gateways(asking)
+	regions, err := e.client.Gateways(asking)
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, nil, err
 	}
 	found, lacks := make([]observation, len(regions)), make([]error, len(regions))
 	var g errgroup.Group
 	for i, r := range regions {
 		g.Go(func() error {
-			found[i], lacks[i] = (&rollout{e: e, d: d}).observe(ctx, &rolledRegion{Region: r.name})
+			found[i], lacks[i] = (&rollout{e: e}).observe(ctx, &rolledRegion{Region: r.Region})
 			return nil
 		})
 	}
 	_ = g.Wait()
 	for i, r := range regions {
-		if lacks[i] != nil && !noAnswer(lacks[i]) {
-			return nil, nil, nil, lacks[i]
+		if lacks[i] != nil && !client.NoAnswer(lacks[i]) {
+			return nil, nil, lacks[i]
 		} else if lacks[i] != nil {
-			silent = append(silent, silentRegion{r.name, r.ageMS})
+			silent = append(silent, silentRegion{r.Region, r.AgeMS})
 			continue
 		}
 		for _, s := range found[i].nodes {
-			out = append(out, endpoint{role: "region", region: s.Region, name: s.Name, address: s.Address})
+			out = append(out, client.Endpoint{Role: "region", Region: s.Region, Name: s.Name, Address: s.Address})
 		}
 	}
 	if len(out) == 0 {
-		return nil, nil, nil, errors.Join(lacks...)
+		return nil, nil, errors.Join(lacks...)
 	}
-	return out, silent, d, nil
+	return out, silent, nil
 }
 
 // schemaIdle is a part of the schema that is defined but not in effect.

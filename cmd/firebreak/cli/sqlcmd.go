@@ -9,8 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
-	"github.com/firebreak-dev/firebreak/internal/ops/shell"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -30,8 +31,8 @@ In a terminal, the shell continues after an error. A script ends at its first er
 with exit code 1, or with --keep-going at its end.`,
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			return e.session(c.Context(), func(ctx context.Context, n regionpb.RegionServiceClient, p endpoint) error {
-				db := &nodeDB{node: n, timeout: e.timeout, local: local}
+			return e.session(c.Context(), func(ctx context.Context, n regionpb.RegionServiceClient, p client.Endpoint) error {
+				db := &nodeDB{node: n, timeout: e.client.Timeout(), local: local}
 				cfg := shell.Config{DB: db, Out: e.out, Err: e.err, Mode: mode, Script: true, KeepGoing: keepGoing}
 				switch {
 				case len(args) > 0:
@@ -45,8 +46,8 @@ with exit code 1, or with --keep-going at its end.`,
 			})
 		},
 	}
-	e.target.register(c)
-	cmdflag.Positive(c.Flags(), &e.timeout, "timeout", defaultTimeout, "how long to wait for an answer")
+	e.addTargetFlags(c, aNode)
+	e.addTimeoutFlag(c)
 	c.Flags().VarP(&mode, "output", "o", strings.Join(shell.Modes(), ", "))
 	cmdflag.Offer(c, "output", shell.Modes()...)
 	c.Flags().BoolVar(&keepGoing, "keep-going", false, "continue a script after an error")

@@ -6,24 +6,24 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/grpc"
-
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/ops/shell"
-	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // session calls use with one connection to a region node. There is no time
 // limit for the session; use sets one per request.
-func (e *env) session(ctx context.Context, use func(context.Context, regionpb.RegionServiceClient, endpoint) error) error {
-	endpoints, d, err := e.target.oneNode("region")
+func (e *env) session(ctx context.Context, use func(context.Context, regionpb.RegionServiceClient, client.Endpoint) error) error {
+	node, err := e.client.Node(client.Region)
 	if err != nil {
 		return err
 	}
-	return e.askFirst(ctx, "region", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, p endpoint) error {
-		return use(ctx, regionpb.NewRegionServiceClient(conn), p)
+	return e.client.Ask(ctx, client.Region, node, func(ctx context.Context, conn *client.Conn) error {
+		p := conn.At
+		return use(ctx, conn.Region(), p)
 	})
 }
 
@@ -50,11 +50,11 @@ func (d *nodeDB) read(ctx context.Context, sql string, args ...cell.Value) (quer
 	}
 	s, err := d.node.Query(ctx, req)
 	if err != nil {
-		return queryResult{}, plainError(err)
+		return queryResult{}, client.PlainError(err)
 	}
 	r, err := receiveRegion(s)
 	if err != nil {
-		return queryResult{}, plainError(err)
+		return queryResult{}, client.PlainError(err)
 	}
 	if !r.ended {
 		return queryResult{}, errors.New("the answer has no end: ask again")
@@ -101,7 +101,7 @@ func (d *nodeDB) write(ctx context.Context, stmts []*regionpb.Statement) (execut
 	defer cancel()
 	r, err := d.node.Exec(ctx, &regionpb.ExecRequest{Statements: stmts, LocalTables: d.local})
 	if err != nil {
-		return executed{}, plainError(err)
+		return executed{}, client.PlainError(err)
 	}
 	w := r.GetWritten()
 	out := executed{Changed: w.GetChanged(), Points: pointTexts(w.GetPoints()), Standing: pointTexts(w.GetStanding()), DelayedMs: w.GetDelayedMs()}

@@ -11,10 +11,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
-	"github.com/firebreak-dev/firebreak/internal/ops/shell"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/textfile"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -110,8 +111,8 @@ func (e *env) exec(ctx context.Context, text string, args []*clusterpb.Value, lo
 	if err != nil {
 		return exit.With(exit.Usage, err)
 	}
-	return e.session(ctx, func(ctx context.Context, n regionpb.RegionServiceClient, _ endpoint) error {
-		a, err := (&nodeDB{node: n, timeout: e.timeout, local: local}).write(ctx, bound)
+	return e.session(ctx, func(ctx context.Context, n regionpb.RegionServiceClient, _ client.Endpoint) error {
+		a, err := (&nodeDB{node: n, timeout: e.client.Timeout(), local: local}).write(ctx, bound)
 		if err != nil {
 			return err
 		}

@@ -14,11 +14,12 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -75,7 +76,7 @@ rows may be missing; with --policy any or quorum, too few regions are covered.`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			ctx, cancel := context.WithTimeout(c.Context(), e.timeout)
+			ctx, cancel := context.WithTimeout(c.Context(), e.client.Timeout())
 			defer cancel()
 			return e.query(ctx, args[0], q)
 		},
@@ -98,19 +99,19 @@ func (e *env) query(ctx context.Context, sql string, q queryFlags) error {
 	if err := errors.Join(err, q.check(sql)); err != nil {
 		return exit.With(exit.Usage, err)
 	}
-	if len(e.target.routers) == 0 && (e.target.node != "" || e.target.socket != "") {
+	if !e.client.HasRouter() && e.client.HasNode() {
 		return e.queryNode(ctx, sql, q, args)
 	}
-	req, err := q.request(sql, args, e.timeout.Milliseconds())
+	req, err := q.request(sql, args, e.client.Timeout().Milliseconds())
 	if err != nil {
 		return exit.With(exit.Usage, err)
 	}
-	endpoints, d, err := e.target.routersToAsk()
+	endpoints, err := e.client.Routers()
 	if err != nil {
 		return err
 	}
-	return e.askFirst(ctx, "router", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-		router := routerpb.NewRouterServiceClient(conn)
+	return e.client.AskFirst(ctx, client.Router, endpoints, func(ctx context.Context, conn *client.Conn) error {
+		router := conn.Router()
 		if q.region != "" {
 			if err := checkRegion(ctx, router, q.region); err != nil {
 				return err
@@ -181,13 +182,13 @@ func (e *env) queryNode(ctx context.Context, sql string, q queryFlags, args []*c
 	if q.region != "" || q.app != "" || q.reduce != "" || q.policy != "all" || q.quorum > 0 {
 		return exit.With(exit.Usage, errors.New("--region, --app, --reduce, --policy and --quorum are for routers; one node answers for its own region"))
 	}
-	endpoints, d, err := e.target.nodesToAsk("region", nil)
+	endpoints, err := e.client.Nodes(client.Region)
 	if err != nil {
 		return err
 	}
-	return e.askFirst(ctx, "region", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-		s, err := regionpb.NewRegionServiceClient(conn).Query(ctx, &regionpb.QueryRequest{
-			Sql: sql, Args: args, MaxRows: q.maxRows, TimeoutMs: e.timeout.Milliseconds(),
+	return e.client.AskFirst(ctx, client.Region, endpoints, func(ctx context.Context, conn *client.Conn) error {
+		s, err := conn.Region().Query(ctx, &regionpb.QueryRequest{
+			Sql: sql, Args: args, MaxRows: q.maxRows, TimeoutMs: e.client.Timeout().Milliseconds(),
 		})
 		if err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 	"github.com/peterh/liner"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/screen"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 )
 
@@ -23,7 +24,7 @@ func terminal(r io.Reader) bool {
 }
 
 // runInteractive runs a shell in a terminal, with line editing and a history.
-func runInteractive(ctx context.Context, cfg shell.Config, p endpoint, out io.Writer) error {
+func runInteractive(ctx context.Context, cfg shell.Config, p client.Endpoint, out io.Writer) error {
 	edit := liner.NewLiner()
 	defer edit.Close()
 	edit.SetCtrlCAborts(true)

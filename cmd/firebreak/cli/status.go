@@ -9,12 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
-	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -44,7 +43,7 @@ Exit code 0: nothing needs attention. 4: something does. 5: no process answered.
 				return err
 			}
 			if e.format != formatTable {
-				e.addSwitches(c.Context(), s.processes, s.dialer)
+				e.addSwitches(c.Context(), s.processes)
 			}
 			if err := e.printStatus(s.processes, s.troubles); err != nil {
 				return err
@@ -59,13 +58,12 @@ type fleetStatus struct {
 	processes []nodeStatus
 	troubles  []trouble.Trouble // as trouble.Lines arranges them
 	denied    bool              // a process has refused this command
-	dialer    *dialer
 }
 
 // fleetStatus asks a router. If the flags name a node, or no router answers, it asks the processes
 // itself.
 func (e *env) fleetStatus(ctx context.Context) (fleetStatus, error) {
-	narrow := e.target.node != "" || e.target.socket != ""
+	narrow := e.client.HasNode()
 	var routerErr error
 	if !narrow {
 		var s fleetStatus
@@ -73,13 +71,13 @@ func (e *env) fleetStatus(ctx context.Context) (fleetStatus, error) {
 			return s, nil
 		}
 	}
-	endpoints, d, err := e.statusEndpoints()
+	endpoints, err := e.client.Processes()
 	if err != nil {
 		return fleetStatus{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
-	s := e.collectStatus(ctx, endpoints, d, narrow)
+	s := e.collectStatus(ctx, endpoints, narrow)
 	i := slices.IndexFunc(s.processes, func(p nodeStatus) bool { return p.Role == trouble.RoleRouter && p.Answers })
 	if !narrow && i >= 0 && !errors.Is(routerErr, errNoFleet) {
 		s.troubles = append(s.troubles, trouble.New(trouble.NoRoster, []string{s.processes[i].Name}, trouble.Args{"error": routerErr.Error()}))
@@ -91,17 +89,18 @@ var errNoFleet = errors.New("the router is too old to describe the fleet")
 
 // statusAtRouter returns what the first router that answers knows of the fleet.
 func (e *env) statusAtRouter(ctx context.Context) (fleetStatus, error) {
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
-	routers, d, err := e.target.routersToAsk()
+	routers, err := e.client.Routers()
 	if err != nil {
 		return fleetStatus{}, err
 	}
 	var reply *routerpb.FleetResponse
-	var by endpoint
-	err = e.askFirst(ctx, "router", routers, d, func(ctx context.Context, conn *grpc.ClientConn, p endpoint) (err error) {
+	var by client.Endpoint
+	err = e.client.AskFirst(ctx, client.Router, routers, func(ctx context.Context, conn *client.Conn) (err error) {
+		p := conn.At
 		by = p
-		reply, err = routerpb.NewRouterServiceClient(conn).Fleet(ctx, &routerpb.FleetRequest{Edges: true})
+		reply, err = conn.Router().Fleet(ctx, &routerpb.FleetRequest{Edges: true})
 		if status.Code(err) == codes.Unimplemented {
 			return errNoFleet
 		}
@@ -110,11 +109,13 @@ func (e *env) statusAtRouter(ctx context.Context) (fleetStatus, error) {
 	if err != nil {
 		return fleetStatus{}, err
 	}
-	s := fleetStatus{processes: statusesOf(reply), troubles: overview.TroublesFromProto(reply.GetTroubles(), time.Now()), dialer: d}
-	s.add(e.collectStatus(ctx, slices.DeleteFunc(routers, func(p endpoint) bool { return p.address == by.address || s.has(trouble.RoleRouter, p.name, p.address) }), d, true))
-	if len(e.target.routers) > 0 { // scripts expect the router that was asked first, and the other routers next
+	s := fleetStatus{processes: statusesOf(reply), troubles: overview.TroublesFromProto(reply.GetTroubles(), time.Now())}
+	s.add(e.collectStatus(ctx, slices.DeleteFunc(routers, func(p client.Endpoint) bool {
+		return p.Address == by.Address || s.has(trouble.RoleRouter, p.Name, p.Address)
+	}), true))
+	if e.client.HasRouter() { // scripts expect the router that was asked first, and the other routers next
 		rank := func(p nodeStatus) int {
-			return slices.Index([]bool{p.Role == trouble.RoleRouter && p.Name == by.name, p.Role == trouble.RoleRouter, true}, true)
+			return slices.Index([]bool{p.Role == trouble.RoleRouter && p.Name == by.Name, p.Role == trouble.RoleRouter, true}, true)
 		}
 		slices.SortStableFunc(s.processes, func(a, b nodeStatus) int { return rank(a) - rank(b) })
 	}
@@ -177,62 +178,33 @@ func (p nodeStatus) isOverlookedByOlderRouter() bool {
 	return !p.unasked && slices.Contains([]string{"restarting", "draining", "stopped"}, p.State)
 }
 
-// statusEndpoints returns the processes that status asks first: those that the
-// flags name, or all of the dev federation.
-func (e *env) statusEndpoints() ([]endpoint, *dialer, error) {
-	e.target.givenFlags = nil // status accepts several addresses
-	var all []endpoint
-	d := &dialer{}
-	if len(e.target.routers) > 0 {
-		some, dialer, err := e.target.routersToAsk()
-		if err != nil {
-			return nil, nil, err
-		}
-		all, d = some, dialer
-	}
-	if e.target.node != "" || e.target.socket != "" {
-		some, dialer, err := e.target.nodesToAsk("", nil)
-		if err != nil {
-			return nil, nil, err
-		}
-		if dialer.identity != nil {
-			d = dialer
-		}
-		all = append(all, some...)
-	}
-	if len(all) > 0 {
-		return all, d, nil
-	}
-	for _, role := range []string{"region", "global", "router"} {
-		some, dialer, err := e.target.nodesToAsk(role, func(devfile.Node) bool { return true })
-		if err != nil {
-			return nil, nil, err
-		}
-		all, d = append(all, some...), dialer
-	}
-	return all, d, nil
-}
-
 // switchesTime limits the request for the kill switches of one process. Routers
 // do not know the switches, and this host may be unable to reach the process.
 const switchesTime = time.Second
 
 // addSwitches fetches the kill switches. Most callers may not see them, so errors are ignored.
-func (e *env) addSwitches(ctx context.Context, all []nodeStatus, d *dialer) {
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+func (e *env) addSwitches(ctx context.Context, all []nodeStatus) {
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
+	source, _ := e.client.Identity()
+	socket := ""
+	if _, node := e.client.Split(); node.HasNode() {
+		if p, _ := node.Node(client.AnyRole); p.Socket {
+			socket = p.Address
+		}
+	}
 	var g errgroup.Group
 	g.SetLimit(parallelStatus)
 	for i, s := range all {
-		local := s.Address == e.target.socket
-		if !s.Answers || s.unasked || s.Address == "" || s.Role == trouble.RoleEdge || !local && d.identity == nil {
+		local := s.Address == socket
+		if !s.Answers || s.unasked || s.Address == "" || s.Role == trouble.RoleEdge || !local && source == nil {
 			continue
 		}
 		g.Go(func() error {
-			_ = e.askOne(ctx, "", endpoint{address: s.Address, local: local}, d, switchesTime, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
+			_ = e.client.WithTimeout(switchesTime).Ask(ctx, client.AnyRole, client.Endpoint{Address: s.Address, Socket: local}, func(ctx context.Context, conn *client.Conn) error {
 				ctx, cancel := context.WithTimeout(ctx, switchesTime)
 				defer cancel()
-				if r, err := adminpb.NewAdminServiceClient(conn).Switches(ctx, &adminpb.SwitchesRequest{}); err == nil {
+				if r, err := conn.Admin().Switches(ctx, &adminpb.SwitchesRequest{}); err == nil {
 					all[i].Switches = &switches{r.GetFreezeEgress(), append([]string{}, r.GetDenyNode()...), r.GetSource(), r.GetError()}
 				}
 				return nil

@@ -5,7 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/health"
@@ -14,18 +16,18 @@ import (
 
 // collectStatus runs one round of the collector that routers run, beginning with some processes. If narrow
 // is set, it asks no others than those and the peers that they miss.
-func (e *env) collectStatus(ctx context.Context, endpoints []endpoint, d *dialer, narrow bool) fleetStatus {
-	cfg := health.Config{Narrow: narrow, Observer: d.observer(), Ask: health.Dialer{Identity: d.identity, Timeout: e.timeout / 2}.Ask}
+func (e *env) collectStatus(ctx context.Context, endpoints []client.Endpoint, narrow bool) fleetStatus {
+	source, _ := e.client.Identity() // whoever has found the endpoints has checked it
+	cfg := health.Config{Narrow: narrow, Observer: observer(source), Ask: health.Dialer{Identity: source, Timeout: e.client.Timeout() / 2}.Ask}
 	for _, p := range endpoints {
-		cfg.Seeds = append(cfg.Seeds, health.Target{Role: p.role, Region: p.region, Name: p.name, Address: p.address, Socket: p.local})
+		cfg.Seeds = append(cfg.Seeds, health.Target{Role: p.Role, Region: p.Region, Name: p.Name, Address: p.Address, Socket: p.Socket})
 	}
 	c := health.New(cfg)
 	c.Round(ctx, true)
 	s := statusOfView(c.Judge(false))
-	s.dialer = d
 	if narrow { // scripts expect the process that they have named first
 		named := func(p nodeStatus) int {
-			return slices.Index([]bool{slices.ContainsFunc(endpoints, func(o endpoint) bool { return o.address == p.Address }), true}, true)
+			return slices.Index([]bool{slices.ContainsFunc(endpoints, func(o client.Endpoint) bool { return o.Address == p.Address }), true}, true)
 		}
 		slices.SortStableFunc(s.processes, func(a, b nodeStatus) int { return named(a) - named(b) })
 	}
@@ -50,10 +52,10 @@ func statusOfView(v *health.View) fleetStatus {
 }
 
 // observer returns this command as the collector's observer, with the facts of its certificate.
-func (d *dialer) observer() trouble.Process {
+func observer(source *identity.Source) trouble.Process {
 	p := trouble.Process{Role: trouble.RoleCommand, Name: "this command", Answers: true, Report: trouble.Report{Ready: true}}
-	if d.identity != nil {
-		p.Report.Alarms = trouble.AlarmsOf(&clusterpb.Facts{ClockUnixMs: time.Now().UnixMilli(), Certificate: d.identity.Facts("")})
+	if source != nil {
+		p.Report.Alarms = trouble.AlarmsOf(&clusterpb.Facts{ClockUnixMs: time.Now().UnixMilli(), Certificate: source.Facts("")})
 	}
 	return p
 }

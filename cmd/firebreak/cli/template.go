@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -59,7 +60,7 @@ With --once the exit code is 4 if a region is not covered, and 5 if nobody answe
 			return e.runTemplates(c.Context(), f, cfg, needs)
 		},
 	}
-	e.target.registerOf(c, aRouter|aNode)
+	e.addTargetFlags(c, aRouter|aNode)
 	flags := c.Flags()
 	flags.StringSliceVar(&f.apps, "apps", []string{catalog.AllApps}, "apps that the function apps lists")
 	flags.StringVar(&f.check, "check", "", "shell command that fails for a bad file; {} stands for the new file, and without {} that is already in its place")
@@ -68,7 +69,7 @@ With --once the exit code is 4 if a region is not covered, and 5 if nobody answe
 	flags.BoolVar(&f.partial, "partial", false, "render although a region is silent; the file may lack its machines")
 	flags.StringVar(&f.example, "example", "", "print a template or configuration to begin with: "+strings.Join(example.Names(), ", "))
 	cmdflag.Offer(c, "example", example.Names()...)
-	cmdflag.Positive(flags, &f.wait, "timeout", defaultTimeout, "with --once: how long to wait for answers")
+	cmdflag.Positive(flags, &f.wait, "timeout", client.DefaultTimeout, "with --once: how long to wait for answers")
 	cmdflag.Positive(flags, &f.commandTimeout, "command-timeout", template.DefaultTimeout, "time after which the check or the reload is killed")
 	cmdflag.Positive(flags, &f.minInterval, "min-interval", 0, "least time between two reloads (default none)")
 	return c
@@ -115,7 +116,6 @@ func (f templateFlags) config(args []string) (cfg template.Config, all template.
 }
 
 func (e *env) runTemplates(ctx context.Context, f templateFlags, cfg template.Config, needs template.Needs) (err error) {
-	e.target.givenFlags = nil // a template may need a router and a node
 	cfg.Stdout, cfg.Logger = e.out, slog.New(slog.NewTextHandler(e.err, nil))
 	if !f.once { // SIGHUP asks a daemon to read its files again, which this one does by itself
 		hangups := make(chan os.Signal, 1)
@@ -171,13 +171,13 @@ func (f templateFlags) canary(templates []template.Spec) bool {
 }
 
 func (e *env) templateCatalog(f templateFlags, cfg template.Config, alive func(context.Context) error) (*catalog.Client, error) {
-	t := e.target
-	t.node, t.socket = "", "" // they are for SQL
-	routers, d, err := t.routersToAsk()
+	asked, _ := e.client.Split()
+	routers, err := asked.Routers()
 	if err != nil {
 		return nil, err
 	}
-	files := d.identity.Files()
+	source, _ := asked.Identity() // Routers has checked it
+	files := source.Files()
 	own := catalog.Config{
 		Cert: files.Cert, Key: files.Key, CA: files.CA, Client: "firebreak template", Locality: f.locality,
 		AllApps: cfg.Apps.All(), Metadata: true,
@@ -187,7 +187,7 @@ func (e *env) templateCatalog(f templateFlags, cfg template.Config, alive func(c
 		own.Logger = cfg.Logger
 	}
 	for _, r := range routers {
-		own.Routers = append(own.Routers, r.address)
+		own.Routers = append(own.Routers, r.Address)
 	}
 	c, err := catalog.New(own)
 	if err != nil {
@@ -200,12 +200,14 @@ func (e *env) templateCatalog(f templateFlags, cfg template.Config, alive func(c
 // templateNode returns a connection to the region node. It does not wait for the node, which
 // may start later.
 func (e *env) templateNode() (*grpc.ClientConn, error) {
-	nodes, d, err := e.target.oneNode("region")
+	_, asked := e.client.Split()
+	node, err := asked.Node(client.Region)
 	if err != nil {
 		return nil, fmt.Errorf("a template calls sql: %w", err)
 	}
-	if nodes[0].local {
-		return rpc.DialSocket(nodes[0].address)
+	if node.Socket {
+		return rpc.DialSocket(node.Address)
 	}
-	return rpc.Dial(nodes[0].address, d.identity, identity.HasRole(d.identity.ID().Fleet, identity.Node, identity.Gateway))
+	source, _ := asked.Identity() // Node has checked it
+	return rpc.Dial(node.Address, source, identity.HasRole(source.ID().Fleet, identity.Node, identity.Gateway))
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/screen"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
@@ -54,11 +55,11 @@ is unset or "dumb". NO_COLOR disables colours.`,
 }
 
 // read fetches the current state of the fleet and the latest changes.
-func (t *top) read(ctx context.Context, v routerView) error {
-	ctx, cancel := context.WithTimeout(ctx, t.env.timeout)
+func (t *top) read(ctx context.Context, v *client.Conn) error {
+	ctx, cancel := context.WithTimeout(ctx, t.env.client.Timeout())
 	defer cancel()
 	var fleet overview.Fleet
-	if err := v.get(ctx, "fleet", &fleet); err != nil {
+	if err := v.Get(ctx, "fleet", &fleet); err != nil {
 		return err
 	}
 	since := uint64(0)
@@ -66,7 +67,7 @@ func (t *top) read(ctx context.Context, v routerView) error {
 		since = t.changes[n-1].Number
 	}
 	var told struct{ Changes []history.Change }
-	if err := v.get(ctx, fmt.Sprintf("changes?since=%d&limit=%d", since, topChanges), &told); err != nil {
+	if err := v.Get(ctx, fmt.Sprintf("changes?since=%d&limit=%d", since, topChanges), &told); err != nil {
 		return err
 	}
 	t.changes = append(t.changes, told.Changes...)
@@ -124,7 +125,7 @@ func (t *top) runLive(ctx context.Context, in, out *os.File) (err error) {
 	defer signal.Stop(resized)
 	retry := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
 	for {
-		err := t.env.withRouterView(ctx, func(ctx context.Context, v routerView) error {
+		err := t.env.withRouterView(ctx, func(ctx context.Context, v *client.Conn) error {
 			t.changes = nil // another router numbers its changes differently
 			for {
 				if err := t.read(ctx, v); err != nil {

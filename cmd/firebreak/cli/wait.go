@@ -42,7 +42,7 @@ Exit code 0: they have arrived. 1: not within --timeout; the missing writes are
 printed with the nodes that lack them.`,
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			req := &regionpb.WaitRequest{TimeoutMs: e.timeout.Milliseconds()}
+			req := &regionpb.WaitRequest{TimeoutMs: e.client.Timeout().Milliseconds()}
 			switch scope {
 			case "node":
 				req.Scope = regionpb.WaitScope_WAIT_SCOPE_NODE
@@ -62,7 +62,7 @@ printed with the nodes that lack them.`,
 				}
 				req.Points = append(req.Points, p)
 			}
-			e.timeout += waitMargin
+			e.client = e.client.WithTimeout(e.client.Timeout() + waitMargin)
 			return e.onNode(c.Context(), func(ctx context.Context, n regionpb.RegionServiceClient) error { return e.wait(ctx, n, req) })
 		},
 	})

@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -92,7 +92,7 @@ those of where.`,
 			return w.run(ctx)
 		},
 	})
-	e.target.registerOf(c, aRouter|aNode)
+	e.addTargetFlags(c, aRouter|aNode)
 	c.Flags().StringArrayVar(&values, "arg", nil, `value of the next "?" of the SELECT: a number, null, {"blob":"hex"}, "quoted text" or text`)
 	c.Flags().BoolVar(&w.once, "once", false, "exit after the current state was printed")
 	cmdflag.Positive(c.Flags(), &limit, "for", 0, "exit after this time (default never)")
@@ -112,14 +112,14 @@ var errSynced = errors.New("synced")
 // run follows the app until ctx ends. If no router answers before the first
 // event, that is an error. Later, run retries.
 func (w *watcher) run(ctx context.Context) error {
-	endpoints, d, err := w.env.target.routersToAsk()
+	endpoints, err := w.env.client.Routers()
 	if err != nil {
 		return err
 	}
 	retry := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
 	for {
 		before := w.events
-		err := w.env.askFirst(ctx, "router", endpoints, d, w.follow)
+		err := w.env.client.AskFirst(ctx, client.Router, endpoints, w.follow)
 		switch {
 		case timeIsUp(ctx) && w.once:
 			return exit.With(exit.Partial, errors.New("not synced in time"))
@@ -127,7 +127,7 @@ func (w *watcher) run(ctx context.Context) error {
 			return nil
 		case errors.Is(err, errSynced):
 			return nil
-		case w.finished, !w.connected || !noAnswer(err):
+		case w.finished, !w.connected || !client.NoAnswer(err):
 			return err
 		}
 		if before != w.events {
@@ -141,10 +141,10 @@ func (w *watcher) run(ctx context.Context) error {
 }
 
 // follow prints the events of one connection until it ends.
-func (w *watcher) follow(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
+func (w *watcher) follow(ctx context.Context, conn *client.Conn) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s, err := routerpb.NewRouterServiceClient(conn).Watch(ctx)
+	s, err := conn.Router().Watch(ctx)
 	if err != nil {
 		return err
 	}

@@ -12,9 +12,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -75,7 +76,7 @@ func (w *queryWatcher) run(ctx context.Context) error {
 
 // canRetry reports whether the watch may continue after err.
 func (w *queryWatcher) canRetry(err error) bool {
-	if noAnswer(err) {
+	if client.NoAnswer(err) {
 		return true
 	}
 	// The schema changed under the watch, so a new watch is necessary.
@@ -95,7 +96,7 @@ type endedError struct {
 func (e *endedError) Error() string { return e.text }
 
 // follow prints the events of one connection until it ends.
-func (w *queryWatcher) follow(ctx context.Context, n regionpb.RegionServiceClient, _ endpoint) error {
+func (w *queryWatcher) follow(ctx context.Context, n regionpb.RegionServiceClient, _ client.Endpoint) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	err := w.stream(ctx, n)

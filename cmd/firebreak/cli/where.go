@@ -5,8 +5,8 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -43,21 +43,21 @@ region is covered. 4: some region is not covered, whatever was found.`,
 			if err := fleet.App(args[0]).Check(); err != nil {
 				return exit.With(exit.Usage, err)
 			}
-			ctx, cancel := context.WithTimeout(c.Context(), e.timeout)
+			ctx, cancel := context.WithTimeout(c.Context(), e.client.Timeout())
 			defer cancel()
-			endpoints, d, err := e.target.routersToAsk()
+			endpoints, err := e.client.Routers()
 			if err != nil {
 				return err
 			}
-			return e.askFirst(ctx, "router", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
+			return e.client.AskFirst(ctx, client.Router, endpoints, func(ctx context.Context, conn *client.Conn) error {
 				return e.where(ctx, conn, args[0])
 			})
 		},
 	}, aRouter)
 }
 
-func (e *env) where(ctx context.Context, conn *grpc.ClientConn, app string) error {
-	r, err := routerpb.NewRouterServiceClient(conn).Lookup(ctx, &routerpb.LookupRequest{App: app})
+func (e *env) where(ctx context.Context, conn *client.Conn, app string) error {
+	r, err := conn.Router().Lookup(ctx, &routerpb.LookupRequest{App: app})
 	if err != nil {
 		return err
 	}

@@ -11,12 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 )
@@ -57,14 +56,14 @@ func fromWithheld(w *adminpb.WithheldRecord) withheldRecord {
 // onAdmin calls ask with the admin service of the region or global node that
 // the flags name.
 func (e *env) onAdmin(ctx context.Context, ask func(context.Context, adminpb.AdminServiceClient) error) error {
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
-	endpoints, d, err := e.target.oneNode("")
+	node, err := e.client.Node(client.AnyRole)
 	if err != nil {
 		return err
 	}
-	return e.askFirst(ctx, "", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-		return ask(ctx, adminpb.NewAdminServiceClient(conn))
+	return e.client.Ask(ctx, client.AnyRole, node, func(ctx context.Context, conn *client.Conn) error {
+		return ask(ctx, conn.Admin())
 	})
 }
 
@@ -146,9 +145,9 @@ func withheldOf(ctx context.Context, a adminpb.AdminServiceClient) ([]withheldRe
 }
 
 func (e *env) listWithheld(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
-	endpoints, silent, d, err := e.withheldEndpoints(ctx)
+	endpoints, silent, err := e.withheldEndpoints(ctx)
 	if err != nil {
 		return err
 	}
@@ -156,14 +155,14 @@ func (e *env) listWithheld(ctx context.Context) error {
 	var g errgroup.Group
 	for i, p := range endpoints {
 		g.Go(func() error {
-			lacks[i] = e.askFirst(ctx, "", []endpoint{p}, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
+			lacks[i] = e.client.AskFirst(ctx, client.AnyRole, []client.Endpoint{p}, func(ctx context.Context, conn *client.Conn) error {
 				var err error
-				found[i], err = withheldOf(ctx, adminpb.NewAdminServiceClient(conn))
+				found[i], err = withheldOf(ctx, conn.Admin())
 				return err
 			})
 			for j := range found[i] {
 				if len(endpoints) > 1 {
-					found[i][j].Node = p.flag()
+					found[i][j].Node = p.Flag()
 				}
 			}
 			return nil
@@ -173,7 +172,7 @@ func (e *env) listWithheld(ctx context.Context) error {
 	list := append([]withheldRecord{}, slices.Concat(found...)...)
 	silent = slices.DeleteFunc(silent, func(r silentRegion) bool { // keep it only if none of its gateways has answered
 		for i, p := range endpoints {
-			if p.region == r.Region && lacks[i] == nil {
+			if p.Region == r.Region && lacks[i] == nil {
 				return true
 			}
 		}
@@ -199,25 +198,24 @@ func (e *env) listWithheld(ctx context.Context) error {
 // gateways that a router knows, or every node of the dev federation. With a
 // router, it also returns all regions, so that the caller can report those that
 // do not answer.
-func (e *env) withheldEndpoints(ctx context.Context) (out []endpoint, regions []silentRegion, d *dialer, err error) {
-	if e.target.node != "" || e.target.socket != "" {
-		out, d, err = e.target.nodesToAsk("", nil)
-		return out, nil, d, err
+func (e *env) withheldEndpoints(ctx context.Context) (out []client.Endpoint, regions []silentRegion, err error) {
+	if e.client.HasNode() {
+		out, err = e.client.Nodes(client.AnyRole)
+		return out, nil, err
 	}
-	if len(e.target.routers) > 0 {
-		known, d, err := e.gateways(ctx)
+	if e.client.HasRouter() {
+		known, err := e.client.Gateways(ctx)
 		for _, r := range known {
-			out, regions = append(out, r.endpoints...), append(regions, silentRegion{r.name, r.ageMS})
+			out, regions = append(out, r.Endpoints...), append(regions, silentRegion{r.Region, r.AgeMS})
 		}
-		return out, regions, d, err
+		return out, regions, err
 	}
-	any := func(devfile.Node) bool { return true }
-	out, _, err = e.target.nodesToAsk("region", any)
+	out, err = e.client.Nodes(client.Region)
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, nil, err
 	}
-	globals, d, err := e.target.nodesToAsk("global", any)
-	return append(out, globals...), nil, d, err
+	globals, err := e.client.Nodes(client.Global)
+	return append(out, globals...), nil, err
 }
 
 func (e *env) printWithheld(list []withheldRecord, silent []silentRegion, withNode bool) error {

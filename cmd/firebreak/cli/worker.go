@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -44,7 +44,7 @@ missing. 3: the worker is unknown.`,
 			ask := func(ctx context.Context, a adminpb.AdminServiceClient) error {
 				return e.evictWorker(ctx, a, worker, shrink)
 			}
-			if e.target.node == "" && e.target.socket == "" {
+			if !e.client.HasNode() {
 				return e.inRegionOf(c.Context(), region, worker, ask)
 			}
 			if of {
@@ -62,15 +62,15 @@ missing. 3: the worker is unknown.`,
 
 // checkNodeIsIn returns an error unless the node that the flags name belongs to a region.
 func (e *env) checkNodeIsIn(ctx context.Context, region string) error {
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
-	endpoints, d, err := e.target.oneNode("region")
+	node, err := e.client.Node(client.Region)
 	if err != nil {
 		return err
 	}
 	var own string
-	err = e.askFirst(ctx, "region", endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-		s, err := regionpb.NewRegionServiceClient(conn).Status(ctx, &regionpb.StatusRequest{})
+	err = e.client.Ask(ctx, client.Region, node, func(ctx context.Context, conn *client.Conn) error {
+		s, err := conn.Region().Status(ctx, &regionpb.StatusRequest{})
 		own = s.GetRegion()
 		return err
 	})
@@ -84,21 +84,21 @@ func (e *env) checkNodeIsIn(ctx context.Context, region string) error {
 // region misses it, the region where it runs is asked, and refuses. If several
 // regions have a missing worker of that name, the user must name the region.
 func (e *env) inRegionOf(ctx context.Context, region, worker string, ask func(context.Context, adminpb.AdminServiceClient) error) error {
-	ctx, cancel := context.WithTimeout(ctx, e.timeout)
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
 	defer cancel()
-	regions, d, err := e.gateways(ctx)
+	regions, err := e.client.Gateways(ctx)
 	if err != nil {
 		return err
 	}
 	if region != "" {
-		regions = slices.DeleteFunc(regions, func(r regionGateways) bool { return r.name != region })
+		regions = slices.DeleteFunc(regions, func(r client.Gateways) bool { return r.Region != region })
 	}
 	members, silent := make([]*regionpb.Member, len(regions)), make([]error, len(regions))
 	var g errgroup.Group
 	for i, r := range regions {
 		g.Go(func() error {
-			silent[i] = e.askFirst(ctx, "region", r.endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-				s, err := regionpb.NewRegionServiceClient(conn).Status(ctx, &regionpb.StatusRequest{})
+			silent[i] = e.client.AskFirst(ctx, client.Region, r.Endpoints, func(ctx context.Context, conn *client.Conn) error {
+				s, err := conn.Region().Status(ctx, &regionpb.StatusRequest{})
 				if s.GetNode() == worker { // a node does not list itself as a member
 					members[i] = &regionpb.Member{State: "alive"}
 				}
@@ -113,7 +113,7 @@ func (e *env) inRegionOf(ctx context.Context, region, worker string, ask func(co
 		})
 	}
 	_ = g.Wait()
-	var found, running []regionGateways
+	var found, running []client.Gateways
 	var missing *regionpb.Member
 	for i, r := range regions {
 		switch members[i].GetState() {
@@ -130,12 +130,12 @@ func (e *env) inRegionOf(ctx context.Context, region, worker string, ask func(co
 	switch {
 	case len(found) == 1 && errors.Join(silent...) == nil:
 		if missing != nil {
-			if err := e.checkSilent(ctx, d, found[0].name, worker, missing.GetAddress()); err != nil {
+			if err := e.checkSilent(ctx, found[0].Region, worker, missing.GetAddress()); err != nil {
 				return err
 			}
 		}
-		return e.askFirst(ctx, "region", found[0].endpoints, d, func(ctx context.Context, conn *grpc.ClientConn, _ endpoint) error {
-			return ask(ctx, adminpb.NewAdminServiceClient(conn))
+		return e.client.AskFirst(ctx, client.Region, found[0].Endpoints, func(ctx context.Context, conn *client.Conn) error {
+			return ask(ctx, conn.Admin())
 		})
 	case len(found) > 0:
 		return exit.With(exit.Usage, fmt.Errorf("worker %q may be missing in several regions: give it as REGION/%s", worker, worker))

@@ -45,7 +45,7 @@ Exit code 1: after --wait, machines are left.`
 	c := e.withNodeFlags(&cobra.Command{
 		Use: use, Short: short, Long: long, Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			e.timeout += wait
+			e.client = e.client.WithTimeout(e.client.Timeout() + wait)
 			return e.onNode(c.Context(), func(ctx context.Context, n regionpb.RegionServiceClient) error {
 				if _, err := n.SetWorker(ctx, &regionpb.SetWorkerRequest{Draining: !undo, OnlyDraining: true}); err != nil {
 					return err

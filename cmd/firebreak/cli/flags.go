@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/client"
+)
+
+// processKinds is a set of kinds of processes that a command can ask.
+type processKinds uint8
+
+const (
+	aNode processKinds = 1 << iota // region or global
+	aRouter
+)
+
+// withNodeFlags adds the flags of commands that ask one node.
+func (e *env) withNodeFlags(c *cobra.Command) *cobra.Command { return e.withTargetFlags(c, aNode) }
+
+// withTargetFlags adds the flags of commands that ask processes of the given kinds and print an
+// answer.
+func (e *env) withTargetFlags(c *cobra.Command, kinds processKinds) *cobra.Command {
+	e.withOutputFlag(c)
+	e.addTargetFlags(c, kinds)
+	e.addTimeoutFlag(c)
+	return c
+}
+
+// addTargetFlags adds the flags that say which process to ask, and with which certificate.
+func (e *env) addTargetFlags(c *cobra.Command, kinds processKinds) {
+	f, t := c.Flags(), &e.target
+	if kinds&aRouter != 0 {
+		f.StringSliceVar(&t.Router, "router", nil, "host:port of a router; several are tried in turn")
+	}
+	if kinds&aNode != 0 {
+		f.StringVar(&t.Node, "node", "", "host:port of one region or global node, or region/name in a dev federation")
+		f.StringVar(&t.Socket, "socket", "", "unix socket of the region node on this host")
+	}
+	f.StringVar(&t.Cert, "cert", "", "client certificate")
+	f.StringVar(&t.Key, "key", "", "key of the client certificate")
+	f.StringVar(&t.CA, "ca", "", "certificate authorities of the fleet")
+	f.StringVar(&t.Context, "context", "", "named fleet to ask: see 'firebreak context'")
+	f.StringVar(&t.Dev, "dev", "",
+		"directory of a dev federation (default $FIREBREAK_DEV, else firebreak/dev in $XDG_STATE_HOME)")
+}
+
+// addTimeoutFlag adds the flag that limits the wait for an answer.
+func (e *env) addTimeoutFlag(c *cobra.Command) {
+	cmdflag.Positive(c.Flags(), &e.target.Timeout, "timeout", client.DefaultTimeout, "how long to wait for an answer")
+}
+
+// withOutputFlag adds the flags that choose the output format.
+func (e *env) withOutputFlag(c *cobra.Command) *cobra.Command {
+	c.Flags().VarP(&e.format, "output", "o", "table, json or ndjson")
+	cmdflag.Offer(c, "output", formats()...)
+	c.Flags().Var(jsonFlag{&e.format}, "json", "the same as -o json")
+	c.Flags().Lookup("json").NoOptDefVal = "true"
+	return c
+}
+
+// findFleet sets e.client, if the command has the flags to ask a process.
+func (e *env) findFleet(c *cobra.Command) (err error) {
+	if c.Flags().Lookup("dev") != nil {
+		e.client, err = client.New(e.target)
+	}
+	return err
+}

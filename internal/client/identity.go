@@ -1,0 +1,109 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/firebreak-dev/firebreak/internal/host/devfile"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+)
+
+// ErrTogether says that only some of the three files are given.
+var ErrTogether = errors.New("--cert, --key and --ca belong together")
+
+// Federation returns the running dev federation in a directory, or nil if there is none.
+// An empty dir means the default.
+func Federation(dir string) (*devfile.Dev, error) {
+	if dir == "" {
+		var err error
+		if dir, err = devfile.DefaultDir(); err != nil {
+			return nil, nil // without a home directory there is no federation
+		}
+	}
+	d, err := devfile.Read(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, exit.With(exit.Usage, fmt.Errorf("dev federation: %w", err))
+	}
+	return &d, nil
+}
+
+// LoadIdentity loads the given certificate, or else that of the operator of a dev federation,
+// which may be nil.
+func LoadIdentity(given identity.Files, dev *devfile.Dev) (*identity.Source, error) {
+	switch {
+	case given.Cert == "" && given.Key == "" && given.CA == "":
+		if dev == nil || dev.Operator == nil {
+			return nil, exit.With(exit.Usage, errors.New("no certificate to call with: give --cert, --key and --ca"))
+		}
+		given = identity.Files{Cert: dev.Operator.Cert, Key: dev.Operator.Key, CA: dev.Operator.CA}
+	case given.Cert == "" || given.Key == "" || given.CA == "":
+		return nil, exit.With(exit.Usage, ErrTogether)
+	}
+	source, err := identity.Load(given)
+	if err != nil {
+		return nil, exit.With(exit.Usage, err)
+	}
+	return source, nil
+}
+
+// Identity returns the certificate with which the client calls. It is nil for a client that asks
+// only a unix socket.
+func (c *Client) Identity() (*identity.Source, error) {
+	if c.cfg.Socket != "" && !c.HasRouter() {
+		return nil, nil
+	}
+	return c.identity()
+}
+
+func (c *Client) loadIdentity() (*identity.Source, error) {
+	dev, err := c.federation()
+	if err != nil {
+		return nil, err
+	}
+	return LoadIdentity(identity.Files{Cert: c.cfg.Cert, Key: c.cfg.Key, CA: c.cfg.CA}, dev)
+}
+
+// Dev returns the running dev federation. It returns nil if none runs, or if the client has an
+// address.
+func (c *Client) Dev() *devfile.Dev {
+	if c.cfg.hasAddress() {
+		return nil
+	}
+	dev, _ := Federation(c.cfg.Dev) // a call that needs the federation reports the error
+	return dev
+}
+
+// loadFederation returns nil if the client has an address and no directory of a federation.
+func (c *Client) loadFederation() (*devfile.Dev, error) {
+	if c.cfg.Dev == "" && c.cfg.hasAddress() {
+		return nil, nil
+	}
+	dev, err := Federation(c.cfg.Dev)
+	if err == nil && dev == nil {
+		return nil, noFederationError(c.cfg.Dev)
+	}
+	return dev, err
+}
+
+var errNobody = errors.New("nobody to ask: give an address by a flag, a FIREBREAK_ variable " +
+	"or 'firebreak context use', or start 'firebreak dev'")
+
+// noFederationError explains why no dev federation runs in a directory; empty means the default.
+func noFederationError(given string) error {
+	dir := given
+	if dir == "" {
+		dir, _ = devfile.DefaultDir() // empty without a home directory
+	}
+	switch {
+	case dir != "" && devfile.InUse(dir):
+		return exit.With(exit.Unanswered, fmt.Errorf("the federation in %s is starting: try again in a few seconds", dir))
+	case given != "":
+		return exit.With(exit.Usage, fmt.Errorf("there is no dev federation in %s: 'firebreak dev' makes one", dir))
+	}
+	return exit.With(exit.Usage, errNobody)
+}
