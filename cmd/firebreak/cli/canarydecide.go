@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -147,7 +147,7 @@ func (a canaryAnswer) noHoldError(who string, row heldRow) error {
 			if h.Denied {
 				line += " is denied; to send it to all proxies: " + h.releaseCommand()
 			}
-			if line = cell.Printable(line); !slices.Contains(lines, line) {
+			if line = printable.Text(line); !slices.Contains(lines, line) {
 				lines = append(lines, line)
 			}
 		}

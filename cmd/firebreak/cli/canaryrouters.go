@@ -13,7 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -69,7 +69,7 @@ func (e *env) askAllRouters(ctx context.Context, call canaryCall) (canaryAnswer,
 			continue
 		}
 		r.Error = r.err.Error()
-		a.errs = append(a.errs, errors.New(cell.OneLine(r.Error)))
+		a.errs = append(a.errs, errors.New(printable.Line(r.Error)))
 		if code == exit.Unanswered {
 			code = exit.Code(r.err)
 		}

@@ -18,7 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/router/history"
 )
 
@@ -214,7 +214,7 @@ func (w *events) print(c history.Change) error {
 	if !c.Good {
 		mark = "!"
 	}
-	_, err := fmt.Fprintf(w.env.out, "%s %s %s\n", eventTime(c.AtMS), mark, cell.Printable(c.String()))
+	_, err := fmt.Fprintf(w.env.out, "%s %s %s\n", eventTime(c.AtMS), mark, printable.Text(c.String()))
 	return err
 }
 

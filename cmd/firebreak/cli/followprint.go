@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	follow "github.com/firebreak-dev/firebreak/internal/corrosion"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 )
 
 // printFollowEvent prints one line of progress. A follower goes on if nobody reads it.
@@ -22,7 +22,7 @@ func (e *env) printFollowEvent(ev follow.Event) {
 	if ev.Table != "" {
 		ev.Text = ev.Table + ": " + ev.Text
 	}
-	fmt.Fprintln(e.out, time.Now().UTC().Format(time.TimeOnly), cell.OneLine(ev.Text))
+	fmt.Fprintln(e.out, time.Now().UTC().Format(time.TimeOnly), printable.Line(ev.Text))
 }
 
 // compare prints comparisons until --for is over or ctx ends. The last one decides the
@@ -85,7 +85,7 @@ func (e *env) printComparison(c follow.Comparison) error {
 		err = e.values([]string{"TABLE", "ROW", "DIFFERENCE", "FOR AT LEAST"}, rows)
 	}
 	for _, p := range c.Problems {
-		fmt.Fprintln(e.out, cell.OneLine(p.Table+": "+p.Text))
+		fmt.Fprintln(e.out, printable.Line(p.Table+": "+p.Text))
 	}
 	return err
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -358,7 +358,7 @@ func (e *env) printWritten(w writeAnswer) error {
 		{"not shown, as the id was destroyed: stop the machine, withdraw it, and start it with another id", w.Destroyed},
 		{"not shown, as another worker took the machine over: stop it, or have this copy count with 'firebreak machine takeover ID'", w.Hidden}} {
 		if len(list.ids) > 0 {
-			fmt.Fprintf(e.out, "%s: %s\n", list.what, cell.Printable(strings.Join(list.ids, " ")))
+			fmt.Fprintf(e.out, "%s: %s\n", list.what, printable.Text(strings.Join(list.ids, " ")))
 		}
 	}
 	return nil

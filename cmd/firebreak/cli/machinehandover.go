@@ -14,7 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -88,7 +88,7 @@ func (e *env) printTaken(r *regionpb.PublishResponse) error {
 		if len(w.Taken) > 1 {
 			line = t.ID + ": " + line
 		}
-		fmt.Fprintln(e.out, cell.Printable(line))
+		fmt.Fprintln(e.out, printable.Text(line))
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ there.`,
 				if e.format != formatTable {
 					return e.json(w)
 				}
-				_, err = fmt.Fprintln(e.out, cell.Printable(w.Next))
+				_, err = fmt.Fprintln(e.out, printable.Text(w.Next))
 				return err
 			})
 		},
@@ -210,7 +210,7 @@ func (e *env) printDestroyed(d destroyed) error {
 	if len(d.Stops) > 0 {
 		line += "; its copy stops on " + strings.Join(d.Stops, " and ")
 	}
-	_, err := fmt.Fprintln(e.out, cell.Printable(line))
+	_, err := fmt.Fprintln(e.out, printable.Text(line))
 	return err
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -173,7 +173,7 @@ func (e *env) printStory(machines []machine, region string) error {
 	}
 	fmt.Fprintln(e.out)
 	for _, line := range told {
-		fmt.Fprintln(e.out, cell.Printable(line))
+		fmt.Fprintln(e.out, printable.Text(line))
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 )
 
 // printer writes answers in the format that the user has chosen. Only this file asks which one that
@@ -74,13 +74,13 @@ func (p *printer) json(v any) error {
 
 // table prints rows in columns under a heading. Line breaks become semicolons.
 func (p *printer) table(heading []string, rows [][]string) error {
-	return p.columns(heading, rows, cell.OneLine)
+	return p.columns(heading, rows, printable.Line)
 }
 
 // values prints a table of stored values. It escapes line breaks, so that the
 // values are exact.
 func (p *printer) values(heading []string, rows [][]string) error {
-	return p.columns(heading, rows, cell.Printable)
+	return p.columns(heading, rows, printable.Text)
 }
 
 func (p *printer) columns(heading []string, rows [][]string, show func(string) string) error {
@@ -96,5 +96,5 @@ func (p *printer) columns(heading []string, rows [][]string, show func(string) s
 
 // note prints a line to standard error.
 func (p *printer) note(format string, args ...any) {
-	fmt.Fprintln(p.err, cell.OneLine(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(p.err, printable.Line(fmt.Sprintf(format, args...)))
 }

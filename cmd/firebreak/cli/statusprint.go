@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 )
 
 func (e *env) printStatus(all []nodeStatus, found []trouble.Trouble) error {
@@ -109,7 +109,7 @@ func (e *env) attention(found []trouble.Trouble) error {
 		}
 	}
 	for _, line := range lines {
-		if _, err := fmt.Fprintln(e.out, cell.Printable(line)); err != nil {
+		if _, err := fmt.Fprintln(e.out, printable.Text(line)); err != nil {
 			return err
 		}
 	}

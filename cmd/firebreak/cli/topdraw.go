@@ -12,7 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
@@ -79,7 +79,7 @@ func (t *top) picture(columns, height int) []line {
 		}
 	}
 	for i := range out {
-		out[i].text = truncate(cell.Printable(out[i].text), columns)
+		out[i].text = truncate(printable.Text(out[i].text), columns)
 	}
 	if height > 0 {
 		out = out[:min(len(out), height)]

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 )
 
 // alarmLines lists the troubles of the fleet.
@@ -24,7 +24,7 @@ func (t *top) alarmLines(columns int) []line {
 // command has a line to itself, so that people can copy it.
 func troubleLines(t trouble.Trouble, columns int) (out []line) {
 	add := func(style, first, rest, text string) {
-		for i, part := range wrap(cell.Printable(text), columns-utf8.RuneCountInString(rest)) {
+		for i, part := range wrap(printable.Text(text), columns-utf8.RuneCountInString(rest)) {
 			if i > 0 {
 				first = rest
 			}

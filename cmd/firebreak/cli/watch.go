@@ -18,7 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -263,7 +263,7 @@ func (w *watcher) print(m *routerpb.WatchResponse) error {
 	case "synced":
 		text = fmt.Sprintf("= machines in %s: %d", ev.Region, w.count(ev.Region))
 	}
-	_, err := fmt.Fprintln(w.env.out, cell.Printable(text))
+	_, err := fmt.Fprintln(w.env.out, printable.Text(text))
 	return err
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -182,7 +183,7 @@ func (w *queryWatcher) print(ev queryEvent) error {
 	if w.env.format != formatTable {
 		return w.env.json(ev)
 	}
-	_, err := fmt.Fprintln(w.env.out, cell.Printable(ev.text()))
+	_, err := fmt.Fprintln(w.env.out, printable.Text(ev.text()))
 	return err
 }
 

@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/host/configfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
@@ -50,7 +50,7 @@ that its keys fit.`,
 				notes = append(notes, more...)
 			}
 			for _, n := range notes {
-				fmt.Fprintln(c.ErrOrStderr(), cell.OneLine(n))
+				fmt.Fprintln(c.ErrOrStderr(), printable.Line(n))
 			}
 			_, err = fmt.Fprintf(c.OutOrStdout(), "%s is a good configuration of %s\n", args[0], withArticle(r))
 			return err

@@ -10,7 +10,6 @@ import (
 	"math"
 	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -218,30 +217,4 @@ func parseTagged(s string) (Value, error) {
 		return Value{Type: record.Blob, Data: string(data)}, nil
 	}
 	return Value{}, nil
-}
-
-// Printable escapes control characters and invisible characters as Go does, for
-// example \x1b and \u202e. So a text can neither move the cursor nor disturb
-// the columns of a terminal, nor look like another text.
-func Printable(s string) string {
-	if !strings.ContainsFunc(s, invisible) {
-		return s
-	}
-	var b strings.Builder
-	for _, r := range s {
-		if invisible(r) {
-			b.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
-			continue
-		}
-		b.WriteRune(r)
-	}
-	return b.String()
-}
-
-// OneLine joins the lines of a text with semicolons, and escapes the text like
-// [Printable].
-func OneLine(text string) string { return Printable(strings.ReplaceAll(text, "\n", "; ")) }
-
-func invisible(r rune) bool {
-	return unicode.IsControl(r) || r == '\u200b' || r == '\u200e' || r == '\u200f' || r >= '\u2028' && r <= '\u202e' || r >= '\u2060' && r <= '\u2069' || r == '\ufeff'
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 )
 
 // dotCommand is a command of the shell, such as .tables.
@@ -68,7 +68,7 @@ func (s *shell) tables(ctx context.Context, args []string) error {
 		return err
 	}
 	for _, row := range r.Rows {
-		fmt.Fprintln(s.Out, cell.Printable(row[0].Text()))
+		fmt.Fprintln(s.Out, printable.Text(row[0].Text()))
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (s *shell) schema(ctx context.Context, args []string) error {
 			continue
 		}
 		for line := range strings.Lines(row[0].Data) {
-			fmt.Fprint(s.Out, strings.ReplaceAll(cell.Printable(strings.TrimRight(strings.ReplaceAll(line, "\t", "    "), "\r\n")), "\n", ""))
+			fmt.Fprint(s.Out, strings.ReplaceAll(printable.Text(strings.TrimRight(strings.ReplaceAll(line, "\t", "    "), "\r\n")), "\n", ""))
 			if strings.HasSuffix(line, "\n") {
 				fmt.Fprintln(s.Out)
 			}

@@ -9,8 +9,9 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 )
 
 // Value is one value of a row.
@@ -157,7 +158,7 @@ func printLine(w io.Writer, r Result) {
 			fmt.Fprintln(w)
 		}
 		for j, v := range row {
-			fmt.Fprintf(w, "%*s = %s\n", width, cell.Printable(r.Columns[j]), cell.Printable(v.Text()))
+			fmt.Fprintf(w, "%*s = %s\n", width, printable.Text(r.Columns[j]), printable.Text(v.Text()))
 		}
 	}
 }
@@ -172,7 +173,7 @@ func printTable(w io.Writer, r Result) error {
 			if i > 0 {
 				fmt.Fprint(t, "\t")
 			}
-			fmt.Fprint(t, cell.Printable(text(i)))
+			fmt.Fprint(t, printable.Text(text(i)))
 		}
 		fmt.Fprintln(t)
 	}

@@ -1,0 +1,34 @@
+// Package printable makes text safe to show in a terminal. Names and values come from other
+// processes, and must not move the cursor, disturb columns or look like other text.
+package printable
+
+import (
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// Text escapes control characters and invisible characters as Go does, for example \n, \x1b
+// and \u202e.
+func Text(s string) string {
+	if !strings.ContainsFunc(s, invisible) {
+		return s
+	}
+	var b strings.Builder
+	for _, r := range s {
+		if invisible(r) {
+			b.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
+			continue
+		}
+		b.WriteRune(r)
+	}
+	return b.String()
+}
+
+// Line joins the lines of s with semicolons, and escapes the rest like [Text].
+func Line(s string) string { return Text(strings.ReplaceAll(s, "\n", "; ")) }
+
+func invisible(r rune) bool {
+	return unicode.IsControl(r) || r == '\u200b' || r == '\u200e' || r == '\u200f' || r == '\ufeff' ||
+		r >= '\u2028' && r <= '\u202e' || r >= '\u2060' && r <= '\u2069'
+}
