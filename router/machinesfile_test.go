@@ -2,7 +2,9 @@ package router
 
 import (
 	"encoding/binary"
+	"encoding/hex"
 	"testing"
+	"time"
 
 	"github.com/zeebo/xxh3"
 
@@ -24,6 +26,17 @@ func machinesBody() []byte {
 
 func sealed(body []byte) []byte {
 	return binary.BigEndian.AppendUint64(body[:len(body):len(body)], xxh3.Hash(body))
+}
+
+// Other releases read the file.
+func TestTheFileOfMachinesKeepsItsBytes(t *testing.T) {
+	const want = "66697265627265616b206d616368696e657320310a04746573740103696164010377656280e091e1b1bece972f010412" +
+		"026d31612551d8945bdea8"
+	at := instant.Of(time.Unix(1_700_000_000, 0), 0)
+	known := map[fleet.Region][]watch.LastKnown{"iad": {{App: "web", At: at, Machines: []*regionv1.Machine{{Id: "m1"}}}}}
+	if got := hex.EncodeToString(encodeMachines("test", known)); got != want {
+		t.Errorf("got %s", got)
+	}
 }
 
 // The previous release writes a number for each app after the machines.

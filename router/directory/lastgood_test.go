@@ -2,6 +2,7 @@ package directory_test
 
 import (
 	"bytes"
+	"encoding/hex"
 	"errors"
 	"testing"
 	"time"
@@ -32,6 +33,17 @@ func file(regions ...*directory.Region) []byte {
 		sections = append(sections, directory.Section{Region: r.Name(), Data: r.Section()})
 	}
 	return directory.AppendFile(nil, directory.File{Fleet: "test", Written: at(0).UnixNano, Heard: at(0).UnixNano}, sections)
+}
+
+// Other releases read the file.
+func TestFileKeepsItsBytes(t *testing.T) {
+	const want = "66697265627265616b206469726563746f727920310a2504746573748080d0e2c6bfce972f8080d0e2c6bfce972f0103" +
+		"69616458b475988badb95c96b749ff5a6f022db801000000000000000701310132026575000000000000000901000000" +
+		"000000000705027731010277310d31302e302e302e313a37303030000204676f6e650000083030303030303032037765" +
+		"620600083030303030303031"
+	if got := hex.EncodeToString(file(full("iad"))); got != want {
+		t.Errorf("got %s", got)
+	}
 }
 
 func TestFileComesBackAsItWas(t *testing.T) {

@@ -49,6 +49,17 @@ func TestASilentRegionKeepsItsTargetsAndCostsNoOther(t *testing.T) {
 	want(ask(newTargetCache("", log), coverage.Unreachable), "[iad:9100]")
 }
 
+// Other releases read the file.
+func TestTheFileOfTargetsKeepsItsBytes(t *testing.T) {
+	dir := t.TempDir()
+	ask(newTargetCache(dir, slog.New(slog.DiscardHandler)), coverage.Live, "ams:9100")
+	const want = `{"metrics":{"ams":[{"targets":["ams:9100"],"labels":null}],` +
+		`"iad":[{"targets":["iad:9100"],"labels":null}]}}`
+	if got, err := os.ReadFile(filepath.Join(dir, "targets.last-good")); string(got) != want {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
 // Prometheus asks for several services while writing to the disk blocks.
 func TestADiskThatHangsHoldsUpOneRequest(t *testing.T) {
 	k := newTargetCache(t.TempDir(), slog.New(slog.DiscardHandler))

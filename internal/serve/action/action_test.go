@@ -1,6 +1,8 @@
 package action
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -91,6 +93,22 @@ func TestActionsSurviveARestartAndAreOfferedForADay(t *testing.T) {
 		time.Sleep(offerFor + time.Second)
 		if got := Open(cfg).Latest(); len(got) != 0 {
 			t.Errorf("after a day it offers %v", got)
+		}
+	})
+}
+
+// Other releases read the file.
+func TestTheFileKeepsItsBytes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := Config{Dir: t.TempDir(), Region: "iad"}
+		evict(Open(cfg), "w3")
+		data, _ := os.ReadFile(filepath.Join(cfg.Dir, "actions.json"))
+		var got bytes.Buffer
+		err := json.Compact(&got, data) // protojson varies its spaces from build to build
+		const want = `{"actions":[{"atUnixMs":"946684800000","who":"alice","verb":"evict",` +
+			`"text":"evicted worker iad/w3","region":"iad"}]}`
+		if got.String() != want {
+			t.Errorf("got %s, %v", &got, err)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package core_test
 
 import (
 	"bytes"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"testing"
@@ -244,6 +245,15 @@ func TestMachinesWithoutTrafficAreNotNoMachine(t *testing.T) {
 				t.Errorf("%d idle, complete %v", c.app.Idle, c.app.Complete)
 			}
 		})
+	}
+}
+
+// Other releases read the file.
+func TestFileKeepsItsBytes(t *testing.T) {
+	const want = "66697265627265616b20636174616c6f6720310a047465737480a0d5edee6601037765620203616d7300010277310161" +
+		"01010831302e302e302e3100036961640001027731016901010831302e302e302e3200c471fb7c3435aa11"
+	if got := hex.EncodeToString(served().Append(nil, "test", now)); got != want {
+		t.Errorf("got %s", got)
 	}
 }
 
