@@ -118,7 +118,7 @@ func (c *regionClient) askGateways(ctx context.Context, ask request) answer {
 				try()
 			}
 		case <-hedge.C:
-			if next < len(list) && c.mayHedge() {
+			if next < len(list) && c.hedges.Allow() {
 				c.metrics.hedges.WithLabelValues(string(c.name)).Inc()
 				try()
 			}

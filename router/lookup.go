@@ -103,7 +103,7 @@ func (s *service) askOneUnproven(ctx context.Context, app fleet.App, region flee
 	if a, ok := c.cachedAnswer(app); ok {
 		return a
 	}
-	if !c.mayLookUpUnproven() {
+	if !c.unprovenLookups.Allow() {
 		st, _ := s.directory.appStatus(region, app)
 		st.Part.Region, st.Part.State = region, coverage.PrunedStale
 		st.Part.Detail = "not asked: this region's budget for lookups is used up"

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/zeebo/xxh3"
+	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -43,15 +44,17 @@ type regionClient struct {
 	metrics  *metrics
 	inFlight chan struct{} // one element per running request, at most maxAsks
 
-	mu              sync.Mutex // guards the fields below; never held during I/O
-	conns           map[string]*grpc.ClientConn
-	failed          map[string]instant.Instant // time of the last failure by address
-	breaker         plan.Breaker
-	latency         plan.Latency
-	hedges          plan.TokenBucket
-	unprovenLookups plan.TokenBucket
-	lookupCache     plan.LookupCache
-	closed          bool
+	// Set by newRegionClient; safe for concurrent use.
+	hedges          *rate.Limiter
+	unprovenLookups *rate.Limiter // of apps that the directory cannot rule out
+
+	mu          sync.Mutex // guards the fields below; never held during I/O
+	conns       map[string]*grpc.ClientConn
+	failed      map[string]instant.Instant // time of the last failure by address
+	breaker     plan.Breaker
+	latency     plan.Latency
+	lookupCache plan.LookupCache
+	closed      bool
 }
 
 // newRegionClient initializes c, whose constant fields are set.
@@ -59,8 +62,8 @@ func newRegionClient(c *regionClient) *regionClient {
 	c.inFlight = make(chan struct{}, maxAsks)
 	c.conns = map[string]*grpc.ClientConn{}
 	c.failed = map[string]instant.Instant{}
-	c.hedges = plan.TokenBucket{Rate: hedgeRate, Burst: hedgeBurst}
-	c.unprovenLookups = plan.TokenBucket{Rate: lookupRate, Burst: lookupBurst}
+	c.hedges = rate.NewLimiter(hedgeRate, hedgeBurst)
+	c.unprovenLookups = rate.NewLimiter(lookupRate, lookupBurst)
 	return c
 }
 
@@ -201,20 +204,6 @@ func (c *regionClient) hedgeAfter() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.latency.P95()
-}
-
-func (c *regionClient) mayHedge() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.hedges.Take(c.now())
-}
-
-// mayLookUpUnproven takes a token for a lookup of an app that the directory cannot rule
-// out.
-func (c *regionClient) mayLookUpUnproven() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.unprovenLookups.Take(c.now())
 }
 
 func (c *regionClient) cachedAnswer(app fleet.App) (plan.LookupAnswer, bool) {

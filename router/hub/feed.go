@@ -1,9 +1,10 @@
 package hub
 
 import (
+	"golang.org/x/time/rate"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/router/canary"
-	"github.com/firebreak-dev/firebreak/router/plan"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
@@ -25,7 +26,7 @@ type Feed struct {
 	mu       Locker // guards the fields below
 	core     *watch.Region
 	inboxes  map[watch.Subscriber]*inbox
-	unproven plan.TokenBucket
+	unproven *rate.Limiter
 }
 
 // NewFeed returns the feed of a region, with the last known machines of an earlier run. It calls
@@ -33,7 +34,7 @@ type Feed struct {
 func (h *Hub) NewFeed(name fleet.Region, known []watch.LastKnown, updated func()) *Feed {
 	f := &Feed{
 		hub: h, name: name, updated: updated, mu: h.cfg.NewLock(), core: watch.NewRegion(name),
-		inboxes: map[watch.Subscriber]*inbox{}, unproven: plan.TokenBucket{Rate: unprovenRate, Burst: unprovenBurst},
+		inboxes: map[watch.Subscriber]*inbox{}, unproven: rate.NewLimiter(unprovenRate, unprovenBurst),
 	}
 	if !h.cfg.NoCanary {
 		f.core.UseCanaries()
@@ -120,7 +121,7 @@ func (f *Feed) leave(sub watch.Subscriber) {
 func (f *Feed) mayWatchUnproven(app fleet.App) (may bool) {
 	now := f.hub.cfg.Now()
 	f.Read(func(core *watch.Region) {
-		may = core.Watches(app) || core.AppCount() < maxUnproven && f.unproven.Take(now)
+		may = core.Watches(app) || core.AppCount() < maxUnproven && f.unproven.AllowN(now.MonoTime(), 1)
 	})
 	return may
 }

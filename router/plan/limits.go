@@ -97,26 +97,6 @@ func (l *Latency) P95() time.Duration {
 	return max(sorted[n*95/100], minHedge)
 }
 
-// TokenBucket allows Rate operations per second and bursts of up to Burst. It starts full.
-type TokenBucket struct {
-	Rate  float64
-	Burst float64
-
-	used float64
-	last instant.Instant
-}
-
-// Take takes one token. It returns false if there is none.
-func (b *TokenBucket) Take(now instant.Instant) bool {
-	b.used = max(0, b.used-b.Rate*now.Since(b.last).Seconds())
-	b.last = now
-	if b.used+1 > b.Burst {
-		return false
-	}
-	b.used++
-	return true
-}
-
 // LookupAnswer is a region's answer to the question whether it runs an app.
 type LookupAnswer struct {
 	Machines  int

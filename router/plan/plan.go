@@ -1,7 +1,6 @@
 // Package plan decides which regions a router asks and how to combine their answers:
 // whether enough regions have answered, and how the answer is covered. For each region it
-// also decides when to stop asking a failing one, when to ask a second gateway, and how
-// many requests may go to regions that probably have no answer.
+// also decides when to stop asking a failing one, and when to ask a second gateway.
 //
 // A region that provably does not matter is never asked. A region that is not asked is
 // named with the reason. No type here holds data of two regions, so no region uses up

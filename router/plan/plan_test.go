@@ -159,28 +159,6 @@ func TestP95FollowsTheRegion(t *testing.T) {
 	}
 }
 
-func TestBudgetIsBoundedAndRefills(t *testing.T) {
-	b := plan.TokenBucket{Rate: 10, Burst: 5}
-	n := 0
-	for range 100 {
-		if b.Take(at(0)) {
-			n++
-		}
-	}
-	if n != 5 {
-		t.Errorf("burst of %d", n)
-	}
-	later := 0
-	for range 5 {
-		if b.Take(at(200 * time.Millisecond)) {
-			later++
-		}
-	}
-	if later != 2 {
-		t.Errorf("200 ms at 10 a second are %d", later)
-	}
-}
-
 func TestAnswersAreForgottenAndBounded(t *testing.T) {
 	var a plan.LookupCache
 	a.Put("web", plan.LookupAnswer{Machines: 2, At: at(0)})

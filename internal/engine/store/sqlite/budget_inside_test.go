@@ -29,3 +29,13 @@ func TestWriterBeyondItsBudgetIsDelayedAndTold(t *testing.T) {
 		}
 	})
 }
+
+func TestACommitLargerThanTheBurstIsPaidInFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := openInside(t, Config{Budget: Budget{Rate: 10, Burst: 10}, Durability: OS})
+		db.spend(45)
+		if waited, err := db.delay(t.Context()); err != nil || waited.Round(10*time.Millisecond) != 3500*time.Millisecond {
+			t.Errorf("waited %v, %v: want 35 records at 10 a second", waited, err)
+		}
+	})
+}

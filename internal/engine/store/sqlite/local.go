@@ -11,7 +11,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/merge"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 )
 
 // Update implements [store.Store]. Fn may run twice, if another write in the same transaction
@@ -44,33 +43,8 @@ func (db *DB) update(ctx context.Context, how mode, fn func(*tx) error) (commit 
 	db.metrics.writes.Observe(time.Since(start).Seconds())
 	db.metrics.local.WithLabelValues(outcomeLabel(commit, err)).Inc()
 	commit.Delayed = delayed
-	if db.cfg.Budget.Rate > 0 {
-		db.spent.spend(db.cfg.Budget, time.Now(), commit.Records)
-	}
+	db.spend(commit.Records)
 	return commit, err
-}
-
-// delay waits until this node is within its budget again.
-func (db *DB) delay(ctx context.Context) (waited time.Duration, err error) {
-	if db.cfg.Budget.Rate == 0 {
-		return 0, nil
-	}
-	start := time.Now()
-	for {
-		step := db.spent.wait(db.cfg.Budget, time.Now())
-		if step == 0 {
-			break
-		}
-		if err := backoff.Wait(ctx, step+time.Millisecond); err != nil {
-			return 0, fmt.Errorf("delayed: this node writes more than %d records a second: %w", db.cfg.Budget.Rate, err)
-		}
-		waited = time.Since(start)
-	}
-	db.metrics.delayed.Add(waited.Seconds())
-	if waited > time.Second {
-		db.cfg.Logger.Warn("local write was delayed: this node writes more than its budget", "rate", db.cfg.Budget.Rate, "waited", waited)
-	}
-	return waited, nil
 }
 
 // local runs a transaction of this node, and commits its changeset.

@@ -37,6 +37,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
@@ -53,12 +55,12 @@ type DB struct {
 	file    *dbfile.File
 	feed    *feedLine
 	metrics *metrics
+	budget  *rate.Limiter  // of cfg.Budget; nil if there is none
 	begun   chan struct{}  // closed once this node may write: see Begin
 	ended   sync.WaitGroup // counts the goroutines of the store
 	closing sync.Once
 
 	published published
-	spent     spending // of cfg.Budget
 
 	writer *writer
 	*ddl.Schema
