@@ -1,18 +1,14 @@
 package router
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
@@ -29,7 +25,7 @@ const (
 // logged and left out.
 func readLastGood(dir, fleetName string, now instant.Instant, log *slog.Logger) directory.File {
 	path := filepath.Join(dir, LastGood)
-	data, err := readBounded(path)
+	data, err := statefile.Read(path, maxFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return directory.File{}
 	}
@@ -53,58 +49,33 @@ func readLastGood(dir, fleetName string, now instant.Instant, log *slog.Logger) 
 	return f
 }
 
-func readBounded(path string) ([]byte, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if info.Size() > maxFileBytes {
-		return nil, fmt.Errorf("%d bytes are over the limit of %d", info.Size(), maxFileBytes)
-	}
-	return os.ReadFile(path)
+// lastGoodFile returns a file in the data directory whose writes are counted. failure is the
+// message in the log if one fails.
+func lastGoodFile(cfg Config, m *metrics, name, failure string) statefile.File {
+	path := filepath.Join(cfg.Data, name)
+	return statefile.File{Path: path, Report: func(err error) {
+		if err != nil {
+			m.saves.WithLabelValues("failed").Inc()
+			cfg.Logger.Error(failure, "path", path, "err", err)
+			return
+		}
+		m.saves.WithLabelValues("ok").Inc()
+	}}
 }
 
-// directorySaver writes the last-good file.
-type directorySaver struct {
-	path      string
-	directory *directoryCopy
-	log       *slog.Logger
-	metrics   *metrics
-}
-
-// run saves regularly until ctx ends, and then once more.
-func (s *directorySaver) run(ctx context.Context) error {
-	t := time.NewTicker(saveEvery)
-	defer t.Stop()
-	last := time.Now()
-	for {
-		select {
-		case <-ctx.Done():
-			s.save()
+// newDirectorySaver returns the saver of the last-good file. It also trims the copy.
+func newDirectorySaver(cfg Config, m *metrics, c *directoryCopy) *statefile.Saver {
+	content := func(due bool) []byte {
+		c.trim()
+		if !c.clearDirty() && !due {
 			return nil
-		case <-t.C:
 		}
-		s.directory.trim()
-		if s.directory.clearDirty() || time.Since(last) > saveAtLeastEvery {
-			last = time.Now()
-			s.save()
-		}
+		return c.encode()
 	}
-}
-
-// save writes the file. After an error the next run tries again.
-func (s *directorySaver) save() {
-	data, ok := s.directory.encode()
-	if !ok {
-		return // no global node has answered yet: the file on disk is better
+	return &statefile.Saver{
+		File:    lastGoodFile(cfg, m, LastGood, "last-good file not written"),
+		Content: content, Every: saveEvery, MaxAge: saveAtLeastEvery,
 	}
-	if err := renameio.WriteFile(s.path, data, 0o600); err != nil {
-		s.metrics.saves.WithLabelValues("failed").Inc()
-		s.log.Error("last-good file not written", "path", s.path, "err", err)
-		s.directory.markDirty()
-		return
-	}
-	s.metrics.saves.WithLabelValues("ok").Inc()
 }
 
 func (c *directoryCopy) clearDirty() bool {
@@ -115,15 +86,15 @@ func (c *directoryCopy) clearDirty() bool {
 	return was
 }
 
-// encode returns the content of the last-good file. ok is false until a global node has
-// answered this process.
-func (c *directoryCopy) encode() (data []byte, ok bool) {
+// encode returns the content of the last-good file. It returns nil until a global node has
+// answered this process: until then the file on disk is better.
+func (c *directoryCopy) encode() []byte {
 	c.mu.Lock()
 	f := directory.File{Fleet: c.fleet, Written: c.now().UnixNano, Heard: c.answeredAt.UnixNano}
-	ok = c.answeredHere
+	answered := c.answeredHere
 	c.mu.Unlock()
-	if !ok {
-		return nil, false
+	if !answered {
+		return nil
 	}
 	var sections []directory.Section
 	for _, name := range c.names() {
@@ -133,5 +104,5 @@ func (c *directoryCopy) encode() (data []byte, ok bool) {
 			})
 		}
 	}
-	return directory.AppendFile(nil, f, sections), true
+	return directory.AppendFile(nil, f, sections)
 }

@@ -1,7 +1,6 @@
 package router
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,12 +11,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/google/renameio/v2"
 	"github.com/zeebo/xxh3"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
@@ -45,7 +44,7 @@ var errLastMachines = errors.New("file of last machines refused")
 // a region until it answers.
 func readLastMachines(dir, fleetName string, now instant.Instant, log *slog.Logger) map[fleet.Region][]watch.LastKnown {
 	path := filepath.Join(dir, LastMachines)
-	data, err := readBounded(path)
+	data, err := statefile.Read(path, maxFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -83,7 +82,8 @@ func encodeMachines(fleetName string, regions map[fleet.Region][]watch.LastKnown
 func newestApps(lasts []watch.LastKnown, room int) []watch.LastKnown {
 	from := len(lasts)
 	for ; from > 0; from-- {
-		if room -= lasts[from-1].Size(); room < 0 {
+		room -= lasts[from-1].Size()
+		if room < 0 {
 			break
 		}
 	}
@@ -123,48 +123,17 @@ func decodeMachines(data []byte, fleetName string, now instant.Instant) (map[fle
 	return out, nil
 }
 
-// machineSaver writes the file with the last known machines.
-type machineSaver struct {
-	path      string
-	fleet     string
-	regions   *regions
-	directory *directoryCopy
-	log       *slog.Logger
-	metrics   *metrics
-	saved     uint64 // hash of the file's content
-}
-
-// run saves regularly until ctx ends, and then once more.
-func (s *machineSaver) run(ctx context.Context) error {
-	wait := time.NewTimer(saveMachines)
-	defer wait.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			s.save()
-			return nil
-		case <-wait.C:
+// newMachineSaver returns the saver of the last known machines. Removed regions are left out.
+func newMachineSaver(cfg Config, m *metrics, all *regions, c *directoryCopy) *statefile.Saver {
+	content := func(bool) []byte {
+		lasts := all.allLastKnown()
+		if known := c.names(); len(known) > 0 {
+			maps.DeleteFunc(lasts, func(name fleet.Region, _ []watch.LastKnown) bool { return !slices.Contains(known, name) })
 		}
-		begun := time.Now()
-		s.save()
-		wait.Reset(max(saveMachines, 20*time.Since(begun)))
+		return encodeMachines(cfg.Fleet, lasts)
 	}
-}
-
-// save writes the file if its content changed. Removed regions are left out.
-func (s *machineSaver) save() {
-	lasts := s.regions.allLastKnown()
-	if known := s.directory.names(); len(known) > 0 {
-		maps.DeleteFunc(lasts, func(name fleet.Region, _ []watch.LastKnown) bool { return !slices.Contains(known, name) })
-	}
-	data := encodeMachines(s.fleet, lasts)
-	if hash := xxh3.Hash(data); hash != s.saved {
-		if err := renameio.WriteFile(s.path, data, 0o600); err != nil {
-			s.metrics.saves.WithLabelValues("failed").Inc()
-			s.log.Error("last machines not written", "path", s.path, "err", err)
-			return
-		}
-		s.metrics.saves.WithLabelValues("ok").Inc()
-		s.saved = hash
+	return &statefile.Saver{
+		File:    lastGoodFile(cfg, m, LastMachines, "last machines not written"),
+		Content: content, Every: saveMachines, Costly: true,
 	}
 }

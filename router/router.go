@@ -29,7 +29,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -43,6 +42,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
@@ -68,8 +68,8 @@ type Router struct {
 	cfg        Config
 	service    *service
 	follower   *follower
-	saver      *directorySaver
-	machines   *machineSaver
+	saver      *statefile.Saver // of the directory
+	machines   *statefile.Saver // of the last known machines
 	control    *control.Control
 	dog        *watchdog.Watchdog
 	server     *rpc.Server
@@ -187,10 +187,8 @@ func (r *Router) assemble(m *metrics) {
 		router: string(cfg.Node), targets: cfg.Globals, control: r.control, directory: c, onChange: r.service.hub.DirectoryChanged, log: cfg.Logger, metrics: m,
 		loop: r.dog.Loop("follow global", loopBound), dial: dialGlobal,
 	}
-	r.saver = &directorySaver{
-		path: filepath.Join(cfg.Data, LastGood), directory: c, log: cfg.Logger, metrics: m,
-	} // the watchdog does not watch it: a hung disk delays no answer
-	r.machines = &machineSaver{path: filepath.Join(cfg.Data, LastMachines), fleet: cfg.Fleet, regions: r.service.regions, directory: c, log: cfg.Logger, metrics: m}
+	// The watchdog does not watch the savers: a hung disk delays no answer.
+	r.saver, r.machines = newDirectorySaver(cfg, m, c), newMachineSaver(cfg, m, r.service.regions, c)
 }
 
 // askProcess asks a process at its address, unless the control file denies it.
@@ -249,8 +247,8 @@ func (r *Router) Run(ctx context.Context) error {
 	g.Go(func() error { return r.dog.Run(ctx) })
 	g.Go(func() error { return r.service.facts.Run(ctx) })
 	g.Go(func() error { return r.follower.run(ctx) })
-	g.Go(func() error { return r.saver.run(ctx) })
-	g.Go(func() error { return r.machines.run(ctx) })
+	g.Go(func() error { return r.saver.Run(ctx) })
+	g.Go(func() error { return r.machines.Run(ctx) })
 	g.Go(func() error { return r.service.regions.run(ctx) })
 	g.Go(func() error { return r.runCanaries(ctx) })
 	g.Go(func() error { return rpc.Serve(ctx, r.server, r.lis) })
@@ -258,7 +256,7 @@ func (r *Router) Run(ctx context.Context) error {
 		g.Go(func() error { return r.admin.Run(ctx) })
 	}
 	g.Go(func() error { return r.monitor.run(ctx) })
-	g.Go(func() error { return r.monitor.roster.run(ctx) })
+	g.Go(func() error { return r.monitor.roster.Run(ctx) })
 	g.Go(func() error { return r.monitor.watchCoverage(ctx) })
 	g.Go(func() error { return r.monitor.changes.Run(ctx) })
 	if r.http != nil {

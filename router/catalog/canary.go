@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
 )
@@ -33,59 +34,61 @@ func newChecker(c *Client, nextSave *time.Timer) *checker {
 
 // start begins the check of a batch that is installed. Nobody waits for its goroutine, as
 // Config.Alive may hang for ever; but no further call begins meanwhile.
-func (k *checker) start(ctx context.Context, batch uint64) {
-	c := k.catalog
-	if k.batch = batch; k.saveDue {
-		k.file = k.encode()
+func (ch *checker) start(ctx context.Context, batch uint64) {
+	c := ch.catalog
+	ch.batch = batch
+	if ch.saveDue {
+		ch.file = ch.encode()
 	}
 	if c.cfg.Alive == nil {
-		k.done <- nil
+		ch.done <- nil
 		return
 	}
 	go func() {
 		select {
 		case c.checking <- struct{}{}:
 			defer func() { <-c.checking }()
-			k.done <- c.cfg.Alive(ctx)
+			ch.done <- c.cfg.Alive(ctx)
 		case <-ctx.Done():
 		}
 	}()
 }
 
 // finish takes the result of a check, and returns the answer for the router.
-func (k *checker) finish(err error, files chan []byte) *routerv1.BatchAnswer {
-	c, file := k.catalog, k.file
-	k.file = nil
+func (ch *checker) finish(err error) *routerv1.BatchAnswer {
+	c, file := ch.catalog, ch.file
+	ch.file = nil
 	c.core.EndCheck(err == nil)
 	if err != nil {
 		c.metrics.checks.WithLabelValues("failed").Inc()
 		c.cfg.Logger.Warn("the proxy's check failed", "err", err)
 		text := cmp.Or(err.Error(), "no reason")
-		return &routerv1.BatchAnswer{Batch: k.batch, Failure: strings.ToValidUTF8(text[:min(len(text), maxFailure)], "?")}
+		return &routerv1.BatchAnswer{Batch: ch.batch, Failure: strings.ToValidUTF8(text[:min(len(text), maxFailure)], "?")}
 	}
 	c.metrics.checks.WithLabelValues("ok").Inc()
-	offerFile(files, file)
-	return &routerv1.BatchAnswer{Batch: k.batch}
+	c.file.Offer(file)
+	return &routerv1.BatchAnswer{Batch: ch.batch}
 }
 
 // save writes the last-good file: at once, or after the next check if a change is on trial.
-func (k *checker) save(files chan []byte) {
-	if k.saveDue = k.catalog.core.OnTrial(); !k.saveDue {
-		k.file = nil // it is older
-		offerFile(files, k.encode())
+func (ch *checker) save() {
+	ch.saveDue = ch.catalog.core.OnTrial()
+	if !ch.saveDue {
+		ch.file = nil // it is older
+		ch.catalog.file.Offer(ch.encode())
 		return
 	}
-	if k.batch == 0 { // the change came from another router, and this one may never ask
-		k.catalog.core.AskCheck()
+	if ch.batch == 0 { // the change came from another router, and this one may never ask
+		ch.catalog.core.AskCheck()
 	}
-	k.nextSave.Reset(saveEvery)
+	ch.nextSave.Reset(saveEvery)
 }
 
 // encode returns the content of the file. The time until the next save grows with its cost.
-func (k *checker) encode() []byte {
+func (ch *checker) encode() []byte {
 	begun := time.Now()
-	data := k.catalog.encode()
-	k.saveDue = false
-	k.nextSave.Reset(max(saveEvery, 20*time.Since(begun)))
+	data := ch.catalog.encode()
+	ch.saveDue = false
+	ch.nextSave.Reset(statefile.Pause(saveEvery, time.Since(begun)))
 	return data
 }

@@ -64,6 +64,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
@@ -180,8 +181,9 @@ type Client struct {
 	table    *table
 	identity *identity.Source // nil if Config.TLS was given
 	wanted   *wanted
-	reported chan struct{} // of size 1: report has changed
-	checking chan struct{} // of size 1: full during a call of Config.Alive, which may outlast its connection
+	file     *statefile.Writer // of the last-good file
+	reported chan struct{}     // of size 1: report has changed
+	checking chan struct{}     // of size 1: full during a call of Config.Alive, which may outlast its connection
 
 	changes changeLog
 	changed atomic.Pointer[chan struct{}]       // closed at the next change
@@ -216,6 +218,7 @@ func New(cfg Config) (*Client, error) {
 		wanted: newWanted(), reported: make(chan struct{}, 1), checking: make(chan struct{}, 1),
 		core: core.New(cfg.Locality), staleSince: time.Now(),
 	}
+	c.file = &statefile.Writer{Write: c.lastGood().Write}
 	c.core.KeepMetadata = cfg.Metadata
 	first := make(chan struct{})
 	c.changed.Store(&first)

@@ -36,28 +36,26 @@ func (c *Client) Run(ctx context.Context) error {
 	if c.identity != nil {
 		g.Go(func() error { return c.identity.Run(ctx) })
 	}
-	files := make(chan []byte, 1) // holds only the latest content
-	g.Go(func() error { return c.write(files) })
 	g.Go(func() error {
-		defer close(files)
-		err := c.follow(ctx, files)
+		err := c.follow(ctx)
 		if !c.core.OnTrial() {
-			offerFile(files, c.encode())
+			c.file.Offer(c.encode())
 		}
+		<-c.file.Idle()
 		return err
 	})
 	return g.Wait()
 }
 
 // follow connects to one router after the other.
-func (c *Client) follow(ctx context.Context, files chan []byte) error {
+func (c *Client) follow(ctx context.Context) error {
 	wait := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
 	routers := c.routerOrder()
 	said := map[string]string{} // last error by router, so that a lasting problem is logged once
 	for i := 0; ; i++ {
 		addr := c.cfg.Routers[routers[i%len(routers)]]
 		begun := time.Now()
-		err := c.session(ctx, addr, files)
+		err := c.session(ctx, addr)
 		if c.staleSince.IsZero() { // it was connected
 			clear(said)
 			c.setStale(time.Now())
@@ -94,7 +92,7 @@ func (c *Client) routerOrder() []int {
 }
 
 // session connects to one router and serves its stream until that ends.
-func (c *Client) session(ctx context.Context, addr string, files chan []byte) error {
+func (c *Client) session(ctx context.Context, addr string) error {
 	conn, err := grpc.NewClient("dns:///"+addr,
 		grpc.WithTransportCredentials(credentials.NewTLS(c.cfg.TLS)),
 		grpc.WithNoProxy(), // HTTPS_PROXY is for hosts outside the fleet
@@ -130,7 +128,7 @@ func (c *Client) session(ctx context.Context, addr string, files chan []byte) er
 	requests := make(chan []*routerv1.WatchRequest)
 	g.Go(func() error { return send(ctx, stream, requests, stopping) })
 	g.Go(func() error { return listRegions(ctx, router, regions) })
-	g.Go(func() error { return c.drive(ctx, requests, messages, regions, files) })
+	g.Go(func() error { return c.drive(ctx, requests, messages, regions) })
 	return g.Wait()
 }
 
@@ -179,7 +177,7 @@ func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out c
 type watchStream = grpc.BidiStreamingClient[routerv1.WatchRequest, routerv1.WatchResponse]
 
 // drive passes messages to the core and makes the results visible to Lookup, until ctx ends.
-func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchRequest, messages <-chan *routerv1.WatchResponse, regions <-chan []*routerv1.RegionInfo, files chan []byte) error {
+func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchRequest, messages <-chan *routerv1.WatchResponse, regions <-chan []*routerv1.RegionInfo) error {
 	c.core.Connected()
 	expire, save := time.NewTicker(expireEvery), time.NewTimer(saveEvery)
 	renewed := c.identityChanged()
@@ -197,7 +195,7 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 		case <-ctx.Done():
 			return ctx.Err()
 		case err := <-checks.done:
-			if answer := checks.finish(err, files); answer.GetBatch() != 0 { // otherwise the router has not asked
+			if answer := checks.finish(err); answer.GetBatch() != 0 { // otherwise the router has not asked
 				r.answer(answer)
 			}
 		case sender <- r.queue:
@@ -223,7 +221,7 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 			}
 			c.step(r, msg, messages)
 		case <-save.C:
-			checks.save(files)
+			checks.save()
 		}
 		c.install()
 		r.installed()

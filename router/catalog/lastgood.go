@@ -2,13 +2,11 @@ package catalog
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/google/renameio/v2"
+	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 )
 
 // LastGood is the name of the last-good file in Config.Dir.
@@ -26,7 +24,7 @@ func (c *Client) load() {
 		return
 	}
 	path := filepath.Join(c.cfg.Dir, LastGood)
-	data, err := readBounded(path)
+	data, err := statefile.Read(path, maxFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
@@ -42,17 +40,6 @@ func (c *Client) load() {
 	c.cfg.Logger.Error("last-good file not used: starting without it", "path", path, "err", err)
 }
 
-func readBounded(path string) ([]byte, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if info.Size() > maxFileBytes {
-		return nil, fmt.Errorf("%d bytes are over the limit of %d", info.Size(), maxFileBytes)
-	}
-	return os.ReadFile(path)
-}
-
 // encode returns the content of the file, or nil if none should be written.
 func (c *Client) encode() []byte {
 	if c.cfg.Dir == "" || !c.answered {
@@ -65,30 +52,15 @@ func (c *Client) encode() []byte {
 	return c.core.Append(nil, c.cfg.Fleet, current)
 }
 
-// offerFile passes content to the writer, in place of content that the writer has not taken
-// yet. It ignores nil.
-func offerFile(files chan []byte, data []byte) {
-	if data == nil {
-		return
-	}
-	select {
-	case <-files:
-	default:
-	}
-	files <- data // does not block: size 1, and this is the only sender
-}
-
-// write writes what offerFile passes on. It has a goroutine of its own, so a hung disk delays
-// nothing else.
-func (c *Client) write(files <-chan []byte) error {
+// lastGood returns the last-good file.
+func (c *Client) lastGood() statefile.File {
 	path := filepath.Join(c.cfg.Dir, LastGood)
-	for data := range files {
-		if err := renameio.WriteFile(path, data, 0o600); err != nil {
+	return statefile.File{Path: path, Report: func(err error) {
+		if err != nil {
 			c.metrics.saves.WithLabelValues("failed").Inc()
 			c.cfg.Logger.Error("last-good file not written", "path", path, "err", err)
-			continue
+			return
 		}
 		c.metrics.saves.WithLabelValues("ok").Inc()
-	}
-	return nil
+	}}
 }

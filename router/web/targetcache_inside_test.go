@@ -1,7 +1,6 @@
 package web
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -64,13 +63,13 @@ func TestTheFileOfTargetsKeepsItsBytes(t *testing.T) {
 func TestADiskThatHangsHoldsUpOneRequest(t *testing.T) {
 	k := newTargetCache(t.TempDir(), slog.New(slog.DiscardHandler))
 	begun, goOn, ended := make(chan struct{}), make(chan struct{}), make(chan struct{})
-	var written []string // only one request at a time writes
-	k.write = func(data []byte) error {
+	var written []string // only one write runs at a time
+	k.file.Write = func(data []byte) bool {
 		if written = append(written, string(data)); len(written) == 1 {
 			close(begun)
 			<-goOn
 		}
-		return errors.New("the disk is gone")
+		return false // the disk is gone
 	}
 	ask := func(service string) []target {
 		targets, _ := k.merge(service, map[string][]target{"iad": {{Targets: []string{service + ":1"}}}}, []coverage.Part{{Region: "iad", State: coverage.Live}})

@@ -117,8 +117,8 @@ func TestAHungDiskDelaysACallOnlyBrieflyAndLosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg, works := Config{Dir: t.TempDir(), Region: "iad"}, make(chan struct{})
 		j, began := Open(cfg), time.Now()
-		write := j.write
-		j.write = func(data []byte) error { <-works; return write(data) }
+		write := j.file.Write
+		j.file.Write = func(data []byte) bool { <-works; return write(data) }
 		const calls = maxActions + 10
 		for i := range calls {
 			evict(j, fmt.Sprint(i, strings.Repeat("x", 2*maxText)))

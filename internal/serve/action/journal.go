@@ -6,19 +6,17 @@ package action
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/google/renameio/v2"
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
@@ -43,12 +41,11 @@ type Config struct {
 // Journal has the latest actions of one process. Safe for concurrent use.
 type Journal struct {
 	// Set by Open, then constant.
-	cfg   Config
-	write func(data []byte) error
+	cfg  Config
+	file *statefile.Writer
 
-	mu      sync.Mutex          // guards the fields below
+	mu      sync.Mutex          // guards actions, and orders the offers to file
 	actions []*clusterv1.Action // by rising time; the slice is replaced, never modified
-	saved   chan struct{}       // closed when the file is up to date; nil while nothing is being written
 }
 
 // Open reads the journal. It does not fail: an unreadable file counts as empty.
@@ -61,16 +58,16 @@ func Open(cfg Config) *Journal {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		cfg.Logger.Warn("actions not read", "path", path, "err", err)
 	}
-	return &Journal{cfg: cfg, actions: actions, write: func(data []byte) error { return renameio.WriteFile(path, data, 0o600) }}
+	file := statefile.File{Path: path, Report: func(err error) {
+		if err != nil {
+			cfg.Logger.Warn("actions not written", "path", path, "err", err)
+		}
+	}}
+	return &Journal{cfg: cfg, actions: actions, file: &statefile.Writer{Write: file.Write}}
 }
 
 func read(path string) ([]*clusterv1.Action, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxFile))
+	data, err := statefile.Read(path, maxFile)
 	if err != nil {
 		return nil, err
 	}
@@ -110,16 +107,17 @@ func (j *Journal) Record(caller identity.ID, request, response any) {
 		return
 	}
 	j.cfg.Logger.Info("operator's action", "who", a.GetWho(), "action", a.GetText())
+	j.add(a)
 	limit := time.NewTimer(diskWait)
 	defer limit.Stop()
 	select {
-	case <-j.add(a):
+	case <-j.file.Idle():
 	case <-limit.C:
 	}
 }
 
-// add appends an action. It returns a channel that is closed when the file was written.
-func (j *Journal) add(a *clusterv1.Action) <-chan struct{} {
+// add appends an action, and starts to write the file.
+func (j *Journal) add(a *clusterv1.Action) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	a.AtUnixMs = time.Now().UnixMilli()
@@ -127,35 +125,10 @@ func (j *Journal) add(a *clusterv1.Action) <-chan struct{} {
 		a.AtUnixMs = max(a.AtUnixMs, j.actions[n-1].GetAtUnixMs()+1)
 	}
 	j.actions = newest(append(j.actions, a), maxActions) // append copies, since the slice is clipped
-	if j.saved == nil {
-		j.saved = make(chan struct{})
-		go j.save(j.saved) // at most one runs; a stop does not wait for it, since the disk may hang
+	data, err := protojson.Marshal(&clusterv1.Facts{Actions: j.actions})
+	if err != nil {
+		j.cfg.Logger.Warn("actions not written", "path", filepath.Join(j.cfg.Dir, File), "err", err)
+		return
 	}
-	return j.saved
-}
-
-// save writes the file until it has the last action, and then closes done.
-func (j *Journal) save(done chan struct{}) {
-	defer close(done)
-	for actions := j.unsaved(nil); actions != nil; actions = j.unsaved(actions[len(actions)-1]) {
-		data, err := protojson.Marshal(&clusterv1.Facts{Actions: actions})
-		if err == nil {
-			err = j.write(data)
-		}
-		if err != nil {
-			j.cfg.Logger.Warn("actions not written", "path", filepath.Join(j.cfg.Dir, File), "err", err)
-		}
-	}
-}
-
-// unsaved returns all actions if one was added after last. Otherwise it returns nil, and the next
-// add starts a new save.
-func (j *Journal) unsaved(last *clusterv1.Action) []*clusterv1.Action {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.actions[len(j.actions)-1] == last {
-		j.saved = nil
-		return nil
-	}
-	return j.actions
+	j.file.Offer(data)
 }

@@ -5,11 +5,9 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"net/netip"
-	"os"
 	"time"
 
 	"github.com/google/renameio/v2"
@@ -17,6 +15,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 )
 
 // peerFile is the content of the file that keeps peers over restarts. They are only hints: whoever answers
@@ -120,17 +119,10 @@ func (s *savedPeers) save(peers *peerTable, force bool) {
 
 func readPeerFile(path string) (peerFile, error) {
 	var f peerFile
-	info, err := os.Stat(path)
+	b, err := statefile.Read(path, maxPeerFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return f, nil
 	}
-	if err != nil {
-		return f, err
-	}
-	if info.Size() > maxPeerFile {
-		return f, fmt.Errorf("%d bytes are over the limit of %d", info.Size(), maxPeerFile)
-	}
-	b, err := os.ReadFile(path)
 	if err != nil {
 		return f, err
 	}
