@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -41,7 +41,7 @@ func TestWhereExitsByCompletenessFirst(t *testing.T) {
 		{"no region known", &routerpb.LookupResponse{Complete: true}, 5},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			addr := f.router(&fakeRouter{lookup: c.r})
+			addr := f.ServeRouter(&fakeRouter{lookup: c.r})
 			if got := run(t, "", words("where web -o json --router "+addr, f.as(identity.Client)...)...); got.code != c.want {
 				t.Errorf("%v, want exit %d", got, c.want)
 			}
@@ -51,7 +51,7 @@ func TestWhereExitsByCompletenessFirst(t *testing.T) {
 
 func TestWhereNamesTheRegionThatIsMissing(t *testing.T) {
 	f := newFleet(t)
-	addr := f.router(&fakeRouter{lookup: &routerpb.LookupResponse{Coverage: []*clusterpb.Coverage{timedOut}}})
+	addr := f.ServeRouter(&fakeRouter{lookup: &routerpb.LookupResponse{Coverage: []*clusterpb.Coverage{timedOut}}})
 	got := run(t, "", words("where web --router "+addr, f.as(identity.Client)...)...)
 	if !strings.Contains(got.err, "region nrt: timeout: no word in 1s") {
 		t.Error(got)
@@ -74,7 +74,7 @@ func val(v any) *clusterpb.Value {
 
 func TestQueryJSONIsTheContract(t *testing.T) {
 	f := newFleet(t)
-	addr := f.router(&fakeRouter{query: []*routerpb.QueryResponse{
+	addr := f.ServeRouter(&fakeRouter{query: []*routerpb.QueryResponse{
 		{Columns: []string{"a", "b"}},
 		{Region: "iad", Rows: []*clusterpb.Row{
 			{Values: []*clusterpb.Value{val(int64(math.MaxInt64)), val("é<&>")}},
@@ -121,7 +121,7 @@ func TestQueryPrintsWhatItGotAndExitsPartial(t *testing.T) {
 		{"the stream has no end", &fakeRouter{query: []*routerpb.QueryResponse{{Columns: []string{"n"}}, row}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			addr := f.router(c.r)
+			addr := f.ServeRouter(c.r)
 			got := run(t, "", append([]string{"query", "SELECT n", "-o", "json", "--router", addr}, f.as(identity.Client)...)...)
 			var a struct {
 				Rows     [][]int64
@@ -137,7 +137,7 @@ func TestQueryPrintsWhatItGotAndExitsPartial(t *testing.T) {
 func TestQueryAsksAllRegionsUnlessTold(t *testing.T) {
 	f := newFleet(t)
 	asked := make(chan *routerpb.QueryRequest, 1)
-	addr := f.router(&fakeRouter{asked: asked, query: []*routerpb.QueryResponse{
+	addr := f.ServeRouter(&fakeRouter{asked: asked, query: []*routerpb.QueryResponse{
 		{Columns: []string{"n"}}, {End: &routerpb.QueryEnd{Complete: true, Coverage: []*clusterpb.Coverage{live}}}}})
 	me := f.as(identity.Client)
 	run(t, "", append([]string{"query", "SELECT ?", "--arg", "7", "--arg", `{"blob":"00"}`, "--router", addr}, me...)...)
@@ -153,8 +153,8 @@ func TestQueryAsksAllRegionsUnlessTold(t *testing.T) {
 
 func TestNextRouterAnswersForADeadOne(t *testing.T) {
 	f := newFleet(t)
-	alive := f.router(&fakeRouter{lookup: &routerpb.LookupResponse{Regions: []*routerpb.Found{{Region: "iad", Class: 1}}, Complete: true, Coverage: []*clusterpb.Coverage{live}}})
-	got := run(t, "", words("where web -o ndjson --router "+nowhere(t)+" --router "+alive, f.as(identity.Client)...)...)
+	alive := f.ServeRouter(&fakeRouter{lookup: &routerpb.LookupResponse{Regions: []*routerpb.Found{{Region: "iad", Class: 1}}, Complete: true, Coverage: []*clusterpb.Coverage{live}}})
+	got := run(t, "", words("where web -o ndjson --router "+fleettest.Nowhere(t)+" --router "+alive, f.as(identity.Client)...)...)
 	if got.code != 0 || !strings.Contains(got.out, `"region":"iad"`) {
 		t.Error(got)
 	}
@@ -163,7 +163,7 @@ func TestNextRouterAnswersForADeadOne(t *testing.T) {
 func TestNobodyAnswersIsFive(t *testing.T) {
 	f := newFleet(t)
 	for _, line := range []string{"where web", "query SELECT", "watch web --once", "status"} {
-		got := run(t, "", words(line+" --router "+nowhere(t), f.as(identity.Client)...)...)
+		got := run(t, "", words(line+" --router "+fleettest.Nowhere(t), f.as(identity.Client)...)...)
 		if got.code != 5 || got.out != "" && !strings.HasPrefix(line, "status") {
 			t.Errorf("%s: %v", line, got)
 		}
@@ -172,8 +172,8 @@ func TestNobodyAnswersIsFive(t *testing.T) {
 
 func TestRefusedCertificateIsSix(t *testing.T) {
 	f, other := newFleet(t), newFleet(t)
-	router := f.router(&fakeRouter{lookup: &routerpb.LookupResponse{}})
-	node := f.region(&fakeRegion{})
+	router := f.ServeRouter(&fakeRouter{lookup: &routerpb.LookupResponse{}})
+	node := f.ServeRegion(&fakeRegion{})
 	for name, args := range map[string][]string{
 		"an authority that we do not know": words("where web --router "+router, other.as(identity.Client)...),
 		"a role with no business there":    words("where web --router "+router, f.as(identity.Global)...),
@@ -186,7 +186,7 @@ func TestRefusedCertificateIsSix(t *testing.T) {
 	// This certificate is signed by another authority than the server's, so the
 	// server refuses it.
 	mixed := other.as(identity.Client)
-	mixed[5] = f.dir + "/ca.pem"
+	mixed[5] = f.as(identity.Client)[5]
 	if got := run(t, "", words("where web --router "+router, mixed...)...); got.code != 2 {
 		t.Errorf("a certificate that is not of its authority: %v", got)
 	}
@@ -209,7 +209,7 @@ func TestWatchOnceExitsLikeWhere(t *testing.T) {
 		{"no region", []*routerpb.WatchResponse{end(true)}, 5},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			addr := f.router(&fakeRouter{watch: func(s grpc.BidiStreamingServer[routerpb.WatchRequest, routerpb.WatchResponse]) error {
+			addr := f.ServeRouter(&fakeRouter{watch: func(s grpc.BidiStreamingServer[routerpb.WatchRequest, routerpb.WatchResponse]) error {
 				for _, e := range c.events {
 					if err := s.Send(e); err != nil {
 						return err
@@ -229,7 +229,7 @@ func TestWatchOnceExitsLikeWhere(t *testing.T) {
 func TestWatchGoesOnWhereItStopped(t *testing.T) {
 	f := newFleet(t)
 	positions := make(chan string, 8)
-	addr := f.router(&fakeRouter{watch: func(s grpc.BidiStreamingServer[routerpb.WatchRequest, routerpb.WatchResponse]) error {
+	addr := f.ServeRouter(&fakeRouter{watch: func(s grpc.BidiStreamingServer[routerpb.WatchRequest, routerpb.WatchResponse]) error {
 		hello, err := s.Recv()
 		if err != nil {
 			return err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -76,7 +77,7 @@ func holdOf(worker, machine string) *routerpb.Hold {
 
 // peer starts a router, and returns it as other routers list it.
 func (f *fleet) peer(name string, r routerpb.RouterServiceServer) *routerpb.Process {
-	address := f.serve(identity.ID{Fleet: "acme", Role: identity.Router, Name: name}, func(s grpc.ServiceRegistrar) {
+	address := f.Serve(identity.ID{Fleet: "acme", Role: identity.Router, Name: name}, func(s grpc.ServiceRegistrar) {
 		routerpb.RegisterRouterServiceServer(s, r)
 	})
 	return &routerpb.Process{Role: "router", Name: name, Address: address}
@@ -86,7 +87,7 @@ func (f *fleet) peer(name string, r routerpb.RouterServiceServer) *routerpb.Proc
 // It lists itself under another address than the flags do.
 func (f *fleet) entry(r *holdingRouter, peers ...*routerpb.Process) []string {
 	r.fleet = &routerpb.FleetResponse{Processes: append(peers,
-		&routerpb.Process{Role: "router", Name: "r1", Address: nowhere(f.t)}, &routerpb.Process{Role: "global", Name: "g1", Address: nowhere(f.t)})}
+		&routerpb.Process{Role: "router", Name: "r1", Address: fleettest.Nowhere(f.t)}, &routerpb.Process{Role: "global", Name: "g1", Address: fleettest.Nowhere(f.t)})}
 	return append(f.as(identity.Operator), "--router", f.peer("r1", r).Address)
 }
 
@@ -111,7 +112,7 @@ func TestADecisionReachesEveryRouterOnce(t *testing.T) {
 
 func TestARouterThatDoesNotAnswerMakesTheResultPartial(t *testing.T) {
 	f := newFleet(t)
-	down := &routerpb.Process{Role: "router", Name: "r2", Address: nowhere(t)}
+	down := &routerpb.Process{Role: "router", Name: "r2", Address: fleettest.Nowhere(t)}
 	flags := f.entry(holding(holdOf("w1", "m1")), down)
 	for _, line := range []string{"list", "deny iad/w1", "release iad/w9"} {
 		if got := run(t, "", words("canary "+line, flags...)...); got.code != exit.Partial || !strings.Contains(got.err, "r2 ("+down.Address+")") {
@@ -151,8 +152,8 @@ func TestADecisionThatChangesNothingSaysWhy(t *testing.T) {
 		{"deny iad/w9", flags, exit.NotFound, `machine "\u202em1" of app web on iad/w1`},
 		{"release iad/w2", flags, exit.NotFound, `firebreak canary release iad/w2 --machine 'it'\''s'`},
 		{"deny iad/w1", f.entry(holding()), exit.NotFound, "or any other hold"},
-		{"deny iad/w1", f.entry(&holdingRouter{refuses: true}, &routerpb.Process{Role: "router", Address: nowhere(t)}), exit.Denied, "only operators"},
-		{"deny iad/w1", append(f.as(identity.Operator), "--router", nowhere(t)), exit.Unanswered, "refused"},
+		{"deny iad/w1", f.entry(&holdingRouter{refuses: true}, &routerpb.Process{Role: "router", Address: fleettest.Nowhere(t)}), exit.Denied, "only operators"},
+		{"deny iad/w1", append(f.as(identity.Operator), "--router", fleettest.Nowhere(t)), exit.Unanswered, "refused"},
 		{"deny w1", flags, exit.Usage, "want REGION/WORKER"},
 		{"deny iad/", flags, exit.Usage, "name is empty"},
 		{"deny iad/w1 --machine=", flags, exit.Usage, "nothing in it"},

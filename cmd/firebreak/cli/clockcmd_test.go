@@ -22,7 +22,7 @@ func TestClockResetSaysThatThereIsNothingToDo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr := f.serve(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: "w1"}, func(s grpc.ServiceRegistrar) {
+	addr := f.Serve(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: "w1"}, func(s grpc.ServiceRegistrar) {
 		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithClock(func() record.Incarnation { return record.Incarnation{Node: "w1", Boot: 7, Bits: 1} }))
 	})
 	flags := append([]string{"--node", addr}, f.as(identity.Operator)...)

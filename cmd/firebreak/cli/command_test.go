@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
@@ -73,7 +74,7 @@ func TestUsageErrorsAreTwo(t *testing.T) {
 		words("query SELECT --region Bad --router 127.0.0.1:1", me...),
 		append([]string{"machine", "get", "", "--node", "127.0.0.1:1"}, me...), append([]string{"machine", "withdraw", "m1", "", "--node", "127.0.0.1:1"}, me...),
 		words("machine list --app Bad --node 127.0.0.1:1", me...), words("machine publish m1 --app web --state moved --node 127.0.0.1:1", me...),
-		{"tls", "issue", "--dir", f.dir, "--role", "client", "--name", "w1", "--ttl", "-1h"},
+		{"tls", "issue", "--dir", f.Dir, "--role", "client", "--name", "w1", "--ttl", "-1h"},
 	} {
 		if got := run(t, "", args...); got.code != 2 || got.err == "" || got.out != "" {
 			t.Errorf("%v: %v", args, got)
@@ -83,7 +84,7 @@ func TestUsageErrorsAreTwo(t *testing.T) {
 
 func TestAsksTheRoleThatItNeeds(t *testing.T) {
 	f := newFleet(t)
-	node := f.region(&fakeRegion{})
+	node := f.ServeRegion(&fakeRegion{})
 	got := run(t, "", words("where web --router "+node, f.as(identity.Operator)...)...)
 	if got.code != 2 || !strings.Contains(got.err, "is a region, this command asks a router") {
 		t.Error(got)
@@ -93,7 +94,7 @@ func TestAsksTheRoleThatItNeeds(t *testing.T) {
 func TestPublishSendsTheLines(t *testing.T) {
 	f := newFleet(t)
 	r := &fakeRegion{}
-	addr := f.region(r)
+	addr := f.ServeRegion(r)
 	lines := "\xef\xbb\xbf" + `{"id":"m1","app":"web","addresses":["::ffff:10.0.0.1"],"services":[{"port":80}],"metadata":{"a":1}}` + "\r\n\n" +
 		`{"id":"m2","app":"web","state":"starting","health":"failing"}`
 	got := run(t, lines, words("machine publish -f - -o json --node "+addr, f.as(identity.Operator)...)...)
@@ -111,7 +112,7 @@ func TestPublishSendsTheLines(t *testing.T) {
 func TestBadLineIsNamedAndNothingIsSent(t *testing.T) {
 	f := newFleet(t)
 	r := &fakeRegion{}
-	addr := f.region(r)
+	addr := f.ServeRegion(r)
 	me := f.as(identity.Operator)
 	good := `{"id":"a","app":"web"}` + "\n" + `{"id":"b","app":"web"}` + "\n"
 	for _, bad := range []string{
@@ -172,12 +173,12 @@ func TestGetIsNotFoundOnlyFromAFitNode(t *testing.T) {
 	f := newFleet(t)
 	me := f.as(identity.Client)
 	for fit, want := range map[bool]int{true: 3, false: 4} {
-		addr := f.region(&fakeRegion{fit: fit})
+		addr := f.ServeRegion(&fakeRegion{fit: fit})
 		if got := run(t, "", words("machine get m1 --node "+addr, me...)...); got.code != want {
 			t.Errorf("fit %v: %v", fit, got)
 		}
 	}
-	addr := f.region(&fakeRegion{listed: []*regionpb.Machine{{Id: "m1", Worker: "w1", App: "web", Metadata: "{not json"}}})
+	addr := f.ServeRegion(&fakeRegion{listed: []*regionpb.Machine{{Id: "m1", Worker: "w1", App: "web", Metadata: "{not json"}}})
 	if got := run(t, "", words("machine get m1 -o json --node "+addr, me...)...); got.code != 0 || !strings.Contains(got.out, `"metadata":"{not json"`) {
 		t.Error(got)
 	}
@@ -185,7 +186,7 @@ func TestGetIsNotFoundOnlyFromAFitNode(t *testing.T) {
 
 func TestTableShowsControlCharactersAndObeysNone(t *testing.T) {
 	f := newFleet(t)
-	addr := f.region(&fakeRegion{fit: true, listed: []*regionpb.Machine{{Id: "m1\x1b[2J", Worker: "w1\n", App: "web"}}})
+	addr := f.ServeRegion(&fakeRegion{fit: true, listed: []*regionpb.Machine{{Id: "m1\x1b[2J", Worker: "w1\n", App: "web"}}})
 	got := run(t, "", words("machine list --node "+addr, f.as(identity.Client)...)...)
 	if strings.ContainsAny(got.out, "\x1b") || strings.Count(got.out, "\n") != 2 {
 		t.Errorf("%q", got.out)
@@ -194,7 +195,7 @@ func TestTableShowsControlCharactersAndObeysNone(t *testing.T) {
 
 func TestWaitNamesWhoLacksWhat(t *testing.T) {
 	f := newFleet(t)
-	addr := f.region(&fakeRegion{wait: &regionpb.WaitResponse{Lacks: []*regionpb.Lack{{Node: "w2", Reason: "gap", Point: &clusterpb.Point{Node: "w1", Boot: 1, Bits: 1, Version: 4}}}}})
+	addr := f.ServeRegion(&fakeRegion{wait: &regionpb.WaitResponse{Lacks: []*regionpb.Lack{{Node: "w2", Reason: "gap", Point: &clusterpb.Point{Node: "w1", Boot: 1, Bits: 1, Version: 4}}}}})
 	got := run(t, "", words("wait w1/1/0000000000000001@4 --scope region -o json --node "+addr, f.as(identity.Client)...)...)
 	var a struct {
 		Reached bool
@@ -222,10 +223,10 @@ func TestRegionAddPrintsTheConfigurationLine(t *testing.T) {
 
 func TestStatusOfTheDevFederationCoversEveryNode(t *testing.T) {
 	f := newFleet(t)
-	op := f.files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "dev"})
+	op := f.Files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "dev"})
 	dev := devfile.Dev{Fleet: "acme", Operator: &devfile.Identity{Cert: op.Cert, Key: op.Key, CA: op.CA}, Nodes: []devfile.Node{
-		{Role: "region", Region: "iad", Name: "w1", GRPC: f.region(&fakeRegion{fit: true})},
-		{Role: "router", Name: "r1", GRPC: f.router(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true}})},
+		{Role: "region", Region: "iad", Name: "w1", GRPC: f.ServeRegion(&fakeRegion{fit: true})},
+		{Role: "router", Name: "r1", GRPC: f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true}})},
 	}}
 	dir := t.TempDir()
 	check := func(want, answers int) {
@@ -254,7 +255,7 @@ func TestStatusOfTheDevFederationCoversEveryNode(t *testing.T) {
 		}
 	}
 	check(0, 2)
-	dev.Nodes = append(dev.Nodes, devfile.Node{Role: "global", Name: "g1", GRPC: nowhere(t)})
+	dev.Nodes = append(dev.Nodes, devfile.Node{Role: "global", Name: "g1", GRPC: fleettest.Nowhere(t)})
 	check(4, 2)
 	if got := run(t, "", "machine", "list", "--node", "iad/w1", "--dev", dir); got.code != 0 {
 		t.Errorf("a node by name: %v", got)
@@ -262,7 +263,7 @@ func TestStatusOfTheDevFederationCoversEveryNode(t *testing.T) {
 	if got := run(t, "", "machine", "list", "--node", "iad/w9", "--dev", dir); got.code != 2 {
 		t.Errorf("a node that is not there: %v", got)
 	}
-	dev.Nodes = append(dev.Nodes, devfile.Node{Role: "region", Region: "iad", Name: "w2", GRPC: nowhere(t)})
+	dev.Nodes = append(dev.Nodes, devfile.Node{Role: "region", Region: "iad", Name: "w2", GRPC: fleettest.Nowhere(t)})
 	if err := dev.Write(dir); err != nil {
 		t.Fatal(err)
 	}
@@ -277,7 +278,7 @@ func TestStatusShowsTheSwitchesToAnOperatorOnly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr := f.serve(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
+	addr := f.Serve(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
 		globalpb.RegisterDirectoryServiceServer(s, &fakeDirectory{})
 		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches))
 	})
@@ -390,7 +391,7 @@ func TestVersion(t *testing.T) {
 
 func TestPublishSaysWhatIsNotShown(t *testing.T) {
 	f := newFleet(t)
-	addr := f.region(&fakeRegion{destroyed: []string{"m-7"}, hidden: []string{"m-8"}})
+	addr := f.ServeRegion(&fakeRegion{destroyed: []string{"m-7"}, hidden: []string{"m-8"}})
 	got := run(t, "", words("machine publish m-7 --app web --node "+addr, f.as(identity.Operator)...)...)
 	for _, want := range []string{
 		"not shown, as the id was destroyed: stop the machine, withdraw it, and start it with another id: m-7\n",
@@ -404,7 +405,7 @@ func TestPublishSaysWhatIsNotShown(t *testing.T) {
 
 func TestACallThatEndsWithItsTimeSaysHowToGiveItMore(t *testing.T) {
 	f := newFleet(t)
-	addr := f.region(&fakeRegion{hangs: true})
+	addr := f.ServeRegion(&fakeRegion{hangs: true})
 	got := run(t, "", words("machine list --timeout 2s --node "+addr, f.as(identity.Operator)...)...)
 	if got.code != 5 || !strings.Contains(got.err, "it did not answer in time: --timeout gives it longer") {
 		t.Error(got)

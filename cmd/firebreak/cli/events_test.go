@@ -56,7 +56,7 @@ func reads(t *testing.T, lines <-chan string, want string) {
 
 func TestEventsTellWhatChangedAndWhatChanges(t *testing.T) {
 	s := newServed(t, "ams", "iad")
-	second, stop := s.realRouter("r2", s.global)
+	second, stop := s.Router("r2", s.global)
 	comesTo(t, func(o outcome) bool { return strings.Contains(o.out, "iad") }, words("status --router "+second, s.flags[2:]...)...)
 	s.workers["iad"].says("publish m1 --app web --address 10.0.0.1", 0)
 	comesTo(t, func(o outcome) bool { return ok(o) && strings.Contains(o.out, "  app web came to iad\n") }, words("events", s.flags...)...)

@@ -15,20 +15,20 @@ import (
 
 func TestEventsKeepTroublesAndActionsOverARestartOfTheRouter(t *testing.T) {
 	f := newFleet(t)
-	g, _ := f.globalNode("g1")
+	g, _ := f.Global("g1")
 	as, data := f.as(identity.Operator), t.TempDir()
 	comesTo(t, ok, words("region add iad --generation 1-0000000000000007 --node "+g.GRPC, as...)...)
 	w1 := f.workerWith("iad", "w1", func(c *region.Config) { c.Globals, c.HTTP = []string{g.GRPC}, "127.0.0.1:0" })
 	w2 := f.workerWith("iad", "w2", func(c *region.Config) { c.Seeds, c.Gateway = []string{w1.gossip}, false })
 	startRouter := func() (flags []string, stop func()) {
 		r, err := router.New(t.Context(), router.Config{
-			Fleet: "acme", Node: "r1", Data: data, Identity: f.source(identity.ID{Role: identity.Router, Name: "r1"}),
+			Fleet: "acme", Node: "r1", Data: data, Identity: f.Source(identity.ID{Role: identity.Router, Name: "r1"}),
 			GRPC: "127.0.0.1:0", Globals: []string{g.GRPC}, Version: "test",
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return append([]string{"--router", r.Addresses().GRPC}, as...), f.goes(r.Run)
+		return append([]string{"--router", r.Addresses().GRPC}, as...), f.Go(r.Run)
 	}
 	flags, stop := startRouter()
 	has := func(lines ...string) func(outcome) bool {

@@ -23,7 +23,7 @@ type served struct {
 func newServed(t *testing.T, regions ...string) *served {
 	t.Helper()
 	f := newFleet(t)
-	g, _ := f.globalNode("g1")
+	g, _ := f.Global("g1")
 	s := &served{fleet: f, workers: map[string]*worker{}, global: g.GRPC}
 	as := f.as(identity.Operator)
 	for _, name := range regions {
@@ -109,7 +109,7 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 
 func TestARouterOfAnOlderVersionIsNamed(t *testing.T) {
 	f := newFleet(t)
-	addr := f.router(&fakeRouter{}) // this router has no HTTP API
+	addr := f.ServeRouter(&fakeRouter{}) // this router has no HTTP API
 	if got := run(t, "", words("explain web --timeout 5s --router "+addr, f.as(identity.Operator)...)...); got.code == 0 || !strings.Contains(got.err, addr) {
 		t.Error(got)
 	}

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,8 +15,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
-	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -37,106 +35,42 @@ func TestMain(m *testing.M) {
 	}
 	os.Setenv("XDG_CONFIG_HOME", dir)
 	os.Setenv("XDG_STATE_HOME", dir)
+	os.Setenv("FIREBREAK_DEV", filepath.Join(dir, "none")) // keeps commands from the socket of this host
 	code := m.Run()
 	os.RemoveAll(dir)
 	os.Exit(code)
 }
 
-// fleet is a certificate authority with the servers that a test starts.
+// fleet has the processes that a test starts.
 type fleet struct {
-	t   *testing.T
-	dir string
-	ca  *identity.Authority
+	*fleettest.Fleet
+	t *testing.T
 }
 
 func newFleet(t *testing.T) *fleet {
 	t.Helper()
-	t.Setenv("FIREBREAK_DEV", filepath.Join(t.TempDir(), "none")) // a directory without a federation, so that tests never use the user's own
-	ca, err := identity.NewAuthority("acme", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	f := &fleet{t, t.TempDir(), ca}
-	f.write("ca.pem", ca.CertPEM())
-	return f
+	return &fleet{fleettest.New(t), t}
 }
 
 func (f *fleet) write(name string, data []byte) string {
 	f.t.Helper()
-	path := filepath.Join(f.dir, name)
+	path := filepath.Join(f.Dir, name)
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		f.t.Fatal(err)
 	}
 	return path
 }
 
-// files issues a certificate and returns the paths of its files.
-func (f *fleet) files(id identity.ID) identity.Files {
-	f.t.Helper()
-	hosts := []string{"127.0.0.1"}
-	if id.Role == identity.Global {
-		hosts = nil // they listen at other addresses, and a certificate for another host is a trouble
-	}
-	cert, key, err := f.ca.Issue(id, hosts, time.Hour)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	name := id.Role.String() + "-" + id.Name
-	return identity.Files{Cert: f.write(name+".pem", cert), Key: f.write(name+".key", key), CA: filepath.Join(f.dir, "ca.pem")}
-}
-
 // as returns the flags for a certificate with the given role.
 func (f *fleet) as(role identity.Role) []string {
-	files := f.files(identity.ID{Fleet: "acme", Role: role, Name: "me"})
+	files := f.Files(identity.ID{Fleet: "acme", Role: role, Name: "me"})
 	return []string{"--cert", files.Cert, "--key", files.Key, "--ca", files.CA}
 }
 
-// serve starts a gRPC server with the given identity and returns its address.
-func (f *fleet) serve(id identity.ID, register func(grpc.ServiceRegistrar)) string {
-	f.t.Helper()
-	source, err := identity.Load(f.files(id))
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	srv := rpc.NewServer(rpc.ServerConfig{Identity: source})
-	register(srv)
-	ctx, cancel := context.WithCancel(f.t.Context())
-	done := make(chan error, 1)
-	go func() { done <- rpc.Serve(ctx, srv, lis) }()
-	f.t.Cleanup(func() { cancel(); <-done })
-	return lis.Addr().String()
-}
-
-func (f *fleet) router(r *fakeRouter) string {
-	return f.serve(identity.ID{Fleet: "acme", Role: identity.Router, Name: "r1"}, func(s grpc.ServiceRegistrar) {
-		routerpb.RegisterRouterServiceServer(s, r)
-	})
-}
-
-func (f *fleet) region(r regionpb.RegionServiceServer) string {
-	return f.serve(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: "w1"}, func(s grpc.ServiceRegistrar) {
-		regionpb.RegisterRegionServiceServer(s, r)
-	})
-}
-
 func (f *fleet) global(g *fakeGlobal) string {
-	return f.serve(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
+	return f.Serve(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
 		globalpb.RegisterOperatorServiceServer(s, g)
 	})
-}
-
-// nowhere returns an address at which no process listens.
-func nowhere(t *testing.T) string {
-	t.Helper()
-	address, err := loopback.Free()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return address
 }
 
 // fakeRouter is a router whose answers are set by its fields.

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -34,7 +35,7 @@ func TestAListThatBreaksOffSaysHowMuchIsWritten(t *testing.T) {
 			r.listed = append(r.listed, &regionpb.Machine{Id: fmt.Sprint("m", i), Worker: "w1"})
 		}
 	}
-	got := run(t, all.String(), words("machine publish -f - --node "+f.region(r), f.as(identity.Operator)...)...)
+	got := run(t, all.String(), words("machine publish -f - --node "+f.ServeRegion(r), f.as(identity.Operator)...)...)
 	if got.code != 4 || !strings.Contains(got.err, "the node has 400 of the 1001 machines by now: run this again") {
 		t.Error(got)
 	}
@@ -69,14 +70,14 @@ func (withholding) ListWithheld(_ *adminpb.ListWithheldRequest, s grpc.ServerStr
 
 func TestARegionThatIsSilentHidesNoOther(t *testing.T) {
 	f := newFleet(t)
-	iad := f.serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: "w1"}, func(s grpc.ServiceRegistrar) {
+	iad := f.Serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: "w1"}, func(s grpc.ServiceRegistrar) {
 		regionpb.RegisterRegionServiceServer(s, &fakeRegion{})
 		adminpb.RegisterAdminServiceServer(s, withholding{})
 	})
 	away := covered("fra", false)
 	away.State, away.AgeMs = clusterpb.CoverageState_COVERAGE_STATE_STALE, 120_000
-	for _, gateways := range [][]string{nil, {nowhere(t)}} {
-		router := f.router(&fakeRouter{known: []*routerpb.RegionInfo{
+	for _, gateways := range [][]string{nil, {fleettest.Nowhere(t)}} {
+		router := f.ServeRouter(&fakeRouter{known: []*routerpb.RegionInfo{
 			{Region: "fra", Gateways: gateways, Coverage: away},
 			{Region: "iad", Gateways: []string{iad}, Coverage: covered("iad", true)},
 		}})

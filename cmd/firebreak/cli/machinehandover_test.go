@@ -1,15 +1,11 @@
 package cli_test
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	names "github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/region"
 )
@@ -31,28 +27,8 @@ func (f *fleet) worker(regionName, name string, globals ...string) *worker {
 
 func (f *fleet) workerWith(regionName, name string, change func(*region.Config)) *worker {
 	f.t.Helper()
-	dir, err := os.MkdirTemp("", "fb") // a unix socket's path must be short
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	f.t.Cleanup(func() { os.RemoveAll(dir) })
-	source, err := identity.Load(f.files(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: regionName, Name: name}))
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	w := &worker{t: f.t, socket: filepath.Join(dir, "s")}
-	cfg := region.Config{
-		Fleet: "acme", Region: names.Region(regionName), Node: names.Worker(name), Generation: quic.Generation{Number: 1, Bits: 7}, Data: filepath.Join(dir, "d"),
-		Identity: source, Gossip: "127.0.0.1:0", GRPC: "127.0.0.1:0", Socket: w.socket, Gateway: true, Durability: sqlite.OS,
-		Version: "test",
-	}
-	change(&cfg)
-	n, err := region.New(f.t.Context(), cfg)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	w.grpc, w.http, w.gossip = n.Addresses().GRPC, n.Addresses().HTTP, n.Addresses().Gossip
-	w.stop = f.goes(n.Run)
+	n := f.Node(regionName, name, change)
+	w := &worker{t: f.t, socket: n.Socket, grpc: n.GRPC, http: n.HTTP, gossip: n.Gossip, stop: n.Stop}
 	w.says("reconcile -f -", 0, "0 changed")
 	return w
 }
@@ -78,7 +54,7 @@ func (w *worker) says(line string, code int, want ...string) {
 func TestAMachineMovesByWhatTheCommandsSay(t *testing.T) {
 	f := newFleet(t)
 	w1, w9 := f.worker("iad", "w1"), f.worker("ams", "w9")
-	router := f.router(&fakeRouter{known: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{w1.grpc}}, {Region: "ams", Gateways: []string{w9.grpc}}}})
+	router := f.ServeRouter(&fakeRouter{known: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{w1.grpc}}, {Region: "ams", Gateways: []string{w9.grpc}}}})
 	at := append([]string{"--router", router}, f.as(identity.Operator)...)
 	everywhere := func(line string, code int, want ...string) {
 		t.Helper()
@@ -140,7 +116,7 @@ func TestAMoveAbroadIsUndoneByWhatTheCommandsSay(t *testing.T) {
 
 func TestADestroyNamesTheRegionsThatDoNotAnswer(t *testing.T) {
 	f := newFleet(t)
-	router := f.router(&fakeRouter{known: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{nowhere(t), nowhere(t)}}}})
+	router := f.ServeRouter(&fakeRouter{known: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{fleettest.Nowhere(t), fleettest.Nowhere(t)}}}})
 	at := append([]string{"--router", router}, f.as(identity.Operator)...)
 	if got := run(t, "", words("machine destroy m-7", at...)...); got.code != 4 || !strings.Contains(got.err, "region iad did not answer, and may run it on: repeat this once it does") {
 		t.Error(got)

@@ -46,7 +46,7 @@ func startNode(t *testing.T) *realNode {
 	if err := os.WriteFile(filepath.Join(schema, "a.sql"), []byte(nodeSchema), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	source, err := identity.Load(f.files(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: "w1"}))
+	source, err := identity.Load(f.Files(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: "w1"}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,93 +1,30 @@
 package cli_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc"
 
-	"github.com/firebreak-dev/firebreak/global"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	flt "github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
-	"github.com/firebreak-dev/firebreak/router"
 )
-
-// source loads a certificate for an identity.
-func (f *fleet) source(id identity.ID) *identity.Source {
-	f.t.Helper()
-	id.Fleet = "acme"
-	s, err := identity.Load(f.files(id))
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	return s
-}
-
-// goes runs a node until the test ends or stop is called.
-func (f *fleet) goes(run func(context.Context) error) (stop func()) {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(f.t.Context()))
-	done := make(chan error, 1)
-	go func() { done <- run(ctx) }()
-	stop = sync.OnceFunc(func() {
-		cancel()
-		if err := <-done; err != nil {
-			f.t.Errorf("node: %v", err)
-		}
-	})
-	f.t.Cleanup(stop)
-	return stop
-}
-
-// globalNode starts a real global node.
-func (f *fleet) globalNode(name string, seeds ...string) (a global.Addresses, stop func()) {
-	f.t.Helper()
-	return f.globalAt(loopback.Host()+":0", name, seeds...)
-}
-
-func (f *fleet) globalAt(addr, name string, seeds ...string) (a global.Addresses, stop func()) {
-	f.t.Helper()
-	n, err := global.New(f.t.Context(), global.Config{
-		Fleet: "acme", Node: flt.Worker(name), Data: filepath.Join(f.dir, name), Identity: f.source(identity.ID{Role: identity.Global, Name: name}),
-		Gossip: "127.0.0.1:0", GRPC: addr, Seeds: seeds, Durability: sqlite.OS,
-	})
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	return n.Addresses(), f.goes(n.Run)
-}
 
 // routerOf starts a real router and returns the flags that address it.
 func (f *fleet) routerOf(global string) []string {
 	f.t.Helper()
-	addr, _ := f.realRouter("r1", global)
+	addr, _ := f.Router("r1", global)
 	return []string{"--router", addr}
-}
-
-func (f *fleet) realRouter(name, global string) (addr string, stop func()) {
-	f.t.Helper()
-	n, err := router.New(f.t.Context(), router.Config{
-		Fleet: "acme", Node: flt.Worker(name), Data: f.t.TempDir(), Identity: f.source(identity.ID{Role: identity.Router, Name: name}),
-		GRPC: "127.0.0.1:0", Globals: []string{global}, Version: "test",
-	})
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	return n.Addresses().GRPC, f.goes(n.Run)
 }
 
 // comesTo repeats a command until want accepts its outcome.
@@ -119,7 +56,7 @@ type reporter struct {
 
 func (f *fleet) report(addr, region string, g *clusterpb.Generation) (r *reporter, end func()) {
 	f.t.Helper()
-	conn, err := rpc.Dial(addr, f.source(identity.ID{Role: identity.Gateway, Region: region, Name: "w1"}), identity.HasRole("acme", identity.Global))
+	conn, err := rpc.Dial(addr, f.Source(identity.ID{Role: identity.Gateway, Region: region, Name: "w1"}), identity.HasRole("acme", identity.Global))
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -167,7 +104,7 @@ func (r *reporter) apps(n int, class uint32, stamp time.Time) uint64 {
 // An operator runs the command that the alarm names, and the alarm ends.
 func TestTheAlarmOfTheBrakeNamesTheCommandThatEndsIt(t *testing.T) {
 	f := newFleet(t)
-	g1, _ := f.globalNode("g1")
+	g1, _ := f.Global("g1")
 	as := f.as(identity.Operator)
 	at := append([]string{"--node", g1.GRPC}, as...)
 	comesTo(t, ok, words("region add ams --generation 1-00000000000000ff", at...)...)
@@ -198,8 +135,8 @@ func TestTheAlarmOfTheBrakeNamesTheCommandThatEndsIt(t *testing.T) {
 
 func TestARegionIsRemovedAtAnyGlobalNodeOnceItsGatewaysAreGone(t *testing.T) {
 	f := newFleet(t)
-	g1, _ := f.globalNode("g1")
-	g2, _ := f.globalNode("g2", g1.Gossip)
+	g1, _ := f.Global("g1")
+	g2, _ := f.Global("g2", g1.Gossip)
 	as := f.as(identity.Operator)
 	at1, at2 := append([]string{"--node", g1.GRPC}, as...), append([]string{"--node", g2.GRPC}, as...)
 	comesTo(t, ok, words("region add ams --generation 1-00000000000000ff", at1...)...)
@@ -236,8 +173,8 @@ func TestARegionIsRemovedAtAnyGlobalNodeOnceItsGatewaysAreGone(t *testing.T) {
 
 func TestAGlobalNodeThatIsGoneIsEvictedFromStatus(t *testing.T) {
 	f := newFleet(t)
-	g1, _ := f.globalNode("g1")
-	_, stop := f.globalNode("g2", g1.Gossip)
+	g1, _ := f.Global("g1")
+	_, stop := f.Global("g2", g1.Gossip)
 	at := append([]string{"--node", g1.GRPC}, f.as(identity.Operator)...)
 	comesTo(t, func(o outcome) bool { return strings.Contains(o.out, `"g2"`) }, words("status -o json", at...)...)
 	if got := run(t, "", words("worker evict g1", at...)...); got.code != exit.Failed {
@@ -256,7 +193,7 @@ func TestAGlobalNodeThatIsGoneIsEvictedFromStatus(t *testing.T) {
 // This test follows docs/runbooks/global-gone.md.
 func TestRegionsComeBackAfterGlobalLostItsDisks(t *testing.T) {
 	f := newFleet(t)
-	g1, stop := f.globalNode("g1")
+	g1, stop := f.Global("g1")
 	as := f.as(identity.Operator)
 	at := append([]string{"--node", g1.GRPC}, as...)
 	comesTo(t, ok, words("region add ams --generation 1-00000000000000ff", at...)...)
@@ -266,10 +203,10 @@ func TestRegionsComeBackAfterGlobalLostItsDisks(t *testing.T) {
 	knows := func(o outcome) bool { return strings.Contains(o.out, "ams") }
 	comesTo(t, knows, words("where app-1", asks...)...)
 	stop()
-	if err := os.RemoveAll(filepath.Join(f.dir, "g1")); err != nil {
+	if err := os.RemoveAll(filepath.Join(f.Dir, "g1")); err != nil {
 		t.Fatal(err)
 	}
-	f.globalAt(g1.GRPC, "g1")
+	f.GlobalAt(g1.GRPC, "g1")
 	command := regexp.MustCompile(`firebreak (region add ams --generation [0-9a-f-]+)`)
 	told := comesTo(t, func(o outcome) bool { return command.MatchString(o.out) }, words("status", asks...)...)
 	if got := run(t, "", words("where app-1", asks...)...); !knows(got) {
@@ -287,7 +224,7 @@ func TestRegionsComeBackAfterGlobalLostItsDisks(t *testing.T) {
 // reseed, and the disks are new.
 func TestARegionInAnOldGenerationSaysWhichOneCounts(t *testing.T) {
 	f := newFleet(t)
-	g, _ := f.globalNode("g1")
+	g, _ := f.Global("g1")
 	const now = "2-00000000000000ff"
 	comesTo(t, ok, words("region add iad --generation "+now+" --node "+g.GRPC, f.as(identity.Operator)...)...)
 	w := f.worker("iad", "w1", g.GRPC)

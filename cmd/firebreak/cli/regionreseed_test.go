@@ -49,13 +49,13 @@ func TestReseedTakesACopyThatLiesOnOneHost(t *testing.T) {
 	for _, name := range []string{"a", "b", "c"} {
 		n := &reseedable{fakeRegion: fakeRegion{node: name}}
 		nodes[name] = n
-		address := f.serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: name}, func(s grpc.ServiceRegistrar) {
+		address := f.Serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: name}, func(s grpc.ServiceRegistrar) {
 			regionpb.RegisterRegionServiceServer(s, n)
 		})
 		n.grpc = address
 		record.Gateways = append(record.Gateways, &globalpb.Gateway{Node: name, Address: address})
 	}
-	g := f.serve(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
+	g := f.Serve(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
 		globalpb.RegisterOperatorServiceServer(s, &fakeGlobal{})
 		globalpb.RegisterDirectoryServiceServer(s, &fakeDirectory{regions: []*globalpb.RegionInfo{{
 			Region: "iad", Generation: &clusterpb.Generation{Number: 1, Bits: 7}, Record: record,
@@ -82,10 +82,10 @@ func TestReseedTakesACopyThatLiesOnOneHost(t *testing.T) {
 func TestANodeJoinsAReseedBeforeAGatewayHasReported(t *testing.T) {
 	f := newFleet(t)
 	n := &reseedable{fakeRegion: fakeRegion{node: "a"}}
-	address := f.serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: "a"}, func(s grpc.ServiceRegistrar) {
+	address := f.Serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: "a"}, func(s grpc.ServiceRegistrar) {
 		regionpb.RegisterRegionServiceServer(s, n)
 	})
-	g := f.serve(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
+	g := f.Serve(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
 		globalpb.RegisterDirectoryServiceServer(s, &fakeDirectory{regions: []*globalpb.RegionInfo{{Region: "iad", Generation: &clusterpb.Generation{Number: 2, Bits: 7}}}})
 	})
 	got := run(t, "", words("region reseed iad --join "+address+" --node "+g, f.as(identity.Operator)...)...)

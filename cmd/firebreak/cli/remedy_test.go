@@ -26,7 +26,7 @@ type person struct {
 }
 
 func (s *served) person() person {
-	me := s.files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "person"})
+	me := s.Files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "person"})
 	for name, value := range map[string]string{"ROUTER": s.flags[1], "CERT": me.Cert, "KEY": me.Key, "CA": me.CA} {
 		s.t.Setenv("FIREBREAK_"+name, value)
 	}

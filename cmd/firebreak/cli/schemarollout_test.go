@@ -37,17 +37,17 @@ func newRollouts(t *testing.T, names ...string) *rollouts {
 	for _, name := range names {
 		n, err := region.New(t.Context(), region.Config{
 			Fleet: "acme", Region: flt.Region(name), Node: flt.Worker(name + "-1"), Generation: quic.Generation{Number: 1, Bits: 7}, Gateway: true,
-			Data: filepath.Join(f.dir, name), Identity: f.source(identity.ID{Role: identity.Gateway, Region: name, Name: name + "-1"}),
+			Data: filepath.Join(f.Dir, name), Identity: f.Source(identity.ID{Role: identity.Gateway, Region: name, Name: name + "-1"}),
 			Gossip: "127.0.0.1:0", GRPC: "127.0.0.1:0", Durability: sqlite.OS, Version: "test",
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.goes(n.Run)
+		f.Go(n.Run)
 		r.nodes[name] = n.Addresses().GRPC
 		r.router.known = append(r.router.known, &routerpb.RegionInfo{Region: name, Gateways: []string{r.nodes[name]}, Coverage: covered(name, true)})
 	}
-	r.flags = append(f.as(identity.Operator), "--router", f.router(r.router))
+	r.flags = append(f.as(identity.Operator), "--router", f.ServeRouter(r.router))
 	for _, address := range r.nodes {
 		eventually(t, "node is ready", func() bool {
 			return run(t, "", append(f.as(identity.Operator), "status", "--node", address)...).code == 0

@@ -71,14 +71,14 @@ func newWatched(t *testing.T) (r *rollouts, iad, fra *watchedRegion) {
 	r = &rollouts{t: t, router: &fakeRouter{}}
 	start := func(name string) *watchedRegion {
 		w := &watchedRegion{name: name, boot: 1}
-		w.address = f.serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: name, Name: "a"}, func(s grpc.ServiceRegistrar) {
+		w.address = f.Serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: name, Name: "a"}, func(s grpc.ServiceRegistrar) {
 			regionpb.RegisterRegionServiceServer(s, w)
 		})
 		r.router.known = append(r.router.known, &routerpb.RegionInfo{Region: name, Gateways: []string{w.address}, Coverage: covered(name, true)})
 		return w
 	}
 	iad, fra = start("iad"), start("fra")
-	r.flags = append(f.as(identity.Operator), "--router", f.router(r.router))
+	r.flags = append(f.as(identity.Operator), "--router", f.ServeRouter(r.router))
 	return r, iad, fra
 }
 

@@ -188,7 +188,7 @@ func (*slowed) Exec(context.Context, *regionpb.ExecRequest) (*regionpb.ExecRespo
 
 func TestExecSaysHowLongTheBudgetDelayedIt(t *testing.T) {
 	f := newFleet(t)
-	node := f.region(&slowed{})
+	node := f.ServeRegion(&slowed{})
 	for _, format := range []string{"json", "ndjson"} {
 		got := run(t, "", append([]string{"exec", "DELETE FROM t", "-o", format, "--node", node}, f.as(identity.Operator)...)...)
 		if got.code != 0 || !strings.Contains(got.out, `"delayed_ms":1500`) {

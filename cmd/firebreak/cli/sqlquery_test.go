@@ -17,7 +17,7 @@ func TestASatisfiedPolicyIsEnough(t *testing.T) {
 		satisfied bool
 		want      int
 	}{{"--policy any", true, 0}, {"--policy quorum --quorum 2", false, 4}, {"--policy all", true, 4}} {
-		addr := f.router(&fakeRouter{query: []*routerpb.QueryResponse{
+		addr := f.ServeRouter(&fakeRouter{query: []*routerpb.QueryResponse{
 			{Columns: []string{"n"}}, {End: &routerpb.QueryEnd{Satisfied: c.satisfied, Coverage: []*clusterpb.Coverage{live, timedOut}}}}})
 		got := run(t, "", words("query SELECT -o json --router "+addr+" "+c.policy, me...)...)
 		if got.code != c.want || strings.Contains(got.out, `"satisfied"`) == (c.policy == "--policy all") {
@@ -28,7 +28,7 @@ func TestASatisfiedPolicyIsEnough(t *testing.T) {
 
 func TestAnUnknownRegionIsAUsageError(t *testing.T) {
 	f := newFleet(t)
-	addr := f.router(&fakeRouter{known: []*routerpb.RegionInfo{{Region: "iad"}, {Region: "ams"}}})
+	addr := f.ServeRouter(&fakeRouter{known: []*routerpb.RegionInfo{{Region: "iad"}, {Region: "ams"}}})
 	got := run(t, "", words("query SELECT --region fra --router "+addr, f.as(identity.Client)...)...)
 	if got.code != 2 || !strings.Contains(got.err, "iad, ams") {
 		t.Error(got)
@@ -38,7 +38,7 @@ func TestAnUnknownRegionIsAUsageError(t *testing.T) {
 func TestCountsOfSeveralRegionsHintAtReduce(t *testing.T) {
 	f := newFleet(t)
 	me := f.as(identity.Client)
-	addr := f.router(&fakeRouter{query: []*routerpb.QueryResponse{
+	addr := f.ServeRouter(&fakeRouter{query: []*routerpb.QueryResponse{
 		{Columns: []string{"n"}}, {End: &routerpb.QueryEnd{Complete: true, Coverage: []*clusterpb.Coverage{live, pruned}}}}})
 	for sql, hint := range map[string]bool{"SELECT app, COUNT(*) FROM fleet_current GROUP BY app": true, "SELECT account FROM t": false} {
 		got := run(t, "", append([]string{"query", sql, "--router", addr}, me...)...)

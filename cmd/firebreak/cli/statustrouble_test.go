@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -25,7 +26,7 @@ func unreachable(region string, age time.Duration) *routerpb.RegionInfo {
 
 func TestStatusShowsARegionThatIsDown(t *testing.T) {
 	f := newFleet(t)
-	addr := f.router(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{unreachable("ams", 25*time.Second)}}})
+	addr := f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{unreachable("ams", 25*time.Second)}}})
 	got := run(t, "", words("status --router "+addr, f.as(identity.Operator)...)...)
 	if got.code != 4 || !strings.Contains(got.out, "Does not answer: region ams (critical") {
 		t.Error(got)
@@ -34,7 +35,7 @@ func TestStatusShowsARegionThatIsDown(t *testing.T) {
 
 func TestStatusOfAGlobalNodeShowsARegionThatIsDown(t *testing.T) {
 	f := newFleet(t)
-	addr := f.serve(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
+	addr := f.Serve(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
 		globalpb.RegisterDirectoryServiceServer(s, &fakeDirectory{regions: []*globalpb.RegionInfo{
 			{Region: "iad", ConfirmedAgeMs: 900}, {Region: "ams", ConfirmedAgeMs: 25000}, {Region: "fra", ConfirmedAgeMs: -1},
 		}})
@@ -48,8 +49,8 @@ func TestStatusOfAGlobalNodeShowsARegionThatIsDown(t *testing.T) {
 // Gateways report drained workers that the command does not ask.
 func TestStatusOfARouterNamesDrainedWorkers(t *testing.T) {
 	f := newFleet(t)
-	gateway := f.region(&fakeRegion{fit: true, draining: []string{"w1", "w5"}})
-	addr := f.router(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{gateway}, Coverage: live}}}})
+	gateway := f.ServeRegion(&fakeRegion{fit: true, draining: []string{"w1", "w5"}})
+	addr := f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{gateway}, Coverage: live}}}})
 	me := f.as(identity.Operator)
 	got := run(t, "", words("status --router "+addr, me...)...)
 	if !regexp.MustCompile(`(?m)w1 .* ready, draining (.*\n)+region +iad +w5 +draining`).MatchString(got.out) || got.code != 0 {
@@ -64,11 +65,11 @@ func TestStatusOfARouterNamesDrainedWorkers(t *testing.T) {
 // then the gateways that those know.
 func TestStatusOfARouterAsksTheNodesToo(t *testing.T) {
 	f := newFleet(t)
-	second, third := f.region(&fakeRegion{fit: true, node: "w2"}), nowhere(t)
-	first := f.region(&fakeRegion{fit: true, node: "w1", members: []*regionpb.Member{
+	second, third := f.ServeRegion(&fakeRegion{fit: true, node: "w2"}), fleettest.Nowhere(t)
+	first := f.ServeRegion(&fakeRegion{fit: true, node: "w1", members: []*regionpb.Member{
 		{Node: "w2", State: "alive", Gateway: second, Behind: 12}, {Node: "w3", State: "dead", StateAgeMs: 40000, Gateway: third}, {Node: "w4", State: "dead"},
 	}})
-	addr := f.router(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{first, third}, Coverage: live}}}})
+	addr := f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{first, third}, Coverage: live}}}})
 	me := f.as(identity.Operator)
 	got := run(t, "", words("status --router "+addr, me...)...)
 	if got.code != 4 || !strings.Contains(got.out, "w2") || strings.Count(got.out, "Does not run: iad/w3 (warning, for 40s)") != 1 || strings.Count(got.out, "Does not answer: iad/w4") != 1 || !strings.Contains(got.out, "firebreak worker evict w3 --node "+first) {
@@ -90,10 +91,10 @@ func TestStatusOfARouterAsksTheNodesToo(t *testing.T) {
 // dev.json still contains a node after its eviction.
 func TestANodeThatWasEvictedIsNoTrouble(t *testing.T) {
 	f := newFleet(t)
-	op := f.files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "dev"})
+	op := f.Files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "dev"})
 	region := &fakeRegion{fit: true, members: []*regionpb.Member{{Node: "w2", State: "dead"}}}
 	dev := devfile.Dev{Fleet: "acme", Operator: &devfile.Identity{Cert: op.Cert, Key: op.Key, CA: op.CA}, Nodes: []devfile.Node{
-		{Role: "region", Region: "iad", Name: "w1", GRPC: f.region(region), PID: 1}, {Role: "region", Region: "iad", Name: "w2", GRPC: nowhere(t), PID: 1},
+		{Role: "region", Region: "iad", Name: "w1", GRPC: f.ServeRegion(region), PID: 1}, {Role: "region", Region: "iad", Name: "w2", GRPC: fleettest.Nowhere(t), PID: 1},
 	}}
 	dir := t.TempDir()
 	if err := dev.Write(dir); err != nil {
@@ -111,9 +112,9 @@ func TestANodeThatWasEvictedIsNoTrouble(t *testing.T) {
 func TestEqualAlarmsStandThereOnce(t *testing.T) {
 	f := newFleet(t)
 	long := "36 of 53 apps were withdrawn within 10 minutes, which is more than half of them, so they stay until somebody says that this is meant"
-	second := f.region(&fakeRegion{fit: true, node: "w2", alarms: []string{long}})
-	first := f.region(&fakeRegion{fit: false, node: "w1", alarms: []string{long}, members: []*regionpb.Member{{Node: "w2", State: "alive", Gateway: second}}})
-	addr := f.router(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{first}, Coverage: live}}}})
+	second := f.ServeRegion(&fakeRegion{fit: true, node: "w2", alarms: []string{long}})
+	first := f.ServeRegion(&fakeRegion{fit: false, node: "w1", alarms: []string{long}, members: []*regionpb.Member{{Node: "w2", State: "alive", Gateway: second}}})
+	addr := f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{first}, Coverage: live}}}})
 	got := run(t, "", words("status --router "+addr, f.as(identity.Operator)...)...)
 	if strings.Count(got.out, long) != 1 || !strings.Contains(got.out, "iad/w1 and iad/w2") || got.code != 4 {
 		t.Error(got)
@@ -129,7 +130,7 @@ func TestEqualAlarmsStandThereOnce(t *testing.T) {
 func TestStatusShowsACertificateThatEndsSoon(t *testing.T) {
 	f := newFleet(t)
 	ends := time.Now().Add(3 * 24 * time.Hour)
-	addr := f.router(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, CertificateEndsUnixMs: ends.UnixMilli()}})
+	addr := f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, CertificateEndsUnixMs: ends.UnixMilli()}})
 	got := run(t, "", words("status --router "+addr, f.as(identity.Operator)...)...)
 	if !strings.Contains(got.out, "ready, certificate ends "+ends.UTC().Format(time.DateOnly)) {
 		t.Error(got)
@@ -151,11 +152,11 @@ func TestMachineGetFindsTheRegion(t *testing.T) {
 		{"a region is down", &fakeRegion{fit: true}, true, 4, "region ams"},
 		{"a node that may lack some", &fakeRegion{}, false, 4, "too few peers"},
 	} {
-		regions := []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{f.region(c.region)}, Coverage: live}}
+		regions := []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{f.ServeRegion(c.region)}, Coverage: live}}
 		if c.down {
-			regions = append(regions, &routerpb.RegionInfo{Region: "ams", Gateways: []string{nowhere(t)}})
+			regions = append(regions, &routerpb.RegionInfo{Region: "ams", Gateways: []string{fleettest.Nowhere(t)}})
 		}
-		addr := f.router(&fakeRouter{known: regions})
+		addr := f.ServeRouter(&fakeRouter{known: regions})
 		if got := run(t, "", words("machine get m1 --router "+addr, me...)...); got.code != c.code || !strings.Contains(got.out+got.err, c.says) {
 			t.Errorf("%s: %v", c.name, got)
 		}
@@ -165,7 +166,7 @@ func TestMachineGetFindsTheRegion(t *testing.T) {
 // The process runs but refuses this caller. Advice to start or evict it would
 // be wrong.
 func TestWhoMayNotAskIsNotToldToStartIt(t *testing.T) {
-	addr := newFleet(t).region(&fakeRegion{})
+	addr := newFleet(t).ServeRegion(&fakeRegion{})
 	got := run(t, "", words("status --node "+addr, newFleet(t).as(identity.Operator)...)...)
 	if got.code != 6 || !strings.Contains(got.out, "this command may not ask it: ") || strings.Contains(got.out, "Start it") {
 		t.Error(got)
@@ -181,7 +182,7 @@ func TestStatusIsWhatTheRouterSaysOfTheWholeFleet(t *testing.T) {
 		{Role: "global", Name: "g1", State: "alive", GlobalStatus: &globalpb.StatusResponse{Node: "g1", Serving: true}},
 		{Role: "router", Name: "r1", State: "alive", RouterStatus: &routerpb.StatusResponse{Node: "r1", Ready: true}},
 	}}
-	addr := f.router(&fakeRouter{fleet: fleet})
+	addr := f.ServeRouter(&fakeRouter{fleet: fleet})
 	me := f.as(identity.Operator)
 	got := run(t, "", words("status --router "+addr, me...)...)
 	if got.code != 0 || !strings.Contains(got.out, "w7") || !strings.Contains(got.out, "g1") {

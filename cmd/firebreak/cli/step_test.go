@@ -60,8 +60,8 @@ func TestEveryCommandOfATroubleWorksAsPrinted(t *testing.T) {
 			all.Go(func() error {
 				t.Run(c.region, func(t *testing.T) {
 					played.Add(1)
-					f := &fleet{t, t.TempDir(), s.ca}
-					f.write("ca.pem", s.ca.CertPEM())
+					f := newFleet(t)
+					f.CA.Authority = s.CA.Authority
 					c.play(&scene{fleet: f, global: s.global, router: s.flags[1], region: c.region, me: person{t, t.TempDir()}, hosts: map[string]*host{}, stage: &shared})
 				})
 				return nil
@@ -184,16 +184,16 @@ func nodeLosesItsDisk(s *scene) {
 // globalLosesItsDisk needs a fleet of its own.
 func globalLosesItsDisk(t *testing.T, shared *stage) {
 	f := newFleet(t)
-	g, stop := f.globalNode("g1")
+	g, stop := f.Global("g1")
 	served := &served{fleet: f, global: g.GRPC, flags: append(f.routerOf(g.GRPC), f.as(identity.Operator)...)}
 	s := &scene{fleet: f, global: g.GRPC, region: "ams", me: served.person(), stage: shared}
 	s.list()
 	s.me.sees(func(o outcome) bool { return strings.Contains(o.out, "ams") }, "status")
 	stop()
-	if err := os.RemoveAll(filepath.Join(f.dir, "g1")); err != nil {
+	if err := os.RemoveAll(filepath.Join(f.Dir, "g1")); err != nil {
 		t.Fatal(err)
 	}
-	f.globalAt(g.GRPC, "g1")
+	f.GlobalAt(g.GRPC, "g1")
 	s.shows(trouble.GlobalLacksRegion).run(0, firstGeneration).ends()
 
 	// Explain finds this trouble only in the moments in which status does not know the cause yet.

@@ -89,7 +89,7 @@ func (s *scene) host(name string, seeds ...*host) *host {
 	h := &host{scene: s, worker: worker{t: s.t, socket: filepath.Join(dir, "s")}}
 	h.cfg = region.Config{
 		Fleet: "acme", Region: names.Region(s.region), Node: names.Worker(name), Generation: quic.Generation{Number: 1, Bits: 7}, Data: filepath.Join(dir, "d"),
-		Identity: s.source(identity.ID{Role: identity.Gateway, Region: s.region, Name: name}), Gateway: true, Globals: []string{s.global},
+		Identity: s.Source(identity.ID{Role: identity.Gateway, Region: s.region, Name: name}), Gateway: true, Globals: []string{s.global},
 		Gossip: loopback.Host() + ":0", GRPC: loopback.Host() + ":0", Socket: h.socket, Durability: sqlite.OS, Version: "test", AlarmsEarlier: time.Hour,
 	}
 	for _, seed := range seeds {
@@ -109,7 +109,7 @@ func (h *host) start() *host {
 	h.cfg.Gossip, h.cfg.GRPC = n.Addresses().Gossip, n.Addresses().GRPC
 	ended := make(chan struct{})
 	h.ended = ended
-	h.stop = h.scene.goes(func(ctx context.Context) error {
+	h.stop = h.scene.Go(func(ctx context.Context) error {
 		defer close(ended)
 		if err := n.Run(ctx); !errors.Is(err, region.ErrRestart) {
 			return err

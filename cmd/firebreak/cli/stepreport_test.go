@@ -91,7 +91,7 @@ func (s *scene) poison(n int) *host {
 	s.polls([]string{"explain", s.region}, func(o outcome) bool { return strings.Contains(o.out, s.region+"-good") })
 	var proxies []*catalog.Client
 	for i := range 3 {
-		files := s.files(identity.ID{Fleet: "acme", Role: identity.Client, Name: fmt.Sprint(s.region, "-proxy", i)})
+		files := s.Files(identity.ID{Fleet: "acme", Role: identity.Client, Name: fmt.Sprint(s.region, "-proxy", i)})
 		var c *catalog.Client
 		c, err := catalog.New(catalog.Config{
 			Routers: []string{s.router}, Cert: files.Cert, Key: files.Key, CA: files.CA, AliveWithin: time.Second,
@@ -106,7 +106,7 @@ func (s *scene) poison(n int) *host {
 			s.t.Fatal(err)
 		}
 		c.Watch(s.region)
-		s.goes(c.Run)
+		s.Go(c.Run)
 		proxies = append(proxies, c)
 	}
 	for _, c := range proxies { // or else the good machine is held together with the bad ones

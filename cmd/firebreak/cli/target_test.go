@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -19,7 +20,7 @@ import (
 // and returns its directory.
 func (f *fleet) devOf(global, router string) string {
 	f.t.Helper()
-	op := f.files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "dev"})
+	op := f.Files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "dev"})
 	dir := f.t.TempDir()
 	dev := devfile.Dev{Fleet: "acme", Operator: &devfile.Identity{Cert: op.Cert, Key: op.Key, CA: op.CA}, Nodes: []devfile.Node{
 		{Role: "global", Name: "g1", GRPC: global}, {Role: "router", Name: "r1", GRPC: router},
@@ -40,7 +41,7 @@ func foundIn(region string) *fakeRouter {
 
 func TestOnceAnAddressIsGivenNothingComesFromDev(t *testing.T) {
 	f := newFleet(t)
-	router := f.router(foundIn("iad"))
+	router := f.ServeRouter(foundIn("iad"))
 	dir := f.devOf(f.global(&fakeGlobal{}), router)
 	if got := run(t, "", "region", "add", "fra"); got.code != 0 {
 		t.Fatalf("the dev federation by itself: %v", got)
@@ -67,18 +68,18 @@ func TestOnceAnAddressIsGivenNothingComesFromDev(t *testing.T) {
 
 func TestVariablesStandForFlags(t *testing.T) {
 	f := newFleet(t)
-	me := f.files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "me"})
-	t.Setenv("FIREBREAK_ROUTER", nowhere(t)+","+f.router(foundIn("iad")))
+	me := f.Files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "me"})
+	t.Setenv("FIREBREAK_ROUTER", fleettest.Nowhere(t)+","+f.ServeRouter(foundIn("iad")))
 	t.Setenv("FIREBREAK_CERT", me.Cert)
 	t.Setenv("FIREBREAK_KEY", me.Key)
 	t.Setenv("FIREBREAK_CA", me.CA)
 	if got := run(t, "", "where", "web"); got.code != 0 {
 		t.Errorf("%v", got)
 	}
-	if got := run(t, "", "machine", "list", "--node", f.region(&fakeRegion{})); got.code != 0 {
+	if got := run(t, "", "machine", "list", "--node", f.ServeRegion(&fakeRegion{})); got.code != 0 {
 		t.Errorf("an address flag beside a certificate of variables: %v", got)
 	}
-	if got := run(t, "", "where", "web", "--router", f.router(foundIn("ams"))); !strings.Contains(got.out, "ams") {
+	if got := run(t, "", "where", "web", "--router", f.ServeRouter(foundIn("ams"))); !strings.Contains(got.out, "ams") {
 		t.Errorf("a flag counts first: %v", got)
 	}
 }
@@ -87,15 +88,15 @@ func TestContextsNameFleets(t *testing.T) {
 	f := newFleet(t)
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	t.Setenv(devfile.EnvDir, "") // this variable would take precedence over the context
-	me := f.files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "me"})
+	me := f.Files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "me"})
 	with := " --cert " + me.Cert + " --key " + me.Key + " --ca " + me.CA
 	for _, step := range []struct {
 		line string
 		code int
 		says string
 	}{
-		{"context set prod --router " + f.router(foundIn("iad")) + with, 0, "context use prod"},
-		{"context set test --router " + f.router(foundIn("ams")) + with, 0, ""},
+		{"context set prod --router " + f.ServeRouter(foundIn("iad")) + with, 0, "context use prod"},
+		{"context set test --router " + f.ServeRouter(foundIn("ams")) + with, 0, ""},
 		{"context set bad --router nonsense" + with, 2, "nonsense"},
 		{"context set bad --router 127.0.0.1:1", 2, "belong together"},
 		{"context set bad" + with, 2, "give --router"},
@@ -123,7 +124,7 @@ func TestAHomeWithoutContextsIsNoTrouble(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("XDG_CONFIG_HOME", file)
-	if got := run(t, "", words("where web --router "+f.router(foundIn("iad")), f.as(identity.Operator)...)...); got.code != 0 {
+	if got := run(t, "", words("where web --router "+f.ServeRouter(foundIn("iad")), f.as(identity.Operator)...)...); got.code != 0 {
 		t.Error(got)
 	}
 }
@@ -150,7 +151,7 @@ func TestAFederationThatStartsIsNotMissing(t *testing.T) {
 func TestAnUnreachableAddressStandsThereOnce(t *testing.T) {
 	f := newFleet(t)
 	me := f.as(identity.Client)
-	addr := nowhere(t)
+	addr := fleettest.Nowhere(t)
 	socket := filepath.Join(t.TempDir(), "none.sock")
 	for line, name := range map[string]string{
 		"where web --router " + addr: addr, "machine list --node " + addr: addr, "machine list --socket " + socket: socket, "status --node " + addr: addr,

@@ -48,7 +48,7 @@ type trafficFleet struct {
 // newTrafficFleet publishes the machines of the cases, and waits until the catalog has them.
 func newTrafficFleet(t *testing.T, cases []trafficCase) *trafficFleet {
 	f := &trafficFleet{fleet: newFleet(t)}
-	g, _ := f.globalNode("g1")
+	g, _ := f.Global("g1")
 	operator := f.as(identity.Operator)
 	for name, locality := range map[string]string{"iad": "near", "ams": "far", "ewr": "near", "ord": "near"} {
 		comesTo(t, ok, words("region add "+name+" --generation 1-0000000000000007 --node "+g.GRPC, operator...)...)
@@ -70,13 +70,13 @@ func newTrafficFleet(t *testing.T, cases []trafficCase) *trafficFleet {
 		}
 	}
 	r, err := router.New(t.Context(), router.Config{
-		Fleet: "acme", Node: "r1", Locality: "near", Data: t.TempDir(), Identity: f.source(identity.ID{Role: identity.Router, Name: "r1"}),
+		Fleet: "acme", Node: "r1", Locality: "near", Data: t.TempDir(), Identity: f.Source(identity.ID{Role: identity.Router, Name: "r1"}),
 		GRPC: "127.0.0.1:0", HTTP: "127.0.0.1:0", Globals: []string{g.GRPC}, Version: "test",
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.goes(r.Run)
+	f.Go(r.Run)
 	f.flags, f.routerHTTP = append(operator, "--router", r.Addresses().GRPC), r.Addresses().HTTP
 	comesTo(t, func(o outcome) bool {
 		return ok(o) && strings.Count(o.out, `"near"`)+strings.Count(o.out, `"far"`) == 4
@@ -96,22 +96,22 @@ func newTrafficFleet(t *testing.T, cases []trafficCase) *trafficFleet {
 }
 
 func (f *trafficFleet) startEdge(router string) {
-	t, files := f.t, f.files(identity.ID{Fleet: "acme", Role: identity.Client, Name: "edge"})
+	t, files := f.t, f.Files(identity.ID{Fleet: "acme", Role: identity.Client, Name: "edge"})
 	var err error
 	if f.catalog, err = catalog.New(catalog.Config{Routers: []string{router}, Cert: files.Cert, Key: files.Key, CA: files.CA, Locality: "near"}); err != nil {
 		t.Fatal(err)
 	}
-	f.goes(f.catalog.Run)
+	f.Go(f.catalog.Run)
 	names, err := nameserver.Open(nameserver.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Domain: "fleet.test", Rate: 1 << 20, Catalog: f.catalog})
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.goes(names.Run)
+	f.Go(names.Run)
 	discovery, err := xds.Open(xds.Config{Listen: "127.0.0.1:0", Catalog: f.catalog})
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.goes(discovery.Run)
+	f.Go(discovery.Run)
 	f.dns, f.xds = names.Addr(), discovery.Addr()
 }
 

@@ -89,7 +89,7 @@ func TestDumpIsRefusedWithTheWayThatWorks(t *testing.T) {
 func TestListsOfMachinesAreReadOrRefusedWithTheWay(t *testing.T) {
 	f := newFleet(t)
 	r := &fakeRegion{}
-	addr := f.region(r)
+	addr := f.ServeRegion(r)
 	for text, want := range map[string]string{
 		`{"id":"db-1","app":"db","image":"db:\udc9f"}`:                       "line 1: half of a surrogate pair",
 		`{"id":"db-\ud83c","app":"db"}`:                                      "line 1: half of a surrogate pair",

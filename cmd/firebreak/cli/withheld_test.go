@@ -50,7 +50,7 @@ func held(t *testing.T) (path string, flags []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr := f.serve(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: "w1"}, func(s grpc.ServiceRegistrar) {
+	addr := f.Serve(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: "w1"}, func(s grpc.ServiceRegistrar) {
 		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithStores(func() []admin.Lane { return []admin.Lane{{Records: db}} }))
 	})
 	return path, append([]string{"--node", addr}, f.as(identity.Operator)...)

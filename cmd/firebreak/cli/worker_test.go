@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
@@ -23,7 +24,7 @@ func TestWorkerEvict(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr := f.serve(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: "w1"}, func(s grpc.ServiceRegistrar) {
+	addr := f.Serve(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: "w1"}, func(s grpc.ServiceRegistrar) {
 		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithWorkers(
 			func(_ context.Context, worker, who string, shrink bool) (uint64, int, error) {
 				switch {
@@ -35,7 +36,7 @@ func TestWorkerEvict(t *testing.T) {
 				return 7, 3, nil
 			}))
 	})
-	seen := f.serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: "w3"}, func(s grpc.ServiceRegistrar) {
+	seen := f.Serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: "w3"}, func(s grpc.ServiceRegistrar) {
 		regionpb.RegisterRegionServiceServer(s, &fakeRegion{node: "w3", members: []*regionpb.Member{{Node: "w2", State: "dead"}, {Node: "w1", State: "alive"}}})
 		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithWorkers(
 			func(_ context.Context, worker, _ string, _ bool) (uint64, int, error) {
@@ -45,14 +46,14 @@ func TestWorkerEvict(t *testing.T) {
 				return 7, 3, nil
 			}))
 	})
-	other := f.region(&fakeRegion{node: "a1", members: []*regionpb.Member{{Node: "w2", State: "alive"}}})
-	twin := f.region(&fakeRegion{node: "a1", members: []*regionpb.Member{{Node: "w2", State: "dead"}}})
+	other := f.ServeRegion(&fakeRegion{node: "a1", members: []*regionpb.Member{{Node: "w2", State: "alive"}}})
+	twin := f.ServeRegion(&fakeRegion{node: "a1", members: []*regionpb.Member{{Node: "w2", State: "dead"}}})
 	for _, c := range []struct {
 		name, worker string
 		second       string // address of a gateway in another region
 		code         int
-	}{{"the region that misses it", "w2", other, 0}, {"one that runs", "w1", other, 1}, {"the one that is asked", "w3", other, 1}, {"one that nobody knows", "w9", other, 3}, {"two regions miss it", "w2", twin, 2}, {"one of them is named", "iad/w2", twin, 0}, {"a region is down", "w2", nowhere(t), 2}} {
-		router := f.router(&fakeRouter{known: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{seen}}, {Region: "ams", Gateways: []string{c.second}}}})
+	}{{"the region that misses it", "w2", other, 0}, {"one that runs", "w1", other, 1}, {"the one that is asked", "w3", other, 1}, {"one that nobody knows", "w9", other, 3}, {"two regions miss it", "w2", twin, 2}, {"one of them is named", "iad/w2", twin, 0}, {"a region is down", "w2", fleettest.Nowhere(t), 2}} {
+		router := f.ServeRouter(&fakeRouter{known: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{seen}}, {Region: "ams", Gateways: []string{c.second}}}})
 		if got := run(t, "", words("worker evict "+c.worker+" --router "+router, f.as(identity.Operator)...)...); got.code != c.code {
 			t.Errorf("%s: %v", c.name, got)
 		}
@@ -85,7 +86,7 @@ func TestWorkerEvictDialsTheAddressThatTheRouterKnows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	gateway := f.serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: "w3"}, func(s grpc.ServiceRegistrar) {
+	gateway := f.Serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: "w3"}, func(s grpc.ServiceRegistrar) {
 		regionpb.RegisterRegionServiceServer(s, &fakeRegion{node: "w3", members: []*regionpb.Member{{Node: "w1", State: "dead", Address: "192.0.2.11:7400"}}})
 		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithWorkers(
 			func(context.Context, string, string, bool) (uint64, int, error) { return 7, 0, nil }))
@@ -100,12 +101,12 @@ func TestWorkerEvictDialsTheAddressThatTheRouterKnows(t *testing.T) {
 		code          int
 		says          string
 	}{
-		{"it answers", f.region(&fakeRegion{node: "w1"}), 1, "hears no peer; check its UDP port 192.0.2.11:7400, or stop it first"},
+		{"it answers", f.ServeRegion(&fakeRegion{node: "w1"}), 1, "hears no peer; check its UDP port 192.0.2.11:7400, or stop it first"},
 		{"another node has its address", gateway, 0, "w1 is evicted"},
-		{"nothing listens", nowhere(t), 0, "w1 is evicted"},
+		{"nothing listens", fleettest.Nowhere(t), 0, "w1 is evicted"},
 		{"its host is silent", mute.Addr().String(), 0, "w1 is evicted"},
 	} {
-		router := f.router(&fakeRouter{
+		router := f.ServeRouter(&fakeRouter{
 			known: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{gateway}}},
 			fleet: &routerpb.FleetResponse{Processes: []*routerpb.Process{{Role: "region", Region: "iad", Name: "w1", Address: c.address}}},
 		})
