@@ -1,57 +1,14 @@
 package lab
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/lab/link"
 )
-
-// Kind is the first word of a command.
-type Kind string
-
-// The kinds of faults, and Heal, which mends all of them.
-const (
-	Partition  Kind = "partition"
-	Delay      Kind = "delay"
-	Loss       Kind = "loss"
-	Kill       Kind = "kill"
-	Stop       Kind = "stop"
-	Poison     Kind = "poison"
-	PoisonEdge Kind = "poison-edge"
-	Storm      Kind = "storm"
-	MassDelete Kind = "mass-delete"
-	Upgrade    Kind = "upgrade"
-	Heal       Kind = "heal"
-)
-
-// Kinds lists the first words of all commands.
-func Kinds() []string {
-	return []string{"partition", "delay", "loss", "kill", "stop", "poison", "poison-edge", "storm", "mass-delete", "upgrade", "heal"}
-}
-
-// Usage lists every command.
-const Usage = `  partition TARGET               nothing passes between TARGET and everybody else
-  delay TARGET TIME              what TARGET sends and receives is late: delay globals 200ms
-  loss TARGET SHARE              some of it is lost: loss region iad 5%
-  kill TARGET                    nodes end without a farewell (SIGKILL with --processes)
-  stop TARGET                    nodes are told to stop
-  storm region R                 100 times the writes in one region
-  mass-delete region R           all machines of a region, or of one worker, are withdrawn
-  mass-delete node R/N
-  upgrade region R [at-once]     every node is restarted, one after the other or all at once
-  poison region R                a row that the program of every node but its writer's fails on
-  poison-edge region R [crash]   a machine at which the program of every edge hangs, or crashes
-  heal                           mends everything
-TARGET is "region R", "node R/N,R/N" (also global/N, router/N), "globals" or "routers".`
 
 // Target is the nodes that a fault is about. One field is set.
 type Target struct {
@@ -105,29 +62,37 @@ func Parse(words []string) (Command, error) {
 	if len(words) == 0 {
 		return Command{}, errors.New("no command")
 	}
-	c := Command{Kind: Kind(words[0])}
-	rest := words[1:]
-	if !slices.Contains(Kinds(), words[0]) {
-		return c, fmt.Errorf("unknown fault %q: want partition, delay, loss, kill, stop, poison, poison-edge, storm, mass-delete, upgrade or heal", words[0])
+	c, all := Command{Kind: Kind(words[0])}, Kinds()
+	if !slices.Contains(all, words[0]) {
+		return c, fmt.Errorf("unknown fault %q: want %s or heal", words[0], strings.Join(all[:len(all)-1], ", "))
 	}
-	if c.Kind == Heal {
-		return c, nothingLeft(c.Kind, rest)
+	rest, err := c.parse(words[1:])
+	if err == nil && len(rest) > 0 {
+		err = fmt.Errorf("%q is too much", strings.Join(rest, " "))
 	}
-	var err error
-	if c.Target, rest, err = parseTarget(rest); err != nil {
+	if err != nil {
 		return c, fmt.Errorf("%s: %w", c.Kind, err)
 	}
-	if rest, err = c.parseMore(rest); err != nil {
-		return c, fmt.Errorf("%s: %w", c.Kind, err)
-	}
-	return c, nothingLeft(c.Kind, rest)
+	return c, nil
 }
 
-func nothingLeft(k Kind, rest []string) error {
-	if len(rest) > 0 {
-		return fmt.Errorf("%s: %q is too much", k, strings.Join(rest, " "))
+// parse reads the target and the argument, and returns the words that are left.
+func (c *Command) parse(words []string) (rest []string, err error) {
+	if c.Kind == Heal {
+		return words, nil
 	}
-	return nil
+	c.Target, rest, err = parseTarget(words)
+	switch k := c.kind(); {
+	case err != nil:
+		return nil, err
+	case k.targets == oneRegion && c.Target.Region == "":
+		return nil, errors.New(`want "region R"`)
+	case k.targets == someWorkers && c.Target.Tier != "":
+		return nil, errors.New(`want "region R" or "node R/N"`)
+	case k.argument != nil:
+		return k.argument(c, rest)
+	}
+	return rest, nil
 }
 
 var errTarget = errors.New(`want a target: "region R", "node R/N", "globals" or "routers"`)
@@ -156,51 +121,6 @@ func parseTarget(words []string) (t Target, rest []string, err error) {
 	return Target{Nodes: slices.Compact(nodes)}, words[2:], nil
 }
 
-// parseMore reads what follows the target.
-func (c *Command) parseMore(rest []string) ([]string, error) {
-	next := func(what string) (string, error) {
-		if len(rest) == 0 {
-			return "", fmt.Errorf("want %s after the target", what)
-		}
-		word := rest[0]
-		rest = rest[1:]
-		return word, nil
-	}
-	switch c.Kind {
-	case Delay:
-		word, err := next("a time")
-		if err == nil {
-			c.Delay, err = link.ParseDelay(word)
-		}
-		return rest, err
-	case Loss:
-		word, err := next("a share")
-		if err == nil {
-			c.Loss, err = link.ParseLoss(word)
-		}
-		return rest, err
-	case Poison, PoisonEdge, Storm, Upgrade:
-		if c.Target.Region == "" {
-			return nil, errors.New("want \"region R\"")
-		}
-	case MassDelete:
-		if c.Target.Tier != "" {
-			return nil, errors.New("want \"region R\" or \"node R/N\"")
-		}
-	}
-	if c.Kind == Upgrade && len(rest) > 0 && (rest[0] == "rolling" || rest[0] == "at-once") {
-		c.AtOnce = rest[0] == "at-once"
-		rest = rest[1:]
-	}
-	if c.Kind == PoisonEdge && len(rest) > 0 {
-		if rest[0] != "hang" && rest[0] != "crash" {
-			return nil, fmt.Errorf("%q: want hang or crash", rest[0])
-		}
-		c.Crash, rest = rest[0] == "crash", rest[1:]
-	}
-	return rest, nil
-}
-
 // Check reports whether the command's names exist.
 func (c Command) Check(p Plan) error {
 	if c.Kind == Heal {
@@ -211,7 +131,7 @@ func (c Command) Check(p Plan) error {
 		return fmt.Errorf("%s: %w", c.Kind, err)
 	}
 	for _, n := range nodes {
-		if c.Kind == MassDelete && (n.Role != Region || p.IsGuest(n.Place())) {
+		if c.kind().targets == someWorkers && (n.Role != Region || p.IsGuest(n.Place())) {
 			return fmt.Errorf("%s: %v has no machines", c.Kind, n)
 		}
 	}
@@ -252,44 +172,11 @@ func nameOf(n Node) string {
 	return n.String()
 }
 
-// effect describes what the command does.
-func (c Command) effect(nodes []Node) string {
-	who := fmt.Sprintf("%v (%d nodes)", c.Target, len(nodes))
-	switch c.Kind {
-	case Partition:
-		return "cutting off " + who + " from everybody else"
-	case Delay:
-		return fmt.Sprintf("%s sends and receives %v later", who, c.Delay)
-	case Loss:
-		return fmt.Sprintf("%s loses %v%% of what it sends and receives", who, c.Loss*100)
-	case Kill:
-		return "killing " + who + ": no farewell, nothing more is sent"
-	case Stop:
-		return "stopping " + who
-	case Poison:
-		return fmt.Sprintf("a row of %s that the program of every node but its own fails on", nameOf(nodes[0]))
-	case PoisonEdge:
-		how := "hangs"
-		if c.Crash {
-			how = "crashes"
-		}
-		return fmt.Sprintf("%s publishes a machine at which the program of every edge %s", nameOf(nodes[0]), how)
-	case Storm:
-		return fmt.Sprintf("%d times the writes in %s", stormFactor, who)
-	case MassDelete:
-		return "withdrawing every machine of " + who
-	}
-	how := "one after the other"
-	if c.AtOnce {
-		how = "all at once"
-	}
-	return "restarting the nodes of " + who + " " + how + "; their machines run on"
-}
-
 // spared describes what the command should not affect.
 func (c Command) spared(p Plan, nodes []Node) string {
 	if c.Kind == PoisonEdge {
-		return "should stay unaffected: all nodes; with canaries, all but two edges of each router, and the changes of all other apps"
+		return "should stay unaffected: all nodes; with canaries, all but two edges of each router, " +
+			"and the changes of all other apps"
 	}
 	regions, tiers := scope(nodes)
 	var others []string
@@ -303,10 +190,11 @@ func (c Command) spared(p Plan, nodes []Node) string {
 	case len(others) == 0:
 		what = "nothing: it is everybody"
 	case slices.Contains(tiers, Global):
-		what += "; every region reads and writes, routers and catalogs keep what they know; apps that come to or leave a region show late"
+		what += "; every region reads and writes, routers and catalogs keep what they know; " +
+			"apps that come to or leave a region show late"
 	case slices.Contains(tiers, Router):
 		what += "; every region reads and writes, catalogs keep what they know"
-	case c.Kind == MassDelete || c.Kind == Storm:
+	case c.kind().writes:
 	default:
 		what += "; requests to its machines too, which run on"
 	}
@@ -314,69 +202,4 @@ func (c Command) spared(p Plan, nodes []Node) string {
 		what = "nothing for certain: this federation is flat, and every node takes every row"
 	}
 	return "should stay unaffected: " + what
-}
-
-// Step is a line of a script.
-type Step struct {
-	At      time.Duration // since the fleet was ready, without the time that earlier commands took
-	Command Command
-	Line    int
-}
-
-// Script is a list of commands, sorted by time.
-type Script []Step
-
-// ParseScript reads a script of commands, as in "5s kill region iad".
-func ParseScript(r io.Reader) (Script, error) {
-	var s Script
-	err := ReadScript(r, func(line int, at time.Duration, words []string) error {
-		c, err := Parse(words)
-		s = append(s, Step{at, c, line})
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	slices.SortStableFunc(s, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
-	return s, nil
-}
-
-// Run carries out the commands until ctx ends. The pause before a command counts from the end of
-// the one before, so a slow heal does not shorten the next fault.
-func (s Script) Run(ctx context.Context, do func(Command) error) error {
-	var at time.Duration
-	for _, step := range s {
-		if backoff.Wait(ctx, step.At-at) != nil {
-			return nil
-		}
-		at = step.At
-		if err := do(step.Command); err != nil && ctx.Err() == nil {
-			return fmt.Errorf("script line %d: %s: %w", step.Line, step.Command, err)
-		}
-	}
-	return nil
-}
-
-// ReadScript reads lines that begin with a time, and calls take with the words after it.
-// Empty lines and those that begin with # are skipped. Every bad line is reported, with
-// its number.
-func ReadScript(r io.Reader, take func(line int, at time.Duration, words []string) error) error {
-	return link.ReadLines(r, func(line int, words []string) error {
-		at, err := time.ParseDuration(words[0])
-		if err != nil || at < 0 {
-			return fmt.Errorf("%q is no time: want one and a command, as in \"5s kill region iad\"", words[0])
-		}
-		return take(line, at, words[1:])
-	})
-}
-
-// Check reports every line with a name that does not exist in the fleet.
-func (s Script) Check(p Plan) error {
-	var errs []error
-	for _, step := range s {
-		if err := step.Command.Check(p); err != nil {
-			errs = append(errs, fmt.Errorf("line %d: %w", step.Line, err))
-		}
-	}
-	return errors.Join(errs...)
 }

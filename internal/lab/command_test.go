@@ -62,6 +62,14 @@ func TestScriptsAreReadInTheOrderOfTheirTimes(t *testing.T) {
 	}
 }
 
+func TestUsageHasEveryKind(t *testing.T) {
+	for _, word := range Kinds() {
+		if !strings.Contains(Usage, "  "+word+" ") {
+			t.Errorf("Usage has no line for %s", word)
+		}
+	}
+}
+
 func TestBadLinesAreNamed(t *testing.T) {
 	for line, want := range map[string]string{
 		"kill region iad":             `"kill" is no time`,

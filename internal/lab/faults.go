@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab/link"
 )
 
 // Faults injects faults into a world and heals them, one command at a time. It remembers
@@ -86,66 +85,30 @@ func (f *Faults) Close() {
 	f.calm()
 }
 
+// injection is a fault that is being injected.
+type injection struct {
+	Command
+	nodes []Node       // of its target; at least one
+	say   func(string) // tells the person who gave the command
+}
+
+// who names the target in a message.
+func (in injection) who() string { return fmt.Sprintf("%v (%d nodes)", in.Target, len(in.nodes)) }
+
 func (f *Faults) inject(ctx context.Context, c Command, say func(string)) error {
-	w := f.cfg.World
-	nodes, err := c.Target.Resolve(w.Plan())
+	plan, k := f.cfg.World.Plan(), c.kind()
+	nodes, err := c.Target.Resolve(plan)
 	if err != nil {
 		return err
 	}
-	fault := f.begin(ctx, c, nodes)
-	say(c.effect(nodes))
-	say(c.spared(w.Plan(), nodes))
-	switch c.Kind {
-	case Partition, Delay, Loss:
-		w.Add(c.Rule(nodes))
-	case Kill:
-		return w.Kill(ctx, nodes...)
-	case Stop:
-		return w.Stop(ctx, nodes...)
-	case Poison:
-		return f.poison(ctx, nodes, say)
-	case PoisonEdge:
-		return f.poisonEdge(ctx, c, nodes[0], say)
-	case Storm:
-		f.storm(nodes)
-	case MassDelete:
-		return f.massDelete(ctx, nodes, say)
-	case Upgrade:
-		if err := f.upgrade(ctx, c.AtOnce, nodes, say); err != nil {
-			return err
-		}
+	in, fault := injection{c, nodes, say}, f.begin(ctx, c, nodes)
+	say(k.effect(in))
+	say(c.spared(plan, nodes))
+	if err := k.inject(f, ctx, in); err != nil {
+		return err
+	}
+	if k.passes {
 		f.finished(fault)
-	}
-	return nil
-}
-
-// Rule is what a fault does to the network.
-func (c Command) Rule(nodes []Node) link.Rule {
-	cut := c.Kind == Partition
-	r := link.Rule{Across: cut, Quality: link.Quality{Delay: c.Delay, Loss: c.Loss, Cut: cut}}
-	for _, n := range nodes {
-		r.Nodes = append(r.Nodes, link.Node(n.String()))
-	}
-	return r
-}
-
-// upgrade restarts nodes, as the roll-out of a new version does. Their machines keep
-// running.
-func (f *Faults) upgrade(ctx context.Context, atOnce bool, nodes []Node, say func(string)) error {
-	w, size := f.cfg.World, 1
-	if atOnce {
-		size = len(nodes)
-	}
-	done := 0
-	for step := range slices.Chunk(nodes, size) {
-		if err := errors.Join(w.Stop(ctx, step...), w.Start(ctx, step...)); err != nil {
-			return err
-		}
-		if err := w.WaitReady(ctx, step...); err != nil {
-			return err
-		}
-		done += len(step)
-		say(fmt.Sprintf("upgraded %d of %d", done, len(nodes)))
 	}
 	return nil
 }
@@ -180,18 +143,6 @@ func (f *Faults) heal(ctx context.Context, say func(string)) error {
 	return nil
 }
 
-// StormApp is the app of the machines that a storm writes.
-const StormApp = fleet.App("storm")
-
-// A storm writes a hundred times the region's share of ordinary changes, and at least 200
-// machines a second.
-const (
-	stormFactor = 100
-	stormLeast  = 200.0 // writes per second
-	stormIDs    = 20    // machines on each worker, which it writes again and again
-	stormTick   = 20 * time.Millisecond
-)
-
 // written is the machines that a fault has published on a worker.
 type written struct {
 	worker int
@@ -206,38 +157,6 @@ func (f *Faults) workers(nodes []Node) (out []int) {
 		}
 	}
 	return out
-}
-
-// storm writes the same machines again and again until calm is called. A slow daemon makes
-// it slower.
-func (f *Faults) storm(nodes []Node) {
-	w, workers := f.cfg.World, f.workers(nodes)
-	share := f.cfg.Rate / float64(len(w.Plan().Places()))
-	perSecond := max(stormLeast/float64(len(workers)), stormFactor*share)
-	for _, worker := range workers {
-		s := written{worker: worker}
-		for i := range stormIDs {
-			s.ids = append(s.ids, fleet.MachineID(fmt.Sprintf("storm-%d-%d", worker, i+1)))
-		}
-		f.written = append(f.written, s)
-		limit, next := Rate(w.Now(), perSecond), 0
-		f.storms = append(f.storms, w.Repeat(stormTick, func(ctx context.Context) error {
-			for now := w.Now(); limit.AllowN(now, 1); next++ {
-				if err := w.Offer(ctx, worker, Change{ID: s.ids[next%len(s.ids)], App: StormApp}); err != nil {
-					return err
-				}
-			}
-			return nil
-		}))
-	}
-}
-
-// calm ends all storms.
-func (f *Faults) calm() {
-	for _, stop := range f.storms {
-		stop()
-	}
-	f.storms = nil
 }
 
 // withdraw ends those of the machines that still run.
@@ -260,21 +179,22 @@ func (f *Faults) withdraw(ctx context.Context, all []written) error {
 	return nil
 }
 
-// massDelete withdraws every machine of the nodes' workers.
-func (f *Faults) massDelete(ctx context.Context, nodes []Node, say func(string)) error {
-	var all []written
-	n, places, truth := 0, f.cfg.World.Plan().Places(), f.cfg.World.Truth().Snapshot()
-	for _, worker := range f.workers(nodes) {
-		of := written{worker: worker}
-		for _, m := range truth.Of(places[worker]) {
-			of.ids = append(of.ids, m.ID)
+// Bounds of the wait for the effect of a fault, and for its end.
+const (
+	awaitWithin = time.Minute
+	awaitEvery  = 50 * time.Millisecond
+)
+
+// await calls done until it returns nil. When the time is over it returns the last error.
+func (f *Faults) await(ctx context.Context, done func() error) error {
+	w := f.cfg.World
+	for until := w.Now().Add(awaitWithin); ; {
+		err := done()
+		if err == nil {
+			return nil
 		}
-		n += len(of.ids)
-		all = append(all, of)
+		if stop := w.Wait(ctx, awaitEvery); stop != nil || w.Now().After(until) {
+			return errors.Join(err, stop)
+		}
 	}
-	if err := f.withdraw(ctx, all); err != nil {
-		return err
-	}
-	say(fmt.Sprintf("withdrawn: %d machines of %d workers", n, len(nodes)))
-	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -19,18 +18,14 @@ const BesideApp = fleet.App("beside")
 
 var errTooLong = errors.New("it takes too long")
 
-// Bounds of a poisoned row.
-const (
-	withholdWithin = time.Minute
-	poisonPoll     = 50 * time.Millisecond
-	maxEnds        = 3 // of a node: once for a batch with the row, and twice for the row alone
-)
+// maxEnds is how often a poisoned row may end a node: once in a batch, and twice alone.
+const maxEnds = 3
 
 // poison publishes a row on which every node but its writer fails, between two healthy rows.
 // It waits until every other node of the region withholds the row and shows the healthy
 // ones. It restarts a node that ends, as a supervisor does.
-func (f *Faults) poison(ctx context.Context, nodes []Node, say func(string)) error {
-	w := f.cfg.World
+func (f *Faults) poison(ctx context.Context, in injection) error {
+	w, nodes := f.cfg.World, in.nodes
 	if err := w.Break(); err != nil {
 		return err
 	}
@@ -40,7 +35,8 @@ func (f *Faults) poison(ctx context.Context, nodes []Node, say func(string)) err
 	before, after := "before-"+bad, "after-"+bad
 	writer := written{f.workers(nodes[:1])[0], []fleet.MachineID{before, bad, after}}
 	f.written = append(f.written, writer)
-	if err := w.Offer(ctx, writer.worker, Change{ID: before, App: BesideApp}, Change{ID: bad, App: poison.App}, Change{ID: after, App: BesideApp}); err != nil {
+	rows := []Change{{ID: before, App: BesideApp}, {ID: bad, App: poison.App}, {ID: after, App: BesideApp}}
+	if err := w.Offer(ctx, writer.worker, rows...); err != nil {
 		return err
 	}
 	for _, n := range w.Plan().In(nodes[0].Region) {
@@ -51,7 +47,8 @@ func (f *Faults) poison(ctx context.Context, nodes []Node, say func(string)) err
 		if err != nil {
 			return fmt.Errorf("poison: node %s: %w", nameOf(n), err)
 		}
-		say(fmt.Sprintf("%s ended %d times, shows the rows beside it, and withholds %s %s (%s): firebreak withheld release %s --node %v",
+		in.say(fmt.Sprintf("%s ended %d times, shows the rows beside it, and withholds %s %s (%s): "+
+			"firebreak withheld release %s --node %v",
 			nameOf(n), ends, held.Table, held.Key, held.Reason, held.Hash, n))
 	}
 	return nil
@@ -61,9 +58,10 @@ func (f *Faults) poison(ctx context.Context, nodes []Node, say func(string)) err
 // others, and returns this record.
 func (f *Faults) awaitWithheld(ctx context.Context, n Node, bad fleet.MachineID, others ...fleet.MachineID) (held Held, ends int, err error) {
 	w := f.cfg.World
-	for until := w.Now().Add(withholdWithin); ; {
+	for until := w.Now().Add(awaitWithin); ; {
 		if slices.Contains(w.Down(), n) {
-			if ends++; ends > maxEnds {
+			ends++
+			if ends > maxEnds {
 				return held, ends, fmt.Errorf("it ended %d times: a crash loop", ends)
 			}
 			if err := w.Start(ctx, n); err != nil {
@@ -81,7 +79,7 @@ func (f *Faults) awaitWithheld(ctx context.Context, n Node, bad fleet.MachineID,
 				return all[i], ends, nil
 			}
 		}
-		if stop := w.Wait(ctx, poisonPoll); stop != nil || w.Now().After(until) {
+		if stop := w.Wait(ctx, awaitEvery); stop != nil || w.Now().After(until) {
 			return held, ends, fmt.Errorf("it does not withhold %s and show the rows beside it: %w", bad, errors.Join(err, stop, errTooLong))
 		}
 	}
@@ -115,13 +113,14 @@ func (f *Faults) release(ctx context.Context, say func(string)) error {
 		return nil
 	}
 	w, released := f.cfg.World, 0
-	until := w.Now().Add(withholdWithin)
 	for _, n := range w.Plan().Of(Region) {
-		all, err := w.Withheld(ctx, n)
-		for ; err != nil; all, err = w.Withheld(ctx, n) {
-			if stop := w.Wait(ctx, poisonPoll); stop != nil || w.Now().After(until) {
-				return fmt.Errorf("release what a node withholds: %w", errors.Join(err, stop, errTooLong))
-			}
+		var all []Held
+		err := f.await(ctx, func() (err error) {
+			all, err = w.Withheld(ctx, n)
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("release what a node withholds: %w", errors.Join(err, errTooLong))
 		}
 		for _, h := range all {
 			if h.Reason != string(store.ReasonPanic) && h.Reason != string(store.ReasonCrash) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/poison"
@@ -36,30 +35,28 @@ type Hold struct {
 
 var errNoEdges = errors.New("poison-edge: this fleet has no edges")
 
-// edgesWithin bounds the wait for the effect of a poisoned row on edges, and for its end.
-const edgesWithin = time.Minute
-
 // poisonEdge publishes a machine at which every edge fails. It waits until each edge is lost, or
 // is behind a router that has lost two and keeps the app waiting.
-func (f *Faults) poisonEdge(ctx context.Context, c Command, writer Node, say func(string)) error {
+func (f *Faults) poisonEdge(ctx context.Context, in injection) error {
 	app := poison.HangApp
-	if c.Crash {
+	if in.Crash {
 		app = poison.CrashApp
 	}
-	connecting, cancel := context.WithTimeout(ctx, edgesWithin)
+	connecting, cancel := context.WithTimeout(ctx, awaitWithin)
 	defer cancel()
 	if err := f.cfg.Edges.Await(connecting, app); err != nil { // a router without proxies has no canary
 		return fmt.Errorf("poison-edge: %w", err)
 	}
 	f.poisoned++
-	bad := written{f.workers([]Node{writer})[0], []fleet.MachineID{fleet.MachineID(fmt.Sprintf("poison-edge-%d", f.poisoned))}}
+	id := fleet.MachineID(fmt.Sprintf("poison-edge-%d", f.poisoned))
+	bad := written{f.workers(in.nodes[:1])[0], []fleet.MachineID{id}}
 	f.written = append(f.written, bad)
-	if err := f.cfg.World.Offer(ctx, bad.worker, Change{ID: bad.ids[0], App: app}); err != nil {
+	if err := f.cfg.World.Offer(ctx, bad.worker, Change{ID: id, App: app}); err != nil {
 		return err
 	}
 	edges := f.cfg.Edges
 	var holds []Hold
-	err := f.awaitEdges(ctx, func() (err error) {
+	err := f.await(ctx, func() (err error) {
 		if holds, err = f.holds(ctx); err != nil {
 			return err
 		}
@@ -80,9 +77,9 @@ func (f *Faults) poisonEdge(ctx context.Context, c Command, writer Node, say fun
 		return fmt.Errorf("poison-edge: %w", err)
 	}
 	lost := edges.Lost()
-	say(fmt.Sprintf("edges lost: %d of %d (%s)", len(lost), len(edges.Names()), some(lost)))
+	in.say(fmt.Sprintf("edges lost: %d of %d (%s)", len(lost), len(edges.Names()), some(lost)))
 	for _, h := range holds {
-		say(fmt.Sprintf("%v keeps app %s waiting in %s; all other apps go on", h.Router, h.App, h.Region))
+		in.say(fmt.Sprintf("%v keeps app %s waiting in %s; all other apps go on", h.Router, h.App, h.Region))
 	}
 	return nil
 }
@@ -92,7 +89,8 @@ func (f *Faults) holds(ctx context.Context) ([]Hold, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	all, err := f.cfg.Routers.Holds(ctx)
-	return slices.DeleteFunc(all, func(h Hold) bool { return h.App != poison.HangApp && h.App != poison.CrashApp }), err
+	harmless := func(h Hold) bool { return h.App != poison.HangApp && h.App != poison.CrashApp }
+	return slices.DeleteFunc(all, harmless), err
 }
 
 // some lists the first names.
@@ -127,10 +125,10 @@ func (f *Faults) restartEdges(ctx context.Context, say func(string)) error {
 	if edges == nil || len(edges.Lost()) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, edgesWithin) // a restart waits for a router
+	ctx, cancel := context.WithTimeout(ctx, awaitWithin) // a restart waits for a router
 	defer cancel()
 	restarted := map[string]bool{}
-	err := f.awaitEdges(ctx, func() error {
+	err := f.await(ctx, func() error {
 		holds, err := f.holds(ctx) // first: a row can still reach an edge while it is held
 		if err != nil {
 			return err
@@ -155,18 +153,4 @@ func (f *Faults) restartEdges(ctx context.Context, say func(string)) error {
 	}
 	say(fmt.Sprintf("the bad rows are withdrawn, %d edges were started again, and no app waits for them", len(restarted)))
 	return nil
-}
-
-// awaitEdges calls done until it returns nil.
-func (f *Faults) awaitEdges(ctx context.Context, done func() error) error {
-	w := f.cfg.World
-	for until := w.Now().Add(edgesWithin); ; {
-		err := done()
-		if err == nil {
-			return nil
-		}
-		if stop := w.Wait(ctx, poisonPoll); stop != nil || w.Now().After(until) {
-			return errors.Join(err, stop)
-		}
-	}
 }

@@ -142,13 +142,14 @@ func (f *Faults) HeardOfAll(now time.Time) time.Time { return f.Heard(FlatRegion
 // delays reports whether the fault may delay news of a region. PoisonEdge may delay only its
 // own app.
 func (f *Fault) delays(r fleet.Region) bool {
-	if f.Command.Kind == Storm || f.Command.Kind == MassDelete || f.Command.Kind == PoisonEdge {
+	if f.Command.kind().writes {
 		return false
 	}
 	return len(f.tiers) > 0 || r == FlatRegion || slices.Contains(f.regions, r)
 }
 
-// Verdict is what one fault has done, up to the next fault after its heal. The keys are a contract: docs/reference/dev-report.md.
+// Verdict is what one fault has done, up to the next fault after its heal.
+// The keys are a contract: docs/reference/dev-report.md.
 type Verdict struct {
 	Fault   string                 `json:"fault"`
 	Began   float64                `json:"began_s"`  // since Start
@@ -201,7 +202,8 @@ func judge(p Plan, f *Fault, all []*Fault, until Sample) Verdict {
 	for _, t := range f.tiers {
 		v.Scope = append(v.Scope, string(t)+"s")
 	}
-	if v.Edges = f.edgesLost; f.Command.Kind == PoisonEdge {
+	v.Edges = f.edgesLost
+	if f.Command.Kind == PoisonEdge {
 		v.Scope = append(v.Scope, "edges")
 	}
 	edgesHit := slices.ContainsFunc(all, func(o *Fault) bool { return o.Command.Kind == PoisonEdge })
@@ -211,7 +213,8 @@ func judge(p Plan, f *Fault, all []*Fault, until Sample) Verdict {
 	}
 	for _, n := range p.Of(Region) {
 		c := until.Nodes[nameOf(n)].since(f.before.Nodes[nameOf(n)])
-		if c.Withheld = max(c.Withheld, f.held[nameOf(n)]); c.Withheld > 0 {
+		c.Withheld = max(c.Withheld, f.held[nameOf(n)])
+		if c.Withheld > 0 {
 			v.Held++
 		}
 		rows := int64(0)

@@ -6,7 +6,8 @@
 // take the same course each time they have the same seed.
 //
 // What is written here is written once and runs in both: the faults ([Command], [Faults])
-// with their scripts, the [Truth], and the checks ([CheckAll]).
+// with their scripts, the [Truth], and the checks ([CheckAll]). The file kinds.go has the table of
+// all faults, and says how to add one.
 //
 // To start a fleet of real nodes for a test or a bench, use package real alone, as the
 // example does.

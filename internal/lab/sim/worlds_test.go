@@ -3,15 +3,16 @@ package sim
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
-
-	"github.com/google/go-cmp/cmp"
 )
 
 // both is every kind of fault, on the nodes of [small].
@@ -72,6 +73,12 @@ func course(t *testing.T, w lab.World) (truths []string) {
 // A fault is written once: it has the same outcome in virtual time and on real sockets,
 // where the same checks hold each tier against the same truth.
 func TestEveryFaultHealsInBothWorlds(t *testing.T) {
+	for _, kind := range lab.Kinds() {
+		tried := slices.ContainsFunc(both, func(line string) bool { return strings.HasPrefix(line, kind+" ") })
+		if !tried && kind != string(lab.Heal) && kind != string(lab.PoisonEdge) { // these worlds have no edges
+			t.Errorf("the list both has no example of %s", kind)
+		}
+	}
 	simulated, err := NewWorld(1, small())
 	if err != nil {
 		t.Fatal(err)
