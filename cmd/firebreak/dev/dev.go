@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/checkpointcmd"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab/session"
+	"github.com/firebreak-dev/firebreak/internal/ops/backup"
 )
 
 // Command returns `firebreak dev`. Version is that of this binary. Ctrl-C ends the command's
@@ -47,7 +48,7 @@ The other commands find it by --dev DIR, else $FIREBREAK_DEV, else the default.`
 // attach adds to a configuration what no flag gives: the command's streams, and this program.
 func attach(cfg session.Config, cmd *cobra.Command, version string) session.Config {
 	cfg.Out, cfg.Progress = cmd.OutOrStdout(), cmd.ErrOrStderr()
-	cfg.Version, cfg.CheckpointChild, cfg.Restore = version, checkpointcmd.ChildCommand(), checkpointcmd.Restore
+	cfg.Version, cfg.CheckpointChild, cfg.Restore = version, checkpointcmd.ChildCommand(), backup.RestoreForReseed
 	return cfg
 }
 

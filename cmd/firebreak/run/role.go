@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab/poison"
+	"github.com/firebreak-dev/firebreak/internal/ops/backup"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/router"
@@ -63,7 +64,7 @@ func openRegion(ctx context.Context, f *config.Region, s process) (role, error) 
 		HTTP: f.HTTP.Listen, HTTPS: f.HTTP.TLS, HTTPToken: s.token, HTTPEndpoint: f.HTTP.Endpoint,
 		Gateway: f.IsGateway(s.identity.ID()), Globals: f.Globals,
 		CheckpointDir: f.Checkpoint.Dir, CheckpointChild: append([]string{self}, checkpointcmd.ChildCommand()...), CheckpointDrill: append([]string{self}, checkpointcmd.DrillCommand()...),
-		Restore:    checkpointcmd.Restore,
+		Restore:    backup.RestoreForReseed,
 		Durability: durability(f.Durability), Control: f.Control, Schema: f.Schema, Trip: trip,
 		Logger: s.log, Registry: s.registry, Version: s.version, Network: s.network, SupportFiles: s.supportFiles(f),
 	})

@@ -11,7 +11,36 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/backup"
 )
+
+func createCommand() *cobra.Command {
+	var f flags
+	c := &cobra.Command{
+		Use: "create --database FILE --to FILE", Short: "Write a copy of a database to a new file",
+		Long: `Copy a node's database to a new file, as of one point in time. The node may be
+running. Litestream is not needed.`,
+		Example: `  firebreak checkpoint create --database /var/lib/firebreak/region/node.db --to copy.db`,
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			size, err := backup.Create(c.Context(), f.database, f.to)
+			if err != nil {
+				return err
+			}
+			return f.print(c.OutOrStdout(), struct {
+				File     string `json:"file"`
+				Database string `json:"database"`
+				Bytes    int64  `json:"bytes"`
+			}{f.to, f.database, size}, func(w io.Writer) {
+				fmt.Fprintf(w, "%s: a copy of %s, %d bytes\n", f.to, f.database, size)
+			})
+		},
+	}
+	f.addDatabase(c)
+	c.Flags().StringVar(&f.to, "to", "", "the new file, or object: s3://BUCKET/NAME")
+	cmdflag.Require(c, "to")
+	return c
+}
 
 func discardCommand() *cobra.Command {
 	var f flags
@@ -38,8 +67,13 @@ Without the copy, you cannot return to the previous version.`,
 			})
 		},
 	}
-	c.Flags().StringVarP(&f.output, "output", "o", "table", "table or json")
+	f.addDatabase(c)
+	return c
+}
+
+// addDatabase adds the flags of the commands that work on a node's database.
+func (f *flags) addDatabase(c *cobra.Command) {
+	f.addOutput(c)
 	c.Flags().StringVar(&f.database, "database", "", "the node's database file")
 	cmdflag.Require(c, "database")
-	return c
 }
