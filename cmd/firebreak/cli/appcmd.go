@@ -60,7 +60,7 @@ func (e *env) listApps(ctx context.Context) error {
 		return err
 	}
 	e.warnUncovered(r.coverage)
-	return e.answerError(true, r.complete)
+	return answerError(true, r.complete)
 }
 
 func (e *env) printApps(r queryResult) error {

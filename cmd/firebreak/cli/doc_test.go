@@ -8,11 +8,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	follow "github.com/firebreak-dev/firebreak/internal/corrosion"
-	"github.com/firebreak-dev/firebreak/internal/ops/shell"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
+	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 	"github.com/firebreak-dev/firebreak/router/history"
 )
 
@@ -39,7 +40,7 @@ func documented(t *testing.T) map[string]bool {
 func TestEveryKeyOfTheJSONIsDocumented(t *testing.T) {
 	words := documented(t)
 	for _, v := range []any{
-		nodeStatus{}, forgotten{}, trouble.Trouble{}, listedApp{}, listedContext{}, foundRegion{}, whereAnswer{}, explanation{}, aboutBundle{}, history.Change{}, queryAnswer{}, coverage{}, machine{}, Derived{}, writeAnswer{}, event{}, waitAnswer{}, withheldCells{}, verifyAnswer{}, canaryAnswer{},
+		nodeStatus{}, forgotten{}, trouble.Trouble{}, listedApp{}, listedContext{}, foundRegion{}, whereAnswer{}, explanation{}, aboutBundle{}, history.Change{}, queryAnswer{}, coverage.Entry{}, machine{}, Derived{}, writeAnswer{}, event{}, waitAnswer{}, withheldCells{}, verifyAnswer{}, canaryAnswer{},
 		schemaPlan{}, schemaStatus{}, schemaDifference{}, rolledRegion{}, schemaChange{}, executed{}, queryEvent{}, shell.Printed{}, imported{}, follow.Event{}, follow.Comparison{},
 		devfile.Dev{}, devfile.Node{},
 	} {

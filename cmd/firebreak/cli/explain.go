@@ -155,7 +155,7 @@ func (e *env) explain(ctx context.Context, w *client.Conn, app, service string) 
 	if len(x.Near) > 0 {
 		e.note("near that name: %s", strings.Join(x.Near, ", "))
 	}
-	return e.answerError(len(x.Machines) > 0, x.Complete)
+	return answerError(len(x.Machines) > 0, x.Complete)
 }
 
 // findChanges fetches recent changes of an app that has no machines.
@@ -197,15 +197,6 @@ func (x *explanation) silentRegions() (out []explainedRegion) {
 // answer to list them.
 func (r explainedRegion) onlyReported() bool { return r.Machines == 0 && r.AtLeast > 0 }
 
-// sinceText returns since when a region has not answered, or "" if that is
-// unknown.
-func sinceText(ageMS int64) string {
-	if ageMS <= 0 {
-		return ""
-	}
-	return " since " + time.Now().Add(-time.Duration(ageMS)*time.Millisecond).UTC().Format("15:04:05Z")
-}
-
 // explainMachine parses a machine and determines why it gets traffic or not.
 func explainMachine(raw json.RawMessage, nodes []overview.Node, regions coverages) (explainedMachine, error) {
 	var p regionpb.Machine
@@ -217,7 +208,7 @@ func explainMachine(raw json.RawMessage, nodes []overview.Node, regions coverage
 		return explainedMachine{}, fmt.Errorf("a machine: %w", err)
 	}
 	m := explainedMachine{machine: fromMachine(&p), Because: "routable"}
-	m.Region, m.listed = of.Region, rule.Machine{Machine: &p, Region: of.Region, Silent: !regions[of.Region].covered()}
+	m.Region, m.listed = of.Region, rule.Machine{Machine: &p, Region: of.Region, Silent: !regions[of.Region].Covered()}
 	switch {
 	case !m.Routable:
 		m.Because = cmp.Or(strings.Join(m.WhyNot[:min(1, len(m.WhyNot))], ""), "its region does not say why")
@@ -238,7 +229,7 @@ func explainMachine(raw json.RawMessage, nodes []overview.Node, regions coverage
 		}
 	case m.Contested:
 		m.Because = "routable, and contested: another worker runs it too"
-	case !regions[m.Region].covered():
+	case !regions[m.Region].Covered():
 		m.Because, m.AgeMS = "routable, as its region was last heard", regions[m.Region].AgeMS
 	}
 	return m, nil
@@ -256,7 +247,7 @@ var coverageWords = map[string]string{
 func (x *explanation) explainRegions(reported map[string]int, now time.Time) {
 	for name, c := range x.Coverage {
 		r := explainedRegion{Region: name, Because: cmp.Or(coverageWords[c.State], c.State), AgeMS: -1}
-		if !c.covered() {
+		if !c.Covered() {
 			r.AtLeast = reported[name]
 		}
 		switch {

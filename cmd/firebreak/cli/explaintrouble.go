@@ -45,7 +45,7 @@ func (x *explanation) explainRegion(r explainedRegion, around overview.Fleet, ho
 	switch {
 	case c.State == "held":
 		x.add(trouble.AppWithdrawalHeld, where, trouble.Args{"region": r.Region})
-	case c.covered():
+	case c.Covered():
 	case alarmOf(around, where[0]) != nil:
 		byFleet = true
 	case !isHeld:

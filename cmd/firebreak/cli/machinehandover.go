@@ -260,7 +260,7 @@ func (e *env) destroyEverywhere(ctx context.Context, id string, all bool) error 
 		}
 	}
 	if !known && len(out.Unanswered) == 0 {
-		return e.answerError(false, true)
+		return answerError(false, true)
 	}
 	if known {
 		if err := e.printDestroyed(out); err != nil {

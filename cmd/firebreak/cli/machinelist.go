@@ -155,7 +155,7 @@ func (e *env) getEverywhere(ctx context.Context, id string) error {
 	if len(machines) > 0 {
 		return nil
 	}
-	return e.answerError(false, complete)
+	return answerError(false, complete)
 }
 
 // printStory prints the claims of a machine and a summary. region is the region

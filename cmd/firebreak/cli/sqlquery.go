@@ -264,7 +264,7 @@ func receiveRegion(s grpc.ServerStreamingClient[regionpb.QueryResponse]) (queryR
 		out.add(m.GetColumns(), "", m.GetRows())
 		if end := m.GetEnd(); end != nil {
 			out.ended, out.coverage = true, fromCoverage([]*clusterpb.Coverage{end.GetCoverage()})
-			out.complete = oneCoverage(end.GetCoverage()).covered()
+			out.complete = oneCoverage(end.GetCoverage()).Covered()
 		}
 	}
 }
@@ -297,7 +297,7 @@ func (e *env) printAnswer(r queryResult, err error) error {
 	case !r.ended:
 		return exit.With(exit.Partial, errors.New("the answer has no end"))
 	}
-	return e.answerError(true, r.complete || r.satisfied != nil && *r.satisfied)
+	return answerError(true, r.complete || r.satisfied != nil && *r.satisfied)
 }
 
 func (e *env) printQuery(r queryResult) error {

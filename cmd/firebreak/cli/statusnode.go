@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	fleetcoverage "github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -110,11 +110,11 @@ type laneStatus struct {
 }
 
 type regionStatus struct {
-	Region   string   `json:"region"`
-	Locality string   `json:"locality"`
-	Apps     uint64   `json:"apps"`
-	Gateways []string `json:"gateways"`
-	Coverage coverage `json:"coverage"`
+	Region   string         `json:"region"`
+	Locality string         `json:"locality"`
+	Apps     uint64         `json:"apps"`
+	Gateways []string       `json:"gateways"`
+	Coverage coverage.Entry `json:"coverage"`
 }
 
 // statusesOf returns the processes in a router's answer. An older router lists its edges in its own
@@ -208,11 +208,11 @@ func (s *nodeStatus) fillRouter(r *routerpb.StatusResponse) {
 // a region is stale if its gateways have not confirmed their report recently.
 func (s *nodeStatus) fillRegions(regions []*globalpb.RegionInfo) {
 	for _, i := range regions {
-		c := coverage{State: "live", AgeMS: i.GetConfirmedAgeMs()}
+		c := coverage.Entry{State: "live", AgeMS: i.GetConfirmedAgeMs()}
 		switch {
 		case c.AgeMS < 0:
-			c = coverage{State: "unknown", Detail: "no gateway has reported since this global node started"}
-		case c.AgeMS > fleetcoverage.MaxAge.Milliseconds():
+			c = coverage.Entry{State: "unknown", Detail: "no gateway has reported since this global node started"}
+		case c.AgeMS > coverage.MaxAge.Milliseconds():
 			c.State = "stale"
 		}
 		s.Regions = append(s.Regions, regionStatus{i.GetRegion(), i.GetRecord().GetLocality(), i.GetApps(), []string{}, c})

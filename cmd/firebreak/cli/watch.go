@@ -210,7 +210,7 @@ func (w *watcher) finishOnce(end *routerpb.AppSynced) error {
 	if len(cs) == 0 && len(w.machines) == 0 {
 		return errNoRegions
 	}
-	if err := w.env.answerError(len(w.machines) > 0, end.GetComplete()); err != nil {
+	if err := answerError(len(w.machines) > 0, end.GetComplete()); err != nil {
 		return err
 	}
 	return errSynced
@@ -255,7 +255,7 @@ func (w *watcher) print(m *routerpb.WatchResponse) error {
 	case "reset":
 		return nil // the following events show the new state
 	case "status":
-		covered := ev.Coverage[ev.Region].covered()
+		covered := ev.Coverage[ev.Region].Covered()
 		if covered && !w.missing[ev.Region] {
 			return nil
 		}

@@ -76,7 +76,7 @@ func (e *env) where(ctx context.Context, conn *client.Conn, app string) error {
 		return err
 	}
 	e.warnUncovered(a.Coverage)
-	return e.answerError(len(a.Regions) > 0, a.Complete)
+	return answerError(len(a.Regions) > 0, a.Complete)
 }
 
 func (e *env) printWhere(a whereAnswer) error {
@@ -87,7 +87,7 @@ func (e *env) printWhere(a whereAnswer) error {
 	for _, f := range a.Regions {
 		c := a.Coverage[f.Region]
 		state := c.State
-		if when := sinceText(c.AgeMS); !c.covered() && when != "" {
+		if when := sinceText(c.AgeMS); !c.Covered() && when != "" {
 			state += ": silent" + when
 		}
 		rows = append(rows, []string{f.Region, f.Locality, strconv.Itoa(f.AtLeast), state})

@@ -1,7 +1,6 @@
 package coverage
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -66,5 +65,3 @@ func FromProtos(list []*clusterv1.Coverage) []Part {
 	}
 	return out
 }
-
-func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -1,9 +1,9 @@
 package coverage
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -54,50 +54,35 @@ func (p Part) String() string {
 
 const timeFormat = "2006-01-02T15:04:05.000Z07:00"
 
-// jsonPart is one region's value in the JSON of ByRegion; its key is the region's name.
-type jsonPart struct {
-	State    State  `json:"state"`
-	AgeMS    int64  `json:"age_ms"`        // only for stale states; negative: the region never answered
-	AsOfMS   int64  `json:"as_of_unix_ms"` // zero: unknown
-	Withheld uint64 `json:"withheld"`
-	Detail   string `json:"detail,omitempty"`
-}
-
 // ByRegion marshals to the JSON object {"REGION": {"state": …}}, sorted by region. Several
 // parts of one region are merged.
 type ByRegion []Part
 
 // MarshalJSON implements json.Marshaler.
 func (c ByRegion) MarshalJSON() ([]byte, error) {
-	var b bytes.Buffer
-	b.WriteByte('{')
-	for i, p := range c.merged() {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		key, err := json.Marshal(string(p.Region))
-		if err != nil {
+	entries := Entries{}
+	for _, p := range c.merged() {
+		if _, err := p.State.MarshalText(); err != nil {
 			return nil, fmt.Errorf("coverage of %s: %w", p.Region, err)
 		}
-		val, err := json.Marshal(toJSON(p))
-		if err != nil {
-			return nil, fmt.Errorf("coverage of %s: %w", p.Region, err)
-		}
-		b.Write(append(append(key, ':'), val...))
+		entries[string(p.Region)] = EntryOf(p.Proto())
 	}
-	b.WriteByte('}')
-	return b.Bytes(), nil
+	return json.Marshal(entries)
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (c *ByRegion) UnmarshalJSON(data []byte) error {
-	var m map[string]jsonPart
-	if err := json.Unmarshal(data, &m); err != nil {
+	var entries Entries
+	if err := json.Unmarshal(data, &entries); err != nil {
 		return fmt.Errorf("coverage: %w", err)
 	}
-	out := make(ByRegion, 0, len(m))
-	for _, region := range sortedKeys(m) {
-		out = append(out, fromJSON(fleet.Region(region), m[region]))
+	out := make(ByRegion, 0, len(entries))
+	for _, region := range slices.Sorted(maps.Keys(entries)) {
+		p, err := entries[region].part(fleet.Region(region))
+		if err != nil {
+			return fmt.Errorf("coverage: %w", err)
+		}
+		out = append(out, p)
 	}
 	*c = out
 	return nil
@@ -117,26 +102,16 @@ func (c ByRegion) merged() []Part {
 	return out
 }
 
-func toJSON(p Part) jsonPart {
-	out := jsonPart{State: p.State, Withheld: p.Withheld, Detail: p.Detail}
-	if p.State == Stale || p.State == PrunedStale {
-		out.AgeMS = ageMS(p.Age)
+func (e Entry) part(region fleet.Region) (Part, error) {
+	state, err := ParseState(e.State)
+	p := Part{Region: region, State: state, Withheld: e.Withheld, Detail: e.Detail}
+	if state == Stale || state == PrunedStale {
+		p.Age = AgeFromMS(e.AgeMS)
 	}
-	if !p.AsOf.IsZero() {
-		out.AsOfMS = p.AsOf.UnixMilli()
+	if e.AsOfMS != 0 {
+		p.AsOf = time.UnixMilli(e.AsOfMS).UTC()
 	}
-	return out
-}
-
-func fromJSON(region fleet.Region, j jsonPart) Part {
-	p := Part{Region: region, State: j.State, Withheld: j.Withheld, Detail: j.Detail}
-	if j.State == Stale || j.State == PrunedStale {
-		p.Age = AgeFromMS(j.AgeMS)
-	}
-	if j.AsOfMS != 0 {
-		p.AsOf = time.UnixMilli(j.AsOfMS).UTC()
-	}
-	return p
+	return p, err
 }
 
 // ageMS converts an age to milliseconds. Never, a negative age, becomes -1.

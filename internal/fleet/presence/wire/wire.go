@@ -21,6 +21,14 @@ func DecodeGeneration(m *clusterv1.Generation) presence.Generation {
 	return presence.Generation{Number: m.GetNumber(), Bits: m.GetBits()}
 }
 
+// GenerationText formats a generation as configuration files do. It returns "" for nil.
+func GenerationText(m *clusterv1.Generation) string {
+	if m == nil {
+		return ""
+	}
+	return DecodeGeneration(m).String()
+}
+
 // EncodeRecord returns the message of r, without its region: the enclosing message names
 // that.
 func EncodeRecord(r presence.Record) *globalv1.Presence {
