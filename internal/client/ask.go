@@ -37,6 +37,16 @@ func (c *Client) AskNode(ctx context.Context, role string, call Call) error {
 	return c.Ask(ctx, role, node, call)
 }
 
+// Session calls the one region node that Node returns. The timeout limits only the handshake, so
+// call sets a limit for each of its requests.
+func (c *Client) Session(ctx context.Context, call Call) error {
+	node, err := c.Node(Region)
+	if err != nil {
+		return err
+	}
+	return c.Ask(ctx, Region, node, call)
+}
+
 // AskGlobal calls the first global node that answers, within the timeout.
 func (c *Client) AskGlobal(ctx context.Context, call Call) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)

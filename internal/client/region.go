@@ -2,11 +2,16 @@ package client
 
 import (
 	"context"
+	"errors"
 
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
+
+// ErrNoRegions is the error for an answer that covers no region at all.
+var ErrNoRegions = exit.With(exit.Unanswered, errors.New("the router knows no region"))
 
 // Gateways is a region with its gateways.
 type Gateways struct {

@@ -1,0 +1,52 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+)
+
+// Stream is a watch that outlasts its connections.
+type Stream struct {
+	// Follow reads one connection, and reports whether an event has arrived. A nil error ends the watch.
+	Follow func(context.Context) (received bool, err error)
+	Retry  func(error) bool // whether the watch may continue after an error
+	Lost   func(error)      // called before each retry
+	Once   bool             // the watch has failed if ctx ends first
+}
+
+// Run follows the stream until it is done or ctx ends. An error before the first event is final.
+// Later, Run retries with a backoff.
+func (s Stream) Run(ctx context.Context) error {
+	retry := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
+	for started := false; ; {
+		received, err := s.Follow(ctx)
+		started = started || received
+		switch {
+		case timeIsUp(ctx) && s.Once:
+			return exit.With(exit.Partial, errors.New("not synced in time"))
+		case timeIsUp(ctx), err == nil:
+			return nil
+		case !started || !s.Retry(err):
+			return err
+		}
+		if received {
+			retry.Reset()
+		}
+		s.Lost(err)
+		if backoff.Wait(ctx, retry.Next()) != nil {
+			return nil
+		}
+	}
+}
+
+// timeIsUp reports whether ctx has ended or its deadline has passed. gRPC sends the deadline to
+// the server, which may end the stream before the timer of ctx fires.
+func timeIsUp(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ctx.Err() != nil || ok && !time.Now().Before(deadline)
+}
