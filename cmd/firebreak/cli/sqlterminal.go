@@ -12,7 +12,7 @@ import (
 
 	"github.com/peterh/liner"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/screen"
+	"github.com/firebreak-dev/firebreak/internal/host/screen"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 )

@@ -1,216 +1,203 @@
 package cli
 
 import (
-	"context"
-	"errors"
+	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
-	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
-	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/overview"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 )
 
-// parallelStatus is how many processes are asked at the same time.
-const parallelStatus = 64
-
-func (e *env) statusCommand() *cobra.Command {
-	return e.withTargetFlags(&cobra.Command{
-		Use:   "status",
-		Short: "Show what needs attention, and the state of every process",
-		Long: `Show what needs attention, and the state of every process of the fleet as a router
-knows it (--router, or the dev federation), or what one node knows (--node,
---socket). During an upgrade it also shows which processes run which version, and
-what waits for the older ones.
-
-Every process that was ever part of the fleet is expected until you take it out:
-see 'worker evict', 'edge forget' and 'router forget'.
-
-Exit code 0: nothing needs attention. 4: something does. 5: no process answered.`,
-		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			s, err := e.fleetStatus(c.Context())
-			if err != nil {
+func (e *env) printStatus(all []nodeStatus, found []trouble.Trouble) error {
+	run := programs(all)
+	versions, waits := release.Versions(run), release.Waits(run)
+	asked := slices.DeleteFunc(slices.Clone(all), func(s nodeStatus) bool { return s.unasked })
+	switch e.format {
+	case formatJSON:
+		return e.json(struct {
+			Nodes     []nodeStatus      `json:"nodes"`
+			Attention []trouble.Trouble `json:"attention"`
+			Versions  []release.Version `json:"versions"`
+			Waiting   []release.Wait    `json:"waiting"`
+		}{asked, append([]trouble.Trouble{}, found...), versions, waits})
+	case formatNDJSON:
+		for _, s := range asked {
+			if err := e.json(s); err != nil {
 				return err
 			}
-			if e.format != formatTable {
-				e.addSwitches(c.Context(), s.processes)
-			}
-			if err := e.printStatus(s.processes, s.troubles); err != nil {
-				return err
-			}
-			return s.exitError()
-		},
-	}, aRouter|aNode)
-}
-
-// fleetStatus is the answer of status.
-type fleetStatus struct {
-	processes []nodeStatus
-	troubles  []trouble.Trouble // as trouble.Lines arranges them
-	denied    bool              // a process has refused this command
-}
-
-// fleetStatus asks a router. If the flags name a node, or no router answers, it asks the processes
-// itself.
-func (e *env) fleetStatus(ctx context.Context) (fleetStatus, error) {
-	narrow := e.client.HasNode()
-	var routerErr error
-	if !narrow {
-		var s fleetStatus
-		if s, routerErr = e.statusAtRouter(ctx); routerErr == nil {
-			return s, nil
+		}
+		return nil
+	}
+	if len(found) > 0 {
+		if err := e.attention(found); err != nil {
+			return err
+		}
+		fmt.Fprintln(e.out)
+	}
+	var rows [][]string
+	for _, s := range all {
+		if !s.unasked || !s.Answers {
+			rows = append(rows, s.row())
 		}
 	}
-	endpoints, err := e.client.Processes()
-	if err != nil {
-		return fleetStatus{}, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
-	defer cancel()
-	s := e.collectStatus(ctx, endpoints, narrow)
-	i := slices.IndexFunc(s.processes, func(p nodeStatus) bool { return p.Role == trouble.RoleRouter && p.Answers })
-	if !narrow && i >= 0 && !errors.Is(routerErr, errNoFleet) {
-		s.troubles = append(s.troubles, trouble.New(trouble.NoRoster, []string{s.processes[i].Name}, trouble.Args{"error": routerErr.Error()}))
-	}
-	return s, nil
-}
-
-var errNoFleet = errors.New("the router is too old to describe the fleet")
-
-// statusAtRouter returns what the first router that answers knows of the fleet.
-func (e *env) statusAtRouter(ctx context.Context) (fleetStatus, error) {
-	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
-	defer cancel()
-	routers, err := e.client.Routers()
-	if err != nil {
-		return fleetStatus{}, err
-	}
-	var reply *routerpb.FleetResponse
-	var by client.Endpoint
-	err = e.client.AskFirst(ctx, client.Router, routers, func(ctx context.Context, conn *client.Conn) (err error) {
-		p := conn.At
-		by = p
-		reply, err = conn.Router().Fleet(ctx, &routerpb.FleetRequest{Edges: true})
-		if status.Code(err) == codes.Unimplemented {
-			return errNoFleet
-		}
+	rows = markDraining(rows, all)
+	if err := e.table([]string{"ROLE", "REGION", "NAME", "ADDRESS", "STATE", "MACHINES", "ROWS", "BEHIND", "WITHHELD", "ROOT"}, rows); err != nil {
 		return err
-	})
-	if err != nil {
-		return fleetStatus{}, err
 	}
-	s := fleetStatus{processes: statusesOf(reply), troubles: overview.TroublesFromProto(reply.GetTroubles(), time.Now())}
-	s.add(e.collectStatus(ctx, slices.DeleteFunc(routers, func(p client.Endpoint) bool {
-		return p.Address == by.Address || s.has(trouble.RoleRouter, p.Name, p.Address)
-	}), true))
-	if e.client.HasRouter() { // scripts expect the router that was asked first, and the other routers next
-		rank := func(p nodeStatus) int {
-			return slices.Index([]bool{p.Role == trouble.RoleRouter && p.Name == by.Name, p.Role == trouble.RoleRouter, true}, true)
-		}
-		slices.SortStableFunc(s.processes, func(a, b nodeStatus) int { return rank(a) - rank(b) })
+	if err := e.printCopies(all); err != nil {
+		return err
 	}
-	return s, nil
+	return e.printVersions(versions, waits)
 }
 
-// has reports whether a process of a role is listed under a name or an address.
-func (s *fleetStatus) has(role, name, address string) bool {
-	return slices.ContainsFunc(s.processes, func(p nodeStatus) bool {
-		return p.Role == role && (p.Name == name || address != "" && p.Address == address)
-	})
+// markDraining marks the rows of workers that are being drained. It adds rows
+// for workers that were not asked.
+func markDraining(rows [][]string, all []nodeStatus) [][]string {
+	marked := map[string]bool{}
+	for _, s := range all {
+		for _, worker := range s.Draining {
+			if marked[nodePath(s.Region, worker)] {
+				continue
+			}
+			marked[nodePath(s.Region, worker)] = true
+			i := slices.IndexFunc(rows, func(row []string) bool { return row[0] == "region" && row[1] == s.Region && row[2] == worker })
+			if i >= 0 {
+				rows[i][4] += ", draining"
+			} else {
+				rows = append(rows, []string{"region", s.Region, worker, "", "draining", "", "", "", "", ""})
+			}
+		}
+	}
+	return rows
 }
 
-// add adds what a router may not know: the routers that only the flags name with their edges, and
-// the certificate of this command.
-func (s *fleetStatus) add(more fleetStatus) {
-	isNew := func(role, name, address string) bool {
-		return (role == trouble.RoleRouter || role == trouble.RoleEdge) && !s.has(role, name, address)
+// printAttention prints the problems below an answer, if there are any.
+func (e *env) printAttention(found []trouble.Trouble) error {
+	if len(found) == 0 {
+		return nil
 	}
-	for _, t := range more.troubles {
-		if t.Role == trouble.RoleCommand || isNew(t.Role, t.Where[0], t.Where[0]) {
-			s.troubles = append(s.troubles, t)
-		}
-	}
-	for _, p := range more.processes {
-		if !p.unasked && isNew(p.Role, p.Name, p.Address) {
-			s.processes = append(s.processes, p)
-		}
-	}
+	fmt.Fprintln(e.out)
+	return e.attention(found)
 }
 
-// exitError returns nil exactly if nothing needs attention.
-func (s fleetStatus) exitError() error {
-	var places []string
-	for _, t := range s.troubles {
-		places = append(places, t.Where...)
-	}
-	for _, p := range s.processes {
-		if len(s.troubles) == 0 && p.isOverlookedByOlderRouter() {
-			places = append(places, nodePath(p.Region, p.Name))
+// maxEffectsShown limits the effects that are printed below one trouble.
+const maxEffectsShown = 8
+
+// attention prints each trouble as a paragraph. Every command ends its line, so that it can be copied.
+func (e *env) attention(found []trouble.Trouble) error {
+	lines := []string{"NEEDS ATTENTION"}
+	for i, t := range found {
+		if i > 0 {
+			lines = append(lines, "")
+		}
+		lines = append(lines, troubleText(t, "")...)
+		for _, effect := range t.Effects[:min(len(t.Effects), maxEffectsShown)] {
+			if effect.Kind == t.Kind { // a part of it, with a remedy of its own
+				lines = append(lines, troubleText(effect, "  ")...)
+			} else {
+				lines = append(lines, "  also: "+effect.Title)
+			}
+		}
+		if more := len(t.Effects) - maxEffectsShown; more > 0 {
+			lines = append(lines, fmt.Sprintf("  and %d more: see --output json", more))
 		}
 	}
-	switch answers := slices.ContainsFunc(s.processes, func(p nodeStatus) bool { return p.Answers }); {
-	case !answers && s.denied:
-		return exit.With(exit.Denied, errors.New("nobody answered"))
-	case !answers:
-		return exit.With(exit.Unanswered, errors.New("nobody answered"))
-	case len(places) > 0:
-		return exit.With(exit.Partial, fmt.Errorf("needs attention: %s", trouble.JoinNames(slices.Compact(places))))
+	for _, line := range lines {
+		if _, err := fmt.Fprintln(e.out, printable.Text(line)); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// isOverlookedByOlderRouter reports whether a process needs attention, although a router of the
-// previous release has no trouble for it: a node that was stopped, or an edge that is not ready.
-func (p nodeStatus) isOverlookedByOlderRouter() bool {
-	if p.Role == trouble.RoleEdge {
-		return p.Answers && !p.Ready
+// troubleText returns the title, text and steps of a trouble. That of an older router has only a text.
+func troubleText(t trouble.Trouble, indent string) []string {
+	notes := string(t.Severity)
+	if t.AgeMS >= 1000 {
+		notes += ", for " + ageText(t.AgeMS)
 	}
-	return !p.unasked && slices.Contains([]string{"restarting", "draining", "stopped"}, p.State)
+	if t.Stale {
+		notes += ", as it last said"
+	}
+	head := cmp.Or(t.Title, abbreviate(t.Where))
+	if notes != "" {
+		head += " (" + strings.TrimPrefix(notes, ", ") + ")"
+	}
+	out := []string{indent + head, indent + "  " + cmp.Or(t.Text, t.What)}
+	for _, s := range t.Steps {
+		if s.Host != "" && len(s.Command) > 0 {
+			s.Text += " (on the host of " + s.Host + ")"
+		}
+		out = append(out, indent+"  "+s.String())
+	}
+	return out
 }
 
-// switchesTime limits the request for the kill switches of one process. Routers
-// do not know the switches, and this host may be unable to reach the process.
-const switchesTime = time.Second
+// printCopies prints the state of the checkpoints, if any node makes some.
+func (e *env) printCopies(all []nodeStatus) error {
+	ago := func(ms int64, before string) string {
+		if ms == 0 {
+			return before
+		}
+		return time.Since(time.UnixMilli(ms)).Round(time.Second).String() + " ago"
+	}
+	var rows [][]string
+	for _, s := range all {
+		if c := s.Checkpoints; c != nil {
+			rows = append(rows, []string{nodePath(s.Region, s.Name), c.To, cmp.Or(c.Survives, "?"), ago(c.Complete, "none yet"), ago(c.Restored, "first drill within a day")})
+		}
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	fmt.Fprintln(e.out)
+	return e.table([]string{"COPIES OF", "TO", "SURVIVE LOSS OF", "UP TO", "LAST RESTORED"}, rows)
+}
 
-// addSwitches fetches the kill switches. Most callers may not see them, so errors are ignored.
-func (e *env) addSwitches(ctx context.Context, all []nodeStatus) {
-	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
-	defer cancel()
-	source, _ := e.client.Identity()
-	socket := ""
-	if _, node := e.client.Split(); node.HasNode() {
-		if p, _ := node.Node(client.AnyRole); p.Socket {
-			socket = p.Address
-		}
+// nodePath returns region/name, which --node accepts.
+func nodePath(region, name string) string { return trouble.NodePath(region, name) }
+
+// abbreviate lists up to three names. Of more, it lists two and counts the rest.
+func abbreviate(names []string) string {
+	if len(names) <= 3 {
+		return strings.Join(names, ", ")
 	}
-	var g errgroup.Group
-	g.SetLimit(parallelStatus)
-	for i, s := range all {
-		local := s.Address == socket
-		if !s.Answers || s.unasked || s.Address == "" || s.Role == trouble.RoleEdge || !local && source == nil {
-			continue
-		}
-		g.Go(func() error {
-			_ = e.client.WithTimeout(switchesTime).Ask(ctx, client.AnyRole, client.Endpoint{Address: s.Address, Socket: local}, func(ctx context.Context, conn *client.Conn) error {
-				ctx, cancel := context.WithTimeout(ctx, switchesTime)
-				defer cancel()
-				if r, err := conn.Admin().Switches(ctx, &adminpb.SwitchesRequest{}); err == nil {
-					all[i].Switches = &switches{r.GetFreezeEgress(), append([]string{}, r.GetDenyNode()...), r.GetSource(), r.GetError()}
-				}
-				return nil
-			})
-			return nil
-		})
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:2], ", "), len(names)-2)
+}
+
+func (s nodeStatus) row() []string {
+	state := "ready"
+	switch {
+	case !s.Answers:
+		state = cmp.Or(strings.Replace(s.State, "unreachable", "no answer", 1), "no answer")
+	case !s.Ready:
+		state = "not ready"
 	}
-	_ = g.Wait()
+	if ends := time.UnixMilli(s.CertificateEnds); s.CertificateEnds > 0 && time.Until(ends) < identity.ExpiryNotice {
+		state += ", certificate ends " + ends.UTC().Format(time.DateOnly)
+	}
+	n := func(v uint64) string { return strconv.FormatUint(v, 10) }
+	if !s.Answers || s.Role == "edge" {
+		return []string{s.Role, s.Region, s.Name, s.Address, state, "", "", "", "", ""}
+	}
+	machines := "" // machines that would be lost with this host; older nodes do not report them
+	if s.Own != nil {
+		machines = n(*s.Own)
+	}
+	return []string{s.Role, s.Region, s.Name, s.Address, state, machines, n(s.Rows), n(s.behind()), n(s.Withheld), s.Root[:min(8, len(s.Root))]}
+}
+
+// behind returns how many changesets the node lacks, as far as known.
+func (s nodeStatus) behind() uint64 {
+	most := s.Gaps
+	for _, m := range s.Members {
+		most = max(most, m.Behind)
+	}
+	return most
 }
