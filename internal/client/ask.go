@@ -19,6 +19,11 @@ type Call func(context.Context, *Conn) error
 func (c *Client) AskRouter(ctx context.Context, call Call) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
+	return c.StayWithRouter(ctx, call)
+}
+
+// StayWithRouter is AskRouter for a call that lasts: the timeout limits only the handshake.
+func (c *Client) StayWithRouter(ctx context.Context, call Call) error {
 	routers, err := c.Routers()
 	if err != nil {
 		return err

@@ -137,6 +137,9 @@ func (c *Client) HasRouter() bool { return len(c.cfg.Router) > 0 }
 // HasNode reports whether the client has one node to ask: an address, a name or a socket.
 func (c *Client) HasNode() bool { return c.cfg.Node != "" || c.cfg.Socket != "" }
 
+// Socket returns the unix socket that the client asks, or "".
+func (c *Client) Socket() string { return c.cfg.Socket }
+
 // Split returns two clients for a command that asks both routers and a node. Otherwise the flags
 // for the two exclude each other.
 func (c *Client) Split() (routers, node *Client) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -39,7 +40,7 @@ func fromHolds(holds []*routerpb.Hold) []hold {
 }
 
 // path returns REGION/WORKER, by which deny and release name the hold.
-func (h hold) path() string { return nodePath(h.Region, h.Worker) }
+func (h hold) path() string { return trouble.NodePath(h.Region, h.Worker) }
 
 // subject names what is held, for example "app web".
 func (h hold) subject() string {
@@ -129,7 +130,7 @@ func (r *canaryRouter) warning() string {
 	case r.Off:
 		return "has canaries switched off by no_canary: it sends each change to all its proxies"
 	case len(shared) > 0:
-		return "has connections that share a certificate: " + abbreviate(shared) +
+		return "has connections that share a certificate: " + trouble.Abbreviate(shared) +
 			". They count as one proxy, so a bad row can reach all of them. Give each proxy a certificate with its own name."
 	}
 	return ""

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -152,9 +153,9 @@ func (a canaryAnswer) noHoldError(who string, row heldRow) error {
 			}
 		}
 	}
-	wanted := "an open hold of " + nodePath(row.region, row.worker)
+	wanted := "an open hold of " + trouble.NodePath(row.region, row.worker)
 	if row.machine != "" {
-		wanted = fmt.Sprintf("a hold of machine %q on %s", row.machine, nodePath(row.region, row.worker))
+		wanted = fmt.Sprintf("a hold of machine %q on %s", row.machine, trouble.NodePath(row.region, row.worker))
 	}
 	if len(lines) == 0 {
 		return fmt.Errorf("%s has %s, or any other hold", who, wanted)

@@ -97,12 +97,12 @@ partial (some region is not covered), 5 no router or node answered, 6 denied.`,
 	root.SetOut(e.out)
 	root.SetErr(e.err)
 	root.AddCommand(
-		e.statusCommand(), e.explainCommand(), e.eventsCommand(), e.topCommand(), e.debugCommand(), e.whereCommand(), e.queryCommand(), e.watchCommand(), e.waitCommand(),
-		e.machineCommand(), e.regionCommand(), e.schemaCommand(), tlscmd.Command(), configcmd.Command(), e.versionCommand(),
-		e.withheldCommand(), e.canaryCommand(), e.nodeCommand(), e.workerCommand(), e.rosterCommand("edge"), e.rosterCommand("router"), e.rosterCommand("global"), e.clockCommand(),
-		e.sqlCommand(), e.execCommand(), e.importCommand(), e.followCommand(), e.manualCommand(),
+		statusCommand(e), e.explainCommand(), eventsCommand(e), topCommand(e), e.debugCommand(), e.whereCommand(), e.queryCommand(), e.watchCommand(), e.waitCommand(),
+		e.machineCommand(), e.regionCommand(), e.schemaCommand(), tlscmd.Command(), configcmd.Command(), versionCommand(e),
+		e.withheldCommand(), e.canaryCommand(), e.nodeCommand(), e.workerCommand(), rosterCommand(e, "edge", "edge-iad-1"), rosterCommand(e, "router", "router-2"), rosterCommand(e, "global", "global-3"), e.clockCommand(),
+		e.sqlCommand(), e.execCommand(), e.importCommand(), e.followCommand(), manualCommand(),
 	)
-	root.AddCommand(e.contextCommand(), e.appCommand(), e.templateCommand())
+	root.AddCommand(contextCommand(e), e.appCommand(), templateCommand(e))
 	root.AddCommand(extra...)
 	root.SetFlagErrorFunc(explainUnknownFlag)
 	root.SetVersionTemplate("{{.Version}}\n")
@@ -142,7 +142,7 @@ func (e *env) prepare(c *cobra.Command) {
 	}
 }
 
-func (e *env) versionCommand() *cobra.Command {
+func versionCommand(e *env) *cobra.Command {
 	return e.withOutputFlag(&cobra.Command{
 		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {

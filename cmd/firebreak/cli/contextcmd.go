@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
-func (e *env) contextCommand() *cobra.Command {
+func contextCommand(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "context", Short: "Named fleets with their addresses and certificates",
 		Long: `Store the addresses and certificates of fleets under names, and choose one. Other
 commands then need no flags to find the fleet.
@@ -18,7 +18,7 @@ commands then need no flags to find the fleet.
 Flags take precedence, then the variables FIREBREAK_ROUTER, _NODE, _SOCKET, _CERT,
 _KEY and _CA, then the context. The context "dev" is the federation of 'firebreak
 dev'.`}
-	c.AddCommand(e.contextListCommand(), e.contextUseCommand(), e.contextSetCommand(), e.contextRemoveCommand())
+	c.AddCommand(contextListCommand(e), contextUseCommand(e), contextSetCommand(e), contextRemoveCommand(e))
 	return c
 }
 
@@ -29,7 +29,7 @@ type listedContext struct {
 	client.Settings
 }
 
-func (e *env) contextListCommand() *cobra.Command {
+func contextListCommand(e *env) *cobra.Command {
 	return e.withOutputFlag(&cobra.Command{
 		Use: "list", Short: "List the contexts", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -48,17 +48,17 @@ func (e *env) contextListCommand() *cobra.Command {
 				}
 				rows = append(rows, []string{mark, name, strings.Join(one.Router, ","), one.Node + one.Socket, one.Cert})
 			}
-			if e.format != formatTable {
-				return e.json(struct {
-					Contexts []listedContext `json:"contexts"`
-				}{list})
-			}
-			return e.table([]string{"CURRENT", "NAME", "ROUTER", "NODE", "CERTIFICATE"}, rows)
+			document := struct {
+				Contexts []listedContext `json:"contexts"`
+			}{list}
+			return e.print(document, func() error {
+				return e.table([]string{"CURRENT", "NAME", "ROUTER", "NODE", "CERTIFICATE"}, rows)
+			})
 		},
 	})
 }
 
-func (e *env) contextUseCommand() *cobra.Command {
+func contextUseCommand(e *env) *cobra.Command {
 	return &cobra.Command{
 		Use: "use CONTEXT", Short: "Choose the context that commands use without flags", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -79,7 +79,7 @@ func (e *env) contextUseCommand() *cobra.Command {
 	}
 }
 
-func (e *env) contextSetCommand() *cobra.Command {
+func contextSetCommand(e *env) *cobra.Command {
 	var s client.Settings
 	c := &cobra.Command{
 		Use: "set CONTEXT", Short: "Make a context, or replace it", Args: cobra.ExactArgs(1),
@@ -108,7 +108,7 @@ func (e *env) contextSetCommand() *cobra.Command {
 	return c
 }
 
-func (e *env) contextRemoveCommand() *cobra.Command {
+func contextRemoveCommand(e *env) *cobra.Command {
 	return &cobra.Command{
 		Use: "remove CONTEXT", Short: "Delete a context, but not its certificate files", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -20,7 +20,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 )
 
@@ -90,7 +92,7 @@ func (e *env) debug(ctx context.Context, endpoints []client.Endpoint, file strin
 	}
 	parts := make([]bundle, len(endpoints))
 	var g errgroup.Group
-	g.SetLimit(parallelStatus)
+	g.SetLimit(64)
 	for i, p := range endpoints {
 		g.Go(func() error { parts[i] = e.collect(ctx, p); return nil })
 	}
@@ -142,10 +144,10 @@ func (e *env) collect(ctx context.Context, p client.Endpoint) bundle {
 			lacks(file, err)
 		}
 	}
-	status := e.collectStatus(ctx, []client.Endpoint{p}, true)
-	e.addSwitches(ctx, status.processes[:1])
-	s := status.processes[0]
-	of := strings.TrimSpace(s.Role + " " + nodePath(s.Region, cmp.Or(s.Name, s.Address)))
+	status := survey.Collect(ctx, e.client, []client.Endpoint{p}, true)
+	survey.AddSwitches(ctx, e.client, status.Processes[:1])
+	s := status.Processes[0]
+	of := strings.TrimSpace(s.Role + " " + trouble.NodePath(s.Region, cmp.Or(s.Name, s.Address)))
 	err := e.client.Ask(ctx, client.AnyRole, p, func(ctx context.Context, conn *client.Conn) error {
 		at := conn.At
 		keep("status.json", s, nil)

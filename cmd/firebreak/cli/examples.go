@@ -24,8 +24,6 @@ var examples = map[string]string{
 	"firebreak dev compare": `  firebreak dev compare --fault storm`,
 	"firebreak dev upgrade": `  firebreak dev upgrade --from /usr/bin/firebreak`,
 	"firebreak dev ctl":     `  firebreak dev ctl status`,
-	"firebreak events": `  firebreak events --since 10m
-  firebreak events --follow --region iad`,
 	"firebreak template": `  firebreak template --example nginx > nginx.conf.tmpl
   firebreak template nginx.conf.tmpl:- --once
   firebreak template "nginx.conf.tmpl:/etc/nginx/conf.d/firebreak.conf:nginx -s reload" --check "nginx -t"`,
@@ -60,7 +58,6 @@ var examples = map[string]string{
 	"firebreak schema lint":      `  firebreak schema lint schema`,
 	"firebreak schema plan":      `  firebreak schema plan schema --node iad/iad-1`,
 	"firebreak sql":              `  firebreak sql --node iad/iad-1 "SELECT * FROM fleet_machines LIMIT 5"`,
-	"firebreak status":           `  firebreak status`,
 	"firebreak tls init":         `  firebreak tls init --fleet acme --dir ca`,
 	"firebreak tls issue":        `  firebreak tls issue --dir ca --role operator --name me`,
 	"firebreak wait":             `  firebreak wait w1/1/00c0ffee00c0ffee@42 --scope region --node iad/iad-1`,
@@ -70,8 +67,5 @@ var examples = map[string]string{
 	"firebreak withheld release": `  firebreak withheld release 9f86d081884c7d65 --node iad/iad-1`,
 	"firebreak withheld show":    `  firebreak withheld show 9f86d081884c7d65 --node iad/iad-1`,
 	"firebreak worker drain":     `  firebreak worker drain --node iad/iad-3`,
-	"firebreak edge forget":      `  firebreak edge forget edge-iad-1`,
-	"firebreak router forget":    `  firebreak router forget router-2`,
-	"firebreak global forget":    `  firebreak global forget global-3`,
 	"firebreak worker evict":     `  firebreak worker evict iad-3 --allow-shrink --node iad/iad-1`,
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 )
 
 func (e *env) printExplanation(x explanation) error {
@@ -36,7 +38,7 @@ func (e *env) printExplanation(x explanation) error {
 		if m.AgeMS > 0 {
 			since = ageText(m.AgeMS)
 		}
-		machines = append(machines, []string{m.ID, nodePath(m.Region, m.Worker), m.Because, since})
+		machines = append(machines, []string{m.ID, trouble.NodePath(m.Region, m.Worker), m.Because, since})
 		if m.Traffic && m.Routable {
 			routable++
 		}
@@ -75,5 +77,5 @@ func (e *env) printExplanation(x explanation) error {
 			return err
 		}
 	}
-	return e.printAttention(x.Attention)
+	return printAttention(&e.printer, x.Attention)
 }

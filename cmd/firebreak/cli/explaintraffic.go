@@ -93,7 +93,7 @@ func (x *explanation) explainLackingService() {
 			return
 		}
 		if m.lacksService || m.Traffic {
-			places = append(places, nodePath(m.Region, m.Worker))
+			places = append(places, trouble.NodePath(m.Region, m.Worker))
 			if e, _ := m.listed.Endpoint(); other == "" && len(e.Services) > 0 {
 				other = rule.Format(e.Services[0])
 			}

@@ -19,7 +19,7 @@ func (x *explanation) findAttention(around overview.Fleet, holds []hold) {
 	}
 	for _, m := range x.Machines {
 		if m.Routable && m.Suspect && !m.Draining {
-			about[nodePath(m.Region, m.Worker)] = true
+			about[trouble.NodePath(m.Region, m.Worker)] = true
 		}
 	}
 	x.explainIdle()
@@ -69,10 +69,10 @@ func (x *explanation) explainIdle() {
 			reasons = append(reasons, m.Because)
 		}
 		ids[m.Because] = append(ids[m.Because], m.ID)
-		places[m.Because] = append(places[m.Because], nodePath(m.Region, m.Worker))
+		places[m.Because] = append(places[m.Because], trouble.NodePath(m.Region, m.Worker))
 	}
 	for _, reason := range reasons {
-		x.add(trouble.MachineIdle, places[reason], trouble.Args{"machines": abbreviate(ids[reason]), "machine": ids[reason][0], "reason": reason})
+		x.add(trouble.MachineIdle, places[reason], trouble.Args{"machines": trouble.Abbreviate(ids[reason]), "machine": ids[reason][0], "reason": reason})
 	}
 }
 
@@ -81,7 +81,7 @@ func (x *explanation) explainContested() {
 	copies := map[string][]string{} // REGION/WORKER by id
 	for _, m := range x.Machines {
 		if m.Contested {
-			copies[m.ID] = append(copies[m.ID], nodePath(m.Region, m.Worker))
+			copies[m.ID] = append(copies[m.ID], trouble.NodePath(m.Region, m.Worker))
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(copies)) {

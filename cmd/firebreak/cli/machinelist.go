@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -194,7 +195,7 @@ func (e *env) printMachines(machines []machine) error {
 	}
 	var rows [][]string
 	for _, m := range machines {
-		rows = append(rows, []string{nodePath(m.Region, m.Worker), m.ID, m.App, m.State, m.Health, m.addressText(), m.marksText()})
+		rows = append(rows, []string{trouble.NodePath(m.Region, m.Worker), m.ID, m.App, m.State, m.Health, m.addressText(), m.marksText()})
 	}
 	return e.table([]string{"WORKER", "ID", "APP", "STATE", "HEALTH", "SERVES", "MARKS"}, rows)
 }

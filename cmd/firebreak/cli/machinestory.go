@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 )
 
 // claimsIn asks a gateway of each region for the claims of a machine. lacks has
@@ -80,7 +81,7 @@ func story(machines []machine, region string) (out []string) {
 	idle := map[string]string{} // why a running copy gets no traffic, by place
 	for _, m := range machines {
 		if !m.Routable && len(m.WhyNot) > 0 {
-			idle[nodePath(cmp.Or(m.Region, region), m.Worker)] = m.WhyNot[0]
+			idle[trouble.NodePath(cmp.Or(m.Region, region), m.Worker)] = m.WhyNot[0]
 		}
 	}
 	for i, v := range all {

@@ -8,7 +8,7 @@ import (
 )
 
 // manualCommand writes manual pages for distribution packages.
-func (e *env) manualCommand() *cobra.Command {
+func manualCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "manual DIR", Short: "Write a manual page for each command", Hidden: true, Args: cobra.ExactArgs(1),
 		Example: "  firebreak manual /tmp/firebreak-manual",

@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	fleetcoverage "github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/health"
@@ -19,7 +20,7 @@ import (
 
 // observation is the health of one region.
 type observation struct {
-	nodes    []nodeStatus      // that answer
+	nodes    []survey.Process  // that answer
 	troubles []trouble.Trouble // as trouble.Find returns them
 }
 
@@ -37,7 +38,7 @@ func (r *rollout) checkHealth(ctx context.Context, g *rolledRegion) (observation
 	return seen, nil
 }
 
-func describeTrouble(t trouble.Trouble) string { return abbreviate(t.Where) + ": " + t.What }
+func describeTrouble(t trouble.Trouble) string { return trouble.Abbreviate(t.Where) + ": " + t.What }
 
 // watch checks a region's health during the soak time. A problem counts only if
 // two consecutive checks find it, because a node may miss a single heartbeat.
@@ -75,8 +76,8 @@ func (r *rollout) watch(ctx context.Context, g *rolledRegion, before observation
 func problems(now, before observation) map[string]string {
 	out := map[string]string{}
 	for _, b := range before.nodes {
-		at := nodePath(b.Region, b.Name)
-		i := slices.IndexFunc(now.nodes, func(s nodeStatus) bool { return b.Name == s.Name })
+		at := trouble.NodePath(b.Region, b.Name)
+		i := slices.IndexFunc(now.nodes, func(s survey.Process) bool { return b.Name == s.Name })
 		switch {
 		case i < 0:
 			out[at+missingKey] = at + ": no gateway of its region hears it any more"
@@ -141,7 +142,7 @@ func judgeRegion(ctx context.Context, regions []*routerpb.RegionInfo, answer *re
 	})
 	c.Round(ctx, true)
 	v := c.Judge(false)
-	for i, s := range statusOfView(v).processes {
+	for i, s := range survey.OfView(v).Processes {
 		if s.Role == trouble.RoleRegion && v.Processes[i].Answers {
 			seen.nodes = append(seen.nodes, s)
 		}
@@ -152,7 +153,7 @@ func judgeRegion(ctx context.Context, regions []*routerpb.RegionInfo, answer *re
 
 // gatewaysIn returns the endpoints of the gateways, sorted by name. The order
 // is stable because a plan depends on what its node has loaded before.
-func gatewaysIn(all []nodeStatus) []client.Endpoint {
+func gatewaysIn(all []survey.Process) []client.Endpoint {
 	var out []client.Endpoint
 	for _, s := range all {
 		if s.Gateway {

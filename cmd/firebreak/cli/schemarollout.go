@@ -14,7 +14,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -222,12 +224,12 @@ func (r *rollout) waitInEffect(ctx context.Context, g *rolledRegion) error {
 
 // notInEffect describes what is not in effect yet, or returns "". A step that
 // failed is an error.
-func (r *rollout) notInEffect(ctx context.Context, g *rolledRegion, all []nodeStatus) (lacks string, err error) {
+func (r *rollout) notInEffect(ctx context.Context, g *rolledRegion, all []survey.Process) (lacks string, err error) {
 	var mu sync.Mutex
 	var have []*regionpb.SchemaStatusResponse
 	var silent []string
 	var group errgroup.Group
-	group.SetLimit(parallelStatus)
+	group.SetLimit(64)
 	for _, s := range all {
 		group.Go(func() error {
 			var answer *regionpb.SchemaStatusResponse
@@ -303,7 +305,7 @@ func (r *rollout) print(stopped error) error {
 			what += "; to take it back, with the files as they were in FORMER: " + back
 		}
 		if len(g.Silent) > 0 {
-			what += "; alive and out of reach: " + abbreviate(g.Silent)
+			what += "; alive and out of reach: " + trouble.Abbreviate(g.Silent)
 		}
 		rows = append(rows, []string{g.Region, g.State, strconv.Itoa(len(g.Steps)), strconv.Itoa(len(g.Nodes)), strings.TrimPrefix(what, "; ")})
 	}

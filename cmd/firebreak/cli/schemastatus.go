@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -30,7 +31,7 @@ Exit code 4: some node does not answer, or does not have the whole schema in eff
 			}
 			answers, lacks := make([]*regionpb.SchemaStatusResponse, len(endpoints)), make([]error, len(endpoints))
 			var g errgroup.Group
-			g.SetLimit(parallelStatus)
+			g.SetLimit(64)
 			for i, p := range endpoints {
 				g.Go(func() error {
 					ctx, cancel := context.WithTimeout(c.Context(), e.client.Timeout())
@@ -179,7 +180,7 @@ func (e *env) writeSchemaStatus(list []schemaStatus, silent []silentRegion) erro
 	}
 	rows = nil
 	for _, d := range differ {
-		rows = append(rows, []string{d.Region, d.Table, abbreviate(d.Nodes), d.What})
+		rows = append(rows, []string{d.Region, d.Table, trouble.Abbreviate(d.Nodes), d.What})
 	}
 	fmt.Fprintln(e.out)
 	return e.table([]string{"REGION", "TABLE", "DIFFERS AT", "WHAT"}, rows)

@@ -2,71 +2,97 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/host/printable"
+	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 )
 
-func (e *env) printStatus(all []nodeStatus, found []trouble.Trouble) error {
-	run := programs(all)
-	versions, waits := release.Versions(run), release.Waits(run)
-	asked := slices.DeleteFunc(slices.Clone(all), func(s nodeStatus) bool { return s.unasked })
-	switch e.format {
-	case formatJSON:
-		return e.json(struct {
-			Nodes     []nodeStatus      `json:"nodes"`
-			Attention []trouble.Trouble `json:"attention"`
-			Versions  []release.Version `json:"versions"`
-			Waiting   []release.Wait    `json:"waiting"`
-		}{asked, append([]trouble.Trouble{}, found...), versions, waits})
-	case formatNDJSON:
-		for _, s := range asked {
-			if err := e.json(s); err != nil {
+func statusCommand(e *env) *cobra.Command {
+	return e.withTargetFlags(&cobra.Command{
+		Use:   "status",
+		Short: "Show what needs attention, and the state of every process",
+		Long: `Show what needs attention, and the state of every process of the fleet as a router
+knows it (--router, or the dev federation), or what one node knows (--node,
+--socket). During an upgrade it also shows which processes run which version, and
+what waits for the older ones.
+
+Every process that was ever part of the fleet is expected until you take it out:
+see 'worker evict', 'edge forget' and 'router forget'.
+
+Exit code 0: nothing needs attention. 4: something does. 5: no process answered.`,
+		Example: "  firebreak status",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			s, err := survey.Take(c.Context(), e.client)
+			if err != nil {
 				return err
 			}
+			if !e.forPeople() {
+				survey.AddSwitches(c.Context(), e.client, s.Processes)
+			}
+			if err := printStatus(&e.printer, s); err != nil {
+				return err
+			}
+			return s.Err()
+		},
+	}, aRouter|aNode)
+}
+
+func printStatus(p *printer, s survey.Survey) error {
+	programs := s.Programs()
+	versions, waits := release.Versions(programs), release.Waits(programs)
+	asked := slices.DeleteFunc(slices.Clone(s.Processes), func(one survey.Process) bool { return one.Unasked })
+	document := struct {
+		Nodes     []survey.Process  `json:"nodes"`
+		Attention []trouble.Trouble `json:"attention"`
+		Versions  []release.Version `json:"versions"`
+		Waiting   []release.Wait    `json:"waiting"`
+	}{asked, append([]trouble.Trouble{}, s.Troubles...), versions, waits}
+	return p.printList(document, linesOf(asked), func() error {
+		if len(s.Troubles) > 0 {
+			if err := printTroubles(p, s.Troubles); err != nil {
+				return err
+			}
+			fmt.Fprintln(p.out)
 		}
-		return nil
-	}
-	if len(found) > 0 {
-		if err := e.attention(found); err != nil {
-			return err
-		}
-		fmt.Fprintln(e.out)
-	}
+		return errors.Join(printProcesses(p, s.Processes), printCopies(p, s.Processes), printVersions(p, versions, waits))
+	})
+}
+
+func printProcesses(p *printer, all []survey.Process) error {
 	var rows [][]string
 	for _, s := range all {
-		if !s.unasked || !s.Answers {
-			rows = append(rows, s.row())
+		if !s.Unasked || !s.Answers {
+			rows = append(rows, processRow(s))
 		}
 	}
-	rows = markDraining(rows, all)
-	if err := e.table([]string{"ROLE", "REGION", "NAME", "ADDRESS", "STATE", "MACHINES", "ROWS", "BEHIND", "WITHHELD", "ROOT"}, rows); err != nil {
-		return err
-	}
-	if err := e.printCopies(all); err != nil {
-		return err
-	}
-	return e.printVersions(versions, waits)
+	heading := []string{"ROLE", "REGION", "NAME", "ADDRESS", "STATE", "MACHINES", "ROWS", "BEHIND", "WITHHELD", "ROOT"}
+	return p.table(heading, markDraining(rows, all))
 }
 
 // markDraining marks the rows of workers that are being drained. It adds rows
 // for workers that were not asked.
-func markDraining(rows [][]string, all []nodeStatus) [][]string {
+func markDraining(rows [][]string, all []survey.Process) [][]string {
 	marked := map[string]bool{}
 	for _, s := range all {
 		for _, worker := range s.Draining {
-			if marked[nodePath(s.Region, worker)] {
+			if marked[trouble.NodePath(s.Region, worker)] {
 				continue
 			}
-			marked[nodePath(s.Region, worker)] = true
-			i := slices.IndexFunc(rows, func(row []string) bool { return row[0] == "region" && row[1] == s.Region && row[2] == worker })
+			marked[trouble.NodePath(s.Region, worker)] = true
+			i := slices.IndexFunc(rows, func(row []string) bool {
+				return row[0] == "region" && row[1] == s.Region && row[2] == worker
+			})
 			if i >= 0 {
 				rows[i][4] += ", draining"
 			} else {
@@ -77,70 +103,8 @@ func markDraining(rows [][]string, all []nodeStatus) [][]string {
 	return rows
 }
 
-// printAttention prints the problems below an answer, if there are any.
-func (e *env) printAttention(found []trouble.Trouble) error {
-	if len(found) == 0 {
-		return nil
-	}
-	fmt.Fprintln(e.out)
-	return e.attention(found)
-}
-
-// maxEffectsShown limits the effects that are printed below one trouble.
-const maxEffectsShown = 8
-
-// attention prints each trouble as a paragraph. Every command ends its line, so that it can be copied.
-func (e *env) attention(found []trouble.Trouble) error {
-	lines := []string{"NEEDS ATTENTION"}
-	for i, t := range found {
-		if i > 0 {
-			lines = append(lines, "")
-		}
-		lines = append(lines, troubleText(t, "")...)
-		for _, effect := range t.Effects[:min(len(t.Effects), maxEffectsShown)] {
-			if effect.Kind == t.Kind { // a part of it, with a remedy of its own
-				lines = append(lines, troubleText(effect, "  ")...)
-			} else {
-				lines = append(lines, "  also: "+effect.Title)
-			}
-		}
-		if more := len(t.Effects) - maxEffectsShown; more > 0 {
-			lines = append(lines, fmt.Sprintf("  and %d more: see --output json", more))
-		}
-	}
-	for _, line := range lines {
-		if _, err := fmt.Fprintln(e.out, printable.Text(line)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// troubleText returns the title, text and steps of a trouble. That of an older router has only a text.
-func troubleText(t trouble.Trouble, indent string) []string {
-	notes := string(t.Severity)
-	if t.AgeMS >= 1000 {
-		notes += ", for " + ageText(t.AgeMS)
-	}
-	if t.Stale {
-		notes += ", as it last said"
-	}
-	head := cmp.Or(t.Title, abbreviate(t.Where))
-	if notes != "" {
-		head += " (" + strings.TrimPrefix(notes, ", ") + ")"
-	}
-	out := []string{indent + head, indent + "  " + cmp.Or(t.Text, t.What)}
-	for _, s := range t.Steps {
-		if s.Host != "" && len(s.Command) > 0 {
-			s.Text += " (on the host of " + s.Host + ")"
-		}
-		out = append(out, indent+"  "+s.String())
-	}
-	return out
-}
-
 // printCopies prints the state of the checkpoints, if any node makes some.
-func (e *env) printCopies(all []nodeStatus) error {
+func printCopies(p *printer, all []survey.Process) error {
 	ago := func(ms int64, before string) string {
 		if ms == 0 {
 			return before
@@ -150,28 +114,20 @@ func (e *env) printCopies(all []nodeStatus) error {
 	var rows [][]string
 	for _, s := range all {
 		if c := s.Checkpoints; c != nil {
-			rows = append(rows, []string{nodePath(s.Region, s.Name), c.To, cmp.Or(c.Survives, "?"), ago(c.Complete, "none yet"), ago(c.Restored, "first drill within a day")})
+			rows = append(rows, []string{
+				trouble.NodePath(s.Region, s.Name), c.To, cmp.Or(c.Survives, "?"),
+				ago(c.Complete, "none yet"), ago(c.Restored, "first drill within a day"),
+			})
 		}
 	}
 	if len(rows) == 0 {
 		return nil
 	}
-	fmt.Fprintln(e.out)
-	return e.table([]string{"COPIES OF", "TO", "SURVIVE LOSS OF", "UP TO", "LAST RESTORED"}, rows)
+	fmt.Fprintln(p.out)
+	return p.table([]string{"COPIES OF", "TO", "SURVIVE LOSS OF", "UP TO", "LAST RESTORED"}, rows)
 }
 
-// nodePath returns region/name, which --node accepts.
-func nodePath(region, name string) string { return trouble.NodePath(region, name) }
-
-// abbreviate lists up to three names. Of more, it lists two and counts the rest.
-func abbreviate(names []string) string {
-	if len(names) <= 3 {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:2], ", "), len(names)-2)
-}
-
-func (s nodeStatus) row() []string {
+func processRow(s survey.Process) []string {
 	state := "ready"
 	switch {
 	case !s.Answers:
@@ -190,14 +146,34 @@ func (s nodeStatus) row() []string {
 	if s.Own != nil {
 		machines = n(*s.Own)
 	}
-	return []string{s.Role, s.Region, s.Name, s.Address, state, machines, n(s.Rows), n(s.behind()), n(s.Withheld), s.Root[:min(8, len(s.Root))]}
+	return []string{
+		s.Role, s.Region, s.Name, s.Address, state,
+		machines, n(s.Rows), n(s.Behind()), n(s.Withheld), s.Root[:min(8, len(s.Root))],
+	}
 }
 
-// behind returns how many changesets the node lacks, as far as known.
-func (s nodeStatus) behind() uint64 {
-	most := s.Gaps
-	for _, m := range s.Members {
-		most = max(most, m.Behind)
+// printVersions prints which processes run which version, and what waits for the older ones.
+// It prints nothing if all known versions are equal and nothing waits.
+func printVersions(p *printer, versions []release.Version, waits []release.Wait) error {
+	known := 0
+	var rows [][]string
+	for _, v := range versions {
+		if v.Version != "" {
+			known++
+		}
+		rows = append(rows, []string{cmp.Or(v.Version, "?"), strconv.Itoa(len(v.Processes)), trouble.Abbreviate(v.Processes)})
 	}
-	return most
+	if known < 2 && len(waits) == 0 {
+		return nil
+	}
+	fmt.Fprintln(p.out)
+	if err := p.table([]string{"VERSION", "PROCESSES", "RUNS ON"}, rows); err != nil || len(waits) == 0 {
+		return err
+	}
+	rows = nil
+	for _, w := range waits {
+		rows = append(rows, []string{trouble.Abbreviate(w.For), w.What})
+	}
+	fmt.Fprintln(p.out)
+	return p.table([]string{"UPGRADE", "TO GET"}, rows)
 }

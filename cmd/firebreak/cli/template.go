@@ -37,7 +37,7 @@ type templateFlags struct {
 	minInterval              time.Duration
 }
 
-func (e *env) templateCommand() *cobra.Command {
+func templateCommand(e *env) *cobra.Command {
 	var f templateFlags
 	c := &cobra.Command{
 		Use:   "template FROM:TO[:RELOAD]...",

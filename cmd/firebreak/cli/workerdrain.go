@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -112,7 +113,7 @@ func (e *env) printDrained(d drainAnswer) error {
 	}
 	line := fmt.Sprintf("worker %s %s; %d machines are on it", d.Worker, state, d.Machines)
 	if len(apps) > 0 {
-		line += ": " + abbreviate(apps)
+		line += ": " + trouble.Abbreviate(apps)
 	}
 	_, err := fmt.Fprintln(e.out, strings.TrimSpace(line))
 	return err

@@ -1,4 +1,4 @@
-package cli
+package survey
 
 import (
 	"context"
@@ -8,40 +8,43 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/health"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
-// collectStatus runs one round of the collector that routers run, beginning with some processes. If narrow
-// is set, it asks no others than those and the peers that they miss.
-func (e *env) collectStatus(ctx context.Context, endpoints []client.Endpoint, narrow bool) fleetStatus {
-	source, _ := e.client.Identity() // whoever has found the endpoints has checked it
-	cfg := health.Config{Narrow: narrow, Observer: observer(source), Ask: health.Dialer{Identity: source, Timeout: e.client.Timeout() / 2}.Ask}
+// Collect runs one round of the collector that routers run, beginning with endpoints that c has
+// returned. If narrow is set, it asks only those and the peers that they miss.
+func Collect(ctx context.Context, c *client.Client, endpoints []client.Endpoint, narrow bool) Survey {
+	source, _ := c.Identity() // the client has checked it when it returned the endpoints
+	dialer := health.Dialer{Identity: source, Timeout: c.Timeout() / 2}
+	cfg := health.Config{Narrow: narrow, Observer: observer(source), Ask: dialer.Ask}
 	for _, p := range endpoints {
-		cfg.Seeds = append(cfg.Seeds, health.Target{Role: p.Role, Region: p.Region, Name: p.Name, Address: p.Address, Socket: p.Socket})
+		seed := health.Target{Role: p.Role, Region: p.Region, Name: p.Name, Address: p.Address, Socket: p.Socket}
+		cfg.Seeds = append(cfg.Seeds, seed)
 	}
-	c := health.New(cfg)
-	c.Round(ctx, true)
-	s := statusOfView(c.Judge(false))
+	collector := health.New(cfg)
+	collector.Round(ctx, true)
+	s := OfView(collector.Judge(false))
 	if narrow { // scripts expect the process that they have named first
-		named := func(p nodeStatus) int {
-			return slices.Index([]bool{slices.ContainsFunc(endpoints, func(o client.Endpoint) bool { return o.Address == p.Address }), true}, true)
-		}
-		slices.SortStableFunc(s.processes, func(a, b nodeStatus) int { return named(a) - named(b) })
+		s.moveFirst(func(p Process) bool {
+			return slices.ContainsFunc(endpoints, func(e client.Endpoint) bool { return e.Address == p.Address })
+		})
 	}
 	return s
 }
 
-// statusOfView returns a view as a router would tell it, and what only its observer knows.
-func statusOfView(v *health.View) fleetStatus {
+// OfView returns a view as a router would tell it, and what only its observer knows.
+func OfView(v *health.View) Survey {
 	summary := overview.Summarize(v, "")
-	s := fleetStatus{processes: statusesOf(summary.Proto(&routerpb.FleetRequest{Edges: true})), troubles: summary.Alarms}
+	s := Survey{Processes: processesOf(summary.Proto(&routerpb.FleetRequest{Edges: true})), Troubles: summary.Alarms}
 	for i, p := range v.Processes { // both lists have the edges last
-		one := &s.processes[i]
+		one := &s.Processes[i]
 		one.fillRegions(p.Regions)
-		if one.unasked = !p.Asked && !p.Seed; one.unasked {
+		one.Unasked = !p.Asked && !p.Seed
+		if one.Unasked {
 			one.Answers = p.Heard()
 		} else if !p.Answers && p.Error != "" {
 			one.Error = p.Error
@@ -53,9 +56,42 @@ func statusOfView(v *health.View) fleetStatus {
 
 // observer returns this command as the collector's observer, with the facts of its certificate.
 func observer(source *identity.Source) trouble.Process {
-	p := trouble.Process{Role: trouble.RoleCommand, Name: "this command", Answers: true, Report: trouble.Report{Ready: true}}
+	p := trouble.Process{Role: trouble.RoleCommand, Name: "this command", Answers: true}
+	p.Report.Ready = true
 	if source != nil {
-		p.Report.Alarms = trouble.AlarmsOf(&clusterpb.Facts{ClockUnixMs: time.Now().UnixMilli(), Certificate: source.Facts("")})
+		facts := &clusterpb.Facts{ClockUnixMs: time.Now().UnixMilli(), Certificate: source.Facts("")}
+		p.Report.Alarms = trouble.AlarmsOf(facts)
 	}
 	return p
+}
+
+// switchesTime limits the request for the kill switches of one process. Routers do not know the
+// switches, and this host may be unable to reach the process.
+const switchesTime = time.Second
+
+// AddSwitches fetches the kill switches of processes. Most callers may not see them, so it ignores
+// errors.
+func AddSwitches(ctx context.Context, c *client.Client, processes []Process) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout())
+	defer cancel()
+	source, _ := c.Identity()
+	found, _ := client.All(processes, func(p Process) (switches *Switches, _ error) {
+		at := client.Endpoint{Address: p.Address, Socket: p.Address == c.Socket()}
+		if !p.Answers || p.Unasked || p.Address == "" || p.Role == trouble.RoleEdge || !at.Socket && source == nil {
+			return nil, nil
+		}
+		err := c.WithTimeout(switchesTime).Ask(ctx, client.AnyRole, at, func(ctx context.Context, conn *client.Conn) error {
+			ctx, cancel := context.WithTimeout(ctx, switchesTime)
+			defer cancel()
+			r, err := conn.Admin().Switches(ctx, &adminpb.SwitchesRequest{})
+			if err == nil {
+				switches = &Switches{r.GetFreezeEgress(), append([]string{}, r.GetDenyNode()...), r.GetSource(), r.GetError()}
+			}
+			return err
+		})
+		return switches, err
+	})
+	for i := range processes {
+		processes[i].Switches = found[i]
+	}
 }

@@ -1,4 +1,6 @@
-package cli
+// Package survey finds out the state of every process of a fleet, and what needs attention. It asks
+// a router. If none answers, it runs the routers' collector (package health) itself.
+package survey
 
 import (
 	"context"
@@ -7,99 +9,61 @@ import (
 	"slices"
 	"time"
 
-	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
-// parallelStatus is how many processes are asked at the same time.
-const parallelStatus = 64
+// Survey is the state of a fleet, or of a part of it.
+type Survey struct {
+	Processes []Process
+	Troubles  []trouble.Trouble // as trouble.Lines arranges them
 
-func (e *env) statusCommand() *cobra.Command {
-	return e.withTargetFlags(&cobra.Command{
-		Use:   "status",
-		Short: "Show what needs attention, and the state of every process",
-		Long: `Show what needs attention, and the state of every process of the fleet as a router
-knows it (--router, or the dev federation), or what one node knows (--node,
---socket). During an upgrade it also shows which processes run which version, and
-what waits for the older ones.
-
-Every process that was ever part of the fleet is expected until you take it out:
-see 'worker evict', 'edge forget' and 'router forget'.
-
-Exit code 0: nothing needs attention. 4: something does. 5: no process answered.`,
-		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			s, err := e.fleetStatus(c.Context())
-			if err != nil {
-				return err
-			}
-			if e.format != formatTable {
-				e.addSwitches(c.Context(), s.processes)
-			}
-			if err := e.printStatus(s.processes, s.troubles); err != nil {
-				return err
-			}
-			return s.exitError()
-		},
-	}, aRouter|aNode)
+	denied bool // a process has refused the client
 }
 
-// fleetStatus is the answer of status.
-type fleetStatus struct {
-	processes []nodeStatus
-	troubles  []trouble.Trouble // as trouble.Lines arranges them
-	denied    bool              // a process has refused this command
-}
-
-// fleetStatus asks a router. If the flags name a node, or no router answers, it asks the processes
-// itself.
-func (e *env) fleetStatus(ctx context.Context) (fleetStatus, error) {
-	narrow := e.client.HasNode()
+// Take asks a router. If the client names a node, or no router answers, it asks the processes
+// themselves.
+func Take(ctx context.Context, c *client.Client) (Survey, error) {
+	narrow := c.HasNode()
 	var routerErr error
 	if !narrow {
-		var s fleetStatus
-		if s, routerErr = e.statusAtRouter(ctx); routerErr == nil {
+		s, err := askRouter(ctx, c)
+		if err == nil {
 			return s, nil
 		}
+		routerErr = err
 	}
-	endpoints, err := e.client.Processes()
+	endpoints, err := c.Processes()
 	if err != nil {
-		return fleetStatus{}, err
+		return Survey{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout())
 	defer cancel()
-	s := e.collectStatus(ctx, endpoints, narrow)
-	i := slices.IndexFunc(s.processes, func(p nodeStatus) bool { return p.Role == trouble.RoleRouter && p.Answers })
+	s := Collect(ctx, c, endpoints, narrow)
+	i := slices.IndexFunc(s.Processes, func(p Process) bool { return p.Role == trouble.RoleRouter && p.Answers })
 	if !narrow && i >= 0 && !errors.Is(routerErr, errNoFleet) {
-		s.troubles = append(s.troubles, trouble.New(trouble.NoRoster, []string{s.processes[i].Name}, trouble.Args{"error": routerErr.Error()}))
+		args := trouble.Args{"error": routerErr.Error()}
+		s.Troubles = append(s.Troubles, trouble.New(trouble.NoRoster, []string{s.Processes[i].Name}, args))
 	}
 	return s, nil
 }
 
 var errNoFleet = errors.New("the router is too old to describe the fleet")
 
-// statusAtRouter returns what the first router that answers knows of the fleet.
-func (e *env) statusAtRouter(ctx context.Context) (fleetStatus, error) {
-	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
+// askRouter returns what the first router that answers knows of the fleet.
+func askRouter(ctx context.Context, c *client.Client) (Survey, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout())
 	defer cancel()
-	routers, err := e.client.Routers()
-	if err != nil {
-		return fleetStatus{}, err
-	}
 	var reply *routerpb.FleetResponse
-	var by client.Endpoint
-	err = e.client.AskFirst(ctx, client.Router, routers, func(ctx context.Context, conn *client.Conn) (err error) {
-		p := conn.At
-		by = p
+	var asked client.Endpoint
+	err := c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) (err error) {
+		asked = conn.At
 		reply, err = conn.Router().Fleet(ctx, &routerpb.FleetRequest{Edges: true})
 		if status.Code(err) == codes.Unimplemented {
 			return errNoFleet
@@ -107,58 +71,72 @@ func (e *env) statusAtRouter(ctx context.Context) (fleetStatus, error) {
 		return err
 	})
 	if err != nil {
-		return fleetStatus{}, err
+		return Survey{}, err
 	}
-	s := fleetStatus{processes: statusesOf(reply), troubles: overview.TroublesFromProto(reply.GetTroubles(), time.Now())}
-	s.add(e.collectStatus(ctx, slices.DeleteFunc(routers, func(p client.Endpoint) bool {
-		return p.Address == by.Address || s.has(trouble.RoleRouter, p.Name, p.Address)
-	}), true))
-	if e.client.HasRouter() { // scripts expect the router that was asked first, and the other routers next
-		rank := func(p nodeStatus) int {
-			return slices.Index([]bool{p.Role == trouble.RoleRouter && p.Name == by.Name, p.Role == trouble.RoleRouter, true}, true)
-		}
-		slices.SortStableFunc(s.processes, func(a, b nodeStatus) int { return rank(a) - rank(b) })
+	s := Survey{Processes: processesOf(reply), Troubles: overview.TroublesFromProto(reply.GetTroubles(), time.Now())}
+	others, _ := c.Routers() // AskRouter has returned its error
+	others = slices.DeleteFunc(others, func(p client.Endpoint) bool {
+		return p.Address == asked.Address || s.has(trouble.RoleRouter, p.Name, p.Address)
+	})
+	s.add(Collect(ctx, c, others, true))
+	if c.HasRouter() { // scripts expect the router that was asked first, and the other routers next
+		s.moveFirst(func(p Process) bool { return p.Role == trouble.RoleRouter })
+		s.moveFirst(func(p Process) bool { return p.Role == trouble.RoleRouter && p.Name == asked.Name })
 	}
 	return s, nil
 }
 
+// moveFirst moves the processes that match to the front, and keeps the order otherwise.
+func (s *Survey) moveFirst(match func(Process) bool) {
+	var first, rest []Process
+	for _, p := range s.Processes {
+		if match(p) {
+			first = append(first, p)
+		} else {
+			rest = append(rest, p)
+		}
+	}
+	s.Processes = append(first, rest...)
+}
+
 // has reports whether a process of a role is listed under a name or an address.
-func (s *fleetStatus) has(role, name, address string) bool {
-	return slices.ContainsFunc(s.processes, func(p nodeStatus) bool {
+func (s *Survey) has(role, name, address string) bool {
+	return slices.ContainsFunc(s.Processes, func(p Process) bool {
 		return p.Role == role && (p.Name == name || address != "" && p.Address == address)
 	})
 }
 
 // add adds what a router may not know: the routers that only the flags name with their edges, and
 // the certificate of this command.
-func (s *fleetStatus) add(more fleetStatus) {
+func (s *Survey) add(more Survey) {
 	isNew := func(role, name, address string) bool {
 		return (role == trouble.RoleRouter || role == trouble.RoleEdge) && !s.has(role, name, address)
 	}
-	for _, t := range more.troubles {
+	for _, t := range more.Troubles {
 		if t.Role == trouble.RoleCommand || isNew(t.Role, t.Where[0], t.Where[0]) {
-			s.troubles = append(s.troubles, t)
+			s.Troubles = append(s.Troubles, t)
 		}
 	}
-	for _, p := range more.processes {
-		if !p.unasked && isNew(p.Role, p.Name, p.Address) {
-			s.processes = append(s.processes, p)
+	for _, p := range more.Processes {
+		if !p.Unasked && isNew(p.Role, p.Name, p.Address) {
+			s.Processes = append(s.Processes, p)
 		}
 	}
 }
 
-// exitError returns nil exactly if nothing needs attention.
-func (s fleetStatus) exitError() error {
+// Err returns nil exactly if nothing needs attention. The error has the exit code of status.
+func (s Survey) Err() error {
 	var places []string
-	for _, t := range s.troubles {
+	for _, t := range s.Troubles {
 		places = append(places, t.Where...)
 	}
-	for _, p := range s.processes {
-		if len(s.troubles) == 0 && p.isOverlookedByOlderRouter() {
-			places = append(places, nodePath(p.Region, p.Name))
+	for _, p := range s.Processes {
+		if len(s.Troubles) == 0 && p.isOverlookedByOlderRouter() {
+			places = append(places, trouble.NodePath(p.Region, p.Name))
 		}
 	}
-	switch answers := slices.ContainsFunc(s.processes, func(p nodeStatus) bool { return p.Answers }); {
+	answers := slices.ContainsFunc(s.Processes, func(p Process) bool { return p.Answers })
+	switch {
 	case !answers && s.denied:
 		return exit.With(exit.Denied, errors.New("nobody answered"))
 	case !answers:
@@ -171,46 +149,9 @@ func (s fleetStatus) exitError() error {
 
 // isOverlookedByOlderRouter reports whether a process needs attention, although a router of the
 // previous release has no trouble for it: a node that was stopped, or an edge that is not ready.
-func (p nodeStatus) isOverlookedByOlderRouter() bool {
+func (p Process) isOverlookedByOlderRouter() bool {
 	if p.Role == trouble.RoleEdge {
 		return p.Answers && !p.Ready
 	}
-	return !p.unasked && slices.Contains([]string{"restarting", "draining", "stopped"}, p.State)
-}
-
-// switchesTime limits the request for the kill switches of one process. Routers
-// do not know the switches, and this host may be unable to reach the process.
-const switchesTime = time.Second
-
-// addSwitches fetches the kill switches. Most callers may not see them, so errors are ignored.
-func (e *env) addSwitches(ctx context.Context, all []nodeStatus) {
-	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
-	defer cancel()
-	source, _ := e.client.Identity()
-	socket := ""
-	if _, node := e.client.Split(); node.HasNode() {
-		if p, _ := node.Node(client.AnyRole); p.Socket {
-			socket = p.Address
-		}
-	}
-	var g errgroup.Group
-	g.SetLimit(parallelStatus)
-	for i, s := range all {
-		local := s.Address == socket
-		if !s.Answers || s.unasked || s.Address == "" || s.Role == trouble.RoleEdge || !local && source == nil {
-			continue
-		}
-		g.Go(func() error {
-			_ = e.client.WithTimeout(switchesTime).Ask(ctx, client.AnyRole, client.Endpoint{Address: s.Address, Socket: local}, func(ctx context.Context, conn *client.Conn) error {
-				ctx, cancel := context.WithTimeout(ctx, switchesTime)
-				defer cancel()
-				if r, err := conn.Admin().Switches(ctx, &adminpb.SwitchesRequest{}); err == nil {
-					all[i].Switches = &switches{r.GetFreezeEgress(), append([]string{}, r.GetDenyNode()...), r.GetSource(), r.GetError()}
-				}
-				return nil
-			})
-			return nil
-		})
-	}
-	_ = g.Wait()
+	return !p.Unasked && slices.Contains([]string{"restarting", "draining", "stopped"}, p.State)
 }

@@ -1,4 +1,4 @@
-package cli
+package timeline
 
 import (
 	"slices"
@@ -26,24 +26,24 @@ type seenChange struct {
 }
 
 // newConnection must be called when events come from a new connection.
-func (t *seenChanges) newConnection() { t.earlier, t.current = append(t.earlier, t.current...), nil }
+func (s *seenChanges) newConnection() { s.earlier, s.current = append(s.earlier, s.current...), nil }
 
 // unseen returns the part of a change that was not seen yet. ok is false if
 // everything was.
-func (t *seenChanges) unseen(c history.Change) (rest history.Change, ok bool) {
+func (s *seenChanges) unseen(c history.Change) (rest history.Change, ok bool) {
 	fresh := slices.DeleteFunc(c.Each(), func(one history.Change) bool {
 		key := one.Key()
-		i := slices.IndexFunc(t.earlier, func(b seenChange) bool {
+		i := slices.IndexFunc(s.earlier, func(b seenChange) bool {
 			return b.key == key && max(b.at-c.AtMS, c.AtMS-b.at) <= maxClockGap.Milliseconds()
 		})
 		if i >= 0 {
-			t.earlier = slices.Delete(t.earlier, i, i+1)
+			s.earlier = slices.Delete(s.earlier, i, i+1)
 		}
-		t.current = append(t.current, seenChange{key, c.AtMS})
+		s.current = append(s.current, seenChange{key, c.AtMS})
 		return i >= 0
 	})
 	old := func(b seenChange) bool { return c.AtMS-b.at > 2*maxClockGap.Milliseconds() }
-	t.current, t.earlier = slices.DeleteFunc(t.current, old), slices.DeleteFunc(t.earlier, old)
+	s.current, s.earlier = slices.DeleteFunc(s.current, old), slices.DeleteFunc(s.earlier, old)
 	switch len(fresh) {
 	case 0:
 		return c, false

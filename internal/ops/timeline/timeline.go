@@ -1,4 +1,6 @@
-package cli
+// Package timeline reads the changes of a fleet from the history of its routers. It goes on with
+// another router when one fails, and emits each change once.
+package timeline
 
 import (
 	"cmp"
@@ -11,123 +13,112 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/spf13/cobra"
-
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/router/history"
 )
 
-// events prints the changes that routers report. It continues with another
-// router when one fails.
-type events struct {
-	env         *env
-	app, region string        // print only changes of these; empty for all
-	since       time.Duration // zero for the router's latest changes
-	from        int64         // Unix milliseconds; older changes are not printed
-	seen        seenChanges
-	troubles    contactTroubles
-	listed      bool // a router has answered
+// Query says which changes to read, and where they go.
+type Query struct {
+	App, Region string        // only changes of these; empty for all
+	Since       time.Duration // zero for the router's latest changes
+	Follow      bool          // go on with new changes until the context ends
+	Brief       bool          // leave out a change of a node or region that a trouble repeats
+
+	Emit func(history.Change) error       // gets the changes, the oldest first; required
+	Note func(format string, args ...any) // is told of gaps and lost routers; required
 }
 
-func (e *env) eventsCommand() *cobra.Command {
-	w := events{env: e}
-	follow := false
-	c := e.withTargetFlags(&cobra.Command{
-		Use:   "events",
-		Short: "Show recent changes of the fleet, or follow new ones",
-		Long: `Show recent changes, the newest last: troubles and their ends, what operators did,
-apps that appeared in a region or left it, regions, and nodes. "!" marks problems.
-
-A router keeps a week of changes, also over its restarts. Without --since you get the
-last 1,000. If ten or more apps move at the same time, they count as one change.
-
---follow continues with new changes until you interrupt it. If the router fails, it
-continues with another one.`,
-		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			if w.app != "" {
-				if err := fleet.App(w.app).Check(); err != nil {
-					return exit.With(exit.Usage, err)
-				}
-			}
-			if w.region != "" {
-				if err := fleet.Region(w.region).Check(); err != nil {
-					return exit.With(exit.Usage, err)
-				}
-			}
-			if w.since > 0 {
-				w.from = time.Now().Add(-w.since).UnixMilli()
-			}
-			if follow {
-				return w.follow(c.Context())
-			}
-			ctx, cancel := context.WithTimeout(c.Context(), e.client.Timeout())
-			defer cancel()
-			return e.withRouterView(ctx, func(ctx context.Context, v *client.Conn) error {
-				_, err := w.list(ctx, v)
-				return err
-			})
-		},
-	}, aRouter)
-	f := c.Flags()
-	f.StringVar(&w.app, "app", "", "only changes of this app")
-	f.StringVar(&w.region, "region", "", "only changes of this region, and of its nodes")
-	cmdflag.Positive(f, &w.since, "since", 0, "only changes of the last 10m, 24h, 7d, … (default the last 1,000 changes)")
-	f.BoolVarP(&follow, "follow", "f", false, "continue with new changes")
-	return c
+// Read emits the changes that a query selects.
+func Read(ctx context.Context, c *client.Client, q Query) error {
+	if q.App != "" {
+		if err := fleet.App(q.App).Check(); err != nil {
+			return exit.With(exit.Usage, err)
+		}
+	}
+	if q.Region != "" {
+		if err := fleet.Region(q.Region).Check(); err != nil {
+			return exit.With(exit.Usage, err)
+		}
+	}
+	r := newReader(c, q)
+	if q.Follow {
+		return r.follow(ctx)
+	}
+	return c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error {
+		_, err := r.list(ctx, conn)
+		return err
+	})
 }
 
-// list prints the changes that a router knows and that were not printed yet. It
+// reader remembers what Read has emitted, across routers.
+type reader struct {
+	Query
+	client *client.Client
+
+	from     int64 // Unix milliseconds; older changes are not emitted
+	seen     seenChanges
+	troubles contactTroubles
+	listed   bool // a router has answered
+}
+
+func newReader(c *client.Client, q Query) *reader {
+	r := &reader{Query: q, client: c}
+	if q.Since > 0 {
+		r.from = time.Now().Add(-q.Since).UnixMilli()
+	}
+	return r
+}
+
+// list emits the changes that a router knows and that were not emitted yet. It
 // returns the number of the router's latest change.
-func (w *events) list(ctx context.Context, v routerAPI) (last uint64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, w.env.client.Timeout())
+func (r *reader) list(ctx context.Context, v routerAPI) (last uint64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout())
 	defer cancel()
-	told, err := w.fetch(ctx, v)
+	answer, err := r.fetch(ctx, v)
 	if err != nil {
 		return 0, err
 	}
-	if !w.listed {
-		w.noteGaps(told)
+	if !r.listed {
+		r.noteGaps(answer)
 	}
-	w.listed = true
-	w.seen.newConnection()
-	last = told.Last
-	for _, c := range told.Changes {
+	r.listed = true
+	r.seen.newConnection()
+	last = answer.Last
+	for _, c := range answer.Changes {
 		last = max(last, c.Number) // the previous release sends no Last
 	}
-	list := slices.DeleteFunc(told.Changes, func(c history.Change) bool { return c.AtMS < w.from })
-	slices.SortStableFunc(list, func(a, b history.Change) int { return cmp.Compare(a.AtMS, b.AtMS) }) // a router learns of actions late
+	list := slices.DeleteFunc(answer.Changes, func(c history.Change) bool { return c.AtMS < r.from })
+	// A router learns of actions late.
+	slices.SortStableFunc(list, func(a, b history.Change) int { return cmp.Compare(a.AtMS, b.AtMS) })
 	ahead := list
 	for _, c := range list {
 		for len(ahead) > 0 && ahead[0].AtMS <= c.AtMS+sameEvent.Milliseconds() {
-			w.troubles.add(ahead[0])
+			r.troubles.add(ahead[0])
 			ahead = ahead[1:]
 		}
-		if err := w.print(c); err != nil {
+		if err := r.emit(c); err != nil {
 			return 0, err
 		}
 	}
-	w.markPrinted(time.Now().UnixMilli())
+	r.markEmitted(time.Now().UnixMilli())
 	return last, nil
 }
 
-// fetch returns the router's changes since w.from, or its latest ones if that is zero.
-func (w *events) fetch(ctx context.Context, v routerAPI) (all history.Changes, err error) {
+// fetch returns the router's changes since r.from, or its latest ones if that is zero.
+func (r *reader) fetch(ctx context.Context, v routerAPI) (all history.Changes, err error) {
 	query := url.Values{}
-	if w.app != "" {
-		query.Set("app", w.app)
+	if r.App != "" {
+		query.Set("app", r.App)
 	}
-	if w.from > 0 {
-		query.Set("from", strconv.FormatInt(w.from, 10))
+	if r.from > 0 {
+		query.Set("from", strconv.FormatInt(r.from, 10))
 		query.Set("limit", "10000")
 	}
 	err = v.Get(ctx, "changes?"+query.Encode(), &all)
-	for err == nil && w.from > 0 && all.Cut && len(all.Changes) > 0 {
+	for err == nil && r.from > 0 && all.Cut && len(all.Changes) > 0 {
 		var older history.Changes
 		query.Set("before", strconv.FormatUint(all.Changes[0].Number, 10))
 		err = v.Get(ctx, "changes?"+query.Encode(), &older)
@@ -136,41 +127,44 @@ func (w *events) fetch(ctx context.Context, v routerAPI) (all history.Changes, e
 	return all, err
 }
 
-// noteGaps says on stderr what an answer lacks of the time that was asked for.
-func (w *events) noteGaps(told history.Changes) {
+// noteGaps says what an answer lacks of the time that was asked for.
+func (r *reader) noteGaps(answer history.Changes) {
 	switch {
-	case told.Cut:
-		w.env.note("these are the router's last %d changes; --since 7d shows all", len(told.Changes))
-	case told.DroppedUntilMS > 0:
-		w.env.note("the router's history was full: it has dropped changes of the busiest regions up to %s", eventTime(told.DroppedUntilMS))
+	case answer.Cut:
+		r.Note("these are the router's last %d changes; --since 7d shows all", len(answer.Changes))
+	case answer.DroppedUntilMS > 0:
+		r.Note("the router's history was full: it has dropped changes of the busiest regions up to %s",
+			Time(answer.DroppedUntilMS))
 	}
-	if w.since > 0 && told.KeptFromMS > w.from && (w.since != history.Retention || told.KeptFromMS-w.from > maxClockGap.Milliseconds()) {
-		w.env.note("the router's history begins at %s", eventTime(told.KeptFromMS))
+	missing := time.Duration(answer.KeptFromMS-r.from) * time.Millisecond
+	if r.Since > 0 && missing > 0 && (r.Since != history.Retention || missing > maxClockGap) {
+		r.Note("the router's history begins at %s", Time(answer.KeptFromMS))
 	}
 }
 
-func eventTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+// Time formats the time of a change, given in Unix milliseconds.
+func Time(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 
-// follow prints changes until ctx ends. If no router answers at first, that is
+// follow emits changes until ctx ends. If no router answers at first, that is
 // an error. Later, follow retries.
-func (w *events) follow(ctx context.Context) error {
+func (r *reader) follow(ctx context.Context) error {
 	retry := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
 	connected := false
 	for {
-		err := w.env.withRouterView(ctx, func(ctx context.Context, v *client.Conn) error {
-			last, err := w.list(ctx, v)
+		err := r.client.StayWithRouter(ctx, func(ctx context.Context, v *client.Conn) error {
+			last, err := r.list(ctx, v)
 			if err != nil {
 				return err
 			}
 			connected = true
 			retry.Reset()
 			return v.Follow(ctx, fmt.Sprintf("changes/watch?since=%d", last), func(line json.RawMessage) error {
-				var told struct{ Change history.Change }
-				if err := json.Unmarshal(line, &told); err != nil {
+				var answer struct{ Change history.Change }
+				if err := json.Unmarshal(line, &answer); err != nil {
 					return err
 				}
-				w.troubles.add(told.Change)
-				return w.print(told.Change)
+				r.troubles.add(answer.Change)
+				return r.emit(answer.Change)
 			})
 		})
 		switch {
@@ -179,50 +173,45 @@ func (w *events) follow(ctx context.Context) error {
 		case !connected || !client.NoAnswer(err):
 			return err
 		}
-		w.env.note("lost the router, trying again: %v", err)
+		r.Note("lost the router, trying again: %v", err)
 		if backoff.Wait(ctx, retry.Next()) != nil {
 			return nil
 		}
 	}
 }
 
-// markPrinted records that all changes up to ms were printed. Another router
+// markEmitted records that all changes up to ms were emitted. Another router
 // may report the same period with slightly earlier times, so the limit is a
 // little lower.
-func (w *events) markPrinted(ms int64) { w.from = max(w.from, ms-maxClockGap.Milliseconds()) }
+func (r *reader) markEmitted(ms int64) { r.from = max(r.from, ms-maxClockGap.Milliseconds()) }
 
-// print prints a change, unless it was printed already or the flags exclude it.
-func (w *events) print(c history.Change) error {
-	w.markPrinted(c.AtMS)
-	c, ok := w.seen.unseen(c)
+// emit passes a change on, unless it was passed on already or the query excludes it.
+func (r *reader) emit(c history.Change) error {
+	r.markEmitted(c.AtMS)
+	c, ok := r.seen.unseen(c)
 	if !ok {
 		return nil
 	}
-	if i := slices.Index(c.Apps, w.app); i >= 0 {
+	if i := slices.Index(c.Apps, r.App); i >= 0 {
 		c = c.Each()[i]
 	}
-	if w.app != "" && (c.What != "app" || c.Name != w.app) || w.region != "" && !concerns(c, w.region) {
+	if r.App != "" && (c.What != "app" || c.Name != r.App) || r.Region != "" && !concerns(c, r.Region) {
 		return nil
 	}
-	if w.env.format != formatTable {
-		return w.env.json(c)
-	}
-	if w.troubles.cover(c) {
+	if r.Brief && r.troubles.cover(c) {
 		return nil
 	}
-	mark := " "
-	if !c.Good {
-		mark = "!"
-	}
-	_, err := fmt.Fprintf(w.env.out, "%s %s %s\n", eventTime(c.AtMS), mark, printable.Text(c.String()))
-	return err
+	return r.Emit(c)
 }
 
 // concerns reports whether a change concerns a region. A router's start concerns all, because
 // it marks a gap.
 func concerns(c history.Change, region string) bool {
 	inRegion := func(place string) bool { return history.RegionOf(place) == region }
-	return c.Region == region || c.What == "router" || c.What == "alarm" && (inRegion(c.Name) || slices.ContainsFunc(c.Where, inRegion))
+	if c.Region == region || c.What == "router" {
+		return true
+	}
+	return c.What == "alarm" && (inRegion(c.Name) || slices.ContainsFunc(c.Where, inRegion))
 }
 
 // routerAPI reads the JSON API of a router.

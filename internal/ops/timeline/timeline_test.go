@@ -1,8 +1,9 @@
-package cli
+package timeline
 
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -32,8 +33,8 @@ func (h handlerAPI) Get(ctx context.Context, path string, v any) error {
 	return json.Unmarshal(reply.Body.Bytes(), v)
 }
 
-// listEvents returns what w prints of a history.
-func listEvents(t *testing.T, w events, log *history.Log) (stdout, stderr string) {
+// listEvents returns what a query emits of a history.
+func listEvents(t *testing.T, q Query, log *history.Log) (stdout, stderr string) {
 	t.Helper()
 	api, _ := web.New(web.Config{Router: historyRouter{log: log}})
 	var out, notes strings.Builder
@@ -41,34 +42,36 @@ func listEvents(t *testing.T, w events, log *history.Log) (stdout, stderr string
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.env = &env{printer: printer{format: formatTable, out: &out, err: &notes}, client: c}
-	if _, err := w.list(t.Context(), handlerAPI{api}); err != nil {
+	q.Brief = true
+	q.Emit = func(c history.Change) error { _, err := fmt.Fprintln(&out, c); return err }
+	q.Note = func(format string, args ...any) { fmt.Fprintf(&notes, format, args...) }
+	if _, err := newReader(c, q).list(t.Context(), handlerAPI{api}); err != nil {
 		t.Fatal(err)
 	}
 	return out.String(), notes.String()
 }
 
-func TestEventsSinceReadsEveryPage(t *testing.T) {
+func TestSinceReadsEveryPage(t *testing.T) {
 	log := history.New(history.Config{})
 	for range 10_500 {
 		log.Add(history.Change{What: "app", Region: "iad", Name: "web", Text: "left"})
 	}
-	out, _ := listEvents(t, events{since: time.Hour, from: time.Now().Add(-time.Hour).UnixMilli()}, log)
+	out, _ := listEvents(t, Query{Since: time.Hour}, log)
 	if n := strings.Count(out, "app web left iad"); n != 10_500 {
 		t.Errorf("--since prints %d changes, want all", n)
 	}
-	out, notes := listEvents(t, events{}, log)
+	out, notes := listEvents(t, Query{}, log)
 	if n := strings.Count(out, "\n"); n != 1000 || !strings.Contains(notes, "last 1000 changes") {
 		t.Errorf("without --since it prints %d changes, and says %q", n, notes)
 	}
 }
 
-func TestEventsPrintsOneLineForANodeAndItsTrouble(t *testing.T) {
+func TestBriefEmitsOneLineForANodeAndItsTrouble(t *testing.T) {
 	log := history.New(history.Config{})
 	log.Add(history.Change{What: "node", Region: "iad", Name: "w2", Text: "is dead"})
 	log.Add(history.Change{What: "node", Region: "iad", Name: "w3", Text: "is dead"})
 	log.Add(history.Change{What: "alarm", Kind: trouble.NodeSilent, Name: "ams/w1", Where: []string{"ams/w1", "iad/w2"}, Title: "Nodes are down"})
-	out, _ := listEvents(t, events{region: "iad"}, log)
+	out, _ := listEvents(t, Query{Region: "iad"}, log)
 	if strings.Contains(out, "iad/w2 is dead") || !strings.Contains(out, "iad/w3 is dead") || !strings.Contains(out, "Nodes are down") {
 		t.Errorf("it prints\n%s", out)
 	}

@@ -1,4 +1,4 @@
-package cli
+package top
 
 import (
 	"cmp"
@@ -12,14 +12,16 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
 const (
-	topChanges = 100 // how many changes are remembered
-	topLatest  = 20  // how many changes are shown if the height is unlimited
-	topFewest  = 6   // how many changes are shown at least, if there are as many
+	keptChanges   = 100 // how many changes are remembered
+	latestChanges = 20  // how many changes are shown if the height is unlimited
+	fewestChanges = 6   // how many changes are shown at least, if there are as many
 )
 
 // line is a line of output. The style applies to the whole line.
@@ -55,7 +57,7 @@ func (l line) styled(terminal bool) string {
 
 // picture returns the lines for the given size. Zero columns or height means no
 // limit.
-func (t *top) picture(columns, height int) []line {
+func (t *Top) picture(columns, height int) []line {
 	out := t.headLines()
 	if t.readError != nil {
 		out = append(out, line{badStyle, "this is the last picture: " + t.readError.Error()})
@@ -63,15 +65,15 @@ func (t *top) picture(columns, height int) []line {
 	alarms, regions, changes := t.alarmLines(columns), t.regionLines(), t.changeLines()
 	if height > 0 {
 		left := height - len(out) - 3 // one empty line before each part
-		least := min(len(changes), topFewest)
+		least := min(len(changes), fewestChanges)
 		regions = firstLines(regions, left-min(len(alarms), left/2)-least, "regions")
 		alarms = firstLines(alarms, left-len(regions)-least, "lines; firebreak status has all")
 		if n := left - len(regions) - len(alarms); len(changes) > n {
 			changes = slices.Concat(changes[:1], changes[len(changes)-max(0, n-1):])
 		}
 	}
-	if height == 0 && len(changes) > topLatest {
-		changes = slices.Concat(changes[:1], changes[len(changes)-topLatest:])
+	if height == 0 && len(changes) > latestChanges {
+		changes = slices.Concat(changes[:1], changes[len(changes)-latestChanges:])
 	}
 	for _, part := range [][]line{alarms, regions, changes} {
 		if len(part) > 0 {
@@ -104,7 +106,7 @@ func truncate(text string, columns int) string {
 }
 
 // headLines summarizes the fleet in two lines.
-func (t *top) headLines() []line {
+func (t *Top) headLines() []line {
 	f := t.fleet
 	open, machines, up, all := 0, uint64(0), 0, 0
 	for _, r := range f.Regions {
@@ -135,9 +137,9 @@ func (t *top) headLines() []line {
 }
 
 // regionLines is a table of the regions, those with problems first.
-func (t *top) regionLines() []line {
+func (t *Top) regionLines() []line {
 	list := slices.Clone(t.fleet.Regions)
-	trouble := func(r overview.Region) int {
+	rank := func(r overview.Region) int {
 		switch {
 		case !r.Covered:
 			return 0
@@ -147,7 +149,7 @@ func (t *top) regionLines() []line {
 		return 2
 	}
 	slices.SortStableFunc(list, func(a, b overview.Region) int {
-		return cmp.Or(cmp.Compare(trouble(a), trouble(b)), overview.CompareNames(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), overview.CompareNames(a.Name, b.Name))
 	})
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
@@ -163,7 +165,8 @@ func (t *top) regionLines() []line {
 		if r.P99MS >= 0 {
 			p99 = fmt.Sprintf("%dms", r.P99MS)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d/%d\t%d\t%d\t%s\t%s\t%s\n", truncate(r.Name, 24), state, r.NodesUp, r.NodesUp+r.NodesDoubt+r.NodesDown,
+		fmt.Fprintf(w, "%s\t%s\t%d/%d\t%d\t%d\t%s\t%s\t%s\n",
+			truncate(r.Name, 24), state, r.NodesUp, r.NodesUp+r.NodesDoubt+r.NodesDown,
 			r.Machines, r.Apps, formatRate(r.Updates), p99, t.nodesNotUp(r.Name))
 	}
 	_ = w.Flush() // cannot fail: b is in memory
@@ -171,7 +174,7 @@ func (t *top) regionLines() []line {
 	for i, text := range strings.Split(strings.TrimSuffix(b.String(), "\n"), "\n") {
 		style := headStyle
 		if i > 0 {
-			style = []string{badStyle, oddStyle, ""}[trouble(list[i-1])]
+			style = []string{badStyle, oddStyle, ""}[rank(list[i-1])]
 		}
 		out = append(out, line{style, strings.TrimRight(text, " ")})
 	}
@@ -179,7 +182,7 @@ func (t *top) regionLines() []line {
 }
 
 // nodesNotUp lists the nodes of a region that are not alive, with their states.
-func (t *top) nodesNotUp(region string) string {
+func (t *Top) nodesNotUp(region string) string {
 	var out []string
 	for _, n := range t.fleet.Nodes {
 		if n.Region != region || n.State == "alive" || n.State == "unreachable" {
@@ -187,11 +190,11 @@ func (t *top) nodesNotUp(region string) string {
 		}
 		text := n.Name + " " + n.State
 		if n.StateAgeMS > 0 {
-			text += " " + ageText(n.StateAgeMS)
+			text += " " + coverage.AgeText(n.StateAgeMS)
 		}
 		out = append(out, text)
 	}
-	return abbreviate(out)
+	return trouble.Abbreviate(out)
 }
 
 // formatRate formats a number per second. Negative means unknown.
@@ -209,7 +212,7 @@ func formatRate(n float64) string {
 func timeOfDay(ms int64) string { return time.UnixMilli(ms).UTC().Format("15:04:05Z") }
 
 // changeLines lists the latest changes, the newest last.
-func (t *top) changeLines() []line {
+func (t *Top) changeLines() []line {
 	if len(t.changes) == 0 {
 		return nil
 	}

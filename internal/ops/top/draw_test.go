@@ -1,4 +1,4 @@
-package cli
+package top
 
 import (
 	"fmt"
@@ -13,8 +13,8 @@ import (
 )
 
 // crowded returns a fleet of many regions with problems.
-func crowded(regions int) *top {
-	t := &top{fleet: overview.Fleet{Name: "acme", AtMS: time.Now().UnixMilli(), Router: overview.Router{Name: "r1"}}}
+func crowded(regions int) *Top {
+	t := &Top{fleet: overview.Fleet{Name: "acme", AtMS: time.Now().UnixMilli(), Router: overview.Router{Name: "r1"}}}
 	for i := range regions {
 		t.fleet.Regions = append(t.fleet.Regions, overview.Region{Name: fmt.Sprintf("region-%02d", i), Covered: true, Machines: 1000, NodesUp: 5, Updates: 12.34, P99MS: 42})
 	}

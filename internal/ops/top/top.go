@@ -1,62 +1,48 @@
-package cli
+// Package top draws the state of a whole fleet in a terminal, once or live.
+package top
 
 import (
 	"context"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"os/signal"
 	"time"
 
-	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/firebreak-dev/firebreak/internal/host/screen"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/screen"
 	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
-// topEvery is the interval between updates. Routers update their data at the
+// interval is the interval between updates. Routers update their data at the
 // same interval.
-const topEvery = 2 * time.Second
+const interval = 2 * time.Second
 
-// top holds the data that `firebreak top` shows.
-type top struct {
-	env       *env
+// Top holds the data that `firebreak top` shows. It is not safe for concurrent use.
+type Top struct {
+	client    *client.Client
 	fleet     overview.Fleet
 	changes   []history.Change // the newest last
 	readError error            // why there is no newer data; nil if it is current
 }
 
-func (e *env) topCommand() *cobra.Command {
-	once := false
-	c := e.withTargetFlags(&cobra.Command{
-		Use:   "top",
-		Short: "Show the whole fleet, live",
-		Long: `Show the whole fleet, live: what needs attention with the command that fixes it,
-figures for each region, and recent changes. Press q or Ctrl-C to quit.
+// New returns a Top that has read nothing yet.
+func New(c *client.Client) *Top { return &Top{client: c} }
 
-The state is printed once with --once, if the output is not a terminal, or if TERM
-is unset or "dumb". NO_COLOR disables colours.`,
-		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			t := &top{env: e}
-			in, out := screen.Terminal(e.in), screen.Terminal(e.out)
-			if once || e.format != formatTable || in == nil || out == nil || dumbTerminal() {
-				return t.printOnce(c.Context(), out)
-			}
-			return t.runLive(c.Context(), in, out)
-		},
-	}, aRouter)
-	c.Flags().BoolVar(&once, "once", false, "print the state once and exit")
-	return c
+// Read fetches the state of the fleet once, and returns it.
+func (t *Top) Read(ctx context.Context) (overview.Fleet, error) {
+	err := t.client.StayWithRouter(ctx, t.read)
+	return t.fleet, err
 }
 
 // read fetches the current state of the fleet and the latest changes.
-func (t *top) read(ctx context.Context, v *client.Conn) error {
-	ctx, cancel := context.WithTimeout(ctx, t.env.client.Timeout())
+func (t *Top) read(ctx context.Context, v *client.Conn) error {
+	ctx, cancel := context.WithTimeout(ctx, t.client.Timeout())
 	defer cancel()
 	var fleet overview.Fleet
 	if err := v.Get(ctx, "fleet", &fleet); err != nil {
@@ -66,43 +52,40 @@ func (t *top) read(ctx context.Context, v *client.Conn) error {
 	if n := len(t.changes); n > 0 {
 		since = t.changes[n-1].Number
 	}
-	var told struct{ Changes []history.Change }
-	if err := v.Get(ctx, fmt.Sprintf("changes?since=%d&limit=%d", since, topChanges), &told); err != nil {
+	var answer struct{ Changes []history.Change }
+	if err := v.Get(ctx, fmt.Sprintf("changes?since=%d&limit=%d", since, keptChanges), &answer); err != nil {
 		return err
 	}
-	t.changes = append(t.changes, told.Changes...)
-	t.changes = t.changes[max(0, len(t.changes)-topChanges):]
+	t.changes = append(t.changes, answer.Changes...)
+	t.changes = t.changes[max(0, len(t.changes)-keptChanges):]
 	t.fleet, t.readError = fleet, nil
 	return nil
 }
 
-// printOnce prints the state once. out is nil if standard output is no terminal.
-func (t *top) printOnce(ctx context.Context, out *os.File) error {
-	if err := t.env.withRouterView(ctx, t.read); err != nil {
-		return err
-	}
-	if t.env.format != formatTable {
-		return t.env.json(t.fleet)
-	}
+// Print prints the state that Read has fetched.
+func (t *Top) Print(out io.Writer) error {
 	columns := 0
-	if out != nil {
-		columns, _ = screen.Size(out)
+	terminal := screen.Terminal(out)
+	if terminal != nil {
+		columns, _ = screen.Size(terminal)
 	}
 	for _, l := range t.picture(columns, 0) {
-		if _, err := fmt.Fprintln(t.env.out, l.styled(out != nil)); err != nil {
+		if _, err := fmt.Fprintln(out, l.styled(terminal != nil)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// runLive updates the screen until the user quits. If no router answers at first,
-// that is an error. Later, the last data stays on the screen with a note.
-func (t *top) runLive(ctx context.Context, in, out *os.File) (err error) {
-	if err := t.env.withRouterView(ctx, t.read); err != nil {
-		return err
-	}
-	s, err := screen.Open(in, out)
+// CanRun reports whether in and out are a terminal that understands escape sequences.
+func CanRun(in io.Reader, out io.Writer) bool {
+	return screen.Terminal(in) != nil && screen.Terminal(out) != nil && !dumbTerminal()
+}
+
+// Run updates the screen until the user quits. It needs a first Read, and CanRun. While no router
+// answers, the last data stays on the screen with a note.
+func (t *Top) Run(ctx context.Context, in io.Reader, out io.Writer) (err error) {
+	s, err := screen.Open(screen.Terminal(in), screen.Terminal(out))
 	if err != nil {
 		return err
 	}
@@ -125,14 +108,14 @@ func (t *top) runLive(ctx context.Context, in, out *os.File) (err error) {
 	defer signal.Stop(resized)
 	retry := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
 	for {
-		err := t.env.withRouterView(ctx, func(ctx context.Context, v *client.Conn) error {
+		err := t.client.StayWithRouter(ctx, func(ctx context.Context, v *client.Conn) error {
 			t.changes = nil // another router numbers its changes differently
 			for {
 				if err := t.read(ctx, v); err != nil {
 					return err
 				}
 				retry.Reset()
-				if err := t.show(ctx, s, resized, topEvery); err != nil {
+				if err := t.show(ctx, s, resized, interval); err != nil {
 					return err
 				}
 			}
@@ -149,7 +132,7 @@ func (t *top) runLive(ctx context.Context, in, out *os.File) (err error) {
 
 // show draws the data for the given time, and redraws it when the size of the
 // terminal changes.
-func (t *top) show(ctx context.Context, s *screen.Screen, resized <-chan os.Signal, wait time.Duration) error {
+func (t *Top) show(ctx context.Context, s *screen.Screen, resized <-chan os.Signal, wait time.Duration) error {
 	over := time.NewTimer(wait)
 	defer over.Stop()
 	for {

@@ -1,15 +1,16 @@
-package cli
+package top
 
 import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 )
 
 // alarmLines lists the troubles of the fleet.
-func (t *top) alarmLines(columns int) []line {
+func (t *Top) alarmLines(columns int) []line {
 	if len(t.fleet.Alarms) == 0 {
 		return nil
 	}
@@ -33,10 +34,10 @@ func troubleLines(t trouble.Trouble, columns int) (out []line) {
 	}
 	title, text := t.Title, t.Text
 	if title == "" { // from an older router
-		title, text = abbreviate(t.Where), t.What
+		title, text = trouble.Abbreviate(t.Where), t.What
 	}
 	if t.AgeMS > 0 {
-		title += ", for " + ageText(t.AgeMS)
+		title += ", for " + coverage.AgeText(t.AgeMS)
 	}
 	add(severityStyle(t.Severity), "", "  ", title)
 	add("", "  ", "  ", text)
