@@ -61,6 +61,8 @@ func contextListCommand(e *env) *cobra.Command {
 func contextUseCommand(e *env) *cobra.Command {
 	return &cobra.Command{
 		Use: "use CONTEXT", Short: "Choose the context that commands use without flags", Args: cobra.ExactArgs(1),
+		Example: `  firebreak context use prod
+  firebreak context use dev`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			all, err := client.ReadContexts()
 			if err != nil {
@@ -83,6 +85,8 @@ func contextSetCommand(e *env) *cobra.Command {
 	var s client.Settings
 	c := &cobra.Command{
 		Use: "set CONTEXT", Short: "Make a context, or replace it", Args: cobra.ExactArgs(1),
+		Example: `  firebreak context set prod --router router.example.net:7601 --cert me.pem --key me.key --ca ca.pem
+  firebreak context use prod`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			all, err := client.ReadContexts()
 			if err != nil {
@@ -111,6 +115,7 @@ func contextSetCommand(e *env) *cobra.Command {
 func contextRemoveCommand(e *env) *cobra.Command {
 	return &cobra.Command{
 		Use: "remove CONTEXT", Short: "Delete a context, but not its certificate files", Args: cobra.ExactArgs(1),
+		Example: `  firebreak context remove prod`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			all, err := client.ReadContexts()
 			if err != nil {

@@ -4,29 +4,21 @@ package cli
 // addresses, because a context, a variable or a running 'firebreak dev'
 // provides them. Tests parse all examples and run most of them.
 var examples = map[string]string{
-	"firebreak app list":           `  firebreak app list`,
-	"firebreak bench query":        `  firebreak bench query --rate 100 --duration 10s`,
-	"firebreak bench publish":      `  firebreak bench publish --rate 50 --duration 10s`,
-	"firebreak bench lookup":       `  firebreak bench lookup --rate 1000 --duration 10s`,
-	"firebreak bench watch":        `  firebreak bench watch --rate 10 --duration 10s`,
-	"firebreak canary deny":        `  firebreak canary deny iad/iad-1`,
-	"firebreak canary list":        `  firebreak canary list`,
-	"firebreak canary release":     "  firebreak canary release iad/iad-1\n  firebreak canary release iad/iad-1 --machine m-7",
-	"firebreak clock reset":        `  firebreak clock reset --node iad/iad-1`,
-	"firebreak config check":       `  firebreak config check region.toml`,
-	"firebreak config example":     `  firebreak config example --role region > region.toml`,
-	"firebreak context remove":     `  firebreak context remove prod`,
-	"firebreak context set": `  firebreak context set prod --router router.example.net:7601 --cert me.pem --key me.key --ca ca.pem
-  firebreak context use prod`,
-	"firebreak context use": `  firebreak context use prod
-  firebreak context use dev`,
-	"firebreak debug":       `  firebreak debug --node iad/iad-1 -o report.tar.gz`,
-	"firebreak dev compare": `  firebreak dev compare --fault storm`,
-	"firebreak dev upgrade": `  firebreak dev upgrade --from /usr/bin/firebreak`,
-	"firebreak dev ctl":     `  firebreak dev ctl status`,
-	"firebreak template": `  firebreak template --example nginx > nginx.conf.tmpl
-  firebreak template nginx.conf.tmpl:- --once
-  firebreak template "nginx.conf.tmpl:/etc/nginx/conf.d/firebreak.conf:nginx -s reload" --check "nginx -t"`,
+	"firebreak app list":       `  firebreak app list`,
+	"firebreak bench query":    `  firebreak bench query --rate 100 --duration 10s`,
+	"firebreak bench publish":  `  firebreak bench publish --rate 50 --duration 10s`,
+	"firebreak bench lookup":   `  firebreak bench lookup --rate 1000 --duration 10s`,
+	"firebreak bench watch":    `  firebreak bench watch --rate 10 --duration 10s`,
+	"firebreak canary deny":    `  firebreak canary deny iad/iad-1`,
+	"firebreak canary list":    `  firebreak canary list`,
+	"firebreak canary release": "  firebreak canary release iad/iad-1\n  firebreak canary release iad/iad-1 --machine m-7",
+	"firebreak clock reset":    `  firebreak clock reset --node iad/iad-1`,
+	"firebreak config check":   `  firebreak config check region.toml`,
+	"firebreak config example": `  firebreak config example --role region > region.toml`,
+	"firebreak debug":          `  firebreak debug --node iad/iad-1 -o report.tar.gz`,
+	"firebreak dev compare":    `  firebreak dev compare --fault storm`,
+	"firebreak dev upgrade":    `  firebreak dev upgrade --from /usr/bin/firebreak`,
+	"firebreak dev ctl":        `  firebreak dev ctl status`,
 	"firebreak exec": `  firebreak exec --node iad/iad-1 "UPDATE parts SET stock = stock - 1 WHERE id = ?" a-12
   firebreak exec --node iad/iad-1 --file changes.sql`,
 	"firebreak explain": `  firebreak explain web`,

@@ -116,7 +116,10 @@ func printedCommands(t *testing.T) []text {
 	t.Helper()
 	var out []text
 	for _, x := range texts(t, "../../..") {
-		for _, from := range []string{"region/", "global/", "router/", "internal/", "docs/guides/alerts.md", "docs/guides/operate.md", "docs/runbooks/"} {
+		for _, from := range []string{
+			"region/", "global/", "router/", "internal/serve/", "internal/engine/", "internal/host/", "internal/fleet/",
+			"docs/guides/alerts.md", "docs/guides/operate.md", "docs/runbooks/",
+		} {
 			if strings.HasPrefix(x.where, from) {
 				out = append(out, commandLines(x)...)
 			}

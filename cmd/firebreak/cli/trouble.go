@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 )
@@ -52,7 +53,7 @@ func printTroubles(p *printer, found []trouble.Trouble) error {
 func troubleText(t trouble.Trouble, indent string) []string {
 	notes := string(t.Severity)
 	if t.AgeMS >= 1000 {
-		notes += ", for " + ageText(t.AgeMS)
+		notes += ", for " + coverage.AgeText(t.AgeMS)
 	}
 	if t.Stale {
 		notes += ", as it last said"

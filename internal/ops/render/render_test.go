@@ -1,4 +1,4 @@
-package cli
+package render
 
 import (
 	"testing"
@@ -17,7 +17,7 @@ func TestTemplateIsACanaryOnlyWhileItRunsWithACheckOrAReload(t *testing.T) {
 		{false, template.Spec{To: "file"}, false},
 		{true, template.Spec{To: "file", Check: "true", Reload: "true"}, false},
 	} {
-		if got := (templateFlags{once: c.once}).canary([]template.Spec{{To: template.Stdout}, c.spec}); got != c.want {
+		if got := (Job{Once: c.once}).canary([]template.Spec{{To: template.Stdout}, c.spec}); got != c.want {
 			t.Errorf("once %v, %+v: %v", c.once, c.spec, got)
 		}
 	}
