@@ -41,7 +41,7 @@ func TestAMassWithdrawalIsHeldShownAndSaysWhatEndsIt(t *testing.T) {
 	if got := g.withdraw(100); got != 50 {
 		t.Errorf("%d of 100 withdrawals were admitted, want 50", got)
 	}
-	if got := g.withdraw(100); got != 50 { // the 50 that are held back are reported again
+	if got := g.withdraw(100); got != 50 { // the 50 that are braked are reported again
 		t.Errorf("offered again, %d stand, want the same 50", got)
 	}
 	for len(g.last.GetHeld()) != 50 {
@@ -58,17 +58,17 @@ func TestAMassWithdrawalIsHeldShownAndSaysWhatEndsIt(t *testing.T) {
 	}
 	r := w.router(nodes[0])
 	r.until(synced)
-	present, held := 0, 0
+	present, braked := 0, 0
 	for app, class := range r.classes {
 		if class > 0 {
 			present++
 		}
-		if r.held[app] {
-			held++
+		if r.braked[app] {
+			braked++
 		}
 	}
-	if present != 50 || held != 50 {
-		t.Errorf("a router sees %d apps and %d held, want 50 and 50", present, held)
+	if present != 50 || braked != 50 {
+		t.Errorf("a router sees %d apps and %d held, want 50 and 50", present, braked)
 	}
 	// The brake has no state of its own: another node reaches the same verdict from the
 	// rows.

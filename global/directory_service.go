@@ -36,7 +36,7 @@ func (s *directoryService) Lookup(_ context.Context, in *globalv1.LookupRequest)
 				now := s.node.now()
 				out.Regions = append(out.Regions, &globalv1.Found{
 					Region: string(l.region), Class: uint32(class), ConfirmedAgeMs: ageMs(c, now),
-					Held: c.Held(app), Draining: c.Override(directory.Drain).Until > now.UnixMilli(),
+					Held: c.Braked(app), Draining: c.Override(directory.Drain).Until > now.UnixMilli(),
 				})
 			}
 		})
@@ -67,7 +67,7 @@ func (s *directoryService) ListRegions(context.Context, *globalv1.ListRegionsReq
 			for _, w := range c.Confirmed(now) {
 				info.Reporters = append(info.Reporters, string(w))
 			}
-			for _, app := range c.HeldApps() {
+			for _, app := range c.BrakedApps() {
 				info.Held = append(info.Held, string(app))
 			}
 		})

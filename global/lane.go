@@ -218,7 +218,7 @@ func (l *lane) judgeAndStore(ctx context.Context, o submission) outcome {
 		}
 	})
 	defer l.readers.sendAll()
-	if len(v.Write)+len(v.MarkHeld) == 0 && v.Region == nil {
+	if len(v.Write)+len(v.MarkBraked) == 0 && v.Region == nil {
 		return outcome{verdict: v}
 	}
 	var rows map[string][]store.Row
@@ -245,7 +245,7 @@ func (l *lane) judgeAndStore(ctx context.Context, o submission) outcome {
 // as lost.
 func (l *lane) writeVerdict(tx store.Tx, v *directory.Verdict) (map[string][]store.Row, error) {
 	out := map[string][]store.Row{}
-	for _, list := range []*[]presence.Record{&v.Write, &v.MarkHeld} {
+	for _, list := range []*[]presence.Record{&v.Write, &v.MarkBraked} {
 		kept := (*list)[:0:0]
 		for _, r := range *list {
 			row := presenceRow(r)

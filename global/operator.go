@@ -23,7 +23,7 @@ import (
 )
 
 // defaultRelease is how long a release lasts by default. The region's reporter repeats
-// withdrawals that were held back within seconds.
+// withdrawals that were braked within seconds.
 const defaultRelease = time.Hour
 
 // operatorService implements globalv1.OperatorServiceServer.
@@ -133,7 +133,7 @@ func (s *operatorService) ReleaseRegion(ctx context.Context, in *globalv1.Releas
 		return nil, err
 	}
 	out := &globalv1.ReleaseRegionResponse{UntilUnixMs: until}
-	l.withDirectory(func(c *directory.Core) { out.Held = uint64(len(c.HeldApps())) })
+	l.withDirectory(func(c *directory.Core) { out.Held = uint64(len(c.BrakedApps())) })
 	return out, writeOverride(ctx, l.laneStore, tableReleases, l.region, until)
 }
 

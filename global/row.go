@@ -17,7 +17,7 @@ func presenceRow(r presence.Record) store.Row {
 	row := append(store.Row{
 		record.Of(string(r.Region)), record.Of(string(r.App)), record.Of(int64(r.Class)), record.Of(r.WithdrawnSince),
 	}, rankValues(r.Rank)...)
-	return append(row, record.Of(r.Arrived), record.Of(r.HeldSince))
+	return append(row, record.Of(r.Arrived), record.Of(r.BrakedSince))
 }
 
 func rankValues(r presence.Rank) []record.Value {
@@ -50,7 +50,7 @@ func presenceOf(row store.Row) (presence.Record, error) {
 	r := presence.Record{
 		Region: fleet.Region(row[0].Data), App: fleet.App(row[1].Data),
 		Class: presence.Class(min(uint64(row[2].Int), uint64(presence.MaxClass)+1)), WithdrawnSince: row[3].Int, Rank: rankOf(row[4:]),
-		Arrived: row[8].Int, HeldSince: row[9].Int,
+		Arrived: row[8].Int, BrakedSince: row[9].Int,
 	}
 	return r, r.Check()
 }

@@ -30,7 +30,7 @@ const (
 	answerQueue   = 8   // answers that may wait to be sent; if the queue is full, the session reads no more reports
 	ownPartSize   = 500 // records in one message of OwnReport
 	maxBatch      = 1000
-	maxNamed      = 1000 // names of held apps in one message of OwnReport
+	maxNamed      = 1000 // names of braked apps in one message of OwnReport
 )
 
 // reportService implements globalv1.ReportServiceServer for gateways.

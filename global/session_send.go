@@ -117,8 +117,8 @@ func (s *session) nextPart() (nextPart *globalv1.OwnReport, more bool) {
 		for _, w := range c.Confirmed(s.service.now()) {
 			nextPart.ConfirmedReporters = append(nextPart.ConfirmedReporters, string(w))
 		}
-		held := c.HeldApps()
-		for _, app := range held[:min(len(held), maxNamed)] {
+		braked := c.BrakedApps()
+		for _, app := range braked[:min(len(braked), maxNamed)] {
 			nextPart.Held = append(nextPart.Held, string(app))
 		}
 	})
@@ -155,6 +155,6 @@ func (m *metrics) countVerdict(v directory.Verdict) {
 	}
 	m.reports.WithLabelValues("written").Add(float64(written))
 	m.reports.WithLabelValues("stands").Add(float64(v.Unchanged))
-	m.reports.WithLabelValues("held").Add(float64(v.Held))
+	m.reports.WithLabelValues("held").Add(float64(v.Braked))
 	m.reports.WithLabelValues("refused").Add(float64(len(v.Refused)))
 }

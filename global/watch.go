@@ -143,7 +143,7 @@ func entryMessage(region fleet.Region, e directory.Entry) *globalv1.DirectoryEnt
 	m := &globalv1.DirectoryEntry{Region: string(region), Rank: []byte(e.Rank)}
 	switch {
 	case e.Presence != nil:
-		m.Presence, m.Held = wire.EncodeRecord(*e.Presence), e.Held
+		m.Presence, m.Held = wire.EncodeRecord(*e.Presence), e.Braked
 	case e.Region != nil:
 		m.Record = wire.EncodeRegion(*e.Region)
 	case e.Generation != nil:

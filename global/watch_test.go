@@ -21,14 +21,14 @@ type router struct {
 	t       *testing.T
 	stream  globalv1.DirectoryService_WatchClient
 	classes map[string]uint32 // by region/app
-	held    map[string]bool
+	braked  map[string]bool
 }
 
 func (w *world) router(n *running) *router {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), streamFor)
 	w.t.Cleanup(cancel)
-	r := &router{t: w.t, classes: map[string]uint32{}, held: map[string]bool{}}
+	r := &router{t: w.t, classes: map[string]uint32{}, braked: map[string]bool{}}
 	conn := w.dial(n, identity.ID{Role: identity.Router, Name: "r1"})
 	eventually(w.t, "watch the directory", func() error {
 		stream, err := globalv1.NewDirectoryServiceClient(conn).Watch(ctx)
@@ -62,7 +62,7 @@ func (r *router) until(done func(*globalv1.WatchResponse) bool) {
 			}
 			if p := e.GetPresence(); p != nil {
 				r.classes[e.GetRegion()+"/"+p.GetApp()] = p.GetClass()
-				r.held[e.GetRegion()+"/"+p.GetApp()] = e.GetHeld()
+				r.braked[e.GetRegion()+"/"+p.GetApp()] = e.GetHeld()
 			}
 		}
 		if done(m) {

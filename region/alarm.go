@@ -33,7 +33,7 @@ func (n *Node) storeAlarms(stats sqlite.Stats) (out trouble.Alarms) {
 	} else if held > 1 {
 		out.Raise(trouble.RecordsWithheld, trouble.Args{"records": fmt.Sprintf("%d records", held)})
 	}
-	for _, node := range stats.OverHeld {
+	for _, node := range stats.OverWithheld {
 		out.Raise(trouble.WithheldFull, trouble.Args{"region": string(n.cfg.Region), "worker": string(node)})
 	}
 	if n.checkpoints != nil {

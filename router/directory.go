@@ -277,10 +277,10 @@ func (c *directoryCopy) unlistedRegions() map[fleet.Region]presence.Generation {
 	return out
 }
 
-// heldApps returns the number of a region's apps whose withdrawal the brake holds.
-func (c *directoryCopy) heldApps(name fleet.Region) (n int) {
+// brakedApps returns the number of a region's apps whose withdrawal the brake holds.
+func (c *directoryCopy) brakedApps(name fleet.Region) (n int) {
 	if h, ok := c.get(name); ok {
-		h.with(func(r *directory.Region) { n = r.HeldApps() })
+		h.with(func(r *directory.Region) { n = r.BrakedApps() })
 	}
 	return n
 }

@@ -73,19 +73,19 @@ func (f *follower) run(ctx context.Context) error {
 			continue
 		}
 		target := f.targets[i%len(f.targets)]
-		held, err := f.follow(ctx, target)
+		complete, err := f.follow(ctx, target)
 		f.directory.unfollow()
 		if ctx.Err() != nil {
 			return nil
 		}
 		f.metrics.failovers.Inc()
 		level := slog.LevelDebug // log only the first loss of an outage as a warning
-		if held || !lost {
+		if complete || !lost {
 			level = slog.LevelWarn
 		}
 		lost = true
 		f.log.Log(ctx, level, "global node lost: another one is tried", "peer", target, "err", err)
-		if held {
+		if complete {
 			wait.Reset()
 		}
 		if backoff.Wait(ctx, wait.Next()) != nil {
@@ -95,8 +95,8 @@ func (f *follower) run(ctx context.Context) error {
 	return nil
 }
 
-// follow runs one session. held reports whether it got a complete snapshot.
-func (f *follower) follow(ctx context.Context, target string) (held bool, err error) {
+// follow runs one session. complete reports whether it got a whole snapshot.
+func (f *follower) follow(ctx context.Context, target string) (complete bool, err error) {
 	conn, err := f.dial(target)
 	if err != nil {
 		return false, err

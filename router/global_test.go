@@ -24,7 +24,7 @@ type global struct {
 	hidden  map[string]bool // regions that do not confirm
 	removed string          // a region that an operator removed
 	classes map[[2]string]uint32
-	held    map[string]bool // apps whose withdrawal the brake holds
+	braked  map[string]bool // apps whose withdrawal the brake holds
 	blank   bool            // its disk was lost
 	stamp   uint64
 	moved   chan struct{}
@@ -73,7 +73,7 @@ func (g *global) entries() []*globalv1.DirectoryEntry {
 		if p.Class == 0 {
 			p.SinceUnixMs = 1
 		}
-		out = append(out, &globalv1.DirectoryEntry{Region: k[0], Rank: rank, Presence: p, Held: g.held[k[1]]})
+		out = append(out, &globalv1.DirectoryEntry{Region: k[0], Rank: rank, Presence: p, Held: g.braked[k[1]]})
 	}
 	return out
 }

@@ -49,7 +49,7 @@ func (s *service) Lookup(ctx context.Context, req *routerv1.LookupRequest) (*rou
 	resp := &routerv1.LookupResponse{}
 	for _, st := range statuses {
 		if st.Class > 0 {
-			resp.Regions = append(resp.Regions, &routerv1.Found{Region: string(st.Region), Class: uint32(st.Class), Locality: st.Locality, Held: st.Held, Draining: st.Draining})
+			resp.Regions = append(resp.Regions, &routerv1.Found{Region: string(st.Region), Class: uint32(st.Class), Locality: st.Locality, Held: st.Braked, Draining: st.Draining})
 		}
 	}
 	p := plan.ForLookup(statuses)

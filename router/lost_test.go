@@ -41,7 +41,7 @@ func TestAHeldWithdrawalShowsInEveryAnswerAboutTheApp(t *testing.T) {
 	w := newWorld(t, "ams", "iad")
 	w.global.change(func() {
 		w.global.classes[[2]string{"iad", "web"}] = 1
-		w.global.held = map[string]bool{"web": true}
+		w.global.braked = map[string]bool{"web": true}
 	})
 	c, _, _ := w.router(t.TempDir(), w.global.addr)
 	var found *routerv1.LookupResponse

@@ -72,7 +72,7 @@ func (m *metrics) timed(region fleet.Region, s transit.Sample) {
 // resumed counts how many positions could be resumed, and how many not, since the counts in
 // before.
 func (m *metrics) resumed(region fleet.Region, before, after watch.ResumeCounts) {
-	if n := after.Held - before.Held; n > 0 {
+	if n := after.Resumed - before.Resumed; n > 0 {
 		m.resumes.WithLabelValues(string(region), "held").Add(float64(n))
 	}
 	if n := after.Lost - before.Lost; n > 0 {

@@ -276,11 +276,11 @@ func (u *queryResult) finish(ctx context.Context) error {
 	if u.reduce == "" || u.columns == nil {
 		return nil
 	}
-	held := make([][]record.Value, len(u.rows))
+	values := make([][]record.Value, len(u.rows))
 	for i, r := range u.rows {
-		held[i] = sqlvalue.FromRow(r)
+		values[i] = sqlvalue.FromRow(r)
 	}
-	columns, rows, err := reduce.Rows(ctx, u.columns, held, u.reduce)
+	columns, rows, err := reduce.Rows(ctx, u.columns, values, u.reduce)
 	if err != nil {
 		return status.Errorf(codes.InvalidArgument, "reduce: %v", err)
 	}

@@ -56,7 +56,7 @@ func (s *service) regionInfos() []*routerv1.RegionInfo {
 		if !ok {
 			continue
 		}
-		info := &routerv1.RegionInfo{Region: string(name), Locality: rec.Locality, Apps: uint64(apps), Coverage: st.Part.Proto(), Held: uint64(s.directory.heldApps(name)), Draining: st.Draining}
+		info := &routerv1.RegionInfo{Region: string(name), Locality: rec.Locality, Apps: uint64(apps), Coverage: st.Part.Proto(), Held: uint64(s.directory.brakedApps(name)), Draining: st.Draining}
 		for _, g := range rec.Gateways {
 			info.Gateways = append(info.Gateways, g.Address)
 		}

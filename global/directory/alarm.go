@@ -21,8 +21,8 @@ func (c *Core) Alarms(now instant.Instant) (out trouble.Alarms) {
 	region := string(c.cfg.Region)
 	lost, base, losing := c.counts.brake(now.UnixMilli()).LossAlarm(now.UnixMilli())
 	switch {
-	case c.held > 0:
-		out.Raise(trouble.WithdrawalsHeld, trouble.Args{"region": region, "count": strconv.Itoa(c.held)})
+	case c.braked > 0:
+		out.Raise(trouble.WithdrawalsHeld, trouble.Args{"region": region, "count": strconv.Itoa(c.braked)})
 	case c.wouldHold > 0 && now.Mono-c.letThroughAt < letThroughAlarmFor:
 		out.Raise(trouble.WithdrawalsLetThrough, trouble.Args{"region": region, "count": strconv.Itoa(c.wouldHold)})
 	case losing && !c.Released(now):

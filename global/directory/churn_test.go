@@ -57,7 +57,7 @@ func fleetLife(rnd *rand.Rand, services, days int) []stay {
 
 // live replays stays on a core. It returns how many withdrawals the brake held back at
 // some time, and the alarms.
-func live(c *directory.Core, stays []stay) (held int, alarms map[string]bool) {
+func live(c *directory.Core, stays []stay) (braked int, alarms map[string]bool) {
 	type change struct {
 		at    time.Duration
 		app   string
@@ -75,7 +75,7 @@ func live(c *directory.Core, stays []stay) (held int, alarms map[string]bool) {
 	for _, x := range changes {
 		now := at(x.at)
 		v := c.Judge(now, "iad-1", []presence.Record{rec(x.app, x.class, now.UnixMilli())})
-		held += v.Held
+		braked += v.Braked
 		store(c, v)
 		if x.class == 0 {
 			for _, a := range c.Alarms(now) {
@@ -83,7 +83,7 @@ func live(c *directory.Core, stays []stay) (held int, alarms map[string]bool) {
 			}
 		}
 	}
-	return held, alarms
+	return braked, alarms
 }
 
 // The test replays random fleets of jobs, previews and environments, with and without
@@ -93,9 +93,9 @@ func TestOrdinaryChangesNeverTripTheBrake(t *testing.T) {
 		for _, services := range []int{0, 40} {
 			c := directory.New(directory.Config{Fleet: "test", Region: "iad", Age: presence.MinBrakeAge})
 			c.PutGeneration(generation, "1")
-			held, alarms := live(c, fleetLife(rand.New(rand.NewPCG(seed, 1)), services, 3))
-			if held > 0 || len(alarms) > 0 {
-				t.Errorf("seed %d, %d services: %d withdrawals are held; alarms %v", seed, services, held, alarms)
+			braked, alarms := live(c, fleetLife(rand.New(rand.NewPCG(seed, 1)), services, 3))
+			if braked > 0 || len(alarms) > 0 {
+				t.Errorf("seed %d, %d services: %d withdrawals are held; alarms %v", seed, services, braked, alarms)
 			}
 		}
 	}
@@ -133,12 +133,12 @@ func TestTheBrakeHoldsNothingOfARealFleet(t *testing.T) {
 	for name, stays := range map[string][]stay{"its apps": merge(apps), "an app for each instance": instances} {
 		c := directory.New(directory.Config{Fleet: "test", Region: "iad", Age: presence.MinBrakeAge})
 		c.PutGeneration(generation, "1")
-		held, alarms := live(c, stays)
+		braked, alarms := live(c, stays)
 		all := c.Present()
 		admitted := withdrawAll(c, 32*day)
-		t.Logf("%s: %d stays, %d held, %d alarms; then all %d are withdrawn at once: %d held", name, len(stays), held, len(alarms), all, all-admitted)
-		if held > 0 || len(alarms) > 0 {
-			t.Errorf("%s: %d withdrawals are held; alarms %v", name, held, alarms)
+		t.Logf("%s: %d stays, %d held, %d alarms; then all %d are withdrawn at once: %d held", name, len(stays), braked, len(alarms), all, all-admitted)
+		if braked > 0 || len(alarms) > 0 {
+			t.Errorf("%s: %d withdrawals are held; alarms %v", name, braked, alarms)
 		}
 	}
 }

@@ -114,11 +114,11 @@ func (c *Core) Tick(now instant.Instant) {
 	c.forget(now)
 }
 
-// HeldApps lists the apps whose withdrawal the brake holds back, in the order in which
-// they were held.
-func (c *Core) HeldApps() []fleet.App {
-	if c.held == 0 {
+// BrakedApps lists the apps whose withdrawal the brake holds back, in the order in which
+// they were braked.
+func (c *Core) BrakedApps() []fleet.App {
+	if c.braked == 0 {
 		return nil
 	}
-	return slices.DeleteFunc(c.apps(), func(app fleet.App) bool { return c.rows[app].HeldSince == 0 })
+	return slices.DeleteFunc(c.apps(), func(app fleet.App) bool { return c.rows[app].BrakedSince == 0 })
 }

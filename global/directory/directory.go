@@ -54,7 +54,7 @@ type Core struct {
 
 	confirmations    []confirmation // sorted by reporter
 	confirmed        []fleet.Worker // reporters that were confirmed at the last Tick
-	held             int            // number of apps whose withdrawal the brake holds back
+	braked           int            // number of apps whose withdrawal the brake holds back
 	forgotAt         time.Duration  // when forget last ran
 	confirmedVersion uint64         // increases when `confirmed` changes
 	wouldHold        int            // withdrawals that an observing brake let through
@@ -95,7 +95,7 @@ type Entry struct {
 	Region     *presence.Region
 	Generation *presence.Generation
 	Rank       string // compared as bytes; the higher one wins
-	Held       bool   // with Presence: the brake holds the app's withdrawal back
+	Braked     bool   // with Presence: the brake holds the app's withdrawal back
 	Removed    bool   // with Generation: the region was removed from the list
 	Drained    int64  // with Generation: the region is drained until then, in Unix milliseconds
 }
@@ -124,8 +124,8 @@ func (c *Core) Put(r presence.Record, rank string) {
 		if have.Class > 0 {
 			c.present--
 		}
-		if have.HeldSince > 0 {
-			c.held--
+		if have.BrakedSince > 0 {
+			c.braked--
 		}
 	}
 	have.Record, have.rank = r, rank
@@ -133,8 +133,8 @@ func (c *Core) Put(r presence.Record, rank string) {
 	if r.Class > 0 {
 		c.present++
 	}
-	if r.HeldSince > 0 {
-		c.held++
+	if r.BrakedSince > 0 {
+		c.braked++
 	}
 	c.observeStamp(r.Rank)
 	have.seq = c.append(ofPresence, r.App)
@@ -211,8 +211,8 @@ func (c *Core) Class(app fleet.App) presence.Class {
 	return 0
 }
 
-// Held reports whether the brake holds the withdrawal of an app back.
-func (c *Core) Held(app fleet.App) bool { return c.rows[app] != nil && c.rows[app].HeldSince > 0 }
+// Braked reports whether the brake holds the withdrawal of an app back.
+func (c *Core) Braked(app fleet.App) bool { return c.rows[app] != nil && c.rows[app].BrakedSince > 0 }
 
 // Present returns the number of apps with a class above 0.
 func (c *Core) Present() int { return c.present }
@@ -281,5 +281,5 @@ func (c *Core) entry(s change) Entry {
 	}
 	r := c.rows[s.app]
 	v := r.Record
-	return Entry{Seq: s.seq, Presence: &v, Rank: r.rank, Held: r.HeldSince > 0}
+	return Entry{Seq: s.seq, Presence: &v, Rank: r.rank, Braked: r.BrakedSince > 0}
 }

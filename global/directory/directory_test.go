@@ -47,7 +47,7 @@ func rankText(r presence.Record) string {
 
 // store stores the records of a verdict and applies them, as the node does.
 func store(c *directory.Core, v directory.Verdict) {
-	for _, r := range slices.Concat(v.Write, v.MarkHeld) {
+	for _, r := range slices.Concat(v.Write, v.MarkBraked) {
 		c.Put(r, rankText(r))
 	}
 }
@@ -151,8 +151,8 @@ func TestHeldWithdrawalsDoNotErodeOverDaysAndNodes(t *testing.T) {
 		now := at(time.Duration(day)*24*time.Hour + time.Second)
 		v := c.Judge(now, "iad-1", withdrawals(200, first, now.UnixMilli()))
 		store(c, v)
-		if c.Present() != 100 || len(c.HeldApps()) != 100 {
-			t.Fatalf("day %d: %d present and %d held, want 100 and 100", day, c.Present(), len(c.HeldApps()))
+		if c.Present() != 100 || len(c.BrakedApps()) != 100 {
+			t.Fatalf("day %d: %d present and %d held, want 100 and 100", day, c.Present(), len(c.BrakedApps()))
 		}
 	}
 }
@@ -177,13 +177,13 @@ func TestAHoldEndsWhenTheAppIsReportedAgain(t *testing.T) {
 	c := newCore(false)
 	fill(c, 100)
 	store(c, c.Judge(at(0), "iad-1", withdrawals(100, wall, wall)))
-	held := c.HeldApps()
-	if len(held) != 50 {
-		t.Fatalf("%d held, want 50", len(held))
+	braked := c.BrakedApps()
+	if len(braked) != 50 {
+		t.Fatalf("%d held, want 50", len(braked))
 	}
 	c.Tick(at(24 * time.Hour))
-	store(c, c.Judge(at(time.Minute), "iad-1", []presence.Record{rec(string(held[0]), 1, wall+1000)}))
-	if got := c.HeldApps(); len(got) != 49 || c.Held(held[0]) {
+	store(c, c.Judge(at(time.Minute), "iad-1", []presence.Record{rec(string(braked[0]), 1, wall+1000)}))
+	if got := c.BrakedApps(); len(got) != 49 || c.Braked(braked[0]) {
 		t.Errorf("%d held after one of them was reported again, want 49", len(got))
 	}
 }
@@ -207,8 +207,8 @@ func TestAHoldOutlivesTheNodeThatJudged(t *testing.T) {
 		}
 		return out
 	}()))
-	if again.Present() != 50 || len(again.HeldApps()) != 50 {
-		t.Errorf("%d present and %d held, want 50 and 50", again.Present(), len(again.HeldApps()))
+	if again.Present() != 50 || len(again.BrakedApps()) != 50 {
+		t.Errorf("%d present and %d held, want 50 and 50", again.Present(), len(again.BrakedApps()))
 	}
 }
 
@@ -278,8 +278,8 @@ func TestReleaseAndDrainLetWithdrawalsThroughUntilTheyEnd(t *testing.T) {
 		}
 		c.PutOverride(kind, directory.Override{Number: 3, Until: wall + 10_000})
 		store(c, c.Judge(at(3*time.Second), "iad-1", withdrawals(100, wall, wall+3000)))
-		if c.Present() != 0 || len(c.HeldApps()) != 0 {
-			t.Errorf("%s: %d present and %d held, want none", name, c.Present(), len(c.HeldApps()))
+		if c.Present() != 0 || len(c.BrakedApps()) != 0 {
+			t.Errorf("%s: %d present and %d held, want none", name, c.Present(), len(c.BrakedApps()))
 		}
 	}
 }

@@ -29,12 +29,12 @@ type Refusal struct {
 
 // Verdict is the result of judging a report.
 type Verdict struct {
-	Write     []presence.Record // accepted records, to be stored
-	Region    *presence.Region  // accepted record of the region, to be stored
-	Unchanged int               // number of records that the directory has already with the same content
-	MarkHeld  []presence.Record // apps that remain present, to be stored with the mark that their withdrawal is held back
-	Held      int               // number of withdrawals that the brake holds back, including those marked before
-	Refused   []Refusal
+	Write      []presence.Record // accepted records, to be stored
+	Region     *presence.Region  // accepted record of the region, to be stored
+	Unchanged  int               // number of records that the directory has already with the same content
+	MarkBraked []presence.Record // apps that remain present, to be stored with the mark that their withdrawal is braked
+	Braked     int               // number of withdrawals that the brake holds back, including those marked before
+	Refused    []Refusal
 }
 
 // Accepted returns the number of reported records that the directory has once the
@@ -71,7 +71,7 @@ func (c *Core) Judge(now instant.Instant, reporter fleet.Worker, offers []presen
 			v.refuse(r.App, BadRecord, 0, "%v", err)
 			continue
 		}
-		r.HeldSince, r.Arrived = 0, int64(r.Rank.Stamp) // set by global nodes, not by reporters
+		r.BrakedSince, r.Arrived = 0, int64(r.Rank.Stamp) // set by global nodes, not by reporters
 		have := c.rows[r.App]
 		if !c.judgeRank(now, &v, r.App, reporter, r.Rank) || c.needsNoWrite(&v, r, have) {
 			continue
@@ -98,7 +98,7 @@ func (c *Core) needsNoWrite(v *Verdict, r presence.Record, have *row) bool {
 			return true
 		}
 		return false
-	case have.Class == r.Class && have.Rank.Generation == r.Rank.Generation && have.HeldSince == 0:
+	case have.Class == r.Class && have.Rank.Generation == r.Rank.Generation && have.BrakedSince == 0:
 		v.Unchanged++
 		return true
 	case r.Rank.Compare(have.Rank) <= 0:
@@ -170,8 +170,8 @@ func (c *Core) judgeWithdrawals(now instant.Instant, v *Verdict, down []presence
 	for _, r := range down {
 		have := c.rows[r.App]
 		r.Arrived = have.Arrived
-		if have.HeldSince > 0 {
-			r.WithdrawnSince = min(r.WithdrawnSince, have.HeldSince)
+		if have.BrakedSince > 0 {
+			r.WithdrawnSince = min(r.WithdrawnSince, have.BrakedSince)
 		}
 		switch {
 		case r.Residence(now.UnixMilli()) < c.counts.minAge: // a short-lived app, such as a job or a preview, ended
@@ -183,10 +183,10 @@ func (c *Core) judgeWithdrawals(now instant.Instant, v *Verdict, down []presence
 			c.wouldHold++
 			c.letThroughAt = now.Mono
 		default:
-			v.Held++
-			if have.HeldSince == 0 {
-				r.Class, r.HeldSince, r.WithdrawnSince = have.Class, r.WithdrawnSince, 0
-				v.MarkHeld = append(v.MarkHeld, r)
+			v.Braked++
+			if have.BrakedSince == 0 {
+				r.Class, r.BrakedSince, r.WithdrawnSince = have.Class, r.WithdrawnSince, 0
+				v.MarkBraked = append(v.MarkBraked, r)
 			}
 			continue
 		}

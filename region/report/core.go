@@ -73,7 +73,7 @@ type global struct {
 	incoming            map[fleet.App]presence.Record // the parts so far of a full transfer
 	incomingRegion      *presence.Region
 	confirmed           []fleet.Worker
-	heldWithdrawals     int           // withdrawals that its brake holds back
+	brakedWithdrawals   int           // withdrawals that its brake holds back
 	unanswered          int           // messages that it has not answered
 	answeredAt          time.Duration // time of its last answer, or of the first unanswered message
 	avoidUntil          time.Duration // do not use it as ingress before this time
@@ -253,19 +253,19 @@ func (c *Core) setGlobalRows(now instant.Instant, in GlobalRows) {
 	if g.incoming != nil {
 		g.presence, g.region, g.incoming, g.incomingRegion, g.complete = g.incoming, g.incomingRegion, nil, nil, true
 	}
-	g.confirmed, g.heldWithdrawals = in.Confirmed, 0
+	g.confirmed, g.brakedWithdrawals = in.Confirmed, 0
 	for _, a := range c.sortedApps {
-		if g.presence[a.name].HeldSince > 0 {
-			g.heldWithdrawals++
+		if g.presence[a.name].BrakedSince > 0 {
+			g.brakedWithdrawals++
 		}
 	}
 }
 
-// Held returns how many withdrawals of this region the brake of a global node holds
+// Braked returns how many withdrawals of this region the brake of a global node holds
 // back.
-func (c *Core) Held() (n int) {
+func (c *Core) Braked() (n int) {
 	for i := range c.globals {
-		n = max(n, c.globals[i].heldWithdrawals)
+		n = max(n, c.globals[i].brakedWithdrawals)
 	}
 	return n
 }

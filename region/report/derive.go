@@ -16,13 +16,13 @@ func (c *Core) sendDifferences(now instant.Instant, m mode) {
 	c.sendRegion(now, g, lower)
 	var up, down []*app
 	for _, a := range c.sortedApps {
-		held, ours := c.heldClass(g, a)
+		stored, ours := c.storedClass(g, a)
 		switch {
-		case !c.mustSend(now, a, held, ours):
+		case !c.mustSend(now, a, stored, ours):
 		case m == raiseOnly && disputed && c.overruled(g, a):
 		case a.wanted == 0 && lower:
 			down = append(down, a)
-		case a.wanted > held || a.wanted > 0 && (lower || !ours):
+		case a.wanted > stored || a.wanted > 0 && (lower || !ours):
 			up = append(up, a)
 		}
 	}
@@ -45,18 +45,18 @@ func (c *Core) overruled(g *global, a *app) bool {
 	return rank.Generation == c.cfg.Generation && rank.Reporter != c.cfg.Node && rank.Stamp > a.wantedAbove
 }
 
-// heldClass returns the class of an app at global node g, and whether the record there
-// is from this generation. If the node marks the app's withdrawal as held back while
+// storedClass returns the class of an app at global node g, and whether the record there
+// is from this generation. If the node marks the app's withdrawal as braked while
 // the app exists again, the record counts as outdated, so that it is sent anew.
-func (c *Core) heldClass(g *global, a *app) (class presence.Class, ours bool) {
+func (c *Core) storedClass(g *global, a *app) (class presence.Class, ours bool) {
 	r := g.presence[a.name]
-	return r.Class, r.Rank.Generation == c.cfg.Generation && (r.HeldSince == 0 || a.wanted == 0)
+	return r.Class, r.Rank.Generation == c.cfg.Generation && (r.BrakedSince == 0 || a.wanted == 0)
 }
 
-// mustSend reports whether the wanted class of an app must be sent now. `held` is the
+// mustSend reports whether the wanted class of an app must be sent now. `stored` is the
 // class at the ingress.
-func (c *Core) mustSend(now instant.Instant, a *app, held presence.Class, ours bool) bool {
-	if a.wanted == held && (ours || held == 0) {
+func (c *Core) mustSend(now instant.Instant, a *app, stored presence.Class, ours bool) bool {
+	if a.wanted == stored && (ours || stored == 0) {
 		a.differsSince, a.firstOffer, a.sent = -1, 0, sentRecord{}
 		return false
 	}
@@ -76,7 +76,7 @@ func (c *Core) mustSend(now instant.Instant, a *app, held presence.Class, ours b
 		}
 		return now.Mono-s.at >= wait
 	}
-	if held == 0 || !ours && a.wanted > 0 || now.Mono-a.wantedSince >= Hold {
+	if stored == 0 || !ours && a.wanted > 0 || now.Mono-a.wantedSince >= Hold {
 		return true
 	}
 	return a.wanted > 0 && now.Mono-a.differsSince >= CorrectAfter
@@ -165,17 +165,17 @@ func (c *Core) confirm(now instant.Instant, in Token) {
 }
 
 // digest returns the sum over all apps that have a claim or that g shows as present.
-// The second group has apps whose withdrawal is due later or held back. A router with
+// The second group has apps whose withdrawal is due later or braked. A router with
 // the same sum therefore misses no app of this region. `offered` is the number of
 // withdrawals that were sent and are not applied yet.
 func (c *Core) digest(g *global) (sum presence.Digest, offered int) {
 	sum = c.hasher.Region(c.region())
 	for _, a := range c.sortedApps {
-		held, _ := c.heldClass(g, a)
-		if a.wanted > 0 || held > 0 {
+		stored, _ := c.storedClass(g, a)
+		if a.wanted > 0 || stored > 0 {
 			sum = sum.Add(a.digestTerm)
 		}
-		if held > 0 && a.firstOffer > 0 {
+		if stored > 0 && a.firstOffer > 0 {
 			offered++
 		}
 	}

@@ -329,7 +329,7 @@ func TestChurnSendsNoMoreThanWhatOutlivesTheHold(t *testing.T) {
 	}
 	h.sent = 0
 	outlived, added, writes := 0, 0, 0
-	held, differs := map[fleet.App]presence.Class{}, map[fleet.App]int{}
+	stored, differs := map[fleet.App]presence.Class{}, map[fleet.App]int{}
 	for tick := range 4 * 600 {
 		for _, app := range historyApps[:3] {
 			if h.rand.IntN(30) == 0 { // a deployment changes the count about every 7.5 s, and back
@@ -344,14 +344,14 @@ func TestChurnSendsNoMoreThanWhatOutlivesTheHold(t *testing.T) {
 		for _, app := range historyApps[:3] {
 			class := presence.ClassOf(h.counts[app])
 			switch {
-			case class == held[app]:
+			case class == stored[app]:
 				differs[app] = tick
-			case held[app] == 0:
+			case stored[app] == 0:
 				added++
-				held[app], differs[app] = class, tick
+				stored[app], differs[app] = class, tick
 			case tick-differs[app] >= 20:
 				outlived++
-				held[app], differs[app] = class, tick
+				stored[app], differs[app] = class, tick
 			}
 		}
 	}

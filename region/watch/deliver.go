@@ -82,18 +82,18 @@ func (s *session) machineEvents(ctx context.Context, in *interest, keys []record
 	var out []*regionv1.WatchResponse
 	for i, a := range answers {
 		m := a.machine
-		told, held := in.held[keys[i]]
+		told, known := in.known[keys[i]]
 		mine := m != nil && fleet.App(m.GetApp()) == in.subscription.target.App
 		if !mine || m.GetState() == regionv1.MachineState_MACHINE_STATE_ENDED {
-			if held {
-				in.removeHeld(keys[i])
+			if known {
+				in.removeKnown(keys[i])
 				out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Gone{Gone: &regionv1.MachineGone{
 					Worker: string(a.key.Worker), Id: string(a.key.ID), Ended: m == nil || mine}}})
 			}
 			continue
 		}
-		if !held || told != a.hash {
-			in.setHeld(keys[i], a.hash)
+		if !known || told != a.hash {
+			in.setKnown(keys[i], a.hash)
 			ev := &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Machine{Machine: m}}
 			if keys[i] == timed.key && timed.wall > 0 && !in.syncing {
 				const half = 500 // µs; the time of a commit is rounded down to a millisecond

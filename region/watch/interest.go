@@ -252,7 +252,7 @@ var errMembers = errors.New("machines of the app came and went since that positi
 
 // resume queues the changes that s has missed since p, and returns the machines that
 // the client had then. An error tells why the client needs a snapshot instead.
-func (h *Hub) resume(ctx context.Context, s *Subscription, p Position) (held []record.Key, err error) {
+func (h *Hub) resume(ctx context.Context, s *Subscription, p Position) (known []record.Key, err error) {
 	if err := h.extendHistory(ctx, p.Feed); err != nil {
 		return nil, err
 	}
@@ -264,7 +264,7 @@ func (h *Hub) resume(ctx context.Context, s *Subscription, p Position) (held []r
 	}
 	var keys []record.Key
 	if s.target.App != "" {
-		if keys, held, err = h.changedMachines(s.target.App, marks, p); err != nil {
+		if keys, known, err = h.changedMachines(s.target.App, marks, p); err != nil {
 			return nil, err
 		}
 	} else {
@@ -275,14 +275,14 @@ func (h *Hub) resume(ctx context.Context, s *Subscription, p Position) (held []r
 		}
 	}
 	h.queueKeysLocked(s, keys)
-	return held, nil
+	return known, nil
 }
 
 // changedMachines returns the machines of an app that may have changed, and the
 // machines that a client at p had.
-func (h *Hub) changedMachines(app fleet.App, marks []pastChange, p Position) (keys, held []record.Key, err error) {
+func (h *Hub) changedMachines(app fleet.App, marks []pastChange, p Position) (keys, known []record.Key, err error) {
 	now := h.appClaims(app)
-	held = slices.Clone(now)
+	known = slices.Clone(now)
 	have := make(map[record.Key]bool, len(now))
 	for _, k := range now {
 		have[k] = true
@@ -305,7 +305,7 @@ func (h *Hub) changedMachines(app fleet.App, marks []pastChange, p Position) (ke
 			note(h.roster.MachineKeys(k.ID)...)
 			switch {
 			case m.appKnown && m.appBefore == app:
-				keys, held = append(keys, m.key), append(held, m.key)
+				keys, known = append(keys, m.key), append(known, m.key)
 			case !m.appKnown && !have[m.key]:
 				doubt = true
 			}
@@ -319,13 +319,13 @@ func (h *Hub) changedMachines(app fleet.App, marks []pastChange, p Position) (ke
 			}
 		}
 	}
-	if doubt && sumKeys(now) != p.Held {
+	if doubt && sumKeys(now) != p.Known {
 		return nil, nil, errMembers
 	}
 	if sumWorkers(h.suspects) != p.Suspects {
 		keys = append(keys, now...)
 	}
-	return keys, held, nil
+	return keys, known, nil
 }
 
 // appClaims returns the claims of an app. An up-to-date client has exactly these

@@ -12,7 +12,7 @@ import (
 // bytes.
 type Position struct {
 	Feed     store.Position
-	Held     uint64 // sumKeys of the machines that the client has; zero for tables and rows
+	Known    uint64 // sumKeys of the machines that the client has; zero for tables and rows
 	Suspects uint64 // sumWorkers of the suspect workers
 }
 
@@ -21,12 +21,12 @@ const positionVersion = 1
 var errPosition = errors.New("the position is not one of this version")
 
 // Encode returns a version byte, the node (length and bytes), and then boot, bits,
-// sequence, Held and Suspects as big-endian uint64.
+// sequence, Known and Suspects as big-endian uint64.
 func (p Position) Encode() []byte {
 	b := []byte{positionVersion}
 	b = record.AppendIncarnation(b, record.Incarnation{Node: p.Feed.Node, Boot: p.Feed.Boot, Bits: p.Feed.Bits})
 	b = binary.BigEndian.AppendUint64(b, p.Feed.Sequence)
-	b = binary.BigEndian.AppendUint64(b, p.Held)
+	b = binary.BigEndian.AppendUint64(b, p.Known)
 	return binary.BigEndian.AppendUint64(b, p.Suspects)
 }
 
@@ -41,7 +41,7 @@ func DecodePosition(b []byte) (Position, error) {
 	}
 	return Position{
 		Feed:     store.Position{Node: w.Node, Boot: w.Boot, Bits: w.Bits, Sequence: binary.BigEndian.Uint64(rest)},
-		Held:     binary.BigEndian.Uint64(rest[8:]),
+		Known:    binary.BigEndian.Uint64(rest[8:]),
 		Suspects: binary.BigEndian.Uint64(rest[16:]),
 	}, nil
 }

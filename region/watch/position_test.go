@@ -9,8 +9,8 @@ import (
 )
 
 var golden = watch.Position{
-	Feed: store.Position{Node: "w1", Boot: 0x6543, Bits: 0x0123456789abcdef, Sequence: 42},
-	Held: 0x1122, Suspects: 0x3344,
+	Feed:  store.Position{Node: "w1", Boot: 0x6543, Bits: 0x0123456789abcdef, Sequence: 42},
+	Known: 0x1122, Suspects: 0x3344,
 }
 
 func TestPositionGoldenVector(t *testing.T) {

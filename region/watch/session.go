@@ -110,33 +110,33 @@ type session struct {
 type interest struct {
 	id           uint64
 	subscription *Subscription
-	held         map[record.Key]uint64 // app: the machines that the client has, with the hash of the content sent; 0 if unknown
-	heldSum      uint64                // sumKeys of the keys of held
+	known        map[record.Key]uint64 // app: the machines that the client has, with the hash of the content sent; 0 if unknown
+	knownSum     uint64                // sumKeys of the keys of known
 	syncing      bool                  // the Synced event was not sent yet
 	sentPosition Position
 }
 
-// clearHeld is called when the client starts with a new snapshot.
-func (in *interest) clearHeld() { in.held, in.heldSum = map[record.Key]uint64{}, 0 }
+// clearKnown is called when the client starts with a new snapshot.
+func (in *interest) clearKnown() { in.known, in.knownSum = map[record.Key]uint64{}, 0 }
 
-// setHeld records that the client has a machine, with the hash of the content sent.
-func (in *interest) setHeld(k record.Key, told uint64) {
-	if _, ok := in.held[k]; !ok {
-		in.heldSum += hashKey(k)
+// setKnown records that the client has a machine, with the hash of the content sent.
+func (in *interest) setKnown(k record.Key, told uint64) {
+	if _, ok := in.known[k]; !ok {
+		in.knownSum += hashKey(k)
 	}
-	in.held[k] = told
+	in.known[k] = told
 }
 
-func (in *interest) removeHeld(k record.Key) {
-	if _, ok := in.held[k]; ok {
-		in.heldSum -= hashKey(k)
+func (in *interest) removeKnown(k record.Key) {
+	if _, ok := in.known[k]; ok {
+		in.knownSum -= hashKey(k)
 	}
-	delete(in.held, k)
+	delete(in.known, k)
 }
 
 // positionAfter returns the client's position after it has received a batch.
 func (in *interest) positionAfter(b batch) *Position {
-	return &Position{Feed: b.position, Held: in.heldSum, Suspects: b.suspects}
+	return &Position{Feed: b.position, Known: in.knownSum, Suspects: b.suspects}
 }
 
 // batchSize limits the rows that are read at once and kept in memory while they are
@@ -236,11 +236,11 @@ func (s *session) add(ctx context.Context, req *regionv1.WatchInterest) error {
 	}
 	p, err := DecodePosition(req.GetPosition())
 	if err == nil {
-		var held []record.Key
-		if held, err = s.Hub.resume(ctx, in.subscription, p); err == nil {
-			in.clearHeld()
-			for _, k := range held {
-				in.setHeld(k, 0)
+		var known []record.Key
+		if known, err = s.Hub.resume(ctx, in.subscription, p); err == nil {
+			in.clearKnown()
+			for _, k := range known {
+				in.setKnown(k, 0)
 			}
 			s.Hub.metrics.resumes.Inc()
 			return nil
@@ -310,7 +310,7 @@ func (s *session) checkTable(name string, key []*clusterv1.Value) (Target, error
 // snapshot starts an interest with all current rows.
 func (s *session) snapshot(ctx context.Context, in *interest) error {
 	s.Hub.metrics.snapshots.Inc()
-	in.clearHeld()
+	in.clearKnown()
 	in.syncing = true
 	if err := s.sendEvent(in, nil, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}}); err != nil {
 		return err

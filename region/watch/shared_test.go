@@ -79,7 +79,7 @@ func TestClientsHoldWhatReadersAreAnswered(t *testing.T) {
 				}
 				for _, h := range holders {
 					if want := n.answers(h.app); !h.comesTo(want) {
-						t.Fatalf("step %d: a client of %s holds\n%v\na reader is answered\n%v", step, h.app, h.held, want)
+						t.Fatalf("step %d: a client of %s holds\n%v\na reader is answered\n%v", step, h.app, h.known, want)
 					}
 				}
 			}
@@ -134,8 +134,8 @@ func (n *node) answers(name string) map[string]*regionv1.Machine {
 // holder is a client that stores the machines it has received.
 type holder struct {
 	*client
-	app  string
-	held map[string]*regionv1.Machine
+	app   string
+	known map[string]*regionv1.Machine
 }
 
 func hold(n *node, name string) *holder {
@@ -148,14 +148,14 @@ func hold(n *node, name string) *holder {
 func (h *holder) comesTo(want map[string]*regionv1.Machine) bool {
 	equal := func(a, b *regionv1.Machine) bool { return proto.Equal(a, b) }
 	for range 1000 {
-		if maps.EqualFunc(h.held, want, equal) {
+		if maps.EqualFunc(h.known, want, equal) {
 			return true
 		}
 		switch ev := h.next(); {
 		case ev.GetMachine() != nil:
-			h.held[ev.GetMachine().GetId()] = ev.GetMachine()
+			h.known[ev.GetMachine().GetId()] = ev.GetMachine()
 		case ev.GetGone() != nil:
-			delete(h.held, ev.GetGone().GetId())
+			delete(h.known, ev.GetGone().GetId())
 		}
 	}
 	return false

@@ -44,7 +44,7 @@ type Entry struct {
 	Record       *presence.Region
 	Generation   *presence.Generation
 	Rank         string // compared as bytes, and only with entries of the same subject
-	Held         bool   // presence: the brake holds the app's withdrawal
+	Braked       bool   // presence: the brake holds the app's withdrawal
 	Removed      bool   // generation: an operator removed the region
 	DrainedUntil int64  // generation: the region is being drained until then, in Unix milliseconds
 }
@@ -63,7 +63,7 @@ type Confirmation struct {
 
 // FromEntry converts and validates an entry from a global node.
 func FromEntry(e *globalv1.DirectoryEntry) (Entry, error) {
-	out := Entry{Region: fleet.Region(e.GetRegion()), Rank: string(e.GetRank()), Held: e.GetHeld()}
+	out := Entry{Region: fleet.Region(e.GetRegion()), Rank: string(e.GetRank()), Braked: e.GetHeld()}
 	if err := out.Region.Check(); err != nil {
 		return Entry{}, fmt.Errorf("directory entry: %w", err)
 	}

@@ -43,7 +43,7 @@ func (r *Region) Section() []byte {
 	for _, app := range slices.Sorted(maps.Keys(r.rows)) {
 		w := r.rows[app]
 		flags := uint64(w.class) << 1
-		if w.held {
+		if w.braked {
 			flags |= 1
 		}
 		b = varint.AppendString(b, string(app))
@@ -170,7 +170,7 @@ func readRegion(s Section, fleetName string, now instant.Instant) (*Region, erro
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
 		app := fleet.App(d.String())
 		flags := d.Uvarint()
-		w := row{class: presence.Class(min(flags>>1, uint64(presence.MaxClass))), held: flags&1 != 0, withdrawnAt: d.Varint(), rank: d.String()}
+		w := row{class: presence.Class(min(flags>>1, uint64(presence.MaxClass))), braked: flags&1 != 0, withdrawnAt: d.Varint(), rank: d.String()}
 		if d.Err != nil {
 			break
 		}

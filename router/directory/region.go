@@ -24,7 +24,7 @@ type Region struct {
 	rows    map[fleet.App]row
 	present int // number of apps with a class above 0
 	missing int // how many of them the last snapshot lacked
-	held    int // how many of them have a withdrawal that the brake holds
+	braked  int // how many of them have a withdrawal that the brake holds
 
 	record     presence.Region
 	recordRank string
@@ -53,7 +53,7 @@ type Region struct {
 // entry cannot bring the app back.
 type row struct {
 	class       presence.Class
-	held        bool
+	braked      bool
 	withdrawnAt int64 // class 0: Unix milliseconds
 	rank        string
 	hash        presence.Digest
@@ -146,7 +146,7 @@ func (r *Region) mergePresence(e Entry, now instant.Instant) bool {
 	case e.Rank < old.rank && !fresh:
 		r.outranked.add(e)
 		return changed
-	case e.Rank == old.rank && e.Held == old.held:
+	case e.Rank == old.rank && e.Braked == old.braked:
 		return changed
 	}
 	r.putRow(app, rowOf(e, old), now)
@@ -155,7 +155,7 @@ func (r *Region) mergePresence(e Entry, now instant.Instant) bool {
 
 // rowOf returns the row for an entry that replaces old.
 func rowOf(e Entry, old row) row {
-	return row{class: e.Presence.Class, held: e.Held, withdrawnAt: e.Presence.WithdrawnSince, rank: e.Rank, hash: old.hash}
+	return row{class: e.Presence.Class, braked: e.Braked, withdrawnAt: e.Presence.WithdrawnSince, rank: e.Rank, hash: old.hash}
 }
 
 func (r *Region) putRecord(e Entry, now instant.Instant) {
@@ -181,11 +181,11 @@ func (r *Region) putRow(app fleet.App, next row, now instant.Instant) {
 		r.setDigest(r.digest.Sub(old.hash), now)
 		next.changedAt = r.sequence()
 	}
-	if was && old.held {
-		r.held--
+	if was && old.braked {
+		r.braked--
 	}
-	if is && next.held {
-		r.held++
+	if is && next.braked {
+		r.braked++
 	}
 	r.rows[app] = next
 }
@@ -317,8 +317,8 @@ func (r *Region) Generation() presence.Generation { return r.generation }
 // AppCount returns the number of apps with machines in the region.
 func (r *Region) AppCount() int { return r.present }
 
-// HeldApps returns the number of apps whose withdrawal the brake holds.
-func (r *Region) HeldApps() int { return r.held }
+// BrakedApps returns the number of apps whose withdrawal the brake holds.
+func (r *Region) BrakedApps() int { return r.braked }
 
 // Apps returns the apps with machines in the region, sorted.
 func (r *Region) Apps() []fleet.App {

@@ -214,11 +214,11 @@ func TestARegionIsForgottenOnceItIsRemoved(t *testing.T) {
 func TestAHeldAppIsNeverLive(t *testing.T) {
 	r := newRegion()
 	e := entry("web", 1, 1)
-	e.Held = true
+	e.Braked = true
 	r.Merge(e, at(0))
 	r.Confirm(confirm(digest("web"), at(time.Second)), at(time.Second))
 	s := r.AppStatus("web", at(2*time.Second))
-	if s.Part.State != coverage.Held || !strings.Contains(s.Part.Detail, "firebreak region release iad") {
+	if s.Part.State != coverage.Braked || !strings.Contains(s.Part.Detail, "firebreak region release iad") {
 		t.Errorf("%v", s.Part)
 	}
 	if got := s.Cover(coverage.Part{State: coverage.Timeout}).State; got != coverage.Timeout {

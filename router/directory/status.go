@@ -14,7 +14,7 @@ import (
 type AppStatus struct {
 	Region   fleet.Region
 	Class    presence.Class // 0: the copy has no machine of the app there
-	Held     bool           // the brake holds the app's withdrawal
+	Braked   bool           // the brake holds the app's withdrawal
 	Missing  bool           // the last snapshot lacked the app, and the region has not confirmed that it is gone
 	Draining bool           // the region is being drained
 	Locality string
@@ -32,7 +32,7 @@ func (s AppStatus) MayPrune() bool { return s.Part.State == coverage.Pruned }
 // region reports in another generation than the directory's. No region runs the app "".
 func (r *Region) AppStatus(app fleet.App, now instant.Instant) AppStatus {
 	w := r.rows[app]
-	s := AppStatus{Region: r.name, Class: w.class, Held: w.held, Missing: w.missing, Locality: r.record.Locality}
+	s := AppStatus{Region: r.name, Class: w.class, Braked: w.braked, Missing: w.missing, Locality: r.record.Locality}
 	s.Draining = r.drainedUntil > now.Time().UnixMilli()
 	s.Part = coverage.Part{Region: r.name, State: coverage.PrunedStale, Age: r.age(now)}
 	if w.class > 0 {
@@ -59,11 +59,11 @@ func (r *Region) AppStatus(app fleet.App, now instant.Instant) AppStatus {
 }
 
 // Cover returns the region's part p of an answer about the app. If the brake holds the
-// app's withdrawal, the state becomes Held: the region says that the app is gone, but that
+// app's withdrawal, the state becomes Braked: the region says that the app is gone, but that
 // may be a mistake.
 func (s AppStatus) Cover(p coverage.Part) coverage.Part {
-	if s.Held && p.State <= coverage.Stale {
-		p.State, p.Age = coverage.Held, 0
+	if s.Braked && p.State <= coverage.Stale {
+		p.State, p.Age = coverage.Braked, 0
 		p.Detail = fmt.Sprintf("it withdrew the app with most others, which the brake holds; if they are really gone: firebreak region release %s", s.Region)
 	}
 	return p

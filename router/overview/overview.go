@@ -48,7 +48,7 @@ type Region struct {
 	Machines   uint64  `json:"machines"`
 	Contested  uint64  `json:"contested"`          // machines that several workers claim
 	Withheld   uint64  `json:"withheld"`           // records that the gateway has received but does not show
-	Held       uint64  `json:"held"`               // apps whose withdrawal the brake holds
+	Braked     uint64  `json:"held"`               // apps whose withdrawal the brake holds
 	Updates    float64 `json:"updates_per_second"` // changesets per second; negative if unknown
 	P50MS      int64   `json:"propagation_p50_ms"` // negative if unknown
 	P99MS      int64   `json:"propagation_p99_ms"`

@@ -114,7 +114,7 @@ func regionOf(r health.Region, part coverage.Part, nodes []Node) Region {
 	info, s := r.Info, r.Status
 	out := Region{
 		Name: r.Name, Locality: info.GetLocality(), Covered: part.State.Covered(), Answers: r.Answers, Draining: info.GetDraining(),
-		Apps: info.GetApps(), Held: info.GetHeld(), Machines: r.Machines, Contested: s.GetContested(), Withheld: s.GetWithheld(),
+		Apps: info.GetApps(), Braked: info.GetHeld(), Machines: r.Machines, Contested: s.GetContested(), Withheld: s.GetWithheld(),
 		Updates: r.Rate, P50MS: -1, P99MS: -1, ByGateway: s.GetNode(), MembersComplete: r.Listed, Transit: []Transit{},
 	}
 	for _, t := range info.GetTransit() {

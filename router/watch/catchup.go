@@ -36,9 +36,9 @@ type catchup struct {
 	removed bool              // finished, failed or no longer needed
 }
 
-// ResumeCounts counts the positions from which subscribers resumed (Held) and those that
+// ResumeCounts counts the positions from which subscribers resumed (Resumed) and those that
 // could not be used (Lost).
-type ResumeCounts struct{ Held, Lost uint64 }
+type ResumeCounts struct{ Resumed, Lost uint64 }
 
 // Resumes returns the counts so far.
 func (r *Region) Resumes() ResumeCounts { return r.resumes }
@@ -156,7 +156,7 @@ func (r *Region) finishCatchup(c *catchup) {
 	r.removeCatchup(c)
 	keys := append(slices.SortedFunc(maps.Keys(it.machines), compareKeys), slices.SortedFunc(maps.Keys(since), compareKeys)...)
 	for _, sub := range subs {
-		r.resumes.Held++
+		r.resumes.Resumed++
 		it.subscribers, it.unsynced = append(it.subscribers, sub), append(it.unsynced, sub)
 		for k, u := range it.untried { // in any order
 			if since[k] == unchanged {

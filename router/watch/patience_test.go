@@ -101,7 +101,7 @@ func TestAppIsAnnouncedOnceItsMachinesHaveCome(t *testing.T) {
 	}
 }
 
-// While the brake holds a withdrawal, the region has the state held, even though its own
+// While the brake holds a withdrawal, the region has the state Braked, even though its own
 // watch is live.
 func TestHeldWithdrawalShowsInAWatch(t *testing.T) {
 	w := &watched{watch.NewSession(), watch.NewRegion("iad"), 1}
@@ -111,18 +111,18 @@ func TestHeldWithdrawalShowsInAWatch(t *testing.T) {
 	if _, done := w.told(at(0)); !done.GetComplete() {
 		t.Fatalf("told %v, want complete", done)
 	}
-	for _, held := range []bool{true, false} {
+	for _, braked := range []bool{true, false} {
 		st := runsIt
-		st.Held = held
+		st.Braked = braked
 		w.UpdateStatus("web", st, func() bool { return false })
 		w.UpdateStatus("web", st, func() bool { return false })
 		msgs, _ := w.told(at(0))
 		want := coverage.Live
-		if held {
-			want = coverage.Held
+		if braked {
+			want = coverage.Braked
 		}
 		if len(msgs) != 1 || coverage.FromProto(msgs[0].GetStatus().GetCoverage()).State != want {
-			t.Errorf("held %v: told %v, want %v once", held, msgs, want)
+			t.Errorf("held %v: told %v, want %v once", braked, msgs, want)
 		}
 	}
 }

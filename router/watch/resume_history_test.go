@@ -319,7 +319,7 @@ func (h *history) settle(clients ...*client) {
 // A client that resumes from any position at any time ends up with the same machines as a
 // client that starts without any.
 func TestWhoResumesEndsUpLikeWhoBeginsAnew(t *testing.T) {
-	resumed, held := 0, uint64(0)
+	resumed, continued := 0, uint64(0)
 	for seed := range uint64(1500) {
 		h := newHistory(seed)
 		for range 300 {
@@ -346,12 +346,12 @@ func TestWhoResumesEndsUpLikeWhoBeginsAnew(t *testing.T) {
 		resumed += h.resumed
 		for _, r := range h.routers {
 			for _, region := range places {
-				held += r[region].core.Resumes().Held
+				continued += r[region].core.Resumes().Resumed
 			}
 		}
 	}
-	t.Logf("%d returns with a position, %d apps went on from one", resumed, held)
-	if resumed < 1000 || held < 1000 {
+	t.Logf("%d returns with a position, %d apps went on from one", resumed, continued)
+	if resumed < 1000 || continued < 1000 {
 		t.Error("the histories try too little")
 	}
 }

@@ -24,8 +24,8 @@ func bookmark(id uint64, p string) *regionv1.WatchResponse {
 	return placed(&regionv1.WatchResponse{Interest: id, Event: &regionv1.WatchResponse_Bookmark{Bookmark: &regionv1.WatchBookmark{}}}, p)
 }
 
-// held returns a region that has sent its machines a and b to one subscriber.
-func held(t *testing.T) *watch.Region {
+// subscribed returns a region that has sent its machines a and b to one subscriber.
+func subscribed(t *testing.T) *watch.Region {
 	t.Helper()
 	r := watch.NewRegion("iad")
 	r.Add(1, "web", at(0))
@@ -61,7 +61,7 @@ func kinds(r *watch.Region, sub watch.Subscriber, now time.Duration) []string {
 }
 
 func TestGatewaySaysWhatChangedSinceAPosition(t *testing.T) {
-	r := held(t)
+	r := subscribed(t)
 	r.Resume(2, from("p0"), at(0))
 	reqs := r.TakeRequests()
 	if len(reqs) != 1 || string(reqs[0].GetAdd().GetPosition()) != "p0" {
@@ -104,7 +104,7 @@ func TestEveryWayToLoseAPositionEndsInAList(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := held(t)
+			r := subscribed(t)
 			r.Resume(2, tc.from, at(0))
 			tc.then(r)
 			if diff := cmp.Diff(list, kinds(r, 2, 0)); diff != "" {
@@ -113,7 +113,7 @@ func TestEveryWayToLoseAPositionEndsInAList(t *testing.T) {
 		})
 	}
 	t.Run("not answered in time", func(t *testing.T) {
-		r := held(t)
+		r := subscribed(t)
 		r.Resume(2, from("p0"), at(0))
 		for _, now := range []time.Duration{14 * time.Second, 16 * time.Second} {
 			_ = r.Handle(fit, at(now))
@@ -126,7 +126,7 @@ func TestEveryWayToLoseAPositionEndsInAList(t *testing.T) {
 }
 
 func TestClientsThatComeBackTogetherCostABoundedNumberOfQuestions(t *testing.T) {
-	r := held(t)
+	r := subscribed(t)
 	for i := range 1000 {
 		p := from("p0")
 		if i >= 500 {
@@ -163,7 +163,7 @@ func TestClientsThatComeBackTogetherCostABoundedNumberOfQuestions(t *testing.T) 
 }
 
 func TestQuietPositionMovesOnNowAndThen(t *testing.T) {
-	r := held(t)
+	r := subscribed(t)
 	kinds(r, 1, 0)
 	told := 0
 	for i := range 60 {
@@ -185,7 +185,7 @@ func TestQuietPositionMovesOnNowAndThen(t *testing.T) {
 
 // A new snapshot in the middle of a stream has all machines.
 func TestWhatAResyncInTheMiddleOfAStreamLacksGoes(t *testing.T) {
-	r := held(t)
+	r := subscribed(t)
 	kinds(r, 1, 0)
 	feed(t, r, &regionv1.WatchResponse{Interest: 1, Event: &regionv1.WatchResponse_Resync{Resync: &regionv1.WatchResync{}}},
 		begin(1), machine(1, "b", 1), placed(synced(1), "p9"))
@@ -196,7 +196,7 @@ func TestWhatAResyncInTheMiddleOfAStreamLacksGoes(t *testing.T) {
 
 // If a row could not be read, the next stream does not resume after it.
 func TestStreamAfterABadRowBeginsAnew(t *testing.T) {
-	r := held(t)
+	r := subscribed(t)
 	bad := machine(1, "x", 1)
 	bad.GetMachine().App = "db"
 	_ = r.Handle(bad, at(0))
@@ -211,7 +211,7 @@ func TestStreamAfterABadRowBeginsAnew(t *testing.T) {
 // A machine that arrived after the last position may be gone after a reconnect, without an
 // event.
 func TestStreamAfterHalfABatchBeginsAnew(t *testing.T) {
-	r := held(t)
+	r := subscribed(t)
 	feed(t, r, machine(1, "c", 1)) // the gateway would have sent a position at the end of the batch
 	r.Lost("cut", at(0))
 	r.Connected(1, at(0))
@@ -222,7 +222,7 @@ func TestStreamAfterHalfABatchBeginsAnew(t *testing.T) {
 
 // Without a stream, a client that resumes keeps the machines it has.
 func TestResumeOutlivesTheStreamThatItWasAskedOn(t *testing.T) {
-	r := held(t)
+	r := subscribed(t)
 	r.Resume(2, from("p0"), at(0))
 	r.TakeRequests()
 	r.Lost("cut", at(0))

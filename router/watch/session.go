@@ -48,7 +48,7 @@ type regionShare struct {
 	part     coverage.Part
 	pending  bool // the region's first answer is still on its way
 	synced   bool
-	held     bool   // the brake holds the region's withdrawal of the app
+	braked   bool   // the brake holds the region's withdrawal of the app
 	missing  int    // see Event.Held
 	waits    bool   // see Event.Waits
 	machines int    // claims that the client has
@@ -123,8 +123,8 @@ func (s *Session) UpdateStatus(app fleet.App, st directory.AppStatus, may func()
 		return NoAction
 	}
 	sh := j.regions[st.Region]
-	if sh != nil && sh.held != st.Held {
-		sh.held = st.Held
+	if sh != nil && sh.braked != st.Braked {
+		sh.braked = st.Braked
 		s.sendShareStatus(app, st.Region, sh)
 	}
 	switch {
@@ -132,7 +132,7 @@ func (s *Session) UpdateStatus(app fleet.App, st directory.AppStatus, may func()
 		s.unproven.remove(app, st.Region)
 		if sh == nil {
 			change := s.subscribe(j, st.Region)
-			j.regions[st.Region].held = st.Held
+			j.regions[st.Region].braked = st.Braked
 			return change
 		}
 	case !st.MayPrune():
@@ -155,7 +155,7 @@ func (s *Session) UpdateStatus(app fleet.App, st directory.AppStatus, may func()
 
 // reportedPart returns the region's coverage as the client is told it.
 func (sh *regionShare) reportedPart(region fleet.Region) coverage.Part {
-	return directory.AppStatus{Region: region, Held: sh.held}.Cover(sh.part)
+	return directory.AppStatus{Region: region, Braked: sh.braked}.Cover(sh.part)
 }
 
 func (s *Session) subscribe(j *watchedApp, region fleet.Region) Action {

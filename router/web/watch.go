@@ -193,7 +193,7 @@ type found struct {
 	Region   string `json:"region"`
 	Locality string `json:"locality"`
 	AtLeast  int    `json:"at_least"` // machines
-	Held     bool   `json:"held"`     // it withdrew the app, but the brake holds the withdrawal
+	Braked   bool   `json:"held"`     // it withdrew the app, but the brake holds the withdrawal
 	Draining bool   `json:"draining"` // the region is being drained
 }
 

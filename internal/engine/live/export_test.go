@@ -140,8 +140,8 @@ func (e *Engine) running() bool {
 	return false
 }
 
-// Held returns the size of all watched rows as the engine counts it.
-func Held(e *Engine) int64 { return e.bytes.Load() }
+// WatchedBytes returns the size of all watched rows as the engine counts it.
+func WatchedBytes(e *Engine) int64 { return e.bytes.Load() }
 
 // Readers returns the number of readers of all watches.
 func Readers(e *Engine) (n int) {

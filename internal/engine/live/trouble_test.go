@@ -158,18 +158,18 @@ func TestMemoryIsCountedDownToNothing(t *testing.T) {
 	}
 	const sql = "SELECT id, note FROM m"
 	r := n.watch(sql)
-	full := live.Held(n.e)
+	full := live.WatchedBytes(n.e)
 	for range 3 {
 		r.w.Release()
 		n.quiet() // a watch with a reader does not rest
 		clock.forward(time.Minute)
 		live.Sweep(n.e)
-		if held := live.Held(n.e); held != 0 {
-			t.Fatalf("%d bytes are counted of a watch that rests", held)
+		if size := live.WatchedBytes(n.e); size != 0 {
+			t.Fatalf("%d bytes are counted of a watch that rests", size)
 		}
 		r = n.watch(sql)
-		if held := live.Held(n.e); held != full {
-			t.Fatalf("%d bytes are counted after it woke, %d before", held, full)
+		if size := live.WatchedBytes(n.e); size != full {
+			t.Fatalf("%d bytes are counted after it woke, %d before", size, full)
 		}
 	}
 	for i := range 20 {
@@ -185,8 +185,8 @@ func TestMemoryIsCountedDownToNothing(t *testing.T) {
 	r.w.Release()
 	n.quiet()
 	live.Sweep(n.e)
-	if held := live.Held(n.e); held != 0 {
-		t.Errorf("%d bytes are counted of nothing", held)
+	if size := live.WatchedBytes(n.e); size != 0 {
+		t.Errorf("%d bytes are counted of nothing", size)
 	}
 }
 

@@ -32,8 +32,8 @@ var (
 	ErrOvertaken = errors.New("overtaken")
 	// ErrNotWithheld says that no record with this hash is withheld.
 	ErrNotWithheld = errors.New("not withheld")
-	// ErrHeld refuses to release a record that its table still cannot show.
-	ErrHeld = errors.New("stays withheld")
+	// ErrWithheld refuses to release a record that its table still cannot show.
+	ErrWithheld = errors.New("stays withheld")
 )
 
 // NotBegunError refuses a write before Begin: the node may not have its own rows yet.

@@ -35,17 +35,17 @@ const (
 	Unreachable State = 6 // no gateway could be asked
 	Refused     State = 7 // answered with an error; Detail has it
 	Fenced      State = 8 // answered in another generation than the one in the directory
-	Held        State = 9 // withdrew the app, but global holds the withdrawal back (the brake)
+	Braked      State = 9 // withdrew the app, but global holds the withdrawal back (the brake)
 )
 
 var names = [...]string{
 	Live: "live", Pruned: "pruned", Stale: "stale", PrunedStale: "pruned_stale",
-	Timeout: "timeout", Unreachable: "unreachable", Refused: "refused", Fenced: "fenced", Held: "held",
+	Timeout: "timeout", Unreachable: "unreachable", Refused: "refused", Fenced: "fenced", Braked: "held",
 }
 
 // States returns all states, from the best to the worst.
 func States() []State {
-	return []State{Live, Pruned, Stale, PrunedStale, Timeout, Unreachable, Refused, Fenced, Held}
+	return []State{Live, Pruned, Stale, PrunedStale, Timeout, Unreachable, Refused, Fenced, Braked}
 }
 
 // String returns the state's name in answers, listings and metrics.

@@ -34,7 +34,7 @@ func FromProto(c *clusterv1.Coverage) Part {
 		Withheld: c.GetWithheld(),
 		Detail:   c.GetDetail(),
 	}
-	if p.State < Live || p.State > Held {
+	if p.State < Live || p.State > Braked {
 		p.State, p.Detail = Refused, "unknown coverage state "+c.GetState().String()
 	}
 	if p.State == Stale || p.State == PrunedStale {

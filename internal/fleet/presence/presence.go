@@ -105,9 +105,9 @@ type Record struct {
 	WithdrawnSince int64 // class 0: the stamp with which the withdrawal was first offered; otherwise zero
 	Rank           Rank
 
-	// HeldSince is set while the brake holds the app's withdrawal: the stamp with which the
+	// BrakedSince is set while the brake holds the app's withdrawal: the stamp with which the
 	// withdrawal was first offered. Only global nodes set it.
-	HeldSince int64
+	BrakedSince int64
 
 	// Arrived is the stamp of the app's first report in the region; zero if that was before
 	// stamps were stored. Only global nodes set it.

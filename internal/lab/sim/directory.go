@@ -95,7 +95,7 @@ func (d *regionDirectory) judge(o *reporter, m report.Message, s *kernel.Session
 	default:
 		v = d.core.Judge(d.now(), from, m.Presence)
 	}
-	for _, p := range slices.Concat(v.Write, v.MarkHeld) {
+	for _, p := range slices.Concat(v.Write, v.MarkBraked) {
 		d.replica.list("app "+string(p.App), p.Rank, directory.Entry{Presence: &p})
 	}
 	if v.Region != nil {

@@ -91,8 +91,8 @@ func (t *router) follow(c *followed) {
 			c.copy.BeginSnapshot(string(c.from.directory.replica.proc.Name), false)
 		}
 		for _, e := range entries {
-			c.copy.Merge(directory.Entry{Region: c.name, Presence: e.Presence, Record: e.Region, Generation: e.Generation, Rank: e.Rank, Held: e.Held}, t.now())
-			t.note(c, "entry", fmt.Sprint(e.Presence, e.Region, []byte(e.Rank), e.Held))
+			c.copy.Merge(directory.Entry{Region: c.name, Presence: e.Presence, Record: e.Region, Generation: e.Generation, Rank: e.Rank, Braked: e.Braked}, t.now())
+			t.note(c, "entry", fmt.Sprint(e.Presence, e.Region, []byte(e.Rank), e.Braked))
 		}
 		if first {
 			c.copy.EndSnapshot(t.now())
@@ -149,7 +149,7 @@ func (t *router) checkApp(app fleet.App) error {
 		if want > 0 {
 			run = append(run, c.name)
 		}
-		state, braked := s.Part.State, s.Held || slices.ContainsFunc(t.fed.globals, func(g *process) bool { return g.lane(string(c.name)).directory.core.Held(app) })
+		state, braked := s.Part.State, s.Braked || slices.ContainsFunc(t.fed.globals, func(g *process) bool { return g.lane(string(c.name)).directory.core.Braked(app) })
 		switch {
 		case want > 0 && s.MayPrune(), want == 0 && state == coverage.Live && !braked,
 			!braked && (s.Class != want || want > 0 && state != coverage.Live || want == 0 && !s.MayPrune()):

@@ -262,7 +262,7 @@ func (w *World) Directory(_ context.Context, n lab.Node) (lab.Directory, error) 
 				d.Classes[lab.Listing{Region: r, App: e.Presence.App}] = e.Presence.Class
 			}
 		}
-		for _, app := range core.HeldApps() {
+		for _, app := range core.BrakedApps() {
 			d.Held[lab.Listing{Region: r, App: app}] = true
 		}
 		if age, ok := core.Age(lane.directory.now()); ok {
@@ -295,10 +295,10 @@ func (w *World) Lookup(ctx context.Context, n lab.Node, app fleet.App) (found la
 		if s.Class > 0 {
 			found.Regions = append(found.Regions, c.name)
 		}
-		if s.Held {
+		if s.Braked {
 			found.Held = append(found.Held, c.name)
 		}
-		found.Complete = found.Complete && (s.MayPrune() || s.Held || s.Part.State == coverage.Live)
+		found.Complete = found.Complete && (s.MayPrune() || s.Braked || s.Part.State == coverage.Live)
 	}
 	return found, nil
 }

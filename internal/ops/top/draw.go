@@ -143,7 +143,7 @@ func (t *Top) regionLines() []line {
 		switch {
 		case !r.Covered:
 			return 0
-		case r.NodesDown+r.NodesDoubt > 0 || r.Contested+r.Withheld+r.Held > 0:
+		case r.NodesDown+r.NodesDoubt > 0 || r.Contested+r.Withheld+r.Braked > 0:
 			return 1
 		}
 		return 2

@@ -23,7 +23,7 @@ type Records interface {
 	// Withheld returns a withheld record by its content hash.
 	Withheld(ctx context.Context, hash record.Hash) (store.Withheld, record.Record, error)
 	// Release checks a withheld record again and shows it if it passes. Otherwise
-	// the error is store.ErrHeld with the reason.
+	// the error is store.ErrWithheld with the reason.
 	Release(ctx context.Context, hash record.Hash) error
 	// Discard deletes a withheld record and keeps a stub of it.
 	Discard(ctx context.Context, hash record.Hash) error
@@ -199,7 +199,7 @@ func grpcError(err error) error {
 	switch {
 	case errors.Is(err, store.ErrNotWithheld), errors.Is(err, ErrNoWorker):
 		c = codes.NotFound
-	case errors.Is(err, store.ErrHeld), errors.Is(err, ErrInUse):
+	case errors.Is(err, store.ErrWithheld), errors.Is(err, ErrInUse):
 		c = codes.FailedPrecondition
 	case errors.Is(err, store.ErrClosed):
 		c = codes.Unavailable

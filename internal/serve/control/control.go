@@ -110,24 +110,24 @@ func (c *Control) Run(ctx context.Context) error {
 // reload reads the file once and applies its change. If that fails, it keeps
 // the switches and records the error.
 func (c *Control) reload() {
-	held := c.State()
+	before := c.State()
 	data, err := read(c.path)
-	if err == nil && held.Error == "" && bytes.Equal(data, c.applied) {
+	if err == nil && before.Error == "" && bytes.Equal(data, c.applied) {
 		return
 	}
 	var s Switches
-	if err == nil && data != nil && len(data) == 0 && held.String() != "" {
+	if err == nil && data != nil && len(data) == 0 && before.String() != "" {
 		err = fmt.Errorf("%s is empty: remove it to switch all off, or write a comment into it", c.path) // editors truncate a file before they write it, and a full disk leaves it empty
 	}
 	if err == nil {
 		s, err = parse(c.path, data, c.supported)
 	}
 	if err != nil {
-		if held.Error != err.Error() {
+		if before.Error != err.Error() {
 			c.log.Error("control file not taken: the switches stay as they were", "path", c.path, "err", err)
 		}
-		held.Error = err.Error()
-		c.state.Store(&held)
+		before.Error = err.Error()
+		c.state.Store(&before)
 		return
 	}
 	c.applied = data

@@ -28,9 +28,9 @@ type bodies struct {
 // body is a request body that counts towards the limit.
 type body struct {
 	io.ReadCloser
-	all  *bodies
-	read int64
-	held atomic.Int64 // bytes of this body that count in all
+	all     *bodies
+	read    int64
+	counted atomic.Int64 // bytes of this body that count in all
 }
 
 // of returns a copy of r whose body counts until done is called. r itself keeps
@@ -43,14 +43,14 @@ func (b *bodies) of(r *http.Request) (counted *http.Request, done func()) {
 	one := &body{ReadCloser: r.Body, all: b}
 	counted = r.WithContext(r.Context())
 	counted.Body = one
-	return counted, func() { b.now.Add(-one.held.Swap(0)) }
+	return counted, func() { b.now.Add(-one.counted.Swap(0)) }
 }
 
 func (b *body) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	b.read += int64(n)
-	if more := b.read - freeBody - b.held.Load(); more > 0 {
-		b.held.Add(more)
+	if more := b.read - freeBody - b.counted.Load(); more > 0 {
+		b.counted.Add(more)
 		if b.all.now.Add(more) > b.all.limit {
 			b.all.refused.Inc()
 			return n, ErrBodies

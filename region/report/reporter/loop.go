@@ -174,9 +174,9 @@ func (r *Reporter) publishState(core *report.Core) {
 			r.metrics.active.Set(1)
 		}
 	}
-	held := core.Held()
-	r.held.Store(int64(held))
-	r.metrics.held.Set(float64(held))
+	braked := core.Braked()
+	r.braked.Store(int64(braked))
+	r.metrics.braked.Set(float64(braked))
 	refusal := core.Refusal()
 	if old := r.refusal.Swap(&refusal); (old == nil || old.Reason == "") && refusal.Reason != "" {
 		r.cfg.Logger.Warn("reports are not taken", "app", refusal.App, "err", refusal.Reason)

@@ -5,7 +5,7 @@ import "github.com/prometheus/client_golang/prometheus"
 type metrics struct {
 	sessions    prometheus.Gauge
 	active      prometheus.Gauge
-	held        prometheus.Gauge
+	braked      prometheus.Gauge
 	sent        *prometheus.CounterVec // by kind
 	refused     prometheus.Counter
 	dropped     prometheus.Counter
@@ -20,7 +20,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "firebreak_report_sessions", Help: "Global nodes that this gateway has a session with."}),
 		active: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_report_active", Help: "1 while this node reports for its region."}),
-		held: prometheus.NewGauge(prometheus.GaugeOpts{
+		braked: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_report_held_withdrawals", Help: "Apps of this region whose withdrawal the brake at global holds; if they are really gone: firebreak region release REGION."}),
 		sent: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_report_sent_total", Help: "Records and confirmations sent to global, by kind."}, []string{"kind"}),
@@ -34,7 +34,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "firebreak_report_delayed_seconds_total", Help: "Time for which global kept reports waiting, because the region writes more than its budget there."}),
 	}
 	if reg != nil {
-		reg.MustRegister(m.sessions, m.active, m.held, m.sent, m.refused, m.dropped, m.unconfirmed, m.delayed)
+		reg.MustRegister(m.sessions, m.active, m.braked, m.sent, m.refused, m.dropped, m.unconfirmed, m.delayed)
 	}
 	return m
 }

@@ -132,7 +132,7 @@ type Reporter struct {
 	active   atomic.Bool
 	confirms atomic.Bool // this node answers tokens
 	refusal  atomic.Pointer[report.Refused]
-	held     atomic.Int64 // withdrawals that the brake of the global nodes holds back
+	braked   atomic.Int64 // withdrawals that the brake of the global nodes holds back
 
 	// Written by the sessions: why global nodes refuse sessions; nil if one has
 	// begun.
@@ -176,7 +176,7 @@ func (r *Reporter) Alarms() (out trouble.Alarms) {
 	default:
 		out.Raise(trouble.ReportsRefused, trouble.Args{"region": region, "detail": last.Reason})
 	}
-	if n := r.held.Load(); n > 0 {
+	if n := r.braked.Load(); n > 0 {
 		out.Raise(trouble.WithdrawalsHeld, trouble.Args{"region": region, "count": strconv.FormatInt(n, 10)})
 	}
 	return out

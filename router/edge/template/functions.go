@@ -40,7 +40,7 @@ type snapshot struct {
 	views  map[string]catalog.View
 
 	read     map[machineKey]reading // the metadata that the last rendering has read
-	heldBack map[machineKey]bool    // machines that have the metadata in before, or else are left out
+	deferred map[machineKey]bool    // machines that have the metadata in before, or else are left out
 	before   map[machineKey]reading
 }
 
@@ -153,16 +153,16 @@ func (p *pass) view(name any) (catalog.View, error) {
 	if _, listed := slices.BinarySearch(p.listed, Text(app)); listed {
 		return p.lookup(app), nil
 	}
-	held, ok := in.held[app]
+	watched, ok := in.watched[app]
 	if !ok {
 		release, err := in.cfg.Catalog.Hold(app)
 		if err != nil {
 			return catalog.View{}, p.badName(name, err)
 		}
-		held = heldApp{release, time.Now()}
-		in.held[app] = held
+		watched = watchedApp{release, time.Now()}
+		in.watched[app] = watched
 	}
-	if !literal && in.complete && time.Since(held.since) >= newAppWait {
+	if !literal && in.complete && time.Since(watched.since) >= newAppWait {
 		p.apps[app], p.unanswered = true, cmp.Or(p.unanswered, backend.Ready(in.cfg.Catalog, false, app))
 	} else {
 		p.await(app)

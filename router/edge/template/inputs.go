@@ -22,19 +22,19 @@ type inputs struct {
 	cfg         Config
 	rowsChanged chan<- struct{} // of size 1: a query has news
 
-	held     map[string]heldApp // the apps that the template names
-	queries  map[string]*query  // by statement and arguments
-	last     *pass              // what the last rendering used
-	complete bool               // a rendering has had complete answers
+	watched  map[string]watchedApp // the apps that the template names
+	queries  map[string]*query     // by statement and arguments
+	last     *pass                 // what the last rendering used
+	complete bool                  // a rendering has had complete answers
 }
 
-type heldApp struct {
+type watchedApp struct {
 	release func()
 	since   time.Time
 }
 
 func newInputs(cfg Config, rowsChanged chan<- struct{}) *inputs {
-	return &inputs{cfg: cfg, rowsChanged: rowsChanged, held: map[string]heldApp{}, queries: map[string]*query{}, last: &pass{}}
+	return &inputs{cfg: cfg, rowsChanged: rowsChanged, watched: map[string]watchedApp{}, queries: map[string]*query{}, last: &pass{}}
 }
 
 // render returns the text of a template. If an answer is missing, the error is a
@@ -128,13 +128,13 @@ func (in *inputs) oldRows(before time.Time) error {
 // release gives up the apps and queries that a pass has not used. A pass that lacked an answer
 // or a machine may have skipped some, so they stay.
 func (in *inputs) release(p *pass) {
-	if (p.missing != nil || p.seen != nil && len(p.seen.heldBack) > 0) && len(in.queries) < maxQueries {
+	if (p.missing != nil || p.seen != nil && len(p.seen.deferred) > 0) && len(in.queries) < maxQueries {
 		return
 	}
-	for app, held := range in.held {
+	for app, watched := range in.watched {
 		if !p.apps[app] {
-			held.release()
-			delete(in.held, app)
+			watched.release()
+			delete(in.watched, app)
 		}
 	}
 	for key, q := range in.queries {

@@ -32,7 +32,7 @@ type job struct {
 	nextReload time.Time // no reload begins earlier
 	postponed  bool      // the last update has left its reload for nextReload
 	accepted   accepted
-	heldBack   map[machineKey]bool // the machines whose new metadata the files lack
+	deferred   map[machineKey]bool // the machines whose new metadata the files lack
 }
 
 func newJob(cfg Config, files []Spec, m *metrics) *job {
@@ -96,7 +96,7 @@ func (j *job) run(ctx context.Context) {
 				due.Reset(retry.Next())
 			case j.postponed:
 				due.Reset(time.Until(j.nextReload))
-			case len(j.heldBack) > 0:
+			case len(j.deferred) > 0:
 				due.Reset(retry.Next())
 			default:
 				retry.Reset()

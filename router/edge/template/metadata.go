@@ -43,12 +43,12 @@ func (s *snapshot) noteRead(e *catalog.Endpoint, value string) {
 
 // candidates returns the machines of an app without the metadata that the snapshot holds back.
 func (s *snapshot) candidates(all []catalog.Endpoint) []catalog.Endpoint {
-	if len(s.heldBack) == 0 {
+	if len(s.deferred) == 0 {
 		return all
 	}
 	out := make([]catalog.Endpoint, 0, len(all))
 	for _, e := range all {
-		if key := keyOf(&e); s.heldBack[key] {
+		if key := keyOf(&e); s.deferred[key] {
 			before, ok := s.before[key]
 			if !ok {
 				continue
@@ -68,7 +68,7 @@ func (j *job) templateStamps() (stamps string) {
 }
 
 // suspects returns the machines whose metadata is new. Those of one app with equal values form one
-// group. The groups that the last update held back come last, so that they cannot use up all tries.
+// group. The groups that the last update deferred come last, so that they cannot use up all tries.
 func (j *job) suspects(read map[machineKey]reading) (fresh, known [][]machineKey) {
 	groups := map[string][]machineKey{}
 	for key, r := range read {
@@ -78,7 +78,7 @@ func (j *job) suspects(read map[machineKey]reading) (fresh, known [][]machineKey
 		}
 	}
 	for _, group := range groups { // in random order, so that each group gets its turn
-		if slices.ContainsFunc(group, func(key machineKey) bool { return j.heldBack[key] }) {
+		if slices.ContainsFunc(group, func(key machineKey) bool { return j.deferred[key] }) {
 			known = append(known, group)
 		} else {
 			fresh = append(fresh, group)
@@ -88,16 +88,16 @@ func (j *job) suspects(read map[machineKey]reading) (fresh, known [][]machineKey
 }
 
 // search finds out whose new metadata has made the check fail. If it finds some, it sets
-// seen.heldBack so that the check passes, and returns true.
+// seen.deferred so that the check passes, and returns true.
 func (j *job) search(ctx context.Context, seen *snapshot) bool {
 	fresh, known := j.suspects(seen.read)
 	if len(fresh)+len(known) == 0 {
 		return false
 	}
-	seen.before, seen.heldBack = j.accepted.machines, map[machineKey]bool{}
+	seen.before, seen.deferred = j.accepted.machines, map[machineKey]bool{}
 	hold := func(groups [][]machineKey) {
 		for _, key := range slices.Concat(groups...) {
-			seen.heldBack[key] = true
+			seen.deferred[key] = true
 		}
 	}
 	passes := func() bool {
@@ -116,7 +116,7 @@ func (j *job) search(ctx context.Context, seen *snapshot) bool {
 		groups := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
 		for _, key := range slices.Concat(groups...) {
-			delete(seen.heldBack, key)
+			delete(seen.deferred, key)
 		}
 		if passes() {
 			continue
@@ -139,13 +139,13 @@ func (j *job) update(ctx context.Context, now time.Time) []error {
 		_ = j.install(ctx, changes, errs, now) // errs has it
 	}
 	if errors.Join(errs...) == nil && (!j.postponed || j.files.reloads()) { // the files have passed their check
-		j.accepted, j.heldBack = accepted{templates, seen.read}, seen.heldBack
-		j.targets[0].refused = refused(seen.heldBack, refusal)
+		j.accepted, j.deferred = accepted{templates, seen.read}, seen.deferred
+		j.targets[0].refused = refused(seen.deferred, refusal)
 	}
 	return errs
 }
 
-// refused returns the alarm about the machines that are held back, or nil if there are none.
+// refused returns the alarm about the machines that are deferred, or nil if there are none.
 func refused(machines map[machineKey]bool, refusal error) error {
 	if len(machines) == 0 {
 		return nil

@@ -14,7 +14,7 @@
 //     check without NewFile.
 //   - After any failure the old files stay or come back, and the attempt is repeated.
 //   - Text from the fleet never becomes syntax: see Text. Metadata that fails the check all the
-//     same is held back, and the other machines go on.
+//     same is deferred, and the other machines go on.
 //   - A template that fails delays no file of another proxy.
 package template
 

@@ -25,8 +25,8 @@ func (k *Log) Pinned() []string {
 
 // lookForPins finds out who reads the log, if that is long and a checkpoint could not finish. That
 // is expensive: it lists the open files of all processes.
-func (k *Log) lookForPins(size int64, held bool) {
-	if size < k.Alarm || !held {
+func (k *Log) lookForPins(size int64, blocked bool) {
+	if size < k.Alarm || !blocked {
 		k.pins.Store(nil)
 		return
 	}

@@ -189,7 +189,7 @@ func (a *answer) addShared(listed bool) {
 			}))
 		}
 	}
-	a.parts = append(a.parts, a.held(func(h *withheldRecord) bool { return h.Kind != record.Owned }, func(p *store.Page, h *withheldRecord) int {
+	a.parts = append(a.parts, a.withheld(func(h *withheldRecord) bool { return h.Kind != record.Owned }, func(p *store.Page, h *withheldRecord) int {
 		return add(p, h.Record, record.Position{Incarnation: a.names[h.incarnation], Sequence: h.sequence}, h.wall)
 	}))
 }
@@ -216,13 +216,13 @@ func (a *answer) addSet(at record.Position) {
 		s.Records = append(s.Records, r)
 		return len(r.Key) + len(r.Cells) + 32
 	}
-	held := map[rowKey]bool{}
+	withheld := map[rowKey]bool{}
 	mine := func(h *withheldRecord) bool {
 		return h.Kind == record.Owned && a.names[h.incarnation].Node == n && h.reason != store.ReasonOwner
 	}
 	if !at.Evicted() { // an evicted node has no rows
-		a.parts = append(a.parts, a.held(mine, func(p *store.Page, h *withheldRecord) int {
-			if held[rowKey{h.Table, h.Key}] = true; h.Deleted {
+		a.parts = append(a.parts, a.withheld(mine, func(p *store.Page, h *withheldRecord) int {
+			if withheld[rowKey{h.Table, h.Key}] = true; h.Deleted {
 				return 0
 			}
 			return add(p, h.Record)
@@ -231,7 +231,7 @@ func (a *answer) addSet(at record.Position) {
 	for _, t := range a.s.tables.All {
 		if t.Kind == record.Owned && !at.Evicted() {
 			a.parts = append(a.parts, a.table(t, n, func(p *store.Page, _ *stored, r record.Record) int {
-				if held[rowKey{r.Table, r.Key}] {
+				if withheld[rowKey{r.Table, r.Key}] {
 					return 0
 				}
 				return add(p, r)
@@ -269,8 +269,8 @@ func (a *answer) table(t *layout.Table, owner record.Node, add func(*store.Page,
 	}
 }
 
-// held returns the part with withheld records.
-func (a *answer) held(wanted func(*withheldRecord) bool, add func(*store.Page, *withheldRecord) int) part {
+// withheld returns the part with withheld records.
+func (a *answer) withheld(wanted func(*withheldRecord) bool, add func(*store.Page, *withheldRecord) int) part {
 	done := 0
 	return func(ctx context.Context, c *dbfile.Conn, p *store.Page, limit int) (size int, more bool, err error) {
 		n := 0

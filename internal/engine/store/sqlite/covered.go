@@ -12,10 +12,10 @@ import (
 // deletedRow is a shared row that a peer has deleted: the peer has received it and no longer has
 // it.
 type deletedRow struct {
-	table *layout.Table // nil if the record is withheld
-	key   []record.Value
-	held  record.Hash
-	at    record.Position
+	table    *layout.Table // nil if the record is withheld
+	key      []record.Value
+	withheld record.Hash
+	at       record.Position
 }
 
 // findDeleted returns the rows that shared covers and that are not in kept.
@@ -48,7 +48,7 @@ func (m *merger) findDeleted(ctx context.Context, c *dbfile.Conn, shared record.
 		h := readWithheld(r)
 		at := record.Position{Incarnation: starts[h.incarnation], Sequence: h.sequence}
 		if h.Kind != record.Owned && gone(h.Table, h.Key, at) {
-			out = append(out, deletedRow{held: h.hash, at: at})
+			out = append(out, deletedRow{withheld: h.hash, at: at})
 		}
 		return nil
 	})
@@ -67,7 +67,7 @@ func startsIn(ctx context.Context, c *dbfile.Conn) (map[int64]record.Incarnation
 // dropDeleted drops a row, unless it has changed since findDeleted.
 func (w *work) dropDeleted(g deletedRow) error {
 	if g.table == nil {
-		r, err := w.c.Row(sqlWithheldByHash, g.held[:])
+		r, err := w.c.Row(sqlWithheldByHash, g.withheld[:])
 		if err != nil || r == nil {
 			return err
 		}

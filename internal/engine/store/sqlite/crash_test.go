@@ -229,7 +229,7 @@ func TestRecordThatPanicsIsWithheldAlone(t *testing.T) {
 		t.Errorf("%v rows are shown, want 23 of 24", got)
 	}
 	sound(t, db)
-	if err := db.Release(t.Context(), held[0].Hash); !errors.Is(err, store.ErrHeld) {
+	if err := db.Release(t.Context(), held[0].Hash); !errors.Is(err, store.ErrWithheld) {
 		t.Errorf("release by the same program: %v", err)
 	}
 	put(t, db, machine("w1", "m", "web"))

@@ -42,16 +42,16 @@ func (x *tx) signed(d definition.Definition, who string) (definition.Definition,
 	if err != nil {
 		return d, err
 	}
-	held, err := x.withheldFor(table, key)
+	withheld, err := x.withheldFor(table, key)
 	if err != nil {
 		return d, err
 	}
-	if held != nil && held.Stub == nil {
+	if withheld != nil && withheld.Stub == nil {
 		return d, &schema.Refusal{Rule: schema.RuleNumber, Table: d.Table.Name, Why: "a later definition of it has come that this program cannot read",
 			Remedy: "upgrade this node, or discard that one: firebreak withheld list"}
 	}
-	if held != nil {
-		rank, err := record.Key(held.Order).Columns()
+	if withheld != nil {
+		rank, err := record.Key(withheld.Order).Columns()
 		if err != nil {
 			return d, err
 		}

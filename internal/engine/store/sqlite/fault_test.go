@@ -295,7 +295,7 @@ func TestWithheldBytesOfAWriterAreCapped(t *testing.T) {
 	if at := db.At("w2"); at.Sequence != 3 {
 		t.Errorf("a refused changeset counts as received: %v", at)
 	}
-	if got := db.Stats().OverHeld; !slices.Equal(got, []record.Node{"w2"}) {
+	if got := db.Stats().OverWithheld; !slices.Equal(got, []record.Node{"w2"}) {
 		t.Errorf("over the cap are %q", got)
 	}
 	s, err := db.Snapshot(t.Context())

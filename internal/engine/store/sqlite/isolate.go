@@ -108,9 +108,9 @@ func (w *work) inSavepoint(fn func() error) error {
 	if err := w.c.Exec("SAVEPOINT _fb_one"); err != nil {
 		return err
 	}
-	changes, held, withheldBytes := len(w.changes), w.st.withheld, maps.Clone(w.st.withheldBytes)
+	changes, withheld, withheldBytes := len(w.changes), w.st.withheld, maps.Clone(w.st.withheldBytes)
 	if err := catchPanic(fn); err != nil {
-		w.changes, w.st.withheld, w.st.withheldBytes = w.changes[:changes], held, withheldBytes
+		w.changes, w.st.withheld, w.st.withheldBytes = w.changes[:changes], withheld, withheldBytes
 		if w.c.Driver.AutoCommit() {
 			return err // SQLite has rolled back the whole transaction
 		}

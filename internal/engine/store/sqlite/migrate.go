@@ -195,7 +195,7 @@ func (u *upgrade) run(configured []schema.Table) error {
 	if err != nil {
 		return err
 	}
-	held, err := u.withheld()
+	withheld, err := u.withheld()
 	if err != nil {
 		return err
 	}
@@ -216,7 +216,7 @@ func (u *upgrade) run(configured []schema.Table) error {
 	for _, x := range []struct {
 		sql  string
 		rows dbfile.Batch
-	}{{sqlPutStart, starts}, {sqlPutPosition, nodes}, {sqlPutWithheld, held}} {
+	}{{sqlPutStart, starts}, {sqlPutPosition, nodes}, {sqlPutWithheld, withheld}} {
 		if _, _, err := u.c.Many(x.sql, &x.rows); err != nil {
 			return err
 		}

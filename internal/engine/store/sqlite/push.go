@@ -165,7 +165,7 @@ func (w *work) apply(b *batch, out []store.Outcome) error {
 	if len(b.cs) == 0 {
 		return nil
 	}
-	held, err := w.mergeChangesets(b.cs)
+	withheld, err := w.mergeChangesets(b.cs)
 	if err != nil {
 		return err
 	}
@@ -182,7 +182,7 @@ func (w *work) apply(b *batch, out []store.Outcome) error {
 		}
 		w.logChangeset(c, id, changes[:n:n])
 		changes = changes[n:]
-		out[b.places[i]].Withheld = held[c.Position()]
+		out[b.places[i]].Withheld = withheld[c.Position()]
 	}
 	return nil
 }

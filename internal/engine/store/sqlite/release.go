@@ -1,8 +1,6 @@
 package sqlite
 
-import (
-	"errors"
-)
+import "errors"
 
 // release checks a withheld record again. If the result has changed, it merges the record. If a
 // later record has replaced it since it was read, nothing happens.
@@ -29,18 +27,18 @@ func (m *merger) retryWithheld() error {
 	var table int64 = -1 << 63
 	key := []byte{}
 	for {
-		var held []*withheldRecord
+		var withheld []*withheldRecord
 		err := m.db.writer.write(mode{}, func(w *work) (err error) {
-			held, err = w.list(sqlWithheldToRetry, table, key)
+			withheld, err = w.list(sqlWithheldToRetry, table, key)
 			return err
 		})
-		if err != nil || len(held) == 0 {
+		if err != nil || len(withheld) == 0 {
 			return err
 		}
-		for _, h := range held {
+		for _, h := range withheld {
 			table, key = int64(h.Table), []byte(h.Key)
 		}
-		if err := m.releaseAll(held); err != nil {
+		if err := m.releaseAll(withheld); err != nil {
 			return err
 		}
 	}
@@ -48,15 +46,15 @@ func (m *merger) retryWithheld() error {
 
 // releaseAll calls release for records in one transaction. If that fails, or has ended the process
 // before, it releases each by itself.
-func (m *merger) releaseAll(held []*withheldRecord) error {
+func (m *merger) releaseAll(withheld []*withheldRecord) error {
 	alone := false
-	for _, h := range held {
+	for _, h := range withheld {
 		alone = alone || m.suspects.crashes[h.hash] > 0
 	}
 	if !alone {
 		err := m.db.writer.write(mode{}, func(w *work) error {
 			return catchPanic(func() error {
-				for _, h := range held {
+				for _, h := range withheld {
 					if err := w.release(h); err != nil {
 						return err
 					}
@@ -69,7 +67,7 @@ func (m *merger) releaseAll(held []*withheldRecord) error {
 			return err
 		}
 	}
-	for _, h := range held {
+	for _, h := range withheld {
 		if err := m.releaseAlone(h, false); err != nil {
 			return err
 		}

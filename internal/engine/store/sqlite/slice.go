@@ -104,17 +104,17 @@ func readProgress(c *dbfile.Conn, name string) ([]record.Value, error) {
 // releaseOf checks withheld records of a table that now exists. It returns the last key that it
 // has handled; empty at the end.
 func (a *alteration) releaseOf(id record.TableID, after record.Key) (record.Key, error) {
-	held, err := a.list(`SELECT `+withheldColumns+` FROM _fb_withheld WHERE tbl = ? AND key > ? AND foreign_w = 0 AND stub = 0 AND reason = 'schema' ORDER BY key LIMIT ?`,
+	withheld, err := a.list(`SELECT `+withheldColumns+` FROM _fb_withheld WHERE tbl = ? AND key > ? AND foreign_w = 0 AND stub = 0 AND reason = 'schema' ORDER BY key LIMIT ?`,
 		int64(id), []byte(after), int64(schemaSlice))
 	last := record.Key("")
-	for _, h := range held {
+	for _, h := range withheld {
 		if err == nil {
 			err = a.release(h)
 			last = h.Key
 		}
 	}
 	a.logOtherRows()
-	if len(held) < schemaSlice {
+	if len(withheld) < schemaSlice {
 		last = ""
 	}
 	return last, err

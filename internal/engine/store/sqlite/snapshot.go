@@ -266,14 +266,14 @@ func (s *snapshot) Scan(name string, key []record.Value, fn func(store.Row, reco
 }
 
 func (s *snapshot) Withheld() ([]store.Withheld, error) {
-	var held []*withheldRecord
+	var withheld []*withheldRecord
 	var out []store.Withheld
 	err := s.read(func(ctx context.Context, c *dbfile.Conn) error {
 		err := c.Rows(ctx, sqlWithheldAll, nil, func(r []record.Value) error {
-			held = append(held, readWithheld(r))
+			withheld = append(withheld, readWithheld(r))
 			return nil
 		})
-		for _, h := range held {
+		for _, h := range withheld {
 			if err != nil {
 				return err
 			}

@@ -183,15 +183,15 @@ func (db *DB) closeFile() error {
 
 // Stats are figures about a store, for status and tests.
 type Stats struct {
-	Rows     map[string]int64 // live rows by table
-	Withheld int64            // records that were received and are not visible
-	OverHeld []record.Node    // nodes of which too much is withheld, so that no more of their changesets are applied
-	WALBytes int64            // size of the write-ahead log's file
-	Pinned   []string         // who keeps a long write-ahead log from starting over, as far as that is known
-	Paused   bool             // peers' records wait until the log is shorter
-	Queue    int              // writes that wait
-	Readers  int              // connections in use by queries and snapshots
-	Err      error            // why the rows could not be counted
+	Rows         map[string]int64 // live rows by table
+	Withheld     int64            // records that were received and are not visible
+	OverWithheld []record.Node    // nodes of which too much is withheld, so that no more of their changesets are applied
+	WALBytes     int64            // size of the write-ahead log's file
+	Pinned       []string         // who keeps a long write-ahead log from starting over, as far as that is known
+	Paused       bool             // peers' records wait until the log is shorter
+	Queue        int              // writes that wait
+	Readers      int              // connections in use by queries and snapshots
+	Err          error            // why the rows could not be counted
 }
 
 // Stats counts rows and returns other figures. It reads the key of every row, so it is slow.
@@ -215,7 +215,7 @@ func (db *DB) Stats() Stats {
 			s.Rows[t.Name] = r[0].Int
 		}
 		return c.Rows(ctx, sqlOverWithheld, []driver.Value{db.merger.maxWithheld}, func(r []record.Value) error {
-			s.OverHeld = append(s.OverHeld, record.Node(r[0].Data))
+			s.OverWithheld = append(s.OverWithheld, record.Node(r[0].Data))
 			return nil
 		})
 	})

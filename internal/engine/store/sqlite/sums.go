@@ -51,10 +51,10 @@ func (db *DB) sum(ctx context.Context, c *dbfile.Conn, s *snapshot, st *state, o
 		n.Sum = n.Sum.Add(h)
 		out.Nodes[node] = n
 	}
-	held := map[rowKey]bool{}
+	withheld := map[rowKey]bool{}
 	err := c.Rows(ctx, sqlWithheldAll, nil, func(r []record.Value) error {
 		if h := readWithheld(r); h.reason != store.ReasonOwner {
-			held[rowKey{h.Table, h.Key}] = true
+			withheld[rowKey{h.Table, h.Key}] = true
 			add(h.Record, st.positionOf(h.incarnation, h.sequence), st.incarnations[h.incarnation].Node)
 		}
 		return nil
@@ -68,7 +68,7 @@ func (db *DB) sum(ctx context.Context, c *dbfile.Conn, s *snapshot, st *state, o
 		}
 		err := eachRow(ctx, c, t, func(s *stored, key []record.Value) error {
 			rec, err := s.record(t, key)
-			if err == nil && !held[rowKey{t.ID, rec.Key}] {
+			if err == nil && !withheld[rowKey{t.ID, rec.Key}] {
 				add(rec, st.positionOf(s.incarnation, s.sequence), record.Node(key[0].Data))
 			}
 			return err

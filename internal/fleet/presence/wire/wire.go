@@ -34,7 +34,7 @@ func GenerationText(m *clusterv1.Generation) string {
 func EncodeRecord(r presence.Record) *globalv1.Presence {
 	return &globalv1.Presence{
 		App: string(r.App), Class: uint32(r.Class), Stamp: r.Rank.Stamp, SinceUnixMs: r.WithdrawnSince,
-		Reporter: string(r.Rank.Reporter), Generation: EncodeGeneration(r.Rank.Generation), HeldSinceUnixMs: r.HeldSince,
+		Reporter: string(r.Rank.Reporter), Generation: EncodeGeneration(r.Rank.Generation), HeldSinceUnixMs: r.BrakedSince,
 	}
 }
 
@@ -43,8 +43,8 @@ func EncodeRecord(r presence.Record) *globalv1.Presence {
 func DecodeRecord(region fleet.Region, m *globalv1.Presence) presence.Record {
 	return presence.Record{
 		Region: region, App: fleet.App(m.GetApp()), Class: presence.Class(min(m.GetClass(), math.MaxUint8)), WithdrawnSince: m.GetSinceUnixMs(),
-		Rank:      presence.Rank{Generation: DecodeGeneration(m.GetGeneration()), Stamp: m.GetStamp(), Reporter: fleet.Worker(m.GetReporter())},
-		HeldSince: m.GetHeldSinceUnixMs(),
+		Rank:        presence.Rank{Generation: DecodeGeneration(m.GetGeneration()), Stamp: m.GetStamp(), Reporter: fleet.Worker(m.GetReporter())},
+		BrakedSince: m.GetHeldSinceUnixMs(),
 	}
 }
 

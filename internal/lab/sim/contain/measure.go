@@ -92,7 +92,7 @@ func (w *world) probe() {
 	}
 	w.probeRows(now)
 	d := w.Directory(faulted)
-	now[routerSawBrake], now[routerGeneration] = d.HeldApps(), int(d.Generation().Number)
+	now[routerSawBrake], now[routerGeneration] = d.BrakedApps(), int(d.Generation().Number)
 	for m, n := range now {
 		w.peak(m, n)
 	}
@@ -140,8 +140,8 @@ func (w *world) receiveReport(r sim.Report) {
 }
 
 func (w *world) measureVerdict(m report.Message, v global.Verdict) {
-	for _, p := range slices.Concat(v.Write, v.MarkHeld) {
-		w.touch(atGlobal, p.App, p.Class, p.HeldSince > 0, p.Rank.Generation)
+	for _, p := range slices.Concat(v.Write, v.MarkBraked) {
+		w.touch(atGlobal, p.App, p.Class, p.BrakedSince > 0, p.Rank.Generation)
 		switch {
 		case p.Rank.Generation.Number > 1:
 			w.count(newGeneration, 1)

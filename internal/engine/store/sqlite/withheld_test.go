@@ -61,7 +61,7 @@ func TestDiscardKeepsAStubThatCounts(t *testing.T) {
 		if err := db.Discard(t.Context(), h.Hash); err != nil {
 			t.Errorf("a second discard: %v", err)
 		}
-		if err := db.Release(t.Context(), h.Hash); !errors.Is(err, store.ErrHeld) {
+		if err := db.Release(t.Context(), h.Hash); !errors.Is(err, store.ErrWithheld) {
 			t.Errorf("release of a stub: %v", err)
 		}
 	}
@@ -134,7 +134,7 @@ func TestForeignRecordIsKeptAsAStub(t *testing.T) {
 	if len(got) != 1 || !got[0].Stub || got[0].Reason != store.ReasonOwner || got[0].Size > 1000 {
 		t.Fatalf("withheld %+v", got)
 	}
-	if err := db.Release(t.Context(), got[0].Hash); !errors.Is(err, store.ErrHeld) || !strings.Contains(err.Error(), "never shown") {
+	if err := db.Release(t.Context(), got[0].Hash); !errors.Is(err, store.ErrWithheld) || !strings.Contains(err.Error(), "never shown") {
 		t.Errorf("release: %v", err)
 	}
 	if _, _, err := db.Withheld(t.Context(), record.Hash{1}); !errors.Is(err, store.ErrNotWithheld) {
@@ -154,7 +154,7 @@ func TestReleaseSaysWhatStillSpeaksAgainstIt(t *testing.T) {
 	push(t, db, pushed(peer, 1, machineRecord("w2", "x", "bad")))
 	held := withheld(t, db)[0]
 	err = db.Release(t.Context(), held.Hash)
-	if !errors.Is(err, store.ErrHeld) || !strings.Contains(err.Error(), "CHECK") {
+	if !errors.Is(err, store.ErrWithheld) || !strings.Contains(err.Error(), "CHECK") {
 		t.Errorf("release: %v", err)
 	}
 	if err := db.Close(); err != nil {

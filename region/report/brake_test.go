@@ -14,7 +14,7 @@ import (
 // these rows.
 func reporting(counts report.Counts, rows ...presence.Record) *report.Core {
 	c := report.New(report.Config{Fleet: "test", Region: "iad", Node: "n1", Boot: 1, Generation: presence.Generation{Number: 1}, Globals: 1})
-	now := instant.Of(time.UnixMilli(heldWall), 0)
+	now := instant.Of(time.UnixMilli(brakedWall), 0)
 	c.Step(now, report.Members{Fit: true, Candidates: []fleet.Worker{"n1"}})
 	c.Step(now, counts)
 	c.Step(now, report.Connected{Up: true})
@@ -22,12 +22,12 @@ func reporting(counts report.Counts, rows ...presence.Record) *report.Core {
 	return c
 }
 
-const heldWall = 1_700_000_000_000
+const brakedWall = 1_700_000_000_000
 
-func heldRow(app fleet.App, class presence.Class, since, held int64) presence.Record {
+func brakedRow(app fleet.App, class presence.Class, since, braked int64) presence.Record {
 	return presence.Record{
-		Region: "iad", App: app, Class: class, WithdrawnSince: since, HeldSince: held,
-		Rank: presence.Rank{Generation: presence.Generation{Number: 1}, Stamp: heldWall - 1, Reporter: "n1"},
+		Region: "iad", App: app, Class: class, WithdrawnSince: since, BrakedSince: braked,
+		Rank: presence.Rank{Generation: presence.Generation{Number: 1}, Stamp: brakedWall - 1, Reporter: "n1"},
 	}
 }
 
@@ -35,7 +35,7 @@ func heldRow(app fleet.App, class presence.Class, since, held int64) presence.Re
 func said(c *report.Core) map[fleet.App]presence.Class {
 	out := map[fleet.App]presence.Class{}
 	for at := time.Duration(0); at < 20*time.Second; at += 250 * time.Millisecond {
-		c.Tick(instant.Of(time.UnixMilli(heldWall).Add(at), at))
+		c.Tick(instant.Of(time.UnixMilli(brakedWall).Add(at), at))
 		for _, m := range c.Ready() {
 			for _, r := range m.Presence {
 				out[r.App] = r.Class
@@ -47,9 +47,9 @@ func said(c *report.Core) map[fleet.App]presence.Class {
 
 func TestAnAppThatIsBackEndsTheHoldOfItsWithdrawal(t *testing.T) {
 	c := reporting(report.Counts{{App: "back", Claims: 1}, {App: "same", Claims: 1}},
-		heldRow("back", 1, 0, heldWall-1), heldRow("gone", 1, 0, heldWall-1), heldRow("same", 1, 0, 0))
-	if c.Held() != 2 {
-		t.Errorf("%d withdrawals are held, want 2", c.Held())
+		brakedRow("back", 1, 0, brakedWall-1), brakedRow("gone", 1, 0, brakedWall-1), brakedRow("same", 1, 0, 0))
+	if c.Braked() != 2 {
+		t.Errorf("%d withdrawals are held, want 2", c.Braked())
 	}
 	got := said(c)
 	if class, ok := got["back"]; !ok || class != 1 {
@@ -65,8 +65,8 @@ func TestAnAppThatIsBackEndsTheHoldOfItsWithdrawal(t *testing.T) {
 
 func TestAReporterForgetsAppsThatAreLongGone(t *testing.T) {
 	day := 24 * time.Hour.Milliseconds()
-	c := reporting(report.Counts{{App: "web", Claims: 1}}, heldRow("web", 1, 0, 0), heldRow("old", 0, heldWall-31*day, 0), heldRow("late", 0, heldWall-day, 0))
-	c.Tick(instant.Of(time.UnixMilli(heldWall), 0).Add(2 * time.Hour))
+	c := reporting(report.Counts{{App: "web", Claims: 1}}, brakedRow("web", 1, 0, 0), brakedRow("old", 0, brakedWall-31*day, 0), brakedRow("late", 0, brakedWall-day, 0))
+	c.Tick(instant.Of(time.UnixMilli(brakedWall), 0).Add(2 * time.Hour))
 	if got := c.KnownApps(); got != 2 {
 		t.Errorf("%d names are kept, want those of the app that runs and of the one that ended yesterday", got)
 	}

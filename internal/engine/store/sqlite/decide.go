@@ -19,7 +19,7 @@ func (db *DB) Withheld(ctx context.Context, hash record.Hash) (store.Withheld, r
 	var out store.Withheld
 	var rec record.Record
 	err = s.read(func(_ context.Context, c *dbfile.Conn) error {
-		h, err := findHeld(c, hash)
+		h, err := findWithheld(c, hash)
 		if err == nil {
 			var w record.Incarnation
 			if w, err = s.writer(c, h.incarnation); err == nil {
@@ -31,7 +31,7 @@ func (db *DB) Withheld(ctx context.Context, hash record.Hash) (store.Withheld, r
 	return out, rec, err
 }
 
-func findHeld(c *dbfile.Conn, hash record.Hash) (*withheldRecord, error) {
+func findWithheld(c *dbfile.Conn, hash record.Hash) (*withheldRecord, error) {
 	r, err := c.Row(sqlWithheldByHash, hash[:])
 	if err != nil {
 		return nil, err
@@ -43,11 +43,11 @@ func findHeld(c *dbfile.Conn, hash record.Hash) (*withheldRecord, error) {
 }
 
 // Release checks a withheld record again, and shows it if its table can. Otherwise it returns
-// [store.ErrHeld] with the reason.
+// [store.ErrWithheld] with the reason.
 func (db *DB) Release(ctx context.Context, hash record.Hash) error {
 	var h *withheldRecord
 	err := db.file.Inside.With(ctx, func(c *dbfile.Conn) (err error) {
-		h, err = findHeld(c, hash)
+		h, err = findWithheld(c, hash)
 		return err
 	})
 	if err != nil {
@@ -55,16 +55,16 @@ func (db *DB) Release(ctx context.Context, hash record.Hash) error {
 	}
 	switch {
 	case h.reason == store.ReasonOwner:
-		return fmt.Errorf("release %v: %w: it is not in the name of its writer's node and is never shown; discard it", hash, store.ErrHeld)
+		return fmt.Errorf("release %v: %w: it is not in the name of its writer's node and is never shown; discard it", hash, store.ErrWithheld)
 	case h.Stub != nil:
-		return fmt.Errorf("release %v: %w: its cells were discarded; it is shown once the whole record comes from a node that has it", hash, store.ErrHeld)
+		return fmt.Errorf("release %v: %w: its cells were discarded; it is shown once the whole record comes from a node that has it", hash, store.ErrWithheld)
 	}
 	if err := db.merger.releaseAlone(h, true); err != nil {
 		return fmt.Errorf("release %v: %w", hash, err)
 	}
 	var still store.Withheld
 	if still, _, err = db.Withheld(ctx, hash); err == nil {
-		return fmt.Errorf("release %v: %w: %s: %s", hash, store.ErrHeld, still.Reason, still.Detail)
+		return fmt.Errorf("release %v: %w: %s: %s", hash, store.ErrWithheld, still.Reason, still.Detail)
 	}
 	return nil
 }
@@ -73,7 +73,7 @@ func (db *DB) Release(ctx context.Context, hash record.Hash) error {
 // passed on to peers instead of the record.
 func (db *DB) Discard(ctx context.Context, hash record.Hash) error {
 	err := db.writer.write(mode{durable: true}, func(w *work) error {
-		h, err := findHeld(w.c, hash)
+		h, err := findWithheld(w.c, hash)
 		if err != nil || h.Stub != nil {
 			return err
 		}
