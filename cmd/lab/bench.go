@@ -36,7 +36,7 @@ func runBench(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 	flags.StringVar(&s.Memory, "memory", "/dev/shm", "directory on tmpfs, for what is judged by CPU time")
 	flags.StringVar(&s.Disk, "disk", os.TempDir(), "directory on a disk, for what waits for it")
 	flags.Uint64Var(&s.Seed, "seed", 1, "of everything random")
-	flags.StringVar(&s.Incumbent, "incumbent", "", `program of Corrosion, for the bench "incumbent"`)
+	flags.StringVar(&s.Incumbent, "incumbent", "", `program of Corrosion, which the bench "region" then measures too`)
 	output := flags.String("o", "table", "table or json")
 	profile := flags.String("cpuprofile", "", "file for a CPU profile of this process")
 	list := flags.Bool("list", false, "list the benches and exit")

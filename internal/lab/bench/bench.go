@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -23,7 +24,6 @@ type Bench struct {
 	Name  string
 	About string // the workload, in a sentence or two
 	Run   func(context.Context, *Run) error
-	Slow  bool // it runs only if it is named
 }
 
 // Config of a run. All but Incumbent is required.
@@ -38,10 +38,11 @@ type Config struct {
 // Run is one run of a bench. The bench adds figures to it.
 type Run struct {
 	Config
-	figures []Figure
-	notes   []string
-	dirs    []string
-	read    func(processes []int) (reading, error) // the clocks
+	figures  []Figure
+	notes    []string
+	cleanups []func() error
+	unclean  error                                  // of cleanups that have run
+	read     func(processes []int) (reading, error) // the clocks
 }
 
 // Measure runs the bench. If it fails, the result says why and has no figures.
@@ -50,19 +51,30 @@ func (b Bench) Measure(ctx context.Context, cfg Config) (Result, error) {
 	r := &Run{Config: cfg, read: readClocks}
 	begun := time.Now()
 	err := b.Run(ctx, r)
-	for _, dir := range r.dirs {
-		err = errors.Join(err, os.RemoveAll(dir))
-	}
-	out := Result{Name: b.Name, About: b.About, Seconds: int(time.Since(begun).Seconds() + 0.5), Figures: r.figures, Notes: r.notes}
+	r.Release()
+	err = errors.Join(err, r.unclean)
+	out := Result{Name: b.Name, About: b.About, Seconds: int(time.Since(begun).Seconds() + 0.5)}
 	if err != nil {
-		out.Figures, out.Notes, out.Failure = nil, nil, err.Error()
+		out.Failure = err.Error()
 		return out, fmt.Errorf("bench %s: %w", b.Name, err)
 	}
+	out.Figures, out.Notes = r.figures, r.notes
 	return out, nil
 }
 
-// MemoryDir makes a directory on tmpfs, which has room for need bytes. It is
-// removed after the bench.
+// Cleanup adds a function that Release calls. If it returns an error, the bench fails.
+func (r *Run) Cleanup(fn func() error) { r.cleanups = append(r.cleanups, fn) }
+
+// Release calls the cleanups so far, the latest first. It is called after the bench. A bench calls
+// it to free one fleet or database before it starts the next.
+func (r *Run) Release() {
+	for _, fn := range slices.Backward(r.cleanups) {
+		r.unclean = errors.Join(r.unclean, fn())
+	}
+	r.cleanups = nil
+}
+
+// MemoryDir makes a directory on tmpfs, which has room for need bytes. Release removes it.
 func (r *Run) MemoryDir(need uint64) (string, error) { return r.dir(r.Memory, need) }
 
 // DiskDir is MemoryDir on the disk.
@@ -80,7 +92,7 @@ func (r *Run) dir(in string, need uint64) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("directory of the bench: %w", err)
 	}
-	r.dirs = append(r.dirs, dir)
+	r.Cleanup(func() error { return os.RemoveAll(dir) })
 	return dir, nil
 }
 

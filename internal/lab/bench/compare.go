@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
 )
 
 // Side is one of two ways to do the same work.
@@ -26,7 +29,7 @@ type Pair struct {
 	Most      int     // operations in a block; zero means no bound
 	Processes []int   // whose CPU time is measured; none means this process
 	CPU       *Target // for the ratio of the subject's CPU time to the baseline's; nil adds no figure
-	Added     *Target // for how many microseconds longer an operation of the subject takes, in the quietest blocks; nil adds no figure
+	Added     *Target // for the microseconds that the subject adds, in the quietest blocks; nil adds no figure
 }
 
 const (
@@ -63,22 +66,25 @@ func (r *Run) compare(ctx context.Context, p Pair) error {
 		first := len(ratios) % 2 // the order is A B B A, so that a slow drift hits both alike
 		var costs [2]cost
 		for _, i := range []int{first, 1 - first} {
-			if costs[i], err = r.block(ctx, p.Processes, []Side{p.Subject, p.Baseline}[i], ops); err != nil {
+			costs[i], err = r.block(ctx, p.Processes, []Side{p.Subject, p.Baseline}[i], ops)
+			if err != nil {
 				return err
 			}
 			quietest[i] = min(quietest[i], costs[i].wall)
 		}
 		ratios = append(ratios, costs[0].cpu/costs[1].cpu)
-		if now = costs[1-first].end; begun.IsZero() {
+		now = costs[1-first].end
+		if begun.IsZero() {
 			begun = now
 		}
 	}
 	if p.CPU != nil {
 		low, high := medianInterval(ratios)
-		r.add(Figure{Name: p.Name + ": CPU time", Value: Quantile(ratios, 0.5), Unit: "×", Low: low, High: high, Target: *p.CPU})
+		median := load.Quantile(ratios, 0.5)
+		r.add(Figure{Name: p.Name + ": CPU time", Value: median, Unit: "×", Low: low, High: high, Target: *p.CPU})
 	}
 	if p.Added != nil {
-		r.add(Figure{Name: p.Name + ": added latency", Value: max(0, quietest[0]-quietest[1]), Unit: "µs", Target: *p.Added})
+		r.Count(p.Name+": added latency", max(0, quietest[0]-quietest[1]), "µs", *p.Added)
 	}
 	return nil
 }
@@ -96,7 +102,8 @@ func (r *Run) size(ctx context.Context, p Pair) (int, error) {
 			return 0, err
 		}
 		fast, slow := min(a.wall, b.wall)*float64(ops), max(a.wall, b.wall)*float64(ops)
-		if fast >= float64(blockTime.Microseconds()) || 2*slow > float64(longBlock.Microseconds()) || p.Most > 0 && 2*ops > p.Most {
+		long := fast >= float64(blockTime.Microseconds()) || 2*slow > float64(longBlock.Microseconds())
+		if long || p.Most > 0 && 2*ops > p.Most {
 			return ops, nil
 		}
 	}
@@ -117,7 +124,8 @@ func (r *Run) block(ctx context.Context, processes []int, s Side, ops int) (c co
 	}
 	after, err := r.read(processes)
 	each := float64(ops) * float64(time.Microsecond)
-	return cost{cpu: float64(after.cpu-before.cpu) / each, wall: float64(after.at.Sub(before.at)) / each, end: after.at}, err
+	cpu, wall := after.cpu-before.cpu, after.at.Sub(before.at)
+	return cost{cpu: float64(cpu) / each, wall: float64(wall) / each, end: after.at}, err
 }
 
 // reading is the time, and the CPU time that some processes have used by then.
@@ -135,19 +143,25 @@ func readClocks(processes []int) (reading, error) {
 const quietBlocks = 10
 
 // Quietest measures latencies, in milliseconds, in several blocks, and adds the
-// lowest median and, if it has a target, the lowest 99th percentile of a block.
-func (r *Run) Quietest(ctx context.Context, name string, p50 Target, p99 *Target, block func(context.Context) ([]float64, error)) error {
+// lowest median and the lowest 99th percentile of a block.
+func (r *Run) Quietest(name string, p50, p99 Target, block func() ([]float64, error)) error {
 	median, high := math.Inf(1), math.Inf(1)
 	for range quietBlocks {
-		ms, err := block(ctx)
+		ms, err := block()
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		median, high = min(median, Quantile(ms, 0.5)), min(high, Quantile(ms, 0.99))
+		median, high = min(median, load.Quantile(ms, 0.5)), min(high, load.Quantile(ms, 0.99))
 	}
 	r.Count(name+": p50", median, "ms", p50)
-	if p99 != nil {
-		r.Count(name+": p99", high, "ms", *p99)
-	}
+	r.Count(name+": p99", high, "ms", p99)
 	return nil
+}
+
+// medianInterval returns two values of x, which may not be empty, between which the true
+// median is in 95 % of cases: the number of values below it has a binomial distribution.
+func medianInterval(x []float64) (low, high float64) {
+	sorted, n := slices.Sorted(slices.Values(x)), float64(len(x))
+	i := max(0, int(math.Round(n/2-0.98*math.Sqrt(n)))-1)
+	return sorted[i], sorted[len(x)-1-i]
 }

@@ -20,7 +20,7 @@ import (
 type Suite struct {
 	Config
 	All  []Bench  // every bench that exists
-	Only []string // names of those that run; none means all but the slow ones
+	Only []string // names of those that run; none means all
 	File string   // keeps the results of a run without Only; empty keeps none
 	Keep bool     // with Only, replaces the results of those benches in File
 }
@@ -29,7 +29,7 @@ type Suite struct {
 // lists the known ones.
 func (s Suite) Chosen() ([]Bench, error) {
 	if len(s.Only) == 0 {
-		return slices.DeleteFunc(slices.Clone(s.All), func(b Bench) bool { return b.Slow }), nil
+		return s.All, nil
 	}
 	var known []string
 	for _, b := range s.All {
@@ -63,9 +63,7 @@ func (s Suite) Measure(ctx context.Context) (Results, error) {
 			return Results{}, ctx.Err()
 		}
 		failed = errors.Join(failed, err)
-		if err != nil || len(r.Figures) > 0 {
-			found.Benches = append(found.Benches, r)
-		}
+		found.Benches = append(found.Benches, r)
 	}
 	if failed != nil || s.File == "" {
 		return found, failed

@@ -8,16 +8,16 @@ import (
 )
 
 func TestKeepReplacesOnlyTheBenchesThatRan(t *testing.T) {
-	all := []Bench{{Name: "path"}, {Name: "canary"}, {Name: "blast"}}
-	s := Suite{All: all, Only: []string{"canary", "blast"}, File: filepath.Join(t.TempDir(), "results.json")}
-	before := Results{Machine: Machine{Commit: "old"}, Benches: []Result{{Name: "path", Seconds: 1}, {Name: "blast", Seconds: 1}}}
+	all := []Bench{{Name: "path"}, {Name: "router"}, {Name: "edge"}}
+	s := Suite{All: all, Only: []string{"router", "edge"}, File: filepath.Join(t.TempDir(), "results.json")}
+	before := Results{Machine: Machine{Commit: "old"}, Benches: []Result{{Name: "path", Seconds: 1}, {Name: "edge", Seconds: 1}}}
 	if err := before.Save(s.File); err != nil {
 		t.Fatal(err)
 	}
-	later := Results{Machine: Machine{Commit: "new"}, Benches: []Result{{Name: "canary", Seconds: 2}, {Name: "blast", Seconds: 2}}}
+	later := Results{Machine: Machine{Commit: "new"}, Benches: []Result{{Name: "router", Seconds: 2}, {Name: "edge", Seconds: 2}}}
 	notes := []string{"measured apart from the others, " + later.Machine.String()}
 	merged := Results{Machine: before.Machine, Benches: []Result{
-		{Name: "path", Seconds: 1}, {Name: "canary", Seconds: 2, Notes: notes}, {Name: "blast", Seconds: 2, Notes: notes},
+		{Name: "path", Seconds: 1}, {Name: "router", Seconds: 2, Notes: notes}, {Name: "edge", Seconds: 2, Notes: notes},
 	}}
 	for _, want := range []Results{before, merged} {
 		if err := s.save(later); err != nil {

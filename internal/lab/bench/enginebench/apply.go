@@ -2,11 +2,9 @@ package enginebench
 
 import (
 	"context"
-	"errors"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 )
 
@@ -28,75 +26,93 @@ func sharedTable() schema.Table {
 
 func apply(ctx context.Context, r *bench.Run) error {
 	err := applyTo(ctx, r, machinesTable(),
-		workload{"an update", 1, 1, false, 1.3}, workload{"100 updates of 10 writers", 100, 10, false, 1.3}, workload{"1000 new rows", 1000, 1, true, 2})
+		workload{name: "an update", rows: 1, writers: 1, limit: 1.3},
+		workload{name: "100 updates of 10 writers", rows: 100, writers: 10, limit: 1.3},
+		workload{name: "1000 new rows", rows: 1000, writers: 1, fresh: true, limit: 2})
 	if err != nil {
 		return err
 	}
-	return applyTo(ctx, r, sharedTable(), workload{"an update", 1, 1, false, 1.8}, workload{"100 updates of 10 writers", 100, 10, false, 1.8})
+	err = applyTo(ctx, r, sharedTable(),
+		workload{name: "an update, shared table", rows: 1, writers: 1, limit: 1.8},
+		workload{name: "100 updates of 10 writers, shared table", rows: 100, writers: 10, limit: 1.8})
+	if err != nil {
+		return err
+	}
+	return compareSizes(ctx, r)
 }
 
-func applyTo(ctx context.Context, r *bench.Run, table schema.Table, loads ...workload) (err error) {
-	dir, err := r.MemoryDir(2 * tableRows * bytesPerRow)
+func applyTo(ctx context.Context, r *bench.Run, table schema.Table, loads ...workload) error {
+	defer r.Release()
+	e, err := openFilled(ctx, r, table, workers)
 	if err != nil {
 		return err
 	}
-	o, err := openEngine(ctx, dir, r.Seed, table, sqlite.Config{Durability: sqlite.OS})
+	p, err := openPlain(r, e.dir, false)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, o.db.Close()) }()
-	p, err := openPlain(dir, r.Seed, false)
-	if err != nil {
+	if err := p.fill(); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, p.db.Close()) }()
-	if err := errors.Join(o.fill(ctx, workers), p.fill()); err != nil {
-		return err
-	}
-	for _, l := range loads {
-		name := l.name
-		if table.Kind == record.Shared {
-			name += ", shared table"
-		}
-		target := bench.AtMost(l.limit)
-		if err := r.Compare(ctx, bench.Pair{Name: name, Subject: l.apply(o, workers), Baseline: l.update(p), Step: l.rows, CPU: &target}); err != nil {
+	for _, w := range loads {
+		err := r.Compare(ctx, bench.Pair{
+			Name: w.name, Subject: w.apply(e, workers), Baseline: w.update(p), Step: w.rows,
+			CPU: new(bench.AtMost(w.limit)),
+		})
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// compareSizes compares updates of random rows in a large table with those in a small one.
+func compareSizes(ctx context.Context, r *bench.Run) error {
+	var sides [2]bench.Side
+	for i, workers := range []int{250, 1} {
+		e, err := openFilled(ctx, r, machinesTable(), workers)
+		if err != nil {
+			return err
+		}
+		sides[i] = workload{rows: 1, writers: 1}.apply(e, workers)
+	}
+	return r.Compare(ctx, bench.Pair{
+		Name: "an update among 250,000 rows, beside 1,000", Subject: sides[0], Baseline: sides[1],
+		CPU: new(bench.AtMost(1.5)),
+	})
+}
+
 // apply is the side of the store, which has the rows of so many workers.
-func (l workload) apply(o *engineDB, workers int) bench.Side {
+func (w workload) apply(e *engineDB, workers int) bench.Side {
 	next := 0
 	return bench.Side{
 		Prepare: func(ops int) error {
-			o.batches = o.batches[:0]
-			for range ops / l.rows {
-				c, err := o.changesets(l.keys(o.make, workers, &next))
+			e.batches = e.batches[:0]
+			for range ops / w.rows {
+				c, err := e.changesets(w.keys(e.make, workers, &next))
 				if err != nil {
 					return err
 				}
-				o.batches = append(o.batches, c)
+				e.batches = append(e.batches, c)
 			}
 			return nil
 		},
-		Do: func(ctx context.Context, _ int) error { return o.push(ctx) },
+		Do: func(ctx context.Context, _ int) error { return e.push(ctx) },
 	}
 }
 
 // update is the side of plain SQLite.
-func (l workload) update(p *plainDB) bench.Side {
+func (w workload) update(p *plainDB) bench.Side {
 	next := 0
 	return bench.Side{
 		Prepare: func(ops int) error {
 			sql := p.update
-			if l.fresh {
+			if w.fresh {
 				sql = p.insert
 			}
 			p.batches = p.batches[:0]
-			for range ops / l.rows {
-				p.prepare(sql, l.keys(p.make, workers, &next))
+			for range ops / w.rows {
+				p.prepare(sql, w.keys(p.make, workers, &next))
 			}
 			return nil
 		},
@@ -105,14 +121,14 @@ func (l workload) update(p *plainDB) bench.Side {
 }
 
 // keys chooses the rows of one transaction. Equal makers choose equal rows.
-func (l workload) keys(m *rowMaker, workers int, next *int) (out []rowKey) {
-	if l.fresh {
-		*next += l.rows
-		return rowsOf(lastWorker, *next-l.rows, l.rows)
+func (w workload) keys(m *rowMaker, workers int, next *int) (out []rowKey) {
+	if w.fresh {
+		*next += w.rows
+		return rowsOf(lastWorker, *next-w.rows, w.rows)
 	}
-	for _, w := range m.some(l.writers, workers) {
-		for _, id := range m.some(l.rows/l.writers, rowsEach) {
-			out = append(out, rowKey{Worker: w + 1, ID: id})
+	for _, worker := range m.some(w.writers, workers) {
+		for _, id := range m.some(w.rows/w.writers, rowsEach) {
+			out = append(out, rowKey{Worker: worker + 1, ID: id})
 		}
 	}
 	return out

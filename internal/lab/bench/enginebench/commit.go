@@ -28,33 +28,31 @@ func commit(ctx context.Context, r *bench.Run) error {
 }
 
 // commitIn measures one durability.
-func commitIn(ctx context.Context, r *bench.Run, dir string, durability sqlite.Durability) (err error) {
-	o, err := openEngine(ctx, dir, r.Seed, machinesTable(), sqlite.Config{Durability: durability})
+func commitIn(ctx context.Context, r *bench.Run, dir string, durability sqlite.Durability) error {
+	e, err := openEngine(ctx, r, dir, machinesTable(), durability)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, o.db.Close()) }()
-	p, err := openPlain(dir, r.Seed, durability == sqlite.Fsync)
+	p, err := openPlain(r, dir, durability == sqlite.Fsync)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, p.db.Close()) }()
-	if err := o.write(ctx, o.ownRows(rowsEach), 1); err != nil {
+	if err := e.write(ctx, e.ownRows(rowsEach), 1); err != nil {
 		return err
 	}
 	p.prepare(p.insert, rowsOf(0, 0, rowsEach))
 	if err := p.run(); err != nil {
 		return err
 	}
-	name, target := "no fsync", bench.AtMost(1.5)
+	name := "no fsync"
 	if durability == sqlite.Fsync {
 		name = "fsync"
 	}
 	for _, writers := range []int{1, manyWriters} {
 		var rows []store.Row
 		ours := bench.Side{
-			Prepare: func(ops int) error { rows = o.ownRows(ops); return nil },
-			Do:      func(ctx context.Context, _ int) error { return o.write(ctx, rows, writers) },
+			Prepare: func(ops int) error { rows = e.ownRows(ops); return nil },
+			Do:      func(ctx context.Context, _ int) error { return e.write(ctx, rows, writers) },
 		}
 		plain := bench.Side{
 			Prepare: func(ops int) error {
@@ -66,8 +64,11 @@ func commitIn(ctx context.Context, r *bench.Run, dir string, durability sqlite.D
 			},
 			Do: func(context.Context, int) error { return p.run() },
 		}
-		pair := bench.Pair{Name: fmt.Sprintf("%s, %d at once", name, writers), Subject: ours, Baseline: plain, Step: writers, CPU: &target}
-		if err := r.Compare(ctx, pair); err != nil {
+		err := r.Compare(ctx, bench.Pair{
+			Name: fmt.Sprintf("%s, %d at once", name, writers), Subject: ours, Baseline: plain, Step: writers,
+			CPU: new(bench.AtMost(1.5)),
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -75,21 +76,21 @@ func commitIn(ctx context.Context, r *bench.Run, dir string, durability sqlite.D
 }
 
 // ownRows makes new values for rows of this node.
-func (o *engineDB) ownRows(count int) []store.Row {
+func (e *engineDB) ownRows(count int) []store.Row {
 	out := make([]store.Row, count)
 	for i := range out {
-		out[i] = o.make.row(rowKey{ID: i % rowsEach})
+		out[i] = e.make.row(rowKey{ID: i % rowsEach})
 	}
 	return out
 }
 
 // write commits each row in a transaction of its own, by several goroutines.
-func (o *engineDB) write(ctx context.Context, rows []store.Row, writers int) error {
+func (e *engineDB) write(ctx context.Context, rows []store.Row, writers int) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for i := range writers {
 		g.Go(func() error {
 			for j := i; j < len(rows); j += writers {
-				c, err := o.db.Update(ctx, func(tx store.Tx) error { return tx.Put(o.table.Name, rows[j]) })
+				c, err := e.db.Update(ctx, func(tx store.Tx) error { return tx.Put(e.table.Name, rows[j]) })
 				if err != nil {
 					return err
 				}

@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 )
 
 const (
@@ -24,6 +25,7 @@ const (
 // engineDB is a store that gets changesets of peers. Worker 0 is its own.
 type engineDB struct {
 	db        *sqlite.DB
+	dir       string
 	table     schema.Table
 	make      *rowMaker
 	clock     hlc.Timestamp           // of the last record
@@ -31,29 +33,57 @@ type engineDB struct {
 	batches   [][]record.Changeset    // prepared; each becomes one transaction
 }
 
-// openEngine opens a new store with one table. The caller closes its db.
-func openEngine(ctx context.Context, dir string, seed uint64, table schema.Table, cfg sqlite.Config) (*engineDB, error) {
-	cfg.Path, cfg.Fleet, cfg.Cluster = filepath.Join(dir, "ours.db"), "bench", "region/bench"
-	cfg.Node, cfg.Tables = record.Node(workerName(0)), []schema.Table{table}
-	db, err := sqlite.Open(ctx, cfg)
+// openEngine opens a new store with one table in dir. It is closed after the bench.
+func openEngine(ctx context.Context, r *bench.Run, dir string, t schema.Table, d sqlite.Durability) (*engineDB, error) {
+	db, err := sqlite.Open(ctx, sqlite.Config{
+		Path: filepath.Join(dir, "ours.db"), Fleet: "bench", Cluster: "region/bench",
+		Node: record.Node(workerName(0)), Tables: []schema.Table{t}, Durability: d,
+	})
 	if err != nil {
 		return nil, err
 	}
+	r.Cleanup(db.Close)
 	db.TellOld(false) // as in a node without watches of queries
-	return &engineDB{db: db, table: table, make: newRowMaker(seed), clock: hlc.At(time.Now()), sequences: map[int]record.Sequence{}}, nil
+	return &engineDB{
+		db: db, dir: dir, table: t, make: newRowMaker(r.Seed),
+		clock: hlc.At(time.Now()), sequences: map[int]record.Sequence{},
+	}, nil
+}
+
+// openFilled opens a store on tmpfs that has the rows of so many workers.
+func openFilled(ctx context.Context, r *bench.Run, t schema.Table, workers int) (*engineDB, error) {
+	dir, err := r.MemoryDir(2 * uint64(workers) * rowsEach * bytesPerRow)
+	if err != nil {
+		return nil, err
+	}
+	e, err := openEngine(ctx, r, dir, t, sqlite.OS)
+	if err != nil {
+		return nil, err
+	}
+	for w := range workers {
+		c, err := e.changesets(rowsOf(w+1, 0, rowsEach))
+		if err != nil {
+			return nil, err
+		}
+		e.batches = [][]record.Changeset{c}
+		if err := e.push(ctx); err != nil {
+			return nil, fmt.Errorf("fill: %w", err)
+		}
+	}
+	return e, nil
 }
 
 // changesets makes new values for rows: one changeset for each run of rows of one worker.
-func (o *engineDB) changesets(keys []rowKey) ([]record.Changeset, error) {
+func (e *engineDB) changesets(keys []rowKey) ([]record.Changeset, error) {
 	var out []record.Changeset
 	for i, k := range keys {
 		if i == 0 || k.Worker != keys[i-1].Worker {
-			o.sequences[k.Worker]++
+			e.sequences[k.Worker]++
 			from := record.Incarnation{Node: record.Node(workerName(k.Worker)), Boot: 5, Bits: 1}
-			out = append(out, record.Changeset{Incarnation: from, Sequence: o.sequences[k.Worker], Wall: 1})
+			out = append(out, record.Changeset{Incarnation: from, Sequence: e.sequences[k.Worker], Wall: 1})
 		}
-		o.clock++
-		r, err := o.table.Record(o.make.row(k), record.StampOrder(o.clock))
+		e.clock++
+		r, err := e.table.Record(e.make.row(k), record.StampOrder(e.clock))
 		if err != nil {
 			return nil, err
 		}
@@ -64,9 +94,9 @@ func (o *engineDB) changesets(keys []rowKey) ([]record.Changeset, error) {
 }
 
 // push applies the prepared batches. Each changeset has to be new.
-func (o *engineDB) push(ctx context.Context) error {
-	for _, b := range o.batches {
-		outcomes, err := o.db.Push(ctx, b)
+func (e *engineDB) push(ctx context.Context) error {
+	for _, b := range e.batches {
+		outcomes, err := e.db.Push(ctx, b)
 		if err != nil {
 			return err
 		}
@@ -74,21 +104,6 @@ func (o *engineDB) push(ctx context.Context) error {
 			if x.Status != store.Applied || x.Withheld > 0 {
 				return fmt.Errorf("outcome %v, %d withheld: %v", x.Status, x.Withheld, x.Err)
 			}
-		}
-	}
-	return nil
-}
-
-// fill inserts the rows of so many workers.
-func (o *engineDB) fill(ctx context.Context, workers int) error {
-	for w := range workers {
-		c, err := o.changesets(rowsOf(w+1, 0, rowsEach))
-		if err != nil {
-			return err
-		}
-		o.batches = [][]record.Changeset{c}
-		if err := o.push(ctx); err != nil {
-			return fmt.Errorf("fill: %w", err)
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
 )
 
@@ -19,11 +20,13 @@ type plainDB struct {
 	sql            string             // of all statements of the batches
 }
 
-func openPlain(dir string, seed uint64, fsync bool) (*plainDB, error) {
+// openPlain opens a new database in dir. It is closed after the bench.
+func openPlain(r *bench.Run, dir string, fsync bool) (*plainDB, error) {
 	db, err := plain.Open(filepath.Join(dir, "plain.db"), plain.Config{Fsync: fsync})
 	if err != nil {
 		return nil, err
 	}
+	r.Cleanup(db.Close)
 	t := machinesTable()
 	columns := t.Names()
 	for i, c := range columns {
@@ -31,38 +34,41 @@ func openPlain(dir string, seed uint64, fsync bool) (*plainDB, error) {
 	}
 	key, rest := columns[:len(t.Key)], columns[len(t.Key):]
 	return &plainDB{
-		db: db, make: newRowMaker(seed),
+		db: db, make: newRowMaker(r.Seed),
 		insert: fmt.Sprintf("INSERT INTO %s VALUES (?%s)", schema.Quote(t.Name), strings.Repeat(", ?", len(columns)-1)),
-		update: fmt.Sprintf("UPDATE %s SET %s = ? WHERE %s = ?", schema.Quote(t.Name), strings.Join(rest, " = ?, "), strings.Join(key, " = ? AND ")),
+		update: fmt.Sprintf("UPDATE %s SET %s = ? WHERE %s = ?",
+			schema.Quote(t.Name), strings.Join(rest, " = ?, "), strings.Join(key, " = ? AND ")),
 	}, db.Script(t.SQL())
 }
 
 // prepare makes one batch of statements with new values.
-func (b *plainDB) prepare(sql string, keys []rowKey) {
+func (p *plainDB) prepare(sql string, keys []rowKey) {
 	var batch [][]driver.Value
 	for _, k := range keys {
 		var args []driver.Value
-		for _, v := range b.make.row(k) {
+		for _, v := range p.make.row(k) {
 			args = append(args, v.Any())
 		}
-		if sql == b.update { // the key comes last
+		if sql == p.update { // the key comes last
 			n := len(machinesTable().Key)
 			args = append(args[n:], args[:n]...)
 		}
 		batch = append(batch, args)
 	}
-	b.sql, b.batches = sql, append(b.batches, batch)
+	p.sql, p.batches = sql, append(p.batches, batch)
 }
 
 // run runs the prepared batches. Each statement has to change a row.
-func (b *plainDB) run() error {
-	for _, batch := range b.batches {
-		err := b.db.Transaction(func() error {
+func (p *plainDB) run() error {
+	for _, batch := range p.batches {
+		err := p.db.Transaction(func() error {
 			for _, args := range batch {
-				if n, err := b.db.Exec(b.sql, args...); err != nil {
+				n, err := p.db.Exec(p.sql, args...)
+				if err != nil {
 					return err
-				} else if n != 1 {
-					return fmt.Errorf("%d rows changed by %s", n, b.sql)
+				}
+				if n != 1 {
+					return fmt.Errorf("%d rows changed by %s", n, p.sql)
 				}
 			}
 			return nil
@@ -75,10 +81,10 @@ func (b *plainDB) run() error {
 }
 
 // fill inserts the rows of all workers.
-func (b *plainDB) fill() error {
-	b.batches = nil
+func (p *plainDB) fill() error {
+	p.batches = nil
 	for w := range workers {
-		b.prepare(b.insert, rowsOf(w+1, 0, rowsEach))
+		p.prepare(p.insert, rowsOf(w+1, 0, rowsEach))
 	}
-	return b.run()
+	return p.run()
 }

@@ -39,8 +39,8 @@ func newSimulated(ctx context.Context, seed uint64, nodes int, loss float64) (*s
 		l := &kernel.Lane{Peers: true, Alone: i == 0}
 		l.Open = func(l *kernel.Lane) kernel.Store {
 			db, err := memory.Open(memory.Config{
-				Fleet: "f", Cluster: "region/r", Node: l.Process.Name, Tables: []schema.Table{machinesTable()}, Peers: true, Now: l.Process.Wall,
-				Rand: s.Stream("bits").Uint64, Disk: s.disks[i],
+				Fleet: "f", Cluster: "region/r", Node: l.Process.Name, Tables: []schema.Table{machinesTable()},
+				Peers: true, Now: l.Process.Wall, Rand: s.Stream("bits").Uint64, Disk: s.disks[i],
 			})
 			if err != nil {
 				panic(err) // only for a mistake in this package
@@ -68,7 +68,8 @@ func (s *simulated) settle(ctx context.Context) error {
 			return err
 		}
 		first := s.nodes[0].Store.Received().Digest()
-		if !slices.ContainsFunc(s.nodes, func(l *kernel.Lane) bool { return !l.Begun() || l.Store.Received().Digest() != first }) {
+		differs := func(l *kernel.Lane) bool { return !l.Begun() || l.Store.Received().Digest() != first }
+		if !slices.ContainsFunc(s.nodes, differs) {
 			return s.pass(ctx, 5*time.Second)
 		}
 	}

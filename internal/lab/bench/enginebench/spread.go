@@ -9,7 +9,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
 )
@@ -95,7 +94,11 @@ func countBytes(ctx context.Context, r *bench.Run) error {
 		row   func() store.Row
 		each  int // rows of a transaction
 		limit float64
-	}{{"changed state", change, 1, 90}, {"changed state, 10 in a transaction", change, 10, 40}, {"new row", insert, 1, 120}} {
+	}{
+		{"changed state", change, 1, 90},
+		{"changed state, 10 in a transaction", change, 10, 40},
+		{"new row", insert, 1, 120},
+	} {
 		if err := s.settle(ctx); err != nil {
 			return err
 		}
@@ -124,43 +127,22 @@ func countBytes(ctx context.Context, r *bench.Run) error {
 
 // diskBytes counts the bytes of a full table, without the log of recent changesets.
 func diskBytes(ctx context.Context, r *bench.Run) error {
-	dir, err := r.MemoryDir(2 * tableRows * bytesPerRow)
+	e, err := openFilled(ctx, r, machinesTable(), workers)
 	if err != nil {
 		return err
 	}
-	o, err := openEngine(ctx, dir, r.Seed, machinesTable(), sqlite.Config{Durability: sqlite.OS})
-	if err != nil {
+	if err := e.db.Close(); err != nil {
 		return err
 	}
-	if err := errors.Join(o.fill(ctx, workers), o.db.Close()); err != nil {
-		return err
-	}
-	used, err := StoredBytes(filepath.Join(dir, "ours.db"))
-	r.Count("on disk", used/tableRows, "B", bench.AtMost(290))
-	return err
-}
-
-// StoredBytes returns the size of the used pages in the database file of a store that
-// is closed, without the log of recent changesets, which it deletes.
-func StoredBytes(path string) (float64, error) {
+	path := filepath.Join(e.dir, "ours.db")
 	db, err := plain.Open(path, plain.Config{})
 	if err != nil {
-		return 0, err
+		return err
 	}
 	if err := errors.Join(db.Script("DELETE FROM _fb_log"), db.Close()); err != nil {
-		return 0, err
+		return err
 	}
-	return UsedBytes(path)
-}
-
-// UsedBytes returns the size of the used pages in a SQLite file, which another process may have
-// open.
-func UsedBytes(path string) (size float64, err error) {
-	db, err := plain.Open(path, plain.Config{})
-	if err != nil {
-		return 0, err
-	}
-	const used = "SELECT (p.page_count - f.freelist_count) * s.page_size FROM pragma_page_count p, pragma_freelist_count f, pragma_page_size s"
-	_, err = db.Stored(used, func(v []record.Value) error { size = float64(v[0].Int); return nil })
-	return size, errors.Join(err, db.Close())
+	used, err := plain.UsedBytes(path)
+	r.Count("on disk", used/tableRows, "B", bench.AtMost(290))
+	return err
 }

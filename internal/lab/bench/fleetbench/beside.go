@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/enginebench"
+	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
+	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
 )
 
 // Speed is what a client of the HTTP interface /v1 gets from a cluster of three nodes.
@@ -24,26 +25,27 @@ type Speed struct {
 // Beside measures Firebreak, and then Corrosion if cfg names its program. Each median is taken
 // over so many writes.
 func Beside(ctx context.Context, cfg bench.Config, writes int) (ours Speed, theirs *Speed, err error) {
-	const nodes = 3
-	b := bench.Bench{Name: "speed", About: "Three nodes, over the HTTP interface that Firebreak and Corrosion both have."}
+	b := bench.Bench{Name: "speed", About: "Three nodes, over the HTTP interface that Firebreak and Corrosion share."}
 	b.Run = func(ctx context.Context, r *bench.Run) error {
-		err := withRegion(ctx, r, nodes, func(c *cluster) error { return c.speed(ctx, writes, &ours) })
-		if err != nil || r.Incumbent == "" {
+		if err := ours.measure(ctx, r, startRegion, writes); err != nil || r.Incumbent == "" {
 			return err
 		}
-		other, err := startIncumbent(ctx, r, nodes)
-		if err != nil {
-			return err
-		}
-		defer other.stop()
 		theirs = &Speed{}
-		return other.speed(ctx, writes, theirs)
+		if err := theirs.measure(ctx, r, startIncumbent, writes); err != nil {
+			return fmt.Errorf("incumbent: %w", err)
+		}
+		return nil
 	}
 	_, err = b.Measure(ctx, cfg)
 	return ours, theirs, err
 }
 
-func (c *cluster) speed(ctx context.Context, writes int, s *Speed) (err error) {
+func (s *Speed) measure(ctx context.Context, r *bench.Run, start starter, writes int) error {
+	defer r.Release()
+	c, err := start(ctx, r, 3)
+	if err != nil {
+		return err
+	}
 	if s.VisibleMS, err = c.lag(ctx, writes, c.queried); err != nil {
 		return fmt.Errorf("query: %w", err)
 	}
@@ -63,7 +65,7 @@ func (c *cluster) speed(ctx context.Context, writes int, s *Speed) (err error) {
 
 // lag updates rows at the first agent, 20 a second at most. It returns the median time in ms from
 // the acknowledgement until arrived returns, which gets the update's value of n.
-func (c *cluster) lag(ctx context.Context, writes int, arrived func(ctx context.Context, n int64) error) (float64, error) {
+func (c *cluster) lag(ctx context.Context, writes int, arrived func(context.Context, int64) error) (float64, error) {
 	var times []float64
 	for range writes {
 		if err := errors.Join(pause(ctx, 50*time.Millisecond), c.update(ctx, 0)); err != nil {
@@ -78,12 +80,13 @@ func (c *cluster) lag(ctx context.Context, writes int, arrived func(ctx context.
 		}
 		times = append(times, float64(time.Since(acknowledged))/float64(time.Millisecond))
 	}
-	return bench.Quantile(times, 0.5), nil
+	return load.Quantile(times, 0.5), nil
 }
 
 // queried asks the second agent again and again until it shows an update.
 func (c *cluster) queried(ctx context.Context, n int64) error {
-	query := []any{"SELECT 'found' FROM items WHERE worker = ? AND id = ? AND n = ?", []any{c.agents[0].name, c.rowOf(n), n}}
+	const sql = "SELECT 'found' FROM items WHERE worker = ? AND id = ? AND n = ?"
+	query := []any{sql, []any{c.agents[0].name, c.rowOf(n), n}}
 	for {
 		if got, err := c.post(ctx, 1, "queries", query); err != nil || strings.Contains(got, `["found"]`) {
 			return err
@@ -94,12 +97,7 @@ func (c *cluster) queried(ctx context.Context, n int64) error {
 func (c *cluster) subscriptionLag(ctx context.Context, writes int) (float64, error) {
 	ctx, hangUp := context.WithCancel(ctx)
 	defer hangUp()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+c.agents[1].api+"/v1/subscriptions", strings.NewReader(`"SELECT worker, id, n FROM items"`))
-	if err != nil {
-		return 0, err
-	}
-	req.Header.Set("Content-Type", "application/json")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := c.agents[1].request(ctx, http.DefaultClient, "subscriptions", "SELECT worker, id, n FROM items")
 	if err != nil {
 		return 0, err
 	}
@@ -119,19 +117,21 @@ func (c *cluster) subscriptionLag(ctx context.Context, writes int) (float64, err
 	if err := upTo(first, `"eoq"`); err != nil {
 		return 0, err
 	}
-	return c.lag(ctx, writes, func(ctx context.Context, n int64) error { return upTo(ctx, fmt.Sprintf(",%d,%d],", c.rowOf(n), n)) })
+	return c.lag(ctx, writes, func(ctx context.Context, n int64) error {
+		return upTo(ctx, fmt.Sprintf(",%d,%d],", c.rowOf(n), n))
+	})
 }
 
 // rowBytes inserts rows at the first agent, and returns by how much each one grew its database.
 func (c *cluster) rowBytes(ctx context.Context) (float64, error) {
 	const rows, atOnce = 10_000, 500
-	before, err := enginebench.UsedBytes(c.database)
+	before, err := plain.UsedBytes(c.database)
 	for first := rowsEach; first < rowsEach+rows && err == nil; first += atOnce {
 		err = c.insert(ctx, 0, first, atOnce)
 	}
 	if err != nil {
 		return 0, err
 	}
-	after, err := enginebench.UsedBytes(c.database)
+	after, err := plain.UsedBytes(c.database)
 	return (after - before) / rows, err
 }

@@ -1,24 +1,19 @@
 package fleetbench
 
 import (
-	"cmp"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"os/exec"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
-	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 )
 
 // agent is one node that serves Corrosion's HTTP API: Firebreak's, or the incumbent's.
@@ -31,7 +26,6 @@ type cluster struct {
 	database string // file of the first agent
 	client   *http.Client
 	updates  atomic.Int64 // so far; also the newest value of n
-	stop     func()       // of the incumbent only
 }
 
 func newCluster(nodes ...lab.Node) *cluster {
@@ -46,7 +40,8 @@ func newCluster(nodes ...lab.Node) *cluster {
 const rowsEach = 200
 
 // newDocument is SQL that makes a text of about 180 bytes, which no row has had.
-const newDocument = `printf('{"state":"started","image":"registry/app@%s","address":"fdaa:0:%x::3","resources":{"cpus":1,"memory_mb":256},"services":[{"port":8080}]}', hex(randomblob(16)), random())`
+const newDocument = `printf('{"state":"started","image":"registry/app@%s","address":"fdaa:0:%x::3",` +
+	`"resources":{"cpus":1,"memory_mb":256},"services":[{"port":8080}]}', hex(randomblob(16)), random())`
 
 // fill gives each agent its rows, and waits until all have them.
 func (c *cluster) fill(ctx context.Context) error {
@@ -61,13 +56,15 @@ func (c *cluster) fill(ctx context.Context) error {
 // insert adds rows of an agent in one transaction.
 func (c *cluster) insert(ctx context.Context, at, first, count int) error {
 	return c.write(ctx, at, count, `WITH RECURSIVE i(x) AS (SELECT ? UNION ALL SELECT x + 1 FROM i WHERE x + 1 < ?)
-		INSERT INTO items (worker, id, n, doc) SELECT ?, x, 1, `+newDocument+` FROM i`, first, first+count, c.agents[at].name)
+		INSERT INTO items (worker, id, n, doc) SELECT ?, x, 1, `+newDocument+` FROM i`,
+		first, first+count, c.agents[at].name)
 }
 
 // update changes one row of an agent.
 func (c *cluster) update(ctx context.Context, at int) error {
 	n := c.updates.Add(1)
-	return c.write(ctx, at, 1, `UPDATE items SET n = ?, doc = `+newDocument+` WHERE worker = ? AND id = ?`, n, c.agents[at].name, c.rowOf(n))
+	const sql = `UPDATE items SET n = ?, doc = ` + newDocument + ` WHERE worker = ? AND id = ?`
+	return c.write(ctx, at, 1, sql, n, c.agents[at].name, c.rowOf(n))
 }
 
 // rowOf returns the id of the row that update number n changes.
@@ -77,11 +74,10 @@ func (c *cluster) rowOf(n int64) int64 { return n / int64(len(c.agents)) % rowsE
 // many were made once all agents have them.
 func (c *cluster) load(ctx context.Context, rate float64, d time.Duration) (made float64, err error) {
 	cfg := load.Config{Rate: rate, Duration: d, Workers: len(c.agents)}
-	report, err := load.Run(ctx, cfg, func(ctx context.Context, i uint64, _ time.Time) error { return c.update(ctx, int(i)%len(c.agents)) })
-	if err != nil {
-		return 0, err
-	}
-	return float64(report.Sent), errors.Join(report.First, c.equal(ctx))
+	sent, err := offer(ctx, cfg, func(ctx context.Context, i uint64, _ time.Time) error {
+		return c.update(ctx, int(i)%len(c.agents))
+	})
+	return float64(sent), errors.Join(err, c.equal(ctx))
 }
 
 // equal waits until all agents have the same rows.
@@ -115,17 +111,23 @@ func (c *cluster) write(ctx context.Context, at, rows int, sql string, args ...a
 	return err
 }
 
-func (c *cluster) post(ctx context.Context, at int, what string, body any) (string, error) {
+// request sends a request with a JSON body to an agent. The caller closes the response's body.
+func (a agent) request(ctx context.Context, client *http.Client, what string, body any) (*http.Response, error) {
 	text, err := json.Marshal(body)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+c.agents[at].api+"/v1/"+what, strings.NewReader(string(text)))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+a.api+"/v1/"+what, bytes.NewReader(text))
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := c.client.Do(req)
+	return client.Do(req)
+}
+
+// post returns the answer of an agent.
+func (c *cluster) post(ctx context.Context, at int, what string, body any) (string, error) {
+	resp, err := c.agents[at].request(ctx, c.client, what, body)
 	if err != nil {
 		return "", err
 	}
@@ -135,59 +137,4 @@ func (c *cluster) post(ctx context.Context, at int, what string, body any) (stri
 		err = fmt.Errorf("agent %s: %s: %s", c.agents[at].name, resp.Status, got)
 	}
 	return string(got), err
-}
-
-// startIncumbent starts agents of Corrosion with its defaults, but without TLS.
-func startIncumbent(ctx context.Context, r *bench.Run, nodes int) (_ *cluster, err error) {
-	schema, err := schemaDir(r)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	c, running := newCluster(), []*exec.Cmd{}
-	c.stop = func() {
-		cancel()
-		for _, cmd := range running {
-			_ = cmd.Wait() // says only that it was told to end
-		}
-	}
-	defer func() {
-		if err != nil {
-			c.stop()
-			err = fmt.Errorf("incumbent: %w", err)
-		}
-	}()
-	gossip := []string{}
-	for i := range nodes {
-		own, err := r.MemoryDir(needed / uint64(nodes))
-		if err != nil {
-			return nil, err
-		}
-		addr, err := loopback.Free()
-		if err != nil {
-			return nil, err
-		}
-		api, err := loopback.Free()
-		if err != nil {
-			return nil, err
-		}
-		seeds, err := json.Marshal(gossip[:min(i, 3)])
-		if err != nil {
-			return nil, err
-		}
-		gossip = append(gossip, addr)
-		config := fmt.Sprintf("[db]\npath = %q\nschema_paths = [%q]\n[gossip]\naddr = %q\nclient_addr = \"127.0.0.1:0\"\nbootstrap = %s\nplaintext = true\n[api]\naddr = %q\n[admin]\npath = %q\n",
-			own+"/db", schema, addr, seeds, api, own+"/admin")
-		if err := os.WriteFile(own+"/config.toml", []byte(config), 0o600); err != nil {
-			return nil, err
-		}
-		cmd := exec.CommandContext(ctx, r.Incumbent, "-c", own+"/config.toml", "agent")
-		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-		if err := cmd.Start(); err != nil {
-			return nil, err
-		}
-		running, c.database = append(running, cmd), cmp.Or(c.database, own+"/db")
-		c.pids, c.agents = append(c.pids, cmd.Process.Pid), append(c.agents, agent{fmt.Sprint("n", i), api})
-	}
-	return c, c.fill(ctx)
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
@@ -40,17 +39,16 @@ type subject struct {
 }
 
 // edgeCost runs a bare catalog, which is the example proxy, and three edges side by side.
-func edgeCost(ctx context.Context, r *bench.Run) (err error) {
-	f, err := start(ctx, r, real.Config{Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 1, Globals: 1, Routers: 1}, NoCanary: true}) // or one of the compared catalogs would run ahead of the others
+func edgeCost(ctx context.Context, r *bench.Run) error {
+	// With canaries, one of the compared catalogs would run ahead of the others.
+	f, err := start(ctx, r, real.Config{Spec: oneRegion(1), NoCanary: true})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	bare, err := startBareCatalog(ctx, f)
+	bare, err := startBareCatalog(ctx, r, f)
 	if err != nil {
 		return err
 	}
-	defer func() { _, _ = bare.Process.Kill(), bare.Wait() }()
 	subjects := []subject{{name: "bare catalog", pid: bare.Process.Pid}}
 	var first *proxy.Host
 	for _, name := range []string{"DNS", "xDS", "template"} {
@@ -63,7 +61,8 @@ func edgeCost(ctx context.Context, r *bench.Run) (err error) {
 			return err
 		}
 		defer host.Close()
-		if subjects = append(subjects, subject{name: name, pid: host.EdgePID()}); first == nil {
+		subjects = append(subjects, subject{name: name, pid: host.EdgePID()})
+		if first == nil {
 			first = host
 		}
 	}
@@ -76,7 +75,7 @@ func edgeCost(ctx context.Context, r *bench.Run) (err error) {
 	return measureDNS(ctx, r, first)
 }
 
-func startBareCatalog(ctx context.Context, f processes) (*exec.Cmd, error) {
+func startBareCatalog(ctx context.Context, r *bench.Run, f processes) (*exec.Cmd, error) {
 	program, err := real.Build(ctx, "deploy/examples/proxy")
 	if err != nil {
 		return nil, err
@@ -85,13 +84,17 @@ func startBareCatalog(ctx context.Context, f processes) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	apps := make([]string, edgeApps)
-	for i := range apps {
-		apps[i] = appName(i)
-	}
-	cmd := exec.CommandContext(ctx, program, "--listen", "127.0.0.1:0", "--routers", f.Plan().Addresses(lab.Router)[0], "--apps", strings.Join(apps, ","),
+	cmd := exec.Command(program, "--listen", "127.0.0.1:0", "--routers", f.Plan().Addresses(lab.Router)[0],
+		"--apps", strings.Join(appNames(), ","),
 		"--cert", id.Files().Cert, "--key", id.Files().Key, "--ca", id.Files().CA, "--dir", f.Dir())
-	return cmd, cmd.Start()
+	return cmd, startProcess(r, cmd)
+}
+
+func appNames() (apps []string) {
+	for i := range edgeApps {
+		apps = append(apps, appName(i))
+	}
+	return apps
 }
 
 // startEdge starts an edge that is used in one way. Like the bare catalog, it has a list of the
@@ -100,10 +103,7 @@ func startEdge(ctx context.Context, f processes, way string) (*proxy.Host, error
 	cfg := proxy.Config{Fleet: f.Fleet, Binary: f.binary, Dir: filepath.Join(f.Dir(), "host_"+way)}
 	from := filepath.Join(f.Dir(), "nginx.conf.tmpl")
 	cfg.Change = func(e *config.Edge) {
-		e.Apps, e.DNS.Rate = nil, 1<<30
-		for i := range edgeApps {
-			e.Apps = append(e.Apps, appName(i))
-		}
+		e.Apps, e.DNS.Rate = appNames(), 1<<30
 		if way == "template" {
 			e.Templates = []config.Template{{From: from, To: filepath.Join(cfg.Dir, "nginx.conf")}}
 		}
@@ -142,33 +142,33 @@ func measureUpdates(ctx context.Context, r *bench.Run, f processes, subjects []s
 	next := edgeMachines
 	update := func(d time.Duration) error {
 		first := next
-		report, err := load.Run(ctx, load.Config{Rate: edgeRate, Duration: d}, func(ctx context.Context, i uint64, _ time.Time) error {
+		cfg := load.Config{Rate: edgeRate, Duration: d}
+		_, err := offer(ctx, cfg, func(ctx context.Context, i uint64, _ time.Time) error {
 			return publish(ctx, daemon, edgeMachine(first+int(i)))
 		})
 		next += edgeMachines
-		return errors.Join(err, report.First)
+		return err
 	}
 	if err := update(edgeUpdates / 2); err != nil { // until all have the machines
 		return err
 	}
-	cpu, memory := make([]time.Duration, len(subjects)), make([]float64, len(subjects))
-	for i, s := range subjects {
-		cpu[i], _ = bench.CPUTime(s.pid) // the next call reports the error
+	var pids []int
+	for _, s := range subjects {
+		pids = append(pids, s.pid)
 	}
-	if err := update(edgeUpdates); err != nil {
+	cpu, wall, err := cpuDuring(pids, func() error { return update(edgeUpdates) })
+	if err != nil {
 		return err
 	}
+	memory := make([]float64, len(subjects))
 	for i, s := range subjects {
-		after, err := bench.CPUTime(s.pid)
-		if err != nil {
-			return err
-		}
 		_, resident := real.Usage(s.pid)
-		cpu[i], memory[i] = after-cpu[i], float64(resident-s.empty)
-		r.Note("%s: %.0f MB without machines, %.0f MB with them; %.1f %% of a core at %d updates/s", s.name, float64(s.empty)/1e6, float64(resident)/1e6, 100*cpu[i].Seconds()/edgeUpdates.Seconds(), edgeRate)
+		memory[i] = float64(resident - s.empty)
+		r.Note("%s: %.0f MB without machines, %.0f MB with them; %.1f %% of a core at %d updates/s",
+			s.name, float64(s.empty)/1e6, float64(resident)/1e6, 100*cpu[i]/wall, edgeRate)
 		if i > 0 {
 			r.Count(s.name+", beside a bare catalog: memory of the machines", memory[i]/memory[0], "×", bench.AtMost(2))
-			r.Count(s.name+", beside a bare catalog: CPU time", float64(cpu[i])/float64(cpu[0]), "×", bench.AtMost(2))
+			r.Count(s.name+", beside a bare catalog: CPU time", cpu[i]/cpu[0], "×", bench.AtMost(2))
 		}
 	}
 	return nil
@@ -184,7 +184,8 @@ func measureDNS(ctx context.Context, r *bench.Run, host *proxy.Host) error {
 	defer conn.Close()
 	messages := make([][]byte, edgeApps)
 	for i := range messages {
-		if messages[i], err = new(dns.Msg).SetQuestion(appName(i)+".firebreak.internal.", dns.TypeA).Pack(); err != nil {
+		messages[i], err = new(dns.Msg).SetQuestion(appName(i)+".firebreak.internal.", dns.TypeA).Pack()
+		if err != nil {
 			return err
 		}
 	}
@@ -199,7 +200,8 @@ func measureDNS(ctx context.Context, r *bench.Run, host *proxy.Host) error {
 		}
 		if err == nil && i >= atOnce {
 			const answerCount = 7 // its low byte in the header
-			if _, err = conn.Read(reply); err == nil && reply[answerCount] != edgeMachines/edgeApps {
+			_, err = conn.Read(reply)
+			if err == nil && reply[answerCount] != edgeMachines/edgeApps {
 				err = fmt.Errorf("an answer has %d addresses", reply[answerCount])
 			}
 		}
@@ -208,6 +210,7 @@ func measureDNS(ctx context.Context, r *bench.Run, host *proxy.Host) error {
 		}
 	}
 	after, err := bench.CPUTime(host.EdgePID())
-	r.Count("DNS answers of 10 addresses in a second of CPU time", questions/(after-before).Seconds(), "", bench.AtLeast(50_000))
+	rate := questions / (after - before).Seconds()
+	r.Count("DNS answers of 10 addresses in a second of CPU time", rate, "", bench.AtLeast(50_000))
 	return err
 }

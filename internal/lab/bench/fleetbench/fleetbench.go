@@ -6,30 +6,37 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
+	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
+	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 // Benches returns the benches of this package.
 func Benches() []bench.Bench {
 	return []bench.Bench{
-		{Name: "path", Run: path, About: "The way of an update from its worker over a region, a router and a catalog to an edge."},
-		{Name: "region", Run: region, About: "What updates of rows cost the nodes of one region, at 3, 16 and 30 nodes."},
-		{Name: "node", Run: nodeCost, About: "What 10, 100 and 1,000 updates a second of a peer cost one node, beside a process that only stores them."},
-		{Name: "incumbent", Run: incumbent, About: "The same beside Corrosion, if -incumbent names its program."},
-		{Name: "join", Run: join, About: "A node with an empty disk joins two that have 250,000 rows."},
-		{Name: "watch", Run: watch, About: "Changes on a node with 10,000 watches and a client that reads nothing."},
-		{Name: "router", Run: router, About: "Questions through a router to one region, to 20, and to 20 of which one hangs."},
-		{Name: "lookup", Run: lookup, About: "Lookups in a catalog of 20,000 apps and 400,000 machines, beside a map of Go."},
-		{Name: "proxy", Run: proxies, About: "From the write of a machine to the first request that a real proxy sends there."},
-		{Name: "edge", Run: edgeCost, About: "What 1,000 apps with 10,000 machines cost an edge, beside a bare catalog; its DNS answers."},
-		{Name: "canary", Run: canary, About: "The way of an update to the last of 30 edges, with canaries and without."},
-		{Name: "global", Run: global, About: "What the global tier stores as machines, apps and regions grow in number."},
-		{Name: "blast", Run: blast, About: "One of three regions writes 100 times as much; its nodes are killed; one of its rows hangs every edge that gets it."},
+		{Name: "path", Run: path,
+			About: "The way of an update from its worker over a region, a router and a catalog to an edge."},
+		{Name: "region", Run: region,
+			About: "What updates of rows cost the nodes of one region, at 3, 16 and 30 nodes."},
+		{Name: "node", Run: nodeCost,
+			About: "What 10, 100 and 1,000 updates a second of a peer cost one node, beside a bare process."},
+		{Name: "join", Run: join,
+			About: "A node with an empty disk joins two that have 250,000 rows."},
+		{Name: "watch", Run: watch,
+			About: "Changes on a node with 10,000 watches and a client that reads nothing."},
+		{Name: "router", Run: router,
+			About: "Questions through a router to one region, to 20, and to 20 of which one hangs."},
+		{Name: "proxy", Run: proxies,
+			About: "From the write of a machine to the first request that a real proxy sends there."},
+		{Name: "edge", Run: edgeCost,
+			About: "What 1,000 apps with 10,000 machines cost an edge, beside a bare catalog; its DNS answers."},
 	}
 }
 
@@ -39,14 +46,16 @@ const needed = 1 << 30
 // processes is a fleet in which every node is a process of its own.
 type processes struct {
 	*real.Fleet
-	dir    *devfile.Dir
 	binary string // the program firebreak
 }
 
-// Close stops all nodes.
-func (p processes) Close() error { return errors.Join(p.Fleet.Close(), p.dir.Close()) }
+// oneRegion returns a fleet with the region iad, a global node and a router.
+func oneRegion(workers int) lab.Spec {
+	return lab.Spec{Regions: []fleet.Region{"iad"}, Workers: workers, Globals: 1, Routers: 1}
+}
 
-// open prepares a fleet, and chooses its directory and program. The caller starts and closes it.
+// open prepares a fleet, and chooses its directory and program. The caller starts its nodes, and
+// r.Release stops them.
 func open(ctx context.Context, r *bench.Run, cfg real.Config) (p processes, err error) {
 	if p.binary, err = real.Build(ctx, "cmd/firebreak"); err != nil {
 		return p, err
@@ -55,13 +64,15 @@ func open(ctx context.Context, r *bench.Run, cfg real.Config) (p processes, err 
 	if err != nil {
 		return p, err
 	}
-	if p.dir, err = devfile.Take(path); err != nil {
+	if cfg.Dir, err = devfile.Take(path); err != nil {
 		return p, err
 	}
-	cfg.Dir, cfg.Processes, cfg.Binary = p.dir, true, p.binary
+	r.Cleanup(cfg.Dir.Close)
+	cfg.Processes, cfg.Binary = true, p.binary
 	if p.Fleet, err = real.Open(cfg); err != nil {
-		return p, errors.Join(err, p.dir.Close())
+		return p, err
 	}
+	r.Cleanup(p.Close)
 	return p, nil
 }
 
@@ -71,10 +82,54 @@ func start(ctx context.Context, r *bench.Run, cfg real.Config) (processes, error
 	if err != nil {
 		return f, err
 	}
-	if err := f.StartAll(ctx); err != nil {
-		return f, errors.Join(err, f.Close())
+	return f, f.StartAll(ctx)
+}
+
+// startProcess starts a program, which r.Release ends.
+func startProcess(r *bench.Run, cmd *exec.Cmd) error {
+	if err := cmd.Start(); err != nil {
+		return err
 	}
-	return f, nil
+	r.Cleanup(func() error {
+		_, _ = cmd.Process.Kill(), cmd.Wait() // Wait only says that it was killed
+		return nil
+	})
+	return nil
+}
+
+// offer runs a load. It returns how many operations were begun, and the error of the first that
+// failed.
+func offer(ctx context.Context, cfg load.Config, do load.Operation) (sent uint64, err error) {
+	report, err := load.Run(ctx, cfg, do)
+	if err != nil {
+		return 0, err
+	}
+	return report.Sent, report.First
+}
+
+// cpuDuring returns the seconds of CPU time that each process uses while do runs, and the seconds
+// that do takes.
+func cpuDuring(pids []int, do func() error) (used []float64, wall float64, err error) {
+	used = make([]float64, len(pids))
+	add := func(sign float64) error {
+		for i, pid := range pids {
+			total, err := bench.CPUTime(pid)
+			if err != nil {
+				return err
+			}
+			used[i] += sign * total.Seconds()
+		}
+		return nil
+	}
+	if err := add(-1); err != nil {
+		return nil, 0, err
+	}
+	begun := time.Now()
+	if err := do(); err != nil {
+		return nil, 0, err
+	}
+	wall = time.Since(begun).Seconds()
+	return used, wall, add(+1)
 }
 
 // timeout bounds everything that a bench waits for.

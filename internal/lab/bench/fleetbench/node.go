@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -13,96 +14,97 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
 )
 
 // nodeCost measures a node whose only peer writes. Beside it a bare node gets a packet for each
 // update, so that both run on an equally busy machine.
 func nodeCost(ctx context.Context, r *bench.Run) error {
-	ctx, cancel := context.WithCancel(ctx)
 	bare, socket, err := startBareNode(ctx, r)
 	if err != nil {
-		cancel()
 		return fmt.Errorf("bare node: %w", err)
 	}
-	defer func() {
-		cancel()
-		_, _ = socket.Close(), bare.Wait() // it was killed
-	}()
-	return withRegion(ctx, r, 2, func(c *cluster) error {
-		if err := pause(ctx, 2*time.Second); err != nil { // what comes after the start
+	defer socket.Close()
+	c, err := startRegion(ctx, r, 2)
+	if err != nil {
+		return err
+	}
+	if err := pause(ctx, 2*time.Second); err != nil { // what comes after the start
+		return err
+	}
+	update := func(ctx context.Context, i uint64, _ time.Time) error {
+		err := c.update(ctx, 0)
+		_, unsent := fmt.Fprintf(socket, "%190d", i)
+		return errors.Join(err, unsent)
+	}
+	for _, rate := range []float64{10, 100, 1000} {
+		used, wall, err := cpuDuring([]int{c.pids[1], c.pids[0], bare}, func() error {
+			_, err := offer(ctx, load.Config{Rate: rate, Duration: 3 * time.Second, Workers: 4}, update)
+			return err
+		})
+		if err := errors.Join(err, c.equal(ctx)); err != nil {
 			return err
 		}
-		for _, rate := range []float64{10, 100, 1000} {
-			cfg := load.Config{Rate: rate, Duration: 3 * time.Second, Workers: 4}
-			shares, err := cpuShares([]int{c.pids[1], c.pids[0], bare.Process.Pid}, func() error {
-				report, err := load.Run(ctx, cfg, func(ctx context.Context, i uint64, _ time.Time) error {
-					err := c.update(ctx, 0)
-					_, unsent := fmt.Fprintf(socket, "%190d", i)
-					return errors.Join(err, unsent)
-				})
-				if err != nil {
-					return err
-				}
-				return report.First
-			})
-			if err = errors.Join(err, c.equal(ctx)); err != nil {
-				return err
-			}
-			name := fmt.Sprintf("%.0f updates/s", rate)
-			r.Count(name+" of a peer: CPU of a node", shares[0], "%", bench.AtMost(restTarget+rate*updateTarget/10))
-			r.Note("%s: the node that writes them takes %.1f %% of a CPU, a bare node %.1f %%", name, shares[1], shares[2])
-		}
-		return nil
-	})
+		name := fmt.Sprintf("%.0f updates/s", rate)
+		r.Count(name+" of a peer: CPU of a node", 100*used[0]/wall, "%", bench.AtMost(restTarget+rate*updateTarget/10))
+		r.Note("%s: the node that writes them takes %.1f %% of a CPU, a bare node %.1f %%",
+			name, 100*used[1]/wall, 100*used[2]/wall)
+	}
+	return nil
 }
 
-// startBareNode starts a process for RunBareNode, which runs until ctx ends, and connects to it.
-func startBareNode(ctx context.Context, r *bench.Run) (*exec.Cmd, net.Conn, error) {
+// startBareNode starts a process for RunBareNode, and connects to it.
+func startBareNode(ctx context.Context, r *bench.Run) (pid int, socket net.Conn, err error) {
 	program, err := real.Build(ctx, "cmd/lab")
 	if err != nil {
-		return nil, nil, err
+		return 0, nil, err
 	}
 	dir, err := r.MemoryDir(64 << 20)
 	if err != nil {
-		return nil, nil, err
+		return 0, nil, err
 	}
-	cmd := exec.CommandContext(ctx, program, "barenode", filepath.Join(dir, "bare.db"))
+	cmd := exec.Command(program, "barenode", filepath.Join(dir, "bare.db"))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	if err == nil {
-		err = cmd.Start()
+		err = startProcess(r, cmd)
 	}
 	if err != nil {
-		return nil, nil, err
+		return 0, nil, err
 	}
 	var address string
 	if _, err := fmt.Fscanln(out, &address); err != nil {
-		return nil, nil, err
+		return 0, nil, err
 	}
-	socket, err := net.Dial("udp", address)
-	return cmd, socket, err
+	socket, err = net.Dial("udp", address)
+	return cmd.Process.Pid, socket, err
 }
 
-// cpuShares returns the percent of a CPU that each process takes while do runs.
-func cpuShares(pids []int, do func() error) ([]float64, error) {
-	before := make([]time.Duration, len(pids))
-	for i, pid := range pids {
-		var err error
-		if before[i], err = bench.CPUTime(pid); err != nil {
-			return nil, err
+// RunBareNode does the least that a node in Go can do for an update: it wakes for a UDP packet,
+// and stores it in SQLite as one row. It prints the address of its socket, and runs until its
+// process is killed.
+func RunBareNode(path string, out io.Writer) error {
+	db, err := plain.Open(path, plain.Config{})
+	if err != nil {
+		return err
+	}
+	if err := db.Script("CREATE TABLE items (id INTEGER PRIMARY KEY, doc BLOB)"); err != nil {
+		return err
+	}
+	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(out, socket.LocalAddr())
+	const rows = 200
+	packet := make([]byte, 1200)
+	for i := int64(0); ; i++ {
+		n, err := socket.Read(packet)
+		if err == nil {
+			_, err = db.Exec("REPLACE INTO items VALUES (?, ?)", i%rows, packet[:n])
 		}
-	}
-	begun := time.Now()
-	if err := do(); err != nil {
-		return nil, err
-	}
-	wall, shares := time.Since(begun), make([]float64, len(pids))
-	for i, pid := range pids {
-		after, err := bench.CPUTime(pid)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		shares[i] = 100 * (after - before[i]).Seconds() / wall.Seconds()
 	}
-	return shares, nil
 }

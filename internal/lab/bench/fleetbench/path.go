@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
+	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -16,12 +16,11 @@ import (
 // tiers are the places that an update comes to, in this order.
 var tiers = [...]string{"worker", "region", "router", "edge"}
 
-func path(ctx context.Context, r *bench.Run) (err error) {
-	f, err := start(ctx, r, real.Config{Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 3, Globals: 1, Routers: 1}})
+func path(ctx context.Context, r *bench.Run) error {
+	f, err := start(ctx, r, real.Config{Spec: oneRegion(3)})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	nodes, router := f.Plan().In("iad"), f.Plan().Of(lab.Router)[0]
@@ -37,7 +36,9 @@ func path(ctx context.Context, r *bench.Run) (err error) {
 	if err != nil {
 		return err
 	}
-	hello := &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: &routerv1.WatchHello{Client: "bench", Newest: true}}}
+	hello := &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{
+		Hello: &routerv1.WatchHello{Client: "bench", Newest: true},
+	}}
 	app := &routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: appName(0)}}
 	if err := errors.Join(stream.Send(hello), stream.Send(app)); err != nil {
 		return err
@@ -55,13 +56,12 @@ func path(ctx context.Context, r *bench.Run) (err error) {
 	if _, err := u.update(ctx); err != nil {
 		return err
 	}
-	p99 := bench.AtMost(15)
 	for _, c := range []struct {
 		name string
 		rate float64
 	}{{"idle", 10}, {"100 updates/s", 100}} {
 		var all [len(tiers)][]float64 // milliseconds until updates came to each tier
-		err := r.Quietest(ctx, c.name, bench.AtMost(2), &p99, func(ctx context.Context) ([]float64, error) {
+		err := r.Quietest(c.name, bench.AtMost(2), bench.AtMost(15), func() ([]float64, error) {
 			ms, err := u.latencies(ctx, c.rate)
 			for i := range ms {
 				all[i] = append(all[i], ms[i]...)
@@ -73,7 +73,7 @@ func path(ctx context.Context, r *bench.Run) (err error) {
 		}
 		before, detail := 0.0, ""
 		for i, name := range tiers { // the best tenth, because other programs can only add
-			at := max(before, bench.Quantile(all[i], 0.1))
+			at := max(before, load.Quantile(all[i], 0.1))
 			detail += fmt.Sprintf(", %s %.2f ms", name, at-before)
 			before = at
 		}

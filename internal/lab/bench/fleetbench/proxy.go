@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
+	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -30,8 +31,8 @@ type probe struct {
 	request  func(context.Context) (machine string, err error)
 }
 
-// replacer replaces the one machine of the app web, and times the probes.
-type replacer struct {
+// changer replaces the one machine of the app web, and times the probes.
+type changer struct {
 	world    *real.World
 	machines int // started so far
 }
@@ -47,12 +48,12 @@ const (
 )
 
 func proxies(ctx context.Context, r *bench.Run) (err error) {
-	f, err := start(ctx, r, real.Config{Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 3, Globals: 1, Routers: 1}, NoCanary: true}) // or one of the compared catalogs would run ahead of the others
+	// With canaries, one of the compared catalogs would run ahead of the others.
+	f, err := start(ctx, r, real.Config{Spec: oneRegion(3), NoCanary: true})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	c := &replacer{}
+	c := &changer{}
 	if c.world, err = real.NewWorld(ctx, real.WorldConfig{Fleet: f.Fleet}); err != nil {
 		return err
 	}
@@ -61,7 +62,8 @@ func proxies(ctx context.Context, r *bench.Run) (err error) {
 	defer func() { stop(); err = errors.Join(err, background.Wait()) }()
 	background.Go(func() error { return c.world.Run(ctx) })
 	withHost := func(kinds []proxy.Kind, measure func(*proxy.Host, []probe) error) error {
-		cfg := proxy.Config{Fleet: f.Fleet, Binary: f.binary, Dir: filepath.Join(f.Dir(), "host_"+string(kinds[0])), Proxies: map[proxy.Kind]string{}}
+		dir := filepath.Join(f.Dir(), "host_"+string(kinds[0]))
+		cfg := proxy.Config{Fleet: f.Fleet, Binary: f.binary, Dir: dir, Proxies: map[proxy.Kind]string{}}
 		for _, kind := range kinds {
 			if _, err := kind.Program(); err != nil {
 				r.Note("%s is not measured: %v", kind, err)
@@ -84,8 +86,8 @@ func proxies(ctx context.Context, r *bench.Run) (err error) {
 		background.Go(func() error { return own.Run(ctx) })
 		calls := proxy.NewCalls(own)
 		defer calls.Close()
-		return c.measureQuick(ctx, r, append(probes, c.dnsProbe(host),
-			probe{"grpc-go, by the resolver", 10, 30, func(ctx context.Context) (string, error) { return calls.Call(ctx, "web") }}))
+		call := func(ctx context.Context) (string, error) { return calls.Call(ctx, "web") }
+		return c.measureQuick(ctx, r, append(probes, c.dnsProbe(host), probe{"grpc-go, by the resolver", 10, 30, call}))
 	})
 	if err != nil {
 		return err
@@ -103,9 +105,13 @@ func proxies(ctx context.Context, r *bench.Run) (err error) {
 func probesOf(host *proxy.Host, kinds []proxy.Kind) (out []probe) {
 	for _, kind := range kinds {
 		p := map[proxy.Kind]probe{
-			proxy.Envoy: {"Envoy, by xDS", 10, 30, nil}, proxy.EnvoyFile: {"Envoy, by file", 400, 600, nil},
-			proxy.HAProxy: {"HAProxy, by file", 400, 600, nil}, proxy.HAProxyDNS: {"HAProxy, by DNS", 600, 1100, nil},
-			proxy.Nginx: {"nginx, by file", 400, 600, nil}, proxy.Traefik: {"Traefik, by file", 400, 600, nil}, proxy.Caddy: {"Caddy, by DNS", 600, 1100, nil},
+			proxy.Envoy:      {"Envoy, by xDS", 10, 30, nil},
+			proxy.EnvoyFile:  {"Envoy, by file", 400, 600, nil},
+			proxy.HAProxy:    {"HAProxy, by file", 400, 600, nil},
+			proxy.HAProxyDNS: {"HAProxy, by DNS", 600, 1100, nil},
+			proxy.Nginx:      {"nginx, by file", 400, 600, nil},
+			proxy.Traefik:    {"Traefik, by file", 400, 600, nil},
+			proxy.Caddy:      {"Caddy, by DNS", 600, 1100, nil},
 		}[kind]
 		p.request = func(ctx context.Context) (string, error) { return proxy.Request(ctx, host.Addr(kind), "web") }
 		if host.Addr(kind) != "" {
@@ -116,9 +122,10 @@ func probesOf(host *proxy.Host, kinds []proxy.Kind) (out []probe) {
 }
 
 // dnsProbe asks the edge before each request, as libc does.
-func (c *replacer) dnsProbe(host *proxy.Host) probe {
+func (c *changer) dnsProbe(host *proxy.Host) probe {
 	return probe{"a client that asks DNS each time", 10, 30, func(ctx context.Context) (string, error) {
-		reply, err := dns.ExchangeContext(ctx, new(dns.Msg).SetQuestion("web.firebreak.internal.", dns.TypeA), host.DNS)
+		question := new(dns.Msg).SetQuestion("web.firebreak.internal.", dns.TypeA)
+		reply, err := dns.ExchangeContext(ctx, question, host.DNS)
 		if err != nil || len(reply.Answer) == 0 {
 			return "", errors.Join(err, errors.New("no address"))
 		}
@@ -127,9 +134,9 @@ func (c *replacer) dnsProbe(host *proxy.Host) probe {
 	}}
 }
 
-func (c *replacer) measureQuick(ctx context.Context, r *bench.Run, probes []probe) error {
+func (c *changer) measureQuick(ctx context.Context, r *bench.Run, probes []probe) error {
 	for _, p := range probes {
-		err := r.Quietest(ctx, p.name, bench.AtMost(p.p50), new(bench.AtMost(p.p99)), func(ctx context.Context) (all []float64, err error) {
+		err := r.Quietest(p.name, bench.AtMost(p.p50), bench.AtMost(p.p99), func() (all []float64, err error) {
 			for range quickChanges {
 				ms, err := c.replace(ctx, quickPause, p)
 				if err = errors.Join(err, pause(ctx, slowPause)); err != nil {
@@ -146,7 +153,7 @@ func (c *replacer) measureQuick(ctx context.Context, r *bench.Run, probes []prob
 	return nil
 }
 
-func (c *replacer) measureSlow(ctx context.Context, r *bench.Run, probes []probe) error {
+func (c *changer) measureSlow(ctx context.Context, r *bench.Run, probes []probe) error {
 	rnd, all := rand.New(rand.NewPCG(r.Seed, 0)), make([][]float64, len(probes))
 	for n := range 1 + slowChanges {
 		ms, err := c.replace(ctx, slowPause, probes...)
@@ -160,15 +167,16 @@ func (c *replacer) measureSlow(ctx context.Context, r *bench.Run, probes []probe
 		}
 	}
 	for i, p := range probes {
-		r.Count(p.name+": p50", bench.Quantile(all[i], 0.5), "ms", bench.AtMost(p.p50))
-		r.Count(p.name+": p99", bench.Quantile(all[i], 0.99), "ms", bench.AtMost(p.p99))
+		r.Count(p.name+": p50", load.Quantile(all[i], 0.5), "ms", bench.AtMost(p.p50))
+		r.Count(p.name+": p99", load.Quantile(all[i], 0.99), "ms", bench.AtMost(p.p99))
 	}
-	r.Note("figures by file and by a proxy's DNS are of all %d changes, with these proxies side by side. Files wait for 200 ms of quiet; the proxies ask DNS every %v", slowChanges, dnsRefresh)
+	r.Note("figures by file and by a proxy's DNS are of all %d changes, with these proxies side by side. "+
+		"Files wait for 200 ms of quiet; the proxies ask DNS every %v", slowChanges, dnsRefresh)
 	return nil
 }
 
 // measureDrain drains a worker, and counts how often nginx is told to reload.
-func (c *replacer) measureDrain(ctx context.Context, r *bench.Run, host *proxy.Host) error {
+func (c *changer) measureDrain(ctx context.Context, r *bench.Run, host *proxy.Host) error {
 	const machines = 48
 	changes := make([]lab.Change, machines)
 	for i := range changes {
@@ -195,7 +203,8 @@ func (c *replacer) measureDrain(ctx context.Context, r *bench.Run, host *proxy.H
 	if err != nil {
 		return err
 	}
-	if _, err := c.world.Daemon(c.world.Plan().In("iad")[0]).SetWorker(ctx, &regionv1.SetWorkerRequest{Draining: true, OnlyDraining: true}); err != nil {
+	drain := &regionv1.SetWorkerRequest{Draining: true, OnlyDraining: true}
+	if _, err := c.world.Daemon(c.world.Plan().In("iad")[0]).SetWorker(ctx, drain); err != nil {
 		return err
 	}
 	after, err := settled(" backup weight=", machines)
@@ -208,14 +217,15 @@ func (c *replacer) measureDrain(ctx context.Context, r *bench.Run, host *proxy.H
 
 // replace starts a machine and ends the one before. It returns the milliseconds until each
 // probe got an answer of the new one.
-func (c *replacer) replace(ctx context.Context, every time.Duration, probes ...probe) ([]float64, error) {
+func (c *changer) replace(ctx context.Context, every time.Duration, probes ...probe) ([]float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	c.machines++
 	id := func(n int) fleet.MachineID { return fleet.MachineID(fmt.Sprint("m", n)) }
 	const worker = 2 // no gateway
 	ms, begun := make([]float64, len(probes)), time.Now()
-	if err := c.world.Offer(ctx, worker, lab.Change{ID: id(c.machines), App: "web"}, lab.Change{ID: id(c.machines - 1), Gone: true}); err != nil {
+	started, ended := lab.Change{ID: id(c.machines), App: "web"}, lab.Change{ID: id(c.machines - 1), Gone: true}
+	if err := c.world.Offer(ctx, worker, started, ended); err != nil {
 		return nil, err
 	}
 	var g errgroup.Group

@@ -23,7 +23,9 @@ const (
 	hangFor     = 300                                       // milliseconds that the router waits for a region that hangs
 )
 
-func router(ctx context.Context, r *bench.Run) (err error) {
+type routerClient = routerv1.RouterServiceClient
+
+func router(ctx context.Context, r *bench.Run) error {
 	spec := lab.Spec{Workers: 1, Globals: 1, Routers: 1}
 	for i := range manyRegions {
 		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
@@ -32,24 +34,22 @@ func router(ctx context.Context, r *bench.Run) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
 	nodes := f.Plan().Of(lab.Region)
 	client := f.Router(f.Plan().Of(lab.Router)[0])
-	first := &routerv1.QueryRequest{Sql: question, Where: &routerv1.QueryRequest_Region{Region: string(nodes[0].Region)}}
+	first := &routerv1.QueryRequest{Sql: question, Where: &routerv1.QueryRequest_Region{Region: "r00"}}
 	all := &routerv1.QueryRequest{Sql: question, TimeoutMs: hangFor}
 
-	more, added := bench.AtMost(2.2), bench.AtMost(80)
+	more := new(bench.AtMost(2.2))
 	err = r.Compare(ctx, bench.Pair{
-		Name: "one region, beside asking it directly", Processes: f.PIDs(), CPU: &more, Added: &added,
+		Name: "one region, beside asking it directly", Processes: f.PIDs(), CPU: more, Added: new(bench.AtMost(80)),
 		Subject:  oneByOne(func(ctx context.Context) error { return ask(ctx, client, first, 1) }),
 		Baseline: oneByOne(func(ctx context.Context) error { return askDirectly(ctx, f, nodes[:1]) }),
 	})
 	if err != nil {
 		return err
 	}
-	added = bench.AtMost(1000)
 	err = r.Compare(ctx, bench.Pair{
-		Name: "20 regions, beside asking them directly", Processes: f.PIDs(), CPU: &more, Added: &added,
+		Name: "20 regions, beside asking them directly", Processes: f.PIDs(), CPU: more, Added: new(bench.AtMost(1000)),
 		Subject:  oneByOne(func(ctx context.Context) error { return ask(ctx, client, all, manyRegions) }),
 		Baseline: oneByOne(func(ctx context.Context) error { return askDirectly(ctx, f, nodes) }),
 	})
@@ -60,7 +60,7 @@ func router(ctx context.Context, r *bench.Run) (err error) {
 }
 
 // hanging stops the process of one region, and asks for the answers of the others.
-func hanging(ctx context.Context, r *bench.Run, f processes, client routerv1.RouterServiceClient, all *routerv1.QueryRequest) error {
+func hanging(ctx context.Context, r *bench.Run, f processes, client routerClient, all *routerv1.QueryRequest) error {
 	hung := f.Plan().Of(lab.Region)[0]
 	others := oneByOne(func(ctx context.Context) error { return ask(ctx, client, all, manyRegions-1) })
 	disturbed, running := others, others
@@ -72,10 +72,14 @@ func hanging(ctx context.Context, r *bench.Run, f processes, client routerv1.Rou
 		return err
 	}
 	running.Prepare = func(int) error {
-		return errors.Join(f.Pause(hung, false), await(ctx, "the region that hung", func() error { return ask(ctx, client, all, manyRegions) }))
+		allAnswer := func() error { return ask(ctx, client, all, manyRegions) }
+		return errors.Join(f.Pause(hung, false), await(ctx, "the region that hung", allAnswer))
 	}
-	added := bench.AtMost(2000)
-	if err := r.Compare(ctx, bench.Pair{Name: "the other 19 while one hangs", Subject: disturbed, Baseline: running, Most: 20, Added: &added}); err != nil {
+	err := r.Compare(ctx, bench.Pair{
+		Name: "the other 19 while one hangs", Subject: disturbed, Baseline: running, Most: 20,
+		Added: new(bench.AtMost(2000)),
+	})
+	if err != nil {
 		return err
 	}
 	if err := f.Pause(hung, true); err != nil {
@@ -107,14 +111,16 @@ func oneByOne(do func(context.Context) error) bench.Side {
 	}}
 }
 
-// answers asks the router, until so many regions have answered or the answer ends.
-func answers(ctx context.Context, client routerv1.RouterServiceClient, q *routerv1.QueryRequest, want int) (rows int, complete bool, err error) {
+// answers asks the router, until so many regions have answered or the answer ends. It returns the
+// number of rows, and whether the answer was called complete.
+func answers(ctx context.Context, client routerClient, q *routerv1.QueryRequest, want int) (int, bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	stream, err := client.Query(ctx, q)
 	if err != nil {
 		return 0, false, err
 	}
+	rows, complete := 0, false
 	for {
 		part, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -132,7 +138,7 @@ func answers(ctx context.Context, client routerv1.RouterServiceClient, q *router
 }
 
 // ask is an error unless so many regions answer.
-func ask(ctx context.Context, client routerv1.RouterServiceClient, q *routerv1.QueryRequest, want int) error {
+func ask(ctx context.Context, client routerClient, q *routerv1.QueryRequest, want int) error {
 	rows, _, err := answers(ctx, client, q, want)
 	if err == nil && rows != want {
 		err = fmt.Errorf("%d of %d regions answered", rows, want)

@@ -11,9 +11,11 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
+type regionClient = regionv1.RegionServiceClient
+
 // updater changes machines of a worker, and waits until some places show the updates.
 type updater struct {
-	worker  regionv1.RegionServiceClient
+	worker  regionClient
 	apps    int64 // whose machines change
 	places  []arrivals
 	updates atomic.Int64
@@ -53,7 +55,8 @@ func (u *updater) update(ctx context.Context) ([]time.Time, error) {
 func (u *updater) latencies(ctx context.Context, rate float64) ([][]float64, error) {
 	var mu sync.Mutex // guards all
 	all := make([][]float64, len(u.places))
-	report, err := load.Run(ctx, load.Config{Rate: rate, Duration: time.Second}, func(ctx context.Context, _ uint64, due time.Time) error {
+	cfg := load.Config{Rate: rate, Duration: time.Second}
+	_, err := offer(ctx, cfg, func(ctx context.Context, _ uint64, due time.Time) error {
 		times, err := u.update(ctx)
 		mu.Lock()
 		defer mu.Unlock()
@@ -62,9 +65,6 @@ func (u *updater) latencies(ctx context.Context, rate float64) ([][]float64, err
 		}
 		return err
 	})
-	if err == nil {
-		err = report.First
-	}
 	return all, err
 }
 
@@ -88,14 +88,18 @@ func follow[Event interface{ GetMachine() *regionv1.Machine }](a *arrivals, rece
 	}
 }
 
+func appName(i int) string { return fmt.Sprintf("app-%04d", i) }
+
 // machineOf returns a machine of an app with address number n.
 func machineOf(app, id string, n int64) *regionv1.Machine {
 	address := fmt.Sprintf("10.%d.%d.%d", n>>16&0xff, n>>8&0xff, n&0xff)
-	return &regionv1.Machine{Id: id, App: app, State: regionv1.MachineState_MACHINE_STATE_STARTED, Addresses: []string{address}}
+	return &regionv1.Machine{
+		Id: id, App: app, State: regionv1.MachineState_MACHINE_STATE_STARTED, Addresses: []string{address},
+	}
 }
 
 // publish has a worker's daemon write machines, each of which has to change.
-func publish(ctx context.Context, daemon regionv1.RegionServiceClient, machines ...*regionv1.Machine) error {
+func publish(ctx context.Context, daemon regionClient, machines ...*regionv1.Machine) error {
 	answer, err := daemon.Publish(ctx, &regionv1.PublishRequest{Machines: machines})
 	if err == nil && int(answer.GetWritten().GetChanged()) != len(machines) {
 		err = fmt.Errorf("%d of %d machines changed", answer.GetWritten().GetChanged(), len(machines))
@@ -105,13 +109,14 @@ func publish(ctx context.Context, daemon regionv1.RegionServiceClient, machines 
 
 // watchApps opens a watch of the first apps at a region node, and returns once it has all
 // that there is.
-func watchApps(ctx context.Context, node regionv1.RegionServiceClient, apps int) (regionv1.RegionService_WatchClient, error) {
+func watchApps(ctx context.Context, node regionClient, apps int) (regionv1.RegionService_WatchClient, error) {
 	stream, err := node.Watch(ctx)
 	if err != nil {
 		return nil, err
 	}
 	go func() { // if it fails, so does Recv
-		_ = stream.Send(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Hello{Hello: &regionv1.WatchHello{Client: "bench"}}})
+		hello := &regionv1.WatchHello{Client: "bench"}
+		_ = stream.Send(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Hello{Hello: hello}})
 		for i := range apps {
 			add := &regionv1.WatchInterest{Id: uint64(i + 1), What: &regionv1.WatchInterest_App{App: appName(i)}}
 			_ = stream.Send(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Add{Add: add}})

@@ -2,7 +2,6 @@ package fleetbench
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -16,12 +15,12 @@ const (
 	fewWatches  = 1 // its app changes, on both nodes
 )
 
-func watch(ctx context.Context, r *bench.Run) (err error) {
-	f, err := start(ctx, r, real.Config{Spec: lab.Spec{Regions: []fleet.Region{"few", "many"}, Workers: 1, Globals: 1, Routers: 1}})
+func watch(ctx context.Context, r *bench.Run) error {
+	spec := lab.Spec{Regions: []fleet.Region{"few", "many"}, Workers: 1, Globals: 1, Routers: 1}
+	f, err := start(ctx, r, real.Config{Spec: spec})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var nodes [2]*updater
@@ -36,19 +35,19 @@ func watch(ctx context.Context, r *bench.Run) (err error) {
 		go follow(&u.places[0], stream.Recv)
 		nodes[i], sides[i] = u, oneByOne(func(ctx context.Context) error { _, err := u.update(ctx); return err })
 	}
-	if _, err := watchApps(ctx, f.Region(f.Plan().Of(lab.Region)[1]), fewWatches); err != nil { // nobody reads this one
+	// Nobody reads this watch.
+	if _, err := watchApps(ctx, f.Region(f.Plan().Of(lab.Region)[1]), fewWatches); err != nil {
 		return err
 	}
-	p99 := bench.AtMost(20)
-	err = r.Quietest(ctx, "from a write to its event", bench.AtMost(2), &p99, func(ctx context.Context) ([]float64, error) {
+	err = r.Quietest("from a write to its event", bench.AtMost(2), bench.AtMost(20), func() ([]float64, error) {
 		ms, err := nodes[1].latencies(ctx, 100)
 		return ms[0], err
 	})
 	if err != nil {
 		return err
 	}
-	target := bench.AtMost(2)
 	return r.Compare(ctx, bench.Pair{
-		Name: "a change, beside a node with 1 watch", Subject: sides[1], Baseline: sides[0], Processes: f.PIDs(), CPU: &target,
+		Name: "a change, beside a node with 1 watch", Subject: sides[1], Baseline: sides[0],
+		Processes: f.PIDs(), CPU: new(bench.AtMost(2)),
 	})
 }

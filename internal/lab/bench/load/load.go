@@ -33,10 +33,12 @@ type Report struct {
 	Took    time.Duration
 }
 
+// Operation gets its number, from 0, and the time when it was due.
+type Operation func(ctx context.Context, i uint64, due time.Time) error
+
 // Run calls do at the rate until the duration is over or ctx ends, and waits until all
-// calls have returned. Do gets the number of the operation, from 0, and when it was
-// due. Run fails only for a bad Config.
-func Run(ctx context.Context, cfg Config, do func(ctx context.Context, i uint64, due time.Time) error) (*Report, error) {
+// calls have returned. It fails only for a bad Config.
+func Run(ctx context.Context, cfg Config, do Operation) (*Report, error) {
 	if cfg.Rate <= 0 || cfg.Rate > 1e7 {
 		return nil, fmt.Errorf("load: rate %v is not in 0..10,000,000 per second", cfg.Rate)
 	}
@@ -47,8 +49,8 @@ func Run(ctx context.Context, cfg Config, do func(ctx context.Context, i uint64,
 		return nil, errors.New("load: want workers and a duration above zero")
 	}
 	start := time.Now()
-	operations := make(chan operation) // unbuffered: an operation without a free worker waits, and is late
-	var mu sync.Mutex                  // guards out
+	operations := make(chan arrival) // unbuffered: an operation without a free worker waits, and is late
+	var mu sync.Mutex                // guards out
 	out := &Report{}
 	var workers sync.WaitGroup
 	for range cfg.Workers {
@@ -69,7 +71,8 @@ func Run(ctx context.Context, cfg Config, do func(ctx context.Context, i uint64,
 	return out, nil
 }
 
-type operation struct {
+// arrival is an operation that is due.
+type arrival struct {
 	i   uint64 // counts from 0
 	due time.Time
 }
@@ -93,7 +96,7 @@ func (r *Report) add(took time.Duration, err error, each func(time.Duration, err
 const grace = 250 * time.Millisecond
 
 // offer hands operations to the workers when they are due.
-func offer(ctx context.Context, cfg Config, start time.Time, operations chan<- operation) (sent, unsent uint64) {
+func offer(ctx context.Context, cfg Config, start time.Time, operations chan<- arrival) (sent, unsent uint64) {
 	end := ctx.Done()
 	over := time.After(cfg.Duration + grace)
 	for i := uint64(0); ; i++ {
@@ -106,7 +109,7 @@ func offer(ctx context.Context, cfg Config, start time.Time, operations chan<- o
 			return i, 0
 		}
 		select {
-		case operations <- operation{i, due}:
+		case operations <- arrival{i, due}:
 		case <-end:
 			return i, missed(cfg, start, i)
 		case <-over:

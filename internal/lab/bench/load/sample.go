@@ -36,11 +36,14 @@ func (s *Sample) Count() int { return s.count }
 // Max is the largest of them, exactly.
 func (s *Sample) Max() time.Duration { return s.max }
 
-// Quantile returns the q-quantile by nearest rank: p99 of 100 durations is the 99th. It is
-// zero of none.
-func (s *Sample) Quantile(q float64) time.Duration {
-	if s.count == 0 {
+// Quantile returns the q-quantile of the sample.
+func (s *Sample) Quantile(q float64) time.Duration { return Quantile(s.kept, q) }
+
+// Quantile returns the q-quantile by nearest rank: p99 of 100 values is the 99th. It is zero if
+// there are none. It does not change x.
+func Quantile[T float64 | time.Duration](x []T, q float64) T {
+	if len(x) == 0 {
 		return 0
 	}
-	return slices.Sorted(slices.Values(s.kept))[max(0, int(math.Ceil(q*float64(len(s.kept))))-1)]
+	return slices.Sorted(slices.Values(x))[max(0, int(math.Ceil(q*float64(len(x))))-1)]
 }

@@ -1,7 +1,6 @@
 // Package plain is SQLite without the engine, through the same driver and with
-// the same settings: the floor that benchmarks hold the engine against, and
-// the ground on which they emulate other designs. Nothing of the product uses
-// it.
+// the same settings: the baseline that benches and tests compare the engine with.
+// Nothing of the product uses it.
 package plain
 
 import (
@@ -35,7 +34,8 @@ func Open(path string, cfg Config) (*DB, error) {
 	if err := custody.Take(custody.Cgo); err != nil {
 		return nil, err
 	}
-	c, err := (&sqlite3.SQLiteDriver{}).Open((&url.URL{Scheme: "file", Path: path, RawQuery: "_busy_timeout=5000"}).String())
+	dsn := url.URL{Scheme: "file", Path: path, RawQuery: "_busy_timeout=5000"}
+	c, err := (&sqlite3.SQLiteDriver{}).Open(dsn.String())
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
@@ -44,7 +44,8 @@ func Open(path string, cfg Config) (*DB, error) {
 	if cfg.Fsync {
 		mode = "FULL"
 	}
-	if err := db.Script("PRAGMA journal_mode = WAL; PRAGMA cache_size = -32768; PRAGMA temp_store = MEMORY; PRAGMA synchronous = " + mode); err != nil {
+	const settings = "PRAGMA journal_mode = WAL; PRAGMA cache_size = -32768; PRAGMA temp_store = MEMORY; "
+	if err := db.Script(settings + "PRAGMA synchronous = " + mode); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return db, nil
@@ -138,4 +139,17 @@ func (db *DB) Stored(sql string, fn func([]record.Value) error) ([]string, error
 			return nil, err
 		}
 	}
+}
+
+// UsedBytes returns the size of the used pages in a SQLite file, which another process may have
+// open.
+func UsedBytes(path string) (size float64, err error) {
+	db, err := Open(path, Config{})
+	if err != nil {
+		return 0, err
+	}
+	const used = `SELECT (p.page_count - f.freelist_count) * s.page_size
+		FROM pragma_page_count p, pragma_freelist_count f, pragma_page_size s`
+	_, err = db.Stored(used, func(v []record.Value) error { size = float64(v[0].Int); return nil })
+	return size, errors.Join(err, db.Close())
 }
