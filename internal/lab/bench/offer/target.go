@@ -1,13 +1,11 @@
-package benchcmd
+package offer
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
-	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
@@ -17,22 +15,12 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 )
 
-// target says which processes get the load: those that the flags name, else all of a
-// dev federation.
-type target struct {
-	routers, nodes []string
-	identity       identity.Files
-	dev            string
-}
-
-func (t *target) register(c *cobra.Command) {
-	f := c.Flags()
-	f.StringSliceVar(&t.routers, "router", nil, "host:port of routers (default all of the dev federation)")
-	f.StringSliceVar(&t.nodes, "node", nil, "host:port of region nodes to write on (default all of the dev federation)")
-	f.StringVar(&t.identity.Cert, "cert", "", "certificate to call with")
-	f.StringVar(&t.identity.Key, "key", "", "its key")
-	f.StringVar(&t.identity.CA, "ca", "", "authorities of the fleet")
-	f.StringVar(&t.dev, "dev", "", "directory of a dev federation (default $FIREBREAK_DEV, else firebreak/dev in $XDG_STATE_HOME)")
+// Target says which processes get the load. Without addresses, all those of a dev federation do.
+type Target struct {
+	Routers  []string       // host:port of each
+	Nodes    []string       // host:port of region nodes to write on
+	Identity identity.Files // zero means that of the dev federation's operator
+	Dev      string         // directory of a dev federation; empty means the default
 }
 
 // place is one process that is called.
@@ -57,39 +45,40 @@ func (p places) close() error {
 
 // dial returns connections to the processes of a role. They are made by the first
 // calls, which fail if a process is down.
-func (t *target) dial(role string) (places, error) {
-	given := t.routers
-	if role == "region" {
-		given = t.nodes
+func (t Target) dial(role string) (places, error) {
+	given := t.Routers
+	if role == client.Region {
+		given = t.Nodes
 	}
-	var dev *devfile.Dev // if the flags name addresses, a federation that happens to run is ignored
-	if t.dev != "" || len(t.routers)+len(t.nodes) == 0 {
+	nobody := fmt.Errorf("no %s to call: give its address, or start 'firebreak dev'", role)
+	var dev *devfile.Dev // if addresses are given, a federation that happens to run is ignored
+	if t.Dev != "" || len(t.Routers)+len(t.Nodes) == 0 {
 		var err error
-		if dev, err = client.Federation(t.dev); err != nil {
+		if dev, err = client.Federation(t.Dev); err != nil {
 			return nil, err
 		}
 		if dev == nil {
-			where := cmp.Or(t.dev, "its default directory")
-			return nil, exit.With(exit.Usage, fmt.Errorf("no %s to call: give its address, or start 'firebreak dev' (none runs in %s)", role, where))
+			where := cmp.Or(t.Dev, "its default directory")
+			return nil, exit.With(exit.Usage, fmt.Errorf("%w (none runs in %s)", nobody, where))
 		}
 	}
-	source, err := client.LoadIdentity(t.identity, dev)
+	source, err := client.LoadIdentity(t.Identity, dev)
 	if err != nil {
 		return nil, err
 	}
 	roles := []identity.Role{identity.Router}
-	if role == "region" {
+	if role == client.Region {
 		roles = []identity.Role{identity.Node, identity.Gateway}
 	}
 	names := map[string]string{}
 	if len(given) == 0 && dev != nil {
 		for _, n := range dev.Of(role) {
 			given = append(given, n.GRPC)
-			names[n.GRPC] = strings.TrimPrefix(n.Region+"/"+n.Name, "/") + " (" + n.GRPC + ")"
+			names[n.GRPC] = client.Endpoint{Region: n.Region, Name: n.Name, Address: n.GRPC}.String()
 		}
 	}
 	if len(given) == 0 {
-		return nil, exit.With(exit.Usage, fmt.Errorf("no %s to call: give its address, or start 'firebreak dev'", role))
+		return nil, exit.With(exit.Usage, nobody)
 	}
 	var out places
 	for _, addr := range given {

@@ -1,4 +1,4 @@
-package benchcmd
+package offer
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -20,21 +21,21 @@ type watcher struct {
 	err     error         // why the watch ended; set before ended is closed
 }
 
-func openWatch(ctx context.Context, f *flags) (operations, error) {
-	routers, err := f.target.dial("router")
+func openWatch(ctx context.Context, cfg Config) (operations, error) {
+	routers, err := cfg.Target.dial(client.Router)
 	if err != nil {
 		return nil, err
 	}
-	p, err := newPublisher(f)
+	p, err := newPublisher(cfg)
 	if err != nil {
 		return nil, errors.Join(err, routers.close())
 	}
 	follow, stop := context.WithCancel(ctx)
 	w := &watcher{publisher: p, routers: routers, stop: stop, ended: make(chan struct{})}
-	limit := time.AfterFunc(f.timeout, stop)
+	limit := time.AfterFunc(cfg.Timeout, stop)
 	stream, err := w.open(follow)
 	if !limit.Stop() {
-		err = fmt.Errorf("app %s is not synced after %v", f.app, f.timeout)
+		err = fmt.Errorf("app %s is not synced after %v", cfg.App, cfg.Timeout)
 	}
 	if err != nil {
 		stop()
@@ -54,8 +55,9 @@ func (w *watcher) open(ctx context.Context) (routerv1.RouterService_WatchClient,
 	if err != nil {
 		return nil, err
 	}
+	hello := &routerv1.WatchHello{Client: w.run}
 	// If the stream is broken, Recv says why.
-	_ = stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: &routerv1.WatchHello{Client: w.run}}})
+	_ = stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: hello}})
 	_ = stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: w.app}})
 	for {
 		ev, err := stream.Recv()

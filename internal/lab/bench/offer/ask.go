@@ -1,4 +1,4 @@
-package benchcmd
+package offer
 
 import (
 	"context"
@@ -8,12 +8,19 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // question asks one router.
-type question func(context.Context, routerv1.RouterServiceClient) (complete bool, cov []*clusterv1.Coverage, err error)
+type question func(context.Context, routerv1.RouterServiceClient) (answer, error)
+
+// answer is a response that says which regions it covers.
+type answer interface {
+	GetComplete() bool
+	GetCoverage() []*clusterv1.Coverage
+}
 
 // asker puts one question to routers in turn.
 type asker struct {
@@ -21,40 +28,41 @@ type asker struct {
 	ask     question
 }
 
-func openAsker(f *flags, ask question) (operations, error) {
-	routers, err := f.target.dial("router")
+func openAsker(cfg Config, ask question) (operations, error) {
+	routers, err := cfg.Target.dial(client.Router)
 	return &asker{routers, ask}, err
 }
 
-func openQuery(_ context.Context, f *flags) (operations, error) {
-	req := &routerv1.QueryRequest{Sql: f.sql, TimeoutMs: max(1, (f.timeout * 9 / 10).Milliseconds())} // the router gives up before we do
-	return openAsker(f, func(ctx context.Context, c routerv1.RouterServiceClient) (bool, []*clusterv1.Coverage, error) {
+func openQuery(_ context.Context, cfg Config) (operations, error) {
+	limit := cfg.Timeout * 9 / 10 // the router gives up before we do
+	req := &routerv1.QueryRequest{Sql: cfg.SQL, TimeoutMs: max(1, limit.Milliseconds())}
+	return openAsker(cfg, func(ctx context.Context, c routerv1.RouterServiceClient) (answer, error) {
 		stream, err := c.Query(ctx, req)
 		for err == nil {
 			var resp *routerv1.QueryResponse
-			if resp, err = stream.Recv(); resp.GetEnd() != nil {
-				return resp.GetEnd().GetComplete(), resp.GetEnd().GetCoverage(), nil
+			resp, err = stream.Recv()
+			if resp.GetEnd() != nil {
+				return resp.GetEnd(), nil
 			}
 		}
 		if errors.Is(err, io.EOF) {
 			err = errors.New("the answer was cut: it has no end")
 		}
-		return false, nil, err
+		return nil, err
 	})
 }
 
-func openLookup(_ context.Context, f *flags) (operations, error) {
-	return openAsker(f, func(ctx context.Context, c routerv1.RouterServiceClient) (bool, []*clusterv1.Coverage, error) {
-		resp, err := c.Lookup(ctx, &routerv1.LookupRequest{App: f.app})
-		return resp.GetComplete(), resp.GetCoverage(), err
+func openLookup(_ context.Context, cfg Config) (operations, error) {
+	return openAsker(cfg, func(ctx context.Context, c routerv1.RouterServiceClient) (answer, error) {
+		return c.Lookup(ctx, &routerv1.LookupRequest{App: cfg.App})
 	})
 }
 
 func (a *asker) do(ctx context.Context, i uint64, _ time.Time) error {
 	r := a.routers.turn(i)
-	complete, cov, err := a.ask(ctx, routerv1.NewRouterServiceClient(r.conn))
-	if err == nil && !complete {
-		err = errors.New("not complete: " + uncovered(cov))
+	got, err := a.ask(ctx, routerv1.NewRouterServiceClient(r.conn))
+	if err == nil && !got.GetComplete() {
+		err = errors.New("not complete: " + uncovered(got.GetCoverage()))
 	}
 	return at(r, err)
 }

@@ -1,4 +1,4 @@
-package benchcmd
+package offer
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -23,13 +24,14 @@ type publisher struct {
 	begun atomic.Uint64 // operations
 }
 
-func openPublish(_ context.Context, f *flags) (operations, error) {
-	return newPublisher(f)
+func openPublish(_ context.Context, cfg Config) (operations, error) {
+	return newPublisher(cfg)
 }
 
-func newPublisher(f *flags) (*publisher, error) {
-	nodes, err := f.target.dial("region")
-	return &publisher{nodes: nodes, app: f.app, run: fmt.Sprintf("bench-%d-%d", os.Getpid(), time.Now().UnixMilli())}, err
+func newPublisher(cfg Config) (*publisher, error) {
+	nodes, err := cfg.Target.dial(client.Region)
+	run := fmt.Sprintf("bench-%d-%d", os.Getpid(), time.Now().UnixMilli())
+	return &publisher{nodes: nodes, app: cfg.App, run: run}, err
 }
 
 // id names the machine that operation i writes.
@@ -43,9 +45,11 @@ func (p *publisher) image(i uint64) string { return fmt.Sprintf("%s@%d", p.run, 
 func (p *publisher) do(ctx context.Context, i uint64, _ time.Time) error {
 	p.begun.Add(1)
 	n := p.nodes.turn(i)
-	resp, err := regionv1.NewRegionServiceClient(n.conn).Publish(ctx, &regionv1.PublishRequest{Machines: []*regionv1.Machine{{
-		Id: p.id(i), App: p.app, State: regionv1.MachineState_MACHINE_STATE_STARTED, Addresses: []string{"192.0.2.1"}, Image: p.image(i),
-	}}})
+	req := &regionv1.PublishRequest{Machines: []*regionv1.Machine{{
+		Id: p.id(i), App: p.app, State: regionv1.MachineState_MACHINE_STATE_STARTED,
+		Addresses: []string{"192.0.2.1"}, Image: p.image(i),
+	}}}
+	resp, err := regionv1.NewRegionServiceClient(n.conn).Publish(ctx, req)
 	if err == nil && resp.GetWritten().GetChanged() != 1 {
 		err = fmt.Errorf("%d rows changed, want 1", resp.GetWritten().GetChanged())
 	}
@@ -62,7 +66,8 @@ func (p *publisher) close(ctx context.Context) error {
 	var errs []error
 	for i, n := range p.nodes {
 		if len(ids[i]) > 0 {
-			_, err := regionv1.NewRegionServiceClient(n.conn).Withdraw(ctx, &regionv1.WithdrawRequest{Ids: ids[i], Why: regionv1.EndWhy_END_WHY_DESTROYED})
+			req := &regionv1.WithdrawRequest{Ids: ids[i], Why: regionv1.EndWhy_END_WHY_DESTROYED}
+			_, err := regionv1.NewRegionServiceClient(n.conn).Withdraw(ctx, req)
 			errs = append(errs, at(n, err))
 		}
 	}
