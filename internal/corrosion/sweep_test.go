@@ -8,16 +8,16 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/lab/corrosion"
+	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
 )
 
 const services = `CREATE TABLE services (node TEXT NOT NULL, id INTEGER NOT NULL, region TEXT, PRIMARY KEY (node, id));
 	CREATE INDEX by_region ON services (region)`
 
 // mockTable returns the table services of a new mock, with the given number of rows.
-func mockTable(t *testing.T, rows int) (*corrosion.Agent, *table) {
+func mockTable(t *testing.T, rows int) (*corrosiontest.Agent, *table) {
 	t.Helper()
-	mock := corrosion.Start(t, corrosion.Config{Schema: services})
+	mock := corrosiontest.Start(t, corrosiontest.Config{Schema: services})
 	fill(mock, rows)
 	a, err := NewAgent(AgentConfig{URL: mock.URL(), Timeout: time.Minute})
 	if err != nil {
@@ -31,7 +31,7 @@ func mockTable(t *testing.T, rows int) (*corrosion.Agent, *table) {
 	return mock, &table{side: a, definition: all["services"], columns: []string{"node", "id", "region"}, keys: 2}
 }
 
-func fill(mock *corrosion.Agent, rows int) {
+func fill(mock *corrosiontest.Agent, rows int) {
 	mock.Exec("INSERT OR IGNORE INTO services WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ?) SELECT 'n', i, 'iad' FROM n", record.Of(rows))
 }
 

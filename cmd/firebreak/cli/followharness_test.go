@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
-	"github.com/firebreak-dev/firebreak/internal/lab/corrosion"
+	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
 )
 
 // corrosionSchema has what is usual in Corrosion's schemas. The node of the tests has a
@@ -30,13 +30,13 @@ CREATE TABLE "Ports" (host BLOB NOT NULL, [order] INTEGER NOT NULL, v, PRIMARY K
 // move is an agent and a node.
 type move struct {
 	t     *testing.T
-	agent *corrosion.Agent
+	agent *corrosiontest.Agent
 	node  *realNode
 }
 
 func startMove(t *testing.T, schema string) move {
 	t.Helper()
-	return move{t, corrosion.Start(t, corrosion.Config{Schema: schema}), startNode(t)}
+	return move{t, corrosiontest.Start(t, corrosiontest.Config{Schema: schema}), startNode(t)}
 }
 
 func (m move) arguments(direction string, more ...string) []string {

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/corrosion"
+	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -114,7 +114,7 @@ func TestWhatCorrosionCannotStreamIsStillFollowed(t *testing.T) {
 }
 
 func TestFollowUsesHTTPSAndAToken(t *testing.T) {
-	m := move{t, corrosion.Start(t, corrosion.Config{Schema: corrosionSchema, Token: "secret", TLS: true}), startNode(t)}
+	m := move{t, corrosiontest.Start(t, corrosiontest.Config{Schema: corrosionSchema, Token: "secret", TLS: true}), startNode(t)}
 	m.run(6, "--from", nil, "--corrosion-ca")
 	flags := words("--once --corrosion-ca", m.node.file("ca.pem", string(m.agent.Authority())))
 	m.run(6, "--from", flags, "--token-file")

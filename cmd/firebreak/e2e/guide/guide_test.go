@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/alone"
-	"github.com/firebreak-dev/firebreak/internal/lab/corrosion"
+	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 )
 
@@ -221,7 +221,7 @@ func TestGuidesForOneHostWorkAsPasted(t *testing.T) {
 func TestCorrosionGuideWorksAsPasted(t *testing.T) {
 	need(t, "bash", "curl", "sqlite3", "sed")
 	dir := workplace(t)
-	agent := corrosion.Start(t, corrosion.Config{Schema: `CREATE TABLE machines (
+	agent := corrosiontest.Start(t, corrosiontest.Config{Schema: `CREATE TABLE machines (
 		id TEXT NOT NULL PRIMARY KEY, app TEXT NOT NULL DEFAULT '', region TEXT NOT NULL DEFAULT '')`})
 	agent.Exec("INSERT INTO machines VALUES ('m1', 'web', 'iad'), ('m2', 'web', 'ams')")
 	text := "trap 'kill $(jobs -p); wait' EXIT\n" + script(t, []page{{name: "first-region.md"}, {name: "from-corrosion.md"}})

@@ -1,4 +1,4 @@
-package corrosion
+package corrosiontest
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package corrosion_test
+package corrosiontest_test
 
 import (
 	"bufio"
@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/corrosion"
+	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
 )
 
 const machines = "CREATE TABLE machines (id TEXT NOT NULL PRIMARY KEY, port INTEGER)"
@@ -28,7 +28,7 @@ func request(t *testing.T, method, url, contentType, body string) *http.Response
 }
 
 func TestMockAnswersLikeTheAgent(t *testing.T) {
-	a := corrosion.Start(t, corrosion.Config{Schema: machines})
+	a := corrosiontest.Start(t, corrosiontest.Config{Schema: machines})
 	if got := request(t, "POST", a.URL()+"/v1/queries", "", `"SELECT 1"`).StatusCode; got != 415 {
 		t.Errorf("without a content type: %d", got)
 	}
@@ -59,7 +59,7 @@ func TestMockAnswersLikeTheAgent(t *testing.T) {
 }
 
 func TestSubscriptionOutlastsARestartUnlessItIsForgotten(t *testing.T) {
-	a := corrosion.Start(t, corrosion.Config{Schema: machines})
+	a := corrosiontest.Start(t, corrosiontest.Config{Schema: machines})
 	first := request(t, "POST", a.URL()+"/v1/subscriptions", "application/json", `"SELECT id, port FROM machines"`)
 	if got := first.Header.Get("Content-Type"); got != "" {
 		t.Errorf("a stream has the content type %s", got)

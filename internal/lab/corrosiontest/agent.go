@@ -1,8 +1,8 @@
-// Package corrosion is a mock of one Corrosion agent: its routes for queries,
+// Package corrosiontest is a mock of one Corrosion agent: its routes for queries,
 // transactions and subscriptions, on real SQLite and a real socket. It is as strict
 // as the agent, and has its known faults on request: restarts, a new disk, missed
 // changes, and streams that fall silent.
-package corrosion
+package corrosiontest
 
 import (
 	"cmp"
