@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
 
 // looksPerGrace is how often a comparison reads a row that differs before it decides.
@@ -36,28 +36,60 @@ type ComparedTable struct {
 
 // Difference is a row that has differed for at least the grace period.
 type Difference struct {
-	Key     []cell.Value `json:"key"`
+	Key     sqlvalue.Row `json:"key"`
 	Missing string       `json:"missing_in,omitempty"` // "corrosion" or "firebreak"
 	Columns []string     `json:"columns,omitempty"`    // that differ, if both have the row
 	ForMs   int64        `json:"for_ms"`               // since the comparer first saw it
 }
 
-// Comparer compares both sides, and writes nothing. It remembers differences from one
+// Rounds says how long [Compare] repeats its comparison, and gets the result of each round.
+type Rounds struct {
+	For    time.Duration          // zero means one round
+	Limit  int                    // maximum number of differences to list for each table
+	Done   func(Comparison) error // gets each comparison; an error ends Compare; required
+	Failed func(error)            // gets the error of a round that will be repeated; required
+}
+
+// Compare compares both sides, and writes nothing. It repeats that with pauses of cfg.Every until
+// rounds.For is over or ctx ends, and returns the last comparison. An error of the first round or
+// after rounds.For is final.
+func Compare(ctx context.Context, cfg Config, rounds Rounds) (Comparison, error) {
+	c := &comparer{cfg: cfg.withDefaults(), seed: maphash.MakeSeed()}
+	until := c.cfg.Now().Add(rounds.For)
+	var last Comparison
+	for first := true; ; first = false {
+		next, err := c.round(ctx, rounds.Limit)
+		switch {
+		case err == nil:
+			last = next
+			if err := rounds.Done(next); err != nil {
+				return last, err
+			}
+		case !first && ctx.Err() != nil:
+			return last, nil
+		case first || c.cfg.Now().After(until):
+			return last, err
+		default:
+			rounds.Failed(err)
+		}
+		left := until.Sub(c.cfg.Now())
+		if left <= 0 && err == nil || c.cfg.Pause(ctx, min(c.cfg.Every, left)) != nil {
+			return last, nil
+		}
+	}
+}
+
+// comparer compares both sides. It remembers differences from one
 // round to the next, so their ages grow. Not safe for concurrent use.
-type Comparer struct {
+type comparer struct {
 	cfg      Config
 	seed     maphash.Seed
 	suspects map[string]map[key]suspect // by the identity of the pair; nil before the first round
 }
 
-// NewComparer returns a comparer that has seen nothing yet.
-func NewComparer(cfg Config) *Comparer {
-	return &Comparer{cfg: cfg.withDefaults(), seed: maphash.MakeSeed()}
-}
-
-// Round compares all tables, and lists at most limit rows of each. If rows differ, it
+// round compares all tables, and lists at most limit rows of each. If rows differ, it
 // looks at them repeatedly for the grace period.
-func (c *Comparer) Round(ctx context.Context, limit int) (Comparison, error) {
+func (c *comparer) round(ctx context.Context, limit int) (Comparison, error) {
 	l, err := readLayout(ctx, c.cfg, false)
 	if err == nil && c.suspects == nil {
 		err = l.check(ctx, c.cfg)
@@ -98,7 +130,7 @@ func (c *Comparer) Round(ctx context.Context, limit int) (Comparison, error) {
 
 // observe looks at the suspects until none is left or the grace period is over. It
 // returns the time of its last look.
-func (c *Comparer) observe(ctx context.Context, pairs []pair) (time.Time, error) {
+func (c *comparer) observe(ctx context.Context, pairs []pair) (time.Time, error) {
 	began := c.cfg.Now()
 	for now := began; ; now = c.cfg.Now() {
 		left := 0
@@ -127,7 +159,7 @@ func (c *Comparer) observe(ctx context.Context, pairs []pair) (time.Time, error)
 }
 
 // mismatches returns what differs in a row now.
-func (c *Comparer) mismatches(l look) (out suspect) {
+func (c *comparer) mismatches(l look) (out suspect) {
 	switch {
 	case l.extra():
 		return suspect{{column: notInSource}}
@@ -147,7 +179,7 @@ func (c *Comparer) mismatches(l look) (out suspect) {
 
 // lasting returns the differences of a table that are as old as the grace period, the
 // oldest first.
-func (c *Comparer) lasting(p pair, now time.Time) []Difference {
+func (c *comparer) lasting(p pair, now time.Time) []Difference {
 	source, target := "corrosion", "firebreak"
 	if c.cfg.Back {
 		source, target = target, source
@@ -159,7 +191,7 @@ func (c *Comparer) lasting(p pair, now time.Time) []Difference {
 			if m.age(now) < c.cfg.Grace {
 				continue
 			}
-			d.Key, d.ForMs = cellsOf(k), max(d.ForMs, m.age(now).Milliseconds())
+			d.Key, d.ForMs = k.values(), max(d.ForMs, m.age(now).Milliseconds())
 			switch m.column {
 			case notInSource:
 				d.Missing = source

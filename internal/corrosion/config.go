@@ -20,6 +20,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
@@ -37,7 +38,7 @@ type Config struct {
 
 	Every       time.Duration // pause between two sweeps of a table; zero means 30 s
 	AllowShrink bool          // for Once: the sweep may delete any number of rows
-	Report      func(Event)   // gets progress, from several goroutines; nil discards
+	Report      func(Event)   // gets progress, one event at a time; nil discards
 
 	Grace time.Duration                              // a difference of this age is lasting; zero means 5 s
 	Now   func() time.Time                           // clock of a comparison; nil means time.Now
@@ -46,9 +47,7 @@ type Config struct {
 
 func (c Config) withDefaults() Config {
 	c.Every, c.Grace = cmp.Or(c.Every, 30*time.Second), cmp.Or(c.Grace, 5*time.Second)
-	if c.Report == nil {
-		c.Report = func(Event) {}
-	}
+	c.Report = oneAtATime(c.Report)
 	if c.Now == nil {
 		c.Now = time.Now
 	}
@@ -58,12 +57,33 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
+// oneAtATime serializes the calls of report, because each table reports from its own goroutines.
+func oneAtATime(report func(Event)) func(Event) {
+	if report == nil {
+		return func(Event) {}
+	}
+	var mu sync.Mutex
+	return func(e Event) {
+		mu.Lock()
+		defer mu.Unlock()
+		report(e)
+	}
+}
+
 // Event is one line of progress. Scripts rely on its keys.
 type Event struct {
 	Kind  string `json:"event"` // schema, progress, swept, changes, refused, held, problem, retry or note
 	Table string `json:"table,omitempty"`
 	Text  string `json:"text"`
 	*Counts
+}
+
+// String returns the event for people.
+func (e Event) String() string {
+	if e.Table == "" {
+		return e.Text
+	}
+	return e.Table + ": " + e.Text
 }
 
 // Counts says what a follower has done to a table since its previous event with

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/load"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 )
@@ -49,14 +48,14 @@ func readDefinitions(ctx context.Context, s side) (map[string]*definition, error
 		}
 	}
 	for name, d := range all {
-		d.replicated = all[name+"__crsql_clock"] != nil
+		d.replicated = all[name+ClockSuffix] != nil
 	}
 	maps.DeleteFunc(all, func(name string, _ *definition) bool {
 		_, isAgent := s.(*Agent)
 		if isAgent && strings.HasPrefix(name, "fleet_") { // reserved in Firebreak only
 			return strings.Contains(name, "__crsql_")
 		}
-		return load.IsInternal(name) || strings.HasPrefix(name, "sqlite_") || strings.Contains(name, "__crsql_")
+		return IsInternal(name) || strings.HasPrefix(name, "sqlite_") || strings.Contains(name, "__crsql_")
 	})
 	return all, nil
 }
@@ -151,4 +150,19 @@ func (d *definition) source(as string) string {
 		out += create + schema.Quote(d.indexName(name, as)) + " ON " + schema.Quote(as) + body(d.indexes[name])
 	}
 	return out
+}
+
+// ClockSuffix is the suffix of cr-sqlite's table of metadata for a replicated table.
+const ClockSuffix = "__crsql_clock"
+
+// IsInternal reports whether a table belongs to a database engine or to
+// Firebreak's own API, and not to users.
+func IsInternal(name string) bool {
+	name = strings.ToLower(name)
+	for _, p := range []string{"crsql_", "__crsql_", "__corro_", "_fb_", "_litestream_", "fleet_"} {
+		if strings.HasPrefix(name, p) {
+			return true
+		}
+	}
+	return strings.HasSuffix(name, ClockSuffix) || strings.HasSuffix(name, "__crsql_pks")
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
 
 // maxNamed limits how many refused rows are named between two sweeps.
@@ -119,7 +119,7 @@ func (m *mender) refuse(k key, why string) {
 	}
 	m.refused[k] = true
 	if m.named++; m.named <= maxNamed {
-		m.say("refused", "%v refuses the row %s: %s", m.to.side, KeyText(m.from.columns, cellsOf(k)), why)
+		m.say("refused", "%v refuses the row %s: %s", m.to.side, KeyText(m.from.columns, k.values()), why)
 	} else if m.named == maxNamed+1 {
 		m.say("note", "more rows are refused: --compare lists them")
 	}
@@ -129,18 +129,11 @@ func (m *mender) say(kind, format string, args ...any) {
 	m.report(Event{Kind: kind, Table: m.name.Agent, Text: fmt.Sprintf(format, args...)})
 }
 
-func cellsOf(k key) (out []cell.Value) {
-	for _, v := range k.values() {
-		out = append(out, cell.Value(v))
-	}
-	return out
-}
-
 // KeyText names a row for people. Columns begins with those of the key.
-func KeyText(columns []string, key []cell.Value) string {
+func KeyText(columns []string, key sqlvalue.Row) string {
 	parts := make([]string, len(key))
 	for i, v := range key {
-		parts[i] = fmt.Sprintf("%s=%.80s", columns[i], v.Text())
+		parts[i] = fmt.Sprintf("%s=%.80s", columns[i], sqlvalue.Text(v))
 	}
 	return strings.Join(parts, ", ")
 }

@@ -37,7 +37,7 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 		for _, row := range res.GetRows() {
-			if err := out.Add("", "row", append(httpapi.AppendRow([]byte(`{"row":`), sqlvalue.FromRow(row)), '}')); err != nil {
+			if err := out.Add("", "row", append(sqlvalue.AppendAPIRow([]byte(`{"row":`), sqlvalue.FromRow(row)), '}')); err != nil {
 				return err
 			}
 		}
@@ -100,7 +100,7 @@ func (h *handler) exec(w http.ResponseWriter, r *http.Request) {
 			if j > 0 {
 				b = append(b, ',')
 			}
-			b = httpapi.AppendRow(b, sqlvalue.FromRow(row))
+			b = sqlvalue.AppendAPIRow(b, sqlvalue.FromRow(row))
 		}
 		b = append(b, "]}"...)
 	}

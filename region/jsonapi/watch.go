@@ -125,7 +125,7 @@ func (h *handler) followQuery(out *httpapi.Stream, req *regionv1.WatchQueryReque
 // queryRow encodes the id and the values of a row.
 func queryRow(head string, r *regionv1.QueryRow) []byte {
 	b := strconv.AppendUint([]byte(head), r.GetId(), 10)
-	return append(httpapi.AppendRow(append(b, ','), sqlvalue.FromRow(r.GetCells())), "]}"...)
+	return append(sqlvalue.AppendAPIRow(append(b, ','), sqlvalue.FromRow(r.GetCells())), "]}"...)
 }
 
 // watchRows follows an app's machines or a table. The id of an event is a watch
@@ -239,7 +239,7 @@ func tableRow(name string, row *regionv1.WatchRow) []byte {
 			b = append(b, ',')
 		}
 		b = append(jsonvalue.AppendText(b, column), ':')
-		b = httpapi.AppendValue(b, values[i])
+		b = sqlvalue.AppendAPI(b, values[i])
 	}
 	return append(b, "}}"...)
 }

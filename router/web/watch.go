@@ -274,7 +274,7 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request) {
 		}
 		for _, row := range resp.GetRows() {
 			b := slices.Concat([]byte(`{"region":`), head, []byte(`,"row":`))
-			_ = out.Add("", "row", append(httpapi.AppendRow(b, sqlvalue.FromRow(row)), '}'))
+			_ = out.Add("", "row", append(sqlvalue.AppendAPIRow(b, sqlvalue.FromRow(row)), '}'))
 		}
 		if end := resp.GetEnd(); end != nil {
 			b, err := json.Marshal(map[string]any{"end": queryEnd{end.GetRows(), end.GetSatisfied(), covered{coverage.FromProtos(end.GetCoverage()), end.GetComplete()}}})

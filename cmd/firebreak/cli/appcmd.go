@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/ops/query"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -40,42 +42,39 @@ func (e *env) listApps(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var r queryResult
+	var r query.Answer
 	err = e.client.AskFirst(ctx, client.Router, endpoints, func(ctx context.Context, conn *client.Conn) error {
-		s, err := conn.Router().Query(ctx, &routerpb.QueryRequest{
+		r, err = query.FromRouter(ctx, conn, &routerpb.QueryRequest{
 			Sql: `SELECT app, count(*) FROM fleet_current GROUP BY app`, TimeoutMs: e.client.Timeout().Milliseconds(),
 		})
-		if err == nil {
-			r, err = receiveRouter(s)
-		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if len(r.coverage) == 0 {
+	if len(r.Coverage) == 0 {
 		return errNoRegions
 	}
 	if err := e.printApps(r); err != nil {
 		return err
 	}
-	e.warnUncovered(r.coverage)
-	return answerError(true, r.complete)
+	e.warnUncovered(r.Coverage)
+	return answerError(true, r.Complete)
 }
 
-func (e *env) printApps(r queryResult) error {
+func (e *env) printApps(r query.Answer) error {
 	byName := map[string]*listedApp{}
-	for _, row := range r.rows {
-		name := row.row[0].Text()
+	for i, row := range r.Rows {
+		name := sqlvalue.Text(row[0])
 		if byName[name] == nil {
 			byName[name] = &listedApp{App: name}
 		}
-		n, err := strconv.ParseInt(row.row[1].Text(), 10, 64)
+		n, err := strconv.ParseInt(sqlvalue.Text(row[1]), 10, 64)
 		if err != nil {
 			return fmt.Errorf("machines of app %s: %w", name, err)
 		}
 		byName[name].Machines += n
-		byName[name].Regions = append(byName[name].Regions, row.region)
+		byName[name].Regions = append(byName[name].Regions, r.Region(i))
 	}
 	list := []listedApp{}
 	var rows [][]string
@@ -91,7 +90,7 @@ func (e *env) printApps(r queryResult) error {
 			Apps     []listedApp `json:"apps"`
 			Coverage coverages   `json:"coverage"`
 			Complete bool        `json:"complete"`
-		}{list, r.coverage, r.complete})
+		}{list, r.Coverage, r.Complete})
 	case formatNDJSON:
 		for _, a := range list {
 			if err := e.json(a); err != nil {

@@ -97,10 +97,10 @@ partial (some region is not covered), 5 no router or node answered, 6 denied.`,
 	root.SetOut(e.out)
 	root.SetErr(e.err)
 	root.AddCommand(
-		statusCommand(e), e.explainCommand(), eventsCommand(e), topCommand(e), e.debugCommand(), e.whereCommand(), e.queryCommand(), e.watchCommand(), e.waitCommand(),
+		statusCommand(e), e.explainCommand(), eventsCommand(e), topCommand(e), e.debugCommand(), e.whereCommand(), queryCommand(e), e.watchCommand(), e.waitCommand(),
 		e.machineCommand(), e.regionCommand(), e.schemaCommand(), tlscmd.Command(), configcmd.Command(), versionCommand(e),
 		e.withheldCommand(), e.canaryCommand(), e.nodeCommand(), e.workerCommand(), rosterCommand(e, "edge", "edge-iad-1"), rosterCommand(e, "router", "router-2"), rosterCommand(e, "global", "global-3"), e.clockCommand(),
-		e.sqlCommand(), e.execCommand(), e.importCommand(), e.followCommand(), manualCommand(),
+		sqlCommand(e), execCommand(e), importCommand(e), followCommand(e), manualCommand(),
 	)
 	root.AddCommand(contextCommand(e), e.appCommand(), templateCommand(e))
 	root.AddCommand(extra...)

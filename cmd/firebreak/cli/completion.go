@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/ops/query"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -83,27 +85,21 @@ func (e *env) machineNames(ctx context.Context) []string {
 // column returns the first column of a SELECT. It queries all regions through a
 // router, or else one node. It returns nothing if no process answers.
 func (e *env) column(ctx context.Context, sql string) []string {
-	var r queryResult
+	var r query.Answer
 	if endpoints, err := e.client.Routers(); err == nil {
 		_ = e.client.AskFirst(ctx, client.Router, endpoints, func(ctx context.Context, conn *client.Conn) error {
-			s, err := conn.Router().Query(ctx, &routerpb.QueryRequest{Sql: sql})
-			if err == nil {
-				r, err = receiveRouter(s)
-			}
+			r, err = query.FromRouter(ctx, conn, &routerpb.QueryRequest{Sql: sql})
 			return err
 		})
 	} else if endpoints, err := e.client.Nodes(client.Region); err == nil {
 		_ = e.client.AskFirst(ctx, client.Region, endpoints, func(ctx context.Context, conn *client.Conn) error {
-			s, err := conn.Region().Query(ctx, &regionpb.QueryRequest{Sql: sql})
-			if err == nil {
-				r, err = receiveRegion(s)
-			}
+			r, err = query.FromNode(ctx, conn, &regionpb.QueryRequest{Sql: sql})
 			return err
 		})
 	}
 	var out []string
-	for _, row := range r.rows {
-		out = append(out, row.row[0].Text())
+	for _, row := range r.Rows {
+		out = append(out, sqlvalue.Text(row[0]))
 	}
 	slices.Sort(out)
 	return slices.Compact(out)

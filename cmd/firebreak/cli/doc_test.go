@@ -8,11 +8,13 @@ import (
 	"strings"
 	"testing"
 
-	follow "github.com/firebreak-dev/firebreak/internal/corrosion"
+	"github.com/firebreak-dev/firebreak/internal/corrosion"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/ops/load"
+	"github.com/firebreak-dev/firebreak/internal/ops/query"
 	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	"github.com/firebreak-dev/firebreak/router/history"
@@ -41,8 +43,8 @@ func documented(t *testing.T) map[string]bool {
 func TestEveryKeyOfTheJSONIsDocumented(t *testing.T) {
 	words := documented(t)
 	for _, v := range []any{
-		survey.Process{}, forgotten{}, trouble.Trouble{}, listedApp{}, listedContext{}, foundRegion{}, whereAnswer{}, explanation{}, aboutBundle{}, history.Change{}, queryAnswer{}, coverage.Entry{}, machine{}, Derived{}, writeAnswer{}, event{}, waitAnswer{}, withheldCells{}, verifyAnswer{}, canaryAnswer{},
-		schemaPlan{}, schemaStatus{}, schemaDifference{}, rolledRegion{}, schemaChange{}, executed{}, queryEvent{}, shell.Printed{}, imported{}, follow.Event{}, follow.Comparison{},
+		survey.Process{}, forgotten{}, trouble.Trouble{}, listedApp{}, listedContext{}, foundRegion{}, whereAnswer{}, explanation{}, aboutBundle{}, history.Change{}, query.Answer{}, coverage.Entry{}, machine{}, Derived{}, writeAnswer{}, event{}, waitAnswer{}, withheldCells{}, verifyAnswer{}, canaryAnswer{},
+		schemaPlan{}, schemaStatus{}, schemaDifference{}, rolledRegion{}, schemaChange{}, query.Executed{}, query.Event{}, shell.Result{}, load.Result{}, corrosion.Event{}, corrosion.Comparison{},
 		devfile.Dev{}, devfile.Node{},
 	} {
 		for _, key := range jsonKeys(reflect.TypeOf(v)) {
@@ -58,7 +60,7 @@ func jsonKeys(typ reflect.Type) []string {
 	for typ.Kind() == reflect.Pointer || typ.Kind() == reflect.Slice {
 		typ = typ.Elem()
 	}
-	if typ.Kind() != reflect.Struct || typ == reflect.TypeFor[cell.Value]() {
+	if typ.Kind() != reflect.Struct || typ == reflect.TypeFor[record.Value]() {
 		return nil
 	}
 	var out []string

@@ -6,19 +6,20 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"math"
 	"os"
+	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/client"
-	follow "github.com/firebreak-dev/firebreak/internal/corrosion"
+	"github.com/firebreak-dev/firebreak/internal/corrosion"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/host/textfile"
-	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 const followHelp = `Keep tables of a region equal to those of a Corrosion agent (--from), or the agent's
@@ -47,17 +48,23 @@ type followFlags struct {
 	limit                       uint
 }
 
-func (e *env) followCommand() *cobra.Command {
+func followCommand(e *env) *cobra.Command {
 	var in followFlags
-	var cfg follow.Config
+	var cfg corrosion.Config
 	c := e.withNodeFlags(&cobra.Command{
-		Use: "corrosion", Short: "Copy the rows of a running Corrosion agent and their changes, or copy them back", Long: followHelp, Args: cobra.NoArgs,
+		Use:   "corrosion",
+		Short: "Copy the rows of a running Corrosion agent and their changes, or copy them back",
+		Long:  followHelp,
+		Example: `  firebreak follow corrosion --from http://localhost:8080 --node iad/iad-1
+  firebreak follow corrosion --from http://localhost:8080 --node iad/iad-1 --compare
+  firebreak follow corrosion --to http://localhost:8080 --node iad/iad-1 --tables machines --where "machines: region = 'iad'"`,
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := errors.Join(in.checkMode(c), in.fill(&cfg, e.client.Timeout())); err != nil {
 				return exit.With(exit.Usage, err)
 			}
 			defer cfg.Agent.Close()
-			return e.follow(c.Context(), in, cfg)
+			return follow(c.Context(), e, in, cfg)
 		},
 	})
 	f := c.Flags()
@@ -65,7 +72,8 @@ func (e *env) followCommand() *cobra.Command {
 	f.StringVar(&in.to, "to", "", "URL of the Corrosion agent to copy to")
 	f.StringVar(&in.tokenFile, "token-file", "", "file with the bearer token of Corrosion's API")
 	f.StringVar(&in.caFile, "corrosion-ca", "", "certificate authorities for an https URL (default: those of this host)")
-	f.StringSliceVar(&in.tables, "tables", nil, "tables, each NAME or NAME=NAME_IN_FIREBREAK (default: all that Corrosion replicates)")
+	f.StringSliceVar(&in.tables, "tables", nil,
+		"tables, each NAME or NAME=NAME_IN_FIREBREAK (default: all that Corrosion replicates)")
 	f.StringArrayVar(&in.where, "where", nil, `only these rows of a table, on both sides: "TABLE: CONDITION" (repeatable)`)
 	cmdflag.Positive(f, &cfg.Every, "every", 30*time.Second, "pause between two sweeps, or two comparisons")
 	f.BoolVar(&in.once, "once", false, "sweep once and exit; with 1 if a difference is left")
@@ -93,12 +101,12 @@ func (in followFlags) checkMode(c *cobra.Command) error {
 }
 
 // fill sets the fields of cfg that need parsing or files.
-func (in followFlags) fill(cfg *follow.Config, timeout time.Duration) (err error) {
+func (in followFlags) fill(cfg *corrosion.Config, timeout time.Duration) (err error) {
 	if (in.from == "") == (in.to == "") {
 		return errors.New("give one direction: --from URL copies from Corrosion, --to URL to it")
 	}
 	cfg.Back = in.to != ""
-	agent := follow.AgentConfig{URL: cmp.Or(in.from, in.to), Timeout: timeout}
+	agent := corrosion.AgentConfig{URL: cmp.Or(in.from, in.to), Timeout: timeout}
 	if in.tokenFile != "" {
 		text, err := textfile.Read(in.tokenFile)
 		if err != nil {
@@ -114,38 +122,90 @@ func (in followFlags) fill(cfg *follow.Config, timeout time.Duration) (err error
 		if err != nil {
 			return fmt.Errorf("--corrosion-ca: %w", err)
 		}
-		if agent.Roots = x509.NewCertPool(); !agent.Roots.AppendCertsFromPEM(pem) {
+		agent.Roots = x509.NewCertPool()
+		if !agent.Roots.AppendCertsFromPEM(pem) {
 			return fmt.Errorf("--corrosion-ca: %s holds no certificate in PEM format", in.caFile)
 		}
 	}
 	var errs [3]error
-	cfg.Agent, errs[0] = follow.NewAgent(agent)
-	cfg.Tables, errs[1] = follow.ParseNames(in.tables)
-	cfg.Where, errs[2] = follow.ParseFilters(in.where)
+	cfg.Agent, errs[0] = corrosion.NewAgent(agent)
+	cfg.Tables, errs[1] = corrosion.ParseNames(in.tables)
+	cfg.Where, errs[2] = corrosion.ParseFilters(in.where)
 	return errors.Join(errs[:]...)
 }
 
-func (e *env) follow(ctx context.Context, in followFlags, cfg follow.Config) error {
-	var mu sync.Mutex // each table reports from its own goroutines
-	cfg.Report = func(ev follow.Event) {
-		mu.Lock()
-		defer mu.Unlock()
-		e.printFollowEvent(ev)
-	}
-	var result error // not returned to the session, which would try other nodes when Corrosion is down
-	err := e.session(ctx, func(ctx context.Context, n regionpb.RegionServiceClient, _ client.Endpoint) error {
-		switch cfg.Node = follow.NewNode(n, e.client.Timeout()); {
+// follow runs the mode that the flags have chosen.
+func follow(ctx context.Context, e *env, in followFlags, cfg corrosion.Config) error {
+	cfg.Pause = e.pause
+	cfg.Report = func(ev corrosion.Event) { printFollowEvent(&e.printer, ev) }
+	var result error // not returned to the session, which would name the node as its cause
+	err := e.client.Session(ctx, func(ctx context.Context, conn *client.Conn) error {
+		cfg.Node = corrosion.NewNode(conn.Region(), e.client.Timeout())
+		switch {
 		case in.compare:
-			result = e.compare(ctx, in, cfg)
+			result = compareSides(ctx, &e.printer, in, cfg)
 		case in.once:
-			result = follow.Once(ctx, cfg)
+			result = corrosion.Once(ctx, cfg)
 		default:
-			result = follow.Run(ctx, cfg)
+			result = corrosion.Run(ctx, cfg)
 		}
 		return nil
 	})
-	if result != nil && ctx.Err() != nil && errors.Is(result, context.Canceled) {
+	if ctx.Err() != nil && errors.Is(result, context.Canceled) {
 		return errors.New("interrupted before the end")
 	}
 	return cmp.Or(err, result)
+}
+
+// printFollowEvent prints one line of progress. A follower goes on if nobody reads it.
+func printFollowEvent(p *printer, ev corrosion.Event) {
+	_ = p.print(ev, p.line("%s %s", time.Now().UTC().Format(time.TimeOnly), printable.Line(ev.String())))
+}
+
+// compareSides prints each comparison. The last one decides the exit code, and is the only one that
+// -o json prints.
+func compareSides(ctx context.Context, p *printer, in followFlags, cfg corrosion.Config) error {
+	last, err := corrosion.Compare(ctx, cfg, corrosion.Rounds{
+		For:    in.period,
+		Limit:  int(min(in.limit, math.MaxInt32)),
+		Failed: func(err error) { p.note("trying again: %v", err) },
+		Done: func(c corrosion.Comparison) error {
+			return p.printList(nil, []any{c}, func() error { return printComparison(p, c) })
+		},
+	})
+	if err == nil {
+		err = p.printList(last, nil, func() error { return nil })
+	}
+	if err == nil && !last.Equal {
+		return exit.With(exit.Failed, errors.New("the two sides differ"))
+	}
+	return err
+}
+
+func printComparison(p *printer, c corrosion.Comparison) error {
+	var tables, rows [][]string
+	for _, t := range c.Tables {
+		tables = append(tables, []string{t.Table, strconv.Itoa(t.CorrosionRows), strconv.Itoa(t.FirebreakRows),
+			strconv.Itoa(t.InFlight), strconv.Itoa(t.Lasting)})
+		for _, d := range t.Differences {
+			what := "columns " + strings.Join(d.Columns, ", ")
+			if d.Missing != "" {
+				what = "missing in " + d.Missing
+			}
+			age := (time.Duration(d.ForMs) * time.Millisecond).Truncate(100 * time.Millisecond)
+			rows = append(rows, []string{t.Table, corrosion.KeyText(t.KeyColumns, d.Key), what, age.String()})
+		}
+		if more := t.Lasting - len(t.Differences); more > 0 {
+			p.note("%s: %d more rows differ: --limit %d lists all", t.Table, more, t.Lasting)
+		}
+	}
+	err := p.values([]string{"TABLE", "CORROSION", "FIREBREAK", "IN FLIGHT", "DIFFER"}, tables)
+	if len(rows) > 0 && err == nil {
+		fmt.Fprintln(p.out)
+		err = p.values([]string{"TABLE", "ROW", "DIFFERENCE", "FOR AT LEAST"}, rows)
+	}
+	for _, problem := range c.Problems {
+		fmt.Fprintln(p.out, printable.Line(problem.Table+": "+problem.Text))
+	}
+	return err
 }

@@ -1,19 +1,15 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/load"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/host/textfile"
+	"github.com/firebreak-dev/firebreak/internal/ops/load"
 )
 
 const importHelp = `
@@ -31,48 +27,63 @@ ends at the first row that is refused, and what was written before it stays. Exi
 code 1: some were refused, or it ended before all was read.
 `
 
-func (e *env) importCommand() *cobra.Command {
+func importCommand(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "import", Short: "Write rows of a file into tables of a region node", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
-	c.AddCommand(e.importSQLite(), e.importCorrosion(), e.importCSV(), e.importNDJSON())
+	c.AddCommand(importSQLite(e), importCorrosion(e), importCSV(e), importNDJSON(e))
 	return c
 }
 
-func (e *env) withImportFlags(im *importer, c *cobra.Command) *cobra.Command {
-	im.env = e
+// withImporter adds the flags that all imports have, and completes im before the command runs.
+func withImporter(e *env, im *load.Importer, c *cobra.Command) *cobra.Command {
+	im.Note = e.note
+	im.Done = func(r load.Result, took time.Duration) error { return printImported(&e.printer, r, took) }
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		im.Client = e.client
+		return run(c, args)
+	}
 	e.withNodeFlags(c)
-	c.Flags().BoolVar(&im.dryRun, "dry-run", false, "read and check everything, write nothing")
-	c.Flags().Int64Var(&im.maxRefused, "max-refused", 1000, "stop after more refused rows than this")
+	c.Flags().BoolVar(&im.DryRun, "dry-run", false, "read and check everything, write nothing")
+	c.Flags().Int64Var(&im.MaxRefused, "max-refused", 1000, "stop after more refused rows than this")
 	return c
 }
 
-func (e *env) importSQLite() *cobra.Command {
-	var im importer
+func printImported(p *printer, r load.Result, took time.Duration) error {
+	what := fmt.Sprintf("%d rows written, %d of them changed something", r.Written, r.Changed)
+	if r.DryRun {
+		what = "nothing was written"
+	}
+	if r.Replaced > 0 {
+		what += fmt.Sprintf(", %d lines replaced an earlier one with the same key", r.Replaced)
+	}
+	return p.print(r, p.line("%s: %d rows read, %s, %d refused, in %v",
+		r.Table, r.Rows, what, r.Refused, took.Round(time.Millisecond)))
+}
+
+func importSQLite(e *env) *cobra.Command {
+	var im load.Importer
 	var only []string
-	c := e.withImportFlags(&im, &cobra.Command{
+	c := withImporter(e, &im, &cobra.Command{
 		Use: "sqlite FILE", Short: "Import tables of an SQLite database",
-		Long: "Import tables of an SQLite database, in the order of their keys, values as they\nare stored. The file is read as of one moment and not changed. It may be a copy of a\nnode's database: machines are left out, as their workers publish them.\n" + importHelp,
-		Args: cobra.ExactArgs(1),
+		Long: `Import tables of an SQLite database, in the order of their keys, values as they
+are stored. The file is read as of one moment and not changed. It may be a copy of a
+node's database: machines are left out, as their workers publish them.
+` + importHelp,
+		Args:    cobra.ExactArgs(1),
+		Example: `  firebreak import sqlite --node iad/iad-1 --table parts old.db`,
 		RunE: func(c *cobra.Command, args []string) error {
-			return im.database(c.Context(), args[0], only, func(all []sqlite.ForeignTable) []sqlite.ForeignTable {
-				var out []sqlite.ForeignTable
-				for _, t := range all {
-					if !load.IsInternal(t.Name) {
-						out = append(out, t)
-					}
-				}
-				return out
-			})
+			return im.SQLite(c.Context(), args[0], only)
 		},
 	})
 	c.Flags().StringArrayVar(&only, "table", nil, "import only this table (repeatable; default all tables)")
 	return c
 }
 
-func (e *env) importCorrosion() *cobra.Command {
-	var im importer
+func importCorrosion(e *env) *cobra.Command {
+	var im load.Importer
 	var only []string
-	c := e.withImportFlags(&im, &cobra.Command{
+	c := withImporter(e, &im, &cobra.Command{
 		Use: "corrosion FILE", Short: "Import the replicated tables of a Corrosion database",
 		Long: `Import the replicated tables of a Corrosion database, which have a __crsql_clock
 table. Internal tables of Corrosion and cr-sqlite are omitted. The file lacks rows
@@ -82,35 +93,22 @@ copies from one that runs (see docs/guides/from-corrosion.md).
 
 This was tried on a file that the real agent wrote, and took all its rows.
 ` + importHelp,
-		Args: cobra.ExactArgs(1),
+		Args:    cobra.ExactArgs(1),
+		Example: `  firebreak import corrosion --node iad/iad-1 --dry-run corrosion.db`,
 		RunE: func(c *cobra.Command, args []string) error {
-			return im.database(c.Context(), args[0], only, func(all []sqlite.ForeignTable) []sqlite.ForeignTable {
-				replicated, local := load.OfCorrosion(all)
-				for _, t := range local {
-					if len(only) == 0 {
-						e.note("table %s is not replicated and is left out: --table %s imports it", t.Name, t.Name)
-					}
-				}
-				if len(only) > 0 {
-					return append(replicated, local...)
-				}
-				if len(replicated) == 0 {
-					e.note("no table has a clock beside it: of a backup without cr-sqlite's tables 'firebreak import sqlite' takes them all")
-				}
-				return replicated
-			})
+			return im.Corrosion(c.Context(), args[0], only)
 		},
 	})
 	c.Flags().StringArrayVar(&only, "table", nil, "import only this table (repeatable)")
 	return c
 }
 
-func (e *env) importCSV() *cobra.Command {
-	var im importer
+func importCSV(e *env) *cobra.Command {
+	var im load.Importer
 	var table, separator, decimal string
-	var null, columns []string
+	var format load.Format
 	var literal bool
-	c := e.withImportFlags(&im, &cobra.Command{
+	c := withImporter(e, &im, &cobra.Command{
 		Use: "csv FILE --table TABLE", Short: "Import comma-separated values",
 		Long: `Import comma-separated values (RFC 4180) in the order of the file; - is standard
 input. The file may be compressed with gzip, and may be in UTF-16. Its first line
@@ -126,37 +124,29 @@ empty text. x'00ff' is a blob. 'firebreak sql -o csv' uses the same format.
 If a file can be read in two ways (1.200 may be 1200), it is refused before anything
 is written. The error names the option that decides.
 ` + importHelp,
-		Args: cobra.ExactArgs(1),
+		Args:    cobra.ExactArgs(1),
+		Example: `  firebreak import csv --node iad/iad-1 --table parts parts.csv`,
 		RunE: func(c *cobra.Command, args []string) error {
-			format := load.Format{Null: null}
-			format.Columns = columns
-			var err, err2 error
-			format.Separator, err = parseCharacter("separator", strings.ReplaceAll(separator, `\t`, "\t"), "")
-			format.Decimal, err2 = parseCharacter("decimal", decimal, ".,")
-			if err := errors.Join(err, err2); err != nil {
+			var errs [2]error
+			format.Separator, errs[0] = parseCharacter("separator", strings.ReplaceAll(separator, `\t`, "\t"), "")
+			format.Decimal, errs[1] = parseCharacter("decimal", decimal, ".,")
+			if err := errors.Join(errs[:]...); err != nil {
 				return exit.With(exit.Usage, err)
 			}
 			if c.Flags().Changed("literal-quotes") {
 				format.Literal = &literal
 			}
-			return im.file(c.Context(), args[0], table, func(text *io.SectionReader, t load.Table) (load.Source, error) {
-				src, err := load.NewCSV(text, t, format)
-				if err != nil {
-					return nil, err
-				}
-				for _, note := range src.Notes {
-					e.note("%s: %s", args[0], note)
-				}
-				return src, nil
-			})
+			return im.CSV(c.Context(), load.File{Path: args[0], Stdin: e.in, Table: table}, format)
 		},
 	})
 	c.Flags().StringVar(&table, "table", "", "table that receives the rows; required")
-	c.Flags().StringArrayVar(&null, "null", nil, "text that means NULL, unless it is quoted (repeatable; default a field without text)")
-	c.Flags().StringSliceVar(&columns, "columns", nil, "the columns, if the first line does not name them")
+	c.Flags().StringArrayVar(&format.Null, "null", nil,
+		"text that means NULL, unless it is quoted (repeatable; default a field without text)")
+	c.Flags().StringSliceVar(&format.Columns, "columns", nil, "the columns, if the first line does not name them")
 	c.Flags().StringVar(&separator, "separator", "", "character between the fields (default: detected)")
 	c.Flags().StringVar(&decimal, "decimal", "", "decimal mark of numbers, . or , (default: detected)")
-	c.Flags().BoolVar(&literal, "literal-quotes", false, "treat quotes as ordinary characters, as 'sqlite3 -tabs' writes them (default: detected)")
+	c.Flags().BoolVar(&literal, "literal-quotes", false,
+		"treat quotes as ordinary characters, as 'sqlite3 -tabs' writes them (default: detected)")
 	return c
 }
 
@@ -173,10 +163,10 @@ func parseCharacter(flag, value, of string) (byte, error) {
 	return value[0], nil
 }
 
-func (e *env) importNDJSON() *cobra.Command {
-	var im importer
+func importNDJSON(e *env) *cobra.Command {
+	var im load.Importer
 	var table string
-	c := e.withImportFlags(&im, &cobra.Command{
+	c := withImporter(e, &im, &cobra.Command{
 		Use: "ndjson FILE --table TABLE", Short: "Import JSON objects, one a line",
 		Long: `Import one JSON object per line, in the order of the file; - is standard input. The
 file may be compressed with gzip, and may be in UTF-16. The output of 'firebreak sql
@@ -186,48 +176,12 @@ in docs/reference/cli.md ({"blob":"hex"}). Other objects and lists are stored as
 their JSON text; true and false are 1 and 0. Text in a numeric column must be a
 number without a comma.
 ` + importHelp,
-		Args: cobra.ExactArgs(1),
+		Args:    cobra.ExactArgs(1),
+		Example: `  firebreak import ndjson --node iad/iad-1 --table parts parts.ndjson`,
 		RunE: func(c *cobra.Command, args []string) error {
-			return im.file(c.Context(), args[0], table, func(text *io.SectionReader, t load.Table) (load.Source, error) {
-				return load.NewNDJSON(text, t), nil
-			})
+			return im.NDJSON(c.Context(), load.File{Path: args[0], Stdin: e.in, Table: table})
 		},
 	})
 	c.Flags().StringVar(&table, "table", "", "table that receives the rows; required")
 	return c
-}
-
-// file imports a text file into one table.
-func (im *importer) file(ctx context.Context, path, table string, open func(*io.SectionReader, load.Table) (load.Source, error)) error {
-	if table == "" {
-		return exit.With(exit.Usage, errors.New("say which table: --table"))
-	}
-	in := im.env.in
-	if path != "-" {
-		f, err := os.Open(path)
-		if err != nil {
-			return exit.With(exit.Usage, err)
-		}
-		defer f.Close()
-		in = f
-	}
-	text, done, err := textfile.Seekable(in)
-	if err != nil {
-		return exit.With(exit.Usage, fmt.Errorf("%s: %w", path, err))
-	}
-	defer func() { _ = done() }()
-	if _, err := textfile.Reader(text).Read(make([]byte, 1)); err != nil && !errors.Is(err, io.EOF) {
-		return exit.With(exit.Usage, fmt.Errorf("nothing was written: %s: %w", path, err))
-	}
-	return im.run(ctx, func(ctx context.Context) error {
-		t, err := im.target(ctx, table)
-		if err != nil {
-			return err
-		}
-		src, err := open(text, t)
-		if err != nil {
-			return exit.With(exit.Usage, fmt.Errorf("nothing was written: %s: %w", path, err))
-		}
-		return im.load(ctx, t, src)
-	})
 }

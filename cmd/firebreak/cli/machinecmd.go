@@ -180,7 +180,8 @@ func parsePort(s string) (service, error) {
 // --timeout applies to each transaction of a long list. If writing stops early,
 // the error says how much was written.
 func (e *env) writeList(ctx context.Context, l machineList, write func(context.Context, regionpb.RegionServiceClient, []*regionpb.Machine) error) error {
-	return e.session(ctx, func(ctx context.Context, n regionpb.RegionServiceClient, _ client.Endpoint) error {
+	return e.client.Session(ctx, func(ctx context.Context, conn *client.Conn) error {
+		n := conn.Region()
 		machines := l.machines
 		if l.printed {
 			asking, cancel := context.WithTimeout(ctx, e.client.Timeout())

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
 
 // anyText returns random text with characters that are special in CSV, JSON or
@@ -23,16 +23,16 @@ func anyText(r *rand.Rand) string {
 	return b.String()
 }
 
-func anyNumber(r *rand.Rand) cell.Value {
+func anyNumber(r *rand.Rand) record.Value {
 	switch r.IntN(6) {
 	case 0:
-		return cell.Value(record.Of(math.Inf(1 - 2*r.IntN(2))))
+		return record.Of(math.Inf(1 - 2*r.IntN(2)))
 	case 1:
-		return cell.Value(record.Of(math.Float64frombits(r.Uint64())))
+		return record.Of(math.Float64frombits(r.Uint64()))
 	case 2:
-		return cell.Value(record.Of(float64(r.IntN(2_000_000)-1_000_000) / 1000))
+		return record.Of(float64(r.IntN(2_000_000)-1_000_000) / 1000)
 	}
-	return cell.Value{}
+	return record.Value{}
 }
 
 // An import of the shell's output gives equal rows, for every type of value. NULL and the
@@ -42,25 +42,25 @@ func TestWhatIsPrintedCanBeImported(t *testing.T) {
 	const seed = 7
 	r := rand.New(rand.NewPCG(seed, 0))
 	var sql strings.Builder
-	literal := func(v cell.Value) string {
+	literal := func(v record.Value) string {
 		switch v.Type {
 		case record.Text:
 			return fmt.Sprintf("CAST(x'%x' AS TEXT)", v.Data)
 		case record.Real:
 			if math.IsInf(v.Real, 0) {
-				return strings.Replace(v.Text(), "inf", "9e999", 1)
+				return strings.Replace(sqlvalue.Text(v), "inf", "9e999", 1)
 			}
 		}
-		return v.Text()
+		return sqlvalue.Text(v)
 	}
 	for i := range 400 {
-		t := cell.Value(record.Of(anyText(r)))
-		b := []cell.Value{{}, cell.Value(record.Of([]byte(anyText(r)))), cell.Value(record.Of(anyText(r))), cell.Value(record.Of(int64(r.Uint64()))), anyNumber(r)}[r.IntN(5)]
-		integer := []cell.Value{{}, cell.Value(record.Of(int64(r.Uint64()))), cell.Value(record.Of(r.IntN(3)))}[r.IntN(3)]
+		t := record.Of(anyText(r))
+		b := []record.Value{{}, record.Of([]byte(anyText(r))), record.Of(anyText(r)), record.Of(int64(r.Uint64())), anyNumber(r)}[r.IntN(5)]
+		integer := []record.Value{{}, record.Of(int64(r.Uint64())), record.Of(r.IntN(3))}[r.IntN(3)]
 		if r.IntN(5) == 0 {
-			t = cell.Value{}
+			t = record.Value{}
 		}
-		fmt.Fprintf(&sql, "INSERT INTO types VALUES (%s, %s, %s, %s, %s);\n", literal(cell.Value(record.Of(fmt.Sprint(anyText(r), "#", i)))), literal(integer), literal(anyNumber(r)), literal(t), literal(b))
+		fmt.Fprintf(&sql, "INSERT INTO types VALUES (%s, %s, %s, %s, %s);\n", literal(record.Of(fmt.Sprint(anyText(r), "#", i))), literal(integer), literal(anyNumber(r)), literal(t), literal(b))
 	}
 	n.ok(sql.String(), "exec", "-f", "-")
 	const all = "SELECT * FROM types ORDER BY id"

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,13 +14,14 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/screen"
+	"github.com/firebreak-dev/firebreak/internal/ops/query"
 	"github.com/firebreak-dev/firebreak/internal/ops/shell"
-	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-func (e *env) sqlCommand() *cobra.Command {
-	var local, keepGoing bool
-	mode := shell.Table
+func sqlCommand(e *env) *cobra.Command {
+	var local bool
+	cfg := shell.Config{Out: e.out, Err: e.err, Mode: shell.Table, Script: true}
 	c := &cobra.Command{
 		Use:   "sql [SQL]",
 		Short: "An SQL shell on one region node",
@@ -29,16 +33,17 @@ one. .help lists the dot-commands; -o sets the initial output mode.
 
 In a terminal, the shell continues after an error. A script ends at its first error
 with exit code 1, or with --keep-going at its end.`,
-		Args: cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		Example: `  firebreak sql --node iad/iad-1 "SELECT * FROM fleet_machines LIMIT 5"`,
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			return e.session(c.Context(), func(ctx context.Context, n regionpb.RegionServiceClient, p client.Endpoint) error {
-				db := &nodeDB{node: n, timeout: e.client.Timeout(), local: local}
-				cfg := shell.Config{DB: db, Out: e.out, Err: e.err, Mode: mode, Script: true, KeepGoing: keepGoing}
+			return e.client.Session(c.Context(), func(ctx context.Context, conn *client.Conn) error {
+				cfg.DB = query.Node{Conn: conn, Timeout: e.client.Timeout(), Local: local}
 				switch {
 				case len(args) > 0:
 					cfg.Lines = shell.NewScript(strings.NewReader(args[0]))
 				case terminal(e.in):
-					return runInteractive(ctx, cfg, p, e.out)
+					greeting := fmt.Sprintf("%v: statements end with a semicolon; .help lists the commands", conn.At)
+					return shellError(shell.RunInTerminal(ctx, cfg, greeting, historyPath()))
 				default:
 					cfg.Lines = shell.NewScript(e.in)
 				}
@@ -48,9 +53,9 @@ with exit code 1, or with --keep-going at its end.`,
 	}
 	e.addTargetFlags(c, aNode)
 	e.addTimeoutFlag(c)
-	c.Flags().VarP(&mode, "output", "o", strings.Join(shell.Modes(), ", "))
+	c.Flags().VarP(&cfg.Mode, "output", "o", strings.Join(shell.Modes(), ", "))
 	cmdflag.Offer(c, "output", shell.Modes()...)
-	c.Flags().BoolVar(&keepGoing, "keep-going", false, "continue a script after an error")
+	c.Flags().BoolVar(&cfg.KeepGoing, "keep-going", false, "continue a script after an error")
 	c.Flags().BoolVar(&local, "local", false, "allow CREATE and DROP of local tables, which are not replicated")
 	return c
 }
@@ -67,4 +72,24 @@ func shellError(err error) error {
 		return exit.With(exit.Failed, errors.New("interrupted"))
 	}
 	return exit.With(exit.Failed, fmt.Errorf("the shell ended: %w", err))
+}
+
+// terminal reports whether r is the terminal on standard input.
+func terminal(r io.Reader) bool {
+	f := screen.Terminal(r)
+	return f != nil && f.Fd() == os.Stdin.Fd()
+}
+
+// historyPath returns the path of the history, or "" if there is no home
+// directory.
+func historyPath() string {
+	dir := os.Getenv("XDG_STATE_HOME")
+	if dir == "" {
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return ""
+		}
+		dir = filepath.Join(home, ".local", "state")
+	}
+	return filepath.Join(dir, "firebreak", "sql_history")
 }

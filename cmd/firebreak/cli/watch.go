@@ -76,11 +76,7 @@ those of where.`,
 				defer cancel()
 			}
 			if isSelect(args[0]) {
-				bound, err := queryArgs(values)
-				if err != nil {
-					return exit.With(exit.Usage, err)
-				}
-				return (&queryWatcher{env: e, sql: args[0], args: bound, once: w.once}).run(ctx)
+				return watchSelect(ctx, e, args[0], values, w.once)
 			}
 			if err := fleet.App(args[0]).Check(); err != nil {
 				return exit.With(exit.Usage, err)

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/serve/jsonvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
 
 // queryOutput parses what this program prints for a SELECT as JSON or NDJSON:
@@ -16,8 +16,8 @@ type queryOutput struct{ columns []string }
 
 // rows returns the rows of a line. ok is false if the line does not belong to
 // such output.
-func (a *queryOutput) rows(text []byte) ([]Row, bool) {
-	if a.columns == nil && !bytes.HasPrefix(text, []byte(`{"columns":[`)) {
+func (q *queryOutput) rows(text []byte) ([]Row, bool) {
+	if q.columns == nil && !bytes.HasPrefix(text, []byte(`{"columns":[`)) {
 		return nil, false
 	}
 	type end struct{ Complete *bool }
@@ -33,14 +33,14 @@ func (a *queryOutput) rows(text []byte) ([]Row, bool) {
 		return nil, false
 	}
 	if line.Columns != nil {
-		a.columns = line.Columns
+		q.columns = line.Columns
 	}
 	if line.Row != nil {
 		line.Rows = append(line.Rows, line.Row)
 	}
 	var out []Row
 	for _, values := range line.Rows {
-		out = append(out, a.row(values))
+		out = append(out, q.row(values))
 	}
 	if line.End != nil {
 		line.end = *line.End
@@ -51,13 +51,13 @@ func (a *queryOutput) rows(text []byte) ([]Row, bool) {
 	return out, line.Columns != nil || line.Rows != nil || line.End != nil || line.Affected != nil
 }
 
-func (a *queryOutput) row(values []json.RawMessage) Row {
-	if len(values) != len(a.columns) {
-		return Row{Err: fmt.Errorf("%d values, want %d", len(values), len(a.columns))}
+func (q *queryOutput) row(values []json.RawMessage) Row {
+	if len(values) != len(q.columns) {
+		return Row{Err: fmt.Errorf("%d values, want %d", len(values), len(q.columns))}
 	}
-	r := Row{Columns: append([]string{}, a.columns...)}
+	r := Row{Columns: append([]string{}, q.columns...)}
 	for i, raw := range values {
-		v, err := cell.FromJSON(raw)
+		v, err := sqlvalue.ParseJSON(raw)
 		if err != nil && r.Err == nil {
 			r.Err = fmt.Errorf("column %s: %w", r.Columns[i], err)
 		}

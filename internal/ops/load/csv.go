@@ -11,10 +11,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/csvfile"
 	"github.com/firebreak-dev/firebreak/internal/host/textfile"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
 
 // Format holds the options for CSV files. Their zero values detect the format.
@@ -101,7 +101,7 @@ func (c *CSV) detect() error {
 				words.add(at)
 				word = cmp.Or(word, f.Text)
 			case !f.Quoted && c.kinds[i] == anything:
-				if t := cell.FromField(f.Text).Type; t == record.Integer || t == record.Real {
+				if t := sqlvalue.ParseField(f.Text).Type; t == record.Integer || t == record.Real {
 					numbers.add(at)
 				}
 			}
@@ -113,12 +113,16 @@ func (c *CSV) detect() error {
 	}
 	long.note(c, "%d texts go over several lines, the first in %s")
 	spaced.note(c, "%d texts keep the spaces around them, the first in %s")
-	numbers.note(c, "%d fields are stored as numbers, for their column takes any type, the first in %s: put those that are texts in quotes")
+	numbers.note(c, "%d fields are stored as numbers, for their column takes any type, the first in %s: "+
+		"put those that are texts in quotes")
 	words.note(c, "%d texts are "+word+" or the like, the first in %s: with --null "+word+" it is no value")
-	if c.escape = nulls.n > 0 && !others; c.escape {
-		escapes.note(c, `%d texts have escapes as PostgreSQL and MySQL write them, the first in %s: \t, \n and \\ are read as a tab, a line end and a backslash`)
+	c.escape = nulls.n > 0 && !others
+	if c.escape {
+		escapes.note(c, `%d texts have escapes as PostgreSQL and MySQL write them, the first in %s: `+
+			`\t, \n and \\ are read as a tab, a line end and a backslash`)
 	} else if !others {
-		escapes.note(c, `%d texts keep their backslashes, the first in %s: if PostgreSQL or MySQL wrote them for tabs, line ends and backslashes, have it write CSV`)
+		escapes.note(c, `%d texts keep their backslashes, the first in %s: `+
+			`if PostgreSQL or MySQL wrote them for tabs, line ends and backslashes, have it write CSV`)
 	}
 	if c.file.Literal {
 		c.Notes = append(c.Notes, "quotes are kept as characters of the texts (--literal-quotes=false takes them away)")
@@ -126,7 +130,8 @@ func (c *CSV) detect() error {
 	if c.format.Decimal != 0 {
 		return nil
 	}
-	if c.format.Decimal, err = found.decimal(c.file.Separator); c.format.Decimal == ',' {
+	c.format.Decimal, err = found.decimal(c.file.Separator)
+	if c.format.Decimal == ',' {
 		c.Notes = append(c.Notes, "numbers have a decimal comma: "+found.sure[','])
 	}
 	return err
@@ -156,15 +161,16 @@ type occurrences struct {
 	first place
 }
 
-func (s *occurrences) add(at place) {
-	if s.n++; s.n == 1 {
-		s.first = at
+func (o *occurrences) add(at place) {
+	o.n++
+	if o.n == 1 {
+		o.first = at
 	}
 }
 
-func (s *occurrences) note(c *CSV, format string) {
-	if s.n > 0 {
-		c.Notes = append(c.Notes, fmt.Sprintf(format, s.n, s.first))
+func (o *occurrences) note(c *CSV, format string) {
+	if o.n > 0 {
+		c.Notes = append(c.Notes, fmt.Sprintf(format, o.n, o.first))
 	}
 }
 
@@ -188,22 +194,22 @@ func (c *CSV) Each(ctx context.Context, fn func(Row) error) error {
 }
 
 // value converts a field to the type of its column.
-func (c *CSV) value(i int, f csvfile.Field) (cell.Value, error) {
+func (c *CSV) value(i int, f csvfile.Field) (record.Value, error) {
 	column, k := c.file.Columns[i], c.kinds[i]
 	if !utf8.ValidString(f.Text) {
-		return cell.Value{}, textfile.ErrEncoding
+		return record.Value{}, textfile.ErrEncoding
 	}
 	if k >= integer {
 		if slices.Contains(c.null, strings.TrimSpace(f.Text)) {
-			return cell.Value{}, nil
+			return record.Value{}, nil
 		}
 		is, word := parseBool(f.Text)
 		if word && c.booleans[i] {
-			return cell.Value(record.Of(is)), nil
+			return record.Of(is), nil
 		}
 		v, err := parseNumber(f.Text, k, c.format.Decimal)
 		switch {
-		case k == integer && cell.Shortened(f.Text):
+		case k == integer && sqlvalue.Shortened(f.Text):
 			err = fmt.Errorf("%q %w, or write the number with a small e if it is exact", f.Text, errShortened)
 		case errors.Is(err, errNoNumber) && word:
 			err = fmt.Errorf("%.40q %w, and its column has other values than true and false: correct those, or write 1 and 0", f.Text, err)
@@ -216,19 +222,19 @@ func (c *CSV) value(i int, f csvfile.Field) (cell.Value, error) {
 	}
 	switch {
 	case f.Quoted:
-		return cell.Value{Type: record.Text, Data: f.Text}, nil
+		return record.Value{Type: record.Text, Data: f.Text}, nil
 	case slices.Contains(c.null, f.Text):
-		return cell.Value{}, nil
+		return record.Value{}, nil
 	case f.Text == "" && c.format.Null == nil && (!contains(c.table.Required, column) || contains(c.table.Key, column)):
-		return cell.Value{}, nil
-	case cell.Shortened(f.Text):
-		return cell.Value{}, fmt.Errorf("%q %w, or put it in quotes if it is a text", f.Text, errShortened)
+		return record.Value{}, nil
+	case sqlvalue.Shortened(f.Text):
+		return record.Value{}, fmt.Errorf("%q %w, or put it in quotes if it is a text", f.Text, errShortened)
 	case c.escape:
 		f.Text = unescape.Replace(f.Text)
 	}
-	v := cell.Value{Type: record.Text, Data: f.Text}
+	v := record.Value{Type: record.Text, Data: f.Text}
 	if k == anything || strings.HasPrefix(f.Text, "x'") {
-		v = cell.FromField(f.Text)
+		v = sqlvalue.ParseField(f.Text)
 	}
 	return v, nil
 }

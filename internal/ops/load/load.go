@@ -3,6 +3,8 @@
 // place and the reason. Then it writes the other rows in batches; each batch is
 // one transaction and fits into one changeset. Writing an unchanged row again
 // has no effect, so an interrupted load can simply be repeated.
+//
+// An [Importer] does this for a file and a node. [Load] is the part that knows neither.
 package load
 
 import (
@@ -10,13 +12,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/ops/query"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
 
 // Limits of one batch. They are those of a changeset.
@@ -25,23 +28,11 @@ const (
 	maxBytes = 1 << 20
 )
 
-// Table describes the table that receives the rows.
-type Table struct {
-	Name     string
-	Columns  []string
-	Types    map[string]string // declared type by column name in lower case
-	Required []string          // columns that are NOT NULL
-	Key      []string          // empty: there is no key, so rows are always added
-	Computed []string          // columns that cannot be written
-}
-
-func (t Table) kind(column string) kind { return kindOf(t.Types[strings.ToLower(column)]) }
-
 // Row is one row of a source.
 type Row struct {
 	Place   string // for messages, for example "line 3"
 	Columns []string
-	Values  []cell.Value
+	Values  []record.Value
 	Err     error // why this row cannot be read; later rows may be readable
 }
 
@@ -51,12 +42,6 @@ type Source interface {
 	Each(ctx context.Context, fn func(Row) error) error
 	// Part returns the fraction that was read, from 0 to 1.
 	Part() float64
-}
-
-// Statement writes one row.
-type Statement struct {
-	SQL  string
-	Args []cell.Value
 }
 
 // RefusedError says that a transaction was refused because of its content.
@@ -80,7 +65,7 @@ type Config struct {
 	// Write runs statements as one transaction and returns the number of changed
 	// rows. If the content of the statements was refused, the error is a
 	// [RefusedError]. If Write is nil, Load only checks the rows.
-	Write      func(ctx context.Context, stmts []Statement) (changed int64, err error)
+	Write      func(ctx context.Context, stmts []query.Statement) (changed int64, err error)
 	Refused    func(place string, err error)
 	Progress   func(c Counts, part float64) // called after each batch
 	MaxRefused int64                        // the load ends after more refused rows than this
@@ -101,7 +86,7 @@ type loader struct {
 
 type pendingRow struct {
 	place string
-	Statement
+	query.Statement
 }
 
 // Load writes the rows of a source. The counts are valid even if it returns an
@@ -147,7 +132,7 @@ func (l *loader) count(r Row) {
 		if i < 0 {
 			return
 		}
-		fmt.Fprintf(&key, "%q ", r.Values[i].Text())
+		fmt.Fprintf(&key, "%q ", sqlvalue.Text(r.Values[i]))
 	}
 	if key.Len() > 0 {
 		l.keys = append(l.keys, xxh3.HashString(key.String()))
@@ -195,7 +180,7 @@ func (l *loader) check(r Row) error {
 		seen[name] = true
 		r.Columns[i] = name
 		switch {
-		case r.Values[i] != (cell.Value{}):
+		case r.Values[i] != (record.Value{}):
 		case contains(l.Table.Key, name):
 			return fmt.Errorf("column %s is empty, but belongs to the key", name)
 		case contains(l.Table.Required, name):
@@ -208,31 +193,13 @@ func (l *loader) check(r Row) error {
 	return nil
 }
 
-// Unknown returns the error that a column does not exist or cannot be written.
-func (t Table) Unknown(column string) error {
-	for _, c := range t.Computed {
-		if strings.EqualFold(c, column) {
-			return fmt.Errorf("column %s of table %s is computed: leave it out", column, t.Name)
-		}
-	}
-	return fmt.Errorf("table %s has no column %s (it has %s)", t.Name, quotedName(column), strings.Join(t.Columns, ", "))
-}
-
-// quotedName returns a name for messages. It is quoted if it contains invisible
-// characters or spaces at its ends.
-func quotedName(name string) string {
-	if q := strconv.Quote(name); len(q) != len(name)+2 || strings.TrimSpace(name) != name || name == "" {
-		return q
-	}
-	return name
-}
-
 // upsert returns the statement that inserts or updates a row.
-func (l *loader) upsert(r Row) Statement {
+func (l *loader) upsert(r Row) query.Statement {
 	var b strings.Builder
-	fmt.Fprintf(&b, "INSERT INTO %s (%s) VALUES (?%s)", schema.Quote(l.Table.Name), quoteAll(r.Columns), strings.Repeat(", ?", len(r.Columns)-1))
+	fmt.Fprintf(&b, "INSERT INTO %s (%s) VALUES (?%s)",
+		schema.Quote(l.Table.Name), quoteAll(r.Columns), strings.Repeat(", ?", len(r.Columns)-1))
 	if len(l.Table.Key) == 0 {
-		return Statement{b.String(), r.Values}
+		return query.Statement{SQL: b.String(), Args: r.Values}
 	}
 	fmt.Fprintf(&b, " ON CONFLICT (%s) DO ", quoteAll(l.Table.Key))
 	sep := "UPDATE SET "
@@ -245,7 +212,7 @@ func (l *loader) upsert(r Row) Statement {
 	if sep == "UPDATE SET " {
 		b.WriteString("NOTHING")
 	}
-	return Statement{b.String(), r.Values}
+	return query.Statement{SQL: b.String(), Args: r.Values}
 }
 
 func (l *loader) flush(ctx context.Context, src Source) error {
@@ -264,7 +231,7 @@ func (l *loader) write(ctx context.Context, batch []pendingRow) error {
 	if len(batch) == 0 {
 		return nil
 	}
-	stmts := make([]Statement, len(batch))
+	stmts := make([]query.Statement, len(batch))
 	for i, p := range batch {
 		stmts[i] = p.Statement
 	}
@@ -294,15 +261,6 @@ func (l *loader) refuse(place string, err error) error {
 		return fmt.Errorf("%w: more than %d", ErrTooManyRefused, l.MaxRefused)
 	}
 	return nil
-}
-
-func contains(names []string, name string) bool {
-	for _, n := range names {
-		if strings.EqualFold(n, name) {
-			return true
-		}
-	}
-	return false
 }
 
 func quoteAll(names []string) string {

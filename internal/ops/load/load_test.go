@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
-	"github.com/firebreak-dev/firebreak/internal/ops/load"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/ops/load"
+	"github.com/firebreak-dev/firebreak/internal/ops/query"
 )
 
 func section(text string) *io.SectionReader {
@@ -28,7 +28,7 @@ type node struct {
 	fail  error
 }
 
-func (n *node) write(_ context.Context, stmts []load.Statement) (int64, error) {
+func (n *node) write(_ context.Context, stmts []query.Statement) (int64, error) {
 	size := 0
 	for _, s := range stmts {
 		for _, v := range s.Args {
@@ -159,14 +159,14 @@ func TestObjectsAfterAnAnswerAreRowsToo(t *testing.T) {
 }
 
 func TestStatementIsAnUpsert(t *testing.T) {
-	var got []load.Statement
+	var got []query.Statement
 	src := ndjson(t, `{"ID":"1","v":null}`+"\n"+`{"id":"2"}`)
-	_, err := load.Load(t.Context(), load.Config{Table: table, Write: func(_ context.Context, s []load.Statement) (int64, error) { got = s; return 0, nil }}, src)
+	_, err := load.Load(t.Context(), load.Config{Table: table, Write: func(_ context.Context, s []query.Statement) (int64, error) { got = s; return 0, nil }}, src)
 	want := []string{
 		`INSERT INTO "t" ("id", "v") VALUES (?, ?) ON CONFLICT ("id") DO UPDATE SET "v" = excluded."v"`,
 		`INSERT INTO "t" ("id") VALUES (?) ON CONFLICT ("id") DO NOTHING`,
 	}
-	if err != nil || len(got) != 2 || got[0].SQL != want[0] || got[1].SQL != want[1] || got[0].Args[1] != (cell.Value{}) || got[0].Args[0] != (cell.Value{Type: record.Text, Data: "1"}) {
+	if err != nil || len(got) != 2 || got[0].SQL != want[0] || got[1].SQL != want[1] || got[0].Args[1] != (record.Value{}) || got[0].Args[0] != (record.Value{Type: record.Text, Data: "1"}) {
 		t.Errorf("%+v %v", got, err)
 	}
 }
@@ -191,7 +191,7 @@ func FuzzFiles(f *testing.F) {
 			}
 			refused := int64(0)
 			c, err := load.Load(t.Context(), load.Config{Table: table, MaxRefused: 1 << 30, Refused: func(string, error) { refused++ },
-				Write: func(_ context.Context, s []load.Statement) (int64, error) { return int64(len(s)), nil }}, src)
+				Write: func(_ context.Context, s []query.Statement) (int64, error) { return int64(len(s)), nil }}, src)
 			if err != nil || c.Rows != c.Written+c.Refused || c.Refused != refused {
 				t.Errorf("%s %q: %+v, %d told, %v", kind, text, c, refused, err)
 			}

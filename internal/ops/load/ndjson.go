@@ -10,10 +10,10 @@ import (
 	"io"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/textfile"
 	"github.com/firebreak-dev/firebreak/internal/serve/jsonvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
 
 // maxLine limits the length of a line in bytes. No row is that large.
@@ -46,7 +46,8 @@ func (n *NDJSON) Each(ctx context.Context, fn func(Row) error) error {
 		if err != nil {
 			return fmt.Errorf("line %d: %w", line, err)
 		}
-		if text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))); len(text) == 0 {
+		text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff")))
+		if len(text) == 0 {
 			continue
 		}
 		rows, ok := parts.rows(text)
@@ -72,7 +73,7 @@ func (n *NDJSON) Each(ctx context.Context, fn func(Row) error) error {
 
 // number converts text in a numeric column to a number, because other programs
 // write "12.5".
-func (n *NDJSON) number(column string, v *cell.Value) error {
+func (n *NDJSON) number(column string, v *record.Value) error {
 	k := n.table.kind(column)
 	if v.Type != record.Text || k < integer {
 		return nil
@@ -111,7 +112,7 @@ func readLine(r *bufio.Reader) ([]byte, error) {
 }
 
 // parseObject parses the columns and values of one JSON object.
-func parseObject(text []byte) (columns []string, values []cell.Value, err error) {
+func parseObject(text []byte) (columns []string, values []record.Value, err error) {
 	if len(text) > maxLine {
 		return nil, nil, fmt.Errorf("the line is over %d bytes", maxLine)
 	}
@@ -129,7 +130,7 @@ func parseObject(text []byte) (columns []string, values []cell.Value, err error)
 		if err = d.Decode(&raw); err != nil {
 			break
 		}
-		v, err := cell.FromJSON(raw)
+		v, err := sqlvalue.ParseJSON(raw)
 		if err != nil {
 			return nil, nil, fmt.Errorf("column %v: %w", name, err)
 		}

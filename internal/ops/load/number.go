@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 )
 
@@ -31,8 +30,11 @@ func kindOf(declared string) kind {
 	for _, k := range []struct {
 		part string
 		kind kind
-	}{{"INT", integer}, {"CHAR", text}, {"CLOB", text}, {"TEXT", text}, {"BLOB", anything}, {"REAL", number}, {"FLOA", number}, {"DOUB", number},
-		{"NUM", number}, {"DEC", number}, {"BOOL", number}, {"ANY", anything}} {
+	}{
+		{"INT", integer}, {"CHAR", text}, {"CLOB", text}, {"TEXT", text}, {"BLOB", anything},
+		{"REAL", number}, {"FLOA", number}, {"DOUB", number}, {"NUM", number}, {"DEC", number}, {"BOOL", number},
+		{"ANY", anything},
+	} {
 		if strings.Contains(strings.ToUpper(declared), k.part) {
 			return k.kind
 		}
@@ -55,7 +57,8 @@ var numberForms = map[byte]*regexp.Regexp{
 var spaced = regexp.MustCompile(`^[+-]?\d{1,3}([ \x{a0}\x{202f}'’]\d{3})+([.,]\d+)?$`)
 
 func ungroup(s string) string {
-	if s = strings.TrimSpace(s); strings.ContainsAny(s, " \u00a0\u202f'’") && spaced.MatchString(s) {
+	s = strings.TrimSpace(s)
+	if strings.ContainsAny(s, " \u00a0\u202f'’") && spaced.MatchString(s) {
 		return strings.NewReplacer(" ", "", "\u00a0", "", "\u202f", "", "'", "", "’", "").Replace(s)
 	}
 	return s
@@ -104,7 +107,8 @@ func (m *decimalMarks) decimal(separator byte) (byte, error) {
 	point, comma := m.sure['.'], m.sure[',']
 	switch {
 	case point != "" && comma != "":
-		return 0, fmt.Errorf("%s has a decimal point, %s a decimal comma: write all numbers alike, or say which it is with --decimal", point, comma)
+		return 0, fmt.Errorf("%s has a decimal point, %s a decimal comma: "+
+			"write all numbers alike, or say which it is with --decimal", point, comma)
 	case comma != "":
 		return ',', nil
 	case point != "", m.maybe == "", separator == ',' && m.fraction:
@@ -131,51 +135,52 @@ func parseBool(s string) (is, ok bool) {
 
 var (
 	errNoNumber  = errors.New("is no number")
-	errShortened = errors.New("is what a spreadsheet shows of a longer number, whose other digits are not in the file: format its column as text there and save it again")
+	errShortened = errors.New("is what a spreadsheet shows of a longer number, whose other digits are not in the file: " +
+		"format its column as text there and save it again")
 )
 
 // parseNumber parses a field of a numeric column. An empty field is NULL; true
 // and false are 1 and 0.
-func parseNumber(s string, k kind, decimal byte) (cell.Value, error) {
+func parseNumber(s string, k kind, decimal byte) (record.Value, error) {
 	s = ungroup(s)
 	if s != "" && strings.Trim(s, "+-0123456789") == "" {
 		if i, err := strconv.ParseInt(s, 10, 64); err == nil {
-			return cell.Value(record.Of(i)), nil
+			return record.Of(i), nil
 		}
 	}
 	if decimal == '.' && s != "" && strings.Trim(s, "+-.0123456789") == "" && strings.Contains(s, ".") {
 		if f, err := strconv.ParseFloat(s, 64); err == nil {
-			return cell.Value{Type: record.Real, Real: f}, nil
+			return record.Value{Type: record.Real, Real: f}, nil
 		}
 	}
 	switch strings.ToLower(s) {
 	case "":
-		return cell.Value{}, nil
+		return record.Value{}, nil
 	case "true":
-		return cell.Value(record.Of(true)), nil
+		return record.Of(true), nil
 	case "false":
-		return cell.Value(record.Of(false)), nil
+		return record.Of(false), nil
 	case "inf":
-		return cell.Value{Type: record.Real, Real: math.Inf(1)}, nil
+		return record.Value{Type: record.Real, Real: math.Inf(1)}, nil
 	case "-inf":
-		return cell.Value{Type: record.Real, Real: math.Inf(-1)}, nil
+		return record.Value{Type: record.Real, Real: math.Inf(-1)}, nil
 	}
 	if !numberForms[decimal].MatchString(s) {
-		return cell.Value{}, errNoNumber
+		return record.Value{}, errNoNumber
 	}
 	s = strings.ReplaceAll(strings.ReplaceAll(s, string(otherMark(decimal)), ""), string(decimal), ".")
 	if !strings.ContainsAny(s, ".eE") {
 		i, err := strconv.ParseInt(s, 10, 64)
 		if err == nil {
-			return cell.Value(record.Of(i)), nil
+			return record.Of(i), nil
 		}
 		if k == integer {
-			return cell.Value{}, errors.New("does not fit 64 bits")
+			return record.Value{}, errors.New("does not fit 64 bits")
 		}
 	}
 	f, err := strconv.ParseFloat(s, 64)
 	if err != nil {
-		return cell.Value{}, errors.New("is out of range")
+		return record.Value{}, errors.New("is out of range")
 	}
-	return cell.Value{Type: record.Real, Real: f}, nil
+	return record.Value{Type: record.Real, Real: f}, nil
 }

@@ -1,9 +1,13 @@
-package shell
+package query
 
 import (
+	"errors"
+	"fmt"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
 
 // Split returns the complete statements of a text without their semicolons, and
@@ -14,7 +18,7 @@ func Split(text string) (stmts []string, rest string) {
 		if !t.Is(";") {
 			continue
 		}
-		if stmt := text[from:t.Pos]; !empty(stmt) {
+		if stmt := text[from:t.Pos]; !IsEmpty(stmt) {
 			stmts = append(stmts, strings.TrimSpace(stmt))
 		}
 		from = t.End
@@ -22,11 +26,11 @@ func Split(text string) (stmts []string, rest string) {
 	return stmts, text[from:]
 }
 
-// empty reports whether a text contains only comments. An unclosed comment may
+// IsEmpty reports whether a text contains only comments. An unclosed comment may
 // continue on the next line, so the text is not empty.
-func empty(text string) bool {
+func IsEmpty(text string) bool {
 	for _, t := range sqltext.Lex(text) {
-		open := t.Kind == sqltext.Comment && strings.HasPrefix(text[t.Pos:], "/*") && !strings.HasSuffix(text[t.Pos:t.End], "*/")
+		open := strings.HasPrefix(text[t.Pos:], "/*") && !strings.HasSuffix(text[t.Pos:t.End], "*/")
 		if t.Kind != sqltext.Comment || open {
 			return false
 		}
@@ -50,7 +54,8 @@ func IsRead(sql string) bool {
 			depth--
 		case t.Kind != sqltext.Word || depth > 0:
 		case first == "":
-			if first = strings.ToUpper(t.Text); first != "WITH" {
+			first = strings.ToUpper(t.Text)
+			if first != "WITH" {
 				return isReadWord(first)
 			}
 		case t.Is("SELECT"), t.Is("VALUES"), t.Is("INSERT"), t.Is("REPLACE"), t.Is("UPDATE"), t.Is("DELETE"):
@@ -66,4 +71,51 @@ func isReadWord(word string) bool {
 		return true
 	}
 	return false
+}
+
+// ErrDump refuses the output of 'sqlite3 FILE .dump', which is one transaction
+// with the tables and rows of a whole database.
+var ErrDump = errors.New("this is a dump of the sqlite3 shell: " +
+	"make a database of it (sqlite3 new.db < dump.sql), then run 'firebreak import sqlite new.db'")
+
+// BeginsDump reports whether a statement is the first one of such a dump.
+func BeginsDump(stmt string) bool {
+	text := ""
+	for _, t := range sqltext.Lex(stmt) {
+		if t.Kind != sqltext.Comment {
+			text += t.Text
+		}
+	}
+	return strings.EqualFold(text, "PRAGMAforeign_keys=OFF")
+}
+
+// parseTransaction splits a text into statements, and distributes the arguments over them.
+func parseTransaction(text string, args []string) ([]Statement, error) {
+	values, err := sqlvalue.ParseArguments(args)
+	if err != nil {
+		return nil, err
+	}
+	stmts, rest := Split(text + "\n;")
+	switch {
+	case !utf8.ValidString(text):
+		return nil, errors.New("the SQL is not UTF-8: set the terminal to UTF-8, or give a file with --file")
+	case strings.TrimSpace(rest) != "":
+		return nil, errors.New("the SQL ends within a text, a name or a comment")
+	case len(stmts) == 0:
+		return nil, errors.New("there is no statement")
+	case BeginsDump(stmts[0]):
+		return nil, ErrDump
+	}
+	var out []Statement
+	for i, sql := range stmts {
+		n := len(sqltext.Parameters(sql))
+		if n > len(values) {
+			return nil, fmt.Errorf("statement %d needs %d arguments, there are %d left of %d", i+1, n, len(values), len(args))
+		}
+		out, values = append(out, Statement{sql, values[:n:n]}), values[n:]
+	}
+	if len(values) > 0 {
+		return nil, fmt.Errorf("%d of %d arguments belong to no parameter", len(values), len(args))
+	}
+	return out, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
 
 // dotCommand is a command of the shell, such as .tables.
@@ -29,8 +30,8 @@ func dotCommands() []dotCommand {
 	}
 }
 
-// Commands returns the names of the dot-commands.
-func Commands() []string {
+// commandNames returns the names of the dot-commands.
+func commandNames() []string {
 	var out []string
 	for _, c := range dotCommands() {
 		out = append(out, c.name)
@@ -53,22 +54,24 @@ func (s *shell) dot(ctx context.Context, line string) error {
 
 // notInternal is an SQL condition that excludes internal tables of SQLite and
 // the engine.
-const notInternal = ` name NOT LIKE 'sqlite\_%' ESCAPE '\' AND name NOT LIKE '\_fb\_%' ESCAPE '\' AND name NOT LIKE '\_litestream\_%' ESCAPE '\'`
+const notInternal = ` name NOT LIKE 'sqlite\_%' ESCAPE '\' AND name NOT LIKE '\_fb\_%' ESCAPE '\'` +
+	` AND name NOT LIKE '\_litestream\_%' ESCAPE '\'`
 
-// TablesSQL lists tables and views.
-const TablesSQL = "SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') AND" + notInternal + " ORDER BY name"
+// tablesSQL lists tables and views.
+const tablesSQL = "SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') AND" + notInternal +
+	" ORDER BY name"
 
 func (s *shell) tables(ctx context.Context, args []string) error {
-	sql := TablesSQL
+	sql := tablesSQL
 	if len(args) > 0 {
 		sql = strings.Replace(sql, " ORDER", " AND name LIKE "+quote(args[0])+" ORDER", 1)
 	}
-	r, err := s.DB.Query(ctx, sql)
+	r, err := s.DB.Read(ctx, sql)
 	if err != nil {
 		return err
 	}
 	for _, row := range r.Rows {
-		fmt.Fprintln(s.Out, printable.Text(row[0].Text()))
+		fmt.Fprintln(s.Out, printable.Text(sqlvalue.Text(row[0])))
 	}
 	return nil
 }
@@ -82,7 +85,7 @@ func (s *shell) schema(ctx context.Context, args []string) error {
 		}
 		sql += " AND tbl_name = " + quote(name.Ident()) + " COLLATE NOCASE"
 	}
-	r, err := s.DB.Query(ctx, sql+" ORDER BY tbl_name, type DESC, name")
+	r, err := s.DB.Read(ctx, sql+" ORDER BY tbl_name, type DESC, name")
 	if err != nil {
 		return err
 	}
@@ -94,7 +97,7 @@ func (s *shell) schema(ctx context.Context, args []string) error {
 			continue
 		}
 		for line := range strings.Lines(row[0].Data) {
-			fmt.Fprint(s.Out, strings.ReplaceAll(printable.Text(strings.TrimRight(strings.ReplaceAll(line, "\t", "    "), "\r\n")), "\n", ""))
+			fmt.Fprint(s.Out, printable.Text(strings.TrimRight(strings.ReplaceAll(line, "\t", "    "), "\r\n")))
 			if strings.HasSuffix(line, "\n") {
 				fmt.Fprintln(s.Out)
 			}

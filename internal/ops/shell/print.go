@@ -11,11 +11,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
-	"github.com/firebreak-dev/firebreak/internal/ops/cell"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
-
-// Value is one value of a row.
-type Value = cell.Value
 
 // Mode is an output format.
 type Mode string
@@ -49,54 +46,58 @@ func (m *Mode) String() string { return string(*m) }
 // Type implements pflag.Value.
 func (*Mode) Type() string { return "mode" }
 
-// Printed is a result in mode json. Scripts rely on its keys.
-type Printed struct {
-	Columns  []string  `json:"columns"`
-	Rows     [][]Value `json:"rows"`
-	Affected *int64    `json:"rows_affected,omitempty"` // set by writes
-	Points   []string  `json:"points,omitempty"`
-	Standing []string  `json:"standing,omitempty"`
+// Result is the result of one statement. Scripts rely on its keys.
+type Result struct {
+	Columns []string       `json:"columns"`
+	Rows    []sqlvalue.Row `json:"rows"`
+	*Write                 // nil for a read
 }
 
-// print prints a result. Except in JSON, the summary of a write goes to
-// standard error.
-func (s *shell) print(r Result) error {
+// Write is what a statement has written. Its positions are as in [query.Written].
+type Write struct {
+	Affected int64    `json:"rows_affected"`
+	Points   []string `json:"points,omitempty"`
+	Standing []string `json:"standing,omitempty"`
+
+	summary string // for people
+}
+
+// print prints a result. Except in JSON, the summary of a write goes to standard error.
+func (s *shell) print(r Result) (err error) {
 	switch s.Mode {
 	case JSON:
-		p := Printed{Columns: append([]string{}, r.Columns...), Rows: append([][]Value{}, r.Rows...), Points: r.Points, Standing: r.Standing}
-		if r.Wrote {
-			p.Affected = &r.Affected
-		}
-		return encode(s.Out, p)
+		r.Columns, r.Rows = append([]string{}, r.Columns...), append([]sqlvalue.Row{}, r.Rows...) // never null
+		return encode(s.Out, r)
 	case NDJSON:
-		return s.printLines(r)
+		return printNDJSON(s.Out, r)
 	case CSV:
-		if err := printCSV(s.Out, r); err != nil {
-			return err
-		}
+		err = printCSV(s.Out, r)
 	case Line:
 		printLine(s.Out, r)
 	default:
-		if err := printTable(s.Out, r); err != nil {
+		err = printTable(s.Out, r)
+	}
+	if err == nil && r.Write != nil {
+		fmt.Fprintln(s.Err, r.summary)
+	}
+	return err
+}
+
+func printNDJSON(w io.Writer, r Result) error {
+	if len(r.Columns) > 0 {
+		if err := encode(w, map[string]any{"columns": r.Columns}); err != nil {
 			return err
 		}
 	}
-	if r.Wrote {
-		fmt.Fprintln(s.Err, WriteSummary(r.Affected, r.Points, r.Standing))
+	for _, row := range r.Rows {
+		if err := encode(w, map[string]any{"row": row}); err != nil {
+			return err
+		}
 	}
-	return nil
-}
-
-// WriteSummary describes the result of a write for people.
-func WriteSummary(rows int64, points, standing []string) string {
-	text := fmt.Sprintf("%d rows affected", rows)
-	switch {
-	case len(points) > 0:
-		text += ", written as " + strings.Join(points, " ")
-	case len(standing) > 0:
-		text += ", nothing changed: as in " + strings.Join(standing, " ")
+	if r.Write == nil {
+		return nil
 	}
-	return text
+	return encode(w, r.Write)
 }
 
 func encode(w io.Writer, v any) error {
@@ -105,28 +106,7 @@ func encode(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-func (s *shell) printLines(r Result) error {
-	if len(r.Columns) > 0 {
-		if err := encode(s.Out, map[string]any{"columns": r.Columns}); err != nil {
-			return err
-		}
-	}
-	for _, row := range r.Rows {
-		if err := encode(s.Out, map[string]any{"row": row}); err != nil {
-			return err
-		}
-	}
-	if !r.Wrote {
-		return nil
-	}
-	return encode(s.Out, struct {
-		Affected int64    `json:"rows_affected"`
-		Points   []string `json:"points,omitempty"`
-		Standing []string `json:"standing,omitempty"`
-	}{r.Affected, r.Points, r.Standing})
-}
-
-// printCSV prints CSV that 'firebreak import csv' can read: see [Value.Field].
+// printCSV prints CSV that 'firebreak import csv' can read: see [sqlvalue.Field].
 func printCSV(w io.Writer, r Result) error {
 	if len(r.Columns) == 0 {
 		return nil
@@ -141,9 +121,9 @@ func printCSV(w io.Writer, r Result) error {
 		}
 		_ = out.WriteByte('\n')
 	}
-	line(len(r.Columns), func(i int) string { return Value{Type: record.Text, Data: r.Columns[i]}.Field() })
+	line(len(r.Columns), func(i int) string { return sqlvalue.Field(record.Of(r.Columns[i])) })
 	for _, row := range r.Rows {
-		line(len(row), func(i int) string { return row[i].Field() })
+		line(len(row), func(i int) string { return sqlvalue.Field(row[i]) })
 	}
 	return out.Flush()
 }
@@ -158,7 +138,7 @@ func printLine(w io.Writer, r Result) {
 			fmt.Fprintln(w)
 		}
 		for j, v := range row {
-			fmt.Fprintf(w, "%*s = %s\n", width, printable.Text(r.Columns[j]), printable.Text(v.Text()))
+			fmt.Fprintf(w, "%*s = %s\n", width, printable.Text(r.Columns[j]), printable.Text(sqlvalue.Text(v)))
 		}
 	}
 }
@@ -179,7 +159,7 @@ func printTable(w io.Writer, r Result) error {
 	}
 	line(len(r.Columns), func(i int) string { return r.Columns[i] })
 	for _, row := range r.Rows {
-		line(len(row), func(i int) string { return row[i].Text() })
+		line(len(row), func(i int) string { return sqlvalue.Text(row[i]) })
 	}
 	return t.Flush()
 }

@@ -12,7 +12,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+	"github.com/firebreak-dev/firebreak/internal/ops/query"
 )
 
 // Lines provides the input, from a terminal or a script.
@@ -28,20 +31,10 @@ type Lines interface {
 // ErrDropped says that the user has cancelled the current input.
 var ErrDropped = errors.New("dropped")
 
-// Result is the result of one statement.
-type Result struct {
-	Columns  []string
-	Rows     [][]Value
-	Affected int64    // rows that were written
-	Points   []string // positions of the new changesets
-	Standing []string // for a write that changed nothing: positions of the changesets that hold the current rows
-	Wrote    bool     // the statement was a write
-}
-
-// Database runs statements.
+// Database runs statements. [query.Node] implements it.
 type Database interface {
-	Query(ctx context.Context, sql string) (Result, error)
-	Exec(ctx context.Context, sql string) (Result, error)
+	Read(ctx context.Context, sql string, args ...record.Value) (query.Answer, error)
+	Write(ctx context.Context, statements ...query.Statement) (query.Executed, error)
 }
 
 // Config configures a shell.
@@ -117,7 +110,7 @@ func (s *shell) run(ctx context.Context) error {
 // runRest runs the last statement of a script if it has no semicolon.
 func (s *shell) runRest(ctx context.Context) error {
 	text := s.text.String()
-	if !s.Script || empty(text) {
+	if !s.Script || query.IsEmpty(text) {
 		return nil
 	}
 	s.text.Reset()
@@ -127,7 +120,8 @@ func (s *shell) runRest(ctx context.Context) error {
 // addLine processes one line. An error ends the session.
 func (s *shell) addLine(ctx context.Context, line string) error {
 	if s.text.Len() == 0 {
-		switch text := strings.TrimSpace(line); {
+		text := strings.TrimSpace(line)
+		switch {
 		case text == "" || strings.HasPrefix(text, "#"):
 			return nil
 		case strings.HasPrefix(text, "."):
@@ -137,16 +131,17 @@ func (s *shell) addLine(ctx context.Context, line string) error {
 	}
 	if s.text.Len()+len(line) > maxText {
 		s.text.Reset()
-		return s.handleError(fmt.Errorf("the statement is over %d bytes and is dropped: end it with a semicolon", maxText))
+		return s.handleError(fmt.Errorf(
+			"the statement is over %d bytes and is dropped: end it with a semicolon", maxText))
 	}
 	s.text.WriteString(line)
 	s.text.WriteByte('\n')
 	if !strings.Contains(line, ";") {
 		return nil
 	}
-	stmts, rest := Split(s.text.String())
+	stmts, rest := query.Split(s.text.String())
 	s.text.Reset()
-	if !empty(rest) {
+	if !query.IsEmpty(rest) {
 		s.text.WriteString(rest)
 	}
 	for _, stmt := range stmts {
@@ -160,16 +155,12 @@ func (s *shell) addLine(ctx context.Context, line string) error {
 
 // statement runs one statement and prints its result.
 func (s *shell) statement(ctx context.Context, sql string) error {
-	if s.Script && BeginsDump(sql) {
+	if s.Script && query.BeginsDump(sql) {
 		s.KeepGoing = false // every statement of a dump would fail
-		return s.handleError(ErrDump)
+		return s.handleError(query.ErrDump)
 	}
 	start := time.Now()
-	run := s.DB.Exec
-	if IsRead(sql) {
-		run = s.DB.Query
-	}
-	r, err := run(ctx, sql)
+	r, err := s.execute(ctx, sql)
 	if err == nil {
 		err = s.print(r)
 	}
@@ -177,6 +168,20 @@ func (s *shell) statement(ctx context.Context, sql string) error {
 		fmt.Fprintf(s.Err, "run time: %.3f ms\n", time.Since(start).Seconds()*1000)
 	}
 	return s.handleError(err)
+}
+
+// execute runs a statement as a read, or as a transaction of its own.
+func (s *shell) execute(ctx context.Context, sql string) (Result, error) {
+	if query.IsRead(sql) {
+		a, err := s.DB.Read(ctx, sql)
+		return Result{Columns: a.Columns, Rows: a.Rows}, err
+	}
+	e, err := s.DB.Write(ctx, query.Statement{SQL: sql})
+	if err != nil || len(e.Results) == 0 {
+		return Result{}, client.PlainError(err)
+	}
+	r := e.Results[0]
+	return Result{r.Columns, r.Rows, &Write{r.Affected, e.Points, e.Standing, e.Summary()}}, nil
 }
 
 // handleError prints and counts an error. It returns errQuit if the error ends

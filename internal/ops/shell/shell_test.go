@@ -9,20 +9,23 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/ops/query"
 	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 )
 
 // database records the statements that it is asked to run.
 type database struct{ asked []string }
 
-func (d *database) Query(_ context.Context, sql string) (shell.Result, error) {
+func (d *database) Read(_ context.Context, sql string, _ ...record.Value) (query.Answer, error) {
 	d.asked = append(d.asked, "read "+sql)
-	return shell.Result{}, d.judge(sql)
+	return query.Answer{}, d.judge(sql)
 }
 
-func (d *database) Exec(_ context.Context, sql string) (shell.Result, error) {
+func (d *database) Write(_ context.Context, statements ...query.Statement) (query.Executed, error) {
+	sql := statements[0].SQL
 	d.asked = append(d.asked, "write "+sql)
-	return shell.Result{Wrote: true}, d.judge(sql)
+	return query.Executed{Results: []query.Result{{}}}, d.judge(sql)
 }
 
 func (d *database) judge(sql string) error {
@@ -69,26 +72,6 @@ func TestPersonGoesOnAfterErrorsAndDropsLines(t *testing.T) {
 	}
 }
 
-func TestReadsAndWrites(t *testing.T) {
-	for sql, want := range map[string]bool{
-		"SELECT 1": true, "/* a */ select 1": true, "VALUES (1)": true, "EXPLAIN DELETE FROM t": true, "PRAGMA table_list": true, "": true,
-		"WITH a AS (SELECT 1), b(x) AS (VALUES (2)) SELECT * FROM a": true, "WITH a AS (SELECT 1) INSERT INTO t SELECT * FROM a": false,
-		"WITH a AS (SELECT 1) UPDATE t SET x = (SELECT 1)": false, "WITH RECURSIVE a AS (SELECT 1) REPLACE INTO t SELECT 1": false,
-		"INSERT INTO t SELECT 1": false, "DROP TABLE t": false, "COMMIT": false, "nonsense": false,
-	} {
-		if got := shell.IsRead(sql); got != want {
-			t.Errorf("%q reads: %v", sql, got)
-		}
-	}
-}
-
-func TestSplitKnowsTextsNamesAndComments(t *testing.T) {
-	stmts, rest := shell.Split("SELECT ';', \";\", [;] -- ;\n; /* ; */ ;; INSERT INTO t VALUES ('a\n;') ; SELECT 'open;")
-	if diff := cmp.Diff([]string{"SELECT ';', \";\", [;] -- ;", "INSERT INTO t VALUES ('a\n;')"}, stmts); diff != "" || rest != " SELECT 'open;" {
-		t.Errorf("%s rest %q", diff, rest)
-	}
-}
-
 func TestScriptMayBeginWithItsEncoding(t *testing.T) {
 	for _, script := range []string{"\xef\xbb\xbfSELECT 2;\r\nSELECT\r\n3;\r\n", "\xef\xbb\xbfSELECT 2;\nSELECT\n3;"} {
 		var db database
@@ -128,7 +111,7 @@ func FuzzScript(f *testing.F) {
 				return // a dot-command or comment of the shell
 			}
 		}
-		stmts, rest := shell.Split(text + "\n")
+		stmts, rest := query.Split(text + "\n")
 		more := len(db.asked) - len(stmts)
 		if more != 0 && (more != 1 || strings.TrimSpace(rest) == "") {
 			t.Errorf("%q: at once %q, by line %q", text, stmts, db.asked)

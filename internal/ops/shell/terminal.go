@@ -1,58 +1,48 @@
-package cli
+package shell
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/peterh/liner"
-
-	"github.com/firebreak-dev/firebreak/internal/host/screen"
-	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 )
 
-// terminal reports whether r is the terminal on standard input.
-func terminal(r io.Reader) bool {
-	f := screen.Terminal(r)
-	return f != nil && f.Fd() == os.Stdin.Fd()
-}
-
-// runInteractive runs a shell in a terminal, with line editing and a history.
-func runInteractive(ctx context.Context, cfg shell.Config, p client.Endpoint, out io.Writer) error {
+// RunInTerminal is [Run] on the terminal of the process, with line editing, completion and a history.
+// It ignores cfg.Lines and cfg.Script. history is the path of the history; empty means none.
+func RunInTerminal(ctx context.Context, cfg Config, greeting, history string) error {
 	edit := liner.NewLiner()
 	defer edit.Close()
 	edit.SetCtrlCAborts(true)
 	edit.SetMultiLineMode(true)
-	words := shell.Commands()
-	if r, err := cfg.DB.Query(ctx, shell.TablesSQL); err == nil {
+	words := commandNames()
+	if r, err := cfg.DB.Read(ctx, tablesSQL); err == nil {
 		for _, row := range r.Rows {
 			words = append(words, row[0].Data)
 		}
 	}
 	slices.Sort(words)
-	edit.SetWordCompleter(func(line string, pos int) (string, []string, string) { return completeWord(words, line, pos) })
-	path := historyPath()
-	if f, err := os.Open(path); err == nil {
+	edit.SetWordCompleter(func(line string, pos int) (string, []string, string) {
+		return completeWord(words, line, pos)
+	})
+	if f, err := os.Open(history); err == nil {
 		_, _ = edit.ReadHistory(f) // if it fails, the shell starts without a history
 		f.Close()
 	}
-	fmt.Fprintf(out, "%v: statements end with a semicolon; .help lists the commands\n", p)
+	fmt.Fprintln(cfg.Out, greeting)
 	cfg.Script, cfg.Lines = false, &terminalLines{edit}
-	err := shell.Run(ctx, cfg)
-	keepHistory(edit, path)
-	return shellError(err)
+	defer saveHistory(edit, history)
+	return Run(ctx, cfg)
 }
 
 // terminalLines reads lines from a terminal.
 type terminalLines struct{ edit *liner.State }
 
-// Line implements [shell.Lines].
+// Line implements [Lines].
 func (t *terminalLines) Line(more bool) (string, error) {
 	prompt := "sql> "
 	if more {
@@ -60,12 +50,12 @@ func (t *terminalLines) Line(more bool) (string, error) {
 	}
 	line, err := t.edit.Prompt(prompt)
 	if errors.Is(err, liner.ErrPromptAborted) {
-		return "", shell.ErrDropped
+		return "", ErrDropped
 	}
 	return line, err
 }
 
-// Remember implements [shell.Lines]. It adds each line of text to the history,
+// Remember implements [Lines]. It adds each line of text to the history,
 // because the editor works with single lines.
 func (t *terminalLines) Remember(text string) {
 	for line := range strings.Lines(text) {
@@ -87,22 +77,8 @@ func completeWord(words []string, line string, pos int) (head string, offers []s
 	return before[:from], offers, string(runes[pos:])
 }
 
-// historyPath returns the path of the history, or "" if there is no home
-// directory.
-func historyPath() string {
-	dir := os.Getenv("XDG_STATE_HOME")
-	if dir == "" {
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return ""
-		}
-		dir = filepath.Join(home, ".local", "state")
-	}
-	return filepath.Join(dir, "firebreak", "sql_history")
-}
-
-// keepHistory saves the history. Errors are ignored.
-func keepHistory(edit *liner.State, path string) {
+// saveHistory writes the history. Errors are ignored.
+func saveHistory(edit *liner.State, path string) {
 	if path == "" || os.MkdirAll(filepath.Dir(path), 0o700) != nil {
 		return
 	}

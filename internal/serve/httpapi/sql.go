@@ -24,7 +24,7 @@ type Statement struct {
 func (s Statement) Values() ([]*clusterv1.Value, error) {
 	out := make([]*clusterv1.Value, len(s.Args))
 	for i, a := range s.Args {
-		v, err := parseValue(a)
+		v, err := sqlvalue.ParseAPI(a)
 		if err != nil {
 			return nil, status.Errorf(codes.InvalidArgument, "argument %d: %v", i+1, err)
 		}

@@ -126,13 +126,16 @@ func CheckUnicode(raw []byte) error {
 }
 
 // AppendRow appends a row as a JSON list.
-func AppendRow(b []byte, vs []record.Value) []byte {
+func AppendRow(b []byte, vs []record.Value) []byte { return AppendList(b, vs, Append) }
+
+// AppendList appends values as a JSON list, each in the form of appendValue.
+func AppendList(b []byte, vs []record.Value, appendValue func([]byte, record.Value) []byte) []byte {
 	b = append(b, '[')
 	for i, v := range vs {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		b = Append(b, v)
+		b = appendValue(b, v)
 	}
 	return append(b, ']')
 }

@@ -1,7 +1,6 @@
-package httpapi
+package sqlvalue
 
 import (
-	"bytes"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -11,11 +10,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/jsonvalue"
 )
 
-// parseValue parses an SQL parameter. Only its JSON type decides the SQL type:
+// ParseAPI parses a parameter of the JSON API. Only its JSON type decides the SQL type:
 // a list or object becomes text with its JSON, except that {"blob":"HEX"} is a
 // blob. (/v1 differs: there a list of small integers is a blob, as Corrosion's
 // clients expect.)
-func parseValue(raw json.RawMessage) (record.Value, error) {
+func ParseAPI(raw json.RawMessage) (record.Value, error) {
 	switch raw[0] {
 	case '[':
 		return record.Of(string(raw)), nil
@@ -35,29 +34,21 @@ func parseValue(raw json.RawMessage) (record.Value, error) {
 		return record.Value{Type: record.Blob, Data: string(data)}, nil
 	}
 	v, err := jsonvalue.Parse(raw)
-	if err == nil && v.Type == record.Real && !bytes.ContainsAny(raw, ".eE") {
-		return v, fmt.Errorf("%.40s is no integer of 64 bits, and a real would be another number: write it as a text, or with an exponent", raw)
+	if err == nil && v.Type == record.Real && isInteger(raw) {
+		return v, fmt.Errorf("%.40s is no integer of 64 bits, and a real would be another number: "+
+			"write it as a text, or with an exponent", raw)
 	}
 	return v, err
 }
 
-// AppendValue appends a value of a row. Text that is not UTF-8 cannot be a JSON
+// AppendAPI appends a value as the JSON API returns it. Text that is not UTF-8 cannot be a JSON
 // string; it becomes {"text":"HEX"}.
-func AppendValue(b []byte, v record.Value) []byte {
+func AppendAPI(b []byte, v record.Value) []byte {
 	if v.Type == record.Text && !utf8.ValidString(v.Data) {
-		return append(hex.AppendEncode(append(b, `{"text":"`...), []byte(v.Data)), `"}`...)
+		return appendHex(b, "text", v.Data)
 	}
 	return jsonvalue.Append(b, v)
 }
 
-// AppendRow appends a row as a JSON list.
-func AppendRow(b []byte, vs []record.Value) []byte {
-	b = append(b, '[')
-	for i, v := range vs {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = AppendValue(b, v)
-	}
-	return append(b, ']')
-}
+// AppendAPIRow appends a row as a JSON list: see [AppendAPI].
+func AppendAPIRow(b []byte, row Row) []byte { return jsonvalue.AppendList(b, row, AppendAPI) }

@@ -1,4 +1,4 @@
-package cell
+package sqlvalue
 
 import (
 	"encoding/hex"
@@ -9,18 +9,23 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 )
 
-// Field formats the value as a CSV field. NULL is empty. Text is quoted if
-// [FromField] would otherwise return something else; this includes the empty
+// Field formats a value as a CSV field. NULL is empty. Text is quoted if
+// [ParseField] would otherwise return something else; this includes the empty
 // text.
-func (v Value) Field() string {
-	if v == (Value{}) {
+func Field(v record.Value) string {
+	if v == (record.Value{}) {
 		return ""
 	}
-	text := v.Text()
-	if v.Type == record.Text && (FromField(text) != v || Shortened(text) || strings.TrimSpace(text) != text || strings.ContainsAny(text, ",\"\r\n\ufeff")) {
+	text := Text(v)
+	if v.Type == record.Text && needsQuotes(text) {
 		return `"` + strings.ReplaceAll(text, `"`, `""`) + `"`
 	}
 	return text
+}
+
+func needsQuotes(text string) bool {
+	return ParseField(text) != record.Of(text) || Shortened(text) || strings.TrimSpace(text) != text ||
+		strings.ContainsAny(text, ",\"\r\n\ufeff")
 }
 
 // shortened matches how spreadsheets display, and then save, numbers of more
@@ -31,20 +36,20 @@ var shortened = regexp.MustCompile(`^[+-]?[1-9]([.,]\d+)?E\+\d{2,}$`)
 // spreadsheet has shortened, for example an id. Its other digits are lost.
 func Shortened(s string) bool { return strings.Contains(s, "E+") && shortened.MatchString(s) }
 
-// FromField parses an unquoted field of a column without a type.
-func FromField(s string) Value {
+// ParseField parses an unquoted field of a column without a type.
+func ParseField(s string) record.Value {
 	switch s {
 	case "", `\N`:
-		return Value{}
+		return record.Value{}
 	case "inf":
-		return Value{Type: record.Real, Real: math.Inf(1)}
+		return record.Value{Type: record.Real, Real: math.Inf(1)}
 	case "-inf":
-		return Value{Type: record.Real, Real: math.Inf(-1)}
+		return record.Value{Type: record.Real, Real: math.Inf(-1)}
 	}
 	if digits, ok := strings.CutPrefix(s, "x'"); ok && strings.HasSuffix(digits, "'") {
 		if data, err := hex.DecodeString(digits[:len(digits)-1]); err == nil {
-			return Value{Type: record.Blob, Data: string(data)}
+			return record.Value{Type: record.Blob, Data: string(data)}
 		}
 	}
-	return ParsePlain(s)
+	return parsePlain(s)
 }

@@ -1,12 +1,22 @@
-// Package sqlvalue converts SQL values and rows to protobuf messages and back.
+// Package sqlvalue converts SQL values ([record.Value]) to the forms in which users send and read
+// them, and back. Each form has a file:
+//   - sqlvalue: protobuf messages
+//   - text: tables, and the arguments of commands
+//   - json: the JSON of commands
+//   - csv: the fields of CSV files
+//   - api: the JSON API of nodes and routers
+//
+// The reference pages document these forms, and scripts rely on them. Package jsonvalue has the form
+// that Corrosion's clients expect.
 package sqlvalue
 
 import (
-	"math"
-
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
+
+// Row is the values of one row. It is encoded as the JSON of commands: see [AppendJSON].
+type Row []record.Value
 
 // FromProto converts a message to a value. NaN becomes NULL, as in SQLite.
 func FromProto(v *clusterv1.Value) record.Value {
@@ -14,9 +24,6 @@ func FromProto(v *clusterv1.Value) record.Value {
 	case *clusterv1.Value_Integer:
 		return record.Of(k.Integer)
 	case *clusterv1.Value_Real:
-		if math.IsNaN(k.Real) {
-			return record.Value{}
-		}
 		return record.Of(k.Real)
 	case *clusterv1.Value_Text:
 		return record.Of(string(k.Text))
@@ -27,8 +34,8 @@ func FromProto(v *clusterv1.Value) record.Value {
 }
 
 // FromRow converts a message to a row.
-func FromRow(r *clusterv1.Row) []record.Value {
-	out := make([]record.Value, len(r.GetValues()))
+func FromRow(r *clusterv1.Row) Row {
+	out := make(Row, len(r.GetValues()))
 	for i, v := range r.GetValues() {
 		out[i] = FromProto(v)
 	}
