@@ -222,7 +222,7 @@ func (n *Node) evictGlobalNode(ctx context.Context, node, who string, _ bool) (b
 			continue
 		}
 		known, boot, peer = true, p.Boot, p
-		if p.State == mesh.Alive || p.State == mesh.Suspected {
+		if p.IsAlive() {
 			return 0, 0, fmt.Errorf("global node %q: %w: it runs; stop it first, and try again a few seconds later", node, admin.ErrInUse)
 		}
 	}

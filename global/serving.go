@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
@@ -178,7 +177,7 @@ func waitFor(ctx context.Context, done <-chan struct{}) error {
 func (n *Node) alivePeers() []record.Node {
 	var out []record.Node
 	for _, p := range n.mesh.Peers() {
-		if p.State == mesh.Alive || p.State == mesh.Suspected {
+		if p.IsAlive() {
 			out = append(out, p.Node)
 		}
 	}

@@ -2,12 +2,10 @@ package region
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/serve/alarm"
 )
@@ -75,29 +73,4 @@ func (n *Node) machineAlarms() trouble.Alarms {
 func (n *Node) workerArgs(args trouble.Args) trouble.Args {
 	args["region"], args["worker"] = string(n.cfg.Region), string(n.cfg.Node)
 	return args
-}
-
-// describeMachines names up to three machines and counts the rest.
-func describeMachines(ids map[fleet.MachineID]bool) string {
-	list := slices.Sorted(maps.Keys(ids))
-	if len(list) == 1 {
-		return fmt.Sprintf("machine %q", list[0])
-	}
-	if len(list) > 3 {
-		return fmt.Sprintf("machines %q, %q, %q and %d more", list[0], list[1], list[2], len(list)-3)
-	}
-	return "machines " + quoteNames(list)
-}
-
-// quoteNames returns `"a" and "b"`, or `"a", "b" and "c"`.
-func quoteNames[S ~string](list []S) string {
-	quoted := make([]string, len(list))
-	for i, s := range list {
-		quoted[i] = fmt.Sprintf("%q", s)
-	}
-	last := len(quoted) - 1
-	if last < 1 {
-		return strings.Join(quoted, "")
-	}
-	return strings.Join(quoted[:last], ", ") + " and " + quoted[last]
 }

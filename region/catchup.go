@@ -99,7 +99,7 @@ func (e *engine) catchUpWith(ctx context.Context, nodes []record.Node) (m catchU
 		return m, err
 	}
 	for _, p := range e.mesh.Peers() {
-		if m.answers[p.Node].Fit && isAlive(p) {
+		if m.answers[p.Node].Fit && p.IsAlive() {
 			m.fitPeers = append(m.fitPeers, p)
 		}
 	}
@@ -153,9 +153,6 @@ func (e *engine) withheldRecords(ctx context.Context) ([]store.Withheld, error) 
 	return list, nil
 }
 
-// isAlive reports whether membership considers a peer alive.
-func isAlive(p mesh.Peer) bool { return p.State == mesh.Alive || p.State == mesh.Suspected }
-
 // Begun returns nil once this node may write.
 func (e *engine) Begun(ctx context.Context) error { return e.db.Begun(ctx) }
 
@@ -178,7 +175,7 @@ func (e *engine) Everywhere(ctx context.Context, at record.Position) (bool, erro
 // livePeers lists the peers that membership considers alive.
 func (e *engine) livePeers() (out []record.Node) {
 	for _, peer := range e.mesh.Peers() {
-		if isAlive(peer) {
+		if peer.IsAlive() {
 			out = append(out, peer.Node)
 		}
 	}

@@ -96,9 +96,9 @@ func (e evictor) findEnd(ctx context.Context, name record.Node) (boot uint64, at
 			continue
 		}
 		boot = max(boot, p.Boot)
-		if isAlive(p) && e.respondsNow(ctx, name) {
+		if p.IsAlive() && e.respondsNow(ctx, name) {
 			return 0, at, false, errRuns
-		} else if isAlive(p) {
+		} else if p.IsAlive() {
 			return 0, at, true, errors.New("its node does not answer, but did a few seconds ago; try again in a few seconds")
 		}
 	}

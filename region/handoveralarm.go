@@ -23,7 +23,7 @@ func (h *handovers) alarms() trouble.Alarms {
 	open, _ := h.n.hub.Handovers()
 	out := handoverAlarms(h.n.cfg.Region, open, time.Now().Add(h.n.cfg.AlarmsEarlier), h.n.hub.Suspect)
 	if ids := h.waitingForList(open); len(ids) > 0 && !h.n.unconfirmed.mustReconcile() {
-		out.Raise(trouble.HandoverWaits, h.n.workerArgs(trouble.Args{"machines": describeMachines(ids)}))
+		out.Raise(trouble.HandoverWaits, h.n.workerArgs(trouble.Args{"machines": trouble.NameFew("machine", maps.Keys(ids))}))
 	}
 	return out
 }
@@ -55,7 +55,7 @@ func contestedArgs(region fleet.Region, id fleet.MachineID, all []claim.Verdict,
 		}
 	}
 	slices.Sort(on)
-	args := trouble.Args{"region": string(region), "machine": string(id), "workers": quoteNames(on), "silent": firstSuspect(suspect, on...)}
+	args := trouble.Args{"region": string(region), "machine": string(id), "workers": trouble.QuoteNames(on), "silent": firstSuspect(suspect, on...)}
 	answering := append(slices.DeleteFunc(on, suspect), "", "")
 	args["worker"], args["other"] = string(answering[0]), string(answering[1])
 	return args

@@ -216,11 +216,7 @@ func describeRefusal(err error) (trouble.Cause, trouble.Args) {
 		return trouble.ListShrinks, trouble.Args{"count": strconv.Itoa(e.Ends), "total": strconv.Itoa(e.Claims)}
 	}
 	if e, ok := errors.AsType[*ledger.LostAddressError](err); ok {
-		ids := map[fleet.MachineID]bool{}
-		for _, id := range e.IDs {
-			ids[id] = true
-		}
-		return trouble.ListLacksAddresses, trouble.Args{"machines": describeMachines(ids)}
+		return trouble.ListLacksAddresses, trouble.Args{"machines": trouble.NameFew("machine", slices.Values(e.IDs))}
 	}
 	return trouble.ListInvalid, trouble.Args{"detail": fmt.Sprintf("%.600s", status.Convert(err).Message())}
 }

@@ -3,7 +3,6 @@ package region
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -24,7 +23,6 @@ const (
 	outageAlarmAfter   = time.Minute      // an app without traffic raises an alarm after this time
 	startingAlarmAfter = 10 * time.Minute // the same, for an app with a machine that is starting
 	maxOutageAlarms    = 10               // limit of alarms with different reasons
-	maxNamedApps       = 3                // limit of apps that one alarm names
 )
 
 // outages tracks the apps of the region that have machines, none of which gets traffic.
@@ -136,12 +134,7 @@ func outageAlarms(region fleet.Region, all map[fleet.App]outage, now time.Time) 
 			out.Raise(trouble.MoreUnroutable, trouble.Args{"region": string(region), "count": strconv.Itoa(len(why) - maxOutageAlarms)})
 			return out
 		}
-		named := "app " + quoteNames(apps[:1])
-		if more := len(apps) - maxNamedApps; more > 0 {
-			named = fmt.Sprintf("apps %q, %q, %q and %d more", apps[0], apps[1], apps[2], more)
-		} else if len(apps) > 1 {
-			named = "apps " + quoteNames(apps)
-		}
+		named := trouble.NameFew("app", slices.Values(apps))
 		out.Raise(trouble.AppsUnroutable, trouble.Args{"apps": named, "region": string(region), "reason": reason, "app": string(apps[0])})
 	}
 	return out

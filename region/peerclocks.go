@@ -43,7 +43,7 @@ func (e *engine) askTimes(ctx context.Context, most int) []hlc.Reading {
 		out []hlc.Reading
 		all sync.WaitGroup
 	)
-	peers := slices.DeleteFunc(slices.Clone(e.mesh.Peers()), func(p mesh.Peer) bool { return !isAlive(p) })
+	peers := slices.DeleteFunc(slices.Clone(e.mesh.Peers()), func(p mesh.Peer) bool { return !p.IsAlive() })
 	if most > 0 && most < len(peers) {
 		rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 		peers = peers[:most]

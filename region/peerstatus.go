@@ -43,7 +43,7 @@ func (e *engine) statusOf(ctx context.Context, node record.Node) (*regionv1.Stat
 func (e *engine) statusOfAll(ctx context.Context) []*regionv1.StatusResponse {
 	ctx, cancel := context.WithTimeout(ctx, statusAsk)
 	defer cancel()
-	peers := slices.DeleteFunc(slices.Clone(e.mesh.Peers()), func(p mesh.Peer) bool { return !isAlive(p) })
+	peers := slices.DeleteFunc(slices.Clone(e.mesh.Peers()), func(p mesh.Peer) bool { return !p.IsAlive() })
 	out := make([]*regionv1.StatusResponse, len(peers))
 	var all sync.WaitGroup
 	for i, p := range peers {

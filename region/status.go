@@ -87,7 +87,7 @@ func (n *Node) memberList(ctx context.Context) []*regionv1.Member {
 	connected := n.members.connectedPeers()
 	var out []*regionv1.Member
 	for _, p := range peers {
-		if at, gone := evicted[p.Node]; gone && p.Boot <= at && !isAlive(p) {
+		if at, gone := evicted[p.Node]; gone && p.Boot <= at && !p.IsAlive() {
 			continue
 		}
 		age := n.members.stateAge(p)

@@ -272,6 +272,6 @@ func (u *unconfirmedMachines) alarms() (out trouble.Alarms) {
 	if u.evictedBoot > u.listedBoot {
 		cause = trouble.UnconfirmedAfterEviction
 	}
-	out.Raise(cause, u.n.workerArgs(trouble.Args{"machines": describeMachines(u.ids)}))
+	out.Raise(cause, u.n.workerArgs(trouble.Args{"machines": trouble.NameFew("machine", maps.Keys(u.ids))}))
 	return out
 }

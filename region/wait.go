@@ -92,7 +92,7 @@ func (e *engine) waitPeers(ctx context.Context, points []record.Position, left t
 	found := make([][]*regionv1.Lack, len(peers))
 	var asked errgroup.Group
 	for i, peer := range peers {
-		if !isAlive(peer) {
+		if !peer.IsAlive() {
 			continue
 		}
 		asked.Go(func() error {

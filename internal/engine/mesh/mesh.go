@@ -82,6 +82,9 @@ const (
 	Draining   State = 5 // it announced that its host is being drained
 )
 
+// IsAlive reports whether membership considers the peer alive.
+func (p Peer) IsAlive() bool { return p.State == Alive || p.State == Suspected }
+
 // Handler receives messages from peers. Its methods are called concurrently.
 type Handler interface {
 	// Frame is called with each received frame, after PeerChanged was called for its

@@ -39,7 +39,7 @@ func (p *Peers) Changed(peer mesh.Peer, connected bool) {
 	if peer.State != mesh.Dead {
 		p.deaths[peer.Node] = slices.DeleteFunc(p.deaths[peer.Node], func(at time.Time) bool { return time.Since(at) < minDeath })
 	}
-	if peer.State == mesh.Alive || peer.State == mesh.Suspected {
+	if peer.IsAlive() {
 		p.alive[peer.Node] = connected
 		return
 	}
