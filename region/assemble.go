@@ -1,139 +1,228 @@
 package region
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"path/filepath"
-	"time"
-
-	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/action"
+	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
-	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/api"
+	"github.com/firebreak-dev/firebreak/region/barrier"
+	"github.com/firebreak-dev/firebreak/region/clock"
+	"github.com/firebreak-dev/firebreak/region/evict"
+	"github.com/firebreak-dev/firebreak/region/fitness"
+	"github.com/firebreak-dev/firebreak/region/handover/driver"
 	"github.com/firebreak-dev/firebreak/region/ledger"
+	"github.com/firebreak-dev/firebreak/region/massend"
+	"github.com/firebreak-dev/firebreak/region/member"
+	"github.com/firebreak-dev/firebreak/region/outage"
+	"github.com/firebreak-dev/firebreak/region/peer"
+	"github.com/firebreak-dev/firebreak/region/probe"
 	"github.com/firebreak-dev/firebreak/region/read"
-	"github.com/firebreak-dev/firebreak/region/report/reporter"
-	"github.com/firebreak-dev/firebreak/region/table"
-	"github.com/firebreak-dev/firebreak/region/watch"
+	"github.com/firebreak-dev/firebreak/region/reseed"
+	"github.com/firebreak-dev/firebreak/region/status"
+	"github.com/firebreak-dev/firebreak/region/unconfirmed"
 )
 
-// assemble creates the parts between the store and the listeners.
-func (n *Node) assemble() (err error) {
+// assemble creates the parts between the engine and the listeners, and then the servers.
+func (n *Node) assemble(start *reseed.Start) error {
 	cfg := n.cfg
-	n.metrics = newMetrics(cfg.Registry)
-	n.probes = newProbes(n)
-	if err := n.openFacts(); err != nil {
-		return err
-	}
-	n.hub, err = watch.New(watch.Config{
-		Region: cfg.Region, Store: n.db, OnEntry: n.onEntry,
-		Logger: n.log, Metrics: cfg.Registry, Progress: n.watchdog.Loop("hub", loopTimeout).Mark,
+	n.probes = probe.New(probe.Config{
+		Self: cfg.Node, Started: n.started, Store: n.db, Logger: n.log, Metrics: cfg.Registry,
 	})
-	if err != nil {
-		return err
-	}
-	n.handovers = newHandovers(n)
-	if n.unconfirmed, err = openUnconfirmed(n); err != nil {
-		return err
-	}
-	n.massEnds, n.outages = openMassEnds(n), newOutages(n)
-	n.fitness, n.members = newFitnessMonitor(n), newMembers(n)
-	w := n.db.Incarnation()
-	packing, err := replica.NewPacking(table.Dictionaries()...)
-	if err != nil {
-		return err
-	}
-	n.runner, err = runner.New(runner.Config{
-		Node: w.Node, Store: n.db, Mesh: n.mesh, Packing: packing, Start: len(cfg.Seeds) > 0,
-		Fit: n.fitness.fitSinceStart, OnTaken: n.unconfirmed.noteForeignChange, Freeze: n.control.FreezeEgress,
-		Seed: n.jitterSeed(), Logger: n.log, Metrics: cfg.Registry, Progress: n.watchdog.Loop("replica", loopTimeout).Mark,
+	actions := action.Open(action.Config{
+		Dir: cfg.Data, Region: string(cfg.Region), Node: string(cfg.Node), Logger: n.log,
 	})
-	if err != nil {
+	if err := n.openFacts(actions); err != nil {
 		return err
 	}
-	n.reader = &read.Reader{Region: cfg.Region, Store: n.db, Index: n.hub}
-	n.ledger, err = ledger.New(ledger.Config{
-		Region: cfg.Region, Worker: cfg.Node, Store: probingStore{n.db, n.probes.failed}, Index: n.hub, Peers: &n.engine, OnConfirmed: n.unconfirmed.confirm, BeginFullList: n.unconfirmed.beginFullList,
-		CopyState: n.handovers.copyState, OnStopRequired: n.handovers.instructionsChanged.Fire,
+	if err := n.openHub(); err != nil {
+		return err
+	}
+	if err := n.openUnconfirmed(); err != nil {
+		return err
+	}
+	n.massEnds = massend.Open(massend.Config{
+		Self: cfg.self(), Data: cfg.Data, Index: n.hub, Now: cfg.Now, Logger: n.log,
 	})
-	if err != nil {
+	if err := n.openRunner(); err != nil {
 		return err
 	}
-	if n.remover, err = ledger.NewRemover(n.ledger, filepath.Join(cfg.Data, "destroyed.json")); err != nil {
-		return err
-	}
-	if cfg.Gateway && len(cfg.Globals) > 0 {
-		if err := n.assembleReporter(); err != nil {
-			return err
-		}
-	}
-	if cfg.Registry != nil {
-		if err := cfg.Registry.Register(gauges{n}); err != nil {
-			return fmt.Errorf("metrics: %w", err)
-		}
-	}
-	n.assembleServers()
-	if cfg.CheckpointDir != "" {
-		to, err := address.Parse(cfg.CheckpointDir)
-		if err != nil {
-			return fmt.Errorf("checkpoints: %w", err)
-		}
-		n.checkpoints, err = checkpoint.New(checkpoint.Config{
-			To: to, Database: n.dbPath(), State: checkpoint.StateDir(n.dbPath()), Store: n.db,
-			Command: cfg.CheckpointChild, Drill: cfg.CheckpointDrill, Logger: n.log, Metrics: cfg.Registry,
-		})
-		return err
-	}
-	return nil
-}
 
-func (n *Node) assembleReporter() (err error) {
-	cfg := n.cfg
-	n.reporter, err = reporter.New(reporter.Config{
-		Fleet: cfg.Fleet, Region: cfg.Region, Node: cfg.Node, Locality: cfg.Locality,
-		Generation: presence.Generation{Number: cfg.Generation.Number, Bits: cfg.Generation.Bits},
-		Boot:       func() uint64 { return n.db.Incarnation().Boot }, Evicted: (*reporterView)(n).evicted,
-		SchemaHash: schemaHash(n.db.Tables()), Globals: cfg.Globals,
-		Dial: func(addr string) (*grpc.ClientConn, error) {
-			return rpc.DialVia(cfg.Network, addr, cfg.Identity, identity.HasRole(cfg.Fleet, identity.Global))
+	n.peers = &peer.Client{Mesh: n.mesh, Runner: n.runner, Store: n.db}
+	statuses := &status.Peers{Self: cfg.self(), Mesh: n.mesh}
+	n.assembleMembership(start, statuses)
+	rows, err := n.assembleLedger()
+	if err != nil {
+		return err
+	}
+	reader := &read.Reader{Region: cfg.Region, Store: n.db, Index: n.hub}
+	n.outages = outage.New(outage.Config{
+		Region: cfg.Region, Index: n.hub, Machines: reader.Machines, Now: cfg.Now, AlarmsEarlier: cfg.AlarmsEarlier,
+	})
+	clocks := &clock.Peers{Mesh: n.mesh, Now: cfg.Now, Frozen: n.control.FreezeEgress}
+	n.clock = clock.New(clock.Config{Now: cfg.Now, Ask: clocks.Ask, Logger: n.log, Metrics: cfg.Registry})
+	if err := n.assembleReporter(); err != nil {
+		return err
+	}
+	if err := n.assembleCheckpoints(); err != nil {
+		return err
+	}
+	if err := n.assembleStatus(statuses); err != nil {
+		return err
+	}
+
+	waits := &barrier.Barrier{Self: record.Node(cfg.Node), Store: n.db, Mesh: n.mesh}
+	evictor := n.newEvictor(clocks)
+	n.handler = peer.NewHandler(peer.HandlerConfig{
+		Runner: n.runner,
+		Answers: map[byte]peer.Answer{
+			peer.WaitTag:      waits.Answer,
+			peer.ClockTag:     clocks.Answer,
+			peer.ConnectedTag: evictor.Answer,
+			peer.StatusTag:    n.status.Answer,
+			peer.RunsTag:      n.handovers.Answer,
 		},
-		View: (*reporterView)(n), Alone: n.fitness.isAlone, Freeze: n.control.FreezeEgress, Seed: n.jitterSeed(),
-		Progress: n.watchdog.Loop("reporter", loopTimeout).Mark, Logger: n.log, Metrics: cfg.Registry,
+		Observers: []func(mesh.Peer, bool){n.probes.PeerChanged, n.members.PeerChanged, n.facts.Peers.Changed},
+		Metrics:   cfg.Registry,
 	})
-	if err != nil {
-		return fmt.Errorf("reporter: %w", err)
+	service := n.newAPI(rows, reader, waits)
+	n.assembleGRPC(service, evictor, actions)
+	if err := n.openHTTP(service, actions); err != nil {
+		return err
 	}
-	return nil
+	return n.openAdmin()
 }
 
-func (n *Node) assembleServers() {
-	n.servers.api = &api.Server{
-		Worker: n.cfg.Node, Ledger: n.ledger, Reader: n.reader, Hub: n.hub, SQL: n.db, Write: n.db, Live: n.liveQueries, Schemas: apiSchema{n.db, n}, Node: n, Reseeds: n.reseeds, ListEvents: n.massEnds,
-		Watches: &watch.Server{Hub: n.hub, Reader: n.reader, Coverage: n.Coverage, StatusChanged: &n.fitness.coverageChanged, MustReconcile: n.unconfirmed.mustReconcile},
-	}
-	n.servers.api.Watches.WaitAfter = n.servers.api.WaitAfter
-	info := admin.NewService(admin.Info{
-		Version: n.cfg.Version, Role: "region", Fleet: n.cfg.Fleet, Cluster: n.cfg.cluster(), Node: string(n.cfg.Node), Started: time.Now(),
-		Registry: n.cfg.Registry, Files: n.cfg.SupportFiles,
-	}, n.control).WithStores(func() []admin.Lane { return []admin.Lane{{Records: n.db}} }).
-		WithClock(n.db.Incarnation).WithWorkers(evictor{&n.engine, n.grpcAddress()}.evictWorker)
-	n.servers.grpc = rpc.NewServer(rpc.ServerConfig{
-		Identity: n.cfg.Identity, Callers: &n.facts.Callers, Succeeded: n.actions.Record, Logger: n.log, Metrics: n.cfg.Registry,
-		HTTP: admin.Public(admin.Config{Ready: n.ready, Alarms: n.facts.Alarms, Registry: n.cfg.Registry}),
+func (n *Node) openFacts(actions *action.Journal) (err error) {
+	databases := []facts.Database{probedDatabase{n.db, n.probes}}
+	n.facts, err = facts.New(facts.Config{
+		Identity: n.cfg.Identity, Data: n.cfg.Data,
+		Address: cmp.Or(n.cfg.GRPCAdvertise, n.cfg.GRPC), Gossip: n.mesh.Addr,
+		Databases: func() []facts.Database { return databases }, Actions: actions.Latest,
+		Logger: n.log, Metrics: n.cfg.Registry,
 	})
-	regionv1.RegisterRegionServiceServer(n.servers.grpc, n.servers.api)
-	adminv1.RegisterAdminServiceServer(n.servers.grpc, info)
-	if n.servers.socketListener != nil {
-		n.servers.socket = rpc.NewServer(rpc.ServerConfig{Local: true, Fleet: n.cfg.Fleet, Succeeded: n.actions.Record, Logger: n.log, Metrics: n.cfg.Registry})
-		regionv1.RegisterRegionServiceServer(n.servers.socket, n.servers.api)
-		adminv1.RegisterAdminServiceServer(n.servers.socket, info)
+	return err
+}
+
+// probedDatabase is the node's database. Its probe also finds failures that are not the disk's,
+// such as a lock that another program holds.
+type probedDatabase struct {
+	*sqlite.DB
+	probes *probe.Prober
+}
+
+// WriteError implements [facts.Database].
+func (d probedDatabase) WriteError() error { return cmp.Or(d.DB.WriteError(), d.probes.WriteError()) }
+
+func (n *Node) openUnconfirmed() (err error) {
+	n.unconfirmed, err = unconfirmed.Open(unconfirmed.Config{
+		Self: n.cfg.self(), Data: n.cfg.Data, Store: n.db, Index: n.hub,
+		OnChange: func() {
+			n.coverageChanged.Fire() // watches tell the daemon that it must reconcile
+			n.instructionsChanged.Fire()
+		},
+		OnListed: func() { n.handovers.DaemonChanged() },
+		Logger:   n.log, Metrics: n.cfg.Registry,
+	})
+	return err
+}
+
+// assembleMembership creates the parts that judge this node's place in its region.
+func (n *Node) assembleMembership(start *reseed.Start, statuses *status.Peers) {
+	cfg := n.cfg
+	source := &fitness.Replica{
+		Self: record.Node(cfg.Node), Started: n.started, Store: n.db, Index: n.hub,
+		Peers: n.mesh.Peers, Survey: n.peers.Survey,
+	}
+	n.members = member.New(member.Config{
+		Self: cfg.Node, Started: n.started, Store: n.db, Index: n.hub, Peers: n.mesh.Peers, Known: source.Known,
+		Behind: func() map[record.Node]uint64 { return n.runner.Stats().Behind },
+		Tick:   n.probes.Tick, Logger: n.log, Metrics: cfg.Registry,
+	})
+	n.reseeder = reseed.New(reseed.Config{
+		Fleet: cfg.Fleet, Cluster: cfg.cluster(), Self: cfg.self(), Address: n.grpcAddress(),
+		Database: cfg.dbPath(), Tables: n.db.Tables, Restore: cfg.Restore,
+		Listed: n.unconfirmed.DaemonHasListed, Statuses: statuses.OfAll,
+		Connected: n.members.ConnectedCount, LaterGeneration: n.mesh.LaterGeneration,
+		Now: cfg.Now, Logger: n.log,
+	}, start)
+	n.fitness = fitness.New(fitness.Config{
+		Region: cfg.Region, Gateway: cfg.Gateway, Seedless: len(cfg.Seeds) == 0,
+		Started: n.started, AlarmsEarlier: cfg.AlarmsEarlier,
+		Source: source, Connected: n.members.ConnectedCount, Unsettled: n.reseeder.UnsettledReason,
+		SchemaPending: n.schemaFiles.Pending, LastKnownCurrent: n.probes.LastKnownCurrent,
+		OnChange: n.coverageChanged.Fire, Logger: n.log, Metrics: cfg.Registry,
+	})
+}
+
+// assembleLedger creates the ledger and the other parts that write the worker's rows or
+// instruct its daemon.
+func (n *Node) assembleLedger() (*ledger.Ledger, error) {
+	cfg := n.cfg
+	rows, err := ledger.New(ledger.Config{
+		Region: cfg.Region, Worker: cfg.Node, Store: n.probes.Store(), Index: n.hub, Peers: n.peers,
+		OnConfirmed: n.unconfirmed.Confirm, BeginFullList: n.unconfirmed.BeginFullList,
+		CopyState:      func(id fleet.MachineID) claim.LocalCopy { return n.handovers.CopyState(id) },
+		OnStopRequired: n.instructionsChanged.Fire,
+	})
+	if err != nil {
+		return nil, err
+	}
+	remover, err := ledger.NewRemover(rows, filepath.Join(cfg.Data, "destroyed.json"))
+	if err != nil {
+		return nil, err
+	}
+	n.sweeper = ledger.NewSweeper(remover, n.log, cfg.Registry)
+	n.workerRow = &workerRow{
+		locality: cfg.Locality, gateway: n.gatewayAddress(),
+		ledger: rows, failed: n.db.Failed, seed: uint64(n.jitterSeed()), log: n.log,
+	}
+	n.handovers = driver.New(driver.Config{
+		Self: cfg.self(), Started: n.started, AlarmsEarlier: cfg.AlarmsEarlier,
+		Index: n.hub, Ledger: rows, Lists: n.unconfirmed,
+		Mesh: n.mesh, Survey: n.peers.Survey, Received: n.db.At, Changed: &n.instructionsChanged,
+	})
+	return rows, nil
+}
+
+// assembleCheckpoints creates the supervisor of checkpoints if a storage is configured.
+func (n *Node) assembleCheckpoints() error {
+	cfg := n.cfg
+	if cfg.CheckpointDir == "" {
+		return nil
+	}
+	to, err := address.Parse(cfg.CheckpointDir)
+	if err != nil {
+		return fmt.Errorf("checkpoints: %w", err)
+	}
+	n.checkpoints, err = checkpoint.New(checkpoint.Config{
+		To: to, Database: cfg.dbPath(), State: checkpoint.StateDir(cfg.dbPath()), Store: n.db,
+		Command: cfg.CheckpointChild, Drill: cfg.CheckpointDrill, Logger: n.log, Metrics: cfg.Registry,
+	})
+	return err
+}
+
+func (n *Node) newEvictor(clocks *clock.Peers) *evict.Evictor {
+	cfg := n.cfg
+	return &evict.Evictor{
+		Region: cfg.Region, Self: record.Node(cfg.Node), GRPC: n.grpcAddress(),
+		Store: n.db, Mesh: n.mesh, Survey: n.peers.Survey, Workers: n.hub.Workers,
+		Connected: n.members.Connected, Responds: clocks.Responds,
+		RespondsAt: func(ctx context.Context, node record.Node, address string) bool {
+			expect := identity.Named(string(node), identity.SameCluster(cfg.Fleet, cfg.cluster()))
+			return rpc.Answers(ctx, cfg.Network, address, cfg.Identity, expect)
+		},
+		Logger: n.log,
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
@@ -116,3 +118,8 @@ func (c Config) withDefaults() Config {
 
 // cluster returns the name of the node's cluster.
 func (c Config) cluster() string { return "region/" + string(c.Region) }
+
+// self returns the location of the node's worker.
+func (c Config) self() claim.Location { return claim.Location{Region: c.Region, Worker: c.Node} }
+
+func (c Config) dbPath() string { return filepath.Join(c.Data, "node.db") }

@@ -4,17 +4,17 @@ import (
 	"context"
 	"fmt"
 	"hash/fnv"
-	"log/slog"
 	"path/filepath"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/live"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/serve/control"
-	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
+	"github.com/firebreak-dev/firebreak/region/schemafile"
 	"github.com/firebreak-dev/firebreak/region/table"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
@@ -23,28 +23,15 @@ import (
 // Loops mark progress every few seconds; a slow disk may delay them.
 const loopTimeout = 30 * time.Second
 
-// engine stores the rows of the region and replicates them. It works without the
-// services that Node adds, and asks other nodes on their behalf.
-type engine struct {
-	// Set by New, then constant.
-	cfg      Config
-	log      *slog.Logger
-	started  time.Time
-	control  *control.Control
-	watchdog *watchdog.Watchdog
-	db       *sqlite.DB
-	mesh     *quic.Mesh
-	runner   *runner.Runner
-	hub      *watch.Hub
-}
-
-func (e *engine) openStore(ctx context.Context) (err error) {
-	e.db, err = sqlite.Open(ctx, sqlite.Config{
-		Path: e.dbPath(), Fleet: e.cfg.Fleet, Cluster: e.cfg.cluster(), Node: record.Node(e.cfg.Node),
+func (n *Node) openStore(ctx context.Context) (err error) {
+	n.db, err = sqlite.Open(ctx, sqlite.Config{
+		Path: n.cfg.dbPath(), Fleet: n.cfg.Fleet, Cluster: n.cfg.cluster(), Node: record.Node(n.cfg.Node),
 		Definitions: true, Tables: table.All(), Views: table.Views(),
-		Durability: e.cfg.Durability, SetAside: true, MaxWithheld: e.cfg.MaxWithheld, Program: e.cfg.Version, Budget: sqlite.Budget{Rate: writerRate, Burst: writerBurst}, Progress: e.watchdog.Loop("store", loopTimeout).Mark, Trip: e.cfg.Trip,
-		Now: e.cfg.Now, Peers: len(e.cfg.Seeds) > 0,
-		Logger: e.log, Metrics: e.cfg.Registry,
+		Durability: n.cfg.Durability, SetAside: true, MaxWithheld: n.cfg.MaxWithheld, Program: n.cfg.Version,
+		Budget:   sqlite.Budget{Rate: writerRate, Burst: writerBurst},
+		Progress: n.watchdog.Loop("store", loopTimeout).Mark, Trip: n.cfg.Trip,
+		Now: n.cfg.Now, Peers: len(n.cfg.Seeds) > 0,
+		Logger: n.log, Metrics: n.cfg.Registry,
 	})
 	return err
 }
@@ -57,71 +44,83 @@ const (
 	writerBurst = 200_000 // records
 )
 
-// openMesh opens the mesh. gateway is the gRPC address that routers dial; empty if this node
-// is no gateway.
-func (e *engine) openMesh(gateway string) (err error) {
-	w := e.db.Incarnation()
+// openSchema loads the schema files, or arranges that they are loaded once the node runs.
+func (n *Node) openSchema(ctx context.Context) (err error) {
+	n.schemaFiles, err = schemafile.Open(ctx, schemafile.Config{
+		Dir: n.cfg.Schema, Self: n.cfg.Node, Seedless: len(n.cfg.Seeds) == 0, DB: n.db,
+		OtherVersions: func() []record.Node {
+			if n.mesh == nil { // at the start of a node without seeds
+				return nil
+			}
+			return n.mesh.OtherVersions()
+		},
+		WaitJoined:  func(ctx context.Context) error { return n.fitness.WaitJoined(ctx) },
+		OnFirstLoad: n.coverageChanged.Fire, Logger: n.log,
+	})
+	return err
+}
+
+func (n *Node) openMesh() (err error) {
+	w := n.db.Incarnation()
 	cfg := quic.Config{
-		Identity: e.cfg.Identity, Fleet: e.cfg.Fleet, Cluster: e.cfg.cluster(), Generation: e.cfg.Generation,
-		Node: w.Node, Boot: w.Boot, Bits: w.Bits, Locality: e.cfg.Locality,
-		Bind: e.cfg.Gossip, Advertise: e.cfg.GossipAdvertise, ProbeInterval: e.cfg.ProbeInterval,
-		Seeds: e.cfg.Seeds, PeersFile: filepath.Join(e.cfg.Data, "peers"),
-		Gateway: gateway, Version: e.cfg.Version, Denied: e.control.DenyNode, Logger: e.log, Metrics: e.cfg.Registry,
+		Identity: n.cfg.Identity, Fleet: n.cfg.Fleet, Cluster: n.cfg.cluster(), Generation: n.generation,
+		Node: w.Node, Boot: w.Boot, Bits: w.Bits, Locality: n.cfg.Locality,
+		Bind: n.cfg.Gossip, Advertise: n.cfg.GossipAdvertise, ProbeInterval: n.cfg.ProbeInterval,
+		Seeds: n.cfg.Seeds, PeersFile: filepath.Join(n.cfg.Data, "peers"),
+		Gateway: n.gatewayAddress(), Version: n.cfg.Version, Denied: n.control.DenyNode,
+		Logger: n.log, Metrics: n.cfg.Registry,
 	}
-	if cfg.Conn, err = e.cfg.Network.ListenPacket(e.cfg.Gossip); err != nil {
+	if cfg.Conn, err = n.cfg.Network.ListenPacket(n.cfg.Gossip); err != nil {
 		return fmt.Errorf("mesh: %w", err)
 	}
-	if e.mesh, err = quic.Listen(cfg); err != nil {
+	if n.mesh, err = quic.Listen(cfg); err != nil {
 		_ = cfg.Conn.Close() // closes it a second time, unless the mesh refused its configuration
 	}
 	return err
 }
 
-func (e *engine) dbPath() string { return filepath.Join(e.cfg.Data, "node.db") }
-
-// changesetsBehind returns how many changesets this node lacked when it last compared
-// with the peer that was furthest ahead.
-func (e *engine) changesetsBehind() (most uint64) {
-	for _, lacks := range e.runner.Stats().Behind {
-		most = max(most, lacks)
-	}
-	return most
+// openLive opens the engine for live queries.
+func (n *Node) openLive() (err error) {
+	n.liveQueries, err = live.New(live.Config{
+		DB: n.db, Path: filepath.Join(n.cfg.Data, "watches"),
+		Progress: n.watchdog.Loop("live", loopTimeout).Mark, Logger: n.log, Metrics: n.cfg.Registry,
+	})
+	return err
 }
 
-// retryWrite repeats a local write until it succeeds or ctx ends. It returns an error
-// only if the database has failed for good.
-func (e *engine) retryWrite(ctx context.Context, what string, do func() error) error {
-	pause := backoff.New(backoff.Config{Base: time.Second, Max: 30 * time.Second}, uint64(e.jitterSeed()))
-	for {
-		err := do()
-		if err == nil || ctx.Err() != nil {
-			return nil
-		}
-		if failed := e.db.Failed(); failed != nil {
-			return fmt.Errorf("%s: %w", what, failed)
-		}
-		e.log.Warn("local write failed, will be repeated", "what", what, "err", err)
-		if backoff.Wait(ctx, pause.Next()) != nil {
-			return nil
-		}
+// openHub creates the index of machines, which also serves watches.
+func (n *Node) openHub() (err error) {
+	n.hub, err = watch.New(watch.Config{
+		Region: n.cfg.Region, Store: n.db,
+		OnEntry: func(e store.Entry) {
+			n.status.CountChange()
+			n.probes.OnEntry(e)
+			n.unconfirmed.OnEntry(e)
+		},
+		Logger: n.log, Metrics: n.cfg.Registry, Progress: n.watchdog.Loop("hub", loopTimeout).Mark,
+	})
+	return err
+}
+
+// openRunner creates the replication.
+func (n *Node) openRunner() error {
+	packing, err := replica.NewPacking(table.Dictionaries()...)
+	if err != nil {
+		return err
 	}
+	n.runner, err = runner.New(runner.Config{
+		Node: n.db.Incarnation().Node, Store: n.db, Mesh: n.mesh, Packing: packing, Start: len(n.cfg.Seeds) > 0,
+		Fit:     func() bool { return n.fitness.FitSinceStart() },
+		OnTaken: n.unconfirmed.NoteForeignChange, Freeze: n.control.FreezeEgress, Seed: n.jitterSeed(),
+		Logger: n.log, Metrics: n.cfg.Registry, Progress: n.watchdog.Loop("replica", loopTimeout).Mark,
+	})
+	return err
 }
 
 // jitterSeed returns a random seed that differs between nodes, so that nodes that start
 // together do not act at the same moments.
-func (e *engine) jitterSeed() int64 {
+func (n *Node) jitterSeed() int64 {
 	h := fnv.New64a()
-	fmt.Fprint(h, e.db.Incarnation())
+	fmt.Fprint(h, n.db.Incarnation())
 	return int64(h.Sum64())
-}
-
-// close closes what is open, in reverse order.
-func (e *engine) close() (errs []error) {
-	if e.mesh != nil {
-		errs = append(errs, e.mesh.Close())
-	}
-	if e.db != nil {
-		errs = append(errs, e.db.Close())
-	}
-	return errs
 }

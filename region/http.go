@@ -5,33 +5,29 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net/http"
-	"path/filepath"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/live"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/api"
 	"github.com/firebreak-dev/firebreak/region/compat"
 	"github.com/firebreak-dev/firebreak/region/jsonapi"
 )
 
-// openLive opens the engine for live queries.
-func (n *Node) openLive() (err error) {
-	n.liveQueries, err = live.New(live.Config{
-		DB: n.db, Path: filepath.Join(n.cfg.Data, "watches"),
-		Progress: n.watchdog.Loop("live", loopTimeout).Mark, Logger: n.log, Metrics: n.cfg.Registry,
-	})
-	return err
-}
-
 // openHTTP opens the HTTP listener if an address is configured.
-func (n *Node) openHTTP() (err error) {
+func (n *Node) openHTTP(service *api.Server, actions *action.Journal) (err error) {
 	if n.cfg.HTTP == "" {
 		return nil
 	}
-	v1 := compat.New(compat.Config{DB: n.db, Live: n.liveQueries, Node: (*httpNode)(n), Token: n.cfg.HTTPToken, Endpoint: n.cfg.HTTPEndpoint, Logger: n.log})
-	own := jsonapi.New(jsonapi.Config{API: recordedAPI{n.servers.api, n.actions}, Watches: n.servers.api.Watches, Refused: n.massEnds.ListRefused, Token: n.cfg.HTTPToken, Logger: n.log})
+	v1 := compat.New(compat.Config{
+		DB: n.db, Live: n.liveQueries, Node: httpNode{service.Barrier, n.health},
+		Token: n.cfg.HTTPToken, Endpoint: n.cfg.HTTPEndpoint, Logger: n.log,
+	})
+	own := jsonapi.New(jsonapi.Config{
+		API: recordedAPI{service, actions}, Watches: service.Watches, Refused: n.massEnds.ListRefused,
+		Token: n.cfg.HTTPToken, Logger: n.log,
+	})
 	mux := http.NewServeMux()
 	mux.Handle("/v1/", v1)
 	mux.Handle("/api/v1/", own)
@@ -40,7 +36,10 @@ func (n *Node) openHTTP() (err error) {
 	if n.cfg.HTTPS {
 		secure = n.cfg.Identity.Public()
 	}
-	n.servers.http, err = httpd.New(httpd.Config{Name: "HTTP", Listen: n.cfg.HTTP, TLS: secure, Handler: mux, Secured: n.cfg.HTTPToken != "", Logger: n.log, Metrics: n.cfg.Registry})
+	n.servers.http, err = httpd.New(httpd.Config{
+		Name: "HTTP", Listen: n.cfg.HTTP, TLS: secure, Handler: mux, Secured: n.cfg.HTTPToken != "",
+		Logger: n.log, Metrics: n.cfg.Registry,
+	})
 	return err
 }
 
@@ -51,7 +50,9 @@ type recordedAPI struct {
 }
 
 // SetWorker implements the service. Callers over HTTP have no certificate, and so no name.
-func (a recordedAPI) SetWorker(ctx context.Context, req *regionv1.SetWorkerRequest) (*regionv1.SetWorkerResponse, error) {
+func (a recordedAPI) SetWorker(
+	ctx context.Context, req *regionv1.SetWorkerRequest,
+) (*regionv1.SetWorkerResponse, error) {
 	resp, err := a.RegionServiceServer.SetWorker(ctx, req)
 	if err == nil {
 		a.actions.Record(identity.ID{Role: identity.Client, Name: "http"}, req, resp)
@@ -65,18 +66,26 @@ func (n *Node) serveHome(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path != "/" {
 		w.WriteHeader(http.StatusNotFound)
 	}
-	_, _ = fmt.Fprintf(w, "<p>Node %s of region %s. <a href=\"/api/v1/openapi.json\">/api/v1/openapi.json</a> describes its API; "+
-		"/v1 is the interface of Corrosion. Metrics are served at the address <code>admin</code> of its configuration.\n", n.cfg.Node, n.cfg.Region)
+	_, _ = fmt.Fprintf(w, "<p>Node %s of region %s. "+
+		"<a href=\"/api/v1/openapi.json\">/api/v1/openapi.json</a> describes its API; "+
+		"/v1 is the interface of Corrosion. "+
+		"Metrics are served at the address <code>admin</code> of its configuration.\n", n.cfg.Node, n.cfg.Region)
 }
 
-// httpNode implements compat.Node. Its other methods are those of engine.
-type httpNode Node
+// httpNode implements compat.Node.
+type httpNode struct {
+	api.Barrier
+	health func() compat.Health
+}
 
-// Health returns the current figures for /v1/health.
-func (n *httpNode) Health(ctx context.Context) (compat.Health, error) {
-	h := compat.Health{Members: len(n.mesh.Peers()), Failed: (*Node)(n).ready(), Gaps: n.changesetsBehind()}
-	_, p99 := n.probes.percentiles(1)
-	h.P99Lag = float64(max(p99, 0)) / 1000
-	h.Queue = n.db.Backlog()
-	return h, ctx.Err()
+// Health implements compat.Node.
+func (h httpNode) Health(ctx context.Context) (compat.Health, error) { return h.health(), ctx.Err() }
+
+// health returns the current figures for /v1/health.
+func (n *Node) health() compat.Health {
+	_, p99 := n.probes.Percentiles(1)
+	return compat.Health{
+		Members: len(n.mesh.Peers()), Failed: n.ready(), Gaps: n.peers.Behind(),
+		P99Lag: float64(max(p99, 0)) / 1000, Queue: n.db.Backlog(),
+	}
 }

@@ -8,38 +8,59 @@
 // here. When a node dies, its host may still run: the other nodes mark its machines as
 // suspect and remove none of them.
 //
-// Subpackages: table defines the built-in tables; machine validates input; ledger
-// writes the worker's own rows; roster indexes machines in memory; read and watch
-// answer readers; fitness decides whether a node may speak for its region; api serves
-// gRPC; report decides what the global nodes are told. This package connects them with
-// the store, the mesh and the replication of internal/engine.
+// This package only builds the parts of a node, connects them with each other and with
+// internal/engine, runs them and closes them. The parts are in subpackages, and each
+// declares what it needs of the others:
+//
+//   - Rows: table defines the built-in tables; machine validates input; ledger writes the
+//     worker's own rows; roster indexes machines in memory; schemafile loads the users' tables.
+//   - Clients: read and watch answer readers; barrier waits for writes; api serves gRPC, and
+//     jsonapi and compat serve HTTP.
+//   - The worker's daemon: unconfirmed asks it for its list; handover tells it what to stop;
+//     massend records when it ends too much.
+//   - Other nodes: peer carries questions; member tracks who is alive; fitness decides whether
+//     this node may speak for its region; report decides what the global nodes are told.
+//   - Operators: status describes the node; clock, probe and outage find troubles; evict and
+//     reseed repair a region.
+//
+// A new part is built in assemble.go and started in run.go. If it has alarms or fields of
+// status, it is listed in status.go.
 package region
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/zeebo/xxh3"
-
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
 	"github.com/firebreak-dev/firebreak/internal/engine/live"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/serve/action"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 	"github.com/firebreak-dev/firebreak/region/clock"
+	"github.com/firebreak-dev/firebreak/region/fitness"
+	"github.com/firebreak-dev/firebreak/region/handover/driver"
 	"github.com/firebreak-dev/firebreak/region/ledger"
-	"github.com/firebreak-dev/firebreak/region/read"
+	"github.com/firebreak-dev/firebreak/region/massend"
+	"github.com/firebreak-dev/firebreak/region/member"
+	"github.com/firebreak-dev/firebreak/region/outage"
+	"github.com/firebreak-dev/firebreak/region/peer"
+	"github.com/firebreak-dev/firebreak/region/probe"
 	"github.com/firebreak-dev/firebreak/region/report/reporter"
+	"github.com/firebreak-dev/firebreak/region/reseed"
+	"github.com/firebreak-dev/firebreak/region/schemafile"
+	"github.com/firebreak-dev/firebreak/region/status"
+	"github.com/firebreak-dev/firebreak/region/unconfirmed"
+	"github.com/firebreak-dev/firebreak/region/watch"
 )
 
 // Addresses tells where a node listens and where its database is.
@@ -49,35 +70,58 @@ type Addresses struct {
 	Boot, Bits                        uint64 // identify this start of the node
 }
 
-// Node is a region node. Create it with New and call Run once.
-type Node struct {
-	engine // storage and replication
+// Copy identifies a copy of a node's database.
+type Copy = reseed.Copy
 
-	// Set by New, then constant.
-	servers     servers
-	metrics     *metrics
-	reader      *read.Reader
-	ledger      *ledger.Ledger
-	remover     *ledger.Remover
+// ErrRestart is returned by Run if a reseed was ordered: the process must be started
+// again.
+var ErrRestart = reseed.ErrRestart
+
+// Node is a region node. Create it with New and call Run once.
+//
+// New sets every field, and only `stopping` and the broadcasts change afterwards. No part
+// has a pointer to the Node. A part may use the parts that are built before it. Where it
+// needs a later one, it gets a func that reads the field at each call, and it calls that
+// func only while the node runs.
+type Node struct {
+	cfg        Config // cfg.Generation is as configured; the node runs in `generation`
+	log        *slog.Logger
+	started    time.Time
+	generation quic.Generation
+
+	// Storage and replication. They stop last, so that acknowledged writes are still sent.
+	control     *control.Control
+	watchdog    *watchdog.Watchdog
+	db          *sqlite.DB
+	mesh        *quic.Mesh
+	handler     *peer.Handler
+	runner      *runner.Runner
+	hub         *watch.Hub
 	liveQueries *live.Engine
-	schemaFiles *schemaFollower
-	reseeds     *reseeds
-	fitness     *fitnessMonitor
-	members     *members
-	clock       *clock.Monitor
-	probes      *probes
+
+	// Services. They stop first.
+	servers     servers
+	schemaFiles *schemafile.Follower
+	probes      *probe.Prober
 	facts       *facts.Monitor
-	actions     *action.Journal
-	unconfirmed *unconfirmedMachines
-	massEnds    *massEnds
-	handovers   *handovers
-	outages     *outages
+	unconfirmed *unconfirmed.Tracker
+	peers       *peer.Client
+	members     *member.Tracker
+	reseeder    *reseed.Reseeder
+	fitness     *fitness.Monitor
+	clock       *clock.Monitor
+	sweeper     *ledger.Sweeper
+	workerRow   *workerRow
+	handovers   *driver.Driver
+	massEnds    *massend.Recorder
+	outages     *outage.Monitor
+	status      *status.Service
 	reporter    *reporter.Reporter     // nil unless the node is a gateway that knows global nodes
 	checkpoints *checkpoint.Supervisor // nil without a checkpoint storage
 
-	evictions chan struct{} // capacity 1; receives after a change of fleet_evicted
-	changes   atomic.Uint64 // changesets applied to the hub since the start
-	stopping  atomic.Bool
+	coverageChanged     watch.Broadcast // fired when watches may have to send a new status
+	instructionsChanged watch.Broadcast // fired when the instructions for the daemon may have changed
+	stopping            atomic.Bool     // set when the services begin to stop
 }
 
 // New opens the database and the listeners of a node. Run serves it. If New fails, it
@@ -87,9 +131,7 @@ func New(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, fmt.Errorf("region node config: %w", err)
 	}
 	cfg = cfg.withDefaults()
-	n := &Node{engine: engine{cfg: cfg, log: cfg.Logger, started: time.Now()}, evictions: make(chan struct{}, 1)}
-	n.clock = newClock(n)
-	n.schemaFiles = newSchemaFollower(cfg.Schema, n.loadSchema, n.log)
+	n := &Node{cfg: cfg, log: cfg.Logger, started: time.Now()}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.close())
@@ -98,7 +140,8 @@ func New(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := os.MkdirAll(cfg.Data, 0o700); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
-	if n.reseeds, err = openReseeds(n); err != nil {
+	start, err := reseed.Open(reseed.Dir(cfg.Data), cfg.Generation, n.log)
+	if err != nil {
 		return nil, err
 	}
 	if n.control, err = control.Open(cfg.Control, n.log); err != nil {
@@ -108,38 +151,39 @@ func New(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := n.openStore(ctx); err != nil {
 		return nil, err
 	}
-	if err := n.reseeds.adoptGeneration(); err != nil {
+	if err := start.Adopt(n.db); err != nil {
 		return nil, err
 	}
+	n.generation = start.Generation
 	if err := n.openSchema(ctx); err != nil {
 		return nil, err
 	}
 	if err := n.servers.listen(cfg); err != nil {
 		return nil, err
 	}
-	gateway := ""
 	if cfg.Gateway {
-		gateway = n.grpcAddress()
-		if err := checkDialable(gateway); err != nil {
+		if err := checkDialable(n.grpcAddress()); err != nil {
 			return nil, err
 		}
 	}
-	if err := n.openMesh(gateway); err != nil {
+	if err := n.openMesh(); err != nil {
 		return nil, err
 	}
 	if err := n.openLive(); err != nil {
 		return nil, err
 	}
-	if err := n.assemble(); err != nil {
+	if err := n.assemble(start); err != nil {
 		return nil, err
 	}
-	if err := n.openHTTP(); err != nil {
-		return nil, err
+	return n, nil
+}
+
+// gatewayAddress returns the address that routers dial; empty if this node is no gateway.
+func (n *Node) gatewayAddress() string {
+	if !n.cfg.Gateway {
+		return ""
 	}
-	if cfg.Admin != "" {
-		n.servers.admin, err = admin.New(admin.Config{Listen: cfg.Admin, Ready: n.ready, Alarms: n.facts.Alarms, Registry: cfg.Registry, Logger: n.log})
-	}
-	return n, err
+	return n.grpcAddress()
 }
 
 // grpcAddress returns the address that clients dial.
@@ -153,7 +197,10 @@ func (n *Node) grpcAddress() string {
 // Addresses returns the addresses of the node's listeners.
 func (n *Node) Addresses() Addresses {
 	w := n.db.Incarnation()
-	a := Addresses{Gossip: n.mesh.Addr(), GRPC: n.grpcAddress(), DB: n.dbPath(), Boot: w.Boot, Bits: w.Bits, Socket: n.cfg.Socket}
+	a := Addresses{
+		Gossip: n.mesh.Addr(), GRPC: n.grpcAddress(), Socket: n.cfg.Socket,
+		DB: n.cfg.dbPath(), Boot: w.Boot, Bits: w.Bits,
+	}
 	if n.servers.admin != nil {
 		a.Admin = n.servers.admin.Addr()
 	}
@@ -165,7 +212,23 @@ func (n *Node) Addresses() Addresses {
 
 // StopProbes stops the periodic propagation probe, so that an idle region writes
 // nothing.
-func (n *Node) StopProbes() { n.probes.stop() }
+func (n *Node) StopProbes() { n.probes.Stop() }
+
+// LookAtSchema checks the schema files at once instead of within a second, and reports
+// whether it loaded them. It blocks until Run is called.
+func (n *Node) LookAtSchema(ctx context.Context) (loaded bool, err error) {
+	return n.schemaFiles.ReloadNow(ctx)
+}
+
+// SchemaRefused returns why the configured schema files are not loaded; empty if they
+// are.
+func (n *Node) SchemaRefused() string { return n.schemaFiles.Refused() }
+
+// ConfiguredGeneration tells the node which generation its configuration file has now. It
+// reports whether that is the generation in which the node runs, so that no restart is needed.
+func (n *Node) ConfiguredGeneration(g quic.Generation) (current bool) {
+	return n.reseeder.Configured(g)
+}
 
 // ready returns the reason why the node should get no requests, or nil.
 func (n *Node) ready() error {
@@ -177,37 +240,25 @@ func (n *Node) ready() error {
 	default:
 		return errors.New("the database is being read")
 	}
-	if n.schemaFiles.notReadYet() {
-		return errors.New(waitingForSchema)
+	if err := n.schemaFiles.Pending(); err != nil {
+		return err
 	}
 	return n.db.Failed()
 }
 
-// close closes everything that is open.
+// close closes everything that is open, in reverse order.
 func (n *Node) close() error {
 	errs := n.servers.close()
 	if n.liveQueries != nil {
 		errs = append(errs, n.liveQueries.Close())
 	}
-	errs = append(errs, n.engine.close()...)
-	errs = slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, net.ErrClosed) }) // closed when its server stopped
+	if n.mesh != nil {
+		errs = append(errs, n.mesh.Close())
+	}
+	if n.db != nil {
+		errs = append(errs, n.db.Close())
+	}
+	// A server that has stopped has closed its listener.
+	errs = slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, net.ErrClosed) })
 	return errors.Join(errs...)
-}
-
-// schemaHash returns a hash of table and column ids. It is equal on nodes with equal
-// tables.
-func schemaHash(tables []schema.Table) uint64 {
-	var ids []uint64
-	for _, t := range tables {
-		ids = append(ids, uint64(t.ID))
-		for _, c := range t.Columns {
-			ids = append(ids, uint64(c.ID))
-		}
-	}
-	slices.Sort(ids) // nodes may have added columns in different orders
-	var b []byte
-	for _, id := range ids {
-		b = binary.BigEndian.AppendUint64(b, id)
-	}
-	return xxh3.Hash(b)
 }

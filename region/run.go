@@ -4,15 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
-	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/host/beat"
-	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // Run serves until ctx ends, and then shuts down: readiness fails, streams end, the
@@ -33,7 +28,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	defer stopEngine()
 	n.mesh.Leave(mesh.Restarting)
 	for name, loop := range map[string]func(context.Context) error{
-		"mesh":     func(ctx context.Context) error { return n.mesh.Run(ctx, (*meshHandler)(n)) },
+		"mesh":     func(ctx context.Context) error { return n.mesh.Run(ctx, n.handler) },
 		"replica":  n.runner.Run,
 		"hub":      n.hub.Run,
 		"live":     n.liveQueries.Run,
@@ -61,21 +56,21 @@ func (n *Node) serve(ctx context.Context) error {
 		start("reporter", n.reporter.Run)
 	}
 	start("store", n.db.Watch)
-	start("schema", n.schemaFiles.run)
+	start("schema", n.schemaFiles.Run)
 	if n.checkpoints != nil {
 		start("checkpoints", n.checkpoints.Run)
 	}
-	start("reseed", n.reseeds.run)
-	start("fitness", n.fitness.run)
-	start("members", n.members.run)
+	start("reseed", n.reseeder.Run)
+	start("fitness", n.afterLoad(n.fitness.Run))
+	start("members", n.members.Run)
 	start("facts", n.facts.Run)
-	start("probes", n.probes.run)
-	start("unconfirmed machines", n.unconfirmed.run)
-	start("apps without traffic", n.outages.run)
-	start("hand-overs", n.handovers.run)
+	start("probes", n.probes.Run)
+	start("unconfirmed machines", n.unconfirmed.Run)
+	start("apps without traffic", n.afterLoad(n.outages.Run))
+	start("hand-overs", n.afterLoad(n.handovers.Run))
 	start("clock", n.clock.Run)
-	start("removal of ended machines", n.removeEndedMachines)
-	start("worker row", n.maintainWorkerRow)
+	start("removal of ended machines", n.sweeper.Run)
+	start("worker row", n.afterLoad(n.maintainWorkerRow))
 	services.Go(func() error {
 		<-ctx.Done()
 		n.stopping.Store(true)
@@ -94,87 +89,27 @@ func runNamed(name string, ctx context.Context, loop func(context.Context) error
 	return fmt.Errorf("%s: %w", name, err)
 }
 
-// onEntry is called by the hub for each changeset after it was applied.
-func (n *Node) onEntry(e store.Entry) {
-	n.changes.Add(1)
-	n.probes.onEntry(e)
-	for _, c := range e.Changes {
-		if c.Table == table.Evicted {
-			select {
-			case n.evictions <- struct{}{}:
-			default:
-			}
-		}
-	}
-}
-
-// maintainWorkerRow writes locality and gateway address from the configuration into the
-// row of this worker. Then it waits for evictions: if this worker is evicted, its
-// daemon must reconcile.
-func (n *Node) maintainWorkerRow(ctx context.Context) error {
-	select {
-	case <-n.hub.Ready():
-	case <-ctx.Done():
-		return nil
-	}
-	if n.db.Begun(ctx) != nil {
-		return nil
-	}
-	gateway := ""
-	if n.cfg.Gateway {
-		gateway = n.grpcAddress()
-	}
-	err := n.retryWrite(ctx, "write the worker's row", func() error {
-		_, err := n.ledger.SetWorker(ctx, func(w *table.Worker) { w.Locality, w.Gateway = n.cfg.Locality, gateway })
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	for {
-		boot, err := n.ownEvictedBoot(ctx)
-		if err == nil {
-			n.unconfirmed.noteEviction(boot)
-		} else if ctx.Err() == nil {
-			n.log.Warn("could not look whether this worker was evicted", "err", err)
-		}
+// afterLoad returns a loop that waits until the hub has read the database, and then runs
+// the given one.
+func (n *Node) afterLoad(loop func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
 		select {
-		case <-n.evictions:
+		case <-n.hub.Ready():
+			return loop(ctx)
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// These constants pace the removal of ended machines.
-const (
-	removalInterval     = time.Second
-	removalSlowInterval = 10 * time.Second // longest pause, while a node of the region is unreachable
-	removalTimeout      = 5 * time.Second  // limit for one round, including the questions to peers
-)
-
-// removeEndedMachines deletes the rows of ended machines once every live node has
-// received the end.
-func (n *Node) removeEndedMachines(ctx context.Context) error {
-	pause := removalInterval
-	for wait := pause; backoff.Wait(ctx, wait) == nil; {
-		round, cancel := context.WithTimeout(ctx, removalTimeout)
-		removed, waiting, err := n.remover.RemoveEnded(round)
-		cancel()
-		if err != nil {
-			n.log.Debug("ended machines wait", "waiting", waiting, "err", err)
-		}
-		n.metrics.removedRows.Add(float64(removed))
-		n.metrics.waitingRows.Set(float64(waiting))
-		if pause = min(2*pause, removalSlowInterval); waiting == 0 || removed > 0 {
-			pause = removalInterval
-		}
-		if wait = pause; removed+waiting == 0 {
-			wait = beat.Until(pause)
-		}
+// maintainWorkerRow writes the row of this worker once the node may write. Then it waits
+// for evictions.
+func (n *Node) maintainWorkerRow(ctx context.Context) error {
+	if n.db.Begun(ctx) != nil {
+		return nil
 	}
-	if err := n.remover.SaveDestroyTimes(); err != nil {
-		n.log.Warn("destroyed machines will be remembered for longer", "err", err)
+	if err := n.workerRow.write(ctx); err != nil {
+		return err
 	}
-	return nil
+	return n.unconfirmed.WatchEvictions(ctx)
 }

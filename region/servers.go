@@ -4,15 +4,24 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/serve/action"
+	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/api"
+	"github.com/firebreak-dev/firebreak/region/barrier"
+	"github.com/firebreak-dev/firebreak/region/evict"
+	"github.com/firebreak-dev/firebreak/region/ledger"
+	"github.com/firebreak-dev/firebreak/region/read"
+	"github.com/firebreak-dev/firebreak/region/watch"
 )
 
 // servers accept the requests of clients and operators.
 type servers struct {
-	api            *api.Server // the gRPC service; also serves the JSON API
 	grpc           *rpc.Server
 	grpcListener   net.Listener
 	socket         *rpc.Server   // nil without a unix socket
@@ -29,6 +38,56 @@ func (s *servers) listen(cfg Config) (err error) {
 	if cfg.Socket != "" {
 		s.socketListener, err = rpc.ListenSocket(cfg.Socket)
 	}
+	return err
+}
+
+// newAPI returns the gRPC service, which also serves the JSON API.
+func (n *Node) newAPI(rows *ledger.Ledger, reader *read.Reader, waits *barrier.Barrier) *api.Server {
+	service := &api.Server{
+		Worker: n.cfg.Node, Ledger: rows, Reader: reader, Hub: n.hub, ListEvents: n.massEnds,
+		SQL: n.db, Write: n.db, Live: n.liveQueries, Schemas: n.schemaFiles.Database(),
+		Barrier: waits, Reseeds: n.reseeder,
+		Coverage: n.fitness.Coverage, Describe: n.status.Status, Instruct: n.handovers.Instruct,
+	}
+	service.Watches = &watch.Server{
+		Hub: n.hub, Reader: reader, WaitAfter: service.WaitAfter,
+		Coverage: n.fitness.Coverage, MustReconcile: n.unconfirmed.MustReconcile, StatusChanged: &n.coverageChanged,
+	}
+	return service
+}
+
+// assembleGRPC creates the servers for the gRPC listener and the unix socket.
+func (n *Node) assembleGRPC(service *api.Server, evictor *evict.Evictor, actions *action.Journal) {
+	cfg := n.cfg
+	info := admin.NewService(admin.Info{
+		Version: cfg.Version, Role: "region", Fleet: cfg.Fleet, Cluster: cfg.cluster(), Node: string(cfg.Node),
+		Started: time.Now(), Registry: cfg.Registry, Files: cfg.SupportFiles,
+	}, n.control).WithStores(func() []admin.Lane { return []admin.Lane{{Records: n.db}} }).
+		WithClock(n.db.Incarnation).WithWorkers(evictor.Evict)
+	newServer := func(c rpc.ServerConfig) *rpc.Server {
+		c.Succeeded, c.Logger, c.Metrics = actions.Record, n.log, cfg.Registry
+		server := rpc.NewServer(c)
+		regionv1.RegisterRegionServiceServer(server, service)
+		adminv1.RegisterAdminServiceServer(server, info)
+		return server
+	}
+	n.servers.grpc = newServer(rpc.ServerConfig{
+		Identity: cfg.Identity, Callers: &n.facts.Callers,
+		HTTP: admin.Public(admin.Config{Ready: n.ready, Alarms: n.facts.Alarms, Registry: cfg.Registry}),
+	})
+	if n.servers.socketListener != nil {
+		n.servers.socket = newServer(rpc.ServerConfig{Local: true, Fleet: cfg.Fleet})
+	}
+}
+
+// openAdmin opens the admin listener if an address is configured.
+func (n *Node) openAdmin() (err error) {
+	if n.cfg.Admin == "" {
+		return nil
+	}
+	n.servers.admin, err = admin.New(admin.Config{
+		Listen: n.cfg.Admin, Ready: n.ready, Alarms: n.facts.Alarms, Registry: n.cfg.Registry, Logger: n.log,
+	})
 	return err
 }
 

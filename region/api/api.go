@@ -30,8 +30,8 @@ type Querier interface {
 	Query(ctx context.Context, q sqlite.Query, row func(columns []string, r store.Row) error) (sqlite.Result, error)
 }
 
-// Node is the part of the region node that the API uses.
-type Node interface {
+// Barrier waits until writes have arrived.
+type Barrier interface {
 	// WaitPosition returns once this node has received the changeset at p.
 	WaitPosition(ctx context.Context, p record.Position) error
 	// Incarnation returns the start of a node that an actor id names. It waits until
@@ -41,15 +41,6 @@ type Node interface {
 	// Wait waits until the nodes in scope have received the points, and returns which
 	// nodes lack which points.
 	Wait(ctx context.Context, scope regionv1.WaitScope, points []record.Position) (*regionv1.WaitResponse, error)
-	// Coverage tells how current this node's answers are.
-	Coverage() *clusterv1.Coverage
-	// Status describes this node, or other nodes of its region.
-	Status(ctx context.Context, req *regionv1.StatusRequest) (*regionv1.StatusResponse, error)
-	// Instruct sends instructions to this worker's daemon until ctx ends.
-	Instruct(ctx context.Context, send func(*regionv1.InstructionsResponse) error) error
-	// SchemaRefused returns why the configured schema files are not loaded; empty if
-	// they are.
-	SchemaRefused() string
 }
 
 // ListEvents is notified of events that operators should know about the machines of
@@ -79,8 +70,15 @@ type Server struct {
 	Write      Execer
 	Live       *live.Engine
 	Schemas    Schemas
-	Node       Node
+	Barrier    Barrier
 	Reseeds    Reseeder
+
+	// Coverage tells how current this node's answers are.
+	Coverage func() *clusterv1.Coverage
+	// Describe returns the status of this node, or of other nodes of its region.
+	Describe func(ctx context.Context, req *regionv1.StatusRequest) (*regionv1.StatusResponse, error)
+	// Instruct sends instructions to this worker's daemon until ctx ends.
+	Instruct func(ctx context.Context, send func(*regionv1.InstructionsResponse) error) error
 }
 
 // barrierTimeout limits how long a read waits for its points if the request sets no
@@ -103,7 +101,7 @@ func (s *Server) WaitAfter(ctx context.Context, after *regionv1.After) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout(after.GetTimeoutMs(), barrierTimeout))
 	defer cancel()
 	for _, p := range points {
-		if err := s.Node.WaitPosition(ctx, p); err != nil {
+		if err := s.Barrier.WaitPosition(ctx, p); err != nil {
 			return &behindError{point: p, err: err}
 		}
 	}
@@ -177,7 +175,7 @@ func PositionToProto(p record.Position) *clusterv1.Point {
 
 // Status implements the service.
 func (s *Server) Status(ctx context.Context, req *regionv1.StatusRequest) (*regionv1.StatusResponse, error) {
-	st, err := s.Node.Status(ctx, req)
+	st, err := s.Describe(ctx, req)
 	return st, grpcError(err)
 }
 

@@ -134,5 +134,5 @@ func (s *Server) Instructions(_ *regionv1.InstructionsRequest, stream regionv1.R
 	if err := s.waitLoaded(stream.Context()); err != nil {
 		return grpcError(err)
 	}
-	return grpcError(s.Node.Instruct(stream.Context(), stream.Send))
+	return grpcError(s.Instruct(stream.Context(), stream.Send))
 }

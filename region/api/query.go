@@ -50,7 +50,7 @@ func (s *Server) Query(req *regionv1.QueryRequest, stream regionv1.RegionService
 	defer cancel()
 	// Coverage is computed before the rows are read, so that the rows are at least as
 	// current as it says.
-	end := &regionv1.QueryEnd{Coverage: s.Node.Coverage(), NewestEndAgeMs: s.newestEndMs(about)}
+	end := &regionv1.QueryEnd{Coverage: s.Coverage(), NewestEndAgeMs: s.newestEndMs(about)}
 	a := &queryAnswer{done: ctx.Done(), out: make(chan *regionv1.QueryResponse, queuedMessages)}
 	ended := make(chan error, 1)
 	go func() {

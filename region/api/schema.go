@@ -17,6 +17,8 @@ type Schemas interface {
 	LoadSchema(ctx context.Context, l ddl.Load) (ddl.Plan, error)
 	SchemaStatus(ctx context.Context) (ddl.Status, error)
 	SchemaHistory(ctx context.Context) ([]ddl.Change, error)
+	// SchemaRefused returns why the configured schema files are not loaded; empty if they are.
+	SchemaRefused() string
 }
 
 // PlanSchema implements the service.
@@ -127,7 +129,7 @@ func (s *Server) SchemaStatus(ctx context.Context, _ *regionv1.SchemaStatusReque
 	}
 	out := &regionv1.SchemaStatusResponse{
 		Region: string(s.Reader.Region), Node: string(s.Worker), Received: st.Received, Effect: st.Effect, Hidden: st.Hidden,
-		Withheld: uint64(st.Withheld), Refused: s.Node.SchemaRefused(),
+		Withheld: uint64(st.Withheld), Refused: s.Schemas.SchemaRefused(),
 	}
 	for _, t := range st.Tables {
 		out.Tables = append(out.Tables, t.SQL())

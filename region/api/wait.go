@@ -39,7 +39,7 @@ func (s *Server) Wait(ctx context.Context, req *regionv1.WaitRequest) (*regionv1
 	if len(lacks) > 0 {
 		return &regionv1.WaitResponse{Lacks: lacks}, nil
 	}
-	out, err := s.Node.Wait(wait, req.GetScope(), points)
+	out, err := s.Barrier.Wait(wait, req.GetScope(), points)
 	return out, grpcError(err)
 }
 
@@ -49,6 +49,6 @@ func (s *Server) writePosition(ctx context.Context, text string) (record.Positio
 	if err != nil {
 		return record.Position{}, invalid("write %v", err)
 	}
-	w, err := s.Node.Incarnation(ctx, write.Actor)
+	w, err := s.Barrier.Incarnation(ctx, write.Actor)
 	return record.Position{Incarnation: w, Sequence: write.Version}, err
 }

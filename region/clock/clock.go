@@ -51,12 +51,12 @@ func New(cfg Config) *Monitor { return &Monitor{cfg: cfg, metrics: newMetrics(cf
 
 // Run checks the clock at once and then every roundInterval until ctx ends. While all
 // clocks agree it asks peers only once per maxQuietTime, or when this clock jumps.
-func (w *Monitor) Run(ctx context.Context) error {
+func (m *Monitor) Run(ctx context.Context) error {
 	tick := time.NewTicker(roundInterval)
 	defer tick.Stop()
 	for {
-		if !w.steady() {
-			w.round(ctx)
+		if !m.steady() {
+			m.round(ctx)
 		}
 		select {
 		case <-ctx.Done():
@@ -68,46 +68,47 @@ func (w *Monitor) Run(ctx context.Context) error {
 
 // steady reports whether peers were asked recently, all clocks agreed, and this clock
 // has advanced by the elapsed time since.
-func (w *Monitor) steady() bool {
-	last, since := w.verdict.Load(), time.Since(w.roundAt)
-	return last != nil && last.AgreesWithAll && since < maxQuietTime && (w.cfg.Now().Round(0).Sub(w.wallAtRound)-since).Abs() < maxJump
+func (m *Monitor) steady() bool {
+	last, since := m.verdict.Load(), time.Since(m.roundAt)
+	return last != nil && last.AgreesWithAll && since < maxQuietTime &&
+		(m.cfg.Now().Round(0).Sub(m.wallAtRound)-since).Abs() < maxJump
 }
 
-func (w *Monitor) round(ctx context.Context) {
-	w.roundAt, w.wallAtRound = time.Now(), w.cfg.Now().Round(0)
-	v := w.judge(ctx)
+func (m *Monitor) round(ctx context.Context) {
+	m.roundAt, m.wallAtRound = time.Now(), m.cfg.Now().Round(0)
+	v := m.judge(ctx)
 	if ctx.Err() != nil {
 		return
 	}
-	w.setVerdict(v)
-	w.metrics.apart.Set(v.Difference().Seconds())
+	m.setVerdict(v)
+	m.metrics.apart.Set(v.Difference().Seconds())
 }
 
 // judge compares this clock with those of a few random peers if all clocks agreed
 // before. If these differ now, or there was a difference before, it asks all peers. In
 // a large region, asking all peers every time would be most of the work of an idle
 // node.
-func (w *Monitor) judge(ctx context.Context) hlc.Verdict {
-	if last := w.verdict.Load(); last != nil && last.AgreesWithAll {
-		if v := hlc.Judge(w.cfg.Ask(ctx, quickPeers)); v.AgreesWithAll {
+func (m *Monitor) judge(ctx context.Context) hlc.Verdict {
+	if last := m.verdict.Load(); last != nil && last.AgreesWithAll {
+		if v := hlc.Judge(m.cfg.Ask(ctx, quickPeers)); v.AgreesWithAll {
 			return v
 		}
 	}
-	return hlc.Judge(w.cfg.Ask(ctx, 0))
+	return hlc.Judge(m.cfg.Ask(ctx, 0))
 }
 
 // setVerdict stores a verdict and logs when clocks begin or cease to agree.
-func (w *Monitor) setVerdict(v hlc.Verdict) {
-	last := w.verdict.Swap(&v)
+func (m *Monitor) setVerdict(v hlc.Verdict) {
+	last := m.verdict.Swap(&v)
 	if last == nil {
 		last = &hlc.Verdict{Agrees: true}
 	}
 	switch {
 	case last.Agrees == v.Agrees:
 	case v.Agrees:
-		w.cfg.Logger.Info("this host's clock is its peers' again", "peers", v.Peers)
+		m.cfg.Logger.Info("this host's clock is its peers' again", "peers", v.Peers)
 	default:
-		w.cfg.Logger.Error("this host's clock differs from its peers'", "median", v.Difference(), "peers", v.Peers)
+		m.cfg.Logger.Error("this host's clock differs from its peers'", "median", v.Difference(), "peers", v.Peers)
 	}
 }
 
@@ -121,16 +122,16 @@ func describeOffset(apart time.Duration) string {
 
 // Offset returns how far the median of the peers' clocks is ahead of this one; zero
 // while they may agree.
-func (w *Monitor) Offset() time.Duration {
-	if v := w.verdict.Load(); v != nil {
+func (m *Monitor) Offset() time.Duration {
+	if v := m.verdict.Load(); v != nil {
 		return v.Difference()
 	}
 	return 0
 }
 
 // Alarms returns the alarm for a wrong clock.
-func (w *Monitor) Alarms() (out trouble.Alarms) {
-	v := w.verdict.Load()
+func (m *Monitor) Alarms() (out trouble.Alarms) {
+	v := m.verdict.Load()
 	if v == nil || v.Agrees {
 		return nil
 	}

@@ -1,6 +1,4 @@
-//go:build ignore
-
-package region
+package clock
 
 import (
 	"context"
@@ -8,51 +6,48 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/region/clock"
+	"github.com/firebreak-dev/firebreak/region/peer"
 )
 
 const (
-	clockTag     byte = 0x03            // first byte of the question for a node's time
-	clockTimeout      = 2 * time.Second // limit for the answers
-	maxUnixMilli      = 1 << 48         // times at or above this are invalid
+	askTimeout   = 2 * time.Second // limit for the answers
+	maxUnixMilli = 1 << 48         // times at or above this are invalid
 )
 
-// newClock returns the monitor that compares this node's clock with those of its peers.
-func newClock(n *Node) *clock.Monitor {
-	return clock.New(clock.Config{
-		Now: n.cfg.Now, Ask: n.askTimes,
-		Logger: n.log, Metrics: n.cfg.Registry,
-	})
+// Peers asks other nodes for their time, and answers them. Set all fields before the first
+// call. Safe for concurrent use.
+type Peers struct {
+	Mesh   peer.Mesh
+	Now    func() time.Time // this node's wall clock
+	Frozen func() bool      // reports whether an operator has frozen this node's egress
 }
 
-// askTimes asks up to `most` random peers for their time, or all if most is 0. It
+// Ask asks up to `most` random peers for their time, or all if most is 0. It
 // returns the readings of those that answered in time.
-func (e *engine) askTimes(ctx context.Context, most int) []hlc.Reading {
-	if e.control.FreezeEgress() {
+func (p *Peers) Ask(ctx context.Context, most int) []hlc.Reading {
+	if p.Frozen() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, clockTimeout)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var (
 		mu  sync.Mutex
 		out []hlc.Reading
 		all sync.WaitGroup
 	)
-	peers := slices.DeleteFunc(slices.Clone(e.mesh.Peers()), func(p mesh.Peer) bool { return !p.IsAlive() })
+	peers := peer.Live(p.Mesh)
 	if most > 0 && most < len(peers) {
 		rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 		peers = peers[:most]
 	}
-	for _, p := range peers {
+	for _, node := range peers {
 		all.Go(func() {
-			if r, err := e.askTime(ctx, p.Node); err == nil {
+			if r, err := p.askTime(ctx, node); err == nil {
 				mu.Lock()
 				out = append(out, r)
 				mu.Unlock()
@@ -63,10 +58,19 @@ func (e *engine) askTimes(ctx context.Context, most int) []hlc.Reading {
 	return out
 }
 
-func (e *engine) askTime(ctx context.Context, peer record.Node) (hlc.Reading, error) {
+// Responds reports whether a node answers a question now. Membership lists a node as alive
+// for some seconds after it ended.
+func (p *Peers) Responds(ctx context.Context, node record.Node) bool {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	_, err := p.askTime(ctx, node)
+	return err == nil
+}
+
+func (p *Peers) askTime(ctx context.Context, node record.Node) (hlc.Reading, error) {
 	asked := time.Now()
-	b, err := e.mesh.Ask(ctx, peer, []byte{clockTag})
-	took, arrived := time.Since(asked), e.cfg.Now()
+	b, err := p.Mesh.Ask(ctx, node, []byte{peer.ClockTag})
+	took, arrived := time.Since(asked), p.Now()
 	if err != nil {
 		return hlc.Reading{}, err
 	}
@@ -74,15 +78,15 @@ func (e *engine) askTime(ctx context.Context, peer record.Node) (hlc.Reading, er
 	return hlc.ReadingOf(theirs, arrived, took), err
 }
 
-// answerTime answers a question with clockTag.
-func (e *engine) answerTime() ([]byte, error) {
-	if e.control.FreezeEgress() {
+// Answer answers a question with peer.ClockTag.
+func (p *Peers) Answer(context.Context, record.Node, []byte) ([]byte, error) {
+	if p.Frozen() {
 		return nil, errors.New("egress is frozen")
 	}
-	return binary.BigEndian.AppendUint64(nil, uint64(max(0, e.cfg.Now().UnixMilli()))), nil
+	return binary.BigEndian.AppendUint64(nil, uint64(max(0, p.Now().UnixMilli()))), nil
 }
 
-// readTime decodes an answer of answerTime. It ignores additional bytes, which later
+// readTime decodes an answer of Answer. It ignores additional bytes, which later
 // versions may send.
 func readTime(b []byte) (time.Time, error) {
 	if len(b) < 8 {

@@ -1,29 +1,48 @@
-//go:build ignore
-
-package region
+// Package evict removes the rows of workers that will not come back. An eviction takes a
+// worker's machines out of service everywhere, so it is refused while anything suggests
+// that the worker's node still runs.
+package evict
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/region/peer"
+	"github.com/firebreak-dev/firebreak/region/read"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
-// connectedTag begins a question to a peer: the name of a node follows, and the answer
-// is one byte, 1 if the peer is connected to that node.
-const connectedTag byte = 0x04
+// Evictor evicts workers. Set all fields before the first call. Safe for concurrent use.
+type Evictor struct {
+	Region    fleet.Region
+	Self      record.Node
+	GRPC      string // host:port at which clients dial this node
+	Store     Store
+	Mesh      peer.Mesh
+	Survey    func(context.Context, []record.Node) []runner.Report // see [peer.Client.Survey]
+	Workers   func() []table.Worker                                // returns the rows of fleet_workers
+	Connected func(record.Node) bool                               // reports whether this node is connected with a peer
+	// Responds reports whether a node answers a question over the mesh now.
+	Responds func(context.Context, record.Node) bool
+	// RespondsAt reports whether a node answers at a gRPC address.
+	RespondsAt func(ctx context.Context, node record.Node, address string) bool
+	Logger     *slog.Logger
+}
 
-// evictor removes the rows of workers that will not come back.
-type evictor struct {
-	*engine
-	grpc string // host:port at which clients dial this node
+// Store is a store that tells cheaply how far it has received one node.
+type Store interface {
+	store.Store
+	At(record.Node) record.Position
 }
 
 // A node that was killed is taken for alive until membership notices its silence, which
@@ -32,13 +51,15 @@ type evictor struct {
 const (
 	endPatience = 5 * time.Second
 	endInterval = 250 * time.Millisecond
-	lastAttempt = 2*askTimeout + 2*endInterval // the waiting ends this long before the caller's deadline
+	lastAttempt = 2*peer.AskTimeout + 2*endInterval // the waiting ends this long before the caller's deadline
 )
 
-// evictWorker makes every node of the region delete the rows that a worker owned. They
+// Evict makes every node of the region delete the rows that a worker owned. They
 // stay deleted unless the worker comes back. It refuses to evict a worker whose node
 // runs: any node of the region is connected with it, or it answers at its gRPC address.
-func (e evictor) evictWorker(ctx context.Context, worker, who string, allowShrink bool) (boot uint64, machines int, err error) {
+func (e *Evictor) Evict(
+	ctx context.Context, worker, who string, allowShrink bool,
+) (boot uint64, machines int, err error) {
 	name := record.Node(worker)
 	silent := make(chan error, 1)
 	go func() { silent <- e.checkSilent(ctx, name) }() // in parallel, as a dead host takes the whole timeout
@@ -54,22 +75,24 @@ func (e evictor) evictWorker(ctx context.Context, worker, who string, allowShrin
 		return 0, 0, err
 	}
 	if machines > 0 && !allowShrink {
-		return 0, 0, fmt.Errorf("worker %q: %w: it has %d machines, which would go out of service everywhere; if its host is gone too, allow it (--allow-shrink)", worker, admin.ErrInUse, machines)
+		return 0, 0, fmt.Errorf("worker %q: %w: it has %d machines, which would go out of service everywhere; "+
+			"if its host is gone too, allow it (--allow-shrink)", worker, admin.ErrInUse, machines)
 	}
 	boot = max(boot, at.Incarnation.Boot)
-	if at, err = e.db.Evict(ctx, name, record.Position{Incarnation: record.Incarnation{Node: name, Boot: boot}}); err == nil {
-		err = writeEvictionRow(ctx, e.db, at, who)
+	at, err = e.Store.Evict(ctx, name, record.Position{Incarnation: record.Incarnation{Node: name, Boot: boot}})
+	if err == nil {
+		err = writeEvictionRow(ctx, e.Store, at, who)
 	}
 	if err != nil {
 		return 0, 0, fmt.Errorf("evict worker %q: %w", worker, err)
 	}
-	e.log.Warn("worker evicted", "worker", worker, "boot", boot, "machines", machines, "who", who)
+	e.Logger.Warn("worker evicted", "worker", worker, "boot", boot, "machines", machines, "who", who)
 	return boot, machines, nil
 }
 
 // awaitEnd returns once no node of the region takes a worker's node for alive: its last
 // known boot, and the latest position that any node has received from it.
-func (e evictor) awaitEnd(ctx context.Context, name record.Node) (boot uint64, at record.Position, err error) {
+func (e *Evictor) awaitEnd(ctx context.Context, name record.Node) (boot uint64, at record.Position, err error) {
 	patience := endPatience
 	if deadline, ok := ctx.Deadline(); ok {
 		patience = min(patience, time.Until(deadline)-lastAttempt)
@@ -87,21 +110,23 @@ func (e evictor) awaitEnd(ctx context.Context, name record.Node) (boot uint64, a
 
 // findEnd is one attempt of awaitEnd. It returns an error while the node may be alive;
 // ending is true if the node may have ended a moment ago.
-func (e evictor) findEnd(ctx context.Context, name record.Node) (boot uint64, at record.Position, ending bool, err error) {
-	if name == record.Node(e.cfg.Node) {
+func (e *Evictor) findEnd(
+	ctx context.Context, name record.Node,
+) (boot uint64, at record.Position, ending bool, err error) {
+	if name == e.Self {
 		return 0, at, false, errRuns
 	}
-	at = e.db.At(name)
+	at = e.Store.At(name)
 	boot = at.Incarnation.Boot
-	for _, p := range e.mesh.Peers() {
+	for _, p := range e.Mesh.Peers() {
 		if p.Node != name {
 			continue
 		}
 		boot = max(boot, p.Boot)
-		if p.IsAlive() && e.respondsNow(ctx, name) {
+		if p.IsAlive() && e.Responds(ctx, name) {
 			return 0, at, false, errRuns
 		} else if p.IsAlive() {
-			return 0, at, true, errors.New("its node does not answer, but did a few seconds ago; try again in a few seconds")
+			return 0, at, true, errJustEnded
 		}
 	}
 	known, by := e.lastSeenByPeers(ctx, name)
@@ -112,57 +137,62 @@ func (e evictor) findEnd(ctx context.Context, name record.Node) (boot uint64, at
 		at = known
 	}
 	if by != "" {
-		return 0, at, true, fmt.Errorf("node %q is connected with it; stop it first, or if it has just ended, try again in a few seconds", by)
+		return 0, at, true, fmt.Errorf("node %q is connected with it; stop it first, "+
+			"or if it has just ended, try again in a few seconds", by)
 	}
 	return boot, at, false, nil
 }
 
-var errRuns = errors.New("its node runs; stop it first")
+var (
+	errRuns      = errors.New("its node runs; stop it first")
+	errJustEnded = errors.New("its node does not answer, but did a few seconds ago; try again in a few seconds")
+)
 
 // writeEvictionRow records an eviction for operators, and for the worker in case it
 // comes back.
 func writeEvictionRow(ctx context.Context, s store.Store, at record.Position, who string) error {
-	_, err := s.Update(ctx, func(tx store.Tx) error {
-		return tx.Put(table.Evicted, store.Row{record.Of(string(at.Incarnation.Node)), record.Of(int64(at.Incarnation.Boot)), record.Of(who)})
-	})
+	row := store.Row{record.Of(string(at.Incarnation.Node)), record.Of(int64(at.Incarnation.Boot)), record.Of(who)}
+	_, err := s.Update(ctx, func(tx store.Tx) error { return tx.Put(table.Evicted, row) })
 	return err
 }
 
 // finishEviction handles a worker without rows. If an earlier attempt evicted the
 // worker and failed afterwards, it writes the missing row; otherwise the worker is
 // unknown.
-func (e evictor) finishEviction(ctx context.Context, name record.Node, at record.Position, who string) (boot uint64, machines int, err error) {
-	noted, err := e.evictedBoots(ctx, []record.Node{name})
+func (e *Evictor) finishEviction(
+	ctx context.Context, name record.Node, at record.Position, who string,
+) (boot uint64, machines int, err error) {
+	noted, err := read.EvictedBoots(ctx, e.Store, name)
 	if err != nil {
 		return 0, 0, err
 	}
-	if e.db.Received().Nodes[name] != at || noted[name] >= at.Incarnation.Boot {
-		return 0, 0, fmt.Errorf("%w in region %s: %q", admin.ErrNoWorker, e.cfg.Region, name)
+	if e.Store.Received().Nodes[name] != at || noted[name] >= at.Incarnation.Boot {
+		return 0, 0, fmt.Errorf("%w in region %s: %q", admin.ErrNoWorker, e.Region, name)
 	}
-	return at.Incarnation.Boot, 0, writeEvictionRow(ctx, e.db, at, who)
+	return at.Incarnation.Boot, 0, writeEvictionRow(ctx, e.Store, at, who)
 }
 
 // lastSeenByPeers returns the latest position that a live peer has received from a
 // node, and the name of a peer that is connected to it, if any.
-func (e evictor) lastSeenByPeers(ctx context.Context, node record.Node) (at record.Position, by record.Node) {
-	ask, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	live := e.livePeers()
-	for _, r := range e.runner.Survey(ask, live) {
+func (e *Evictor) lastSeenByPeers(ctx context.Context, node record.Node) (at record.Position, by record.Node) {
+	live := peer.Live(e.Mesh)
+	for _, r := range e.Survey(ctx, live) {
 		if r.Err == nil && at.Before(r.Have.At(node)) {
 			at = r.Have.At(node)
 		}
 	}
 	return at, connectedWith(ctx, live, func(ctx context.Context, p record.Node) ([]byte, error) {
-		return e.mesh.Ask(ctx, p, append([]byte{connectedTag}, node...))
+		return e.Mesh.Ask(ctx, p, append([]byte{peer.ConnectedTag}, node...))
 	})
 }
 
 // connectedWith asks all peers in parallel whether they are connected to a node, and
 // returns the first that is. A peer that does not answer cannot hide the answers of
 // others.
-func connectedWith(ctx context.Context, peers []record.Node, ask func(context.Context, record.Node) ([]byte, error)) (by record.Node) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func connectedWith(
+	ctx context.Context, peers []record.Node, ask func(context.Context, record.Node) ([]byte, error),
+) record.Node {
+	ctx, cancel := context.WithTimeout(ctx, peer.AskTimeout)
 	defer cancel()
 	found := make(chan record.Node, len(peers))
 	for _, p := range peers {
@@ -174,39 +204,32 @@ func connectedWith(ctx context.Context, peers []record.Node, ask func(context.Co
 		}()
 	}
 	for range peers {
-		if by = <-found; by != "" {
+		if by := <-found; by != "" {
 			return by
 		}
 	}
 	return ""
 }
 
-// answerConnected answers a question with connectedTag.
-func (n *Node) answerConnected(node record.Node) []byte {
-	if n.members.connectedPeers()[node] {
-		return []byte{1}
+// Answer answers a question with peer.ConnectedTag. The question is the name of a node, and
+// the answer is one byte, 1 if this node is connected with that one.
+func (e *Evictor) Answer(_ context.Context, _ record.Node, question []byte) ([]byte, error) {
+	if e.Connected(record.Node(question)) {
+		return []byte{1}, nil
 	}
-	return []byte{0}
-}
-
-// respondsNow reports whether a node answers a question. Membership lists a node as
-// alive for some seconds after it ended.
-func (e evictor) respondsNow(ctx context.Context, node record.Node) bool {
-	ctx, cancel := context.WithTimeout(ctx, clockTimeout)
-	defer cancel()
-	_, err := e.askTime(ctx, node)
-	return err == nil
+	return []byte{0}, nil
 }
 
 // countMachines counts the machines that a worker claims, without ended ones.
-func (e evictor) countMachines(ctx context.Context, worker string) (count int, err error) {
-	snap, err := e.db.Snapshot(ctx)
+func (e *Evictor) countMachines(ctx context.Context, worker string) (count int, err error) {
+	snap, err := e.Store.Snapshot(ctx)
 	if err != nil {
 		return 0, fmt.Errorf("count the machines of %q: %w", worker, err)
 	}
 	defer snap.Close()
-	err = snap.Scan(table.Machines, []record.Value{record.Of(worker)}, func(row store.Row, _ record.Position, _ int64) error {
-		c, err := table.ClaimOf(e.cfg.Region, row)
+	key := []record.Value{record.Of(worker)}
+	err = snap.Scan(table.Machines, key, func(row store.Row, _ record.Position, _ int64) error {
+		c, err := table.ClaimOf(e.Region, row)
 		if err != nil || c.IsClaim() {
 			count++
 		}

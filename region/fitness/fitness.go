@@ -11,6 +11,8 @@
 //
 // Consequence: if all nodes of a region restart, its answers are stale until the last
 // known node is back or evicted. They are still served.
+//
+// Judge has these rules. A Monitor applies them in rounds on a running node.
 package fitness
 
 import (

@@ -14,8 +14,8 @@
 //   - An instruction to stop a copy is never withdrawn; it holds until the row has
 //     ended.
 //
-// Core does no I/O and reads no clock. Package region drives it, and so does the
-// simulator.
+// Core does no I/O and reads no clock. Package driver runs it on a node, and the
+// simulator runs it too.
 package handover
 
 import (

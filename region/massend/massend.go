@@ -1,6 +1,8 @@
-//go:build ignore
-
-package region
+// Package massend remembers two events for alarms: the last full list of this worker's
+// daemon was refused, or one call ended most of the worker's machines. The second survives
+// restarts. The ended machines are kept in a file, from which an operator can publish them
+// again.
+package massend
 
 import (
 	"bytes"
@@ -9,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,12 +29,26 @@ import (
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
-// massEnds remembers two events for alarms: the last full list of this worker's daemon
-// was refused, or one call ended most of the worker's machines. The second survives
-// restarts. The ended machines are kept in a file, from which an operator can publish
-// them again.
-type massEnds struct {
-	n            *Node
+// Index is the part of the node's index that a Recorder uses.
+type Index interface {
+	Workers() []table.Worker
+	MachineRows(id fleet.MachineID) []claim.Row
+	ClaimsOf(w fleet.Worker) int
+}
+
+// Config configures a Recorder. All fields are required.
+type Config struct {
+	Self   claim.Location
+	Data   string // the node's data directory
+	Index  Index
+	Now    func() time.Time // wall clock
+	Logger *slog.Logger
+}
+
+// Recorder records what happened to the lists of one worker. Safe for concurrent use.
+type Recorder struct {
+	// Set by Open, then constant.
+	cfg          Config
 	path         string // file with the last mass end, as JSON
 	machinesFile string // file with the ended machines, one JSON object a line
 
@@ -56,81 +73,90 @@ type massEnd struct {
 // longer.
 const massEndShownFor = time.Hour
 
-func openMassEnds(n *Node) *massEnds {
-	l := &massEnds{n: n, path: filepath.Join(n.cfg.Data, "ended.json"), machinesFile: filepath.Join(n.cfg.Data, "ended.ndjson")}
-	if abs, err := filepath.Abs(l.machinesFile); err == nil {
-		l.machinesFile = abs // an alarm names this path
+// Open reads the last mass end. If its file is unreadable, Open logs that and assumes none.
+func Open(cfg Config) *Recorder {
+	r := &Recorder{
+		cfg: cfg, path: filepath.Join(cfg.Data, "ended.json"), machinesFile: filepath.Join(cfg.Data, "ended.ndjson"),
 	}
-	b, err := os.ReadFile(l.path)
+	if abs, err := filepath.Abs(r.machinesFile); err == nil {
+		r.machinesFile = abs // an alarm names this path
+	}
+	b, err := os.ReadFile(r.path)
 	if err == nil {
-		err = json.Unmarshal(b, &l.last)
+		err = json.Unmarshal(b, &r.last)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		n.log.Warn("it is not known whether much of this worker has just ended", "err", err)
+		cfg.Logger.Warn("it is not known whether much of this worker has just ended", "err", err)
 	}
-	return l
+	return r
 }
 
 // ListAccepted implements [api.ListEvents].
-func (l *massEnds) ListAccepted(confirmed bool) {
-	l.mu.Lock()
-	l.refusedList = nil
-	over := confirmed && l.last != (massEnd{})
-	l.mu.Unlock()
+func (r *Recorder) ListAccepted(confirmed bool) {
+	r.mu.Lock()
+	r.refusedList = nil
+	over := confirmed && r.last != (massEnd{})
+	r.mu.Unlock()
 	if over {
-		l.saving.Lock()
-		defer l.saving.Unlock()
-		l.save(massEnd{})
+		r.saving.Lock()
+		defer r.saving.Unlock()
+		r.save(massEnd{})
 	}
 }
 
 // ListRefused implements [api.ListEvents].
-func (l *massEnds) ListRefused(why error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.refusedList = why
+func (r *Recorder) ListRefused(why error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.refusedList = why
 }
 
 // MassEnded implements [api.ListEvents]. It ignores a worker that drains, which is
 // meant to end its machines.
-func (l *massEnds) MassEnded(by string, loss ledger.MassEnd) {
-	if slices.ContainsFunc(l.n.hub.Workers(), func(w table.Worker) bool { return w.Worker == l.n.cfg.Node && w.Draining() }) {
+func (r *Recorder) MassEnded(by string, loss ledger.MassEnd) {
+	drains := func(w table.Worker) bool { return w.Worker == r.cfg.Self.Worker && w.Draining() }
+	if slices.ContainsFunc(r.cfg.Index.Workers(), drains) {
 		return
 	}
-	l.saving.Lock()
-	defer l.saving.Unlock()
-	before := l.current()
-	mass := massEnd{At: l.n.cfg.Now(), Ended: len(loss.Ended), Total: max(loss.Total, before.Total), By: by}
+	r.saving.Lock()
+	defer r.saving.Unlock()
+	before := r.current()
+	mass := massEnd{At: r.cfg.Now(), Ended: len(loss.Ended), Total: max(loss.Total, before.Total), By: by}
 	rows, err := encodeMachines(loss.Ended)
 	if before.CanRepublish && err == nil {
 		var away []byte
-		away, err = l.stillEnded(loss.Ended)
+		away, err = r.stillEnded(loss.Ended)
 		mass.Ended += bytes.Count(away, []byte("\n"))
 		rows = append(away, rows...)
 	}
-	l.setLast(mass) // before the files are written, in case the disk hangs
+	r.setLast(mass) // before the files are written, in case the disk hangs
 	if err == nil {
-		err = renameio.WriteFile(l.machinesFile, rows, 0o600)
+		err = renameio.WriteFile(r.machinesFile, rows, 0o600)
 	}
-	if mass.CanRepublish = err == nil; err != nil {
-		l.n.log.Error("could not write down which machines ended", "err", err)
+	mass.CanRepublish = err == nil
+	if err != nil {
+		r.cfg.Logger.Error("could not write down which machines ended", "err", err)
 	}
-	l.save(mass)
-	l.n.log.Warn("one call ended much of this worker", "ended", len(loss.Ended), "of", loss.Total, "by", by)
+	r.save(mass)
+	r.cfg.Logger.Warn("one call ended much of this worker", "ended", len(loss.Ended), "of", loss.Total, "by", by)
 }
 
 // stillEnded returns the lines of machinesFile for machines that an earlier call ended
 // and that do not run again. It omits the machines in `now`, which are sorted by id and
 // are written anew.
-func (l *massEnds) stillEnded(now []table.Machine) (out []byte, err error) {
-	rows, err := os.ReadFile(l.machinesFile)
+func (r *Recorder) stillEnded(now []table.Machine) (out []byte, err error) {
+	rows, err := os.ReadFile(r.machinesFile)
 	for row := range bytes.Lines(rows) {
 		var m struct{ ID fleet.MachineID }
 		if err := json.Unmarshal(row, &m); err != nil {
 			return nil, err
 		}
-		_, again := slices.BinarySearchFunc(now, m.ID, func(m table.Machine, id fleet.MachineID) int { return cmp.Compare(m.ID, id) })
-		back := slices.ContainsFunc(l.n.hub.MachineRows(m.ID), func(r claim.Row) bool { return r.Location.Worker == l.n.cfg.Node && r.IsClaim() })
+		_, again := slices.BinarySearchFunc(now, m.ID, func(m table.Machine, id fleet.MachineID) int {
+			return cmp.Compare(m.ID, id)
+		})
+		back := slices.ContainsFunc(r.cfg.Index.MachineRows(m.ID), func(other claim.Row) bool {
+			return other.Location.Worker == r.cfg.Self.Worker && other.IsClaim()
+		})
 		if !again && !back {
 			out = append(out, row...)
 		}
@@ -138,21 +164,21 @@ func (l *massEnds) stillEnded(now []table.Machine) (out []byte, err error) {
 	return out, err
 }
 
-func (l *massEnds) setLast(mass massEnd) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.last = mass
+func (r *Recorder) setLast(mass massEnd) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.last = mass
 }
 
 // save stores a mass end in memory and in its file.
-func (l *massEnds) save(mass massEnd) {
-	l.setLast(mass)
+func (r *Recorder) save(mass massEnd) {
+	r.setLast(mass)
 	b, err := json.Marshal(mass)
 	if err == nil {
-		err = renameio.WriteFile(l.path, b, 0o600)
+		err = renameio.WriteFile(r.path, b, 0o600)
 	}
 	if err != nil {
-		l.n.log.Error("could not write down that much of this worker ended", "err", err)
+		r.cfg.Logger.Error("could not write down that much of this worker ended", "err", err)
 	}
 }
 
@@ -173,7 +199,10 @@ func encodeMachines(machines []table.Machine) ([]byte, error) {
 	to := json.NewEncoder(&out)
 	to.SetEscapeHTML(false) // keep the users' JSON objects unchanged
 	for _, m := range machines {
-		err := to.Encode(machineLine{m.ID, m.App, m.State.String(), m.Services, m.Addresses, m.Image, json.RawMessage(m.Resources), json.RawMessage(m.Metadata)})
+		err := to.Encode(machineLine{
+			m.ID, m.App, m.State.String(), m.Services, m.Addresses, m.Image,
+			json.RawMessage(m.Resources), json.RawMessage(m.Metadata),
+		})
 		if err != nil {
 			return nil, fmt.Errorf("machine %q: %w", m.ID, err)
 		}
@@ -183,31 +212,41 @@ func encodeMachines(machines []table.Machine) ([]byte, error) {
 
 // current returns the last mass end, or zero if it is over: after an hour, after a
 // person confirmed it, or once the worker has about as many machines as before.
-func (l *massEnds) current() massEnd {
-	l.mu.Lock()
-	mass := l.last
-	l.mu.Unlock()
-	if mass.Ended == 0 || l.n.cfg.Now().Sub(mass.At) > massEndShownFor || !ledger.IsMassEnd(mass.Total-l.n.hub.ClaimsOf(l.n.cfg.Node), mass.Total) {
+func (r *Recorder) current() massEnd {
+	r.mu.Lock()
+	mass := r.last
+	r.mu.Unlock()
+	if mass.Ended == 0 || r.cfg.Now().Sub(mass.At) > massEndShownFor ||
+		!ledger.IsMassEnd(mass.Total-r.cfg.Index.ClaimsOf(r.cfg.Self.Worker), mass.Total) {
 		return massEnd{}
 	}
 	return mass
 }
 
-// alarms returns the alarms about the last mass end and the last refused list.
-func (l *massEnds) alarms() (out trouble.Alarms) {
-	l.mu.Lock()
-	refused := l.refusedList
-	l.mu.Unlock()
-	if refused != nil {
-		cause, args := describeRefusal(refused)
-		out.Raise(cause, l.n.workerArgs(args))
+// Ended returns the number of machines of the current mass end; 0 if there is none.
+func (r *Recorder) Ended() int { return r.current().Ended }
+
+// Alarms returns the alarms about the last mass end and the last refused list.
+func (r *Recorder) Alarms() (out trouble.Alarms) {
+	r.mu.Lock()
+	refused := r.refusedList
+	r.mu.Unlock()
+	raise := func(cause trouble.Cause, args trouble.Args) {
+		args["region"], args["worker"] = string(r.cfg.Self.Region), string(r.cfg.Self.Worker)
+		out.Raise(cause, args)
 	}
-	if mass := l.current(); mass.Ended > 0 {
-		args := trouble.Args{"count": strconv.Itoa(mass.Ended), "total": strconv.Itoa(mass.Total), "date": mass.At.UTC().Format("January 2 at 15:04 UTC"), "call": mass.By}
-		if mass.CanRepublish {
-			args["file"] = l.machinesFile
+	if refused != nil {
+		raise(describeRefusal(refused))
+	}
+	if mass := r.current(); mass.Ended > 0 {
+		args := trouble.Args{
+			"count": strconv.Itoa(mass.Ended), "total": strconv.Itoa(mass.Total),
+			"date": mass.At.UTC().Format("January 2 at 15:04 UTC"), "call": mass.By,
 		}
-		out.Raise(trouble.MachinesEnded, l.n.workerArgs(args))
+		if mass.CanRepublish {
+			args["file"] = r.machinesFile
+		}
+		raise(trouble.MachinesEnded, args)
 	}
 	return out
 }

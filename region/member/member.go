@@ -1,32 +1,60 @@
-//go:build ignore
-
-package region
+// Package member tracks the other nodes of a region. It tells the index which workers'
+// nodes are dead or restarting, and lists all members for status. It writes no row: a
+// worker's machines may run on while its node is down.
+package member
 
 import (
 	"context"
-	"maps"
+	"log/slog"
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
+	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // During meetingGrace after its start, a node does not mark workers as suspect whose
 // nodes it has not met yet.
 const meetingGrace = 5 * time.Second
 
-// members tracks the state of peers and tells the hub which workers' nodes are dead or
-// restarting. It writes no row: a worker's machines may run on while its node is down.
-type members struct {
-	n    *Node
-	wake chan struct{}
+// Index is the part of the node's index that a Tracker uses.
+type Index interface {
+	Owners() []fleet.Worker
+	Workers() []table.Worker
+	SetSuspects(map[fleet.Worker]bool)
+}
 
-	mu            sync.Mutex
+// Config configures a Tracker. All fields except Metrics are required.
+type Config struct {
+	Self    fleet.Worker
+	Started time.Time // when this node started
+	Store   store.Store
+	Index   Index
+	Peers   func() []mesh.Peer                           // returns the peers that membership knows
+	Known   func(context.Context) ([]record.Node, error) // returns those and the nodes known by their rows
+	Behind  func() map[record.Node]uint64                // returns how many changesets of each peer this node lacks
+	Tick    func()                                       // called by Run at least once a second
+	Logger  *slog.Logger
+	Metrics prometheus.Registerer // nil leaves metrics unregistered
+}
+
+// Tracker tracks the state of peers. Safe for concurrent use.
+type Tracker struct {
+	// Set by New, then constant.
+	cfg           Config
+	suspectsGauge prometheus.Gauge
+	wake          chan struct{} // capacity 1; receives after a peer has changed
+
+	mu            sync.Mutex           // taken before the index's lock
 	everConnected map[record.Node]bool // connected at least once since this node started
-	connected     map[record.Node]bool
+	connected     map[record.Node]bool // a subset of everConnected; has no false values
 	states        map[record.Node]observedState
 }
 
@@ -37,79 +65,88 @@ type observedState struct {
 	since time.Time
 }
 
-func newMembers(n *Node) *members {
-	return &members{n: n, wake: make(chan struct{}, 1), everConnected: map[record.Node]bool{}, connected: map[record.Node]bool{}, states: map[record.Node]observedState{}}
+// New returns a tracker. Call Run to start it.
+func New(cfg Config) *Tracker {
+	return &Tracker{
+		cfg: cfg,
+		suspectsGauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
+			Name: "firebreak_region_suspect_workers",
+			Help: "Workers whose node is dead or restarting: " +
+				"start it, or evict one that will not come back (firebreak worker evict).",
+		}),
+		wake:          make(chan struct{}, 1),
+		everConnected: map[record.Node]bool{},
+		connected:     map[record.Node]bool{},
+		states:        map[record.Node]observedState{},
+	}
 }
 
-// peerChanged is called by the mesh when a peer connects, disconnects or changes its
+// PeerChanged is called by the mesh when a peer connects, disconnects or changes its
 // state.
-func (m *members) peerChanged(p mesh.Peer, connected bool) {
+func (t *Tracker) PeerChanged(p mesh.Peer, connected bool) {
+	t.mu.Lock()
 	if connected {
-		m.n.probes.interruptions.connected()
-	}
-	m.mu.Lock()
-	if connected {
-		m.everConnected[p.Node], m.connected[p.Node] = true, true
+		t.everConnected[p.Node], t.connected[p.Node] = true, true
 	} else {
-		delete(m.connected, p.Node)
+		delete(t.connected, p.Node)
 	}
-	m.mu.Unlock()
+	t.mu.Unlock()
 	select {
-	case m.wake <- struct{}{}:
+	case t.wake <- struct{}{}:
 	default:
 	}
 }
 
-// run updates the suspects after each change, and every second to cover new workers.
-func (m *members) run(ctx context.Context) error {
+// Run updates the suspects after each change, and every second to cover new workers.
+func (t *Tracker) Run(ctx context.Context) error {
 	for {
-		m.n.probes.interruptions.tick()
-		suspects := m.suspects()
-		m.n.hub.SetSuspects(suspects)
-		m.n.metrics.suspects.Set(float64(len(suspects)))
+		t.cfg.Tick()
+		suspects := t.suspects()
+		t.cfg.Index.SetSuspects(suspects)
+		t.suspectsGauge.Set(float64(len(suspects)))
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-m.wake:
+		case <-t.wake:
 		case <-beat.Next(time.Second):
 		}
 	}
 }
 
 // recordStates stores when each peer entered its current state.
-func (m *members) recordStates(peers []mesh.Peer) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (t *Tracker) recordStates(peers []mesh.Peer) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, p := range peers {
-		if was, ok := m.states[p.Node]; !ok || was.state != p.State {
-			m.states[p.Node] = observedState{p.State, time.Now()}
+		if was, ok := t.states[p.Node]; !ok || was.state != p.State {
+			t.states[p.Node] = observedState{p.State, time.Now()}
 		}
 	}
 }
 
 // stateAge returns how long this node has seen a peer in its current state.
-func (m *members) stateAge(p mesh.Peer) time.Duration {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if s, ok := m.states[p.Node]; ok && s.state == p.State {
+func (t *Tracker) stateAge(p mesh.Peer) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s, ok := t.states[p.Node]; ok && s.state == p.State {
 		return time.Since(s.since)
 	}
 	return 0
 }
 
-func (m *members) suspects() map[fleet.Worker]bool {
+func (t *Tracker) suspects() map[fleet.Worker]bool {
 	states := map[record.Node]mesh.State{}
-	peers := m.n.mesh.Peers()
-	m.recordStates(peers)
+	peers := t.cfg.Peers()
+	t.recordStates(peers)
 	for _, p := range peers {
 		states[p.Node] = p.State
 	}
-	settled := time.Since(m.n.started) > meetingGrace
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	settled := time.Since(t.cfg.Started) > meetingGrace
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	out := map[fleet.Worker]bool{}
-	for _, w := range m.n.hub.Owners() {
-		if w == m.n.cfg.Node || !settled && !m.everConnected[record.Node(w)] {
+	for _, w := range t.cfg.Index.Owners() {
+		if w == t.cfg.Self || !settled && !t.everConnected[record.Node(w)] {
 			continue
 		}
 		switch states[record.Node(w)] {
@@ -121,16 +158,16 @@ func (m *members) suspects() map[fleet.Worker]bool {
 	return out
 }
 
-// connectedCount returns the number of connected peers.
-func (m *members) connectedCount() int {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return len(m.connected)
+// ConnectedCount returns the number of connected peers.
+func (t *Tracker) ConnectedCount() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.connected)
 }
 
-// connectedPeers returns the peers to which frames can be sent.
-func (m *members) connectedPeers() map[record.Node]bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return maps.Clone(m.connected)
+// Connected reports whether frames can be sent to a peer.
+func (t *Tracker) Connected(node record.Node) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.connected[node]
 }

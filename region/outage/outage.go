@@ -1,6 +1,6 @@
-//go:build ignore
-
-package region
+// Package outage finds the apps of a region that have machines, none of which gets
+// traffic. It raises an alarm with the most frequent reason once that has lasted.
+package outage
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/roster"
 )
 
 const (
@@ -27,12 +28,27 @@ const (
 	maxOutageAlarms    = 10               // limit of alarms with different reasons
 )
 
-// outages tracks the apps of the region that have machines, none of which gets traffic.
-type outages struct {
-	n *Node
+// Index is the part of the node's index that a Monitor uses.
+type Index interface {
+	TakeChangedApps(most int) []fleet.App
+	ClaimsFor(app fleet.App) []roster.Key
+}
+
+// Config configures a Monitor. All fields except AlarmsEarlier are required.
+type Config struct {
+	Region        fleet.Region
+	Index         Index
+	Machines      func(context.Context, []roster.Key) ([]*regionv1.Machine, error) // reads machines from the store
+	Now           func() time.Time                                                 // wall clock
+	AlarmsEarlier time.Duration                                                    // shortens the time before alarms, for tests
+}
+
+// Monitor tracks the apps without traffic. Safe for concurrent use.
+type Monitor struct {
+	cfg Config
 
 	mu   sync.Mutex
-	apps map[fleet.App]outage
+	apps map[fleet.App]outage // each has a reason
 }
 
 // outage tells why an app gets no traffic.
@@ -42,22 +58,19 @@ type outage struct {
 	since    time.Time // when this node first saw the outage
 }
 
-func newOutages(n *Node) *outages { return &outages{n: n, apps: map[fleet.App]outage{}} }
+// New returns a monitor. Call Run to start it.
+func New(cfg Config) *Monitor { return &Monitor{cfg: cfg, apps: map[fleet.App]outage{}} }
 
-// run checks the apps that have changed, every outageInterval.
-func (o *outages) run(ctx context.Context) error {
-	select {
-	case <-o.n.hub.Ready():
-	case <-ctx.Done():
-		return nil
-	}
+// Run checks the apps that have changed, every outageInterval. Call it once the index is
+// loaded.
+func (m *Monitor) Run(ctx context.Context) error {
 	var again []fleet.App // apps that could not be read, to be checked again
 	for {
-		apps := append(again, o.n.hub.TakeChangedApps(outageAppsPerRound-len(again))...)
+		apps := append(again, m.cfg.Index.TakeChangedApps(outageAppsPerRound-len(again))...)
 		again = nil
 		for _, app := range apps {
-			if now, err := o.checkApp(ctx, app); err == nil {
-				o.record(app, now)
+			if now, err := m.checkApp(ctx, app); err == nil {
+				m.record(app, now)
 			} else {
 				again = append(again, app)
 			}
@@ -72,37 +85,38 @@ func (o *outages) run(ctx context.Context) error {
 
 // record stores the outage of an app. An outage without a reason means that the app
 // gets traffic.
-func (o *outages) record(app fleet.App, now outage) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+func (m *Monitor) record(app fleet.App, now outage) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if now.reason == "" {
-		delete(o.apps, app)
+		delete(m.apps, app)
 		return
 	}
-	if now.since = o.apps[app].since; now.since.IsZero() {
-		now.since = o.n.cfg.Now()
+	now.since = m.apps[app].since
+	if now.since.IsZero() {
+		now.since = m.cfg.Now()
 	}
-	o.apps[app] = now
+	m.apps[app] = now
 }
 
 // checkApp reads the machines of an app until it finds one that gets traffic. It
 // ignores machines that stop: they are meant to get none.
-func (o *outages) checkApp(ctx context.Context, app fleet.App) (outage, error) {
+func (m *Monitor) checkApp(ctx context.Context, app fleet.App) (outage, error) {
 	reasons, starts := map[string]int{}, false
-	for part := range slices.Chunk(o.n.hub.ClaimsFor(app), outageMachinesPerRead) {
-		machines, err := o.n.reader.Machines(ctx, part)
+	for part := range slices.Chunk(m.cfg.Index.ClaimsFor(app), outageMachinesPerRead) {
+		machines, err := m.cfg.Machines(ctx, part)
 		if err != nil {
 			return outage{}, err
 		}
-		for _, m := range machines {
+		for _, machine := range machines {
 			switch {
-			case m.GetRoutable():
+			case machine.GetRoutable():
 				return outage{}, nil
-			case !m.GetCurrent() || m.GetState() == regionv1.MachineState_MACHINE_STATE_STOPPING:
+			case !machine.GetCurrent() || machine.GetState() == regionv1.MachineState_MACHINE_STATE_STOPPING:
 				continue
 			}
-			starts = starts || m.GetState() == regionv1.MachineState_MACHINE_STATE_STARTING
-			for _, why := range m.GetWhyNot() {
+			starts = starts || machine.GetState() == regionv1.MachineState_MACHINE_STATE_STARTING
+			for _, why := range machine.GetWhyNot() {
 				reasons[why]++
 			}
 		}
@@ -116,11 +130,11 @@ func (o *outages) checkApp(ctx context.Context, app fleet.App) (outage, error) {
 	return outage{reason: most, starting: starts}, nil
 }
 
-// alarms names the apps that have been without traffic for too long, grouped by reason.
-func (o *outages) alarms() trouble.Alarms {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return outageAlarms(o.n.cfg.Region, o.apps, o.n.cfg.Now().Add(o.n.cfg.AlarmsEarlier))
+// Alarms names the apps that have been without traffic for too long, grouped by reason.
+func (m *Monitor) Alarms() trouble.Alarms {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return outageAlarms(m.cfg.Region, m.apps, m.cfg.Now().Add(m.cfg.AlarmsEarlier))
 }
 
 func outageAlarms(region fleet.Region, all map[fleet.App]outage, now time.Time) (out trouble.Alarms) {
@@ -133,11 +147,14 @@ func outageAlarms(region fleet.Region, all map[fleet.App]outage, now time.Time) 
 	for _, reason := range slices.Sorted(maps.Keys(why)) {
 		apps := slices.Sorted(slices.Values(why[reason]))
 		if len(out) == maxOutageAlarms {
-			out.Raise(trouble.MoreUnroutable, trouble.Args{"region": string(region), "count": strconv.Itoa(len(why) - maxOutageAlarms)})
+			more := strconv.Itoa(len(why) - maxOutageAlarms)
+			out.Raise(trouble.MoreUnroutable, trouble.Args{"region": string(region), "count": more})
 			return out
 		}
 		named := trouble.NameFew("app", slices.Values(apps))
-		out.Raise(trouble.AppsUnroutable, trouble.Args{"apps": named, "region": string(region), "reason": reason, "app": string(apps[0])})
+		out.Raise(trouble.AppsUnroutable, trouble.Args{
+			"apps": named, "region": string(region), "reason": reason, "app": string(apps[0]),
+		})
 	}
 	return out
 }

@@ -1,54 +1,71 @@
-//go:build ignore
-
-package region
+package peer
 
 import (
 	"context"
 	"errors"
 	"fmt"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
 )
 
-// meshHandler implements mesh.Handler for the node.
-type meshHandler Node
+// Answer answers one kind of question. `body` is the question without its tag.
+type Answer func(ctx context.Context, from record.Node, body []byte) ([]byte, error)
 
-func (h *meshHandler) Frame(from mesh.Peer, flow mesh.Flow, frame []byte) {
+// HandlerConfig configures a Handler.
+type HandlerConfig struct {
+	Runner    *runner.Runner                      // replication; gets all frames, and the questions with runner.QuestionTag
+	Answers   map[byte]Answer                     // by tag
+	Observers []func(p mesh.Peer, connected bool) // called in order, after Runner, when a peer changes
+	Metrics   prometheus.Registerer               // nil leaves metrics unregistered
+}
+
+// Handler implements [mesh.Handler] for a region node. Safe for concurrent use.
+type Handler struct {
+	cfg         HandlerConfig
+	strayFrames prometheus.Counter
+}
+
+// NewHandler returns a handler.
+func NewHandler(cfg HandlerConfig) *Handler {
+	return &Handler{cfg: cfg, strayFrames: promauto.With(cfg.Metrics).NewCounter(prometheus.CounterOpts{
+		Name: "firebreak_region_stray_frames_total",
+		Help: "Frames of a lane that a region does not have; dropped.",
+	})}
+}
+
+// Frame implements [mesh.Handler].
+func (h *Handler) Frame(from mesh.Peer, flow mesh.Flow, frame []byte) {
 	if flow.Lane != "" {
-		h.metrics.unknownLaneFrames.Inc()
+		h.strayFrames.Inc()
 		return
 	}
-	h.runner.Frame(from, flow.Class, frame)
+	h.cfg.Runner.Frame(from, flow.Class, frame)
 }
 
-func (h *meshHandler) PeerChanged(p mesh.Peer, connected bool) {
-	h.runner.PeerChanged(p, connected)
-	h.members.peerChanged(p, connected)
-	h.facts.Peers.Changed(p, connected)
+// PeerChanged implements [mesh.Handler].
+func (h *Handler) PeerChanged(p mesh.Peer, connected bool) {
+	h.cfg.Runner.PeerChanged(p, connected)
+	for _, observe := range h.cfg.Observers {
+		observe(p, connected)
+	}
 }
 
-// waitTag is the first byte of the question that asks a peer to wait for changesets.
-const waitTag byte = 0x02
-
-func (h *meshHandler) Answer(ctx context.Context, from mesh.Peer, question []byte) ([]byte, error) {
+// Answer implements [mesh.Handler].
+func (h *Handler) Answer(ctx context.Context, from mesh.Peer, question []byte) ([]byte, error) {
 	if len(question) == 0 {
 		return nil, errors.New("empty question")
 	}
-	switch question[0] {
-	case runner.QuestionTag:
-		return h.runner.Answer(ctx, from, question)
-	case waitTag:
-		return h.answerWait(ctx, question[1:])
-	case connectedTag:
-		return (*Node)(h).answerConnected(record.Node(question[1:])), nil
-	case runsTag:
-		return h.handovers.answerRuns(ctx, from.Node, question[1:])
-	case clockTag:
-		return h.answerTime()
-	case statusTag:
-		return (*Node)(h).answerStatus(ctx, question[1:])
+	if question[0] == runner.QuestionTag {
+		return h.cfg.Runner.Answer(ctx, from, question)
 	}
-	return nil, fmt.Errorf("unknown question %#x", question[0])
+	answer, ok := h.cfg.Answers[question[0]]
+	if !ok {
+		return nil, fmt.Errorf("unknown question %#x", question[0])
+	}
+	return answer(ctx, from.Node, question[1:])
 }

@@ -1,15 +1,23 @@
-//go:build ignore
-
-package region
+// Package probe measures how long a write takes to reach the other nodes of a region. Each
+// node writes its row of fleet_probe now and then, and notes when the rows of others
+// arrive. The delay compares the clocks of two hosts, so it is only as accurate as they
+// are. A probe also shows whether the node can write at all.
+package probe
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -20,12 +28,12 @@ const (
 	probeRetryInterval = 10 * time.Second // after a failed write of any kind, so that the alarm appears and ends soon
 )
 
-// Percentiles are computed over the latest samples. Status omits them below minSamples,
+// Percentiles are computed over the latest samples. Status omits them below MinSamples,
 // where the p99 would only be the slowest sample.
 const (
 	maxSamples   = 1024
 	sampleMaxAge = 30 * time.Minute
-	minSamples   = 10
+	MinSamples   = 10
 )
 
 // sample is the propagation delay of one probe, and the time when it arrived.
@@ -34,42 +42,78 @@ type sample struct {
 	delay time.Duration
 }
 
-// probes writes this node's row of fleet_probe and measures how long the rows of other
-// nodes took to arrive. The delay compares the clocks of two hosts, so it is only as
-// accurate as they are.
-type probes struct {
-	n       *Node
-	failed  chan struct{} // capacity 1; receives after a failed write of the daemon
-	stopped chan struct{} // closed by stop
-	once    sync.Once
+// Config configures a Prober.
+type Config struct {
+	Self    fleet.Worker
+	Started time.Time // when this node started
+	Store   store.Store
+	Logger  *slog.Logger          // required
+	Metrics prometheus.Registerer // nil leaves metrics unregistered
+}
 
-	interruptions interruptions // fed by members
+// Prober writes this node's probes and measures those of other nodes. Safe for concurrent
+// use.
+type Prober struct {
+	// Set by New, then constant.
+	cfg         Config
+	written     prometheus.Counter
+	propagation prometheus.Histogram
+	failed      chan struct{} // capacity 1; receives after a failed write of the daemon
+	stopped     chan struct{} // closed by Stop
+
+	once          sync.Once // closes stopped
+	interruptions interruptions
 
 	mu                sync.Mutex
 	writeErr          error    // result of the last write of this node's probe
-	samples           []sample // ring buffer
-	nextSample        int
-	newestBeforeStart int64 // newest probe written before this start, in Unix milliseconds; 0 if there is none
+	samples           []sample // ring buffer of up to maxSamples
+	nextSample        int      // index in samples that is written next
+	newestBeforeStart int64    // newest probe written before this start, in Unix milliseconds; 0 if there is none
 }
 
-func newProbes(n *Node) *probes {
-	return &probes{n: n, failed: make(chan struct{}, 1), stopped: make(chan struct{})}
+// New returns a prober. Call Run to start it.
+func New(cfg Config) *Prober {
+	return &Prober{
+		cfg: cfg,
+		written: promauto.With(cfg.Metrics).NewCounter(prometheus.CounterOpts{
+			Name: "firebreak_region_probes_total",
+			Help: "Probes that this node wrote.",
+		}),
+		propagation: promauto.With(cfg.Metrics).NewHistogram(prometheus.HistogramOpts{
+			Name:    "firebreak_region_propagation_seconds",
+			Help:    "Time from another node's write of its probe to its arrival here, by both clocks.",
+			Buckets: prometheus.ExponentialBuckets(0.001, 2, 14),
+		}),
+		failed:  make(chan struct{}, 1),
+		stopped: make(chan struct{}),
+	}
 }
 
-func (p *probes) stop() { p.once.Do(func() { close(p.stopped) }) }
+// Tick notes that the process runs. Call it every second.
+func (p *Prober) Tick() { p.interruptions.tick() }
 
-// run writes a probe at once and then after each interval, until ctx ends or stop is
+// PeerChanged notes that a peer has connected, if it has.
+func (p *Prober) PeerChanged(_ mesh.Peer, connected bool) {
+	if connected {
+		p.interruptions.connected()
+	}
+}
+
+// Stop ends the periodic writes.
+func (p *Prober) Stop() { p.once.Do(func() { close(p.stopped) }) }
+
+// Run writes a probe at once and then after each interval, until ctx ends or Stop is
 // called.
-func (p *probes) run(ctx context.Context) error {
+func (p *Prober) Run(ctx context.Context) error {
 	p.loadNewestProbe(ctx)
 	for {
-		row := store.Row{record.Of(string(p.n.cfg.Node)), record.Of(time.Now().UnixMilli())}
-		_, err := p.n.db.Update(ctx, func(tx store.Tx) error { return tx.Put(table.Probe, row) })
+		row := store.Row{record.Of(string(p.cfg.Self)), record.Of(time.Now().UnixMilli())}
+		_, err := p.cfg.Store.Update(ctx, func(tx store.Tx) error { return tx.Put(table.Probe, row) })
 		switch {
 		case err == nil:
-			p.n.metrics.probesWritten.Inc()
+			p.written.Inc()
 		case ctx.Err() == nil:
-			p.n.log.Warn("could not write the probe", "err", err)
+			p.cfg.Logger.Warn("could not write the probe", "err", err)
 		}
 		p.mu.Lock()
 		p.writeErr = err
@@ -84,8 +128,8 @@ func (p *probes) run(ctx context.Context) error {
 	}
 }
 
-// waitUntilDue waits until the next probe is due. It returns false if run must end.
-func (p *probes) waitUntilDue(ctx context.Context, pause time.Duration) bool {
+// waitUntilDue waits until the next probe is due. It returns false if Run must end.
+func (p *Prober) waitUntilDue(ctx context.Context, pause time.Duration) bool {
 	since, timer := time.Now(), time.NewTimer(pause)
 	defer timer.Stop()
 	for {
@@ -102,26 +146,27 @@ func (p *probes) waitUntilDue(ctx context.Context, pause time.Duration) bool {
 	}
 }
 
-// probingStore is a store that triggers an early probe after a failed write. The probe
-// shows whether the node can write at all.
+// Store returns the node's store, wrapped so that a failed write triggers an early probe.
+func (p *Prober) Store() store.Store { return probingStore{p.cfg.Store, p.failed} }
+
 type probingStore struct {
 	store.Store
 	failed chan<- struct{}
 }
 
-func (t probingStore) Update(ctx context.Context, fn func(store.Tx) error) (store.Commit, error) {
-	c, err := t.Store.Update(ctx, fn)
+func (s probingStore) Update(ctx context.Context, fn func(store.Tx) error) (store.Commit, error) {
+	c, err := s.Store.Update(ctx, fn)
 	if err != nil && ctx.Err() == nil {
 		select {
-		case t.failed <- struct{}{}:
+		case s.failed <- struct{}{}:
 		default:
 		}
 	}
 	return c, err
 }
 
-// writeError returns the error of the last write of this node's probe.
-func (p *probes) writeError() error {
+// WriteError returns the error of the last write of this node's probe.
+func (p *Prober) WriteError() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.writeErr
@@ -129,15 +174,15 @@ func (p *probes) writeError() error {
 
 // loadNewestProbe finds the newest probe in the database from before this start. It
 // tells how old the rows on disk may be.
-func (p *probes) loadNewestProbe(ctx context.Context) {
-	snap, err := p.n.db.Snapshot(ctx)
+func (p *Prober) loadNewestProbe(ctx context.Context) {
+	snap, err := p.cfg.Store.Snapshot(ctx)
 	if err != nil {
 		return
 	}
 	defer snap.Close()
 	var newest int64
 	_ = snap.Scan(table.Probe, nil, func(row store.Row, _ record.Position, _ int64) error {
-		if at := row[1].Int; at < p.n.started.UnixMilli() {
+		if at := row[1].Int; at < p.cfg.Started.UnixMilli() {
 			newest = max(newest, at)
 		}
 		return nil
@@ -147,25 +192,25 @@ func (p *probes) loadNewestProbe(ctx context.Context) {
 	p.mu.Unlock()
 }
 
-// lastKnownCurrent returns when the rows that this node had at its start were last
+// LastKnownCurrent returns when the rows that this node had at its start were last
 // known to be current: the time of the newest probe among them, or, without one, the
 // start itself.
-func (p *probes) lastKnownCurrent() time.Time {
+func (p *Prober) LastKnownCurrent() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.newestBeforeStart == 0 {
-		return p.n.started
+		return p.cfg.Started
 	}
 	return time.UnixMilli(p.newestBeforeStart)
 }
 
-// onEntry records the delay of probes that arrived. It skips probes written before this
+// OnEntry records the delay of probes that arrived. It skips probes written before this
 // start, a pause or a reconnection: they came by catching up, so their delay says nothing
 // about propagation.
-func (p *probes) onEntry(e store.Entry) {
+func (p *Prober) OnEntry(e store.Entry) {
 	now := time.Now()
 	for _, c := range e.Changes {
-		if c.Table != table.Probe || len(c.New) != 2 || c.New[0].Data == string(p.n.cfg.Node) {
+		if c.Table != table.Probe || len(c.New) != 2 || c.New[0].Data == string(p.cfg.Self) {
 			continue
 		}
 		at := time.UnixMilli(c.New[1].Int)
@@ -173,7 +218,7 @@ func (p *probes) onEntry(e store.Entry) {
 			continue
 		}
 		took := max(now.Sub(at), 0)
-		p.n.metrics.propagation.Observe(took.Seconds())
+		p.propagation.Observe(took.Seconds())
 		p.mu.Lock()
 		if len(p.samples) < maxSamples {
 			p.samples = append(p.samples, sample{now, took})
@@ -185,9 +230,9 @@ func (p *probes) onEntry(e store.Entry) {
 	}
 }
 
-// percentiles returns the median and the 99th percentile in milliseconds, or -1 for
+// Percentiles returns the median and the 99th percentile in milliseconds, or -1 for
 // both if there are fewer than `least` samples.
-func (p *probes) percentiles(least int) (p50, p99 int64) {
+func (p *Prober) Percentiles(least int) (p50, p99 int64) {
 	var sorted []time.Duration
 	p.mu.Lock()
 	for _, s := range p.samples {

@@ -3,6 +3,9 @@
 // replacement in its data directory and restarts. The new process performs it before it
 // opens the database, and keeps the former database. If the process dies in between, the
 // next one continues.
+//
+// Dir has the steps on disk. Start performs them and decides the node's generation, and a
+// Reseeder serves the running node.
 package reseed
 
 import (

@@ -1,6 +1,9 @@
-//go:build ignore
-
-package region
+// Package unconfirmed tracks the machines of this worker that its daemon must confirm.
+// Rows become unconfirmed in two cases: peers returned rows that were missing on this
+// disk because it was replaced or restored, or the worker was evicted while it was
+// away. The rows are served but marked as unconfirmed until the daemon publishes,
+// withdraws or reconciles them. The state survives restarts in a file.
+package unconfirmed
 
 import (
 	"context"
@@ -8,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -16,25 +20,58 @@ import (
 	"time"
 
 	"github.com/google/renameio/v2"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/region/read"
 	"github.com/firebreak-dev/firebreak/region/roster"
+	"github.com/firebreak-dev/firebreak/region/table"
 )
 
-// unconfirmedMachines tracks the machines of this worker that its daemon must confirm.
-// Rows become unconfirmed in two cases: peers returned rows that were missing on this
-// disk because it was replaced or restored, or the worker was evicted while it was
-// away. The rows are served but marked as unconfirmed until the daemon publishes,
-// withdraws or reconciles them. The state survives restarts in a file.
-type unconfirmedMachines struct {
-	n           *Node
+// Index is the part of the node's index that a Tracker uses.
+type Index interface {
+	CatchUp(ctx context.Context) error
+	Keys(app fleet.App, w fleet.Worker) []roster.Key
+	SetUnconfirmed(map[roster.Key]bool)
+}
+
+// Store is a store that tells when its node may write.
+type Store interface {
+	store.Store
+	Begun(ctx context.Context) error
+}
+
+// Config configures a Tracker. All fields except Metrics are required.
+type Config struct {
+	Self  claim.Location
+	Data  string // the node's data directory
+	Store Store
+	Index Index
+	// OnChange is called when MustReconcile or ListsRequested may have changed, also by Open.
+	OnChange func()
+	OnListed func() // called after a full list was accepted
+	Logger   *slog.Logger
+	Metrics  prometheus.Registerer // nil leaves metrics unregistered
+}
+
+// Tracker tracks the unconfirmed machines of one worker. Safe for concurrent use.
+type Tracker struct {
+	// Set by Open, then constant.
+	cfg         Config
 	path        string
+	gauge       prometheus.Gauge
 	rowsChanged chan struct{} // capacity 1; rows changed without the daemon
 	saveWanted  chan struct{} // capacity 1; the file must be written
+	evictions   chan struct{} // capacity 1; fleet_evicted has changed
 
-	saving sync.Mutex // held while the hub is updated and the file written; taken before mu
+	saving sync.Mutex // held while the index is updated and the file written; taken before mu
 
+	// 1 <= markedCount <= changeCount. Neither they nor listedBoot ever decrease.
 	mu           sync.Mutex
 	ids          map[fleet.MachineID]bool
 	daemonListed bool   // the daemon has sent a full list since the start and since the last change without it
@@ -51,60 +88,102 @@ type unconfirmedFile struct {
 	RowsChanged bool              `json:"raised,omitempty"` // rows have changed and are not marked yet
 }
 
-func openUnconfirmed(n *Node) (*unconfirmedMachines, error) {
-	u := &unconfirmedMachines{n: n, path: filepath.Join(n.cfg.Data, "unconfirmed.json"), rowsChanged: make(chan struct{}, 1), saveWanted: make(chan struct{}, 1), ids: map[fleet.MachineID]bool{}, changeCount: 1, markedCount: 1}
-	data, err := os.ReadFile(u.path)
+// Open reads the state that the last process left, and passes it to the index.
+func Open(cfg Config) (*Tracker, error) {
+	t := &Tracker{
+		cfg:  cfg,
+		path: filepath.Join(cfg.Data, "unconfirmed.json"),
+		gauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
+			Name: "firebreak_region_unconfirmed_machines",
+			Help: "Machines of this worker that changed without its daemon, and 1 more if it was evicted: " +
+				"the daemon must reconcile.",
+		}),
+		rowsChanged: make(chan struct{}, 1), saveWanted: make(chan struct{}, 1), evictions: make(chan struct{}, 1),
+		ids: map[fleet.MachineID]bool{}, changeCount: 1, markedCount: 1,
+	}
+	data, err := os.ReadFile(t.path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return u, nil
+		return t, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("unconfirmed machines: %w", err)
 	}
 	var f unconfirmedFile
 	if err := json.Unmarshal(data, &f); err != nil {
-		return nil, fmt.Errorf("unconfirmed machines: %s: %w (remove it if the worker's daemon will reconcile)", u.path, err)
+		return nil, fmt.Errorf("unconfirmed machines: %s: %w (remove it if the worker's daemon will reconcile)", t.path, err)
 	}
 	for _, id := range f.Unconfirmed {
-		u.ids[id] = true
+		t.ids[id] = true
 	}
-	u.listedBoot = f.ListedBoot
-	u.publish()
+	t.listedBoot = f.ListedBoot
+	t.publish()
 	if f.RowsChanged { // the last process ended before it marked them
-		u.noteForeignChange()
+		t.NoteForeignChange()
 	}
-	return u, nil
+	return t, nil
 }
 
-// noteForeignChange records that rows of this worker changed without its daemon, or are
+// NoteForeignChange records that rows of this worker changed without its daemon, or are
 // about to. It returns after the file is written: a node that starts waits for that
 // before it applies such rows.
-func (u *unconfirmedMachines) noteForeignChange() {
-	u.mu.Lock()
-	u.daemonListed = false
-	u.changeCount++
-	u.mu.Unlock()
-	select {
-	case u.rowsChanged <- struct{}{}:
-	default:
+func (t *Tracker) NoteForeignChange() {
+	t.mu.Lock()
+	t.daemonListed = false
+	t.changeCount++
+	t.mu.Unlock()
+	wake(t.rowsChanged)
+	t.save()
+}
+
+// OnEntry wakes WatchEvictions if a changeset that the index has applied is about an eviction.
+func (t *Tracker) OnEntry(e store.Entry) {
+	for _, c := range e.Changes {
+		if c.Table == table.Evicted {
+			wake(t.evictions)
+		}
 	}
-	u.save()
+}
+
+// WatchEvictions looks whether this worker is evicted, at once and after each eviction,
+// until ctx ends. If it is, its daemon must reconcile.
+func (t *Tracker) WatchEvictions(ctx context.Context) error {
+	for {
+		boot, err := t.readEvictedBoot(ctx)
+		if err == nil {
+			t.noteEviction(boot)
+		} else if ctx.Err() == nil {
+			t.cfg.Logger.Warn("could not look whether this worker was evicted", "err", err)
+		}
+		select {
+		case <-t.evictions:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// readEvictedBoot returns the last evicted boot of this worker, or 0 if it was never evicted.
+func (t *Tracker) readEvictedBoot(ctx context.Context) (uint64, error) {
+	self := record.Node(t.cfg.Self.Worker)
+	boots, err := read.EvictedBoots(ctx, t.cfg.Store, self)
+	return boots[self], err
 }
 
 // noteEviction records the boot up to which this worker is evicted.
-func (u *unconfirmedMachines) noteEviction(boot uint64) {
-	u.mu.Lock()
-	asks := boot > u.evictedBoot && boot > u.listedBoot
-	u.evictedBoot = boot
-	u.mu.Unlock()
+func (t *Tracker) noteEviction(boot uint64) {
+	t.mu.Lock()
+	asks := boot > t.evictedBoot && boot > t.listedBoot
+	t.evictedBoot = boot
+	t.mu.Unlock()
 	if asks {
-		u.noteForeignChange()
+		t.NoteForeignChange()
 	}
 }
 
-// requestSave makes run write the file.
-func (u *unconfirmedMachines) requestSave() {
+// wake sends to a channel of capacity 1, unless it is full.
+func wake(ch chan<- struct{}) {
 	select {
-	case u.saveWanted <- struct{}{}:
+	case ch <- struct{}{}:
 	default:
 	}
 }
@@ -112,127 +191,136 @@ func (u *unconfirmedMachines) requestSave() {
 // saveRetryInterval is the pause before a failed write of the file is repeated.
 const saveRetryInterval = time.Second
 
-// run marks rows that changed without the daemon, and keeps the hub and the file up to
+// Run marks rows that changed without the daemon, and keeps the index and the file up to
 // date.
-func (u *unconfirmedMachines) run(ctx context.Context) error {
+func (t *Tracker) Run(ctx context.Context) error {
 	var again <-chan time.Time // set while the file is out of date
 	for {
 		select {
 		case <-again:
-		case <-u.rowsChanged:
-			u.mu.Lock()
-			changes := u.changeCount
-			u.mu.Unlock()
-			// At a start this node learns of the change before the rows are applied.
-			err := u.n.db.Begun(ctx)
-			if err == nil {
-				err = u.n.hub.CatchUp(ctx)
-			}
-			if err != nil && ctx.Err() == nil {
-				u.n.log.Error("could not wait for the rows of this worker: some may miss their mark", "err", err)
-			}
-			// It is not known which rows changed, so all claims of this worker are
-			// marked.
-			keys := u.n.hub.Keys("", u.n.cfg.Node)
-			u.saving.Lock() // the hub must show the marks as soon as the alarm does
-			u.mu.Lock()
-			answered := u.daemonListed && u.changeCount == changes // by a full list that began after the change
-			if u.markedCount = changes; !answered {
-				for _, k := range keys {
-					u.ids[k.ID] = true
-				}
-			}
-			u.mu.Unlock()
-			u.publish()
-			u.saving.Unlock()
-			if !answered {
-				u.n.log.Warn("this disk did not know rows of this worker, or it was evicted while it was away: its daemon must reconcile", "machines", len(keys))
-			}
-		case <-u.saveWanted:
+		case <-t.rowsChanged:
+			t.markRows(ctx)
+		case <-t.saveWanted:
 		case <-ctx.Done():
 			select {
-			case <-u.saveWanted: // the daemon's last confirmation must be written
-				u.save()
+			case <-t.saveWanted: // the daemon's last confirmation must be written
+				t.save()
 			default:
 			}
 			return nil
 		}
-		if again = nil; !u.save() {
+		again = nil
+		if !t.save() {
 			again = time.After(saveRetryInterval)
 		}
 	}
 }
 
-// confirm is called after the daemon published or withdrew machines.
-func (u *unconfirmedMachines) confirm(ids []fleet.MachineID) { u.removeConfirmed(ids, 0) }
+// markRows marks the rows of this worker after a change without its daemon.
+func (t *Tracker) markRows(ctx context.Context) {
+	t.mu.Lock()
+	changes := t.changeCount
+	t.mu.Unlock()
+	// At a start this node learns of the change before the rows are applied.
+	err := t.cfg.Store.Begun(ctx)
+	if err == nil {
+		err = t.cfg.Index.CatchUp(ctx)
+	}
+	if err != nil && ctx.Err() == nil {
+		t.cfg.Logger.Error("could not wait for the rows of this worker: some may miss their mark", "err", err)
+	}
+	// It is not known which rows changed, so all claims of this worker are
+	// marked.
+	keys := t.cfg.Index.Keys("", t.cfg.Self.Worker)
+	t.saving.Lock() // the index must show the marks as soon as the alarm does
+	t.mu.Lock()
+	answered := t.daemonListed && t.changeCount == changes // by a full list that began after the change
+	t.markedCount = changes
+	if !answered {
+		for _, k := range keys {
+			t.ids[k.ID] = true
+		}
+	}
+	t.mu.Unlock()
+	t.publish()
+	t.saving.Unlock()
+	if !answered {
+		t.cfg.Logger.Warn("this disk did not know rows of this worker, or it was evicted while it was away: "+
+			"its daemon must reconcile", "machines", len(keys))
+	}
+}
 
-// beginFullList is called before the daemon's full list is compared with the rows. The
+// Confirm is called after the daemon published or withdrew machines.
+func (t *Tracker) Confirm(ids []fleet.MachineID) { t.removeConfirmed(ids, 0) }
+
+// BeginFullList is called before the daemon's full list is compared with the rows. The
 // caller calls `accepted` after the list was published. Rows that changed in between
 // without the daemon stay unconfirmed.
-func (u *unconfirmedMachines) beginFullList(ctx context.Context) (accepted func(), err error) {
-	boot, err := u.n.ownEvictedBoot(ctx)
+func (t *Tracker) BeginFullList(ctx context.Context) (accepted func(), err error) {
+	boot, err := t.readEvictedBoot(ctx)
 	if err != nil {
 		return nil, err
 	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	ids, changes := slices.Collect(maps.Keys(u.ids)), u.changeCount
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	ids, changes := slices.Collect(maps.Keys(t.ids)), t.changeCount
 	return func() {
-		u.mu.Lock()
-		late := u.evictedBoot > boot
-		if u.daemonListed = u.changeCount == changes; u.daemonListed {
-			ids = slices.Collect(maps.Keys(u.ids)) // rows that changed before the list may have been marked only after it began
+		t.mu.Lock()
+		late := t.evictedBoot > boot
+		t.daemonListed = t.changeCount == changes
+		if t.daemonListed {
+			// Rows that changed before the list may have been marked only after it began.
+			ids = slices.Collect(maps.Keys(t.ids))
 		}
-		u.mu.Unlock()
-		u.n.handovers.daemonChanged()
+		t.mu.Unlock()
+		t.cfg.OnListed()
 		if late {
 			ids = nil
 		}
-		u.removeConfirmed(ids, boot)
+		t.removeConfirmed(ids, boot)
 	}, nil
 }
 
-func (u *unconfirmedMachines) removeConfirmed(ids []fleet.MachineID, boot uint64) {
-	u.mu.Lock()
-	changed := boot > u.listedBoot
-	u.listedBoot = max(u.listedBoot, boot)
+func (t *Tracker) removeConfirmed(ids []fleet.MachineID, boot uint64) {
+	t.mu.Lock()
+	changed := boot > t.listedBoot
+	t.listedBoot = max(t.listedBoot, boot)
 	for _, id := range ids {
-		changed = changed || u.ids[id]
-		delete(u.ids, id)
+		changed = changed || t.ids[id]
+		delete(t.ids, id)
 	}
-	u.mu.Unlock()
+	t.mu.Unlock()
 	if changed {
-		u.requestSave()
+		wake(t.saveWanted)
 	}
 }
 
-func (u *unconfirmedMachines) save() bool {
-	u.saving.Lock()
-	defer u.saving.Unlock()
-	err := renameio.WriteFile(u.path, u.publish(), 0o600)
+func (t *Tracker) save() bool {
+	t.saving.Lock()
+	defer t.saving.Unlock()
+	err := renameio.WriteFile(t.path, t.publish(), 0o600)
 	if err != nil {
-		u.n.log.Error("could not write down which machines are unconfirmed", "err", err)
+		t.cfg.Logger.Error("could not write down which machines are unconfirmed", "err", err)
 	}
 	return err == nil
 }
 
-// publish passes the unconfirmed machines to the hub and to metrics, and returns the
+// publish passes the unconfirmed machines to the index and to metrics, and returns the
 // content for the file.
-func (u *unconfirmedMachines) publish() []byte {
-	u.mu.Lock()
-	f := unconfirmedFile{Unconfirmed: slices.Sorted(maps.Keys(u.ids)), ListedBoot: u.listedBoot, RowsChanged: u.changeCount > u.markedCount}
-	waits := len(u.ids)
-	u.mu.Unlock()
+func (t *Tracker) publish() []byte {
+	t.mu.Lock()
+	f := unconfirmedFile{
+		Unconfirmed: slices.Sorted(maps.Keys(t.ids)), ListedBoot: t.listedBoot, RowsChanged: t.changeCount > t.markedCount,
+	}
+	waits := len(t.ids)
+	t.mu.Unlock()
 	keys := map[roster.Key]bool{}
 	for _, id := range f.Unconfirmed {
-		keys[roster.Key{Worker: u.n.cfg.Node, ID: id}] = true
+		keys[roster.Key{Worker: t.cfg.Self.Worker, ID: id}] = true
 	}
-	u.n.hub.SetUnconfirmed(keys)
-	u.n.metrics.unconfirmed.Set(float64(waits))
-	if u.n.fitness != nil {
-		u.n.fitness.coverageChanged.Fire() // watches tell the daemon that it must reconcile
-		u.n.handovers.instructionsChanged.Fire()
-	}
+	t.cfg.Index.SetUnconfirmed(keys)
+	t.gauge.Set(float64(waits))
+	t.cfg.OnChange()
 	b, err := json.Marshal(f)
 	if err != nil {
 		panic(err) // strings always marshal
@@ -240,40 +328,43 @@ func (u *unconfirmedMachines) publish() []byte {
 	return b
 }
 
-// daemonHasListed reports whether this node knows what its worker runs: the daemon has
+// DaemonHasListed reports whether this node knows what its worker runs: the daemon has
 // sent a full list since the start, and no row has changed without it since.
-func (u *unconfirmedMachines) daemonHasListed() bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.daemonListed
+func (t *Tracker) DaemonHasListed() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.daemonListed
 }
 
-// listsRequested returns how many full lists the daemon was asked for, including the
+// ListsRequested returns how many full lists the daemon was asked for, including the
 // first.
-func (u *unconfirmedMachines) listsRequested() uint64 {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.changeCount
+func (t *Tracker) ListsRequested() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.changeCount
 }
 
-// mustReconcile reports whether the daemon must send a full list.
-func (u *unconfirmedMachines) mustReconcile() bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return len(u.ids) > 0
+// MustReconcile reports whether the daemon must send a full list.
+func (t *Tracker) MustReconcile() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.ids) > 0
 }
 
-// alarms tells why the daemon must reconcile.
-func (u *unconfirmedMachines) alarms() (out trouble.Alarms) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if len(u.ids) == 0 {
+// Alarms tells why the daemon must reconcile.
+func (t *Tracker) Alarms() (out trouble.Alarms) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.ids) == 0 {
 		return nil
 	}
 	cause := trouble.UnconfirmedAfterLoss
-	if u.evictedBoot > u.listedBoot {
+	if t.evictedBoot > t.listedBoot {
 		cause = trouble.UnconfirmedAfterEviction
 	}
-	out.Raise(cause, u.n.workerArgs(trouble.Args{"machines": trouble.NameFew("machine", maps.Keys(u.ids))}))
+	out.Raise(cause, trouble.Args{
+		"region": string(t.cfg.Self.Region), "worker": string(t.cfg.Self.Worker),
+		"machines": trouble.NameFew("machine", maps.Keys(t.ids)),
+	})
 	return out
 }

@@ -1,6 +1,7 @@
-//go:build ignore
-
-package region
+// Package driver runs the protocol of package handover on a node. It asks the nodes of
+// winning copies whether they run them, answers such questions, and sends instructions to
+// the daemon of this node's worker.
+package driver
 
 import (
 	"context"
@@ -13,17 +14,14 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/handover"
+	"github.com/firebreak-dev/firebreak/region/peer"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
-
-// runsTag begins a question to a peer: does your worker run these machines? For each
-// machine follow the epoch of the asking worker's claim as a varint, the length of the
-// id as a varint, and the id. The answer has one byte for each machine, 1 if it runs.
-const runsTag byte = 0x06
 
 const (
 	handoverInterval   = 500 * time.Millisecond // between two checks of open hand-overs
@@ -31,64 +29,97 @@ const (
 	repeatStopInterval = 5 * time.Second        // before the daemon is told again to stop the same machine
 )
 
-// handovers drives the protocol of package handover: it asks the nodes of winning
-// copies, answers such questions, and sends instructions to this worker's daemon.
-type handovers struct {
-	n                   *Node
-	wake                chan struct{}   // capacity 1; requests a check of the open hand-overs
-	instructionsChanged watch.Broadcast // fired when the instructions for the daemon may have changed
+// Index is the part of [watch.Hub] that a Driver uses.
+type Index interface {
+	Handovers() (open map[fleet.MachineID]watch.Handover, changed <-chan struct{})
+	MachineRows(id fleet.MachineID) []claim.Row
+	Suspect(w fleet.Worker) bool
+}
 
-	mu      sync.Mutex
+// Ledger is the part of this worker's ledger that a Driver uses.
+type Ledger interface {
+	OwnRow(ctx context.Context, id fleet.MachineID) (own claim.Row, ok bool, err error)
+	WithOwnRow(ctx context.Context, id fleet.MachineID, fn func(own claim.Row)) (bool, error)
+	StopRequired() []fleet.MachineID
+}
+
+// Lists tells which full lists the daemon has sent and owes; see package unconfirmed.
+type Lists interface {
+	DaemonHasListed() bool
+	ListsRequested() uint64
+	MustReconcile() bool
+}
+
+// Config configures a Driver. All fields except AlarmsEarlier are required.
+type Config struct {
+	Self          claim.Location
+	Started       time.Time     // when this node started
+	AlarmsEarlier time.Duration // shortens the time before alarms, for tests
+	Index         Index
+	Ledger        Ledger
+	Lists         Lists
+	Mesh          peer.Mesh
+	Survey        func(context.Context, []record.Node) []runner.Report // see [peer.Client.Survey]
+	Received      func(record.Node) record.Position                    // returns how far this node has received another one
+	// Changed is fired when the instructions for the daemon may have changed. The driver
+	// fires it too; the caller fires it for changes of Ledger and Lists.
+	Changed *watch.Broadcast
+}
+
+// Driver drives the hand-overs of one worker. Safe for concurrent use.
+type Driver struct {
+	// Set by New, then constant.
+	cfg  Config
+	wake chan struct{} // capacity 1; requests a check of the open hand-overs
+
+	mu      sync.Mutex // taken after the ledger's write lock, and before the index's lock
 	core    *handover.Core
 	daemons int // number of open instruction streams
 }
 
-func newHandovers(n *Node) *handovers {
-	return &handovers{n: n, wake: make(chan struct{}, 1), core: handover.New(claim.Location{Region: n.cfg.Region, Worker: n.cfg.Node})}
+// New returns a driver. Call Run to start it.
+func New(cfg Config) *Driver {
+	return &Driver{cfg: cfg, wake: make(chan struct{}, 1), core: handover.New(cfg.Self)}
 }
 
-// daemonChanged is called when the daemon connects, disconnects or sends a full list.
-func (h *handovers) daemonChanged() {
-	h.instructionsChanged.Fire()
+// DaemonChanged is called when the daemon connects, disconnects or sends a full list.
+func (d *Driver) DaemonChanged() {
+	d.cfg.Changed.Fire()
 	select {
-	case h.wake <- struct{}{}:
+	case d.wake <- struct{}{}:
 	default:
 	}
 }
 
 // withCore updates the core's view of the daemon and calls fn with the core, holding
-// h.mu.
-func (h *handovers) withCore(fn func(*handover.Core)) {
-	listed := h.n.unconfirmed.daemonHasListed()
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.core.SetDaemon(listed, h.daemons > 0)
-	fn(h.core)
+// d.mu.
+func (d *Driver) withCore(fn func(*handover.Core)) {
+	listed := d.cfg.Lists.DaemonHasListed()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.core.SetDaemon(listed, d.daemons > 0)
+	fn(d.core)
 }
 
-// copyState returns the state of this worker's copy of a machine that is not in its
+// CopyState returns the state of this worker's copy of a machine that is not in its
 // row.
-func (h *handovers) copyState(id fleet.MachineID) (out claim.LocalCopy) {
-	h.withCore(func(c *handover.Core) { out = c.CopyState(id) })
+func (d *Driver) CopyState(id fleet.MachineID) (out claim.LocalCopy) {
+	d.withCore(func(c *handover.Core) { out = c.CopyState(id) })
 	return out
 }
 
-// run advances the open hand-overs of this worker's machines until ctx ends.
-func (h *handovers) run(ctx context.Context) error {
-	select {
-	case <-h.n.hub.Ready():
-	case <-ctx.Done():
-		return nil
-	}
+// Run advances the open hand-overs of this worker's machines until ctx ends. Call it
+// once the index is loaded.
+func (d *Driver) Run(ctx context.Context) error {
 	for {
-		open, changed := h.n.hub.Handovers()
+		open, changed := d.cfg.Index.Handovers()
 		var again <-chan time.Time
-		if h.advance(ctx, open) {
+		if d.advance(ctx, open) {
 			again = time.After(handoverInterval)
 		}
 		select {
 		case <-changed:
-		case <-h.wake:
+		case <-d.wake:
 		case <-again:
 		case <-ctx.Done():
 			return nil
@@ -98,24 +129,24 @@ func (h *handovers) run(ctx context.Context) error {
 
 // advance performs the steps that are possible now. It reports whether hand-overs
 // remain open.
-func (h *handovers) advance(ctx context.Context, open map[fleet.MachineID]watch.Handover) (more bool) {
-	now := time.Since(h.n.started)
+func (d *Driver) advance(ctx context.Context, open map[fleet.MachineID]watch.Handover) (more bool) {
+	now := time.Since(d.cfg.Started)
 	var waiting, ready []handover.Question
-	h.withCore(func(c *handover.Core) {
+	d.withCore(func(c *handover.Core) {
 		for _, id := range c.Machines() {
 			if _, ok := open[id]; !ok {
-				c.SetRows(now, id, h.n.hub.MachineRows(id))
+				c.SetRows(now, id, d.cfg.Index.MachineRows(id))
 			}
 		}
 		for id := range open {
-			c.SetRows(now, id, h.n.hub.MachineRows(id))
+			c.SetRows(now, id, d.cfg.Index.MachineRows(id))
 		}
 		waiting = c.Unreplicated()
 	})
-	for _, q := range h.replicatedEverywhere(ctx, waiting) {
-		h.withCore(func(c *handover.Core) { c.SetReplicated(q.Own.ID, q.Winner) })
+	for _, q := range d.replicatedEverywhere(ctx, waiting) {
+		d.withCore(func(c *handover.Core) { c.SetReplicated(q.Own.ID, q.Winner) })
 	}
-	h.withCore(func(c *handover.Core) { ready = c.ToAsk(time.Since(h.n.started)) })
+	d.withCore(func(c *handover.Core) { ready = c.ToAsk(time.Since(d.cfg.Started)) })
 	of := map[fleet.Worker][]handover.Question{}
 	for _, q := range ready {
 		of[q.Winner.Location.Worker] = append(of[q.Winner.Location.Worker], q)
@@ -124,31 +155,29 @@ func (h *handovers) advance(ctx context.Context, open map[fleet.MachineID]watch.
 	for worker, all := range of {
 		for part := range slices.Chunk(all, maxRunsQuestions) {
 			asks.Go(func() error {
-				h.askWinner(ctx, worker, part)
+				d.askWinner(ctx, worker, part)
 				return nil
 			})
 		}
 	}
 	_ = asks.Wait()
-	h.withCore(func(c *handover.Core) { more = len(c.Machines()) > 0 })
-	h.instructionsChanged.Fire()
+	d.withCore(func(c *handover.Core) { more = len(c.Machines()) > 0 })
+	d.cfg.Changed.Fire()
 	return more
 }
 
 // replicatedEverywhere returns the questions whose winning row has reached all live
 // nodes.
-func (h *handovers) replicatedEverywhere(ctx context.Context, all []handover.Question) (out []handover.Question) {
+func (d *Driver) replicatedEverywhere(ctx context.Context, all []handover.Question) (out []handover.Question) {
 	if len(all) == 0 {
 		return nil
 	}
 	at := map[fleet.Worker]record.Position{}
 	for _, q := range all {
-		at[q.Winner.Location.Worker] = h.n.db.At(record.Node(q.Winner.Location.Worker))
+		at[q.Winner.Location.Worker] = d.cfg.Received(record.Node(q.Winner.Location.Worker))
 	}
-	ask, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	lack := map[fleet.Worker]bool{}
-	for _, r := range h.n.runner.Survey(ask, h.n.livePeers()) {
+	for _, r := range d.cfg.Survey(ctx, peer.Live(d.cfg.Mesh)) {
 		for worker, p := range at {
 			lack[worker] = lack[worker] || r.Err != nil || !r.Have.ReachesPosition(p.Incarnation.Node, p)
 		}
@@ -163,32 +192,35 @@ func (h *handovers) replicatedEverywhere(ctx context.Context, all []handover.Que
 
 // askWinner asks the node of the winning worker whether it runs the machines, and
 // passes the answers to the core.
-func (h *handovers) askWinner(ctx context.Context, worker fleet.Worker, all []handover.Question) {
-	question := []byte{runsTag}
+func (d *Driver) askWinner(ctx context.Context, worker fleet.Worker, all []handover.Question) {
+	question := []byte{peer.RunsTag}
 	for _, q := range all {
 		question = binary.AppendUvarint(question, q.Own.Epoch)
 		question = binary.AppendUvarint(question, uint64(len(q.Own.ID)))
 		question = append(question, q.Own.ID...)
 	}
-	limited, cancel := context.WithTimeout(ctx, askTimeout)
-	answer, err := h.n.mesh.Ask(limited, record.Node(worker), question)
+	limited, cancel := context.WithTimeout(ctx, peer.AskTimeout)
+	answer, err := d.cfg.Mesh.Ask(limited, record.Node(worker), question)
 	cancel()
 	for i, q := range all {
 		runs := err == nil && i < len(answer) && answer[i] == 1
 		take := func(own claim.Row) {
-			h.withCore(func(c *handover.Core) { c.Answered(time.Since(h.n.started), own, q.Winner, runs) })
+			d.withCore(func(c *handover.Core) { c.Answered(time.Since(d.cfg.Started), own, q.Winner, runs) })
 		}
 		if !runs {
 			take(q.Own)
-		} else if ok, err := h.n.ledger.WithOwnRow(ctx, q.Own.ID, take); !ok || err != nil {
+		} else if ok, err := d.cfg.Ledger.WithOwnRow(ctx, q.Own.ID, take); !ok || err != nil {
 			runs = false
 			take(q.Own)
 		}
 	}
 }
 
-// answerRuns answers a question with runsTag.
-func (h *handovers) answerRuns(ctx context.Context, from record.Node, b []byte) ([]byte, error) {
+// Answer answers a question with peer.RunsTag: does this worker run these machines?
+// For each machine the question has the epoch of the asking worker's claim as a varint,
+// the length of the id as a varint, and the id. The answer has one byte for each machine,
+// 1 if it runs.
+func (d *Driver) Answer(ctx context.Context, from record.Node, b []byte) ([]byte, error) {
 	var out []byte
 	for len(b) > 0 && len(out) < maxRunsQuestions {
 		epoch, n := binary.Uvarint(b)
@@ -199,13 +231,14 @@ func (h *handovers) answerRuns(ctx context.Context, from record.Node, b []byte) 
 		b = b[n+k:]
 		id := fleet.MachineID(b[:size])
 		b = b[size:]
-		own, _, err := h.n.ledger.OwnRow(ctx, id)
+		own, _, err := d.cfg.Ledger.OwnRow(ctx, id)
 		if err != nil {
 			return nil, err
 		}
-		loser := claim.Row{Location: claim.Location{Region: h.n.cfg.Region, Worker: fleet.Worker(from)}, ID: id, State: claim.Started, Epoch: epoch}
+		asker := claim.Location{Region: d.cfg.Self.Region, Worker: fleet.Worker(from)}
+		loser := claim.Row{Location: asker, ID: id, State: claim.Started, Epoch: epoch}
 		yes := byte(0)
-		if own.ConfirmsRunning(loser, h.copyState(id)) {
+		if own.ConfirmsRunning(loser, d.CopyState(id)) {
 			yes = 1
 		}
 		out = append(out, yes)
@@ -214,26 +247,24 @@ func (h *handovers) answerRuns(ctx context.Context, from record.Node, b []byte) 
 }
 
 // Instruct sends instructions to this worker's daemon until ctx ends.
-func (n *Node) Instruct(ctx context.Context, send func(*regionv1.InstructionsResponse) error) error {
-	return n.handovers.instruct(ctx, send)
-}
-
-func (h *handovers) instruct(ctx context.Context, send func(*regionv1.InstructionsResponse) error) error {
-	h.addDaemons(1)
-	defer h.addDaemons(-1)
+func (d *Driver) Instruct(ctx context.Context, send func(*regionv1.InstructionsResponse) error) error {
+	d.addDaemons(1)
+	defer d.addDaemons(-1)
 	asked := uint64(0)
 	said := map[fleet.MachineID]time.Time{}
 	for {
-		changed := h.instructionsChanged.Wait()
-		if n := h.n.unconfirmed.listsRequested(); n != asked {
+		changed := d.cfg.Changed.Wait()
+		if n := d.cfg.Lists.ListsRequested(); n != asked {
 			asked = n
-			if err := send(&regionv1.InstructionsResponse{Instruction: &regionv1.InstructionsResponse_List{List: &regionv1.ListInstruction{}}}); err != nil {
+			list := &regionv1.InstructionsResponse_List{List: &regionv1.ListInstruction{}}
+			if err := send(&regionv1.InstructionsResponse{Instruction: list}); err != nil {
 				return err
 			}
 		}
-		stop := h.supersededCopies()
+		stop := d.supersededCopies()
 		for id := range said {
-			if !slices.ContainsFunc(stop, func(s *regionv1.SupersededInstruction) bool { return s.GetId() == string(id) }) {
+			names := func(s *regionv1.SupersededInstruction) bool { return s.GetId() == string(id) }
+			if !slices.ContainsFunc(stop, names) {
 				delete(said, id)
 			}
 		}
@@ -243,7 +274,8 @@ func (h *handovers) instruct(ctx context.Context, send func(*regionv1.Instructio
 				continue
 			}
 			said[id] = time.Now()
-			if err := send(&regionv1.InstructionsResponse{Instruction: &regionv1.InstructionsResponse_Superseded{Superseded: s}}); err != nil {
+			superseded := &regionv1.InstructionsResponse_Superseded{Superseded: s}
+			if err := send(&regionv1.InstructionsResponse{Instruction: superseded}); err != nil {
 				return err
 			}
 		}
@@ -260,22 +292,24 @@ func (h *handovers) instruct(ctx context.Context, send func(*regionv1.Instructio
 	}
 }
 
-func (h *handovers) addDaemons(n int) {
-	h.mu.Lock()
-	h.daemons += n
-	h.mu.Unlock()
-	h.daemonChanged()
+func (d *Driver) addDaemons(n int) {
+	d.mu.Lock()
+	d.daemons += n
+	d.mu.Unlock()
+	d.DaemonChanged()
 }
 
 // supersededCopies lists the copies that the daemon must stop.
-func (h *handovers) supersededCopies() (out []*regionv1.SupersededInstruction) {
-	h.withCore(func(c *handover.Core) {
+func (d *Driver) supersededCopies() (out []*regionv1.SupersededInstruction) {
+	d.withCore(func(c *handover.Core) {
 		for _, by := range c.ToStop() {
-			out = append(out, &regionv1.SupersededInstruction{Id: string(by.ID), By: by.Location.String(), Destroyed: by.IsDestroy()})
+			out = append(out, &regionv1.SupersededInstruction{
+				Id: string(by.ID), By: by.Location.String(), Destroyed: by.IsDestroy(),
+			})
 		}
 	})
-	self := claim.Location{Region: h.n.cfg.Region, Worker: h.n.cfg.Node}.String()
-	for _, id := range h.n.ledger.StopRequired() {
+	self := d.cfg.Self.String()
+	for _, id := range d.cfg.Ledger.StopRequired() {
 		out = append(out, &regionv1.SupersededInstruction{Id: string(id), By: self, Destroyed: true})
 	}
 	return out

@@ -1,4 +1,4 @@
-package region
+package status
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package region
+package driver
 
 import (
 	"maps"
@@ -18,17 +18,25 @@ const (
 	unlistedAlarmAfter = 10 * time.Second // how long a daemon may take to send its list after the node started
 )
 
-// alarms tells which machines run twice, and where.
-func (h *handovers) alarms() trouble.Alarms {
-	open, _ := h.n.hub.Handovers()
-	out := handoverAlarms(h.n.cfg.Region, open, time.Now().Add(h.n.cfg.AlarmsEarlier), h.n.hub.Suspect)
-	if ids := h.waitingForList(open); len(ids) > 0 && !h.n.unconfirmed.mustReconcile() {
-		out.Raise(trouble.HandoverWaits, h.n.workerArgs(trouble.Args{"machines": trouble.NameFew("machine", maps.Keys(ids))}))
+// Alarms tells which machines run twice, and where, and which run although they were
+// destroyed.
+func (d *Driver) Alarms() trouble.Alarms {
+	open, _ := d.cfg.Index.Handovers()
+	out := handoverAlarms(d.cfg.Self.Region, open, time.Now().Add(d.cfg.AlarmsEarlier), d.cfg.Index.Suspect)
+	region, worker := string(d.cfg.Self.Region), string(d.cfg.Self.Worker)
+	if ids := d.waitingForList(open); len(ids) > 0 && !d.cfg.Lists.MustReconcile() {
+		machines := trouble.NameFew("machine", maps.Keys(ids))
+		out.Raise(trouble.HandoverWaits, trouble.Args{"region": region, "worker": worker, "machines": machines})
+	}
+	for _, id := range d.cfg.Ledger.StopRequired() {
+		out.Raise(trouble.DestroyedButListed, trouble.Args{"region": region, "worker": worker, "machine": string(id)})
 	}
 	return out
 }
 
-func handoverAlarms(region fleet.Region, open map[fleet.MachineID]watch.Handover, now time.Time, suspect func(fleet.Worker) bool) (out trouble.Alarms) {
+func handoverAlarms(
+	region fleet.Region, open map[fleet.MachineID]watch.Handover, now time.Time, suspect func(fleet.Worker) bool,
+) (out trouble.Alarms) {
 	for _, id := range slices.Sorted(maps.Keys(open)) {
 		o := open[id]
 		switch {
@@ -47,7 +55,9 @@ func handoverAlarms(region fleet.Region, open map[fleet.MachineID]watch.Handover
 
 // contestedArgs names the workers on which a contested machine runs. Only a worker that
 // answers can take the machine over.
-func contestedArgs(region fleet.Region, id fleet.MachineID, all []claim.Verdict, suspect func(fleet.Worker) bool) trouble.Args {
+func contestedArgs(
+	region fleet.Region, id fleet.MachineID, all []claim.Verdict, suspect func(fleet.Worker) bool,
+) trouble.Args {
 	var on []fleet.Worker
 	for _, v := range all {
 		if v.Contested {
@@ -55,7 +65,10 @@ func contestedArgs(region fleet.Region, id fleet.MachineID, all []claim.Verdict,
 		}
 	}
 	slices.Sort(on)
-	args := trouble.Args{"region": string(region), "machine": string(id), "workers": trouble.QuoteNames(on), "silent": firstSuspect(suspect, on...)}
+	args := trouble.Args{
+		"region": string(region), "machine": string(id),
+		"workers": trouble.QuoteNames(on), "silent": firstSuspect(suspect, on...),
+	}
 	answering := append(slices.DeleteFunc(on, suspect), "", "")
 	args["worker"], args["other"] = string(answering[0]), string(answering[1])
 	return args
@@ -63,7 +76,9 @@ func contestedArgs(region fleet.Region, id fleet.MachineID, all []claim.Verdict,
 
 // oldCopyAlarms names the copies that still run although another copy has won, or is to
 // take over.
-func oldCopyAlarms(region fleet.Region, id fleet.MachineID, all []claim.Verdict, suspect func(fleet.Worker) bool) (out trouble.Alarms) {
+func oldCopyAlarms(
+	region fleet.Region, id fleet.MachineID, all []claim.Verdict, suspect func(fleet.Worker) bool,
+) (out trouble.Alarms) {
 	for _, v := range all {
 		worker, by := v.Row.Location.Worker, v.HiddenBy.Location.Worker
 		args := trouble.Args{"region": string(region), "machine": string(id), "worker": string(worker)}
@@ -93,15 +108,16 @@ func firstSuspect(suspect func(fleet.Worker) bool, workers ...fleet.Worker) stri
 
 // waitingForList returns the machines whose hand-over waits for the list of this worker's
 // daemon.
-func (h *handovers) waitingForList(open map[fleet.MachineID]watch.Handover) map[fleet.MachineID]bool {
-	if h.n.unconfirmed.daemonHasListed() || time.Since(h.n.started)+h.n.cfg.AlarmsEarlier < unlistedAlarmAfter {
+func (d *Driver) waitingForList(open map[fleet.MachineID]watch.Handover) map[fleet.MachineID]bool {
+	if d.cfg.Lists.DaemonHasListed() || time.Since(d.cfg.Started)+d.cfg.AlarmsEarlier < unlistedAlarmAfter {
 		return nil
 	}
 	ids := map[fleet.MachineID]bool{}
 	for id, o := range open {
 		for _, v := range o.Verdicts {
-			mine := v.Row.Location.Worker == h.n.cfg.Node && v.Row.IsClaim()
-			if !v.Current && v.Row.IsClaim() && (mine || v.HiddenBy.Location.Worker == h.n.cfg.Node && !v.HiddenBy.IsDestroy()) {
+			loses := v.Row.Location.Worker == d.cfg.Self.Worker
+			wins := v.HiddenBy.Location.Worker == d.cfg.Self.Worker && !v.HiddenBy.IsDestroy()
+			if !v.Current && v.Row.IsClaim() && (loses || wins) {
 				ids[id] = true
 			}
 		}

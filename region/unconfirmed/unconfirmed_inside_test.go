@@ -1,4 +1,4 @@
-package region
+package unconfirmed
 
 import (
 	"context"
@@ -12,8 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
@@ -25,6 +23,13 @@ import (
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
 
+func config(dir string, db Store, hub *watch.Hub) Config {
+	return Config{
+		Self: claim.Location{Region: "iad", Worker: "w1"}, Data: dir, Store: db, Index: hub,
+		OnChange: func() {}, OnListed: func() {}, Logger: slog.New(slog.DiscardHandler),
+	}
+}
+
 // If the disk fails, the file is written as soon as the disk works again, so that the
 // marks survive a restart.
 func TestUnconfirmedMachinesAreSavedOnceTheDiskWorksAgain(t *testing.T) {
@@ -34,17 +39,16 @@ func TestUnconfirmedMachinesAreSavedOnceTheDiskWorksAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n := &Node{engine: engine{cfg: Config{Node: "w1", Data: dir}, log: slog.New(slog.DiscardHandler), hub: hub}, metrics: newMetrics(prometheus.NewRegistry())}
-		n.handovers = newHandovers(n)
-		d, err := openUnconfirmed(n)
+		cfg := config(dir, nil, hub)
+		d, err := Open(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
 		d.ids["m1"], d.ids["m2"] = true, true
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error)
-		go func() { done <- d.run(ctx) }()
-		d.confirm([]fleet.MachineID{"m1"})
+		go func() { done <- d.Run(ctx) }()
+		d.Confirm([]fleet.MachineID{"m1"})
 		synctest.Wait()
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			t.Fatal(err)
@@ -76,26 +80,25 @@ func TestAFullListConfirmsMachinesAfterEarlierEvictions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n := &Node{engine: engine{cfg: Config{Node: "w1", Data: dir}, log: slog.New(slog.DiscardHandler), db: db, hub: hub}, metrics: newMetrics(prometheus.NewRegistry())}
-		n.handovers = newHandovers(n)
-		d, err := openUnconfirmed(n)
+		cfg := config(dir, db, hub)
+		d, err := Open(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error, 2)
 		go func() { done <- hub.Run(ctx) }()
-		go func() { done <- d.run(ctx) }()
+		go func() { done <- d.Run(ctx) }()
 		<-hub.Ready()
 		asks := func() bool {
 			t.Helper()
-			boot, err := n.ownEvictedBoot(t.Context())
+			boot, err := d.readEvictedBoot(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
 			d.noteEviction(boot)
 			synctest.Wait()
-			return d.mustReconcile()
+			return d.MustReconcile()
 		}
 		evict := func(boot int) {
 			t.Helper()
@@ -111,7 +114,7 @@ func TestAFullListConfirmsMachinesAfterEarlierEvictions(t *testing.T) {
 		}
 		list := func(during func()) {
 			t.Helper()
-			taken, err := d.beginFullList(t.Context())
+			taken, err := d.BeginFullList(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -148,22 +151,22 @@ func TestAFullListConfirmsMachinesAfterEarlierEvictions(t *testing.T) {
 		if err := errors.Join(<-done, <-done); err != nil {
 			t.Error(err)
 		}
-		if d, err = openUnconfirmed(n); err != nil {
+		if d, err = Open(cfg); err != nil {
 			t.Fatal(err)
 		}
-		if asks(); len(d.rowsChanged) > 0 || d.mustReconcile() {
+		if asks(); len(d.rowsChanged) > 0 || d.MustReconcile() {
 			t.Error("asks again after a restart")
 		}
 		// The process ends after a change, before the rows are marked.
-		d.noteForeignChange()
-		if d, err = openUnconfirmed(n); err != nil || len(d.rowsChanged) == 0 {
+		d.NoteForeignChange()
+		if d, err = Open(cfg); err != nil || len(d.rowsChanged) == 0 {
 			t.Errorf("rows that changed just before the end stay confirmed: %v", err)
 		}
 		// A list that begins after a change confirms the rows, even if they are marked
 		// later.
 		for _, when := range []string{"before", "after"} {
-			d.noteForeignChange()
-			taken, err := d.beginFullList(t.Context())
+			d.NoteForeignChange()
+			taken, err := d.BeginFullList(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -171,15 +174,15 @@ func TestAFullListConfirmsMachinesAfterEarlierEvictions(t *testing.T) {
 				taken()
 			}
 			ctx, stop := context.WithCancel(t.Context())
-			go func() { done <- d.run(ctx) }()
+			go func() { done <- d.Run(ctx) }()
 			synctest.Wait()
 			if when == "after" {
-				if !d.mustReconcile() {
+				if !d.MustReconcile() {
 					t.Error("no row is marked: the test shows nothing")
 				}
 				taken()
 			}
-			if d.mustReconcile() {
+			if d.MustReconcile() {
 				t.Errorf("asks for another list after one that was taken %s the rows were marked", when)
 			}
 			stop()

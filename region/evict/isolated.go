@@ -1,4 +1,4 @@
-package region
+package evict
 
 import (
 	"cmp"
@@ -8,22 +8,20 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
-	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	"github.com/firebreak-dev/firebreak/region/peer"
 )
 
 // checkSilent returns an error if a node answers at its gRPC address. Membership cannot tell a
 // node that has ended from one whose UDP packets are dropped.
-func (e evictor) checkSilent(ctx context.Context, name record.Node) error {
+func (e *Evictor) checkSilent(ctx context.Context, name record.Node) error {
 	address, gossip := e.addressesOf(name)
-	if address == "" || address == e.grpc {
+	if address == "" || address == e.GRPC {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peer.AskTimeout)
 	defer cancel()
-	expect := identity.Named(string(name), identity.SameCluster(e.cfg.Fleet, e.cfg.cluster()))
-	if rpc.Answers(ctx, e.cfg.Network, address, e.cfg.Identity, expect) {
+	if e.RespondsAt(ctx, name, address) {
 		return &admin.IsolatedError{GRPC: address, Gossip: gossip}
 	}
 	return nil
@@ -31,18 +29,18 @@ func (e evictor) checkSilent(ctx context.Context, name record.Node) error {
 
 // addressesOf returns the gRPC and UDP addresses of a node; each is empty if it is unknown. Only
 // gateways announce their gRPC address. For other nodes it assumes the port of this node.
-func (e evictor) addressesOf(name record.Node) (grpc, gossip string) {
-	for _, w := range e.hub.Workers() {
+func (e *Evictor) addressesOf(name record.Node) (grpc, gossip string) {
+	for _, w := range e.Workers() {
 		if record.Node(w.Worker) == name {
 			grpc = w.Gateway
 		}
 	}
-	peers := e.mesh.Peers()
+	peers := e.Mesh.Peers()
 	i := slices.IndexFunc(peers, func(p mesh.Peer) bool { return p.Node == name })
 	if i < 0 {
 		return grpc, ""
 	}
-	return cmp.Or(peers[i].Gateway, grpc, withPortOf(peers[i].Address, e.grpc)), peers[i].Address
+	return cmp.Or(peers[i].Gateway, grpc, withPortOf(peers[i].Address, e.GRPC)), peers[i].Address
 }
 
 // withPortOf returns the host of address with the port of other; empty if either is invalid.

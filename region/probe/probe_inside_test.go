@@ -1,10 +1,11 @@
-package region
+package probe
 
 import (
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -17,7 +18,7 @@ func TestFailedWriteHastensTheNextProbe(t *testing.T) {
 		{2 * time.Minute, time.Minute}, {time.Second, 10 * time.Second}, {30 * time.Second, 30 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := newProbes(nil)
+			p := New(Config{})
 			fails := time.AfterFunc(tt.failsAfter, func() { p.failed <- struct{}{} })
 			defer fails.Stop()
 			start := time.Now()
@@ -30,47 +31,47 @@ func TestFailedWriteHastensTheNextProbe(t *testing.T) {
 
 func TestPercentilesNeedEnoughRecentSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newProbes(nil)
+		p := New(Config{})
 		for i := range 10 {
-			if _, p99 := p.percentiles(minSamples); p99 != -1 {
+			if _, p99 := p.Percentiles(MinSamples); p99 != -1 {
 				t.Errorf("the p99 of %d samples is %d", i, p99)
 			}
 			p.samples = append(p.samples, sample{time.Now(), time.Duration(i) * time.Second})
 		}
-		if _, p99 := p.percentiles(minSamples); p99 != 8000 {
+		if _, p99 := p.Percentiles(MinSamples); p99 != 8000 {
 			t.Errorf("p99 %d, want 8000", p99)
 		}
 		time.Sleep(sampleMaxAge)
-		if _, p99 := p.percentiles(1); p99 != -1 {
+		if _, p99 := p.Percentiles(1); p99 != -1 {
 			t.Errorf("after half an hour it is still %d", p99)
 		}
 	})
 }
 
 func TestProbesThatArriveByCatchingUpAreNoSamples(t *testing.T) {
-	run := func(p *probes) {
+	run := func(p *Prober) {
 		for range 90 {
 			time.Sleep(time.Second)
-			p.interruptions.tick()
+			p.Tick()
 		}
 	}
 	for _, tt := range []struct {
 		name      string
-		meanwhile func(*probes)
+		meanwhile func(*Prober)
 		want      int64
 	}{
 		{"slow", run, 90_000},
-		{"reconnected", func(p *probes) { run(p); p.interruptions.connected() }, -1},
-		{"paused", func(p *probes) { time.Sleep(90 * time.Second); p.interruptions.tick() }, -1},
-		{"paused, before the first tick", func(*probes) { time.Sleep(90 * time.Second) }, -1},
+		{"reconnected", func(p *Prober) { run(p); p.PeerChanged(mesh.Peer{}, true) }, -1},
+		{"paused", func(p *Prober) { time.Sleep(90 * time.Second); p.Tick() }, -1},
+		{"paused, before the first tick", func(*Prober) { time.Sleep(90 * time.Second) }, -1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := newProbes(&Node{metrics: newMetrics(nil)})
-			p.interruptions.tick()
+			p := New(Config{})
+			p.Tick()
 			probe := store.Change{Table: table.Probe, New: store.Row{record.Of("peer"), record.Of(time.Now().UnixMilli())}}
 			tt.meanwhile(p)
-			p.onEntry(store.Entry{Changes: []store.Change{probe}})
-			if _, p99 := p.percentiles(1); p99 != tt.want {
+			p.OnEntry(store.Entry{Changes: []store.Change{probe}})
+			if _, p99 := p.Percentiles(1); p99 != tt.want {
 				t.Errorf("%s: p99 is %d ms, want %d", tt.name, p99, tt.want)
 			}
 		})

@@ -1,4 +1,4 @@
-package region
+package evict
 
 import (
 	"context"
@@ -39,7 +39,7 @@ func TestAnEvictionThatFailedHalfWayIsTriedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	e := evictor{engine: &engine{cfg: Config{Region: "iad", Node: "w1"}, db: db}}
+	e := Evictor{Region: "iad", Self: "w1", Store: db}
 	if _, err := db.Evict(t.Context(), "w3", record.Position{}); err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,9 @@ func TestAnEvictionThatFailedHalfWayIsTriedAgain(t *testing.T) {
 		node record.Node
 		want error
 	}{{"w9", admin.ErrNoWorker}, {"w3", nil}, {"w3", admin.ErrNoWorker}} {
-		if _, _, err := e.finishEviction(t.Context(), x.node, record.Position{Incarnation: record.Incarnation{Node: x.node, Boot: db.At("w3").Incarnation.Boot, Bits: db.At("w3").Incarnation.Bits}}, "ann"); !errors.Is(err, x.want) {
+		at := record.Position{Incarnation: db.At("w3").Incarnation}
+		at.Incarnation.Node = x.node
+		if _, _, err := e.finishEviction(t.Context(), x.node, at, "ann"); !errors.Is(err, x.want) {
 			t.Errorf("%s: %v, want %v", x.node, err, x.want)
 		}
 	}

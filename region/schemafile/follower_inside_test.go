@@ -1,4 +1,4 @@
-package region
+package schemafile
 
 import (
 	"context"
@@ -16,10 +16,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 )
 
-// follower runs a schemaFollower on a directory with one file. Its database refuses the
+// follower runs a Follower on a directory with one file. Its database refuses the
 // files with an error that the test sets.
 type follower struct {
-	*schemaFollower
+	*Follower
 	path string
 
 	mu    sync.Mutex // fake time orders the goroutines, but the race detector does not know that
@@ -84,14 +84,15 @@ func (f *follower) said() string {
 func follow(t *testing.T) *follower {
 	dir := t.TempDir()
 	f := &follower{path: filepath.Join(dir, "a.sql")}
-	f.schemaFollower = newSchemaFollower(dir, f.load, slog.New(slog.NewTextHandler(f, nil)))
+	f.Follower = newFollower(Config{Dir: dir, Logger: slog.New(slog.NewTextHandler(f, nil))})
+	f.Follower.load = f.load
 	f.write(t, "CREATE TABLE a (id TEXT NOT NULL PRIMARY KEY)")
-	if err := f.open(t.Context(), false); err != nil {
+	if err := f.loadAtStart(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
-	go func() { ended <- f.run(ctx) }()
+	go func() { ended <- f.Run(ctx) }()
 	t.Cleanup(func() { cancel(); <-ended })
 	return f
 }
@@ -110,8 +111,8 @@ func TestSchemaKeptOutByAFullDiskIsTriedAgain(t *testing.T) {
 		f.write(t, "CREATE TABLE b (id TEXT NOT NULL PRIMARY KEY)")
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if f.loaded() < 5 || f.loaded() > 8 || !strings.Contains(f.refused(), "full") {
-			t.Errorf("%d loads in a minute, refused %q: want one each 10 s", f.loaded(), f.refused())
+		if f.loaded() < 5 || f.loaded() > 8 || !strings.Contains(f.Refused(), "full") {
+			t.Errorf("%d loads in a minute, refused %q: want one each 10 s", f.loaded(), f.Refused())
 		}
 		if n := strings.Count(f.said(), "not loaded"); n != 1 {
 			t.Errorf("said %d times, want once:\n%s", n, f.said())
@@ -119,8 +120,8 @@ func TestSchemaKeptOutByAFullDiskIsTriedAgain(t *testing.T) {
 		f.refuse(nil)
 		time.Sleep(schemaRetryInterval + schemaInterval)
 		synctest.Wait()
-		if f.refused() != "" || !strings.Contains(f.said(), "were loaded") {
-			t.Errorf("with room on the disk: refused %q\n%s", f.refused(), f.said())
+		if f.Refused() != "" || !strings.Contains(f.said(), "were loaded") {
+			t.Errorf("with room on the disk: refused %q\n%s", f.Refused(), f.said())
 		}
 		loads := f.loaded()
 		time.Sleep(time.Minute)
@@ -143,14 +144,14 @@ func TestSchemaAgainstARuleIsTriedWhenItChangesOrSomebodyAsks(t *testing.T) {
 				if f.loaded() != 2 {
 					t.Errorf("%d loads, want that of the start and one more", f.loaded())
 				}
-				if loaded, err := f.reloadNow(t.Context()); loaded || !errors.Is(err, why) || f.loaded() != 3 {
+				if loaded, err := f.ReloadNow(t.Context()); loaded || !errors.Is(err, why) || f.loaded() != 3 {
 					t.Errorf("asked: loaded %v, %v, after %d loads", loaded, err, f.loaded())
 				}
 				f.refuse(nil)
-				if loaded, err := f.reloadNow(t.Context()); !loaded || err != nil {
+				if loaded, err := f.ReloadNow(t.Context()); !loaded || err != nil {
 					t.Errorf("asked when nothing is against it any more: %v, %v", loaded, err)
 				}
-				if loaded, err := f.reloadNow(t.Context()); loaded || err != nil {
+				if loaded, err := f.ReloadNow(t.Context()); loaded || err != nil {
 					t.Errorf("asked when all is loaded: %v, %v", loaded, err)
 				}
 			})
@@ -176,8 +177,8 @@ func TestTableIsDroppedOnceItsFileHasBeenAwayForAWhile(t *testing.T) {
 		f.write(t, "CREATE TABLE b (id TEXT NOT NULL PRIMARY KEY)")
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if loads := f.loaded(); f.dropped() || f.refused() != "" || loads > 12 {
-			t.Errorf("after %d loads: dropped %v, refused %q", loads, f.dropped(), f.refused())
+		if loads := f.loaded(); f.dropped() || f.Refused() != "" || loads > 12 {
+			t.Errorf("after %d loads: dropped %v, refused %q", loads, f.dropped(), f.Refused())
 		}
 		f.lack("b")
 		f.refuse(&schema.Refusal{Rule: schema.RuleNameTaken}) // refused because of a kept table
@@ -186,12 +187,12 @@ func TestTableIsDroppedOnceItsFileHasBeenAwayForAWhile(t *testing.T) {
 		f.refuse(nil)
 		time.Sleep(dropAfter)
 		synctest.Wait()
-		if !f.dropped() || f.refused() != "" || !strings.Contains(f.said(), "tables=[b]") {
-			t.Errorf("a table that left the files: dropped %v, refused %q\n%s", f.dropped(), f.refused(), f.said())
+		if !f.dropped() || f.Refused() != "" || !strings.Contains(f.said(), "tables=[b]") {
+			t.Errorf("a table that left the files: dropped %v, refused %q\n%s", f.dropped(), f.Refused(), f.said())
 		}
 		f.lack("c")
 		f.write(t, "")
-		if loaded, err := f.reloadNow(t.Context()); !loaded || err != nil || !f.dropped() {
+		if loaded, err := f.ReloadNow(t.Context()); !loaded || err != nil || !f.dropped() {
 			t.Errorf("asked for: loaded %v, %v, dropped %v", loaded, err, f.dropped())
 		}
 	})
@@ -201,20 +202,20 @@ func TestTableIsDroppedOnceItsFileHasBeenAwayForAWhile(t *testing.T) {
 func TestSchemaFilesThatCannotBeReadChangeNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := follow(t)
-		if err := os.RemoveAll(f.dir); err != nil {
+		if err := os.RemoveAll(f.cfg.Dir); err != nil {
 			t.Fatal(err)
 		}
-		if loaded, err := f.reloadNow(t.Context()); loaded || err == nil || f.loaded() != 1 || f.refused() == "" {
-			t.Errorf("loaded %v, %v, after %d loads, refused %q", loaded, err, f.loaded(), f.refused())
+		if loaded, err := f.ReloadNow(t.Context()); loaded || err == nil || f.loaded() != 1 || f.Refused() == "" {
+			t.Errorf("loaded %v, %v, after %d loads, refused %q", loaded, err, f.loaded(), f.Refused())
 		}
-		if err := os.Mkdir(f.dir, 0o700); err != nil {
+		if err := os.Mkdir(f.cfg.Dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
 		f.write(t, "CREATE TABLE a (id TEXT NOT NULL PRIMARY KEY)")
 		time.Sleep(2 * schemaInterval)
 		synctest.Wait()
-		if f.loaded() != 2 || f.refused() != "" {
-			t.Errorf("%d loads, refused %q", f.loaded(), f.refused())
+		if f.loaded() != 2 || f.Refused() != "" {
+			t.Errorf("%d loads, refused %q", f.loaded(), f.Refused())
 		}
 	})
 }
@@ -222,8 +223,8 @@ func TestSchemaFilesThatCannotBeReadChangeNothing(t *testing.T) {
 // A request to check the files returns an error at once while the node still waits for
 // its region.
 func TestRequestForUnreadSchemaFilesFailsAtOnce(t *testing.T) {
-	f := newSchemaFollower(t.TempDir(), nil, slog.New(slog.DiscardHandler))
-	if loaded, err := f.reloadNow(t.Context()); loaded || err == nil || err.Error() != waitingForSchema {
+	f := newFollower(Config{Dir: t.TempDir()})
+	if loaded, err := f.ReloadNow(t.Context()); loaded || !errors.Is(err, errPending) {
 		t.Errorf("loaded %v, %v", loaded, err)
 	}
 }

@@ -1,4 +1,4 @@
-package region
+package fitness
 
 import (
 	"context"
@@ -11,15 +11,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/region/fitness"
+	"github.com/firebreak-dev/firebreak/region/peer"
 )
 
 // others simulates the region that the fitness monitor of one node sees.
 type others struct {
-	*fitnessMonitor
+	*Monitor
 	nodes int
 
 	mu     sync.Mutex
@@ -36,37 +34,45 @@ func (o *others) with(do func()) {
 	do()
 }
 
+func (o *others) Known(context.Context) (out []record.Node, err error) {
+	for i := range o.nodes {
+		out = append(out, record.Node(fmt.Sprintf("w%d", i+1)))
+	}
+	return out, nil
+}
+
+func (o *others) IsLastNode(context.Context) (bool, error) { return false, nil }
+
+func (o *others) CatchUp(ctx context.Context, nodes []record.Node) (Progress, error) {
+	o.mu.Lock()
+	o.asked = append(o.asked, len(nodes))
+	silent, claims, stuck, fails := min(o.silent, len(nodes)), o.claims, o.stuck, o.fails
+	o.mu.Unlock()
+	if stuck {
+		<-ctx.Done()
+		return Progress{}, ctx.Err()
+	}
+	found := Progress{answers: map[record.Node]Answer{}, withheld: claims, withheldClaims: claims}
+	for _, n := range nodes[silent:] {
+		found.answers[n] = Answer{CaughtUp: true, Fit: true}
+	}
+	return found, fails
+}
+
 // among runs the rounds of a node that is no gateway until the test ends.
 func among(t *testing.T, nodes int) *others {
-	n := &Node{engine: engine{cfg: Config{Node: "w0", Seeds: []string{"w1"}}, log: slog.New(slog.DiscardHandler)}, metrics: newMetrics(prometheus.NewRegistry())}
-	o := &others{fitnessMonitor: newFitnessMonitor(n), nodes: nodes}
-	o.knownNodes = func(context.Context) (out []record.Node, err error) {
-		for i := range o.nodes {
-			out = append(out, record.Node(fmt.Sprintf("w%d", i+1)))
-		}
-		return out, nil
-	}
-	o.connectedCount = func() int { return o.nodes }
-	o.unsettledReason = func(context.Context, int) string { return "" }
-	o.isLastNode = func(context.Context) (bool, error) { return false, nil }
-	o.catchUpWith = func(ctx context.Context, nodes []record.Node) (catchUpResult, error) {
-		o.mu.Lock()
-		o.asked = append(o.asked, len(nodes))
-		silent, claims, stuck, fails := min(o.silent, len(nodes)), o.claims, o.stuck, o.fails
-		o.mu.Unlock()
-		if stuck {
-			<-ctx.Done()
-			return catchUpResult{}, ctx.Err()
-		}
-		m := catchUpResult{answers: map[record.Node]fitness.Answer{}, withheld: claims, withheldClaims: claims}
-		for _, n := range nodes[silent:] {
-			m.answers[n] = fitness.Answer{CaughtUp: true, Fit: true}
-		}
-		return m, fails
-	}
+	o := &others{nodes: nodes}
+	o.Monitor = New(Config{
+		Source:        o,
+		Connected:     func() int { return nodes },
+		Unsettled:     func(context.Context, int) string { return "" },
+		SchemaPending: func() error { return nil },
+		OnChange:      func() {},
+		Logger:        slog.New(slog.DiscardHandler),
+	})
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error)
-	go func() { done <- o.runRounds(ctx) }()
+	go func() { done <- o.Run(ctx) }()
 	t.Cleanup(func() {
 		stop()
 		if err := <-done; err != nil {
@@ -92,17 +98,17 @@ func TestNodeWithoutAnswersStopsBeingFit(t *testing.T) {
 					o := among(t, nodes)
 					time.Sleep(6*time.Minute + time.Second)
 					synctest.Wait()
-					if !o.isFit() {
-						t.Fatalf("not fit at rest: %s", o.unfitReason())
+					if !o.IsFit() {
+						t.Fatalf("not fit at rest: %s", o.UnfitReason())
 					}
 					o.with(func() { happens(o) })
-					time.Sleep(maxMissedRounds*nodeRoundInterval + askTimeout)
+					time.Sleep(maxMissedRounds*nodeRoundInterval + peer.AskTimeout)
 					synctest.Wait()
-					if o.isFit() {
+					if o.IsFit() {
 						t.Error("still speaks for its region")
 					}
-					if o.isAlone() != (what == "cut off") {
-						t.Errorf("alone with what it had: %v", o.isAlone())
+					if o.IsAlone() != (what == "cut off") {
+						t.Errorf("alone with what it had: %v", o.IsAlone())
 					}
 				})
 			})
@@ -145,7 +151,7 @@ func TestNewNodeWaitsForTheRegionThatItKnows(t *testing.T) {
 		o.with(func() { o.silent = 3 })
 		time.Sleep(time.Second) // otherwise the next call would use the previous round
 		joined := make(chan error, 1)
-		go func() { joined <- o.waitJoined(t.Context()) }()
+		go func() { joined <- o.WaitJoined(t.Context()) }()
 		time.Sleep(10 * time.Minute)
 		synctest.Wait()
 		select {
@@ -164,7 +170,7 @@ func TestNodeThatMeetsNobodyIsTheFirstOfItsRegion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := among(t, 0)
 		began := time.Now()
-		if err := o.waitJoined(t.Context()); err != nil {
+		if err := o.WaitJoined(t.Context()); err != nil {
 			t.Error(err)
 		}
 		if d := time.Since(began); d < meetSeedsTimeout || d > meetSeedsTimeout+time.Second {
@@ -181,15 +187,19 @@ func TestNodeThatMeetsNobodyIsTheFirstOfItsRegion(t *testing.T) {
 // If the last known node of a region does not come back, the region's answers stay
 // stale, and an alarm names the command that resolves it.
 func TestANodeThatStaysAwayNeedsAPerson(t *testing.T) {
-	f := fitnessMonitor{n: &Node{engine: engine{started: time.Now()}}, lastRound: round{verdict: fitness.Judge(fitness.Round{Known: []record.Node{"w2", "w3"}, Answers: map[record.Node]fitness.Answer{"w2": {CaughtUp: true}}})}}
-	if got := f.missingNode(); got != "" {
+	f := New(Config{Started: time.Now()})
+	f.lastRound.verdict = Judge(Round{
+		Known: []record.Node{"w2", "w3"}, Answers: map[record.Node]Answer{"w2": {CaughtUp: true}},
+	})
+	if got := f.MissingNode(); got != "" {
 		t.Errorf("right after the start %q is missed", got)
 	}
-	f.n.started = time.Now().Add(-2 * missingNodeGrace)
-	if got := f.missingNode(); got != "w3" {
+	f.cfg.Started = time.Now().Add(-2 * missingNodeGrace)
+	if got := f.MissingNode(); got != "w3" {
 		t.Errorf("%q is missed, want w3", got)
 	}
-	if f.everFit = true; f.missingNode() != "" {
+	f.everFit = true
+	if f.MissingNode() != "" {
 		t.Error("a node that has been fit misses somebody")
 	}
 }

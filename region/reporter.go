@@ -1,0 +1,112 @@
+package region
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/zeebo/xxh3"
+	"google.golang.org/grpc"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	"github.com/firebreak-dev/firebreak/region/fitness"
+	"github.com/firebreak-dev/firebreak/region/report/reporter"
+	"github.com/firebreak-dev/firebreak/region/watch"
+)
+
+// maxGateways is the number of gateways that a region reports to the global nodes.
+const maxGateways = 4
+
+// assembleReporter creates the reporter if this node is a gateway that knows global nodes.
+func (n *Node) assembleReporter() (err error) {
+	cfg := n.cfg
+	if !cfg.Gateway || len(cfg.Globals) == 0 {
+		return nil
+	}
+	n.reporter, err = reporter.New(reporter.Config{
+		Fleet: cfg.Fleet, Region: cfg.Region, Node: cfg.Node, Locality: cfg.Locality,
+		Generation: presence.Generation{Number: n.generation.Number, Bits: n.generation.Bits},
+		Boot:       func() uint64 { return n.db.Incarnation().Boot },
+		Evicted: func(node fleet.Worker, boot uint64) bool {
+			at := n.db.At(record.Node(node))
+			return at.Evicted() && boot <= at.Incarnation.Boot
+		},
+		SchemaHash: schemaHash(n.db.Tables()), Globals: cfg.Globals,
+		Dial: func(addr string) (*grpc.ClientConn, error) {
+			return rpc.DialVia(cfg.Network, addr, cfg.Identity, identity.HasRole(cfg.Fleet, identity.Global))
+		},
+		View:  reporterView{cfg.Node, n.hub, n.fitness},
+		Alone: n.fitness.IsAlone, Freeze: n.control.FreezeEgress, Seed: n.jitterSeed(),
+		Progress: n.watchdog.Loop("reporter", loopTimeout).Mark, Logger: n.log, Metrics: cfg.Registry,
+	})
+	if err != nil {
+		return fmt.Errorf("reporter: %w", err)
+	}
+	return nil
+}
+
+// reporterView implements reporter.View.
+type reporterView struct {
+	self    fleet.Worker
+	hub     *watch.Hub
+	fitness *fitness.Monitor
+}
+
+func (v reporterView) Counts() (map[fleet.App]int, <-chan struct{}) { return v.hub.Counts() }
+
+func (v reporterView) Fit() bool { return v.fitness.IsFit() }
+
+// Candidates returns the live gateways that reported that they are fit, including this
+// node.
+func (v reporterView) Candidates() []fleet.Worker {
+	var out []fleet.Worker
+	if v.fitness.IsFit() {
+		out = append(out, v.self)
+	}
+	for _, p := range v.fitness.FitPeers() {
+		if p.Gateway != "" {
+			out = append(out, fleet.Worker(p.Node))
+		}
+	}
+	return out
+}
+
+// Gateways returns the first gateways by name from the workers' rows. It ignores which
+// of them are alive, so every reporter reports the same list.
+func (v reporterView) Gateways() []presence.Gateway {
+	var out []presence.Gateway
+	for _, w := range v.hub.Workers() {
+		if w.Gateway != "" && len(out) < maxGateways {
+			out = append(out, presence.Gateway{Node: w.Worker, Address: w.Gateway})
+		}
+	}
+	return out
+}
+
+func (v reporterView) Withheld() uint64 { return uint64(v.fitness.Withheld()) }
+
+func (v reporterView) WaitCaughtUp(ctx context.Context) error { return v.fitness.WaitFitOrAlone(ctx) }
+
+// schemaHash returns a hash of table and column ids. It is equal on nodes with equal
+// tables.
+func schemaHash(tables []schema.Table) uint64 {
+	var ids []uint64
+	for _, t := range tables {
+		ids = append(ids, uint64(t.ID))
+		for _, c := range t.Columns {
+			ids = append(ids, uint64(c.ID))
+		}
+	}
+	slices.Sort(ids) // nodes may have added columns in different orders
+	var b []byte
+	for _, id := range ids {
+		b = binary.BigEndian.AppendUint64(b, id)
+	}
+	return xxh3.Hash(b)
+}

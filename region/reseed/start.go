@@ -1,0 +1,96 @@
+package reseed
+
+import (
+	"fmt"
+	"log/slog"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+)
+
+// Start decides in which generation a node runs. The node calls Open, opens its database,
+// calls Adopt, and then passes the Start to New. Not safe for concurrent use.
+type Start struct {
+	Generation quic.Generation // final after Adopt
+
+	dir              Dir
+	log              *slog.Logger
+	state            State // the last reseed; zero if there was none
+	configOutdated   bool  // the configuration file has an older generation
+	databaseOutdated bool  // the database has an older generation than the region
+}
+
+// Open performs the reseed that the last process scheduled, if any, and sets the generation
+// of the node. If the configured generation is higher, that one counts.
+func Open(dir Dir, configured quic.Generation, log *slog.Logger) (*Start, error) {
+	state, err := dir.Apply()
+	if err != nil {
+		return nil, err
+	}
+	s := &Start{Generation: configured, dir: dir, log: log, state: state}
+	if state == (State{}) {
+		return s, nil
+	}
+	g, err := quic.ParseGeneration(state.Generation)
+	if err != nil {
+		return nil, fmt.Errorf("the last reseed: %w", err)
+	}
+	if !state.Settled {
+		log.Info("the region was reseeded", "generation", g, "from", state.Copy)
+	}
+	if configured.Number > g.Number {
+		s.state = State{}
+	} else if configured != g {
+		s.warnOfConfig(g)
+		s.Generation, s.configOutdated = g, true
+	}
+	return s, nil
+}
+
+// Database stores the generation of its rows.
+type Database interface {
+	Generation() (string, error)
+	SetGeneration(string) error
+}
+
+// Adopt makes the node use the generation of its database, even if the configuration
+// differs, so that rows of an abandoned generation never reach the region. A database
+// without a generation is new, a copy, or written by an older program; it gets the
+// generation of the node.
+func (s *Start) Adopt(db Database) error {
+	text, err := db.Generation()
+	if err != nil {
+		return err
+	}
+	now := s.Generation.String()
+	if text == now {
+		return nil
+	}
+	if text == "" || text == s.state.Former {
+		if err := db.SetGeneration(now); err != nil || s.state.Former == "" {
+			return err
+		}
+		s.state.Former = ""
+		return s.dir.MarkGenerationStored(s.state)
+	}
+	g, err := quic.ParseGeneration(text)
+	if err != nil {
+		return fmt.Errorf("generation of the database: %w", err)
+	}
+	s.configOutdated = g.Number > s.Generation.Number
+	if s.configOutdated {
+		s.warnOfConfig(g)
+	} else {
+		s.log.Warn("the database is of another generation than the region, say of an old image of the disk: "+
+			"its peers refuse this node; 'firebreak region reseed --join' has it begin anew",
+			"generation", g, "configured", s.Generation)
+		s.databaseOutdated = true
+	}
+	s.Generation = g
+	return nil
+}
+
+// warnOfConfig logs that g is about to replace the configured generation.
+func (s *Start) warnOfConfig(g quic.Generation) {
+	s.log.Warn("the region was reseeded, and the configuration file has the generation before",
+		"generation", g, "configured", s.Generation)
+}

@@ -1,0 +1,42 @@
+package region
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/region/ledger"
+	"github.com/firebreak-dev/firebreak/region/table"
+)
+
+// workerRow writes locality and gateway address from the configuration into the row of this
+// node's worker.
+type workerRow struct {
+	locality, gateway string
+	ledger            *ledger.Ledger
+	failed            func() error // returns an error if the database has failed for good
+	seed              uint64       // for the pauses between attempts
+	log               *slog.Logger
+}
+
+// write repeats the write until it succeeds or ctx ends. It returns an error only if the
+// database has failed for good.
+func (r *workerRow) write(ctx context.Context) error {
+	const what = "write the worker's row"
+	pause := backoff.New(backoff.Config{Base: time.Second, Max: 30 * time.Second}, r.seed)
+	for {
+		_, err := r.ledger.SetWorker(ctx, func(w *table.Worker) { w.Locality, w.Gateway = r.locality, r.gateway })
+		if err == nil || ctx.Err() != nil {
+			return nil
+		}
+		if failed := r.failed(); failed != nil {
+			return fmt.Errorf("%s: %w", what, failed)
+		}
+		r.log.Warn("local write failed, will be repeated", "what", what, "err", err)
+		if backoff.Wait(ctx, pause.Next()) != nil {
+			return nil
+		}
+	}
+}
