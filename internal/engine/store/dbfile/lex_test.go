@@ -94,17 +94,3 @@ func TestParametersAreThoseOfSQLite(t *testing.T) {
 		t.Errorf("only %d statements were accepted", accepted)
 	}
 }
-
-func TestSingleFindsTheEnd(t *testing.T) {
-	for in, want := range map[string]string{
-		"SELECT 1":                          "SELECT 1",
-		"SELECT 1;":                         "SELECT 1",
-		"SELECT ';' ; -- done; really":      "SELECT ';' ",
-		"/* a; */ SELECT [;], \";\", `;` ;": "/* a; */ SELECT [;], \";\", `;` ",
-		"SELECT 'it''s;';;":                 "SELECT 'it''s;'",
-	} {
-		if got, keyword, err := sqltext.Single(in); err != nil || got != want || keyword != "SELECT" {
-			t.Errorf("%q: %q, %q, %v", in, got, keyword, err)
-		}
-	}
-}

@@ -1,4 +1,4 @@
-package sqlite
+package layout_test
 
 import (
 	"math/rand/v2"
@@ -12,6 +12,19 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 )
+
+const testSchema = `
+-- firebreak: owned by worker
+CREATE TABLE machines (
+	worker TEXT NOT NULL, id TEXT NOT NULL, app TEXT NOT NULL DEFAULT '', at TIMESTAMP, up BOOLEAN,
+	PRIMARY KEY (worker, id)
+);
+CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY, body TEXT, n INTEGER NOT NULL DEFAULT 7);
+-- firebreak: ranked by epoch
+CREATE TABLE grants (id TEXT NOT NULL PRIMARY KEY, epoch INTEGER NOT NULL, owner BLOB);
+-- firebreak: local
+CREATE TABLE scratch (id INTEGER PRIMARY KEY, v);
+`
 
 // randomRow fits the columns of t, about half of them absent.
 func randomRow(r *rand.Rand, t *layout.Table) store.Row {
