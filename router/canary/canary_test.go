@@ -1,0 +1,116 @@
+package canary_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/canary"
+)
+
+var row = canary.Row{Topic: canary.Topic{Region: "iad", App: "web"}, Worker: "w1", ID: "m1"}
+
+// bench is a core with three proxies, a, b and c, that watch one app. They answer pings at once,
+// and changes only when the test says so. Package internal/lab/sim/proxies tests whole histories.
+type bench struct {
+	*canary.Core
+	now     time.Duration
+	ids     map[string]canary.Watcher
+	batches map[string]uint64 // with changes, and not answered
+	log     []string          // who got changes, and the orders for the region
+}
+
+func newBench() *bench {
+	b := &bench{Core: canary.New(), ids: map[string]canary.Watcher{}, batches: map[string]uint64{}}
+	for _, name := range []string{"a", "b", "c"} {
+		b.ids[name] = b.Join(canary.Hello{Name: name, Checks: true})
+		b.Note(canary.Note{Kind: canary.Watched, Change: canary.Change{Row: row}, Watcher: b.ids[name]})
+	}
+	b.settle()
+	return b
+}
+
+// settle sends the batches and logs the orders.
+func (b *bench) settle() {
+	for b.Advance(b.now); len(b.TakeToWake()) > 0; b.Advance(b.now) {
+		for _, name := range []string{"a", "b", "c"} {
+			batch := b.Take(b.ids[name])
+			if len(batch.Changes) == 0 {
+				b.Answer(b.ids[name], batch.End, "")
+				continue
+			}
+			b.batches[name], b.log = batch.End, append(b.log, name)
+		}
+	}
+	kinds := map[canary.OrderKind]string{
+		canary.Pass: "pass", canary.TakeBack: "take-back", canary.Deny: "deny", canary.Wait: "wait", canary.Resume: "resume",
+	}
+	for _, o := range b.Orders("iad") {
+		b.log = append(b.log, kinds[o.Kind])
+	}
+}
+
+// do carries out one step of a script: a duration to wait, or a verb and perhaps a proxy.
+func (b *bench) do(step string) {
+	verb, name, _ := strings.Cut(step, ":")
+	switch verb {
+	case "change":
+		b.Note(canary.Note{Kind: canary.Changed, Change: canary.Change{Row: row, Version: 1, Machine: &regionv1.Machine{}}})
+	case "answer":
+		b.Answer(b.ids[name], b.batches[name], "")
+	case "fail":
+		b.Answer(b.ids[name], b.batches[name], "it is broken")
+	case "leave":
+		b.Leave(b.ids[name])
+	case "release":
+		b.Release("iad", "w1", "")
+	case "deny":
+		b.Deny("iad", "w1", "")
+	case "off":
+		b.SetOff(true)
+	}
+	pause, _ := time.ParseDuration(verb)
+	b.settle()
+	for end := b.now + pause; b.now < end; b.settle() {
+		b.now += 10 * time.Millisecond
+	}
+}
+
+func TestChangesGoToProxiesByTheRules(t *testing.T) {
+	for _, c := range []struct{ name, script, want string }{
+		{"one proxy goes first", "change 200ms", "a"},
+		{"its answer passes the change", "change answer:a 1m", "a pass"},
+		{"the second follows after 250 ms", "change 260ms", "a b"},
+		{"or when the first is gone", "change leave:a 20ms", "a b"},
+		{"a late answer counts", "change 5s answer:a", "a b wait pass resume"},
+		{"a failed check takes the change back", "change fail:a 20ms", "a b take-back"},
+		{"two that hang keep it from the third", "change 1m", "a b wait"},
+		{"after two that are gone the third waits", "change leave:a 20ms leave:b 9s", "a b wait"},
+		{"for ten seconds", "change leave:a 20ms leave:b 11s", "a b wait c"},
+		{"an operator releases it", "change 5s release", "a b wait pass resume"},
+		{"a denial outlasts a late answer", "change 5s deny answer:a", "a b wait deny resume"},
+		{"switched off, everything passes", "change 5s off", "a b wait pass resume"},
+	} {
+		b := newBench()
+		for _, step := range strings.Fields(c.script) {
+			b.do(step)
+		}
+		if got := strings.Join(b.log, " "); got != c.want {
+			t.Errorf("%s: %q gives %q, want %q", c.name, c.script, got, c.want)
+		}
+	}
+}
+
+func TestAWaitBecomesATroubleAfterFifteenSeconds(t *testing.T) {
+	b := newBench()
+	b.do("change")
+	for _, step := range []string{"14s", "3s"} {
+		b.do(step)
+		holds := b.Holds()
+		if len(holds) != 1 || fmt.Sprint(holds[0].Proxies) != "[a b]" || holds[0].Trouble != (b.now > canary.TroubleAfter) {
+			t.Errorf("after %v: %+v", b.now, holds)
+		}
+	}
+}
