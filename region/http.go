@@ -85,7 +85,7 @@ func (h httpNode) Health(ctx context.Context) (compat.Health, error) { return h.
 func (n *Node) health() compat.Health {
 	_, p99 := n.probes.Percentiles(1)
 	return compat.Health{
-		Members: len(n.mesh.Peers()), Failed: n.ready(), Gaps: n.peers.Behind(),
+		Members: len(n.mesh.Peers()), Failed: n.ready(), Gaps: n.runner.Stats().MostBehind(),
 		P99Lag: float64(max(p99, 0)) / 1000, Queue: n.db.Backlog(),
 	}
 }

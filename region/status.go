@@ -42,7 +42,7 @@ func (n *Node) describe(ctx context.Context, out *regionv1.StatusResponse) {
 	out.Members = n.members.List(ctx)
 	out.CertificateEndsUnixMs = n.cfg.Identity.NotAfter().UnixMilli()
 	out.ClockApartMs = n.clock.Offset().Milliseconds()
-	out.Gaps = n.peers.Behind()
+	out.Gaps = n.runner.Stats().MostBehind()
 	out.PropagationP50Ms, out.PropagationP99Ms = n.probes.Percentiles(probe.MinSamples)
 	out.Listed = n.unconfirmed.DaemonHasListed()
 	out.PutAside = n.reseeder.KeptGeneration()

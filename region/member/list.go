@@ -50,9 +50,9 @@ func (t *Tracker) membersKnownByRows(known, met []record.Node) (out []*regionv1.
 	for _, w := range t.cfg.Index.Workers() {
 		gateways[record.Node(w.Worker)] = w.Gateway
 	}
-	state := stateName(mesh.Dead)
+	state := mesh.Dead.Name()
 	if time.Since(t.cfg.Started) < meetingGrace {
-		state = stateName(mesh.Suspected) // it may not have been met yet
+		state = mesh.Suspected.Name() // it may not have been met yet
 	}
 	for _, node := range known {
 		if !slices.Contains(met, node) {
@@ -69,21 +69,5 @@ func memberState(s mesh.State, age time.Duration) string {
 	if s == mesh.Restarting && age > restartLimit {
 		return "stopped"
 	}
-	return stateName(s)
-}
-
-func stateName(s mesh.State) string {
-	switch s {
-	case mesh.Alive:
-		return "alive"
-	case mesh.Suspected:
-		return "suspected"
-	case mesh.Dead:
-		return "dead"
-	case mesh.Restarting:
-		return "restarting"
-	case mesh.Draining:
-		return "draining"
-	}
-	return "unknown"
+	return s.Name()
 }

@@ -64,15 +64,6 @@ func (c *Client) Survey(ctx context.Context, nodes []record.Node) []runner.Repor
 	return c.Runner.Survey(ctx, nodes)
 }
 
-// Behind returns how many changesets this node lacked when it last compared with the
-// peer that was furthest ahead.
-func (c *Client) Behind() (most uint64) {
-	for _, lacks := range c.Runner.Stats().Behind {
-		most = max(most, lacks)
-	}
-	return most
-}
-
 // Begun returns nil once this node may write.
 func (c *Client) Begun(ctx context.Context) error { return c.Store.Begun(ctx) }
 

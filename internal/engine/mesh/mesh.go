@@ -82,6 +82,23 @@ const (
 	Draining   State = 5 // it announced that its host is being drained
 )
 
+// Name returns the word that status shows for the state.
+func (s State) Name() string {
+	switch s {
+	case Alive:
+		return "alive"
+	case Suspected:
+		return "suspected"
+	case Dead:
+		return "dead"
+	case Restarting:
+		return "restarting"
+	case Draining:
+		return "draining"
+	}
+	return "unknown"
+}
+
 // IsAlive reports whether membership considers the peer alive.
 func (p Peer) IsAlive() bool { return p.State == Alive || p.State == Suspected }
 

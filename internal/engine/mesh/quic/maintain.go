@@ -120,10 +120,7 @@ func (m *maintainer) updateGauge() {
 	for _, p := range m.peers.all() {
 		n[p.State]++
 	}
-	for s, name := range map[mesh.State]string{
-		mesh.Alive: "alive", mesh.Suspected: "suspected", mesh.Dead: "dead",
-		mesh.Restarting: "restarting", mesh.Draining: "draining",
-	} {
-		m.metrics.peers.WithLabelValues(name).Set(float64(n[s]))
+	for s := mesh.Alive; s <= mesh.Draining; s++ {
+		m.metrics.peers.WithLabelValues(s.Name()).Set(float64(n[s]))
 	}
 }

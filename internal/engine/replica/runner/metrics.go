@@ -40,6 +40,15 @@ type Stats struct {
 	Damaged        uint64 // how often rows differed from those of a peer that had received the same
 }
 
+// MostBehind returns how many changesets this node lacked when it last compared with the
+// peer that was furthest ahead.
+func (s Stats) MostBehind() (most uint64) {
+	for _, lacks := range s.Behind {
+		most = max(most, lacks)
+	}
+	return most
+}
+
 // Stats returns the current state and counters.
 func (r *Runner) Stats() Stats {
 	s := Stats{Starts: len(r.cfg.Store.Received().Nodes), Damaged: r.counts.damaged.Load()}
@@ -94,13 +103,7 @@ func newMetrics(r *Runner) *metrics {
 	}
 }
 
-func behind(s Stats) float64 {
-	most := uint64(0)
-	for _, n := range s.Behind {
-		most = max(most, n)
-	}
-	return float64(most)
-}
+func behind(s Stats) float64 { return float64(s.MostBehind()) }
 
 // Describe implements prometheus.Collector.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
