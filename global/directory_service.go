@@ -17,7 +17,20 @@ import (
 // operators.
 type directoryService struct {
 	globalv1.UnimplementedDirectoryServiceServer
-	node *Node
+	fleet        string
+	self         string // the name of this node
+	lanes        *lanes
+	followers    *followers
+	checkServing func() error
+	frozen       func() bool // reports whether an operator has frozen this node's egress
+	now          func() instant.Instant
+	status       func(context.Context) *globalv1.StatusResponse
+	metrics      *metrics
+}
+
+// Status implements globalv1.DirectoryServiceServer.
+func (s *directoryService) Status(ctx context.Context, _ *globalv1.StatusRequest) (*globalv1.StatusResponse, error) {
+	return s.status(ctx), nil
 }
 
 // Lookup implements globalv1.DirectoryServiceServer.
@@ -26,14 +39,14 @@ func (s *directoryService) Lookup(_ context.Context, in *globalv1.LookupRequest)
 	if err := app.Check(); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	if err := s.node.checkServing(); err != nil {
+	if err := s.checkServing(); err != nil {
 		return nil, err
 	}
 	out := &globalv1.LookupResponse{}
-	for _, l := range s.node.lanes.sorted() {
+	for _, l := range s.lanes.sorted() {
 		l.withDirectory(func(c *directory.Core) {
 			if class := c.Class(app); class > 0 && !c.Removed() {
-				now := s.node.now()
+				now := s.now()
 				out.Regions = append(out.Regions, &globalv1.Found{
 					Region: string(l.region), Class: uint32(class), ConfirmedAgeMs: ageMs(c, now),
 					Held: c.Braked(app), Draining: c.Override(directory.Drain).Until > now.UnixMilli(),
@@ -46,17 +59,17 @@ func (s *directoryService) Lookup(_ context.Context, in *globalv1.LookupRequest)
 
 // ListRegions implements globalv1.DirectoryServiceServer.
 func (s *directoryService) ListRegions(context.Context, *globalv1.ListRegionsRequest) (*globalv1.ListRegionsResponse, error) {
-	if err := s.node.checkServing(); err != nil {
+	if err := s.checkServing(); err != nil {
 		return nil, err
 	}
 	out := &globalv1.ListRegionsResponse{}
-	for _, l := range s.node.lanes.sorted() {
-		if s.node.lanes.listed(l.region) == nil {
+	for _, l := range s.lanes.sorted() {
+		if s.lanes.listed(l.region) == nil {
 			continue
 		}
 		info := &globalv1.RegionInfo{Region: string(l.region)}
 		l.withDirectory(func(c *directory.Core) {
-			now := s.node.now()
+			now := s.now()
 			g, _ := c.Generation()
 			info.Generation, info.Apps, info.ConfirmedAgeMs = wire.EncodeGeneration(g), uint64(c.Present()), ageMs(c, now)
 			info.DrainedUntilUnixMs = untilIfActive(c.Override(directory.Drain), now)

@@ -22,7 +22,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -40,6 +39,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
@@ -54,7 +54,8 @@ import (
 // reports it. Writes may wait for a slow disk.
 const loopTimeout = 30 * time.Second
 
-// Node is one global node. Safe for concurrent use.
+// Node is one global node. It builds, wires, runs and closes its parts, none of which has a
+// pointer to it. Safe for concurrent use.
 type Node struct {
 	// Set by New, then constant.
 	cfg          Config
@@ -65,6 +66,7 @@ type Node struct {
 	list         *laneStore // the list of regions
 	lanes        *lanes
 	peers        *peers
+	serving      *servingGate
 	facts        *facts.Monitor
 	actions      *action.Journal
 	mesh         *quic.Mesh
@@ -73,8 +75,7 @@ type Node struct {
 	admin        *admin.Server          // nil if no address is configured
 	checkpoints  *checkpoint.Supervisor // copies of the list of regions; nil if none are configured
 
-	servingState atomic.Pointer[servingState]
-	followers    followers
+	followers followers
 
 	mu     sync.Mutex // guards stores
 	stores []*sqlite.DB
@@ -94,7 +95,6 @@ func New(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("global config: %w", err)
 	}
 	n := &Node{cfg: cfg.withDefaults(), start: time.Now(), peers: newPeers()}
-	n.servingState.Store(&servingState{because: "starting"})
 	if err := n.open(ctx); err != nil {
 		n.close()
 		return nil, err
@@ -129,8 +129,9 @@ func (n *Node) open(ctx context.Context) (err error) {
 	}
 	n.mesh, err = quic.Listen(quic.Config{
 		Identity: cfg.Identity, Fleet: cfg.Fleet, Cluster: "global", Node: record.Node(cfg.Node),
-		Boot: w.Boot, Bits: w.Bits, Locality: cfg.Locality, Bind: cfg.Gossip, Advertise: cfg.GossipAdvertise, ProbeInterval: cfg.ProbeInterval, Conn: conn,
-		Seeds: cfg.Seeds, PeersFile: filepath.Join(cfg.Data, "peers"), Gateway: cmp.Or(cfg.GRPCAdvertise, n.grpcListener.Addr().String()),
+		Boot: w.Boot, Bits: w.Bits, Locality: cfg.Locality, Bind: cfg.Gossip, Advertise: cfg.GossipAdvertise,
+		ProbeInterval: cfg.ProbeInterval, Conn: conn, Seeds: cfg.Seeds, PeersFile: filepath.Join(cfg.Data, "peers"),
+		Gateway: cmp.Or(cfg.GRPCAdvertise, n.grpcListener.Addr().String()),
 		Version: cfg.Version, Denied: n.control.DenyNode, Logger: cfg.Logger, Metrics: cfg.Registry,
 	})
 	if err != nil {
@@ -152,13 +153,19 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := cfg.Registry.Register(gauges{n}); err != nil {
+	n.serving = &servingGate{
+		seeded: len(cfg.Seeds) > 0, lanes: n.lanes, members: n.mesh.Peers, disk: n.facts.Disk,
+		gauge: n.metrics.serving, log: cfg.Logger,
+	}
+	if err := cfg.Registry.Register(n.alarmsGauge()); err != nil {
 		return fmt.Errorf("metrics: %w", err)
 	}
 	if cfg.Admin == "" {
 		return nil
 	}
-	n.admin, err = admin.New(admin.Config{Listen: cfg.Admin, Ready: n.checkServing, Alarms: n.facts.Alarms, Registry: cfg.Registry, Logger: cfg.Logger})
+	n.admin, err = admin.New(admin.Config{
+		Listen: cfg.Admin, Ready: n.serving.check, Alarms: n.facts.Alarms, Registry: cfg.Registry, Logger: cfg.Logger,
+	})
 	return err
 }
 
@@ -207,7 +214,8 @@ func (n *Node) openReplication(laneName string, db store.Store, via runner.Sende
 	loop := n.watchdog.Loop("replica "+laneName, loopTimeout)
 	r, err := runner.New(runner.Config{
 		Node: record.Node(n.cfg.Node), Lane: laneName, Store: db, Mesh: via, Packing: n.packing,
-		Fit: n.isFit, Freeze: n.control.FreezeEgress, Seed: n.start.UnixNano(),
+		Fit:    func() bool { return n.serving.isFit() }, // n.serving is built after the list's replication
+		Freeze: n.control.FreezeEgress, Seed: n.start.UnixNano(),
 		Logger: n.cfg.Logger, Metrics: n.cfg.Registry, Progress: loop.Mark,
 	})
 	if err != nil {
@@ -262,7 +270,7 @@ func (n *Node) Run(ctx context.Context) error {
 	group.Go(func() error { return n.mesh.Run(ctx, &laneRouter{n.lanes, n.peers, &n.facts.Peers, n.metrics}) })
 	group.Go(func() error { return n.list.run(ctx) })
 	group.Go(func() error { return n.runLanes(ctx) })
-	group.Go(func() error { return n.runServing(ctx) })
+	group.Go(func() error { return n.serving.run(ctx) })
 	group.Go(func() error { return n.facts.Run(ctx) })
 	group.Go(func() error { return n.cfg.Identity.Run(ctx) })
 	group.Go(func() error { return n.control.Run(ctx) })
@@ -318,16 +326,31 @@ func (n *Node) runLanes(ctx context.Context) error {
 
 func (n *Node) server() *rpc.Server {
 	srv := rpc.NewServer(rpc.ServerConfig{
-		Identity: n.cfg.Identity, Fleet: n.cfg.Fleet, Callers: &n.facts.Callers, Succeeded: n.actions.Record, Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
-		HTTP: admin.Public(admin.Config{Ready: n.checkServing, Alarms: n.facts.Alarms, Registry: n.cfg.Registry}),
+		Identity: n.cfg.Identity, Fleet: n.cfg.Fleet, Callers: &n.facts.Callers, Succeeded: n.actions.Record,
+		Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
+		HTTP: admin.Public(admin.Config{Ready: n.serving.check, Alarms: n.facts.Alarms, Registry: n.cfg.Registry}),
 	})
-	globalv1.RegisterReportServiceServer(srv, &reportService{lanes: n.lanes, now: n.now, frozen: n.control.FreezeEgress, metrics: n.metrics})
-	globalv1.RegisterDirectoryServiceServer(srv, &directoryService{node: n})
-	globalv1.RegisterOperatorServiceServer(srv, &operatorService{node: n})
+	globalv1.RegisterReportServiceServer(srv, &reportService{
+		lanes: n.lanes, now: n.now, frozen: n.control.FreezeEgress, metrics: n.metrics,
+	})
+	globalv1.RegisterDirectoryServiceServer(srv, &directoryService{
+		fleet: n.cfg.Fleet, self: string(n.cfg.Node), lanes: n.lanes, followers: &n.followers,
+		checkServing: n.serving.check, frozen: n.control.FreezeEgress, now: n.now, status: n.status, metrics: n.metrics,
+	})
+	globalv1.RegisterOperatorServiceServer(srv, &operatorService{
+		lanes: n.lanes, checkServing: n.serving.check, now: n.now,
+	})
+	evictions := evictor{
+		self: record.Node(n.cfg.Node), lanes: n.lanes, members: n.mesh.Peers,
+		responds: func(ctx context.Context, p mesh.Peer) bool {
+			expect := identity.Named(string(p.Node), identity.HasRole(n.cfg.Fleet, identity.Global))
+			return rpc.Answers(ctx, n.cfg.Network, p.Gateway, n.cfg.Identity, expect)
+		},
+	}
 	adminv1.RegisterAdminServiceServer(srv, admin.NewService(admin.Info{
 		Version: n.cfg.Version, Role: "global", Fleet: n.cfg.Fleet, Cluster: "global", Node: string(n.cfg.Node), Started: n.start,
 		Registry: n.cfg.Registry, Files: n.cfg.SupportFiles,
-	}, n.control).WithStores(n.adminLanes).WithWorkers(n.evictGlobalNode))
+	}, n.control).WithStores(n.adminLanes).WithWorkers(evictions.evict))
 	return srv
 }
 

@@ -2,7 +2,6 @@ package global
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"time"
 
@@ -10,14 +9,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/global/directory"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
-	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
@@ -29,13 +26,17 @@ const defaultRelease = time.Hour
 // operatorService implements globalv1.OperatorServiceServer.
 type operatorService struct {
 	globalv1.UnimplementedOperatorServiceServer
-	node *Node
+	lanes        *lanes
+	checkServing func() error
+	now          func() instant.Instant
 }
 
 // AddRegion implements globalv1.OperatorServiceServer. If the region is in the list, it
 // changes nothing and returns the existing generation. It returns once this node
 // accepts reports of the region.
-func (s *operatorService) AddRegion(ctx context.Context, in *globalv1.AddRegionRequest) (*globalv1.AddRegionResponse, error) {
+func (s *operatorService) AddRegion(
+	ctx context.Context, in *globalv1.AddRegionRequest,
+) (*globalv1.AddRegionResponse, error) {
 	region := fleet.Region(in.GetRegion())
 	if err := region.Check(); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
@@ -47,19 +48,19 @@ func (s *operatorService) AddRegion(ctx context.Context, in *globalv1.AddRegionR
 	if g.Number == 0 || g.Number > 1<<32 {
 		return nil, status.Errorf(codes.InvalidArgument, "generation number %d is not in 1 to 2^32", g.Number)
 	}
-	if err := s.node.checkServing(); err != nil {
+	if err := s.checkServing(); err != nil {
 		return nil, err
 	}
-	s.node.lanes.adoptsRegions.Store(false)
-	g, existed, err := s.node.lanes.addRegion(ctx, region, g)
+	s.lanes.adoptsRegions.Store(false)
+	g, existed, err := s.lanes.addRegion(ctx, region, g)
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "write the list of regions: %v", err)
 	}
-	if err := s.node.lanes.waitOpen(ctx, region); err != nil {
+	if err := s.lanes.waitOpen(ctx, region); err != nil {
 		return nil, status.Errorf(codes.Unavailable, "the region is in the list, and not open here yet: %v", err)
 	}
-	if s.node.lanes.listed(region) == nil { // it was removed before; undo that
-		if err := writeOverride(ctx, s.node.list, tableRemovals, region, 0); err != nil {
+	if s.lanes.listed(region) == nil { // it was removed before; undo that
+		if err := writeOverride(ctx, s.lanes.list, tableRemovals, region, 0); err != nil {
 			return nil, err
 		}
 	}
@@ -68,7 +69,9 @@ func (s *operatorService) AddRegion(ctx context.Context, in *globalv1.AddRegionR
 
 // RaiseGeneration implements globalv1.OperatorServiceServer. It returns once this node
 // accepts reports of the new generation.
-func (s *operatorService) RaiseGeneration(ctx context.Context, in *globalv1.RaiseGenerationRequest) (*globalv1.RaiseGenerationResponse, error) {
+func (s *operatorService) RaiseGeneration(
+	ctx context.Context, in *globalv1.RaiseGenerationRequest,
+) (*globalv1.RaiseGenerationResponse, error) {
 	l, err := s.lane(ctx, in.GetRegion())
 	if err != nil {
 		return nil, err
@@ -77,28 +80,31 @@ func (s *operatorService) RaiseGeneration(ctx context.Context, in *globalv1.Rais
 	if g.Number > 1<<32 {
 		return nil, status.Errorf(codes.InvalidArgument, "generation number %d is above 2^32", g.Number)
 	}
-	if err := s.node.lanes.raiseGeneration(ctx, l.region, g); err != nil {
+	if err := s.lanes.raiseGeneration(ctx, l.region, g); err != nil {
 		return nil, err
 	}
 	return &globalv1.RaiseGenerationResponse{}, nil
 }
 
 // RemoveRegion implements globalv1.OperatorServiceServer.
-func (s *operatorService) RemoveRegion(ctx context.Context, in *globalv1.RemoveRegionRequest) (*globalv1.RemoveRegionResponse, error) {
+func (s *operatorService) RemoveRegion(
+	ctx context.Context, in *globalv1.RemoveRegionRequest,
+) (*globalv1.RemoveRegionResponse, error) {
 	l, err := s.lane(ctx, in.GetRegion())
 	if err != nil {
 		return nil, err
 	}
 	if n := len(l.sessionSlots); n > 0 {
-		return nil, status.Errorf(codes.FailedPrecondition, "region %s runs: %d of its gateways are connected; stop its nodes first", l.region, n)
+		return nil, status.Errorf(codes.FailedPrecondition,
+			"region %s runs: %d of its gateways are connected; stop its nodes first", l.region, n)
 	}
 	if err := s.checkClosed(l); err != nil && !in.GetForce() {
 		return nil, err
 	}
-	s.node.lanes.adoptsRegions.Store(false)
+	s.lanes.adoptsRegions.Store(false)
 	out := &globalv1.RemoveRegionResponse{}
 	l.withDirectory(func(c *directory.Core) { out.Apps = uint64(c.Present()) })
-	return out, writeOverride(ctx, s.node.list, tableRemovals, l.region, math.MaxInt64)
+	return out, writeOverride(ctx, s.lanes.list, tableRemovals, l.region, math.MaxInt64)
 }
 
 // silentBeforeRemoval is how long a region must not have reported before it can be
@@ -110,20 +116,28 @@ const silentBeforeRemoval = 24 * time.Hour
 func (s *operatorService) checkClosed(l *lane) error {
 	var silent time.Duration
 	var heard bool
-	l.withDirectory(func(c *directory.Core) { silent, heard = c.Age(s.node.now()) })
-	up := time.Since(s.node.start)
+	l.withDirectory(func(c *directory.Core) { silent, heard = c.Age(s.now()) })
+	up := s.now().Mono
 	force := fleet.Command("region", "remove", string(l.region), "--force")
 	switch {
 	case heard && silent < silentBeforeRemoval:
-		return status.Errorf(codes.FailedPrecondition, "region %s reported %v ago: if it is only down, start its nodes; removed, its apps are not found even when it is back; if it is closed for good: %s", l.region, silent.Round(time.Second), force)
+		return status.Errorf(codes.FailedPrecondition,
+			"region %s reported %v ago: if it is only down, start its nodes; "+
+				"removed, its apps are not found even when it is back; if it is closed for good: %s",
+			l.region, silent.Round(time.Second), force)
 	case !heard && up < silentBeforeRemoval:
-		return status.Errorf(codes.FailedPrecondition, "this global node started %v ago and has not heard region %s since: if the region is only down, start its nodes; if it is closed for good, or never was: %s", up.Round(time.Second), l.region, force)
+		return status.Errorf(codes.FailedPrecondition,
+			"this global node started %v ago and has not heard region %s since: "+
+				"if the region is only down, start its nodes; if it is closed for good, or never was: %s",
+			up.Round(time.Second), l.region, force)
 	}
 	return nil
 }
 
 // ReleaseRegion implements globalv1.OperatorServiceServer.
-func (s *operatorService) ReleaseRegion(ctx context.Context, in *globalv1.ReleaseRegionRequest) (*globalv1.ReleaseRegionResponse, error) {
+func (s *operatorService) ReleaseRegion(
+	ctx context.Context, in *globalv1.ReleaseRegionRequest,
+) (*globalv1.ReleaseRegionResponse, error) {
 	l, err := s.lane(ctx, in.GetRegion())
 	if err != nil {
 		return nil, err
@@ -138,7 +152,9 @@ func (s *operatorService) ReleaseRegion(ctx context.Context, in *globalv1.Releas
 }
 
 // DrainRegion implements globalv1.OperatorServiceServer.
-func (s *operatorService) DrainRegion(ctx context.Context, in *globalv1.DrainRegionRequest) (*globalv1.DrainRegionResponse, error) {
+func (s *operatorService) DrainRegion(
+	ctx context.Context, in *globalv1.DrainRegionRequest,
+) (*globalv1.DrainRegionResponse, error) {
 	l, err := s.lane(ctx, in.GetRegion())
 	if err != nil {
 		return nil, err
@@ -174,10 +190,10 @@ func (s *operatorService) lane(ctx context.Context, name string) (*lane, error) 
 	if err := region.Check(); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	if err := s.node.checkServing(); err != nil {
+	if err := s.checkServing(); err != nil {
 		return nil, err
 	}
-	l := s.node.lanes.listed(region)
+	l := s.lanes.listed(region)
 	if l == nil {
 		return nil, status.Errorf(codes.NotFound, "region %q is not in the list of regions (firebreak region list)", name)
 	}
@@ -210,49 +226,4 @@ func writeOverride(ctx context.Context, l *laneStore, table string, region fleet
 	l.applyRow(table, row, commit.Point)
 	l.onBatch()
 	return nil
-}
-
-// evictGlobalNode records that a global node will not come back, so that status no
-// longer lists it.
-func (n *Node) evictGlobalNode(ctx context.Context, node, who string, _ bool) (boot uint64, _ int, err error) {
-	name, known := record.Node(node), false
-	var peer mesh.Peer
-	for _, p := range n.mesh.Peers() {
-		if p.Node != name {
-			continue
-		}
-		known, boot, peer = true, p.Boot, p
-		if p.IsAlive() {
-			return 0, 0, fmt.Errorf("global node %q: %w: it runs; stop it first, and try again a few seconds later", node, admin.ErrInUse)
-		}
-	}
-	if name == record.Node(n.cfg.Node) {
-		return 0, 0, fmt.Errorf("global node %q: %w: it runs; ask another global node", node, admin.ErrInUse)
-	}
-	if !known || n.lanes.isEvicted(name, boot) {
-		return 0, 0, fmt.Errorf("%w among the global nodes: %q", admin.ErrNoWorker, node)
-	}
-	if err := n.checkSilent(ctx, peer); err != nil {
-		return 0, 0, fmt.Errorf("global node %q: %w: %w", node, admin.ErrInUse, err)
-	}
-	row := store.Row{record.Of(node), record.Of(int64(boot)), record.Of(who)}
-	if _, err := n.list.store.Update(ctx, func(tx store.Tx) error { return tx.Put(tableEvicted, row) }); err != nil {
-		return 0, 0, fmt.Errorf("evict global node %q: %w", node, err)
-	}
-	return boot, 0, n.lanes.applyEviction(row)
-}
-
-// silenceTimeout is how long a node that is about to be evicted may take to answer.
-const silenceTimeout = 2 * time.Second
-
-// checkSilent returns an error if a global node answers at its gRPC address. Membership
-// cannot tell a node that has ended from one whose UDP packets are dropped.
-func (n *Node) checkSilent(ctx context.Context, p mesh.Peer) error {
-	probe, cancel := context.WithTimeout(ctx, silenceTimeout)
-	defer cancel()
-	expect := identity.Named(string(p.Node), identity.HasRole(n.cfg.Fleet, identity.Global))
-	if rpc.Answers(probe, n.cfg.Network, p.Gateway, n.cfg.Identity, expect) {
-		return &admin.IsolatedError{GRPC: p.Gateway, Gossip: p.Address}
-	}
-	return ctx.Err()
 }

@@ -4,15 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
 const (
@@ -27,45 +32,68 @@ type servingState struct {
 	because string // why it does not serve
 }
 
-// checkServing returns an error if this node does not serve routers.
-func (n *Node) checkServing() error {
-	if s := n.servingState.Load(); !s.serving {
+// servingGate decides whether this node serves routers. Safe for concurrent use.
+type servingGate struct {
+	// Set before the first call, then constant.
+	seeded  bool // seeds are configured, so there should be other global nodes
+	lanes   *lanes
+	members func() []mesh.Peer
+	disk    func() *clusterv1.Disk
+	gauge   prometheus.Gauge
+	log     *slog.Logger
+
+	state atomic.Pointer[servingState] // nil until run has decided; only run writes it
+}
+
+// current returns the last decision.
+func (g *servingGate) current() servingState {
+	if s := g.state.Load(); s != nil {
+		return *s
+	}
+	return servingState{because: "starting"}
+}
+
+// check returns an error if this node does not serve routers.
+func (g *servingGate) check() error {
+	if s := g.current(); !s.serving {
 		return status.Errorf(codes.Unavailable, "this node is not serving: %s", s.because)
 	}
 	return nil
 }
 
-func (n *Node) setState(s servingState) {
-	switch old := n.servingState.Swap(&s); {
+func (g *servingGate) setState(s servingState) {
+	old := g.current()
+	g.state.Store(&s)
+	switch {
 	case s.serving && !old.serving:
-		n.cfg.Logger.Info("serving routers", "alone", s.alone)
-		n.metrics.serving.Set(1)
+		g.log.Info("serving routers", "alone", s.alone)
+		g.gauge.Set(1)
 	case old.serving && !s.serving:
-		n.cfg.Logger.Error("not serving routers", "err", s.because)
-		n.metrics.serving.Set(0)
+		g.log.Error("not serving routers", "err", s.because)
+		g.gauge.Set(0)
 	}
 }
 
-// runServing decides whether this node serves routers, until ctx ends. A node that cannot
+// run decides whether this node serves routers, until ctx ends. A node that cannot
 // write cannot keep its directory up to date. If a peer is fit, the node stops serving so that
 // routers follow that peer, and catches up before it serves again. Otherwise it goes on: global
 // nodes have the same data, so their disks may fill together, and routers need one of them.
-func (n *Node) runServing(ctx context.Context) error {
+func (g *servingGate) run(ctx context.Context) error {
 	begin := time.Now()
-	if !n.waitCaughtUp(ctx, begin) {
+	if !g.waitCaughtUp(ctx, begin) {
 		return nil
 	}
-	n.lanes.adoptsRegions.Store(len(n.lanes.sorted()) == 0)
-	alone := len(n.alivePeers()) == 0 && len(n.cfg.Seeds) > 0
+	g.lanes.adoptsRegions.Store(len(g.lanes.sorted()) == 0)
+	alone := len(g.alivePeers()) == 0 && g.seeded
 	for {
-		alone = alone && len(n.alivePeers()) == 0
-		n.setState(servingState{serving: true, alone: alone})
+		alone = alone && len(g.alivePeers()) == 0
+		g.setState(servingState{serving: true, alone: alone})
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-beat.Next(time.Second):
 		}
-		if n.checkWritable() != nil && n.hasFitPeer(ctx) && !n.waitCaughtUp(ctx, begin) {
+		if g.checkWritable() != nil && g.hasFitPeer(ctx) && !g.waitCaughtUp(ctx, begin) {
 			return nil
 		}
 	}
@@ -73,13 +101,13 @@ func (n *Node) runServing(ctx context.Context) error {
 
 // isFit reports whether this node serves and can write. A node is unfit before it asks for a fit
 // peer, so two nodes never stop serving in favour of each other.
-func (n *Node) isFit() bool { return n.checkServing() == nil && n.checkWritable() == nil }
+func (g *servingGate) isFit() bool { return g.check() == nil && g.checkWritable() == nil }
 
 // hasFitPeer asks the live peers whether one of them is fit.
-func (n *Node) hasFitPeer(ctx context.Context) bool {
+func (g *servingGate) hasFitPeer(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	for _, r := range n.list.runner.Survey(ctx, n.alivePeers()) {
+	for _, r := range g.lanes.list.runner.Survey(ctx, g.alivePeers()) {
 		if r.Err == nil && r.Fit {
 			return true
 		}
@@ -87,8 +115,8 @@ func (n *Node) hasFitPeer(ctx context.Context) bool {
 	return false
 }
 
-func (n *Node) checkWritable() error {
-	if why := n.facts.Disk().GetWriteError(); why != "" {
+func (g *servingGate) checkWritable() error {
+	if why := g.disk().GetWriteError(); why != "" {
 		return errors.New("it cannot write: " + why)
 	}
 	return nil
@@ -98,40 +126,40 @@ func (n *Node) checkWritable() error {
 // had. Otherwise routers would first read old data from its disk. If peers are
 // configured and none is met within servesAloneAfter of begin, the node serves nevertheless and
 // raises an alarm. waitCaughtUp returns false if ctx ends.
-func (n *Node) waitCaughtUp(ctx context.Context, begin time.Time) bool {
+func (g *servingGate) waitCaughtUp(ctx context.Context, begin time.Time) bool {
 	retry := backoff.New(backoff.Config{Base: 200 * time.Millisecond, Max: time.Second}, uint64(begin.UnixNano()))
 	for {
-		err := n.catchUp(ctx, time.Since(begin) >= servesAloneAfter)
+		err := g.catchUp(ctx, time.Since(begin) >= servesAloneAfter)
 		if err == nil {
 			return true
 		}
-		n.setState(servingState{because: err.Error()})
+		g.setState(servingState{because: err.Error()})
 		if backoff.Wait(ctx, retry.Next()) != nil {
 			return false
 		}
 	}
 }
 
-func (n *Node) catchUp(ctx context.Context, late bool) error {
-	if err := n.checkWritable(); err != nil {
+func (g *servingGate) catchUp(ctx context.Context, late bool) error {
+	if err := g.checkWritable(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	alive := n.alivePeers()
-	if len(alive) == 0 && len(n.cfg.Seeds) > 0 && !late {
+	alive := g.alivePeers()
+	if len(alive) == 0 && g.seeded && !late {
 		return fmt.Errorf("no other global node has been met")
 	}
-	if err := waitFor(ctx, n.list.loaded); err != nil {
+	if err := waitFor(ctx, g.lanes.list.loaded); err != nil {
 		return fmt.Errorf("read the list of regions: %w", err)
 	}
-	if err := n.list.waitCaughtUp(ctx, alive); err != nil {
+	if err := g.lanes.list.waitCaughtUp(ctx, alive); err != nil {
 		return err
 	}
-	if err := n.listApplied(ctx); err != nil {
+	if err := g.listApplied(ctx); err != nil {
 		return err
 	}
-	for _, l := range n.lanes.sorted() {
+	for _, l := range g.lanes.sorted() {
 		if l.failure() != nil {
 			continue // it raises an alarm; the other lanes are served
 		}
@@ -146,8 +174,8 @@ func (n *Node) catchUp(ctx context.Context, late bool) error {
 }
 
 // listApplied returns an error unless every region in the stored list has a lane.
-func (n *Node) listApplied(ctx context.Context) error {
-	snap, err := n.list.store.Snapshot(ctx)
+func (g *servingGate) listApplied(ctx context.Context) error {
+	snap, err := g.lanes.list.store.Snapshot(ctx)
 	if err != nil {
 		return err
 	}
@@ -157,7 +185,7 @@ func (n *Node) listApplied(ctx context.Context) error {
 		if err != nil {
 			return nil // following the list skips invalid rows too
 		}
-		if n.lanes.get(region) == nil {
+		if g.lanes.get(region) == nil {
 			return fmt.Errorf("region %s is not open yet", region)
 		}
 		return nil
@@ -174,9 +202,9 @@ func waitFor(ctx context.Context, done <-chan struct{}) error {
 }
 
 // alivePeers lists the other nodes that membership considers alive.
-func (n *Node) alivePeers() []record.Node {
+func (g *servingGate) alivePeers() []record.Node {
 	var out []record.Node
-	for _, p := range n.mesh.Peers() {
+	for _, p := range g.members() {
 		if p.IsAlive() {
 			out = append(out, p.Node)
 		}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -18,14 +20,14 @@ import (
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
-// Status implements globalv1.DirectoryServiceServer.
-func (s *directoryService) Status(ctx context.Context, _ *globalv1.StatusRequest) (*globalv1.StatusResponse, error) {
-	n := s.node
-	state, w := n.servingState.Load(), n.list.store.Incarnation()
+// status collects the status of this node from its parts.
+func (n *Node) status(ctx context.Context) *globalv1.StatusResponse {
+	state, w := n.serving.current(), n.list.store.Incarnation()
 	facts := n.facts.Facts(n.alarms())
 	alarms := trouble.AlarmsOf(facts)
 	out := &globalv1.StatusResponse{
-		Fleet: n.cfg.Fleet, Node: string(n.cfg.Node), Boot: w.Boot, Bits: w.Bits, Version: n.cfg.Version, Protocol: uint32(release.Newest),
+		Fleet: n.cfg.Fleet, Node: string(n.cfg.Node), Boot: w.Boot, Bits: w.Bits,
+		Version: n.cfg.Version, Protocol: uint32(release.Newest),
 		Serving: state.serving, NotServingBecause: state.because,
 		CertificateEndsUnixMs: n.cfg.Identity.NotAfter().UnixMilli(), Facts: facts, Followers: n.followers.list(),
 	}
@@ -39,8 +41,8 @@ func (s *directoryService) Status(ctx context.Context, _ *globalv1.StatusRequest
 			continue
 		}
 		out.Members = append(out.Members, &globalv1.Member{
-			Node: string(p.Node), State: stateName(p.State), Connected: n.peers.connected(p.Node), Address: p.Address, Grpc: p.Gateway,
-			Version: p.Version, Protocol: p.Protocol,
+			Node: string(p.Node), State: p.State.Name(), Connected: n.peers.connected(p.Node),
+			Address: p.Address, Grpc: p.Gateway, Version: p.Version, Protocol: p.Protocol,
 		})
 	}
 	out.Lanes = append(out.Lanes, laneStatus(ctx, n.list, 0))
@@ -48,17 +50,17 @@ func (s *directoryService) Status(ctx context.Context, _ *globalv1.StatusRequest
 		rows := 0
 		removed := false
 		l.withDirectory(func(c *directory.Core) {
-			if removed = c.Removed(); removed {
-				return
+			removed = c.Removed()
+			if !removed {
+				rows = c.Rows()
 			}
-			rows = c.Rows()
 		})
 		if !removed {
 			out.Lanes = append(out.Lanes, laneStatus(ctx, l.laneStore, rows))
 		}
 	}
 	out.Alarms, out.AlarmKinds = alarms.Texts(), alarms.Kinds()
-	return out, nil
+	return out
 }
 
 // evictedNodes returns the global nodes that were evicted and have not come back, sorted.
@@ -103,10 +105,18 @@ func (n *Node) alarms() (out trouble.Alarms) {
 	for _, region := range slices.Sorted(maps.Keys(failures)) {
 		out.Raise(trouble.LaneFailed, trouble.Args{"region": string(region), "detail": fmt.Sprint(failures[region])})
 	}
-	if n.servingState.Load().alone {
+	if n.serving.current().alone {
 		out.Raise(trouble.GlobalMetNoPeer, nil)
 	}
 	return out
+}
+
+// alarmsGauge returns a gauge that counts the alarms when it is scraped.
+func (n *Node) alarmsGauge() prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "firebreak_global_alarms",
+		Help: "Troubles of this node that need a person: firebreak status names them, each with what ends it.",
+	}, func() float64 { return float64(len(trouble.AlarmsOf(n.facts.Facts(n.alarms())))) })
 }
 
 func laneStatus(ctx context.Context, l *laneStore, rows int) *globalv1.LaneStatus {
@@ -116,17 +126,8 @@ func laneStatus(ctx context.Context, l *laneStore, rows int) *globalv1.LaneStatu
 	root := l.store.Received().Digest()
 	return &globalv1.LaneStatus{
 		Region: l.lane, Root: hex.EncodeToString(root[:]), Rows: uint64(rows),
-		Gaps: gaps(l), Withheld: uint64(len(withheld(ctx, l.store))),
+		Gaps: l.runner.Stats().MostBehind(), Withheld: uint64(len(withheld(ctx, l.store))),
 	}
-}
-
-// gaps returns how many changesets this node lacked when it last compared with the peer
-// that was furthest ahead.
-func gaps(l *laneStore) (most uint64) {
-	for _, lacks := range l.runner.Stats().Behind {
-		most = max(most, lacks)
-	}
-	return most
 }
 
 // withheld lists the records of a lane that were received but are not shown.
@@ -141,20 +142,4 @@ func withheld(ctx context.Context, db store.Store) []store.Withheld {
 		return nil
 	}
 	return list
-}
-
-func stateName(s mesh.State) string {
-	switch s {
-	case mesh.Alive:
-		return "alive"
-	case mesh.Suspected:
-		return "suspected"
-	case mesh.Dead:
-		return "dead"
-	case mesh.Restarting:
-		return "restarting"
-	case mesh.Draining:
-		return "draining"
-	}
-	return "unknown"
 }

@@ -28,13 +28,16 @@ func (s *directoryService) Watch(stream globalv1.DirectoryService_WatchServer) e
 	if err := fleet.Worker(first.GetRouter()).Check(); err != nil {
 		return status.Errorf(codes.InvalidArgument, "router: %v", err)
 	}
-	if err := s.node.checkServing(); err != nil {
+	if err := s.checkServing(); err != nil {
 		return err
 	}
-	defer s.node.followers.add(stream.Context(), first.GetAddress())()
-	s.node.metrics.watches.Inc()
-	defer s.node.metrics.watches.Dec()
-	w := &watch{node: s.node, stream: stream, seqs: map[fleet.Region]uint64{}, tokens: make(chan uint64, 1), closed: make(chan error, 1)}
+	defer s.followers.add(stream.Context(), first.GetAddress())()
+	s.metrics.watches.Inc()
+	defer s.metrics.watches.Dec()
+	w := &watch{
+		service: s, stream: stream,
+		tokens: make(chan uint64, 1), closed: make(chan error, 1), seqs: map[fleet.Region]uint64{},
+	}
 	if t := first.GetToken(); t != 0 {
 		w.tokens <- t
 	}
@@ -46,10 +49,10 @@ func (s *directoryService) Watch(stream globalv1.DirectoryService_WatchServer) e
 // router has the directory. A slow router therefore receives an entry that changed
 // several times only once.
 type watch struct {
-	node   *Node
-	stream globalv1.DirectoryService_WatchServer
-	tokens chan uint64 // capacity 1; has the newest unanswered token
-	closed chan error  // capacity 1; the error that ended receiving
+	service *directoryService
+	stream  globalv1.DirectoryService_WatchServer
+	tokens  chan uint64 // capacity 1; has the newest unanswered token
+	closed  chan error  // capacity 1; the error that ended receiving
 
 	// Owned by run.
 	seqs   map[fleet.Region]uint64
@@ -77,9 +80,9 @@ func (w *watch) receive() {
 
 func (w *watch) run() error {
 	b := newWakeSignal()
-	w.node.lanes.watch(b)
-	defer w.node.lanes.unwatch(b)
-	snapshot := &globalv1.DirectorySnapshot{Fleet: w.node.cfg.Fleet, Node: string(w.node.cfg.Node)}
+	w.service.lanes.watch(b)
+	defer w.service.lanes.unwatch(b)
+	snapshot := &globalv1.DirectorySnapshot{Fleet: w.service.fleet, Node: w.service.self}
 	if err := w.stream.Send(&globalv1.WatchResponse{Part: &globalv1.WatchResponse_Snapshot{Snapshot: snapshot}}); err != nil {
 		return err
 	}
@@ -106,10 +109,10 @@ func (w *watch) run() error {
 				b.send()
 			}
 		}
-		if err := w.node.checkServing(); err != nil {
+		if err := w.service.checkServing(); err != nil {
 			return err
 		}
-		if w.node.control.FreezeEgress() {
+		if w.service.frozen() {
 			return status.Error(codes.Unavailable, "egress of this node is frozen")
 		}
 	}
@@ -119,7 +122,7 @@ func (w *watch) run() error {
 // whether there are more. When there are none for the first time, it tells the router
 // that it has the whole directory.
 func (w *watch) sendEntries() (more bool, err error) {
-	for _, l := range w.node.lanes.sorted() {
+	for _, l := range w.service.lanes.sorted() {
 		var entries []directory.Entry
 		l.withDirectory(func(c *directory.Core) { entries = c.ChangesSince(w.seqs[l.region], entriesPerRegion) })
 		for _, e := range entries {
@@ -129,7 +132,7 @@ func (w *watch) sendEntries() (more bool, err error) {
 			}
 			w.seqs[l.region] = e.Seq
 		}
-		w.node.metrics.entries.Add(float64(len(entries)))
+		w.service.metrics.entries.Add(float64(len(entries)))
 		more = more || len(entries) == entriesPerRegion
 	}
 	if more || w.synced {
@@ -147,7 +150,10 @@ func entryMessage(region fleet.Region, e directory.Entry) *globalv1.DirectoryEnt
 	case e.Region != nil:
 		m.Record = wire.EncodeRegion(*e.Region)
 	case e.Generation != nil:
-		m.Generation = &globalv1.RegionGeneration{Region: string(region), Generation: wire.EncodeGeneration(*e.Generation), Removed: e.Removed, DrainedUntilUnixMs: e.Drained}
+		m.Generation = &globalv1.RegionGeneration{
+			Region: string(region), Generation: wire.EncodeGeneration(*e.Generation),
+			Removed: e.Removed, DrainedUntilUnixMs: e.Drained,
+		}
 	}
 	return m
 }
@@ -155,9 +161,9 @@ func entryMessage(region fleet.Region, e directory.Entry) *globalv1.DirectoryEnt
 // sendConfirmations answers a token with the latest confirmations of all regions.
 func (w *watch) sendConfirmations(token uint64) error {
 	out := &globalv1.Confirmations{Token: token}
-	for _, l := range w.node.lanes.sorted() {
+	for _, l := range w.service.lanes.sorted() {
 		l.withDirectory(func(c *directory.Core) {
-			for _, a := range c.Confirmations(w.node.now()) {
+			for _, a := range c.Confirmations(w.service.now()) {
 				out.Confirmations = append(out.Confirmations, &globalv1.Confirmation{
 					Region: string(l.region), Generation: wire.EncodeGeneration(a.Generation), Reporter: string(a.Reporter), Boot: a.Boot,
 					Algorithm: presence.DigestAlgorithm, Digest: a.Digest.Bytes(),

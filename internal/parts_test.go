@@ -6,7 +6,7 @@ import (
 )
 
 // wholes names, for each tier, the type that builds, wires, runs and closes its parts.
-var wholes = map[string]string{"region": "Node", "router": "Router"}
+var wholes = map[string]string{"region": "Node", "global": "Node", "router": "Router"}
 
 // A part that points back at the whole can reach every other part, so nobody can tell what
 // it needs. Parts get values, funcs and small interfaces instead.
