@@ -1,10 +1,6 @@
 package trouble
 
-import (
-	"fmt"
-	"slices"
-	"strings"
-)
+import "slices"
 
 // New returns the trouble of a cause at some places. It panics if the table has no such row.
 func New(cause Cause, where []string, args Args) Trouble {
@@ -30,25 +26,4 @@ func (t *Trouble) setSteps(steps []Step) {
 	if i := slices.IndexFunc(steps, func(s Step) bool { return s.Destroys }); i >= 0 {
 		t.Danger = paragraph("", steps[i:])
 	}
-}
-
-// JoinNames joins names for a sentence. Of a long list it names the first 8 and counts the
-// rest.
-func JoinNames(names []string) string {
-	const most = 8
-	if more := len(names) - most; more > 1 {
-		names = append(slices.Clone(names[:most]), fmt.Sprintf("%d more", more))
-	}
-	if len(names) < 2 {
-		return strings.Join(names, "")
-	}
-	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
-}
-
-// Abbreviate lists up to three names. Of more, it lists two and counts the rest.
-func Abbreviate(names []string) string {
-	if len(names) <= 3 {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:2], ", "), len(names)-2)
 }

@@ -2,6 +2,19 @@ package trouble
 
 import "slices"
 
+// Kind identifies a kind of trouble or alarm by a short, stable name. Alert rules, tests
+// and this package match kinds, never texts.
+type Kind string
+
+// Other is any alarm without a kind of its own, and every alarm of an older node.
+const Other Kind = "alarm"
+
+// isKnown reports whether the table has a kind. Kinds are metric labels, so others are not accepted
+// from a process.
+func (k Kind) isKnown() bool {
+	return slices.ContainsFunc(table, func(r Row) bool { return r.Kind == k })
+}
+
 // Cause names one row of the table. A kind has one or more causes.
 type Cause string
 

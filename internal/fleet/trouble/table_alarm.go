@@ -11,6 +11,16 @@ var alarmRows = slices.Concat(nodeRows, reseedRows, machineRows, reportRows, pro
 // AlarmRows returns the rows of the causes that a process finds in its own work.
 func AlarmRows() []Row { return slices.Clone(alarmRows) }
 
+// The kinds whose first row is in this file.
+const (
+	NodeMissed Kind = "node-missed" // a node may lack rows of a node that is silent
+	Copies     Kind = "copies"      // checkpoints fail, or are not stored off the host
+	Schema     Kind = "schema"      // schema files are not applied
+	Withheld   Kind = "withheld"    // records are received but not shown
+	Switches   Kind = "switches"    // a switch of the control file is on, or the file is invalid
+	Reseed     Kind = "reseed"      // a region was restored from another database
+)
+
 // The causes in a node's database, mesh, clock and files.
 const (
 	LogPinned         Cause = "log-pinned"

@@ -2,6 +2,21 @@ package trouble
 
 import "slices"
 
+// The kinds whose first row is in this file.
+const (
+	GlobalSilent    Kind = "global-silent"    // no global node answers
+	NodeSilent      Kind = "node-silent"      // a process does not answer
+	RouterStarved   Kind = "router-starved"   // a router has hardly run, so it cannot tell which processes answer
+	NodeDenied      Kind = "node-denied"      // a process runs, but refuses the caller's requests
+	NodeUnready     Kind = "node-unready"     // a process runs, but is not ready
+	Alone           Kind = "alone"            // a node has no connection to any other node of its cluster
+	Certificate     Kind = "certificate"      // a certificate has ended, or ends soon
+	Flapping        Kind = "flapping"         // a node dies and returns again and again
+	NodeUnreachable Kind = "node-unreachable" // a process runs, and cannot be reached at its address
+	EdgeSilent      Kind = "edge-silent"      // an edge follows no router
+	Clock           Kind = "clock"            // the clocks of hosts differ
+)
+
 // The causes that an observer finds with a process.
 const (
 	NodeStopped    Cause = "stopped"

@@ -1,5 +1,13 @@
 package trouble
 
+// The kinds whose first row is in this file.
+const (
+	BadCertificate Kind = "bad-certificate" // new certificate files cannot be used
+	Disk           Kind = "disk"            // the database's disk or write-ahead log has a problem
+	SlowDisk       Kind = "disk-slow"       // an fsync takes seconds
+	Restarts       Kind = "restarts"        // a process keeps crashing
+)
+
 // The causes that the facts of one process show.
 const (
 	DiskUnwritable      Cause = "disk-unwritable"

@@ -1,5 +1,14 @@
 package trouble
 
+// The kinds whose first row is in this file.
+const (
+	Apps      Kind = "apps-unroutable" // no machine of an app gets traffic
+	List      Kind = "list-refused"    // a worker's list of machines was refused
+	Ended     Kind = "machines-ended"  // many machines of a worker ended at once
+	Contested Kind = "contested"       // several workers run one machine
+	Machines  Kind = "machines"        // an operator has to decide about a machine
+)
+
 // The causes in the machines of a worker or an app.
 const (
 	UnconfirmedAfterLoss     Cause = "unconfirmed-after-loss"

@@ -1,5 +1,13 @@
 package trouble
 
+// The kinds whose first row is in this file.
+const (
+	TooManyApps Kind = "too-many-apps" // clients that watch all apps do not get all
+	Held        Kind = "held"          // an app's changes have waited for a canary for over 15 s
+	Template    Kind = "template"      // an edge cannot write a template's file, or the proxy does not take it
+	XDS         Kind = "xds"           // a proxy refuses what an edge sends by xDS, or gets no clusters
+)
+
 // The causes between routers, edges and proxies.
 const (
 	MachineHeld        Cause = "machine-held"

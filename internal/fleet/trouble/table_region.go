@@ -2,6 +2,14 @@ package trouble
 
 import "slices"
 
+// The kinds whose first row is in this file.
+const (
+	RegionSilent     Kind = "region-silent"     // no gateway of a region answers
+	RegionUnknown    Kind = "region-unknown"    // a region has not answered since the observing process started
+	RegionUnreported Kind = "region-unreported" // a region answers, but its reports do not reach the global nodes
+	RegionStale      Kind = "region-stale"      // a region answers, and none of its gateways can speak for it
+)
+
 // The causes that an observer finds with a whole region.
 const (
 	RegionDown         Cause = "region-down"

@@ -1,5 +1,12 @@
 package trouble
 
+// The kinds whose first row is in this file.
+const (
+	RegionRemoved  Kind = "region-removed"  // nodes of a region that was removed still run
+	GlobalUnlisted Kind = "global-unlisted" // no region reports to a global node: none has it in its configuration
+	Reports        Kind = "reports"         // reports of a region are held or refused by the global nodes
+)
+
 // The causes in the reports of regions to the global nodes.
 const (
 	NoGateway             Cause = "no-gateway"

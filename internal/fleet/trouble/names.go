@@ -33,3 +33,24 @@ func NameFew[S ~string](noun string, names iter.Seq[S]) string {
 	}
 	return noun + "s " + QuoteNames(list)
 }
+
+// JoinNames joins names for a sentence. Of a long list it names the first 8 and counts the
+// rest.
+func JoinNames(names []string) string {
+	const most = 8
+	if more := len(names) - most; more > 1 {
+		names = append(slices.Clone(names[:most]), fmt.Sprintf("%d more", more))
+	}
+	if len(names) < 2 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
+}
+
+// Abbreviate lists up to three names. Of more, it lists two and counts the rest.
+func Abbreviate(names []string) string {
+	if len(names) <= 3 {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:2], ", "), len(names)-2)
+}
