@@ -3,9 +3,7 @@ package client
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/http"
 	"time"
@@ -13,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	"github.com/firebreak-dev/firebreak/router/health"
 )
 
 // handshakeTime returns the time limit for the next of n handshakes: an equal part of the remaining
@@ -38,7 +37,8 @@ func (c *Client) probe(ctx context.Context, p Endpoint, limit time.Duration) (id
 	defer cancel()
 	id, err := c.shakeHands(probing, p)
 	if err != nil && probing.Err() != nil && ctx.Err() != context.Canceled {
-		return id, exit.With(exit.Unanswered, fmt.Errorf("it did not answer the handshake within %v", limit.Round(time.Millisecond)))
+		limit = limit.Round(time.Millisecond)
+		return id, exit.With(exit.Unanswered, fmt.Errorf("it did not answer the handshake within %v", limit))
 	}
 	return id, err
 }
@@ -49,9 +49,9 @@ func (c *Client) shakeHands(ctx context.Context, p Endpoint) (identity.ID, error
 	if p.Socket {
 		network = "unix"
 	}
-	conn, err := connect(ctx, network, p)
+	conn, err := (&net.Dialer{}).DialContext(ctx, network, p.Address)
 	if err != nil {
-		return server, err
+		return server, connectionError(err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -59,37 +59,17 @@ func (c *Client) shakeHands(ctx context.Context, p Endpoint) (identity.ID, error
 		source, _ := c.identity() // dial has checked it
 		secure := tls.Client(conn, source.Client(func(id identity.ID) error { server = id; return nil }))
 		if err := secure.HandshakeContext(ctx); err != nil {
-			return server, handshakeError(err)
+			return server, connectionError(err)
 		}
 		conn = secure
 	}
 	if _, err := conn.Write([]byte(preface)); err != nil {
-		return server, handshakeError(err)
+		return server, connectionError(err)
 	}
 	if _, err := conn.Read(make([]byte, 1)); err != nil {
-		return server, handshakeError(err)
+		return server, connectionError(err)
 	}
 	return server, nil
-}
-
-// connect opens a connection. Its errors omit the address, because the caller
-// adds it.
-func connect(ctx context.Context, network string, p Endpoint) (net.Conn, error) {
-	conn, err := (&net.Dialer{}).DialContext(ctx, network, p.Address)
-	if errors.Is(err, fs.ErrPermission) && p.Socket {
-		return nil, exit.With(exit.Denied, errors.New("permission denied: run this as root, or as the node's user"))
-	}
-	if err != nil {
-		return nil, exit.With(exit.Unanswered, withoutAddress(err))
-	}
-	return conn, nil
-}
-
-func withoutAddress(err error) error {
-	if op, ok := errors.AsType[*net.OpError](err); ok {
-		return op.Err
-	}
-	return err
 }
 
 // endpointError is an error of one endpoint.
@@ -102,18 +82,13 @@ func (e *endpointError) Error() string { return e.at.String() + ": " + e.err.Err
 
 func (e *endpointError) Unwrap() error { return e.err }
 
-// handshakeError distinguishes a handshake that either side has refused from
-// one that did not finish.
-func handshakeError(err error) error {
-	var alert *net.OpError
-	var refused *identity.RefusedError
-	switch {
-	case errors.As(err, &refused):
-		return exit.With(exit.Denied, err)
-	case errors.As(err, &alert) && alert.Op == "remote error": // crypto/tls marks alerts from the peer this way
-		return exit.With(exit.Denied, fmt.Errorf("it refused our certificate; its log says why (%w)", err))
+// connectionError adds the exit code to an error of a connection or its handshake.
+func connectionError(err error) error {
+	refused, plain := rpc.Explain(err)
+	if refused {
+		return exit.With(exit.Denied, plain)
 	}
-	return exit.With(exit.Unanswered, withoutAddress(err))
+	return exit.With(exit.Unanswered, plain)
 }
 
 // dial connects to an endpoint. limit is for the handshake.
@@ -133,9 +108,11 @@ func (c *Client) dial(ctx context.Context, p Endpoint, limit time.Duration) (*Co
 		conn, err := rpc.DialSocket(p.Address)
 		return &Conn{ClientConn: conn, At: p}, err
 	}
-	if p.Role, p.Region, p.Name, err = roleOf(id); err != nil {
-		return nil, &endpointError{p, err}
+	server, err := health.TargetOf(id)
+	if err != nil {
+		return nil, &endpointError{p, exit.With(exit.Usage, fmt.Errorf("%v serves nothing", id))}
 	}
+	p.Role, p.Region, p.Name = server.Role, server.Region, server.Name
 	same := func(got identity.ID) error {
 		if got != id {
 			return fmt.Errorf("identity %v, want %v", got, id)
@@ -145,17 +122,4 @@ func (c *Client) dial(ctx context.Context, p Endpoint, limit time.Duration) (*Co
 	conn, err := rpc.Dial(p.Address, source, same)
 	web := &http.Transport{TLSClientConfig: source.Client(same, "http/1.1"), TLSHandshakeTimeout: DefaultTimeout}
 	return &Conn{ClientConn: conn, At: p, web: web}, err
-}
-
-// roleOf returns the role, region and name of an identity, as in dev.json.
-func roleOf(id identity.ID) (role, region, name string, err error) {
-	switch id.Role {
-	case identity.Node, identity.Gateway:
-		return "region", id.Region, id.Name, nil
-	case identity.Global:
-		return "global", "", id.Name, nil
-	case identity.Router:
-		return "router", "", id.Name, nil
-	}
-	return "", "", "", exit.With(exit.Usage, fmt.Errorf("%v serves nothing", id))
 }

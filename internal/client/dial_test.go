@@ -11,14 +11,18 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 )
 
-func TestOnePlaceHasTheWholeTimeout(t *testing.T) {
+func TestEndpointsShareTheTimeForHandshakes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
 		if got := handshakeTime(ctx, 1, time.Minute); got != 30*time.Second {
-			t.Errorf("one place has %v", got)
+			t.Errorf("one endpoint has %v", got)
+		}
+		if got := handshakeTime(ctx, 1, time.Second); got != time.Second {
+			t.Errorf("a handshake has %v, longer than the timeout", got)
 		}
 		if got := handshakeTime(ctx, 3, time.Minute); got != 10*time.Second {
 			t.Errorf("each of three has %v", got)
@@ -33,20 +37,7 @@ func TestASilentServerIsSaidToBeSilent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer lis.Close()
-	ca, err := identity.NewAuthority("acme", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, key, err := ca.Issue(identity.ID{Fleet: "acme", Role: identity.Client, Name: "me"}, nil, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	files := identity.Files{Cert: filepath.Join(t.TempDir(), "cert"), Key: filepath.Join(t.TempDir(), "key"), CA: filepath.Join(t.TempDir(), "ca")}
-	for path, data := range map[string][]byte{files.Cert: cert, files.Key: key, files.CA: ca.CertPEM()} {
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	files := certtest.New(t, "acme").Files(identity.ID{Role: identity.Client, Name: "me"})
 	c, err := New(Config{Settings: Settings{Node: lis.Addr().String(), Cert: files.Cert, Key: files.Key, CA: files.CA}})
 	if err != nil {
 		t.Fatal(err)

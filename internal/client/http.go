@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 )
 
 // maxView limits the size of one response, in bytes.
@@ -89,7 +90,8 @@ func (c *Conn) open(ctx context.Context, path string) (io.ReadCloser, error) {
 		if at, ok := errors.AsType[*url.Error](err); ok {
 			err = at.Err // the caller adds the address
 		}
-		return nil, status.Error(codes.Unavailable, withoutAddress(err).Error())
+		_, plain := rpc.Explain(err)
+		return nil, status.Error(codes.Unavailable, plain.Error())
 	}
 	if res.StatusCode == http.StatusOK {
 		return res.Body, nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
@@ -13,9 +14,9 @@ import (
 // The roles of processes, as in dev.json.
 const (
 	AnyRole = ""
-	Region  = "region"
-	Global  = "global"
-	Router  = "router"
+	Region  = trouble.RoleRegion
+	Global  = trouble.RoleGlobal
+	Router  = trouble.RoleRouter
 )
 
 // Endpoint is a process that can be asked. Only Address is always known.

@@ -41,7 +41,8 @@ func (d Dialer) Ask(ctx context.Context, t Target, r Request) Answer {
 	defer cancel()
 	var a Answer
 	err := d.ask(ctx, t, r, &a)
-	switch a.Reach, a.Error = classify(err); {
+	a.Reach, a.Error = classify(err)
+	switch {
 	case a.Reach != trouble.NoAnswer || ctx.Err() == nil && status.Code(err) != codes.DeadlineExceeded:
 	case time.Since(begun) < d.Timeout/2:
 		return Answer{}
@@ -84,7 +85,7 @@ func (d Dialer) connect(ctx context.Context, t Target, a *Answer) (net.Conn, err
 		return nil, err
 	}
 	cfg := d.Identity.Client(func(id identity.ID) (err error) {
-		a.From, err = targetOf(id)
+		a.From, err = TargetOf(id)
 		return err
 	})
 	verify := cfg.VerifyConnection
@@ -103,7 +104,8 @@ func (d Dialer) connect(ctx context.Context, t Target, a *Answer) (net.Conn, err
 	return secure, nil
 }
 
-func targetOf(id identity.ID) (Target, error) {
+// TargetOf returns the role, region and name of the process that has an identity.
+func TargetOf(id identity.ID) (Target, error) {
 	switch id.Role {
 	case identity.Node, identity.Gateway:
 		return Target{Role: trouble.RoleRegion, Region: id.Region, Name: id.Name}, nil
@@ -144,7 +146,7 @@ type watchedConn struct {
 
 func (c *watchedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if alert, ok := errors.AsType[*net.OpError](err); ok && isAlert(alert) {
+	if alert, ok := errors.AsType[*net.OpError](err); ok && rpc.IsAlert(alert) {
 		c.refusal.Store(alert)
 	}
 	return n, err
@@ -159,25 +161,14 @@ func (c *watchedConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// isAlert reports whether an error is a TLS alert of the other side, which crypto/tls marks this way.
-func isAlert(err *net.OpError) bool { return err.Op == "remote error" }
-
 // classify returns what an error shows, and its text without the address.
 func classify(err error) (trouble.Reach, string) {
 	if err == nil {
 		return trouble.Answered, ""
 	}
-	text := status.Convert(err).Message()
-	op, isOp := errors.AsType[*net.OpError](err)
-	if isOp {
-		text = op.Err.Error()
-	}
-	_, refused := errors.AsType[*identity.RefusedError](err)
+	refused, plain := rpc.Explain(err)
+	text := status.Convert(plain).Message()
 	switch code := status.Code(err); {
-	case isOp && isAlert(op):
-		return trouble.Denied, "it refused our certificate; its log says why (" + text + ")"
-	case errors.Is(err, fs.ErrPermission) && isOp && op.Net == "unix":
-		return trouble.Denied, "permission denied: run this as root, or as the node's user"
 	case refused, code == codes.PermissionDenied, code == codes.Unauthenticated:
 		return trouble.Denied, text
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, fs.ErrNotExist):
