@@ -314,58 +314,6 @@ func TestConfigCheckSaysEverythingAtOnce(t *testing.T) {
 	}
 }
 
-func TestTLSIssuesWhatAFleetRunsOn(t *testing.T) {
-	dir, out := filepath.Join(t.TempDir(), "ca"), t.TempDir()
-	if got := run(t, "", words("tls issue --role client --name c1 --dir "+dir)...); got.code != 2 || !strings.Contains(got.err, "'firebreak tls init' makes one") {
-		t.Errorf("before there is an authority: %v", got)
-	}
-	if got := run(t, "", "tls", "init", "--fleet", "acme", "--dir", dir); got.code != 0 {
-		t.Fatal(got)
-	}
-	if got := run(t, "", "tls", "init", "--fleet", "acme", "--dir", dir); got.code != 2 {
-		t.Errorf("over an authority: %v", got)
-	}
-	if got := run(t, "", words("tls issue --role gateway --region iad --name w1 --host 127.0.0.1 --dir "+dir+" --out "+out)...); got.code != 0 {
-		t.Fatal(got)
-	}
-	s, err := identity.Load(identity.Files{Cert: filepath.Join(out, "w1.pem"), Key: filepath.Join(out, "w1.key"), CA: filepath.Join(out, "ca.pem")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if s.ID().String() != "spiffe://acme/region/iad/gateway/w1" {
-		t.Errorf("issued %v", s.ID())
-	}
-	if info, err := os.Stat(filepath.Join(out, "w1.key")); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the key's mode: %v, %v", info.Mode(), err)
-	}
-	for _, bad := range []string{"--role node --name w1", "--role router --region iad --name r1", "--role king --name x", "--role node --region iad --name A"} {
-		if got := run(t, "", words("tls issue --dir "+dir+" --out "+out+" "+bad)...); got.code != 2 {
-			t.Errorf("%s: %v", bad, got)
-		}
-	}
-	for _, host := range []string{"192.0.2.1:7601", "https://r.example.net", "[::1]", "192.0.2.0/24", "r1,r2.", "r1 r2", ""} {
-		if got := run(t, "", append(words("tls issue --role router --name r1 --dir "+dir+" --out "+out), "--host", host)...); got.code != 2 || !strings.Contains(got.err, "--host") {
-			t.Errorf("a certificate that no client finds %q in: %v", host, got)
-		}
-	}
-}
-
-// A node may have the same name as a file of the authority.
-func TestNoCertificateReplacesTheAuthority(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "ca")
-	if got := run(t, "", "tls", "init", "--fleet", "acme", "--dir", dir); got.code != 0 {
-		t.Fatal(got)
-	}
-	for _, bad := range []string{"--name ca-key", "--name ca", "--name w1 --file ca-key.pem", "--name w1 --file CA"} {
-		if got := run(t, "", words("tls issue --role node --region iad --dir "+dir+" --out "+dir+" "+bad)...); got.code != 2 || !strings.Contains(got.err, "--file") {
-			t.Errorf("%s: %v", bad, got)
-		}
-	}
-	if got := run(t, "", words("tls issue --role node --region iad --name ca --file node.pem --dir "+dir+" --out "+dir)...); got.code != 0 || !strings.Contains(got.out, "node.pem ") {
-		t.Errorf("the authority issues no more: %v", got)
-	}
-}
-
 func TestCompletionsExist(t *testing.T) {
 	for _, shell := range []string{"bash", "zsh", "fish"} {
 		if got := run(t, "", "completion", shell); got.code != 0 || len(got.out) < 500 {

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
-	"github.com/firebreak-dev/firebreak/internal/host/configfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
+	"github.com/firebreak-dev/firebreak/internal/ops/configcheck"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
@@ -32,27 +32,18 @@ and compares the names in them. It also parses the templates of an edge.
 
 Without --role, a file named ROLE.toml has that role, and any other has the role
 that its keys fit.`,
-		Args: cobra.ExactArgs(1),
+		Example: "  firebreak config check region.toml",
+		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			r, f, err := load(role, args[0])
+			found, notes, err := configcheck.File(role, args[0])
 			if err != nil {
 				return exit.With(exit.Usage, err)
-			}
-			notes, err := config.CheckOnHost(f)
-			if err != nil {
-				return exit.With(exit.Usage, fmt.Errorf("this file is well-formed, and %s would not start with it on this host:\n%w", withArticle(r), err))
-			}
-			if edge, ok := f.(*config.Edge); ok {
-				more, err := checkTemplates(edge)
-				if err != nil {
-					return exit.With(exit.Usage, fmt.Errorf("this file is well-formed, and its templates would not work:\n%w", err))
-				}
-				notes = append(notes, more...)
 			}
 			for _, n := range notes {
 				fmt.Fprintln(c.ErrOrStderr(), printable.Line(n))
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s is a good configuration of %s\n", args[0], withArticle(r))
+			of := configcheck.WithArticle(found)
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s is a good configuration of %s\n", args[0], of)
 			return err
 		},
 	}
@@ -60,41 +51,12 @@ that its keys fit.`,
 	return c
 }
 
-// load reads the file once, as it may be a pipe, and checks its text. If role is empty, it
-// infers one.
-func load(role, file string) (r config.Role, f config.File, err error) {
-	if role != "" {
-		if r, err = config.ParseRole(role); err != nil {
-			return "", nil, err
-		}
-	}
-	data, err := configfile.ReadText(file)
-	if err != nil {
-		return "", nil, err
-	}
-	if role == "" {
-		if r, err = config.InferRole(file, data); err != nil {
-			return "", nil, fmt.Errorf("%w: give --role", err)
-		}
-	}
-	if f, err = config.Parse(r, file, data); err != nil {
-		return "", nil, fmt.Errorf("this file is no configuration of %s:\n%w", withArticle(r), err)
-	}
-	return r, f, nil
-}
-
-func withArticle(r config.Role) string {
-	if r == config.RoleEdge {
-		return "an edge"
-	}
-	return "a " + string(r)
-}
-
 func exampleCommand() *cobra.Command {
 	var role string
 	c := &cobra.Command{
 		Use: "example", Short: "Print a configuration file with every key",
-		Args: cobra.NoArgs,
+		Example: "  firebreak config example --role region > region.toml",
+		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			r, err := config.ParseRole(role)
 			if err != nil {

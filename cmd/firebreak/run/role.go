@@ -7,7 +7,6 @@ import (
 	"os"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/checkpointcmd"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/configcmd"
 	"github.com/firebreak-dev/firebreak/global"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
@@ -16,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab/poison"
 	"github.com/firebreak-dev/firebreak/internal/ops/backup"
+	"github.com/firebreak-dev/firebreak/internal/ops/configcheck"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/router"
@@ -100,7 +100,7 @@ func openRouter(ctx context.Context, f *config.Router, s process) (role, error) 
 }
 
 func openEdge(f *config.Edge, s process) (role, error) {
-	templates, err := configcmd.Templates(f)
+	templates, err := configcheck.Templates(f)
 	if err != nil {
 		return nil, exit.With(exit.Config, err)
 	}

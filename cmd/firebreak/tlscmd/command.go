@@ -4,24 +4,16 @@ package tlscmd
 import (
 	"cmp"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
-	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
-
-// caFile is the name of the file with the authorities, next to the
-// certificates.
-const caFile = "ca.pem"
 
 // Command returns `firebreak tls`.
 func Command() *cobra.Command {
@@ -35,10 +27,12 @@ func initCommand() *cobra.Command {
 	var fleet, dir string
 	c := &cobra.Command{
 		Use: "init", Short: "Create the certificate authority of a fleet",
-		Args: cobra.NoArgs,
+		Example: "  firebreak tls init --fleet acme --dir ca",
+		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if _, err := identity.LoadAuthority(dir); err == nil {
-				return exit.With(exit.Usage, fmt.Errorf("%s holds an authority already: every certificate would have to be issued again", dir))
+				return exit.With(exit.Usage,
+					fmt.Errorf("%s holds an authority already: every certificate would have to be issued again", dir))
 			}
 			a, err := identity.NewAuthority(fleet, time.Now())
 			if err != nil {
@@ -47,7 +41,8 @@ func initCommand() *cobra.Command {
 			if err := a.Save(dir); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "the authority of fleet %s is in %s; keep its key to yourself\n", fleet, dir)
+			_, err = fmt.Fprintf(c.OutOrStdout(),
+				"the authority of fleet %s is in %s; keep its key to yourself\n", fleet, dir)
 			return err
 		},
 	}
@@ -75,15 +70,17 @@ func issueCommand() *cobra.Command {
 Existing files are replaced, and a running node notices that; ca.pem keeps the other
 authorities that it contains. With --file region, the names are OUT/region.pem and
 OUT/region.key, as in the example configuration.`,
-		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return issue(c, f) },
+		Example: "  firebreak tls issue --dir ca --role operator --name me",
+		Args:    cobra.NoArgs,
+		RunE:    func(c *cobra.Command, _ []string) error { return issue(c, f) },
 	}
 	fl := c.Flags()
 	fl.StringVar(&f.dir, "dir", "", "directory of the authority")
 	fl.StringVar(&f.role, "role", "", "node, gateway, global, router, operator or client")
 	fl.StringVar(&f.region, "region", "", "region of a node or gateway; empty for others")
 	fl.StringVar(&f.name, "name", "", "name of the node, person or client")
-	fl.StringSliceVar(&f.hosts, "host", nil, "DNS name or IP address at which ordinary TLS clients connect (repeatable)")
+	fl.StringSliceVar(&f.hosts, "host", nil,
+		"DNS name or IP address at which ordinary TLS clients connect (repeatable)")
 	cmdflag.Positive(fl, &f.ttl, "ttl", 90*24*time.Hour, "how long it is valid")
 	fl.StringVar(&f.out, "out", ".", "directory for the files")
 	fl.StringVar(&f.file, "file", "", "name of the files without .pem and .key; empty means --name")
@@ -101,82 +98,85 @@ func issue(c *cobra.Command, f issueFlags) error {
 	if err != nil {
 		return exit.With(exit.Usage, err)
 	}
-	id := identity.ID{Fleet: a.Fleet(), Region: f.region, Name: f.name}
+	id, name, err := f.check(a.Fleet())
+	if err != nil {
+		return exit.With(exit.Usage, err)
+	}
+	cert, key, err := a.Issue(id, f.hosts, f.ttl)
+	if err != nil {
+		return exit.With(exit.Usage, err)
+	}
+	files, err := a.Install(f.out, name, cert, key)
+	if err != nil {
+		return err
+	}
+	if len(f.hosts) == 0 && id.Role != identity.Operator && id.Role != identity.Client {
+		fmt.Fprintln(c.ErrOrStderr(), "without --host the certificate names no address: "+
+			"Prometheus, curl, Python and Node.js refuse it; firebreak's own processes do not")
+	}
+	_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n%s %s %s\n", id, files.Cert, files.Key, files.CA)
+	return err
+}
+
+// check returns the identity that the flags describe, and the base name of its files.
+func (f issueFlags) check(fleet string) (id identity.ID, name string, err error) {
+	id = identity.ID{Fleet: fleet, Region: f.region, Name: f.name}
 	for r := identity.Node; r <= identity.Client; r++ {
 		if r.String() == f.role {
 			id.Role = r
 		}
 	}
 	if id.Role == 0 {
-		return exit.With(exit.Usage, fmt.Errorf("role %q: want node, gateway, global, router, operator or client", f.role))
+		return id, "", fmt.Errorf("role %q: want node, gateway, global, router, operator or client", f.role)
 	}
 	if err := id.Check(); err != nil {
-		return exit.With(exit.Usage, err)
+		return id, "", err
 	}
 	if f.file != filepath.Base(f.file) && f.file != "" {
-		return exit.With(exit.Usage, fmt.Errorf("--file %q: want a name; --out is the directory", f.file))
+		return id, "", fmt.Errorf("--file %q: want a name; --out is the directory", f.file)
 	}
-	name := strings.TrimSuffix(cmp.Or(f.file, f.name), ".pem")
+	name = strings.TrimSuffix(cmp.Or(f.file, f.name), ".pem")
 	if strings.EqualFold(name, "ca") || strings.EqualFold(name, "ca-key") {
-		return exit.With(exit.Usage, fmt.Errorf("%s.pem is a file of the authority: give the certificate's files another name with --file", name))
+		return id, "", fmt.Errorf(
+			"%s.pem is a file of the authority: give the certificate's files another name with --file", name)
 	}
 	for _, h := range f.hosts {
 		if err := identity.CheckHost(h); err != nil {
-			return exit.With(exit.Usage, fmt.Errorf("--host %w", err))
+			return id, "", fmt.Errorf("--host %w", err)
 		}
 	}
-	cert, key, err := a.Issue(id, f.hosts, f.ttl)
-	if err != nil {
-		return exit.With(exit.Usage, err)
-	}
-	if err := os.MkdirAll(f.out, 0o755); err != nil {
-		return err
-	}
-	ca, err := a.MergeCA(filepath.Join(f.out, caFile))
-	if err != nil {
-		return fmt.Errorf("issue certificate: %w", err)
-	}
-	base := filepath.Join(f.out, name)
-	for _, file := range []struct {
-		path string
-		data []byte
-		mode fs.FileMode
-	}{{base + ".key", key, 0o600}, {base + ".pem", cert, 0o644}, {filepath.Join(f.out, caFile), ca, 0o644}} {
-		if err := replaceFile(file.path, file.data, file.mode); err != nil {
-			return fmt.Errorf("issue certificate: %w", err)
-		}
-	}
-	if len(f.hosts) == 0 && id.Role != identity.Operator && id.Role != identity.Client {
-		fmt.Fprintln(c.ErrOrStderr(), "without --host the certificate names no address: Prometheus, curl, Python and Node.js refuse it; firebreak's own processes do not")
-	}
-	_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n%s.pem %s.key %s\n", id, base, base, filepath.Join(f.out, caFile))
-	return err
+	return id, name, nil
 }
 
-// replaceFile replaces a file atomically, so that a process that rereads it
-// never sees a part. An existing file keeps its owner and mode. If root creates
-// the file, it belongs to the owner of the directory, so that the node can read
-// it.
-func replaceFile(path string, data []byte, mode fs.FileMode) error {
-	f, err := renameio.NewPendingFile(path, renameio.WithStaticPermissions(mode), renameio.WithExistingPermissions())
-	if err != nil {
-		return err
+func renewCommand() *cobra.Command {
+	var dir string
+	var ttl time.Duration
+	c := &cobra.Command{
+		Use: "renew CERTIFICATE...", Short: "Issue certificates again, for the same identity and hosts",
+		Long: `Issue certificates again for the same identity and hosts, with new keys. Each file
+is replaced, and so is its key: FILE.key for FILE.pem. A running node uses them
+within seconds.`,
+		Example: "  firebreak tls renew tls/w1.pem --dir ca",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(c *cobra.Command, files []string) error {
+			a, err := identity.LoadAuthority(dir)
+			if err != nil {
+				return exit.With(exit.Usage, err)
+			}
+			for _, f := range files {
+				id, renewed, err := a.Renew(f, ttl)
+				if err == nil {
+					_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n%s %s\n", id, renewed.Cert, renewed.Key)
+				}
+				if err != nil {
+					return exit.With(exit.Usage, fmt.Errorf("renew certificate: %w", err))
+				}
+			}
+			return nil
+		},
 	}
-	defer func() { _ = f.Cleanup() }()
-	old, err := os.Stat(path)
-	if err != nil {
-		old, err = os.Stat(filepath.Dir(path))
-	}
-	if err != nil {
-		return err
-	}
-	if s, ok := old.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 {
-		if err := f.Chown(int(s.Uid), int(s.Gid)); err != nil {
-			return err
-		}
-	}
-	if _, err := f.Write(data); err != nil {
-		return err
-	}
-	return f.CloseAtomicallyReplace()
+	c.Flags().StringVar(&dir, "dir", "", "directory of the authority")
+	cmdflag.Positive(c.Flags(), &ttl, "ttl", 90*24*time.Hour, "how long they are valid")
+	cmdflag.Require(c, "dir")
+	return c
 }

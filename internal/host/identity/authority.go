@@ -16,7 +16,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"time"
 
 	"github.com/google/renameio/v2"
@@ -86,25 +85,6 @@ func (a *Authority) CertPEM() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.cert.Raw})
 }
 
-// MergeCA returns the contents of the CA file at path with a added. The other
-// authorities stay, so that peers with their certificates are still accepted.
-func (a *Authority) MergeCA(path string) ([]byte, error) {
-	out := a.CertPEM()
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return out, nil
-	}
-	others, err := readCerts(path)
-	if err != nil {
-		return nil, err
-	}
-	for _, c := range others {
-		if !c.Equal(a.cert) {
-			out = append(out, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
-		}
-	}
-	return out, nil
-}
-
 // hostName matches a DNS name in a certificate, with or without a leading
 // wildcard.
 var hostName = regexp.MustCompile(`^(\*\.)?[a-zA-Z0-9_]([a-zA-Z0-9_-]*[a-zA-Z0-9_])?(\.[a-zA-Z0-9_]([a-zA-Z0-9_-]*[a-zA-Z0-9_])?)*$`)
@@ -123,30 +103,6 @@ func CheckHost(host string) error {
 func (a *Authority) Issue(id ID, hosts []string, ttl time.Duration) (certPEM, keyPEM []byte, err error) {
 	now := time.Now()
 	return a.IssueBetween(id, hosts, now.Add(-backdate), now.Add(ttl))
-}
-
-// Renew issues a new certificate for the identity and hosts of the certificate
-// at path, with a new key, valid from now for ttl.
-func (a *Authority) Renew(path string, ttl time.Duration) (id ID, certPEM, keyPEM []byte, err error) {
-	certs, err := readCerts(path)
-	if err != nil {
-		return ID{}, nil, nil, err
-	}
-	// A node that loads the new certificate must already trust this authority.
-	ca := filepath.Join(filepath.Dir(path), "ca.pem")
-	if known, err := readCerts(ca); err == nil && !slices.ContainsFunc(known, a.cert.Equal) {
-		return ID{}, nil, nil, fmt.Errorf("%s lacks this authority: add its ca.pem to that of every node first, then renew", ca)
-	}
-	old := certs[0]
-	if id, err = FromCertificate(old); err != nil {
-		return ID{}, nil, nil, fmt.Errorf("%s: %w", path, err)
-	}
-	hosts := slices.Clone(old.DNSNames)
-	for _, ip := range old.IPAddresses {
-		hosts = append(hosts, ip.String())
-	}
-	certPEM, keyPEM, err = a.Issue(id, hosts, ttl)
-	return id, certPEM, keyPEM, err
 }
 
 // IssueBetween issues a certificate that is valid between from and to, but at

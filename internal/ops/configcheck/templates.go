@@ -1,4 +1,4 @@
-package configcmd
+package configcheck
 
 import (
 	"errors"
@@ -22,7 +22,9 @@ func Templates(f *config.Edge) (specs []template.Spec, err error) {
 		if err != nil {
 			return nil, err
 		}
-		specs = append(specs, template.Spec{From: t.From, To: t.To, Check: t.Check, Reload: t.Reload, Timeout: timeout, MinInterval: interval})
+		specs = append(specs, template.Spec{
+			From: t.From, To: t.To, Check: t.Check, Reload: t.Reload, Timeout: timeout, MinInterval: interval,
+		})
 	}
 	return specs, template.Config{Templates: specs}.Validate()
 }
@@ -43,9 +45,11 @@ func checkTemplates(f *config.Edge) (notes []string, err error) {
 		case err != nil:
 			errs = append(errs, err)
 		case needs.Apps && len(f.Apps) == 0:
-			errs = append(errs, fmt.Errorf(`%s calls apps, and the key apps is empty: name some, or "*" for all`, t.From))
+			errs = append(errs,
+				fmt.Errorf(`%s calls apps, and the key apps is empty: name some, or "*" for all`, t.From))
 		case needs.Node && f.Socket == "":
-			errs = append(errs, fmt.Errorf("%s calls sql, and the key socket is empty: name the socket of this host's region node", t.From))
+			errs = append(errs, fmt.Errorf(
+				"%s calls sql, and the key socket is empty: name the socket of this host's region node", t.From))
 		}
 	}
 	return notes, errors.Join(errs...)

@@ -1,0 +1,130 @@
+package identity
+
+import (
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/google/renameio/v2"
+)
+
+// Install writes a certificate that a has issued into dir, as NAME.pem and NAME.key, and adds a to
+// ca.pem there. It replaces existing files, so that a running process picks them up.
+func (a *Authority) Install(dir, name string, certPEM, keyPEM []byte) (Files, error) {
+	base := filepath.Join(dir, name)
+	files := Files{Cert: base + ".pem", Key: base + ".key", CA: filepath.Join(dir, AuthorityCert)}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return Files{}, err
+	}
+	authorities, err := a.mergeCA(files.CA)
+	if err == nil {
+		err = files.replace(certPEM, keyPEM)
+	}
+	if err == nil {
+		err = replaceFile(files.CA, authorities, 0o644)
+	}
+	if err != nil {
+		return Files{}, fmt.Errorf("issue certificate: %w", err)
+	}
+	return files, nil
+}
+
+// mergeCA returns the contents of the CA file at path with a added. The other
+// authorities stay, so that peers with their certificates are still accepted.
+func (a *Authority) mergeCA(path string) ([]byte, error) {
+	out := a.CertPEM()
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return out, nil
+	}
+	others, err := readCerts(path)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range others {
+		if !c.Equal(a.cert) {
+			out = append(out, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
+		}
+	}
+	return out, nil
+}
+
+// Renew replaces the certificate at path and its key, which Install has put next to it. The new
+// certificate has the same identity and hosts, and is valid from now for ttl.
+func (a *Authority) Renew(path string, ttl time.Duration) (ID, Files, error) {
+	files := Files{
+		Cert: path,
+		Key:  strings.TrimSuffix(path, filepath.Ext(path)) + ".key",
+		CA:   filepath.Join(filepath.Dir(path), AuthorityCert),
+	}
+	if _, err := os.Stat(files.Key); errors.Is(err, fs.ErrNotExist) {
+		return ID{}, files, fmt.Errorf(
+			"%s: its key is not in %s, where 'tls issue' puts it: issue it again there", path, files.Key)
+	}
+	certs, err := readCerts(path)
+	if err != nil {
+		return ID{}, files, err
+	}
+	// A node that loads the new certificate must already trust this authority.
+	known, err := readCerts(files.CA)
+	if err == nil && !slices.ContainsFunc(known, a.cert.Equal) {
+		return ID{}, files, fmt.Errorf(
+			"%s lacks this authority: add its ca.pem to that of every node first, then renew", files.CA)
+	}
+	old := certs[0]
+	id, err := FromCertificate(old)
+	if err != nil {
+		return ID{}, files, fmt.Errorf("%s: %w", path, err)
+	}
+	hosts := slices.Clone(old.DNSNames)
+	for _, ip := range old.IPAddresses {
+		hosts = append(hosts, ip.String())
+	}
+	certPEM, keyPEM, err := a.Issue(id, hosts, ttl)
+	if err != nil {
+		return ID{}, files, err
+	}
+	return id, files, files.replace(certPEM, keyPEM)
+}
+
+// replace replaces the key and then the certificate.
+func (f Files) replace(certPEM, keyPEM []byte) error {
+	if err := replaceFile(f.Key, keyPEM, 0o600); err != nil {
+		return err
+	}
+	return replaceFile(f.Cert, certPEM, 0o644)
+}
+
+// replaceFile replaces a file atomically, so that a process that rereads it
+// never sees a part. An existing file keeps its owner and mode. If root creates
+// the file, it belongs to the owner of the directory, so that the node can read
+// it.
+func replaceFile(path string, data []byte, mode fs.FileMode) error {
+	f, err := renameio.NewPendingFile(path, renameio.WithStaticPermissions(mode), renameio.WithExistingPermissions())
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Cleanup() }()
+	old, err := os.Stat(path)
+	if err != nil {
+		old, err = os.Stat(filepath.Dir(path))
+	}
+	if err != nil {
+		return err
+	}
+	if s, ok := old.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 {
+		if err := f.Chown(int(s.Uid), int(s.Gid)); err != nil {
+			return err
+		}
+	}
+	if _, err := f.Write(data); err != nil {
+		return err
+	}
+	return f.CloseAtomicallyReplace()
+}
