@@ -56,20 +56,29 @@ func TestTheTableOfPoisonedEdgesShowsWhetherOtherAppsWereLate(t *testing.T) {
 	}
 }
 
-func TestCompareShowsThatOneRegionKeepsItsMassDelete(t *testing.T) {
+func TestCompareShowsThatOneRegionKeepsItsFault(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs two federations one after the other, 20 s")
+		t.Skip("runs two federations one after the other, 20 s for each fault")
 	}
 	t.Parallel()
-	out, code, errText := command(t, "compare", "--fault", "mass-delete", "--regions", "iad,ams", "--workers", "1", "--duration", "4s", "--traffic", "60/s", "--requests", "off", "-o", "json")
-	if code != 0 {
-		t.Fatalf("exit %d: %s", code, errText)
-	}
-	var got session.Comparison
-	if err := json.Unmarshal([]byte(out), &got); err != nil {
-		t.Fatal(err)
-	}
-	if got.TwoLevels.Touched != 1 || got.Flat.Touched != 2 || got.Flat.Rows <= got.TwoLevels.Rows || got.Fault != "mass-delete region iad" {
-		t.Errorf("%+v", got)
+	for fault, writes := range map[string]bool{"mass-delete": true, "storm": true, "kill": false} {
+		t.Run(fault, func(t *testing.T) {
+			t.Parallel()
+			out, code, errText := command(t, "compare", "--fault", fault, "--regions", "iad,ams", "--workers", "1",
+				"--duration", "4s", "--traffic", "60/s", "--requests", "off", "-o", "json")
+			if code != 0 {
+				t.Fatalf("exit %d: %s", code, errText)
+			}
+			var got session.Comparison
+			if err := json.Unmarshal([]byte(out), &got); err != nil {
+				t.Fatal(err)
+			}
+			if got.TwoLevels.Touched != 1 || got.Flat.Touched != 2 || got.Fault != fault+" region iad" {
+				t.Errorf("%+v", got)
+			}
+			if writes && got.Flat.Rows <= got.TwoLevels.Rows {
+				t.Errorf("the flat cluster wrote no more rows: %+v", got)
+			}
+		})
 	}
 }
