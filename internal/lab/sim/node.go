@@ -35,11 +35,7 @@ func (n *Node) Boot() { n.proc.start() }
 func (n *Node) Crash() { n.proc.crash() }
 
 // Copy takes a copy of the node's disk, for [Stage.Reseed].
-func (n *Node) Copy() {
-	r := n.proc.lanes[0]
-	r.image = r.database
-	r.image.disk = r.disk.copy()
-}
+func (n *Node) Copy() { n.proc.takeImages() }
 
 // SetFull makes the disk refuse every write, or accept writes again.
 func (n *Node) SetFull(full bool) { n.proc.full = full }

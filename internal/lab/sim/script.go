@@ -108,10 +108,7 @@ func (f *federation) perform(a kernel.Action) {
 			p.jumpClock(chance)
 		}
 	case "image":
-		for _, r := range p.lanes {
-			r.image = r.database
-			r.image.disk = r.disk.copy()
-		}
+		p.takeImages()
 	case "start", "older":
 		for _, r := range p.lanes {
 			if !p.Up() {
@@ -178,6 +175,14 @@ func (p *process) stop() {
 func (p *process) crash() {
 	if p.Up() {
 		p.End(kernel.Store.Crash)
+	}
+}
+
+// takeImages copies the disks of p, so that they can be put back later.
+func (p *process) takeImages() {
+	for _, r := range p.lanes {
+		r.image = r.database
+		r.image.disk = r.disk.copy()
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
@@ -62,29 +61,18 @@ func Execute(p Plan) Summary {
 	began := time.Now()
 	sum := Summary{Plan: p, Result: Result{Hits: Counts{}, Faults: Counts{}}}
 	var mu sync.Mutex
-	var next atomic.Int64
-	var wg sync.WaitGroup
-	for range p.Workers {
-		wg.Go(func() {
-			for {
-				i := next.Add(1) - 1
-				if i >= int64(p.Seeds) || !p.Until.IsZero() && time.Now().After(p.Until) {
-					return
-				}
-				o := p.Options
-				o.Seed += uint64(i)
-				r := runTwice(o, p.Once)
-				mu.Lock()
-				sum.add(r)
-				failed := sum.Failed != nil
-				mu.Unlock()
-				if failed {
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
+	kernel.EachSeed(p.Seeds, p.Workers, func(i int) bool {
+		if !p.Until.IsZero() && time.Now().After(p.Until) {
+			return false
+		}
+		o := p.Options
+		o.Seed += uint64(i)
+		r := runTwice(o, p.Once)
+		mu.Lock()
+		defer mu.Unlock()
+		sum.add(r)
+		return sum.Failed == nil
+	})
 	if sum.Failed != nil && !p.Whole {
 		sum.Failed.minimise()
 	}

@@ -42,7 +42,7 @@ type definition struct {
 }
 
 // size is the optional column.
-var size = schema.Column{Name: "size", Type: "INTEGER", NotNull: true, Default: record.Of(0)}
+var size = number("size")
 
 func (d definition) sizes(table string) bool { return d.sized && (table == owned || table == shared) }
 

@@ -17,8 +17,8 @@ import (
 	"hash/fnv"
 	"runtime"
 	"slices"
-	"sync"
-	"sync/atomic"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 )
 
 // Plan says which pairs of runs to play.
@@ -89,18 +89,10 @@ func Execute(p Plan) (Table, error) {
 
 func playSeeds(k kind, p Plan) (Row, error) {
 	rows, errs := make([]Row, p.Seeds), make([]error, p.Seeds)
-	var next atomic.Int64
-	var wg sync.WaitGroup
-	for range runtime.GOMAXPROCS(0) {
-		wg.Go(func() {
-			for i := int(next.Add(1) - 1); i < p.Seeds; i = int(next.Add(1) - 1) {
-				if rows[i], errs[i] = playPair(k, p.Seed+uint64(i), p.Mutant); errs[i] != nil {
-					next.Store(int64(p.Seeds))
-				}
-			}
-		})
-	}
-	wg.Wait()
+	kernel.EachSeed(p.Seeds, runtime.GOMAXPROCS(0), func(i int) bool {
+		rows[i], errs[i] = playPair(k, p.Seed+uint64(i), p.Mutant)
+		return errs[i] == nil
+	})
 	sum := newRow(k)
 	for i, row := range rows {
 		if errs[i] != nil {
