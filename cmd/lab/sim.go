@@ -41,6 +41,9 @@ func runSim(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 	if err := parse(flags, args); err != nil {
 		return err
 	}
+	// A small seed keeps a few megabytes, and allocates a hundred. The limit is for large regions.
+	debug.SetGCPercent(800)
+	debug.SetMemoryLimit(4 << 30)
 	if *kind != "" {
 		return compare(contain.Plan{Kind: *kind, Seed: p.Seed, Seeds: p.Seeds, Mutant: contain.Mutant(p.Mutant)}, stdout)
 	}
@@ -63,7 +66,6 @@ func runSim(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 var errReported = exit.With(exit.Failed, nil)
 
 func compare(p contain.Plan, stdout io.Writer) error {
-	debug.SetGCPercent(800) // a run keeps a few megabytes, and allocates a hundred
 	table, err := contain.Execute(p)
 	if err != nil {
 		fmt.Fprintf(stdout, "FAILED: %v\n", err)

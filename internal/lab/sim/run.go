@@ -176,7 +176,7 @@ func (f *federation) equal() error {
 
 // received returns nil if all nodes run, are connected, and have received the same.
 func (f *federation) received() error {
-	first := map[*history]*replica{}
+	first, digests := map[*history]*replica{}, map[*history]record.Hash{}
 	for _, p := range f.all {
 		for _, o := range p.Peers() {
 			if !p.Connected(o) {
@@ -187,12 +187,11 @@ func (f *federation) received() error {
 			if !r.Begun() {
 				return fmt.Errorf("%s may not write yet", r.ID())
 			}
-			o := first[r.history]
-			if o == nil {
-				first[r.history], o = r, r
-			}
-			if a, b := r.Store.Received(), o.Store.Received(); a.Digest() != b.Digest() {
-				return fmt.Errorf("%s has received %v, %s %v", r.ID(), a, o.ID(), b)
+			have := r.Store.Received()
+			if o := first[r.history]; o == nil {
+				first[r.history], digests[r.history] = r, have.Digest()
+			} else if have.Digest() != digests[r.history] {
+				return fmt.Errorf("%s has received %v, %s %v", r.ID(), have, o.ID(), o.Store.Received())
 			}
 		}
 	}

@@ -13,13 +13,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 )
 
-// make sim runs thousands; here are enough to notice a broken core.
+// make sim runs the first thousand seeds. Here are enough to notice a broken core.
 func TestSeedsHoldEveryProperty(t *testing.T) {
-	p := Plan{Options: Options{Seed: 1}, Seeds: 60}
-	if testing.Short() {
-		p.Seeds = 15
-	}
-	sum := Execute(p)
+	sum := Execute(Plan{Options: Options{Seed: 1}, Seeds: 15})
 	if sum.Failed != nil {
 		t.Fatal(sum.Failed)
 	}
@@ -48,7 +44,8 @@ var mutantSeeds = flag.Int("mutant-seeds", 0, "look for each mutant from the fir
 // caughtBy names a seed that catches a mutant, if the first few do not. After a change
 // of the protocol it may be another one: some more are tried.
 var caughtBy = map[memory.Mutant]uint64{
-	memory.Again: 2273, memory.NoFloor: 245, kernel.RepairsNot: 65, memory.DropAll: 100, memory.ForgetEarly: 1375, memory.ByWall: 132, memory.ForgetAlone: 313, kernel.RepairsBelow: 1375, stopsUnasked: 81,
+	memory.Again: 2273, memory.NoFloor: 245, kernel.RepairsNot: 65, memory.DropAll: 100, memory.ForgetEarly: 1946,
+	memory.ByWall: 132, memory.ForgetAlone: 313, kernel.RepairsBelow: 1528, stopsUnasked: 81,
 }
 
 // Every rule that is left out breaks a property.

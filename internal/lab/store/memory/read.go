@@ -14,9 +14,9 @@ import (
 
 // snapshot implements store.Snapshot.
 type snapshot struct {
-	st     *state
-	hasher *record.Hasher
-	mutant Mutant
+	st        *state
+	newHasher func() *record.Hasher // a hasher is large, and few snapshots need one
+	mutant    Mutant
 }
 
 // Snapshot implements store.Store.
@@ -28,8 +28,10 @@ func (s *Store) snapshot(ctx context.Context) (*snapshot, error) {
 	if s.ended {
 		return nil, store.ErrClosed
 	}
-	return &snapshot{s.disk.now, record.NewHasher(s.cfg.Fleet, s.cfg.Cluster), s.cfg.Mutant}, ctx.Err()
+	return &snapshot{s.disk.now, s.newHasher, s.cfg.Mutant}, ctx.Err()
 }
+
+func (s *Store) newHasher() *record.Hasher { return record.NewHasher(s.cfg.Fleet, s.cfg.Cluster) }
 
 func (v *snapshot) Position() store.Position { return v.st.last() }
 
@@ -55,13 +57,15 @@ func (v *snapshot) Withheld() (out []store.Withheld, err error) {
 			all = append(all, is.withheld)
 		}
 	}
+	hasher := v.newHasher()
 	for _, k := range append(all, v.st.foreign...) {
 		table := fmt.Sprintf("%016x", uint64(k.rec.Table))
 		if t := v.st.table(k.rec.Table); t != nil {
 			table = t.Name
 		}
 		out = append(out, store.Withheld{
-			Table: table, Key: k.rec.Key, Point: k.at, Hash: v.hasher.Hash(k.rec, k.at), Reason: k.reason, Stub: k.reason == store.ReasonOwner,
+			Table: table, Key: k.rec.Key, Point: k.at, Hash: hasher.Hash(k.rec, k.at),
+			Reason: k.reason, Stub: k.reason == store.ReasonOwner,
 		})
 	}
 	return out, nil
@@ -77,9 +81,10 @@ func (s *Store) Sums(ctx context.Context) (out store.Sums, err error) {
 	for n, at := range v.st.have.Nodes {
 		out.Nodes[n] = store.NodeSum{At: at}
 	}
+	hasher := s.newHasher()
 	for _, is := range v.st.rows {
 		k, n := is.latest(), is.owner()
-		switch h := v.hasher.Hash(k.rec, k.at); {
+		switch h := hasher.Hash(k.rec, k.at); {
 		case k.rec.Deleted:
 		case n != "":
 			out.Nodes[n] = store.NodeSum{At: out.Nodes[n].At, Sum: out.Nodes[n].Sum.Add(h)}
