@@ -27,7 +27,7 @@ import (
 )
 
 // Build builds a program of this source tree, such as cmd/firebreak, and returns its path in
-// the user's cache.
+// the user's cache. Processes that want the same program take turns, so only the first links it.
 func Build(ctx context.Context, program string) (string, error) {
 	module, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
 	if err != nil {
@@ -40,11 +40,33 @@ func Build(ctx context.Context, program string) (string, error) {
 	key := fnv.New64a()
 	fmt.Fprintf(key, "%s %s", module, program)
 	binary := filepath.Join(cache, "firebreak-lab", strconv.FormatUint(key.Sum64(), 16), filepath.Base(program))
-	build := exec.CommandContext(ctx, "go", "build", "-o", binary, "github.com/firebreak-dev/firebreak/"+program)
+	lock, err := lockDir(filepath.Dir(binary))
+	if err != nil {
+		return "", fmt.Errorf("build %s: %w", program, err)
+	}
+	defer lock.Close()
+	// -w leaves out the debugging information, which takes most of the linker's time.
+	build := exec.CommandContext(ctx, "go", "build", "-ldflags=-w", "-o", binary,
+		"github.com/firebreak-dev/firebreak/"+program)
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s: %w: %s", program, err, strings.TrimSpace(string(out)))
 	}
 	return binary, nil
+}
+
+// lockDir makes a directory, and waits for an exclusive lock on it. Closing the file unlocks it.
+func lockDir(dir string) (*os.File, error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	file, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(file.Fd()), unix.LOCK_EX); err != nil {
+		return nil, errors.Join(fmt.Errorf("lock %s: %w", dir, err), file.Close())
+	}
+	return file, nil
 }
 
 // thread is an operating system thread that starts all child processes. The kernel kills the

@@ -1,6 +1,7 @@
 package guide
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 const guides = "../../../../docs/guides"
@@ -107,9 +109,14 @@ var programs = sync.OnceValue(func() (err error) {
 	if err := os.Chmod(built, 0o755); err != nil { // other users run nodes
 		return err
 	}
-	examples := "../../../../deploy/examples/"
-	if out, err := exec.Command("go", "build", "-o", built+"/", "../..", examples+"proxy", examples+"workerd").CombinedOutput(); err != nil {
-		return fmt.Errorf("build: %w\n%s", err, out)
+	for _, program := range []string{"cmd/firebreak", "deploy/examples/proxy", "deploy/examples/workerd"} {
+		binary, err := real.Build(context.Background(), program)
+		if err != nil {
+			return err
+		}
+		if out, err := exec.Command("install", binary, built).CombinedOutput(); err != nil {
+			return fmt.Errorf("install %s: %w: %s", program, err, out)
+		}
 	}
 	return nil
 })

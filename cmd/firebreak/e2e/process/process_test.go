@@ -117,7 +117,7 @@ func build(t *testing.T, flags ...string) *federation {
 	}
 	if len(flags) > 0 {
 		f.binary = filepath.Join(f.dir, "firebreak")
-		args := slices.Concat([]string{"build"}, flags, []string{"-o", f.binary, "github.com/firebreak-dev/firebreak/cmd/firebreak"})
+		args := slices.Concat([]string{"build", "-ldflags=-w"}, flags, []string{"-o", f.binary, "github.com/firebreak-dev/firebreak/cmd/firebreak"})
 		if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 			t.Fatalf("go build: %v\n%s", err, out)
 		}
