@@ -20,12 +20,18 @@ import (
 	"github.com/firebreak-dev/firebreak/region/compat"
 )
 
+// builtClient is the result of buildClient; empty before its first success.
+var builtClient string
+
 // buildClient compiles a program around the published Rust client for Corrosion. The
 // user's cache keeps the result.
 func buildClient(t *testing.T) string {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("builds a Rust program of 200 crates; -short leaves it out")
+	}
+	if builtClient != "" {
+		return builtClient
 	}
 	out, err := exec.Command("cargo", "--version").Output()
 	if err != nil {
@@ -52,7 +58,8 @@ func buildClient(t *testing.T) string {
 		}
 		t.Fatalf("cargo build: %v\n%s", err, out)
 	}
-	return filepath.Join(target, "debug", "drive")
+	builtClient = filepath.Join(target, "debug", "drive")
+	return builtClient
 }
 
 // driver is the running program.

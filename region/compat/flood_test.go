@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -74,6 +75,7 @@ func (c *raw) headers(method, path string) []byte {
 // node accepts a write afterwards.
 func (s *server) stays(name string, bad func()) {
 	s.t.Helper()
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the default, whatever GOGC says: the bound includes garbage
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
