@@ -149,6 +149,9 @@ func TestWatchedEqualsFresh(t *testing.T) {
 // The comparison with a direct query finds engines that watch only some tables, or compute
 // groups from the changed rows only.
 func TestMutantsAreCaught(t *testing.T) {
+	if testing.Short() {
+		t.Skip("repeats the workload of another test four times")
+	}
 	for name, m := range map[string]live.Mutant{
 		"tables of subqueries not watched": live.FromOnly, "aggregates over changed rows": live.ChangedRows,
 		"one table of a join": live.FirstTable, "a side of OR": live.AnyCondition,

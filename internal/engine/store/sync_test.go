@@ -322,6 +322,9 @@ func evicts(s *suite) {
 // Names that are used once cost nobody anything: who joins later gets all, and who was
 // away for long brings nothing back.
 func names(s *suite) {
+	if testing.Short() {
+		s.Skip("forgets 100,000 nodes")
+	}
 	a, b, c, once := s.node("a"), s.node("b"), s.node("c"), s.node("once")
 	once.put("things", "once", "x", 1)
 	once.put("notes", "kept", 1)
@@ -342,9 +345,6 @@ func names(s *suite) {
 	evict("once")
 	s.page = 1 << 20
 	many, size := 100_000, 0
-	if testing.Short() {
-		many = 12_000
-	}
 	for i := 0; i < many; i += 1000 {
 		var cs []record.Changeset
 		for j := range 1000 {

@@ -20,6 +20,14 @@ import (
 
 var schemaSeeds = flag.Int("schema-seeds", 3, "random histories of TestRandomSchemasEndEqual")
 
+// histories returns how many random histories a test plays.
+func histories() int {
+	if testing.Short() {
+		return 1
+	}
+	return *schemaSeeds
+}
+
 // schemaHistory is nodes that load, write and exchange at random.
 type schemaHistory struct {
 	*region
@@ -143,7 +151,7 @@ func (h *schemaHistory) visible(n record.Node) string {
 }
 
 func TestRandomSchemasEndEqual(t *testing.T) {
-	for seed := range *schemaSeeds {
+	for seed := range histories() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { randomSchemas(t, uint64(seed)) })
 	}
 }
@@ -196,7 +204,7 @@ func randomSchemas(t *testing.T, seed uint64) {
 // their disks. No value goes that was ever written: the file with all columns shows
 // every one.
 func TestNoValueIsLostWhateverNodesLoad(t *testing.T) {
-	for seed := range *schemaSeeds {
+	for seed := range histories() {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { keepValues(t, uint64(seed)) })
 	}
 }

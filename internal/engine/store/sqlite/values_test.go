@@ -53,6 +53,9 @@ func dumpSQL(columns []string, table, key string) string {
 // Integers keep 64 bits, an empty blob is not NULL, and texts keep NUL and bytes that are
 // not UTF-8. NaN is NULL, as in SQLite.
 func TestEveryNodeReadsTheValueThatPlainSQLiteStores(t *testing.T) {
+	if testing.Short() {
+		t.Skip("writes every value into every type of column, one at a time")
+	}
 	for _, strict := range []bool{false, true} {
 		cols, defs := []string{"id"}, "id INTEGER NOT NULL PRIMARY KEY"
 		for i, typ := range types {
