@@ -12,8 +12,8 @@ GO ?= go
 # Programs and tests are compiled alike, so each package is compiled once.
 export GOFLAGS := -trimpath $(filter-out -trimpath,$(GOFLAGS))
 # A test that fails runs once more, alone. If it passes then it is flaky, which is
-# a fault of ours: make test ends with the names of these tests. The target static
-# vets everything once, so the tests need not. Packages that start fleets mostly wait,
+# a fault of ours: make test ends with the names of these tests. The target vet
+# checks everything once, so the tests need not. Packages that start fleets mostly wait,
 # so more of them run at once than there are processors.
 FLAKY := $(TOOLS)/flaky
 TEST = mkdir -p $(FLAKY) && $(TOOLS)/gotestsum --format pkgname --format-hide-empty-pkg --hide-summary skipped \
@@ -34,36 +34,42 @@ build: compiler ## Build bin/firebreak
 
 .PHONY: lab
 lab: compiler ## Build bin/lab: the simulator, the benches and the checks of the claims
-	$(GO) build -buildvcs=false -o bin/lab ./cmd/lab
+	$(GO) build -buildvcs=false -ldflags -w -o bin/lab ./cmd/lab
 
 .PHONY: demo
 demo: build ## Run a whole federation with a little traffic until Ctrl-C (EXIT_AFTER=20s checks itself and exits)
 	bin/firebreak dev --traffic 20/s $(if $(EXIT_AFTER),--exit-after $(EXIT_AFTER))
 
-.PHONY: test
-test: deps static $(TOOLS)/gotestsum ## Everything CI runs: installs what the tests need, then runs them
-	@rm -rf $(FLAKY)
+# Two lanes share the machine. The tests in the foreground have timeouts, and often wait. The
+# background only computes. It gets a processor only while the foreground wants none.
+TIMES := $(TOOLS)/times
+.PHONY: test foreground background
+test: ## Everything CI runs: installs what the tests need, runs them, and prints the time of each stage
+	@rm -rf $(FLAKY) $(TIMES) && mkdir -p $(TIMES)
+	@.ci/stages $(TIMES)/at-first form-check deps && $(MAKE) -j2 foreground background || status=$$?; \
+	  tail -v -n +1 $(TIMES)/* | sed 's|$(TIMES)/||'; echo "make test took $$SECONDS s"; \
+	  .ci/flaky $(FLAKY); exit $${status:-0}
+foreground:
+	@.ci/stages $(TIMES)/$@ go-test alone claims-short package-test sim-sqlite race
+background:
+	@chrt --idle 0 .ci/stages $(TIMES)/$@ race-build vet lint sim-memory
+
+# Compilers, linters and simulations spend a third of their time collecting garbage, unless their
+# heaps may grow. The stages that judge time, the claims and the package keep Go's defaults.
+ROOMY := go-test check race race-build vet lint previous lab sim-equal
+$(ROOMY): export GOGC := 400
+$(ROOMY): export GOMEMLIMIT := 2GiB
+
+.PHONY: go-test
+go-test: $(TOOLS)/gotestsum
 	$(call TEST,./...,-p 6 -timeout 30m)
-	$(MAKE) alone
-	$(MAKE) -j2 --output-sync=recurse computing waiting
-	$(MAKE) race
-	@.ci/flaky $(FLAKY)
 
-# The simulator only computes, and these fleets mostly wait, so they share the machine.
-.PHONY: computing waiting
-computing:
-	$(MAKE) -j1 sim
-waiting:
-	$(MAKE) -j1 claims-short package
-	deploy/examples/node/run
-	deploy/package/test
-
-# With -p 1, go test does not compile while a test runs.
+# Each of these tests needs about half a processor, so two run at once.
 .PHONY: alone
 alone: export ALONE := 1
-alone: $(TOOLS)/gotestsum ## The tests that judge time, one after the other: run nothing beside them
+alone: $(TOOLS)/gotestsum ## The tests that judge time, two at once: run nothing beside them
 	@.ci/alone tests >/dev/null
-	$(call TEST,$$(.ci/alone packages),-p 1 -parallel 1 -count=1 -timeout 30m -run "$$(.ci/alone tests)")
+	$(call TEST,$$(.ci/alone packages),-p 2 -parallel 1 -count=1 -timeout 30m -run "$$(.ci/alone tests)")
 
 .PHONY: deps downloads programs
 deps: ## Install what the tests need (Debian packages, if root)
@@ -82,8 +88,9 @@ check: static $(TOOLS)/gotestsum ## The quick part: format, vet, lint, tidy, gen
 	$(call TEST,./...,-p 6 -short -timeout 5m)
 	@.ci/flaky $(FLAKY)
 
-.PHONY: static
-static: fmt-check vet lint tidy-check generate-check
+.PHONY: static form-check
+static: form-check vet lint
+form-check: fmt-check tidy-check generate-check
 
 .PHONY: fmt-check
 fmt-check:
@@ -125,9 +132,13 @@ $(TOOLS)/stamp: internal/tools/go.mod internal/tools/go.sum go.mod
 	$(GO) build -o $(TOOLS)/ google.golang.org/protobuf/cmd/protoc-gen-go
 	@touch $@
 
-.PHONY: race
+RACED = $$(.ci/concurrent internal/host internal/engine internal/serve region global router)
+.PHONY: race race-build
 race: $(TOOLS)/gotestsum ## Short tests of the packages with goroutines, under the race detector
-	$(call TEST,./internal/host/... ./internal/engine/... ./internal/serve/... ./region/... ./global/... ./router/...,-p 6 -race -short -timeout 20m)
+	$(call TEST,$(RACED),-p 6 -race -short -timeout 20m)
+# Compiles these tests into the build cache, and neither links nor runs them.
+race-build:
+	$(GO) list -race -test -export $(RACED) >/dev/null
 
 # With SEED, one seed again: make sim SEED=157 (and SIM='-nodes 128 …' as the failure says).
 SIMULATE := bin/lab sim
@@ -139,13 +150,18 @@ sim: lab ## Replication under the simulator: 1,000 small seeds, each twice, and 
 ifdef SEED
 	$(SIMULATE) -v $(SIM) -seed $(SEED)
 else
-	$(SIMULATE) -regions 1 -nodes 128 -globals -1 -actions 200 -once
+	$(MAKE) -o lab sim-sqlite sim-memory
+endif
+
+# Real databases limit the time of a statement, so make test runs these seeds in the foreground.
+.PHONY: sim-sqlite sim-memory
+sim-sqlite: lab
 	$(SIMULATE) -seeds 1 -sqlite
 	$(SIMULATE) -seed 5005 -seeds 6 -sqlite -once
+sim-memory: lab sim-equal
+	$(SIMULATE) -regions 1 -nodes 128 -globals -1 -actions 200 -once
 	$(SIMULATE) -seeds 1000 -must-hit
 	$(SIMULATE) -contain all -seeds 5
-	$(MAKE) -o lab sim-equal
-endif
 
 .PHONY: sim-equal
 sim-equal: lab ## The same seeds take one course on one processor, on two, and under the race detector
@@ -173,6 +189,11 @@ claims-short: $(TOOLS)/gotestsum
 .PHONY: package
 package: build $(TOOLS)/nfpm ## Build dist/: a tarball, a deb and an rpm
 	deploy/package/build $(TOOLS)/nfpm $(VERSION)
+
+.PHONY: package-test
+package-test: package
+	deploy/examples/node/run
+	deploy/package/test
 
 $(TOOLS)/nfpm: internal/tools/nfpm/go.mod
 	@mkdir -p $(TOOLS)
