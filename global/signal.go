@@ -1,6 +1,10 @@
 package global
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+)
 
 // wakeSignal wakes one goroutine. Its capacity is 1, so that sending never blocks and
 // several signals merge into one.
@@ -8,12 +12,7 @@ type wakeSignal chan struct{}
 
 func newWakeSignal() wakeSignal { return make(wakeSignal, 1) }
 
-func (b wakeSignal) send() {
-	select {
-	case b <- struct{}{}:
-	default:
-	}
-}
+func (b wakeSignal) send() { wakeup.Send(b) }
 
 // signalSet sends a signal to several goroutines when something has changed. Safe for
 // concurrent use.

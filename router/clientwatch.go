@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/hub"
@@ -54,7 +55,7 @@ func (s *service) Watch(stream routerv1.RouterService_WatchServer) error {
 	peer, _ := rpc.PeerID(stream.Context())
 	w.client = s.hub.Join(hub.Connection{
 		Hello: hello, Name: peer.Name, Positions: positions,
-		Wake: func() { signal(w.wakeup) }, Subscribed: func() { w.transit.Subscribed(time.Now()) },
+		Wake: func() { wakeup.Send(w.wakeup) }, Subscribed: func() { w.transit.Subscribed(time.Now()) },
 	})
 	defer w.client.Close()
 	defer w.depart()
@@ -98,14 +99,6 @@ func receive(ctx context.Context, stream routerv1.RouterService_WatchServer, req
 	}
 }
 
-// signal fills a channel of size 1, unless it is full.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 func (w *clientWatch) run(ctx context.Context, requests <-chan *routerv1.WatchRequest) error {
 	t := time.NewTicker(hub.TickEvery)
 	defer t.Stop()
@@ -118,7 +111,7 @@ func (w *clientWatch) run(ctx context.Context, requests <-chan *routerv1.WatchRe
 			}
 		}
 		if more {
-			signal(w.wakeup)
+			wakeup.Send(w.wakeup)
 		}
 		var err error
 		select {

@@ -9,6 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/health"
 	"github.com/firebreak-dev/firebreak/router/history"
@@ -101,7 +102,7 @@ func (l *monitor) await(ctx context.Context, fresh func(*overview.Snapshot) bool
 			return p, nil
 		}
 		if idle || !usable {
-			signal(l.roundWanted)
+			wakeup.Send(l.roundWanted)
 		}
 		select {
 		case <-moved:

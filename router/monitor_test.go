@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/router/health"
@@ -88,7 +89,7 @@ func TestAUserWhoWaitsGetsTheRoundAfterALongOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &monitor{roundWanted: make(chan struct{}, 1)}
 		for range 64 { // select chooses at random
-			signal(l.roundWanted)
+			wakeup.Send(l.roundWanted)
 			if hurried, _ := l.waitForRound(t.Context(), time.Now().Add(-roundTimeout), roundEvery); !hurried {
 				t.Fatal("the next round does not ask every node")
 			}

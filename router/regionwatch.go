@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/hub"
 	"github.com/firebreak-dev/firebreak/router/position"
@@ -55,7 +56,7 @@ func newRegionWatch(name fleet.Region, client *regionClient, of *hub.Hub, known 
 			counted = core.Resumes()
 			interests.Set(float64(core.AppCount()))
 		})
-		signal(h.requestsReady)
+		wakeup.Send(h.requestsReady)
 	})
 	return h
 }

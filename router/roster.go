@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/statefile"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/health"
 	"github.com/firebreak-dev/firebreak/router/history"
@@ -76,7 +77,7 @@ func openRoster(cfg Config, c *health.Collector, changes *history.Log) *rosterFi
 }
 
 // wake says that the roster may have changed.
-func (f *rosterFile) wake() { signal(f.changed) }
+func (f *rosterFile) wake() { wakeup.Send(f.changed) }
 
 // Forget takes an edge, a router or a global node out of the roster.
 func (s *service) Forget(ctx context.Context, req *routerv1.ForgetRequest) (*routerv1.ForgetResponse, error) {

@@ -43,6 +43,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/statefile"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
@@ -163,7 +164,7 @@ func (r *Router) assemble(m *metrics) {
 	r.service.hub = hub.New(hub.Config{
 		Directory: hubDirectory{c}, Now: now, NoCanary: cfg.NoCanary, Report: r.service.logCanaryEvent,
 		Feed:       func(region fleet.Region) *hub.Feed { return r.service.regions.watch(region).feed },
-		Reschedule: func() { signal(r.reschedule) },
+		Reschedule: func() { wakeup.Send(r.reschedule) },
 		DeniedApps: func() []string { return r.control.State().Switches.DenyApp },
 		NewLock:    func() hub.Locker { return new(sync.Mutex) },
 	})

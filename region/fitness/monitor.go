@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	"github.com/firebreak-dev/firebreak/region/peer"
 	"github.com/firebreak-dev/firebreak/region/watch"
@@ -358,10 +359,7 @@ func (m *Monitor) nextRound(ctx context.Context) (round, error) {
 		if !last.began.Before(called) {
 			return last, nil
 		}
-		select {
-		case m.roundWanted <- struct{}{}:
-		default:
-		}
+		wakeup.Send(m.roundWanted)
 		select {
 		case <-done:
 		case <-ctx.Done():

@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -91,10 +92,7 @@ func (t *Tracker) PeerChanged(p mesh.Peer, connected bool) {
 		delete(t.connected, p.Node)
 	}
 	t.mu.Unlock()
-	select {
-	case t.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Send(t.wake)
 }
 
 // Run updates the suspects after each change, and every second to cover new workers.

@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -157,10 +158,7 @@ type probingStore struct {
 func (s probingStore) Update(ctx context.Context, fn func(store.Tx) error) (store.Commit, error) {
 	c, err := s.Store.Update(ctx, fn)
 	if err != nil && ctx.Err() == nil {
-		select {
-		case s.failed <- struct{}{}:
-		default:
-		}
+		wakeup.Send(s.failed)
 	}
 	return c, err
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	"github.com/firebreak-dev/firebreak/region/read"
 	"github.com/firebreak-dev/firebreak/region/roster"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -131,7 +132,7 @@ func (t *Tracker) NoteForeignChange() {
 	t.daemonListed = false
 	t.changeCount++
 	t.mu.Unlock()
-	wake(t.rowsChanged)
+	wakeup.Send(t.rowsChanged)
 	t.save()
 }
 
@@ -139,7 +140,7 @@ func (t *Tracker) NoteForeignChange() {
 func (t *Tracker) OnEntry(e store.Entry) {
 	for _, c := range e.Changes {
 		if c.Table == table.Evicted {
-			wake(t.evictions)
+			wakeup.Send(t.evictions)
 		}
 	}
 }
@@ -177,14 +178,6 @@ func (t *Tracker) noteEviction(boot uint64) {
 	t.mu.Unlock()
 	if asks {
 		t.NoteForeignChange()
-	}
-}
-
-// wake sends to a channel of capacity 1, unless it is full.
-func wake(ch chan<- struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
 	}
 }
 
@@ -291,7 +284,7 @@ func (t *Tracker) removeConfirmed(ids []fleet.MachineID, boot uint64) {
 	}
 	t.mu.Unlock()
 	if changed {
-		wake(t.saveWanted)
+		wakeup.Send(t.saveWanted)
 	}
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	"github.com/firebreak-dev/firebreak/region/roster"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -218,10 +219,7 @@ func (h *Hub) applyEntries(entries []store.Entry) {
 
 func (h *Hub) wakeSessions(wake wakeups) {
 	for ch := range wake {
-		select {
-		case ch <- struct{}{}:
-		default: // a wakeup is pending already
-		}
+		wakeup.Send(ch)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -39,10 +40,7 @@ func (c *Client) SetReport(r Report) {
 	if proto.Equal(c.report.Swap(next), next) {
 		return
 	}
-	select {
-	case c.reported <- struct{}{}:
-	default:
-	}
+	wakeup.Send(c.reported)
 }
 
 // currentReport returns the report to send now, or nil. A proxy that has set none sends a

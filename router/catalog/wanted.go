@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 const (
@@ -146,10 +148,7 @@ func (w *wanted) markDirty(app string) {
 		return
 	}
 	w.dirty[app] = struct{}{}
-	select {
-	case w.changed <- struct{}{}:
-	default:
-	}
+	wakeup.Send(w.changed)
 }
 
 func (w *wanted) has(app string) bool {

@@ -22,6 +22,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
@@ -140,8 +141,5 @@ func (l *Log) commit(r record) {
 	line := r.encode()
 	l.state.apply(r, len(line))
 	l.backlog.add(line)
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Send(l.wake)
 }

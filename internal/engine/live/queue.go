@@ -3,6 +3,8 @@ package live
 import (
 	"context"
 	"sync"
+
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 // queue holds the watches that wait for an evaluator, in order. Each is in it at most once,
@@ -19,14 +21,7 @@ func (q *queue) push(w *Watch) {
 	q.mu.Lock()
 	q.waiting = append(q.waiting, w)
 	q.mu.Unlock()
-	q.signal()
-}
-
-func (q *queue) signal() {
-	select {
-	case q.more <- struct{}{}:
-	default:
-	}
+	wakeup.Send(q.more)
 }
 
 func (q *queue) pop() *Watch {
@@ -38,7 +33,7 @@ func (q *queue) pop() *Watch {
 	w := q.waiting[0]
 	q.waiting[0] = nil
 	if q.waiting = q.waiting[1:]; len(q.waiting) > 0 {
-		q.signal() // for the next evaluator
+		wakeup.Send(q.more) // for the next evaluator
 	} else {
 		q.waiting = nil
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 // maxUpdates limits the changes that wait for a reader of Updates.
@@ -75,7 +76,7 @@ func (u *Updates) add(c store.Change) {
 	if u.err == nil {
 		u.waiting = append(u.waiting, KeyChange{cols, c.New == nil})
 	}
-	u.signal()
+	wakeup.Send(u.more)
 }
 
 // end makes the next call of Next return err.
@@ -83,14 +84,7 @@ func (u *Updates) end(err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.waiting, u.err = nil, err
-	u.signal()
-}
-
-func (u *Updates) signal() {
-	select {
-	case u.more <- struct{}{}:
-	default:
-	}
+	wakeup.Send(u.more)
 }
 
 // Next waits for changes and returns them.

@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/handover"
 	"github.com/firebreak-dev/firebreak/region/peer"
@@ -85,10 +86,7 @@ func New(cfg Config) *Driver {
 // DaemonChanged is called when the daemon connects, disconnects or sends a full list.
 func (d *Driver) DaemonChanged() {
 	d.cfg.Changed.Fire()
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Send(d.wake)
 }
 
 // withCore updates the core's view of the daemon and calls fn with the core, holding

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 // token is a request of a global node for a confirmation.
@@ -18,10 +20,7 @@ func (r *Reporter) addToken(t token) {
 	r.mu.Lock()
 	r.tokens = append(slices.DeleteFunc(r.tokens, func(o token) bool { return o.global == t.global }), t)
 	r.mu.Unlock()
-	select {
-	case r.wake <- struct{}{}:
-	default: // a wakeup is pending already
-	}
+	wakeup.Send(r.wake)
 }
 
 func (r *Reporter) takeTokens() []token {

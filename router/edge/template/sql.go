@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -117,7 +118,7 @@ func (q *query) run(ctx context.Context) {
 		before := next.err
 		next.err = classify(err)
 		if q.result.Store(&next); fmt.Sprint(before) != next.err.Error() {
-			signal(q.changed)
+			wakeup.Send(q.changed)
 		}
 		if backoff.Wait(ctx, retry.Next()) != nil {
 			return
@@ -145,7 +146,7 @@ func (q *query) follow(ctx context.Context) error {
 		for err == nil {
 			var event *regionv1.WatchQueryResponse
 			if event, err = watch.Recv(); err == nil && event.GetRow() == nil && event.GetOpened() == nil {
-				signal(news)
+				wakeup.Send(news)
 			}
 		}
 		return err
@@ -162,7 +163,7 @@ func (q *query) follow(ctx context.Context) error {
 				return err
 			}
 			q.result.Store(&result{rows: rows, has: true})
-			signal(q.changed)
+			wakeup.Send(q.changed)
 			if err := backoff.Wait(ctx, rereadPause); err != nil {
 				return err
 			}
@@ -231,12 +232,4 @@ func toValue(arg any) *clusterv1.Value {
 		return toValue(0)
 	}
 	return &clusterv1.Value{Kind: &clusterv1.Value_Text{Text: []byte(raw(arg))}}
-}
-
-// signal fills a channel of size 1, unless it is full.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

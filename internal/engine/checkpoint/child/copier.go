@@ -20,6 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 const (
@@ -126,10 +127,7 @@ func (c *copier) copyLog(ctx context.Context) error {
 			c.mu.Lock()
 			c.copiedUntil = start
 			c.mu.Unlock()
-			select {
-			case c.logCopied <- struct{}{}:
-			default:
-			}
+			wakeup.Send(c.logCopied)
 			// A busy database may refuse this. If it keeps refusing, the parent kills
 			// the child when the WAL is too long.
 			_ = c.shortenLog(ctx)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 // Send implements [mesh.Mesh].
@@ -135,7 +136,7 @@ func (o *sendQueue) put(x queuedFrame) bool {
 	}
 	o.mu.Unlock()
 	if fits {
-		signal(o.ready)
+		wakeup.Send(o.ready)
 	}
 	return fits
 }

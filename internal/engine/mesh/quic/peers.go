@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 // peer is the state of one other node. Guarded by peerTable.mu.
@@ -93,7 +94,7 @@ func (t *peerTable) entry(node record.Node) *peer {
 // markChanged makes the notifier tell the handler about a node. The caller holds mu.
 func (t *peerTable) markChanged(node record.Node) {
 	t.changed[node] = true
-	signal(t.notify)
+	wakeup.Send(t.notify)
 }
 
 // linkOf returns the link to a node, or nil.
@@ -204,7 +205,7 @@ func (t *peerTable) remove(l *link, cause error) bool {
 		p.doubted, p.unresponsive = nil, nil
 	}
 	t.markChanged(l.node)
-	signal(t.maintain)
+	wakeup.Send(t.maintain)
 	return !t.stopped
 }
 
@@ -270,7 +271,7 @@ func (t *peerTable) memberAlive(s mesh.State, about nodeInfo) (dead *link) {
 		p.leaveState, p.leaveIncarnation = s, about.incarnation
 	}
 	t.markChanged(about.node)
-	signal(t.maintain)
+	wakeup.Send(t.maintain)
 	return dead
 }
 
@@ -282,7 +283,7 @@ func (t *peerTable) memberDead(node record.Node) {
 	if p := t.peers[node]; p != nil && node != t.self {
 		p.memberAlive, p.doubted = false, p.link
 		t.markChanged(node)
-		signal(t.maintain)
+		wakeup.Send(t.maintain)
 	}
 }
 
@@ -335,14 +336,6 @@ func (t *peerTable) lostAddresses(seeds []netip.AddrPort, known map[record.Node]
 		}
 	}
 	return out
-}
-
-// signal sends to a channel of size 1 without blocking.
-func signal(bell chan struct{}) {
-	select {
-	case bell <- struct{}{}:
-	default:
-	}
 }
 
 // takeChanged returns the nodes that changed since the last call, sorted by name.

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 // localNode is this node as its peers see it. Safe for concurrent use.
@@ -37,5 +38,5 @@ func (n *localNode) setIncarnation(i incarnation) {
 	info := *n.info.Load()
 	info.incarnation = i
 	n.info.Store(&info)
-	signal(n.changed)
+	wakeup.Send(n.changed)
 }

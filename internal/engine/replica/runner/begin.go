@@ -9,6 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 // begin asks the peers for their copies of this node's rows, takes the latest, and
@@ -104,10 +105,7 @@ func (r *Runner) askPosition(ctx context.Context, start *replica.Start, n record
 		return
 	}
 	start.Answered(r.now(), n, report.Have.At(r.cfg.Node))
-	select {
-	case changed <- struct{}{}:
-	default:
-	}
+	wakeup.Send(changed)
 }
 
 // The peer with the latest copy may be busy, or fail once. It is asked again while it

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 // queue holds changesets for one goroutine, which drains all of them at once, so that
@@ -38,7 +39,7 @@ func (q *queue) put(c record.Changeset) bool {
 	}
 	q.mu.Unlock()
 	if fits {
-		notify(q.ready)
+		wakeup.Send(q.ready)
 	}
 	return fits
 }
@@ -70,12 +71,4 @@ func sizeOf(c record.Changeset) int {
 		size += 128 + len(r.Key) + len(r.Order) + len(r.Cells)
 	}
 	return size
-}
-
-// notify puts a token into a channel of size 1, unless it has one.
-func notify(ready chan struct{}) {
-	select {
-	case ready <- struct{}{}:
-	default:
-	}
 }

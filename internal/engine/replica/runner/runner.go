@@ -31,6 +31,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 // ErrStopped says that Run has ended.
@@ -160,7 +161,7 @@ func New(cfg Config) (*Runner, error) {
 
 func (r *Runner) now() time.Duration { return time.Since(r.begun) }
 
-func (r *Runner) wake() { notify(r.kick) }
+func (r *Runner) wake() { wakeup.Send(r.kick) }
 
 // Run replicates until ctx ends.
 func (r *Runner) Run(ctx context.Context) error {

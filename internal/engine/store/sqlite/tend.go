@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 const (
@@ -32,12 +33,7 @@ func (t *tender) wakeIfDue() {
 }
 
 // wake starts the next round at once.
-func (t *tender) wake() {
-	select {
-	case t.kick <- struct{}{}:
-	default:
-	}
-}
+func (t *tender) wake() { wakeup.Send(t.kick) }
 
 // tend runs the maintenance until the file stops. Each round does a little of every task, under
 // the write lock like any write, so that nothing waits for a long task.
