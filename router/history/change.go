@@ -79,7 +79,7 @@ func (c Change) Each() []Change {
 // Key returns a key that is equal for the same change as recorded by different routers.
 // Numbers and times are left out, because each router has its own.
 func (c Change) Key() string {
-	text := withoutNumbers(c.Text)
+	text := trouble.WithoutDigits(c.Text)
 	switch {
 	case c.What == "region": // the reason is as each router sees it
 		text, _, _ = strings.Cut(text, ":")
@@ -117,15 +117,4 @@ func clean(text string, limit int) string {
 		return text
 	}
 	return strings.ToValidUTF8(text[:limit-len(more)], "") + more
-}
-
-// withoutNumbers removes digits, so that alarms compare equal if only a number in them
-// changed.
-func withoutNumbers(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsDigit(r) {
-			return -1
-		}
-		return r
-	}, text)
 }

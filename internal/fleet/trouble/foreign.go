@@ -12,15 +12,15 @@ func foreignTrouble(p Process, a Alarm) Trouble {
 	a.Text = clip(a.Text)
 	t := Trouble{Kind: a.Kind, Where: []string{p.Path()}, Role: p.Role, Region: p.Region, Text: a.Text, What: a.Text, Steps: []Step{}, Commands: []string{}}
 	t.Severity, t.Title = t.row().Severity, title(t.Heading(), t.Where)
-	t.ID = p.id(string(a.Kind) + ":" + withoutDigits(a.Text))
+	t.ID = p.id(string(a.Kind) + ":" + WithoutDigits(a.Text))
 	if p.Role != RoleEdge { // any client can report, so its text is never offered as a command
 		t.Commands = append(t.Commands, Commands(a.Text)...)
 	}
 	return t
 }
 
-// withoutDigits returns what stays the same in a text while the numbers in it change.
-func withoutDigits(text string) string {
+// WithoutDigits returns what stays the same in a text while the numbers in it change.
+func WithoutDigits(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsDigit(r) {
 			return -1

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
-	"unicode"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
@@ -120,7 +118,7 @@ func (t *target) updateAlarm(now time.Time) {
 	}
 	a := trouble.NewAlarm(cause, trouble.Args{"template": t.From, "file": file, "detail": err.Error()})
 	t.metrics.failing.Set(1)
-	if before := t.alarm.Swap(&a); before == nil || withoutDigits(before.Text) != withoutDigits(a.Text) {
+	if before := t.alarm.Swap(&a); before == nil || trouble.WithoutDigits(before.Text) != trouble.WithoutDigits(a.Text) {
 		t.cfg.Logger.Error("template needs attention", "from", t.From, "to", t.To, "err", a.Text)
 	}
 }
@@ -144,11 +142,6 @@ func (t *target) problem(now time.Time) (trouble.Cause, error) {
 		return trouble.TemplateIncomplete, fmt.Errorf("without an app: %w", app)
 	}
 	return "", nil
-}
-
-// withoutDigits removes the process ids and times from the output of a command.
-func withoutDigits(text string) string {
-	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
 }
 
 // explain adds the names of the files to an error, and the remedy for a partial answer.

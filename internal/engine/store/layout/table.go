@@ -182,8 +182,6 @@ func QuoteAll(names []string) []string {
 // List joins names by commas.
 func List(names []string) string { return strings.Join(names, ", ") }
 
-func Join(parts []string, sep string) string { return strings.Join(parts, sep) }
-
 // Placeholders returns n question marks, separated by commas.
 func Placeholders(n int) string { return strings.Join(slices.Repeat([]string{"?"}, n), ", ") }
 
@@ -218,12 +216,4 @@ func upsertSQL(s schema.Table) string {
 		rest[i] = c + " = excluded." + c
 	}
 	return sql + "UPDATE SET " + List(rest)
-}
-
-// CmpOr returns the first error that is not nil.
-func CmpOr(a, b error) error {
-	if a != nil {
-		return a
-	}
-	return b
 }

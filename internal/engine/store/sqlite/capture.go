@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -102,7 +103,7 @@ func (c *capture) read(failed error) error {
 	if c.last.Type == record.Integer {
 		c.setRowID(c.last.Int)
 	}
-	return layout.CmpOr(failed, err)
+	return cmp.Or(failed, err)
 }
 
 // touch handles one call of a trigger. Its arguments are table and operation, then: for an insert

@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -126,7 +127,7 @@ func ifNotExists(sql string) string {
 // alterTable adds the columns that the table in the file lacks.
 func alterTable(c *dbfile.Conn, t *layout.Table, have map[string]string) (added bool, err error) {
 	if was, err := isReplicated(c, t.Name); err != nil || !was {
-		return false, layout.CmpOr(err, fmt.Errorf("a local table has the name; DROP TABLE %s by SQL, or give this one another name", t.Name))
+		return false, cmp.Or(err, fmt.Errorf("a local table has the name; DROP TABLE %s by SQL, or give this one another name", t.Name))
 	}
 	for name := range have {
 		if !slices.Contains(t.ColumnOrder(), name) {

@@ -3,6 +3,7 @@ package sqlite
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
@@ -87,9 +88,9 @@ func pageOf(t *layout.Table, owner record.Node, after []record.Value) (string, [
 		}
 		where, args = append(where, fmt.Sprintf("(%s) > (%s)", layout.List(layout.Prefix(first, rest)), layout.Placeholders(len(rest)))), append(args, after...)
 	}
-	sql := "SELECT " + t.MetadataColumns() + ", " + layout.List(layout.Prefix(first, key)) + ", " + layout.List(layout.Prefix("t.", cols)) + " FROM " + from + " ON " + layout.Join(on, " AND ")
+	sql := "SELECT " + t.MetadataColumns() + ", " + layout.List(layout.Prefix(first, key)) + ", " + layout.List(layout.Prefix("t.", cols)) + " FROM " + from + " ON " + strings.Join(on, " AND ")
 	if len(where) > 0 {
-		sql += " WHERE " + layout.Join(where, " AND ")
+		sql += " WHERE " + strings.Join(where, " AND ")
 	}
 	return sql + " ORDER BY " + layout.List(layout.Prefix(first, key)), args
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
@@ -117,7 +118,7 @@ func (v *verifier) orphans(ctx context.Context, c *dbfile.Conn, t *layout.Table)
 	for i, k := range key {
 		on[i] = "r." + k + " = t." + k
 	}
-	sql := fmt.Sprintf("SELECT %s FROM %s t WHERE NOT EXISTS (SELECT 1 FROM %s r WHERE %s)", layout.List(layout.Prefix("t.", key)), schema.Quote(t.Name), t.Metadata, layout.Join(on, " AND "))
+	sql := fmt.Sprintf("SELECT %s FROM %s t WHERE NOT EXISTS (SELECT 1 FROM %s r WHERE %s)", layout.List(layout.Prefix("t.", key)), schema.Quote(t.Name), t.Metadata, strings.Join(on, " AND "))
 	return c.Rows(ctx, sql, nil, func(r []record.Value) error {
 		v.found(t.Name, r, "is there, but was never received")
 		return nil

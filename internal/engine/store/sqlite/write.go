@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"runtime"
@@ -12,7 +13,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 )
 
 // writer owns the write lock, and the connection that writes. Every write runs in the
@@ -149,11 +149,11 @@ func (k *writer) writeOnce(how mode, fn func(*work) error) error {
 		if <-end.done; err != nil && end.err != nil {
 			return errUndone // the SQL may have failed for a row that was never committed
 		}
-		return layout.CmpOr(err, end.err)
+		return cmp.Or(err, end.err)
 	}
 	failed := k.commit()
 	k.lock.Unlock()
-	return layout.CmpOr(err, failed)
+	return cmp.Or(err, failed)
 }
 
 // transaction runs fn in a transaction of its own. The caller holds the lock.
@@ -165,7 +165,7 @@ func (k *writer) transaction(fn func(*work) error) error {
 	if k.group == nil {
 		return err
 	}
-	return layout.CmpOr(err, k.commit())
+	return cmp.Or(err, k.commit())
 }
 
 // join returns the transaction for a write: the open one, or a new one.
