@@ -33,6 +33,3 @@ func (c *Core) Alarms(now instant.Instant) (out trouble.Alarms) {
 	}
 	return out
 }
-
-// WouldHold returns how many withdrawals an observing brake let through.
-func (c *Core) WouldHold() int { return c.wouldHold }

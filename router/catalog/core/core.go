@@ -428,9 +428,3 @@ func shrink[T any](s []T) []T {
 	}
 	return s
 }
-
-// Compare orders two endpoints by their Rank.
-func Compare(a, b *Endpoint, locality string) int { return Rank(a, locality) - Rank(b, locality) }
-
-// Rank returns how early a proxy in locality tries an endpoint: from 0, the best, to 15.
-func Rank(e *Endpoint, locality string) int { return endpoint.Rank(e, locality) }

@@ -4,16 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 )
-
-// PlainSQL is what benchmarks run on a table alone: insert, update, delete.
-func PlainSQL(s schema.Table) [3]string {
-	t := layout.NewTable(s)
-	return [3]string{t.Insert, t.Update, t.Remove}
-}
 
 // testSchema is what the tests of this package store.
 const testSchema = `
