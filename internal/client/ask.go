@@ -147,7 +147,7 @@ func PlainError(err error) error {
 	if s.Message() == context.DeadlineExceeded.Error() { // the server gave no reason of its own
 		return exit.With(exit.Unanswered, errors.New("it did not answer in time: --timeout gives it longer"))
 	}
-	if !ok {
+	if !ok || err == nil {
 		return err
 	}
 	return exit.With(exit.Code(err), errors.New(s.Message()))
