@@ -104,7 +104,7 @@ func (r *Region) Watches(app fleet.App) bool { return r.interests[app] != nil }
 func (r *Region) Running() (out []*regionv1.Machine) {
 	for _, it := range r.interests { // in any order
 		for _, e := range it.machines { // in any order
-			if e.machine.GetCurrent() && states[e.machine.GetState()] == claim.Started {
+			if e.machine.GetCurrent() && claim.StateOf(e.machine) == claim.Started {
 				out = append(out, e.machine)
 			}
 		}

@@ -16,6 +16,9 @@
 // Rows of epoch 1 hide nothing, so rows of older programs, which write no epoch, keep their
 // meaning.
 //
+// A region judges its rows with Resolve. Routers and commands combine the results of the
+// regions with Across.
+//
 // All functions are pure and independent of the order of the rows.
 // docs/reference/handover.md has the rules for users. The package's tests play every
 // history of a few events, also with each rule left out: TestEachClauseIsNeeded tells why
@@ -43,7 +46,7 @@ type Location struct {
 }
 
 // String returns REGION/WORKER, the format of the column moved_to.
-func (p Location) String() string { return string(p.Region) + "/" + string(p.Worker) }
+func (l Location) String() string { return string(l.Region) + "/" + string(l.Worker) }
 
 // ParseLocation parses REGION/WORKER.
 func ParseLocation(s string) (Location, error) {
@@ -66,6 +69,7 @@ type Row struct {
 	Epoch     uint64
 	MovedTo   string // REGION/WORKER in another region that takes the machine over; empty for none
 	Hidden    bool   // the row's region reports it as hidden; the row that hides it may be missing here
+	Contested bool   // the row's region reports it as contested; only Across reads it
 }
 
 // IsClaim reports whether r claims the machine: its state is not Ended. States that this
@@ -95,13 +99,16 @@ func (r Row) Hides(o Row) bool {
 	return r.State == Started || r.IsDestroy()
 }
 
-// Verdict is the outcome of Resolve for one row.
+// Verdict is the outcome of Resolve or Across for one row.
 type Verdict struct {
 	Row       Row
 	Current   bool // the row counts among the machines of its app
 	Contested bool // the row is started and current, and so is another row of the machine
 	HiddenBy  Row  // the highest row that hides this one; zero for none
 }
+
+// Runs reports whether the row is current and started.
+func (v Verdict) Runs() bool { return v.Current && v.Row.State == Started }
 
 // Resolve decides which rows of one machine count. The rows may come from any number of
 // regions, at most one per location. The verdicts are in the order of Row.Compare.
@@ -120,12 +127,12 @@ func Resolve(rows []Row) []Verdict {
 		if by := slices.IndexFunc(out, func(o Verdict) bool { return o.Row.Hides(v.Row) }); by >= 0 {
 			v.Current, v.HiddenBy = false, out[by].Row
 		}
-		if v.Current && v.Row.State == Started {
+		if v.Runs() {
 			run++
 		}
 	}
 	for i := range out {
-		out[i].Contested = run > 1 && out[i].Current && out[i].Row.State == Started
+		out[i].Contested = run > 1 && out[i].Runs()
 	}
 	return out
 }
