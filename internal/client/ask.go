@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -151,6 +152,15 @@ func PlainError(err error) error {
 		return err
 	}
 	return exit.With(exit.Code(err), errors.New(s.Message()))
+}
+
+// NotFound returns the server's message with the exit code for "not found", if err has that gRPC
+// status. It returns other errors as they are.
+func NotFound(err error) error {
+	if s := status.Convert(err); s.Code() == codes.NotFound {
+		return exit.With(exit.NotFound, errors.New(s.Message()))
+	}
+	return err
 }
 
 // NoAnswer reports whether an error means that the endpoint did not answer, so

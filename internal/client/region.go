@@ -13,6 +13,19 @@ import (
 // ErrNoRegions is the error for an answer that covers no region at all.
 var ErrNoRegions = exit.With(exit.Unanswered, errors.New("the router knows no region"))
 
+// AnswerError returns an error with the exit code for an answer: 4 if the answer is incomplete, 3 if
+// it is complete and nothing was found. Otherwise it returns nil.
+func AnswerError(found, complete bool) error {
+	switch {
+	case !complete:
+		return exit.With(exit.Partial,
+			errors.New("the answer is partial: some region is not covered, or the list of regions is not confirmed"))
+	case !found:
+		return exit.With(exit.NotFound, errors.New("not found in any region"))
+	}
+	return nil
+}
+
 // Gateways is a region with its gateways.
 type Gateways struct {
 	Region    string

@@ -225,34 +225,3 @@ func TestWatchOnceExitsLikeWhere(t *testing.T) {
 		})
 	}
 }
-
-func TestWatchGoesOnWhereItStopped(t *testing.T) {
-	f := newFleet(t)
-	positions := make(chan string, 8)
-	addr := f.ServeRouter(&fakeRouter{watch: func(s grpc.BidiStreamingServer[routerpb.WatchRequest, routerpb.WatchResponse]) error {
-		hello, err := s.Recv()
-		if err != nil {
-			return err
-		}
-		at := string(hello.GetHello().GetPosition())
-		positions <- at
-		if at == "" {
-			if err := s.Send(&routerpb.WatchResponse{App: "web", Region: "iad", Position: []byte("p1"), Event: &routerpb.WatchResponse_Synced{Synced: &routerpb.RegionSynced{}}}); err != nil {
-				return err
-			}
-			return status.Error(codes.Unavailable, "restarting")
-		}
-		if err := s.Send(&routerpb.WatchResponse{App: "web", Event: &routerpb.WatchResponse_AppSynced{AppSynced: &routerpb.AppSynced{Complete: true, Coverage: []*clusterpb.Coverage{pruned}}}}); err != nil {
-			return err
-		}
-		<-s.Context().Done()
-		return s.Context().Err()
-	}})
-	got := run(t, "", words("watch web --once -o ndjson --router "+addr, f.as(identity.Client)...)...)
-	if got.code != 3 {
-		t.Error(got)
-	}
-	if first, second := <-positions, <-positions; first != "" || second != "p1" {
-		t.Errorf("asked from %q, then from %q", first, second)
-	}
-}

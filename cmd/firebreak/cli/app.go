@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/ops/query"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -23,27 +24,22 @@ type listedApp struct {
 	Regions  []string `json:"regions"`
 }
 
-func (e *env) appCommand() *cobra.Command {
+func appCommand(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "app", Short: "The apps of the fleet"}
 	c.AddCommand(e.withTargetFlags(&cobra.Command{
 		Use: "list", Short: "List the apps that have machines, and where", Args: cobra.NoArgs,
 		Long: `List the apps that have machines, with their number and regions.
 
 Exit code 4: some region is not covered, so apps may be missing.`,
-		RunE: func(c *cobra.Command, _ []string) error { return e.listApps(c.Context()) },
+		Example: `  firebreak app list`,
+		RunE:    func(c *cobra.Command, _ []string) error { return listApps(c.Context(), e) },
 	}, aRouter))
 	return c
 }
 
-func (e *env) listApps(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
-	defer cancel()
-	endpoints, err := e.client.Routers()
-	if err != nil {
-		return err
-	}
+func listApps(ctx context.Context, e *env) error {
 	var r query.Answer
-	err = e.client.AskFirst(ctx, client.Router, endpoints, func(ctx context.Context, conn *client.Conn) error {
+	err := e.client.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) (err error) {
 		r, err = query.FromRouter(ctx, conn, &routerpb.QueryRequest{
 			Sql: `SELECT app, count(*) FROM fleet_current GROUP BY app`, TimeoutMs: e.client.Timeout().Milliseconds(),
 		})
@@ -53,16 +49,16 @@ func (e *env) listApps(ctx context.Context) error {
 		return err
 	}
 	if len(r.Coverage) == 0 {
-		return errNoRegions
+		return client.ErrNoRegions
 	}
-	if err := e.printApps(r); err != nil {
+	if err := printApps(&e.printer, r); err != nil {
 		return err
 	}
 	e.warnUncovered(r.Coverage)
-	return answerError(true, r.Complete)
+	return client.AnswerError(true, r.Complete)
 }
 
-func (e *env) printApps(r query.Answer) error {
+func printApps(p *printer, r query.Answer) error {
 	byName := map[string]*listedApp{}
 	for i, row := range r.Rows {
 		name := sqlvalue.Text(row[0])
@@ -84,20 +80,11 @@ func (e *env) printApps(r query.Answer) error {
 		list = append(list, *a)
 		rows = append(rows, []string{a.App, strconv.FormatInt(a.Machines, 10), strings.Join(a.Regions, ", ")})
 	}
-	switch e.format {
-	case formatJSON:
-		return e.json(struct {
-			Apps     []listedApp `json:"apps"`
-			Coverage coverages   `json:"coverage"`
-			Complete bool        `json:"complete"`
-		}{list, r.Coverage, r.Complete})
-	case formatNDJSON:
-		for _, a := range list {
-			if err := e.json(a); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	return e.table([]string{"APP", "MACHINES", "REGIONS"}, rows)
+	document := struct {
+		Apps     []listedApp      `json:"apps"`
+		Coverage coverage.Entries `json:"coverage"`
+		Complete bool             `json:"complete"`
+	}{list, r.Coverage, r.Complete}
+	table := func() error { return p.table([]string{"APP", "MACHINES", "REGIONS"}, rows) }
+	return p.printList(document, linesOf(list), table)
 }

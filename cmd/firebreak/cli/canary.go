@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,59 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
-	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/canary"
 )
 
-// hold is a row that proxies got and have not answered for, while its app waits at a router. Its
-// first four fields name the row.
-type hold struct {
-	Region  string   `json:"region"`
-	Worker  string   `json:"worker"`
-	Machine string   `json:"machine"`
-	App     string   `json:"app"`
-	Scope   string   `json:"scope"`   // what waits: app, or machine if it is denied; older routers have more scopes
-	Proxies []string `json:"proxies"` // that got it
-	Rows    uint64   `json:"rows"`    // that wait
-	Since   int64    `json:"since_unix_ms"`
-	Denied  bool     `json:"denied"`
-}
-
-func fromHolds(holds []*routerpb.Hold) []hold {
-	out := make([]hold, len(holds))
-	for i, h := range holds {
-		out[i] = hold{
-			Region: h.GetRegion(), Worker: h.GetWorker(), Machine: h.GetMachine(), App: h.GetApp(), Scope: h.GetScope(),
-			Proxies: append([]string{}, h.GetProxies()...), Rows: h.GetRows(), Since: h.GetSinceUnixMs(), Denied: h.GetDenied(),
-		}
-	}
-	return out
-}
-
-// path returns REGION/WORKER, by which deny and release name the hold.
-func (h hold) path() string { return trouble.NodePath(h.Region, h.Worker) }
-
-// subject names what is held, for example "app web".
-func (h hold) subject() string {
-	if h.Scope == "app-everywhere" {
-		return "app " + h.App + " in all regions"
-	}
-	name := map[string]string{"machine": h.Machine, "worker": h.path(), "app": h.App + " in region " + h.Region, "region": h.Region}[h.Scope]
-	return strings.TrimSpace(h.Scope + " " + name)
-}
-
-// canary is one proxy that answers its router: all connections of one certificate.
-type canary struct {
-	Name           string `json:"name"`
-	State          string `json:"state"`
-	Connections    uint32 `json:"connections"`
-	AnswerTimeUS   int64  `json:"answer_time_us"`
-	AnswerWithinMS int64  `json:"answer_within_ms"`
-	Checks         bool   `json:"checks"`
-	Failure        string `json:"failure,omitempty"`
-}
-
-func (e *env) canaryCommand() *cobra.Command {
+func canaryCommand(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use: "canary", Short: "Proxies that get changes first, and apps whose changes wait",
 		Long: `A router sends an app's changes to one proxy first, the canary, and to the others
@@ -72,71 +26,54 @@ and the router tries again by itself. The rows that the two got are its "holds".
 Each router has its own holds. So these commands ask the routers that you give, and
 all routers that those know.`,
 	}
-	list := e.withTargetFlags(&cobra.Command{
+	deny := &cobra.Command{
+		Use: "deny REGION/WORKER", Short: "Keep a held row from all proxies, and let the other rows go on",
+		Long: `Keep a held row from all proxies until it changes or is gone, at every router that
+holds it. The other rows of its app go on, and the alarm ends.`,
+		Example: `  firebreak canary deny iad/iad-1`,
+	}
+	release := &cobra.Command{
+		Use: "release REGION/WORKER", Short: "Send a held row to all proxies",
+		Long: `Send a held row to all proxies at once, at every router that holds it. If the row is
+bad, it hurts all of them. A wait after a wrong guess ends by itself.
+
+A denied row is released only if --machine names it.`,
+		Example: `  firebreak canary release iad/iad-1
+  firebreak canary release iad/iad-1 --machine m-7`,
+	}
+	c.AddCommand(canaryListCommand(e), asDecision(e, deny, canary.Deny), asDecision(e, release, canary.Release))
+	return c
+}
+
+func canaryListCommand(e *env) *cobra.Command {
+	return e.withTargetFlags(&cobra.Command{
 		Use: "list", Short: "List the holds and the canaries of all routers", Args: cobra.NoArgs,
 		Long: `List the holds of all routers, and their proxies in the order in which they are
 chosen as canaries. A proxy is "ready", "late" (it did not answer in time) or "failed"
 (its own check fails). A proxy without a check is never a canary.
 
 Exit code 4: some routers did not answer.`,
-		RunE: func(c *cobra.Command, _ []string) error { return e.listCanaries(c.Context()) },
+		Example: `  firebreak canary list`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			a, err := canary.List(c.Context(), e.client)
+			if err != nil {
+				return err
+			}
+			err = e.printList(a, linesOf(a.Routers), func() error { return printCanaries(&e.printer, a) })
+			if err != nil {
+				return err
+			}
+			for _, r := range a.Routers {
+				if text := r.Warning(); text != "" {
+					e.note("router %v %s", r, text)
+				}
+			}
+			return a.Err()
+		},
 	}, aRouter)
-	c.AddCommand(list, e.denyCommand(), e.releaseHoldCommand())
-	return c
 }
 
-// readCanaries is the canaryCall of list.
-func readCanaries(ctx context.Context, client routerpb.RouterServiceClient, r *canaryRouter) error {
-	reply, err := client.ListCanaries(ctx, &routerpb.ListCanariesRequest{})
-	r.Off, r.Holds = reply.GetOff(), fromHolds(reply.GetHolds())
-	for _, c := range reply.GetCanaries() {
-		r.Canaries = append(r.Canaries, canary{
-			Name: c.GetName(), State: c.GetState(), Connections: c.GetConnections(),
-			AnswerTimeUS: c.GetAnswerTimeUs(), AnswerWithinMS: c.GetAnswerWithinMs(), Checks: c.GetChecks(), Failure: c.GetFailure(),
-		})
-	}
-	return err
-}
-
-func (e *env) listCanaries(ctx context.Context) error {
-	a, err := e.askAllRouters(ctx, readCanaries)
-	if err != nil {
-		return err
-	}
-	if err := e.printCanaryAnswer(a, e.canaryTables); err != nil {
-		return err
-	}
-	for _, r := range a.Routers {
-		if text := r.warning(); text != "" {
-			e.note("router %v %s", r, text)
-		}
-	}
-	return a.partialError()
-}
-
-const olderRouter = "is of an older release without canaries: it sends each change to all its proxies"
-
-// warning says why a router does not protect its proxies from a bad row, or returns "".
-func (r *canaryRouter) warning() string {
-	var shared []string
-	for _, c := range r.Canaries {
-		if c.Connections > 1 {
-			shared = append(shared, fmt.Sprintf("%s (%d connections)", c.Name, c.Connections))
-		}
-	}
-	switch {
-	case r.Older:
-		return olderRouter
-	case r.Off:
-		return "has canaries switched off by no_canary: it sends each change to all its proxies"
-	case len(shared) > 0:
-		return "has connections that share a certificate: " + trouble.Abbreviate(shared) +
-			". They count as one proxy, so a bad row can reach all of them. Give each proxy a certificate with its own name."
-	}
-	return ""
-}
-
-func (e *env) canaryTables(a canaryAnswer) error {
+func printCanaries(p *printer, a canary.Answer) error {
 	var holds, proxies [][]string
 	for _, r := range a.Routers {
 		for _, h := range r.Holds {
@@ -145,8 +82,8 @@ func (e *env) canaryTables(a canaryAnswer) error {
 				state = "denied"
 			}
 			holds = append(holds, []string{
-				r.String(), h.path(), h.Machine, h.App, state, h.Scope, strconv.FormatUint(h.Rows, 10),
-				ageText(time.Now().UnixMilli() - h.Since), strings.Join(h.Proxies, ", "),
+				r.String(), h.Path(), h.Machine, h.App, state, h.Scope, strconv.FormatUint(h.Rows, 10),
+				coverage.AgeText(time.Now().UnixMilli() - h.Since), strings.Join(h.Proxies, ", "),
 			})
 		}
 		for _, c := range r.Canaries {
@@ -159,30 +96,77 @@ func (e *env) canaryTables(a canaryAnswer) error {
 			if c.Checks {
 				checks = "yes"
 			}
-			proxies = append(proxies, []string{r.String(), c.Name, c.State, strconv.Itoa(int(c.Connections)), usual, limit, checks, c.Failure})
+			proxies = append(proxies, []string{
+				r.String(), c.Name, c.State, strconv.Itoa(int(c.Connections)), usual, limit, checks, c.Failure,
+			})
 		}
 	}
 	who := "No router"
 	if !a.Complete {
 		who = "No router that answered"
 	}
+	heading := []string{"ROUTER", "WORKER", "MACHINE", "APP", "STATE", "SCOPE", "ROWS", "FOR", "PROXIES THAT GOT IT"}
 	if len(holds) == 0 {
-		fmt.Fprintln(e.out, who, "holds anything.")
-	} else if err := e.table([]string{"ROUTER", "WORKER", "MACHINE", "APP", "STATE", "SCOPE", "ROWS", "FOR", "PROXIES THAT GOT IT"}, holds); err != nil {
+		fmt.Fprintln(p.out, who, "holds anything.")
+	} else if err := p.table(heading, holds); err != nil {
 		return err
 	}
-	fmt.Fprintln(e.out)
+	fmt.Fprintln(p.out)
 	if len(proxies) == 0 {
-		_, err := fmt.Fprintln(e.out, who, "has a proxy that can be a canary.")
-		return err
+		return p.line("%s has a proxy that can be a canary.", who)()
 	}
-	return e.table([]string{"ROUTER", "PROXY", "STATE", "CONNECTIONS", "ANSWERS IN", "LIMIT", "CHECKS", "FAILURE"}, proxies)
+	heading = []string{"ROUTER", "PROXY", "STATE", "CONNECTIONS", "ANSWERS IN", "LIMIT", "CHECKS", "FAILURE"}
+	return p.table(heading, proxies)
+}
+
+// asDecision completes the command deny or release.
+func asDecision(e *env, c *cobra.Command, d canary.Decision) *cobra.Command {
+	c.Long += `
+
+Exit code 3: no router has such a hold. Exit code 4: some routers did not answer, and
+may still hold the row; run the command again.`
+	id := c.Flags().String("machine", "",
+		"only the hold of this machine's row (default all of the worker that are not denied)")
+	c.Args = cobra.ExactArgs(1)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		row, err := canary.ParseRow(args[0], *id)
+		if err != nil {
+			return exit.With(exit.Usage, err)
+		}
+		a, err := canary.Decide(c.Context(), e.client, d, row)
+		if err != nil {
+			return err
+		}
+		err = e.printList(a, linesOf(a.Routers), func() error { return printDecisions(&e.printer, a) })
+		return cmp.Or(err, a.DecisionErr(row))
+	}
+	return e.withTargetFlags(c, aRouter)
+}
+
+// printDecisions prints what happened at each router.
+func printDecisions(p *printer, a canary.Answer) error {
+	var rows [][]string
+	for _, r := range a.Routers {
+		switch {
+		case r.Error != "":
+			rows = append(rows, []string{r.String(), "unknown: the request failed"})
+		case r.Older:
+			rows = append(rows, []string{r.String(), "nothing: it " + r.Warning()})
+		case r.Done == "":
+			rows = append(rows, []string{r.String(), "nothing: it has no such hold"})
+		default:
+			for _, h := range r.Holds {
+				rows = append(rows, []string{r.String(), string(r.Done) + " " + h.RowText()})
+			}
+		}
+	}
+	return p.table([]string{"ROUTER", "DONE"}, rows)
 }
 
 // heldNames returns a completion that offers one name of each hold.
-func (e *env) heldNames(name func(hold) string) func(context.Context) []string {
+func heldNames(e *env, name func(canary.Hold) string) func(context.Context) []string {
 	return func(ctx context.Context) (out []string) {
-		a, _ := e.askAllRouters(ctx, readCanaries)
+		a, _ := canary.List(ctx, e.client)
 		for _, r := range a.Routers {
 			for _, h := range r.Holds {
 				out = append(out, name(h))

@@ -97,12 +97,12 @@ partial (some region is not covered), 5 no router or node answered, 6 denied.`,
 	root.SetOut(e.out)
 	root.SetErr(e.err)
 	root.AddCommand(
-		statusCommand(e), e.explainCommand(), eventsCommand(e), topCommand(e), e.debugCommand(), e.whereCommand(), queryCommand(e), e.watchCommand(), e.waitCommand(),
-		e.machineCommand(), e.regionCommand(), e.schemaCommand(), tlscmd.Command(), configcmd.Command(), versionCommand(e),
-		e.withheldCommand(), e.canaryCommand(), e.nodeCommand(), e.workerCommand(), rosterCommand(e, "edge", "edge-iad-1"), rosterCommand(e, "router", "router-2"), rosterCommand(e, "global", "global-3"), e.clockCommand(),
+		statusCommand(e), explainCommand(e), eventsCommand(e), topCommand(e), e.debugCommand(), whereCommand(e), queryCommand(e), watchCommand(e), waitCommand(e),
+		machineCommand(e), e.regionCommand(), e.schemaCommand(), tlscmd.Command(), configcmd.Command(), versionCommand(e),
+		e.withheldCommand(), canaryCommand(e), e.nodeCommand(), workerCommand(e), rosterCommand(e, "edge", "edge-iad-1"), rosterCommand(e, "router", "router-2"), rosterCommand(e, "global", "global-3"), e.clockCommand(),
 		sqlCommand(e), execCommand(e), importCommand(e), followCommand(e), manualCommand(),
 	)
-	root.AddCommand(contextCommand(e), e.appCommand(), templateCommand(e))
+	root.AddCommand(contextCommand(e), appCommand(e), templateCommand(e))
 	root.AddCommand(extra...)
 	root.SetFlagErrorFunc(explainUnknownFlag)
 	root.SetVersionTemplate("{{.Version}}\n")

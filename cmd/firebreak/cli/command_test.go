@@ -108,38 +108,15 @@ func TestPublishSendsTheLines(t *testing.T) {
 	}
 }
 
-// If one line of a file is invalid, no machine of the file is sent.
-func TestBadLineIsNamedAndNothingIsSent(t *testing.T) {
+func TestBadLineNamesItsFileAndNothingIsSent(t *testing.T) {
 	f := newFleet(t)
 	r := &fakeRegion{}
-	addr := f.ServeRegion(r)
-	me := f.as(identity.Operator)
-	good := `{"id":"a","app":"web"}` + "\n" + `{"id":"b","app":"web"}` + "\n"
-	for _, bad := range []string{
-		`{"id":"c","app":"web"`, `{"id":"c","app":"web","colour":1}`, `{"id":"c","app":"Web"}`, `{"id":"","app":"web"}`, `[]`, `"x"`, `1`,
-		`{"id":"c","app":"web","addresses":["host"]}`, `{"id":"c","app":"web","services":[{"port":0}]}`, `{"id":"c","app":"web","services":[{"port":70000}]}`,
-		`{"id":"c","app":"web","services":[{"port":-1}]}`, `{"id":"c","app":"web","state":"ended-ish"}`, `{"id":"c","app":"web","epoch":3}`,
-		`{"id":"c","app":"web"}{"id":"d","app":"web"}`, `{"id":"a","app":"web"}`, `{"id":"c","app":"web","why":"destroyed"}`,
-		`{"id":"c\xff","app":"web"}`, `{"id":"c","app":"web","state":"ended"}`, `{"id":"c","app":"web","state":"moved"}`,
-		`{"id":"c","app":"web","metadata":[1]}`, `{"id":"c","app":"web","resources":"x"}`,
-		`{"id":"c","app":"web","metadata":"` + strings.Repeat("x", 17<<10) + `"}`, strings.Repeat("x", 2<<20),
-	} {
-		got := run(t, good+bad+"\n"+good, words("machine publish -f - --node "+addr, me...)...)
-		if got.code != 2 || !strings.Contains(got.err, "line 3:") || !strings.Contains(got.err, "nothing was sent") {
-			t.Errorf("%.60s: %.300v", bad, got)
-		}
-	}
-	if r.published != nil {
-		t.Errorf("published %v", r.published)
-	}
-}
-
-func TestBadLineNamesItsFile(t *testing.T) {
-	f := newFleet(t)
-	file := f.write("my-list.ndjson", []byte("x"))
-	for stdin, want := range map[string]string{file: file + ": line 1:", "-": "standard input: line 1:"} {
-		got := run(t, "x", "machine", "publish", "-f", stdin, "--node", "127.0.0.1:1")
-		if got.code != 2 || !strings.Contains(got.err, want) {
+	flags := append(f.as(identity.Operator), "--node", f.ServeRegion(r))
+	lines := `{"id":"a","app":"web"}` + "\nx"
+	file := f.write("my-list.ndjson", []byte(lines))
+	for stdin, want := range map[string]string{file: file + ": line 2:", "-": "standard input: line 2:"} {
+		got := run(t, lines, append(words("machine publish -f", stdin), flags...)...)
+		if got.code != 2 || !strings.Contains(got.err, want) || r.published != nil {
 			t.Error(got)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/ops/canary"
 	"github.com/firebreak-dev/firebreak/internal/ops/query"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -24,7 +25,8 @@ func (e *env) completeNames(c *cobra.Command) {
 	known := map[string]func(context.Context) []string{
 		"APP": e.appNames, "REGION": e.regionNames, "WORKER": e.workerNames, "ID": e.machineNames, "CONTEXT": contextNames,
 		"app": e.appNames, "region": e.regionNames, "worker": e.workerNames, "node": e.nodeNames, "context": contextNames,
-		"REGION/WORKER": e.heldNames(hold.path), "machine": e.heldNames(func(h hold) string { return h.Machine }), // only the canary commands have these
+		"REGION/WORKER": heldNames(e, canary.Hold.Path), // only the canary commands have these two
+		"machine":       heldNames(e, func(h canary.Hold) string { return h.Machine }),
 	}
 	offers := func(look func(context.Context) []string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(context.Background(), completionTime)

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // warnUncovered prints a note for each region whose data is missing or old, and
@@ -37,28 +37,14 @@ func (p *printer) warnUncovered(cs coverage.Entries) {
 	}
 }
 
-var errNoRegions = exit.With(exit.Unanswered, errors.New("the router knows no region"))
-
-// answerError returns an error with the exit code for an answer: 4 if the
-// answer is incomplete, 3 if it is complete and nothing was found. Otherwise it
-// returns nil.
-func answerError(found, complete bool) error {
-	switch {
-	case !complete:
-		return exit.With(exit.Partial, errors.New("the answer is partial: some region is not covered, or the list of regions is not confirmed"))
-	case !found:
-		return exit.With(exit.NotFound, errors.New("not found in any region"))
-	}
-	return nil
-}
-
 // warnSilent prints a note for each silent region. It returns an error with the
 // exit code for a partial answer, or nil if there are none.
 func (p *printer) warnSilent(all []coverage.Silent) error {
 	var names []string
 	for _, r := range all {
 		names = append(names, r.Region)
-		p.note("region %s is silent%s: what it has is not in this answer", r.Region, sinceText(r.AgeMS))
+		since := coverage.SinceText(time.Now(), r.AgeMS)
+		p.note("region %s is silent%s: what it has is not in this answer", r.Region, since)
 	}
 	if len(names) == 0 {
 		return nil
@@ -66,26 +52,20 @@ func (p *printer) warnSilent(all []coverage.Silent) error {
 	return exit.With(exit.Partial, fmt.Errorf("the answer is partial: region %s is silent", strings.Join(names, ", ")))
 }
 
-// withRouterView calls the first router that answers, without a time limit.
-func (e *env) withRouterView(ctx context.Context, call client.Call) error {
-	routers, err := e.client.Routers()
+// Old names, for the commands that do not use the new ones yet. The last user deletes each.
+type silentRegion = coverage.Silent
+
+var generationText = wire.GenerationText
+
+// onNode calls ask with the region node that the flags name.
+func (e *env) onNode(ctx context.Context, ask func(context.Context, regionpb.RegionServiceClient) error) error {
+	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
+	defer cancel()
+	node, err := e.client.Node(client.Region)
 	if err != nil {
 		return err
 	}
-	return e.client.AskFirst(ctx, client.Router, routers, call)
+	return e.client.Ask(ctx, client.Region, node, func(ctx context.Context, conn *client.Conn) error {
+		return ask(ctx, conn.Region())
+	})
 }
-
-// Old names, for the commands that do not use the new ones yet. The last user deletes each.
-type (
-	coverages    = coverage.Entries
-	silentRegion = coverage.Silent
-)
-
-var (
-	fromCoverage   = coverage.EntriesOf
-	oneCoverage    = coverage.EntryOf
-	ageText        = coverage.AgeText
-	generationText = wire.GenerationText
-)
-
-func sinceText(ageMS int64) string { return coverage.SinceText(time.Now(), ageMS) }

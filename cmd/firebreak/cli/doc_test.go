@@ -13,10 +13,14 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
+	"github.com/firebreak-dev/firebreak/internal/ops/canary"
+	"github.com/firebreak-dev/firebreak/internal/ops/explain"
 	"github.com/firebreak-dev/firebreak/internal/ops/load"
+	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 	"github.com/firebreak-dev/firebreak/internal/ops/query"
 	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 	"github.com/firebreak-dev/firebreak/internal/ops/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/watch"
 	"github.com/firebreak-dev/firebreak/router/history"
 )
 
@@ -43,7 +47,7 @@ func documented(t *testing.T) map[string]bool {
 func TestEveryKeyOfTheJSONIsDocumented(t *testing.T) {
 	words := documented(t)
 	for _, v := range []any{
-		survey.Process{}, forgotten{}, trouble.Trouble{}, listedApp{}, listedContext{}, foundRegion{}, whereAnswer{}, explanation{}, aboutBundle{}, history.Change{}, query.Answer{}, coverage.Entry{}, machine{}, Derived{}, writeAnswer{}, event{}, waitAnswer{}, withheldCells{}, verifyAnswer{}, canaryAnswer{},
+		survey.Process{}, forgotten{}, trouble.Trouble{}, listedApp{}, listedContext{}, foundRegion{}, whereAnswer{}, explain.Answer{}, aboutBundle{}, history.Change{}, query.Answer{}, coverage.Entry{}, machine.Machine{}, machine.Written{}, watch.Event{}, waitAnswer{}, withheldCells{}, verifyAnswer{}, canary.Answer{},
 		schemaPlan{}, schemaStatus{}, schemaDifference{}, rolledRegion{}, schemaChange{}, query.Executed{}, query.Event{}, shell.Result{}, load.Result{}, corrosion.Event{}, corrosion.Comparison{},
 		devfile.Dev{}, devfile.Node{},
 	} {

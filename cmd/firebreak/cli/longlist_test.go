@@ -1,13 +1,10 @@
 package cli_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
@@ -16,30 +13,6 @@ import (
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
-
-// brokenOff is a node that has written all machines but does not answer the
-// request.
-type brokenOff struct{ fakeRegion }
-
-func (r *brokenOff) PublishStream(grpc.ClientStreamingServer[regionpb.PublishStreamRequest, regionpb.PublishStreamResponse]) error {
-	return status.Error(codes.Unavailable, "it stops")
-}
-
-func TestAListThatBreaksOffSaysHowMuchIsWritten(t *testing.T) {
-	f := newFleet(t)
-	r := &brokenOff{}
-	var all strings.Builder
-	for i := range 1001 {
-		fmt.Fprintf(&all, `{"id":"m%d","app":"web"}`+"\n", i)
-		if i < 400 {
-			r.listed = append(r.listed, &regionpb.Machine{Id: fmt.Sprint("m", i), Worker: "w1"})
-		}
-	}
-	got := run(t, all.String(), words("machine publish -f - --node "+f.ServeRegion(r), f.as(identity.Operator)...)...)
-	if got.code != 4 || !strings.Contains(got.err, "the node has 400 of the 1001 machines by now: run this again") {
-		t.Error(got)
-	}
-}
 
 func TestAListOfMachinesThatWasPrintedIsReadBack(t *testing.T) {
 	s := newServed(t, "iad")

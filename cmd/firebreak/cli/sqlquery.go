@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/ops/query"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
@@ -63,7 +64,7 @@ func printQuery(p *printer, a query.Answer) error {
 		return err
 	}
 	p.warnUncovered(a.Coverage)
-	return cmp.Or(a.Err(), answerError(true, a.Enough()))
+	return cmp.Or(a.Err(), client.AnswerError(true, a.Enough()))
 }
 
 // queryTable returns the heading and the rows of an answer. If rows name their regions, these are

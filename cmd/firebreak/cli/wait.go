@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -30,7 +31,7 @@ type waitAnswer struct {
 	Lacks   []missingWrite `json:"lacks"`
 }
 
-func (e *env) waitCommand() *cobra.Command {
+func waitCommand(e *env) *cobra.Command {
 	var scope string
 	c := e.withNodeFlags(&cobra.Command{
 		Use:   "wait POINT...",
@@ -40,7 +41,8 @@ write print it, or ACTOR_ID:VERSION, as transactions under /v1 return it.
 
 Exit code 0: they have arrived. 1: not within --timeout; the missing writes are
 printed with the nodes that lack them.`,
-		Args: cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		Example: `  firebreak wait w1/1/00c0ffee00c0ffee@42 --scope region --node iad/iad-1`,
+		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			req := &regionpb.WaitRequest{TimeoutMs: e.client.Timeout().Milliseconds()}
 			switch scope {
@@ -62,8 +64,17 @@ printed with the nodes that lack them.`,
 				}
 				req.Points = append(req.Points, p)
 			}
-			e.client = e.client.WithTimeout(e.client.Timeout() + waitMargin)
-			return e.onNode(c.Context(), func(ctx context.Context, n regionpb.RegionServiceClient) error { return e.wait(ctx, n, req) })
+			patient := e.client.WithTimeout(e.client.Timeout() + waitMargin)
+			return patient.AskNode(c.Context(), client.Region, func(ctx context.Context, conn *client.Conn) error {
+				r, err := conn.Region().Wait(ctx, req)
+				if err != nil {
+					return err
+				}
+				if err := printWait(&e.printer, r); err != nil || r.GetReached() {
+					return err
+				}
+				return exit.With(exit.Failed, errors.New("not reached in time"))
+			})
 		},
 	})
 	c.Flags().StringVar(&scope, "scope", "node", "node (the one asked) or region (all its live nodes)")
@@ -75,38 +86,22 @@ printed with the nodes that lack them.`,
 // deadline ends first and its answer says what is missing.
 const waitMargin = 3 * time.Second
 
-func (e *env) wait(ctx context.Context, n regionpb.RegionServiceClient, req *regionpb.WaitRequest) error {
-	r, err := n.Wait(ctx, req)
-	if err != nil {
-		return err
-	}
+func printWait(p *printer, r *regionpb.WaitResponse) error {
 	a := waitAnswer{Reached: r.GetReached(), Lacks: []missingWrite{}}
+	var rows [][]string
 	for _, l := range r.GetLacks() {
 		one := missingWrite{Node: l.GetNode(), Reason: l.GetReason()}
 		if l.GetPoint() != nil { // otherwise the reason names the write
-			one.Point = pointTexts([]*clusterpb.Point{l.GetPoint()})[0]
+			one.Point = client.PointTexts([]*clusterpb.Point{l.GetPoint()})[0]
 		}
-		a.Lacks = append(a.Lacks, one)
+		a.Lacks, rows = append(a.Lacks, one), append(rows, []string{one.Node, one.Point, one.Reason})
 	}
-	if e.format != formatTable {
-		if err := e.json(a); err != nil {
-			return err
+	return p.print(a, func() error {
+		if len(rows) == 0 {
+			return nil
 		}
-	} else {
-		var rows [][]string
-		for _, l := range a.Lacks {
-			rows = append(rows, []string{l.Node, l.Point, l.Reason})
-		}
-		if len(rows) > 0 {
-			if err := e.table([]string{"NODE", "LACKS", "BECAUSE"}, rows); err != nil {
-				return err
-			}
-		}
-	}
-	if !a.Reached {
-		return exit.With(exit.Failed, errors.New("not reached in time"))
-	}
-	return nil
+		return p.table([]string{"NODE", "LACKS", "BECAUSE"}, rows)
+	})
 }
 
 // parsePoint parses node/boot/bits@version.

@@ -1,27 +1,27 @@
 package cli
 
 import (
-	"context"
-	"errors"
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
-	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/ops/worker"
 )
 
-func (e *env) workerCommand() *cobra.Command {
+func workerCommand(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "worker", Short: "Drain workers, or remove them"}
+	c.AddCommand(evictCommand(e), workerDrainCommand(e), workerUndrainCommand(e))
+	return c
+}
+
+func evictCommand(e *env) *cobra.Command {
 	var shrink bool
-	evict := e.withTargetFlags(&cobra.Command{
+	c := e.withTargetFlags(&cobra.Command{
 		Use: "evict WORKER", Short: "Remove a worker that will not come back",
 		Long: `Remove a worker that will not come back. Send the command to any other node of its
 region (--node), or through a router to the one region that misses the worker. If
@@ -35,131 +35,64 @@ and its daemon is asked which machines run.
 
 Exit code 1: the worker's node runs, or it has machines and --allow-shrink is
 missing. 3: the worker is unknown.`,
-		Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		Example: `  firebreak worker evict iad-3 --allow-shrink --node iad/iad-1`,
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			region, worker, of := strings.Cut(args[0], "/")
-			if !of {
-				region, worker = "", args[0]
+			w, err := worker.Evict(c.Context(), e.client, args[0], shrink)
+			if err != nil {
+				return err
 			}
-			ask := func(ctx context.Context, a adminpb.AdminServiceClient) error {
-				return e.evictWorker(ctx, a, worker, shrink)
-			}
-			if !e.client.HasNode() {
-				return e.inRegionOf(c.Context(), region, worker, ask)
-			}
-			if of {
-				if err := e.checkNodeIsIn(c.Context(), region); err != nil {
-					return err
-				}
-			}
-			return e.onAdmin(c.Context(), ask)
+			return e.print(w, e.line("%s is evicted; %d machines went with it", w.Worker, w.Machines))
 		},
 	}, aRouter|aNode)
-	evict.Flags().BoolVar(&shrink, "allow-shrink", false, "remove the worker even if it has machines; they get no traffic any more")
-	c.AddCommand(evict, e.drainCommand(false), e.drainCommand(true))
+	c.Flags().BoolVar(&shrink, "allow-shrink", false,
+		"remove the worker even if it has machines; they get no traffic any more")
 	return c
 }
 
-// checkNodeIsIn returns an error unless the node that the flags name belongs to a region.
-func (e *env) checkNodeIsIn(ctx context.Context, region string) error {
-	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
-	defer cancel()
-	node, err := e.client.Node(client.Region)
-	if err != nil {
-		return err
-	}
-	var own string
-	err = e.client.Ask(ctx, client.Region, node, func(ctx context.Context, conn *client.Conn) error {
-		s, err := conn.Region().Status(ctx, &regionpb.StatusRequest{})
-		own = s.GetRegion()
-		return err
+func workerDrainCommand(e *env) *cobra.Command {
+	cfg := worker.DrainConfig{Report: remainingPrinter(&e.printer)}
+	c := e.withNodeFlags(&cobra.Command{
+		Use: "drain", Short: "Send new traffic to other workers first", Args: cobra.NoArgs,
+		Long: `List the machines of the node's worker last in every answer, so that new traffic
+goes to other workers. A machine that is the last one of its app continues to serve.
+
+Then hand each machine over: run 'firebreak machine takeover' on another worker, or
+publish a new machine there and withdraw this one. --wait prints how many machines
+are left until there are none. 'firebreak worker undrain' reverses the command.
+
+Exit code 1: after --wait, machines are left.`,
+		Example: `  firebreak worker drain --node iad/iad-3`,
+		RunE:    func(c *cobra.Command, _ []string) error { return worker.Drain(c.Context(), e.client, cfg) },
 	})
-	if err == nil && own != region {
-		return exit.With(exit.Usage, fmt.Errorf("this node belongs to region %s: ask a node of %s, or a router", own, region))
-	}
-	return err
+	cmdflag.Positive(c.Flags(), &cfg.Wait, "wait", 0,
+		"print the number of remaining machines until there are none, at most for this long")
+	return c
 }
 
-// inRegionOf calls ask with a gateway of the region that misses a worker. If no
-// region misses it, the region where it runs is asked, and refuses. If several
-// regions have a missing worker of that name, the user must name the region.
-func (e *env) inRegionOf(ctx context.Context, region, worker string, ask func(context.Context, adminpb.AdminServiceClient) error) error {
-	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
-	defer cancel()
-	regions, err := e.client.Gateways(ctx)
-	if err != nil {
-		return err
-	}
-	if region != "" {
-		regions = slices.DeleteFunc(regions, func(r client.Gateways) bool { return r.Region != region })
-	}
-	members, silent := make([]*regionpb.Member, len(regions)), make([]error, len(regions))
-	var g errgroup.Group
-	for i, r := range regions {
-		g.Go(func() error {
-			silent[i] = e.client.AskFirst(ctx, client.Region, r.Endpoints, func(ctx context.Context, conn *client.Conn) error {
-				s, err := conn.Region().Status(ctx, &regionpb.StatusRequest{})
-				if s.GetNode() == worker { // a node does not list itself as a member
-					members[i] = &regionpb.Member{State: "alive"}
-				}
-				for _, m := range s.GetMembers() {
-					if m.GetNode() == worker {
-						members[i] = m
-					}
-				}
-				return err
-			})
-			return nil
-		})
-	}
-	_ = g.Wait()
-	var found, running []client.Gateways
-	var missing *regionpb.Member
-	for i, r := range regions {
-		switch members[i].GetState() {
-		case "":
-		case "alive", "suspected":
-			running = append(running, r)
-		default:
-			found, missing = append(found, r), members[i]
-		}
-	}
-	if len(found) == 0 {
-		found = running
-	}
-	switch {
-	case len(found) == 1 && errors.Join(silent...) == nil:
-		if missing != nil {
-			if err := e.checkSilent(ctx, found[0].Region, worker, missing.GetAddress()); err != nil {
-				return err
-			}
-		}
-		return e.client.AskFirst(ctx, client.Region, found[0].Endpoints, func(ctx context.Context, conn *client.Conn) error {
-			return ask(ctx, conn.Admin())
-		})
-	case len(found) > 0:
-		return exit.With(exit.Usage, fmt.Errorf("worker %q may be missing in several regions: give it as REGION/%s", worker, worker))
-	case errors.Join(silent...) != nil:
-		return exit.With(exit.Partial, fmt.Errorf("no region that answers misses a worker %q: %w", worker, errors.Join(silent...)))
-	}
-	return exit.With(exit.NotFound, fmt.Errorf("no region misses a worker %q", worker))
+func workerUndrainCommand(e *env) *cobra.Command {
+	cfg := worker.DrainConfig{Undo: true, Report: remainingPrinter(&e.printer)}
+	return e.withNodeFlags(&cobra.Command{
+		Use: "undrain", Short: "Undo 'worker drain'", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return worker.Drain(c.Context(), e.client, cfg) },
+	})
 }
 
-func (e *env) evictWorker(ctx context.Context, a adminpb.AdminServiceClient, worker string, shrink bool) error {
-	r, err := a.EvictWorker(ctx, &adminpb.EvictWorkerRequest{Worker: worker, AllowShrink: shrink})
-	if s := status.Convert(err); s.Code() == codes.NotFound {
-		return exit.With(exit.NotFound, errors.New(s.Message()))
+func remainingPrinter(p *printer) func(worker.Remaining) error {
+	return func(r worker.Remaining) error {
+		state := "gets traffic as others do"
+		if r.Draining {
+			state = "is draining"
+		}
+		line := fmt.Sprintf("worker %s %s; %d machines are on it", r.Worker, state, r.Machines)
+		largestFirst := func(a, b string) int { return cmp.Or(r.Apps[b]-r.Apps[a], cmp.Compare(a, b)) }
+		var apps []string
+		for _, app := range slices.SortedFunc(maps.Keys(r.Apps), largestFirst) {
+			apps = append(apps, fmt.Sprintf("%s %d", app, r.Apps[app]))
+		}
+		if len(apps) > 0 {
+			line += ": " + trouble.Abbreviate(apps)
+		}
+		return p.print(r, p.line("%s", line))
 	}
-	if err != nil {
-		return err
-	}
-	if e.format != formatTable {
-		return e.json(struct {
-			Worker   string `json:"worker"`
-			Boot     uint64 `json:"boot"`
-			Machines uint64 `json:"machines"`
-		}{worker, r.GetBoot(), r.GetMachines()})
-	}
-	_, err = fmt.Fprintf(e.out, "%s is evicted; %d machines went with it\n", worker, r.GetMachines())
-	return err
 }

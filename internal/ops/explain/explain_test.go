@@ -1,9 +1,14 @@
-package cli
+package explain
 
 import (
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/ops/canary"
+	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/history"
 )
 
 func TestExplainNamesOnlyTheHoldsThatConcernTheApp(t *testing.T) {
@@ -20,12 +25,47 @@ func TestExplainNamesOnlyTheHoldsThatConcernTheApp(t *testing.T) {
 		{"iad", "w1", "api", "app", 0},
 		{"iad", "w1", "api", "machine", 0},
 	} {
-		m := explainedMachine{machine: fromMachine(&regionpb.Machine{Worker: "w1"})}
+		m := Machine{Machine: machine.FromProto(&regionpb.Machine{Worker: "w1"})}
 		m.Region = "iad"
-		x := explanation{App: "web", Machines: []explainedMachine{m}}
-		x.explainHolds([]hold{{Region: tt.region, Worker: tt.worker, App: tt.app, Scope: tt.scope}})
+		x := Answer{App: "web", Machines: []Machine{m}}
+		x.explainHolds([]canary.Hold{{Region: tt.region, Worker: tt.worker, App: tt.app, Scope: tt.scope}})
 		if len(x.Attention) != tt.want {
 			t.Errorf("%+v: got %v", tt, x.Attention)
+		}
+	}
+}
+
+func TestAnAppIsRememberedThatMovedTogetherWithOthers(t *testing.T) {
+	left := []history.Change{
+		{What: "app", Region: "iad", Name: "api", Text: "left"},
+		{What: "app", Region: "iad", Name: "web", Text: "left"},
+	}
+	all := []history.Change{
+		{What: "app", Region: "iad", Name: "web", Text: "came to"},
+		{What: "node", Region: "iad", Name: "web", Text: "is dead"},
+		history.CombineApps(left),
+	}
+	var got []string
+	for _, c := range changesOf("web", all) {
+		got = append(got, c.String())
+	}
+	if want := "app web left iad; app web came to iad"; strings.Join(got, "; ") != want {
+		t.Errorf("got %q, want %q", strings.Join(got, "; "), want)
+	}
+}
+
+func TestSummarySaysThatMachinesWhoseChecksFailAreTried(t *testing.T) {
+	one := func(routable, traffic bool) Machine {
+		return Machine{Machine: machine.Machine{Derived: &machine.Derived{Routable: routable}}, Traffic: traffic}
+	}
+	const tried = "; as there is no better one, edges try those whose checks fail"
+	for want, machines := range map[string][]Machine{
+		"0 of 1 machines of web get traffic" + tried: {one(false, true)},
+		"1 of 2 machines of web get traffic":         {one(true, true), one(false, false)},
+	} {
+		a := Answer{App: "web", Machines: machines}
+		if got := a.Summary(time.Time{}); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

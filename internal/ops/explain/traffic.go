@@ -1,33 +1,98 @@
-package cli
+package explain
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
-	rule "github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/ops/machine"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/overview"
 )
+
+// Machine is a machine with the reason why it gets traffic or not.
+type Machine struct {
+	machine.Machine
+	Traffic bool   `json:"traffic"` // proxies have it in their list for the service
+	Because string `json:"because"`
+	AgeMS   int64  `json:"age_ms,omitempty"` // how long the reason has applied; zero if unknown
+
+	listed       endpoint.Machine
+	lacksService bool // the machine is routable, but lacks the service
+}
+
+// parseMachine parses a machine of the router's JSON API.
+func parseMachine(raw json.RawMessage) (Machine, error) {
+	var p regionpb.Machine
+	var of struct{ Region string }
+	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(raw, &p); err != nil {
+		return Machine{}, err
+	}
+	if err := json.Unmarshal(raw, &of); err != nil {
+		return Machine{}, err
+	}
+	m := Machine{Machine: machine.FromProto(&p), listed: endpoint.Machine{Machine: &p, Region: of.Region}}
+	m.Region = of.Region
+	return m, nil
+}
+
+// reason says whether the machine is routable, or why not, and for how long that has applied.
+func (m Machine) reason(nodes []overview.Node, region coverage.Entry) (because string, ageMS int64) {
+	const later = "routable, after the others: "
+	var healthAgeMS int64
+	if m.HealthSince > 0 {
+		healthAgeMS = time.Since(time.UnixMilli(m.HealthSince)).Milliseconds()
+	}
+	switch {
+	case !m.Routable && (len(m.WhyNot) == 0 || m.WhyNot[0] == ""):
+		return "its region does not say why", 0
+	case !m.Routable && m.Health == "failing" && strings.Contains(m.WhyNot[0], "health"):
+		return m.WhyNot[0], healthAgeMS
+	case !m.Routable:
+		return m.WhyNot[0], 0
+	case m.listed.Drained:
+		return later + "its region is being drained", 0
+	case m.Draining:
+		return later + "its worker is being drained", 0
+	case m.Suspect:
+		i := slices.IndexFunc(nodes, func(n overview.Node) bool { return n.Region == m.Region && n.Name == m.Worker })
+		if i < 0 || nodes[i].State == "alive" {
+			return later + "its node is silent", 0
+		}
+		return later + "its node is " + nodes[i].State, nodes[i].StateAgeMS
+	case m.Health == "warning":
+		return later + "its health checks give a warning", healthAgeMS
+	case m.Contested:
+		return "routable, and contested: another worker runs it too", 0
+	case !region.Covered():
+		return "routable, as its region was last heard", region.AgeMS
+	}
+	return "routable", 0
+}
 
 // chooseMachines marks the machines that get the traffic of a service, as proxies in a
 // locality choose them, and puts them first in that order. It says why a routable machine gets
 // none. An empty service means http, unless no machine has a port.
-func (x *explanation) chooseMachines(locality, service string) {
-	var all []rule.Machine
-	var candidates []rule.Endpoint
-	for _, m := range x.Machines {
+func (a *Answer) chooseMachines(locality, service string) {
+	var all []endpoint.Machine
+	a.Service = service
+	for _, m := range a.Machines {
 		all = append(all, m.listed)
-		if e, ok := m.listed.Endpoint(); ok {
-			candidates = append(candidates, e)
+		e, candidate := m.listed.Endpoint()
+		if service == "" && candidate && len(e.Services) > 0 {
+			a.Service = "http"
 		}
 	}
-	if x.Service = service; service == "" && slices.ContainsFunc(candidates, func(e rule.Endpoint) bool { return len(e.Services) > 0 }) {
-		x.Service = "http"
-	}
-	selector := rule.Parse(x.Service)
-	chosen, _ := rule.Choose(all, locality, x.Service)
+	selector := endpoint.Parse(a.Service)
+	chosen, _ := endpoint.Choose(all, locality, a.Service)
 	places := map[[3]string]int{} // from 1
 	owners := map[string]string{} // address and port → machine
 	for i, m := range chosen {
@@ -36,32 +101,34 @@ func (x *explanation) chooseMachines(locality, service string) {
 			owners[socket] = m.GetId()
 		}
 	}
-	place := func(m explainedMachine) int {
+	place := func(m Machine) int {
 		return cmp.Or(places[[3]string{m.Region, m.Worker, m.ID}], len(chosen)+1)
 	}
-	for i := range x.Machines {
-		m := &x.Machines[i]
+	for i := range a.Machines {
+		m := &a.Machines[i]
 		e, _ := m.listed.Endpoint()
 		_, hasService := selector.Of(&e)
-		switch m.Traffic = place(*m) <= len(chosen); {
+		m.Traffic = place(*m) <= len(chosen)
+		switch {
 		case m.Traffic && e.Failing:
 			m.Because += "; it is tried last, because no healthy machine is sure to answer"
 		case m.Traffic || !m.Routable:
-		case !hasService && x.Service != "":
-			m.Because, m.AgeMS, m.lacksService = fmt.Sprintf("it has no service %s%s", x.Service, onlyText(e.Services)), 0, true
+		case !hasService && a.Service != "":
+			m.Because, m.AgeMS = "it has no service "+a.Service+onlyText(e.Services), 0
+			m.lacksService = true
 		default:
 			socket := cmp.Or(sockets(m.listed, selector)...)
 			m.Because, m.AgeMS = fmt.Sprintf("machine %s has %s too, and comes first", owners[socket], socket), 0
 		}
 	}
-	slices.SortStableFunc(x.Machines, func(a, b explainedMachine) int { return place(a) - place(b) })
+	slices.SortStableFunc(a.Machines, func(x, y Machine) int { return place(x) - place(y) })
 }
 
 // sockets returns a machine's addresses, with the port of the service if it has one.
-func sockets(m rule.Machine, selector rule.Selector) (out []string) {
+func sockets(m endpoint.Machine, selector endpoint.Selector) (out []string) {
 	e, _ := m.Endpoint()
 	service, ok := selector.Of(&e)
-	for addr := range rule.Addresses(&e) {
+	for addr := range endpoint.Addresses(&e) {
 		if ok {
 			out = append(out, netip.AddrPortFrom(addr, uint16(service.Port)).String())
 		} else {
@@ -72,38 +139,14 @@ func sockets(m rule.Machine, selector rule.Selector) (out []string) {
 }
 
 // onlyText names the services that a machine has instead of the wanted one.
-func onlyText(services []rule.Service) string {
+func onlyText(services []endpoint.Service) string {
 	if len(services) == 0 {
 		return ", and no other port"
 	}
 	var names []string
 	for _, s := range services {
-		names = append(names, rule.Format(s))
+		names = append(names, endpoint.Format(s))
 	}
 	slices.Sort(names)
 	return ", only " + strings.Join(slices.Compact(names), ", ")
-}
-
-// explainLackingService adds a problem if machines are routable, and none has the service.
-func (x *explanation) explainLackingService() {
-	var places []string
-	other := ""
-	for _, m := range x.Machines {
-		if m.Traffic && x.Service != "" {
-			return
-		}
-		if m.lacksService || m.Traffic {
-			places = append(places, trouble.NodePath(m.Region, m.Worker))
-			if e, _ := m.listed.Endpoint(); other == "" && len(e.Services) > 0 {
-				other = rule.Format(e.Services[0])
-			}
-		}
-	}
-	switch {
-	case len(places) == 0:
-	case x.Service == "":
-		x.add(trouble.AppHasNoPort, places, nil)
-	default:
-		x.add(trouble.AppLacksService, places, trouble.Args{"app": x.App, "service": x.Service, "other": other})
-	}
 }

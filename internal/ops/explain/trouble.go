@@ -1,67 +1,73 @@
-package cli
+package explain
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/ops/canary"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
 // findAttention collects the problems that keep traffic away. If the fleet already has a
 // trouble about the place, it uses that one, which names the remedy.
-func (x *explanation) findAttention(around overview.Fleet, holds []hold) {
-	about := map[string]bool{around.Router.Name: !x.Complete}
-	for _, r := range x.Regions {
-		about["region "+r.Region] = x.explainRegion(r, around, holds)
+func (a *Answer) findAttention(around overview.Fleet, holds []canary.Hold) {
+	about := map[string]bool{around.Router.Name: !a.Complete}
+	for _, r := range a.Regions {
+		about["region "+r.Region] = a.explainRegion(r, around, holds)
 	}
-	for _, m := range x.Machines {
+	for _, m := range a.Machines {
 		if m.Routable && m.Suspect && !m.Draining {
 			about[trouble.NodePath(m.Region, m.Worker)] = true
 		}
 	}
-	x.explainIdle()
-	x.explainLackingService()
-	x.explainContested()
-	for _, a := range around.Alarms {
-		if a.Kind != trouble.Held && isAt(a, func(place string) bool { return about[place] }) { // explainHolds adds those
-			x.Attention = append(x.Attention, a)
+	a.explainIdle()
+	a.explainLackingService()
+	a.explainContested()
+	for _, t := range around.Alarms {
+		if t.Kind != trouble.Held && isAt(t, func(place string) bool { return about[place] }) { // explainHolds adds holds
+			a.Attention = append(a.Attention, t)
 		}
 	}
-	x.explainHolds(holds)
+	a.explainHolds(holds)
 }
 
-func (x *explanation) add(cause trouble.Cause, where []string, args trouble.Args) {
-	x.Attention = append(x.Attention, trouble.New(cause, slices.Compact(slices.Sorted(slices.Values(where))), args))
+func (a *Answer) add(cause trouble.Cause, where []string, args trouble.Args) {
+	a.Attention = append(a.Attention, trouble.New(cause, slices.Compact(slices.Sorted(slices.Values(where))), args))
 }
 
 // explainRegion adds the problems of a region's answer. It reports whether the fleet's troubles
 // about the region explain why the answer is not complete.
-func (x *explanation) explainRegion(r explainedRegion, around overview.Fleet, holds []hold) (byFleet bool) {
-	c, where := x.Coverage[r.Region], []string{"region " + r.Region}
-	isHeld := slices.ContainsFunc(holds, func(h hold) bool { return h.Region == r.Region && x.affectedBy(h) })
+func (a *Answer) explainRegion(r Region, around overview.Fleet, holds []canary.Hold) (byFleet bool) {
+	c, where := a.Coverage[r.Region], []string{"region " + r.Region}
+	isHeld := slices.ContainsFunc(holds, func(h canary.Hold) bool {
+		return h.Region == r.Region && a.affectedBy(h)
+	})
 	switch {
 	case c.State == "held":
-		x.add(trouble.AppWithdrawalHeld, where, trouble.Args{"region": r.Region})
+		a.add(trouble.AppWithdrawalHeld, where, trouble.Args{"region": r.Region})
 	case c.Covered():
 	case alarmOf(around, where[0]) != nil:
 		byFleet = true
 	case !isHeld:
-		x.add(trouble.AppNotCovered, where, trouble.Args{"region": r.Region, "detail": strings.Trim(r.Because+"; "+c.Detail, "; ")})
+		detail := strings.Trim(r.Because+"; "+c.Detail, "; ")
+		a.add(trouble.AppNotCovered, where, trouble.Args{"region": r.Region, "detail": detail})
 	}
 	if c.Withheld > 0 {
-		x.add(trouble.AppRowsWithheld, where, trouble.Args{"count": strconv.FormatUint(uint64(c.Withheld), 10)})
+		a.add(trouble.AppRowsWithheld, where, trouble.Args{"count": strconv.FormatUint(c.Withheld, 10)})
 	}
 	return byFleet
 }
 
 // explainIdle adds the machines that are started and get no traffic, by reason.
-func (x *explanation) explainIdle() {
+func (a *Answer) explainIdle() {
 	var reasons []string
 	ids, places := map[string][]string{}, map[string][]string{}
-	for _, m := range x.Machines {
+	for _, m := range a.Machines {
 		if m.Contested || m.State != "started" || m.Routable && (m.Traffic || m.lacksService) {
 			continue
 		}
@@ -72,14 +78,41 @@ func (x *explanation) explainIdle() {
 		places[m.Because] = append(places[m.Because], trouble.NodePath(m.Region, m.Worker))
 	}
 	for _, reason := range reasons {
-		x.add(trouble.MachineIdle, places[reason], trouble.Args{"machines": trouble.Abbreviate(ids[reason]), "machine": ids[reason][0], "reason": reason})
+		a.add(trouble.MachineIdle, places[reason], trouble.Args{
+			"machines": trouble.Abbreviate(ids[reason]), "machine": ids[reason][0], "reason": reason,
+		})
+	}
+}
+
+// explainLackingService adds a problem if machines are routable, and none has the service.
+func (a *Answer) explainLackingService() {
+	var places []string
+	other := ""
+	for _, m := range a.Machines {
+		if m.Traffic && a.Service != "" {
+			return
+		}
+		if m.lacksService || m.Traffic {
+			places = append(places, trouble.NodePath(m.Region, m.Worker))
+			e, _ := m.listed.Endpoint()
+			if other == "" && len(e.Services) > 0 {
+				other = endpoint.Format(e.Services[0])
+			}
+		}
+	}
+	switch {
+	case len(places) == 0:
+	case a.Service == "":
+		a.add(trouble.AppHasNoPort, places, nil)
+	default:
+		a.add(trouble.AppLacksService, places, trouble.Args{"app": a.App, "service": a.Service, "other": other})
 	}
 }
 
 // explainContested adds the machines that run more than once.
-func (x *explanation) explainContested() {
+func (a *Answer) explainContested() {
 	copies := map[string][]string{} // REGION/WORKER by id
-	for _, m := range x.Machines {
+	for _, m := range a.Machines {
 		if m.Contested {
 			copies[m.ID] = append(copies[m.ID], trouble.NodePath(m.Region, m.Worker))
 		}
@@ -92,20 +125,53 @@ func (x *explanation) explainContested() {
 		other, sameRegion := strings.CutPrefix(last, region+"/")
 		switch {
 		case len(places) == 1: // the other copy belongs to another app
-			x.add(trouble.MachineIdle, places, trouble.Args{"machines": id, "machine": id, "reason": "another worker runs a machine with this id"})
+			a.add(trouble.MachineIdle, places, trouble.Args{
+				"machines": id, "machine": id, "reason": "another worker runs a machine with this id",
+			})
 		case sameRegion:
 			args["region"], args["worker"], args["other"] = region, worker, other
-			x.add(trouble.MachineContested, places, args)
+			a.add(trouble.MachineContested, places, args)
 		default:
 			args["worker"], args["other"] = first, last
-			x.add(trouble.MachineInRegions, places, args)
+			a.add(trouble.MachineInRegions, places, args)
 		}
 	}
 }
 
+// explainHolds adds the holds that keep changes of the app from the router's proxies. These
+// may then route differently than the list of machines says.
+func (a *Answer) explainHolds(holds []canary.Hold) {
+	for i, h := range holds {
+		sameWait := func(o canary.Hold) bool { return !o.Denied && o.Subject() == h.Subject() }
+		if !a.affectedBy(h) || !h.Denied && slices.ContainsFunc(holds[:i], sameWait) {
+			continue
+		}
+		cause, args := trouble.AppChangesWait, trouble.Args{
+			"subject": h.Subject(), "proxies": cmp.Or(trouble.JoinNames(h.Proxies), "proxies"), "rows": h.RowText(),
+		}
+		if h.Denied {
+			cause, args = trouble.MachineDenied, trouble.Args{"row": h.RowText()}
+		} else if slices.ContainsFunc(holds[i+1:], sameWait) {
+			args["rows"] = "some of them"
+		}
+		t := trouble.New(cause, []string{a.Router}, args)
+		t.SinceMS = h.Since
+		a.Attention = append(a.Attention, t)
+	}
+}
+
+// affectedBy reports whether a hold keeps changes of the app back. Only older routers hold a whole
+// worker or region, and with it machines of other apps than the row's.
+func (a *Answer) affectedBy(h canary.Hold) bool {
+	return h.App == a.App || slices.ContainsFunc(a.Machines, func(m Machine) bool {
+		return m.Region == h.Region && (h.Scope == "region" || h.Scope == "worker" && m.Worker == h.Worker)
+	})
+}
+
 // isAt reports whether a trouble, or one that follows from it, is at a place that matches.
 func isAt(t trouble.Trouble, match func(place string) bool) bool {
-	return slices.ContainsFunc(t.Where, match) || slices.ContainsFunc(t.Effects, func(e trouble.Trouble) bool { return isAt(e, match) })
+	return slices.ContainsFunc(t.Where, match) ||
+		slices.ContainsFunc(t.Effects, func(e trouble.Trouble) bool { return isAt(e, match) })
 }
 
 // alarmOf returns the fleet's first trouble that concerns a place, or nil.

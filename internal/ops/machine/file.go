@@ -1,4 +1,4 @@
-package cli
+package machine
 
 import (
 	"bufio"
@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"reflect"
-	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -27,52 +26,44 @@ const (
 	maxLine     = 1 << 20
 )
 
-// machineList holds the machines of a file. If 'machine list' has printed the
-// file, it may contain machines of several workers.
-type machineList struct {
-	machines []*regionpb.Machine
-	printed  bool
+// List holds the machines that a command writes.
+type List struct {
+	Machines []*regionpb.Machine
+	printed  bool // 'machine list' has printed the file, so it may contain machines of several workers
 }
 
-// ofWorker returns the machines of one worker. A list that a person wrote names
-// no workers, so it returns all of them.
-func (l machineList) ofWorker(worker string) []*regionpb.Machine {
-	return slices.DeleteFunc(slices.Clone(l.machines), func(m *regionpb.Machine) bool { return l.printed && m.GetWorker() != worker })
-}
-
-// forTakeover returns the machines without their previous workers, so that
+// ForTakeover returns the machines without their previous workers, so that
 // another worker can take them over.
-func (l machineList) forTakeover() []*regionpb.Machine {
-	for _, m := range l.machines {
-		if l.printed {
+func (l List) ForTakeover() []*regionpb.Machine {
+	if l.printed {
+		for _, m := range l.Machines {
 			m.Worker = ""
 		}
 	}
-	return l.machines
+	return l.Machines
 }
 
-// readMachines reads NDJSON with one machine per line from a file, or from
-// standard input for "-". It checks the whole file first: if a line is invalid,
-// nothing is sent, and the error names the line.
-func (e *env) readMachines(file string) (machineList, error) {
-	in, name := e.in, "standard input"
+// ReadFile reads NDJSON with one machine per line from a file, or from stdin for "-".
+// If a line is invalid, the error names it.
+func ReadFile(file string, stdin io.Reader) (List, error) {
+	in, name := stdin, "standard input"
 	if file != "-" {
 		name = file
 		f, err := os.Open(file)
 		if err != nil {
-			return machineList{}, exit.With(exit.Usage, err)
+			return List{}, exit.With(exit.Usage, err)
 		}
 		defer f.Close()
 		in = f
 	}
 	machines, err := parseMachines(in)
 	if err != nil {
-		return machineList{}, exit.With(exit.Usage, fmt.Errorf("nothing was sent: %s: %w", name, err))
+		return List{}, exit.With(exit.Usage, fmt.Errorf("nothing was sent: %s: %w", name, err))
 	}
 	return machines, nil
 }
 
-func parseMachines(in io.Reader) (out machineList, err error) {
+func parseMachines(in io.Reader) (out List, err error) {
 	seen := map[string]int{}
 	size := 0
 	lines := bufio.NewScanner(textfile.Lines(in))
@@ -100,10 +91,11 @@ func parseMachines(in io.Reader) (out machineList, err error) {
 			return out, fmt.Errorf("line %d: machine %q is on line %d already", n, m.GetId(), first)
 		}
 		seen[key] = n
-		if size += proto.Size(m); len(out.machines) >= maxMachines || size > maxBytes {
+		size += proto.Size(m)
+		if len(out.Machines) >= maxMachines || size > maxBytes {
 			return out, fmt.Errorf("line %d: over the limit of %d machines and %d bytes", n, maxMachines, maxBytes)
 		}
-		out.machines = append(out.machines, m)
+		out.Machines = append(out.Machines, m)
 	}
 	if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
 		return out, fmt.Errorf("line %d: longer than %d bytes", n+1, maxLine)
@@ -114,20 +106,22 @@ func parseMachines(in io.Reader) (out machineList, err error) {
 }
 
 // parseMachine parses one line of machine publish or reconcile. It accepts only
-// the keys of [machine]. The default state is started. If 'machine list' has
+// the keys of [Machine]. The default state is started. If 'machine list' has
 // printed the line, it ignores what the node has derived, and returns nil for a
 // machine that has ended.
 func parseMachine(line []byte) (p *regionpb.Machine, printed bool, err error) {
 	if err := jsonvalue.CheckLine(line); err != nil {
 		return nil, false, err
 	}
-	var m machine
+	var m Machine
 	dec := json.NewDecoder(bytes.NewReader(line))
 	dec.DisallowUnknownFields()
 	var wrong *json.UnmarshalTypeError
-	switch err := dec.Decode(&m); {
+	err = dec.Decode(&m)
+	switch {
 	case errors.As(err, &wrong) && strings.HasPrefix(wrong.Value, "number "):
-		return nil, false, fmt.Errorf("%s: want a number that is whole and fits, not %s", wrong.Field, strings.TrimPrefix(wrong.Value, "number "))
+		number := strings.TrimPrefix(wrong.Value, "number ")
+		return nil, false, fmt.Errorf("%s: want a number that is whole and fits, not %s", wrong.Field, number)
 	case errors.As(err, &wrong):
 		return nil, false, fmt.Errorf("%s: want %s, not a %s", wrong.Field, expectedType(wrong.Type), wrong.Value)
 	case err != nil:
@@ -137,7 +131,7 @@ func parseMachine(line []byte) (p *regionpb.Machine, printed bool, err error) {
 	case m.Derived != nil && (m.State == "ended" || m.State == "moved"):
 		return nil, true, nil
 	}
-	p, err = m.proto()
+	p, err = m.Proto()
 	return p, m.Derived != nil, err
 }
 

@@ -1,4 +1,9 @@
-package cli
+// Package machine holds the procedures behind 'firebreak machine'. It reads files of machines, writes
+// long lists to a node, and finds or destroys a machine in all regions.
+//
+// A list is checked completely before anything is sent. A result that may lack a region says so,
+// with the exit code for a partial answer.
+package machine
 
 import (
 	"cmp"
@@ -6,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -13,16 +19,16 @@ import (
 	rules "github.com/firebreak-dev/firebreak/region/machine"
 )
 
-// machine is a machine as the commands print and parse it. state, why and
+// Machine is a machine as the commands print and parse it. state, why and
 // health are the enum values of the API in lower case. resources and metadata
 // are JSON objects.
-type machine struct {
+type Machine struct {
 	Worker    string          `json:"worker,omitempty"`
 	ID        string          `json:"id"`
 	App       string          `json:"app"`
 	State     string          `json:"state"`
 	Why       string          `json:"why,omitempty"`
-	Services  []service       `json:"services"`
+	Services  []Service       `json:"services"`
 	Addresses []string        `json:"addresses"`
 	Image     string          `json:"image,omitempty"`
 	Resources json.RawMessage `json:"resources,omitempty"`
@@ -32,7 +38,8 @@ type machine struct {
 	*Derived // set in answers only
 }
 
-type service struct {
+// Service is one port of a machine.
+type Service struct {
 	Name     string `json:"name,omitempty"`
 	Port     uint32 `json:"port"`
 	Protocol string `json:"protocol,omitempty"`
@@ -54,21 +61,24 @@ type Derived struct {
 	WhyNot      []string `json:"why_not,omitempty"`
 }
 
-func fromMachine(m *regionpb.Machine) machine {
-	out := machine{
+// FromProto converts a machine that a node has sent.
+func FromProto(m *regionpb.Machine) Machine {
+	out := Machine{
 		Worker: m.GetWorker(), ID: m.GetId(), App: m.GetApp(), Image: m.GetImage(),
-		State: enumWord(m.GetState().String(), "MACHINE_STATE_"), Why: enumWord(m.GetWhy().String(), "END_WHY_"),
-		Health: enumWord(m.GetHealth().String(), "HEALTH_STATUS_"), Services: []service{}, Addresses: append([]string{}, m.GetAddresses()...),
+		State:    enumWord(m.GetState().String(), statePrefix),
+		Why:      enumWord(m.GetWhy().String(), "END_WHY_"),
+		Health:   enumWord(m.GetHealth().String(), healthPrefix),
+		Services: []Service{}, Addresses: append([]string{}, m.GetAddresses()...),
+		Resources: rawJSON(m.GetResources()), Metadata: rawJSON(m.GetMetadata()),
 		Derived: &Derived{
 			Epoch: m.GetEpoch(), Grant: m.GetGrant(), MovedTo: m.GetMovedTo(), HealthSince: m.GetHealthSinceUnixMs(),
-			Current: m.GetCurrent(), Routable: m.GetRoutable(), Suspect: m.GetSuspect(), Draining: m.GetDraining(), Contested: m.GetContested(),
-			Unconfirmed: m.GetUnconfirmed(), WhyNot: m.GetWhyNot(),
+			Current: m.GetCurrent(), Routable: m.GetRoutable(), Suspect: m.GetSuspect(), Draining: m.GetDraining(),
+			Contested: m.GetContested(), Unconfirmed: m.GetUnconfirmed(), WhyNot: m.GetWhyNot(),
 		},
 	}
 	for _, s := range m.GetServices() {
-		out.Services = append(out.Services, service{s.GetName(), s.GetPort(), s.GetProtocol()})
+		out.Services = append(out.Services, Service{s.GetName(), s.GetPort(), s.GetProtocol()})
 	}
-	out.Resources, out.Metadata = rawJSON(m.GetResources()), rawJSON(m.GetMetadata())
 	return out
 }
 
@@ -84,35 +94,22 @@ func rawJSON(s string) json.RawMessage {
 	return b
 }
 
-// enumWord returns an enum value without its prefix in lower case, or "" for
-// "unspecified".
-func enumWord(s, prefix string) string {
-	s = strings.ToLower(strings.TrimPrefix(s, prefix))
-	if s == "unspecified" {
-		return ""
-	}
-	return s
-}
-
-// proto converts the machine to a message. It applies the same checks as the
+// Proto converts the machine to a message. It applies the same checks as the
 // node.
-func (m machine) proto() (*regionpb.Machine, error) {
+func (m Machine) Proto() (*regionpb.Machine, error) {
 	out := &regionpb.Machine{
 		Worker: m.Worker, Id: m.ID, App: m.App, Image: m.Image, Addresses: m.Addresses,
 		Resources: string(m.Resources), Metadata: string(m.Metadata),
 	}
-	if m.State == "" {
-		m.State = "started"
-	}
 	if m.Why != "" {
 		return nil, errors.New("why: an end is written by withdraw")
 	}
-	state, err := parseEnum("state", m.State, "MACHINE_STATE_", regionpb.MachineState_value)
-	health, herr := parseEnum("health", m.Health, "HEALTH_STATUS_", regionpb.HealthStatus_value)
+	state, err := ParseState(cmp.Or(m.State, "started"))
+	health, herr := parseEnum("health", m.Health, healthPrefix, regionpb.HealthStatus_value)
 	if err := errors.Join(err, herr); err != nil {
 		return nil, err
 	}
-	out.State, out.Health = regionpb.MachineState(state), regionpb.HealthStatus(health)
+	out.State, out.Health = state, regionpb.HealthStatus(health)
 	for _, s := range m.Services {
 		out.Services = append(out.Services, &regionpb.Service{Name: s.Name, Port: s.Port, Protocol: s.Protocol})
 	}
@@ -124,17 +121,84 @@ func (m machine) proto() (*regionpb.Machine, error) {
 	return out, nil
 }
 
+// Serves returns the addresses and ports as one text.
+func (m Machine) Serves() string {
+	ports := make([]string, len(m.Services))
+	for i, s := range m.Services {
+		ports[i] = strconv.FormatUint(uint64(s.Port), 10)
+	}
+	return strings.Join(m.Addresses, ",") + ":" + strings.Join(ports, ",")
+}
+
+// Marks returns everything unusual about the machine as one text.
+func (m Machine) Marks() string {
+	if m.Derived == nil {
+		return ""
+	}
+	var out []string
+	for _, mark := range []struct {
+		on   bool
+		word string
+	}{
+		{m.Draining, "draining"}, {m.Suspect && !m.Draining, "suspect"}, {m.Contested, "contested"},
+		{m.Unconfirmed, "unconfirmed"}, {!m.Routable, "not routable"},
+	} {
+		if mark.on {
+			out = append(out, mark.word)
+		}
+	}
+	return strings.Join(append(out, m.WhyNot...), ", ")
+}
+
+// ParseService parses NAME=PORT/PROTOCOL. The name and the protocol are optional.
+func ParseService(s string) (Service, error) {
+	name, rest, ok := strings.Cut(s, "=")
+	if !ok {
+		name, rest = "", s
+	}
+	port, protocol, _ := strings.Cut(rest, "/")
+	n, err := strconv.ParseUint(port, 10, 16)
+	if err != nil {
+		return Service{}, fmt.Errorf("port %q: want 80, 53/udp or http=80/tcp", s)
+	}
+	return Service{name, uint32(n), protocol}, nil
+}
+
+// The prefixes of the API's enum values.
+const (
+	statePrefix  = "MACHINE_STATE_"
+	healthPrefix = "HEALTH_STATUS_"
+)
+
+// ParseState parses a state in lower case. An empty word is "unspecified".
+func ParseState(word string) (regionpb.MachineState, error) {
+	state, err := parseEnum("state", word, statePrefix, regionpb.MachineState_value)
+	return regionpb.MachineState(state), err
+}
+
+// enumWord returns an enum value without its prefix in lower case, or "" for
+// "unspecified".
+func enumWord(s, prefix string) string {
+	s = strings.ToLower(strings.TrimPrefix(s, prefix))
+	if s == "unspecified" {
+		return ""
+	}
+	return s
+}
+
 // parseEnum parses an enum value in lower case. An empty word is "unspecified".
 func parseEnum(what, word, prefix string, values map[string]int32) (int32, error) {
 	if word == "" {
 		return 0, nil
 	}
-	if v, ok := values[prefix+strings.ToUpper(word)]; ok && v != 0 && word == strings.ToLower(word) {
+	v := values[prefix+strings.ToUpper(word)]
+	if v != 0 && word == strings.ToLower(word) {
 		return v, nil
 	}
 	var words []string
 	for name, v := range values {
-		if w := strings.ToLower(strings.TrimPrefix(name, prefix)); v != 0 && w != "moved" && w != "ended" { // only nodes write these
+		w := enumWord(name, prefix)
+		if v != 0 && w != "moved" && w != "ended" { // only nodes write these
 			words = append(words, w)
 		}
 	}

@@ -1,142 +1,78 @@
-package cli
+// Package watch follows the machines of one app through a router. If the router fails, the watch
+// continues with another one at the same position, so no change is lost.
+package watch
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
-	"math/rand/v2"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/spf13/cobra"
-
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/host/printable"
+	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// event is one line of the output of watch.
-type event struct {
-	Event    string    `json:"event"` // machine, gone, reset, synced, status, list, app_synced
-	App      string    `json:"app"`
-	Region   string    `json:"region,omitempty"`
-	Machine  *machine  `json:"machine,omitempty"`
-	Worker   string    `json:"worker,omitempty"`   // gone
-	ID       string    `json:"id,omitempty"`       // gone
-	Ended    *bool     `json:"ended,omitempty"`    // gone: whether its owner has ended it
-	Complete *bool     `json:"complete,omitempty"` // app_synced: the answer is complete; list: the list is current
-	Coverage coverages `json:"coverage,omitempty"` // status: of one region; app_synced: of every region
+// Event is one change of the watched app.
+type Event struct {
+	Event    string           `json:"event"` // machine, gone, reset, synced, status, list, app_synced
+	App      string           `json:"app"`
+	Region   string           `json:"region,omitempty"`
+	Machine  *machine.Machine `json:"machine,omitempty"`
+	Worker   string           `json:"worker,omitempty"`   // gone
+	ID       string           `json:"id,omitempty"`       // gone
+	Ended    *bool            `json:"ended,omitempty"`    // gone: whether its owner has ended it
+	Complete *bool            `json:"complete,omitempty"` // app_synced: the answer is complete; list: it is current
+	Coverage coverage.Entries `json:"coverage,omitempty"` // status: of one region; app_synced: of every region
+
+	machines int
 }
 
-// watcher follows one app. It reconnects when a router fails.
-type watcher struct {
-	env  *env
-	app  string
-	once bool
+// Machines returns the number of machines: after synced in the region, after app_synced in all regions.
+func (e Event) Machines() int { return e.machines }
 
-	position  map[string][]byte // for each region, the position from which the watch continues
-	connected bool              // at least one event has arrived
-	events    int
-	finished  bool // with --once: the result is final
-	machines  map[string]bool
-	missing   map[string]bool // regions that were reported as not covered
+// Config configures App.
+type Config struct {
+	App    string
+	Once   bool              // end after the first app_synced, with the result of Handle
+	Handle func(Event) error // required; an error ends the watch
+	Lost   func(error)       // called before each retry; required
 }
 
-func (e *env) watchCommand() *cobra.Command {
-	w := watcher{env: e, machines: map[string]bool{}, missing: map[string]bool{}, position: map[string][]byte{}}
-	var limit time.Duration
-	var values []string
-	c := e.withOutputFlag(&cobra.Command{
-		Use:   "watch APP | watch SELECT",
-		Short: "Follow an app's machines, or a SELECT on one node",
-		Long: `Follow the machines of an app across regions, until you interrupt it. If the router
-fails, the watch continues with another router at the same position.
-
-An argument with white space is a SELECT: one region node (--node or --socket) sends
-the current rows, and then their changes. If the connection is lost, the watch
-continues after the last change. If the node does not have these changes any more,
-the watch prints "resync" and sends all rows again.
-
---once ends after the current state was printed; for an app, the exit codes are
-those of where.`,
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(c *cobra.Command, args []string) error {
-			ctx := c.Context()
-			if limit > 0 {
-				var cancel context.CancelFunc
-				ctx, cancel = context.WithTimeout(ctx, limit)
-				defer cancel()
-			}
-			if isSelect(args[0]) {
-				return watchSelect(ctx, e, args[0], values, w.once)
-			}
-			if err := fleet.App(args[0]).Check(); err != nil {
-				return exit.With(exit.Usage, err)
-			}
-			if len(values) > 0 {
-				return exit.With(exit.Usage, errors.New("--arg is for a SELECT"))
-			}
-			w.app = args[0]
-			return w.run(ctx)
-		},
-	})
-	e.addTargetFlags(c, aRouter|aNode)
-	c.Flags().StringArrayVar(&values, "arg", nil, `value of the next "?" of the SELECT: a number, null, {"blob":"hex"}, "quoted text" or text`)
-	c.Flags().BoolVar(&w.once, "once", false, "exit after the current state was printed")
-	cmdflag.Positive(c.Flags(), &limit, "for", 0, "exit after this time (default never)")
-	return c
-}
-
-// timeIsUp reports whether ctx has ended or its deadline has passed. gRPC sends the deadline to
-// the server, which may end the stream before the timer of ctx fires.
-func timeIsUp(ctx context.Context) bool {
-	deadline, ok := ctx.Deadline()
-	return ctx.Err() != nil || ok && !time.Now().Before(deadline)
-}
-
-// errSynced ends a watch with --once successfully.
-var errSynced = errors.New("synced")
-
-// run follows the app until ctx ends. If no router answers before the first
-// event, that is an error. Later, run retries.
-func (w *watcher) run(ctx context.Context) error {
-	endpoints, err := w.env.client.Routers()
+// App follows an app until ctx ends. If no router answers before the first event, that is an error.
+func App(ctx context.Context, c *client.Client, cfg Config) error {
+	routers, err := c.Routers()
 	if err != nil {
 		return err
 	}
-	retry := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
-	for {
-		before := w.events
-		err := w.env.client.AskFirst(ctx, client.Router, endpoints, w.follow)
-		switch {
-		case timeIsUp(ctx) && w.once:
-			return exit.With(exit.Partial, errors.New("not synced in time"))
-		case timeIsUp(ctx):
-			return nil
-		case errors.Is(err, errSynced):
-			return nil
-		case w.finished, !w.connected || !client.NoAnswer(err):
-			return err
-		}
-		if before != w.events {
-			retry.Reset()
-		}
-		w.env.note("lost the router, trying again: %v", err)
-		if backoff.Wait(ctx, retry.Next()) != nil {
-			return nil
-		}
-	}
+	w := watcher{cfg: cfg, position: map[string][]byte{}, shown: map[machineKey]bool{}}
+	return client.Stream{
+		Follow: func(ctx context.Context) (bool, error) {
+			w.received = false
+			err := c.AskFirst(ctx, client.Router, routers, w.follow)
+			return w.received, err
+		},
+		Retry: func(err error) bool { return !w.finished && client.NoAnswer(err) },
+		Lost:  cfg.Lost,
+		Once:  cfg.Once,
+	}.Run(ctx)
 }
 
-// follow prints the events of one connection until it ends.
+// watcher is the state of a watch, which outlasts its connections.
+type watcher struct {
+	cfg      Config
+	position map[string][]byte // for each region, the position from which the watch continues
+	shown    map[machineKey]bool
+	received bool // an event has arrived since the last retry
+	finished bool // with Once: the result is final
+}
+
+type machineKey struct{ region, worker, id string }
+
+// follow handles the events of one connection until it ends.
 func (w *watcher) follow(ctx context.Context, conn *client.Conn) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -146,7 +82,8 @@ func (w *watcher) follow(ctx context.Context, conn *client.Conn) error {
 	}
 	hello := &routerpb.WatchHello{Client: "firebreak watch", Position: w.resumePosition()}
 	for _, req := range []*routerpb.WatchRequest{
-		{Part: &routerpb.WatchRequest_Hello{Hello: hello}}, {Part: &routerpb.WatchRequest_AddApp{AddApp: w.app}},
+		{Part: &routerpb.WatchRequest_Hello{Hello: hello}},
+		{Part: &routerpb.WatchRequest_AddApp{AddApp: w.cfg.App}},
 	} {
 		if err := s.Send(req); err != nil && !errors.Is(err, io.EOF) {
 			return err
@@ -159,20 +96,20 @@ func (w *watcher) follow(ctx context.Context, conn *client.Conn) error {
 		} else if err != nil {
 			return err
 		}
-		w.connected = true
-		w.events++
-		if err := w.print(m); err != nil {
+		w.received = true
+		if w.cfg.Once && m.GetAppSynced() != nil {
+			w.finished = true
+			return w.handle(m)
+		}
+		if err := w.handle(m); err != nil {
 			return err
 		}
 		w.savePosition(m)
 		if len(m.GetPosition()) > 0 {
-			ack := &routerpb.WatchRequest{Part: &routerpb.WatchRequest_Ack{Ack: &routerpb.WatchAck{Position: m.GetPosition()}}}
-			if err := s.Send(ack); err != nil && !errors.Is(err, io.EOF) {
+			ack := &routerpb.WatchRequest_Ack{Ack: &routerpb.WatchAck{Position: m.GetPosition()}}
+			if err := s.Send(&routerpb.WatchRequest{Part: ack}); err != nil && !errors.Is(err, io.EOF) {
 				return err
 			}
-		}
-		if end := m.GetAppSynced(); end != nil && w.once {
-			return w.finishOnce(end)
 		}
 	}
 }
@@ -198,102 +135,35 @@ func (w *watcher) resumePosition() []byte {
 	return out
 }
 
-// finishOnce ends a watch with --once.
-func (w *watcher) finishOnce(end *routerpb.AppSynced) error {
-	w.finished = true
-	cs := fromCoverage(end.GetCoverage())
-	w.env.warnUncovered(cs)
-	if len(cs) == 0 && len(w.machines) == 0 {
-		return errNoRegions
-	}
-	if err := answerError(len(w.machines) > 0, end.GetComplete()); err != nil {
-		return err
-	}
-	return errSynced
-}
-
-func (w *watcher) print(m *routerpb.WatchResponse) error {
-	ev := event{App: m.GetApp(), Region: m.GetRegion()}
+// handle converts a message, and passes it on.
+func (w *watcher) handle(m *routerpb.WatchResponse) error {
+	e := Event{App: m.GetApp(), Region: m.GetRegion()}
 	switch k := m.GetEvent().(type) {
 	case *routerpb.WatchResponse_Machine:
-		one := fromMachine(k.Machine)
-		ev.Event, ev.Machine = "machine", &one
-		w.machines[ev.Region+"/"+one.Worker+"/"+one.ID] = true
+		e.Event, e.Machine = "machine", new(machine.FromProto(k.Machine))
+		w.shown[machineKey{e.Region, e.Machine.Worker, e.Machine.ID}] = true
 	case *routerpb.WatchResponse_Gone:
-		ended := k.Gone.GetEnded()
-		ev.Event, ev.Worker, ev.ID, ev.Ended = "gone", k.Gone.GetWorker(), k.Gone.GetId(), &ended
-		delete(w.machines, ev.Region+"/"+ev.Worker+"/"+ev.ID)
+		e.Event, e.Worker, e.ID, e.Ended = "gone", k.Gone.GetWorker(), k.Gone.GetId(), new(k.Gone.GetEnded())
+		delete(w.shown, machineKey{e.Region, e.Worker, e.ID})
 	case *routerpb.WatchResponse_Reset_:
-		ev.Event = "reset"
-		for key := range w.machines {
-			if strings.HasPrefix(key, ev.Region+"/") {
-				delete(w.machines, key)
+		e.Event = "reset"
+		maps.DeleteFunc(w.shown, func(key machineKey, _ bool) bool { return key.region == e.Region })
+	case *routerpb.WatchResponse_Synced:
+		e.Event = "synced"
+		for key := range w.shown {
+			if key.region == e.Region {
+				e.machines++
 			}
 		}
-	case *routerpb.WatchResponse_Synced:
-		ev.Event = "synced"
 	case *routerpb.WatchResponse_Status:
-		ev.Event, ev.Coverage = "status", coverages{m.GetRegion(): oneCoverage(k.Status.GetCoverage())}
+		e.Event, e.Coverage = "status", coverage.Entries{e.Region: coverage.EntryOf(k.Status.GetCoverage())}
 	case *routerpb.WatchResponse_AppSynced:
-		complete := k.AppSynced.GetComplete()
-		ev.Event, ev.Complete, ev.Coverage = "app_synced", &complete, fromCoverage(k.AppSynced.GetCoverage())
+		e.Event, e.Complete = "app_synced", new(k.AppSynced.GetComplete())
+		e.Coverage, e.machines = coverage.EntriesOf(k.AppSynced.GetCoverage()), len(w.shown)
 	case *routerpb.WatchResponse_List:
-		current := k.List.GetCurrent()
-		ev.Event, ev.Complete = "list", &current
+		e.Event, e.Complete = "list", new(k.List.GetCurrent())
 	default:
 		return nil // an event kind of a newer router
 	}
-	if w.env.format != formatTable {
-		return w.env.json(ev)
-	}
-	text := ev.text()
-	switch ev.Event {
-	case "reset":
-		return nil // the following events show the new state
-	case "status":
-		covered := ev.Coverage[ev.Region].Covered()
-		if covered && !w.missing[ev.Region] {
-			return nil
-		}
-		w.missing[ev.Region] = !covered
-	case "synced":
-		text = fmt.Sprintf("= machines in %s: %d", ev.Region, w.count(ev.Region))
-	}
-	_, err := fmt.Fprintln(w.env.out, printable.Text(text))
-	return err
-}
-
-// count returns the number of machines that are shown for a region.
-func (w *watcher) count(region string) (n int) {
-	for key := range w.machines {
-		if strings.HasPrefix(key, region+"/") {
-			n++
-		}
-	}
-	return n
-}
-
-// text formats the event for people.
-func (ev event) text() string {
-	switch ev.Event {
-	case "machine":
-		m := ev.Machine
-		return strings.TrimRight(fmt.Sprintf("+ %s/%s %s %s %s %s", ev.Region, m.Worker, m.ID, m.State, m.addressText(), m.marksText()), " ")
-	case "gone":
-		return fmt.Sprintf("- %s/%s %s", ev.Region, ev.Worker, ev.ID)
-	case "status":
-		c := ev.Coverage[ev.Region]
-		return strings.TrimRight(fmt.Sprintf("= %s is %s %s", ev.Region, c.State, c.Detail), " ")
-	case "list":
-		if *ev.Complete {
-			return "= the list of regions is current"
-		}
-		return "= the list of regions is old"
-	case "app_synced":
-		if *ev.Complete {
-			return "= complete: every region is covered"
-		}
-		return "= partial: some region is not covered"
-	}
-	return fmt.Sprintf("= %s %s", ev.Region, ev.Event)
+	return w.cfg.Handle(e)
 }

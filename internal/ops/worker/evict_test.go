@@ -1,4 +1,4 @@
-package cli_test
+package worker_test
 
 import (
 	"context"
@@ -9,8 +9,11 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/ops/worker"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
@@ -18,101 +21,116 @@ import (
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-func TestWorkerEvict(t *testing.T) {
-	f := newFleet(t)
+// gateway is a node of region iad that knows some members.
+type gateway struct {
+	regionpb.UnimplementedRegionServiceServer
+	name    string
+	members []*regionpb.Member
+}
+
+func (g *gateway) Status(context.Context, *regionpb.StatusRequest) (*regionpb.StatusResponse, error) {
+	return &regionpb.StatusResponse{Region: "iad", Node: g.name, Members: g.members}, nil
+}
+
+type router struct {
+	routerpb.UnimplementedRouterServiceServer
+	regions   []*routerpb.RegionInfo
+	processes []*routerpb.Process
+}
+
+func (r *router) ListRegions(context.Context, *routerpb.ListRegionsRequest) (*routerpb.ListRegionsResponse, error) {
+	return &routerpb.ListRegionsResponse{Regions: r.regions}, nil
+}
+
+func (r *router) Fleet(context.Context, *routerpb.FleetRequest) (*routerpb.FleetResponse, error) {
+	return &routerpb.FleetResponse{Processes: r.processes}, nil
+}
+
+// serveEvicting starts iad/w3, which evicts only its first member.
+func serveEvicting(t *testing.T, f *fleettest.Fleet, members ...*regionpb.Member) (address string) {
 	switches, err := control.Open("", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr := f.Serve(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: "w1"}, func(s grpc.ServiceRegistrar) {
-		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithWorkers(
-			func(_ context.Context, worker, who string, shrink bool) (uint64, int, error) {
-				switch {
-				case worker != "w2":
-					return 0, 0, fmt.Errorf("%w: %q", admin.ErrNoWorker, worker)
-				case who == "" || !shrink:
-					return 0, 0, fmt.Errorf("%w: it has 3 machines", admin.ErrInUse)
-				}
-				return 7, 3, nil
-			}))
+	evict := func(_ context.Context, name, _ string, _ bool) (uint64, int, error) {
+		if name != members[0].GetNode() {
+			return 0, 0, fmt.Errorf("%w: its node runs", admin.ErrInUse)
+		}
+		return 7, 3, nil
+	}
+	return f.Serve(identity.ID{Role: identity.Gateway, Region: "iad", Name: "w3"}, func(s grpc.ServiceRegistrar) {
+		regionpb.RegisterRegionServiceServer(s, &gateway{name: "w3", members: members})
+		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithWorkers(evict))
 	})
-	seen := f.Serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: "w3"}, func(s grpc.ServiceRegistrar) {
-		regionpb.RegisterRegionServiceServer(s, &fakeRegion{node: "w3", members: []*regionpb.Member{{Node: "w2", State: "dead"}, {Node: "w1", State: "alive"}}})
-		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithWorkers(
-			func(_ context.Context, worker, _ string, _ bool) (uint64, int, error) {
-				if worker != "w2" {
-					return 0, 0, fmt.Errorf("%w: its node runs", admin.ErrInUse)
-				}
-				return 7, 3, nil
-			}))
-	})
-	other := f.ServeRegion(&fakeRegion{node: "a1", members: []*regionpb.Member{{Node: "w2", State: "alive"}}})
-	twin := f.ServeRegion(&fakeRegion{node: "a1", members: []*regionpb.Member{{Node: "w2", State: "dead"}}})
-	for _, c := range []struct {
+}
+
+func clientOf(f *fleettest.Fleet, r *router) *client.Client {
+	return f.Client(identity.Operator, client.Settings{Router: []string{f.ServeRouter(r)}})
+}
+
+func TestEvictAsksTheOneRegionThatMissesTheWorker(t *testing.T) {
+	t.Parallel()
+	f := fleettest.New(t)
+	dead := &regionpb.Member{Node: "w2", State: "dead"}
+	iad := serveEvicting(t, f, dead, &regionpb.Member{Node: "w1", State: "alive"})
+	other := f.ServeRegion(&gateway{name: "a1", members: []*regionpb.Member{{Node: "w2", State: "alive"}}})
+	twin := f.ServeRegion(&gateway{name: "a1", members: []*regionpb.Member{dead}})
+	for _, tt := range []struct {
 		name, worker string
-		second       string // address of a gateway in another region
+		ams          string // address of a gateway in another region
 		code         int
-	}{{"the region that misses it", "w2", other, 0}, {"one that runs", "w1", other, 1}, {"the one that is asked", "w3", other, 1}, {"one that nobody knows", "w9", other, 3}, {"two regions miss it", "w2", twin, 2}, {"one of them is named", "iad/w2", twin, 0}, {"a region is down", "w2", fleettest.Nowhere(t), 2}} {
-		router := f.ServeRouter(&fakeRouter{known: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{seen}}, {Region: "ams", Gateways: []string{c.second}}}})
-		if got := run(t, "", words("worker evict "+c.worker+" --router "+router, f.as(identity.Operator)...)...); got.code != c.code {
-			t.Errorf("%s: %v", c.name, got)
-		}
-	}
-	for worker, code := range map[string]int{"iad/w2": 0, "ams/w2": 2} {
-		if got := run(t, "", words("worker evict "+worker+" --node "+seen, f.as(identity.Operator)...)...); got.code != code {
-			t.Errorf("%s at a node of iad: %v", worker, got)
-		}
-	}
-	flags := append([]string{"--node", addr}, f.as(identity.Operator)...)
-	for _, c := range []struct {
-		command string
-		code    int
-		says    string
 	}{
-		{"worker evict w9", 3, "no such worker"},
-		{"worker evict w2", 1, "it has 3 machines"},
-		{"worker evict w2 --allow-shrink", 0, "w2 is evicted; 3 machines went with it"},
-		{"worker evict w2 --allow-shrink -o json", 0, `"boot"`},
+		{"the region that misses it", "w2", other, exit.Complete},
+		{"one that runs", "w1", other, exit.Failed},
+		{"the one that is asked", "w3", other, exit.Failed},
+		{"one that nobody knows", "w9", other, exit.NotFound},
+		{"two regions miss it", "w2", twin, exit.Usage},
+		{"one of them is named", "iad/w2", twin, exit.Complete},
+		{"a region is down", "w2", fleettest.Nowhere(t), exit.Usage},
+		{"only the region that is down may know it", "w9", fleettest.Nowhere(t), exit.Partial},
 	} {
-		if out := run(t, "", words(c.command, flags...)...); out.code != c.code || !strings.Contains(out.out+out.err, c.says) {
-			t.Errorf("%s: %+v", c.command, out)
+		c := clientOf(f, &router{regions: []*routerpb.RegionInfo{
+			{Region: "iad", Gateways: []string{iad}}, {Region: "ams", Gateways: []string{tt.ams}},
+		}})
+		if _, err := worker.Evict(t.Context(), c, tt.worker, false); exit.Code(err) != tt.code {
+			t.Errorf("%s: got %v, want exit code %d", tt.name, err, tt.code)
+		}
+	}
+	c := f.Client(identity.Operator, client.Settings{Node: iad})
+	for name, code := range map[string]int{"iad/w2": exit.Complete, "ams/w2": exit.Usage} {
+		if _, err := worker.Evict(t.Context(), c, name, false); exit.Code(err) != code {
+			t.Errorf("%s at a node of iad: got %v, want exit code %d", name, err, code)
 		}
 	}
 }
 
-func TestWorkerEvictDialsTheAddressThatTheRouterKnows(t *testing.T) {
-	f := newFleet(t)
-	switches, err := control.Open("", nil)
-	if err != nil {
-		t.Fatal(err)
+func TestEvictDialsTheAddressThatTheRouterKnows(t *testing.T) {
+	t.Parallel()
+	f := fleettest.New(t)
+	iad := serveEvicting(t, f, &regionpb.Member{Node: "w1", State: "dead", Address: "192.0.2.11:7400"})
+	evict := func(address string) (worker.Evicted, error) {
+		return worker.Evict(t.Context(), clientOf(f, &router{
+			regions:   []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{iad}}},
+			processes: []*routerpb.Process{{Role: "region", Region: "iad", Name: "w1", Address: address}},
+		}), "w1", false)
 	}
-	gateway := f.Serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: "w3"}, func(s grpc.ServiceRegistrar) {
-		regionpb.RegisterRegionServiceServer(s, &fakeRegion{node: "w3", members: []*regionpb.Member{{Node: "w1", State: "dead", Address: "192.0.2.11:7400"}}})
-		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithWorkers(
-			func(context.Context, string, string, bool) (uint64, int, error) { return 7, 0, nil }))
-	})
+	_, err := evict(f.ServeRegion(&gateway{name: "w1"}))
+	const want = "hears no peer; check its UDP port 192.0.2.11:7400, or stop it first"
+	if exit.Code(err) != exit.Failed || !strings.Contains(err.Error(), want) {
+		t.Errorf("it answers: %v", err)
+	}
 	mute, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer mute.Close()
-	for _, c := range []struct {
-		name, address string
-		code          int
-		says          string
-	}{
-		{"it answers", f.ServeRegion(&fakeRegion{node: "w1"}), 1, "hears no peer; check its UDP port 192.0.2.11:7400, or stop it first"},
-		{"another node has its address", gateway, 0, "w1 is evicted"},
-		{"nothing listens", fleettest.Nowhere(t), 0, "w1 is evicted"},
-		{"its host is silent", mute.Addr().String(), 0, "w1 is evicted"},
+	for name, address := range map[string]string{
+		"another node has its address": iad,
+		"nothing listens":              fleettest.Nowhere(t),
+		"its host is silent":           mute.Addr().String(),
 	} {
-		router := f.ServeRouter(&fakeRouter{
-			known: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{gateway}}},
-			fleet: &routerpb.FleetResponse{Processes: []*routerpb.Process{{Role: "region", Region: "iad", Name: "w1", Address: c.address}}},
-		})
-		got := run(t, "", words("worker evict w1 --router "+router, f.as(identity.Operator)...)...)
-		if got.code != c.code || !strings.Contains(got.out+got.err, c.says) {
-			t.Errorf("%s: %+v", c.name, got)
+		if got, err := evict(address); err != nil || got != (worker.Evicted{Worker: "w1", Boot: 7, Machines: 3}) {
+			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
 }

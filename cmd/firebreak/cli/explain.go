@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/explain"
+)
+
+func explainCommand(e *env) *cobra.Command {
+	var service string
+	c := e.withTargetFlags(&cobra.Command{
+		Use:   "explain APP",
+		Short: "Explain which machines of an app get traffic, and why",
+		Long: `Explain which machines of an app get traffic, and why. The answer shows what each
+region answered, whether each machine is "routable" or why not, how old these facts
+are, and the next command for each problem. It also names the holds by which the
+router that answers keeps changes of the app from its proxies.
+
+Machines are listed in the order in which a proxy near that router tries them for
+the service http, or for the one that --service names.
+
+Exit codes are those of where.`,
+		Example: `  firebreak explain web`,
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := fleet.App(args[0]).Check(); err != nil {
+				return exit.With(exit.Usage, err)
+			}
+			a, err := explain.App(c.Context(), e.client, args[0], service)
+			if err != nil {
+				return err
+			}
+			err = e.printList(a, linesOf(a.Machines), func() error { return printExplanation(&e.printer, a) })
+			if err != nil {
+				return err
+			}
+			if len(a.Near) > 0 {
+				e.note("near that name: %s", strings.Join(a.Near, ", "))
+			}
+			return client.AnswerError(len(a.Machines) > 0, a.Complete)
+		},
+	}, aRouter)
+	c.Flags().StringVar(&service, "service", "",
+		"the service whose traffic to explain, as `NAME` or NAME/udp (default http)")
+	return c
+}
+
+func printExplanation(p *printer, a explain.Answer) error {
+	var regions, machines [][]string
+	for _, r := range a.Regions {
+		age := ""
+		if r.AgeMS >= 0 {
+			age = coverage.AgeText(r.AgeMS) + " ago"
+		}
+		count, routes := strconv.Itoa(r.Machines), strconv.Itoa(r.Routable)
+		if r.OnlyReported() {
+			count, routes = fmt.Sprintf("%d or more", r.AtLeast), "unknown"
+		}
+		regions = append(regions, []string{r.Region, count, routes, r.Because, age})
+	}
+	for _, m := range a.Machines {
+		since := ""
+		if m.AgeMS > 0 {
+			since = coverage.AgeText(m.AgeMS)
+		}
+		machines = append(machines, []string{m.ID, trouble.NodePath(m.Region, m.Worker), m.Because, since})
+	}
+	directory := "no global node has answered it since its start"
+	if a.DirectoryAgeMS >= 0 {
+		directory = "a global node confirmed its list of apps and regions " + coverage.AgeText(a.DirectoryAgeMS) + " ago"
+	}
+	fmt.Fprintf(p.out, "%s, says router %s; %s.\n\n", a.Summary(time.Now()), a.Router, directory)
+	if err := p.table([]string{"REGION", "MACHINES", "ROUTABLE", "BECAUSE", "AS OF"}, regions); err != nil {
+		return err
+	}
+	if len(machines) > 0 {
+		fmt.Fprintln(p.out)
+		if err := p.table([]string{"MACHINE", "WORKER", "TRAFFIC", "FOR"}, machines); err != nil {
+			return err
+		}
+	}
+	return printAttention(p, a.Attention)
+}

@@ -1,0 +1,237 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
+	"github.com/firebreak-dev/firebreak/internal/ops/machine"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+func machineCommand(e *env) *cobra.Command {
+	c := &cobra.Command{Use: "machine", Short: "Publish, hand over, withdraw and list machines"}
+	c.AddCommand(publishCommand(e), takeoverCommand(e), moveCommand(e), withdrawCommand(e), destroyCommand(e),
+		reconcileCommand(e), confirmCommand(e), machineListCommand(e), machineGetCommand(e))
+	return c
+}
+
+// machineFlags holds the flags of publish and takeover that describe machines.
+type machineFlags struct {
+	file  string
+	one   machine.Machine
+	ports []string
+}
+
+// oneFlags are the flags that describe a single machine.
+var oneFlags = []string{"app", "state", "address", "port", "image"}
+
+func (m *machineFlags) register(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVarP(&m.file, "file", "f", "", "NDJSON file with one machine per line")
+	f.StringVar(&m.one.App, "app", "", "app of the machine")
+	f.StringVar(&m.one.State, "state", "started", "starting, started or stopping")
+	f.StringSliceVar(&m.one.Addresses, "address", nil, "IP address of the machine")
+	f.StringSliceVar(&m.ports, "port", nil, "port on which it serves, such as 80, 53/udp or http=80/tcp")
+	f.StringVar(&m.one.Image, "image", "", "image that the machine runs")
+	cmdflag.Offer(c, "state", "starting", "started", "stopping")
+}
+
+// anyGiven reports whether a flag describes a machine.
+func (m *machineFlags) anyGiven(c *cobra.Command) bool {
+	return m.file != "" || slices.ContainsFunc(oneFlags, c.Flags().Changed)
+}
+
+// onlyState reports whether --state is the only flag that describes a machine.
+func (m *machineFlags) onlyState(c *cobra.Command) bool {
+	other := slices.ContainsFunc(oneFlags, func(name string) bool { return name != "state" && c.Flags().Changed(name) })
+	return m.file == "" && !other && c.Flags().Changed("state")
+}
+
+// list returns the machines of the file, or the one that the flags describe.
+func (m *machineFlags) list(c *cobra.Command, args []string) (machine.List, error) {
+	if (m.file == "") == (len(args) == 0) {
+		return machine.List{}, exit.With(exit.Usage, errors.New("give a machine's id, or -f FILE"))
+	}
+	if m.file != "" {
+		if i := slices.IndexFunc(oneFlags, c.Flags().Changed); i >= 0 {
+			return machine.List{}, exit.With(exit.Usage,
+				fmt.Errorf("--%s is for one machine by its ID: with --file the lines say it", oneFlags[i]))
+		}
+		return machine.ReadFile(m.file, c.InOrStdin())
+	}
+	one := m.one
+	one.ID = args[0]
+	for _, port := range m.ports {
+		service, err := machine.ParseService(port)
+		if err != nil {
+			return machine.List{}, exit.With(exit.Usage, err)
+		}
+		one.Services = append(one.Services, service)
+	}
+	p, err := one.Proto()
+	if err != nil {
+		return machine.List{}, exit.With(exit.Usage, err)
+	}
+	return machine.List{Machines: []*regionpb.Machine{p}}, nil
+}
+
+func publishCommand(e *env) *cobra.Command {
+	var flags machineFlags
+	c := e.withNodeFlags(&cobra.Command{
+		Use:   "publish -f FILE | publish ID --app APP",
+		Short: "Add or update machines of a worker",
+		Long: `Add machines of the node's worker, or replace them completely. FILE has one JSON
+object per line ("-" is standard input). If a line is invalid, the error names it
+and nothing is sent.
+
+Up to 1,000 machines and 1 MiB are one transaction: readers see all of them or none.
+A longer list, of at most 100,000 machines, is checked first and then written in
+several transactions; --timeout applies to each thousand machines. If writing stops
+early, with exit code 4, publish the list again: machines that are already written
+stay as they are.
+
+The output of 'machine list -o ndjson' is accepted too. Machines of other workers in
+it are ignored.`,
+		Example: `  firebreak machine publish m-7 --app web --address 10.0.0.7 --port http=8080 --node iad/iad-1`,
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(c *cobra.Command, args []string) error {
+			list, err := flags.list(c, args)
+			if err != nil {
+				return err
+			}
+			w, err := machine.Writer{Client: e.client, Note: e.note}.Publish(c.Context(), list)
+			if err != nil {
+				return err
+			}
+			return printWritten(&e.printer, w)
+		},
+	})
+	flags.register(c)
+	return c
+}
+
+// withdrawReasons are the values of withdraw's --why.
+var withdrawReasons = map[string]regionpb.EndWhy{
+	"withdrawn": regionpb.EndWhy_END_WHY_WITHDRAWN,
+	"destroyed": regionpb.EndWhy_END_WHY_DESTROYED,
+	"failed":    regionpb.EndWhy_END_WHY_FAILED,
+}
+
+func withdrawCommand(e *env) *cobra.Command {
+	var why string
+	c := e.withNodeFlags(&cobra.Command{
+		Use: "withdraw ID...", Short: "Remove machines from a worker",
+		Example: `  firebreak machine withdraw m-7 --node iad/iad-1`,
+		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(c *cobra.Command, ids []string) error {
+			reason, ok := withdrawReasons[why]
+			if !ok {
+				return exit.With(exit.Usage, fmt.Errorf("why %q: want withdrawn, destroyed or failed", why))
+			}
+			for _, id := range ids {
+				if err := fleet.MachineID(id).Check(); err != nil {
+					return exit.With(exit.Usage, err)
+				}
+			}
+			return e.client.AskNode(c.Context(), client.Region, func(ctx context.Context, conn *client.Conn) error {
+				r, err := conn.Region().Withdraw(ctx, &regionpb.WithdrawRequest{Ids: ids, Why: reason})
+				if err != nil {
+					return err
+				}
+				w := machine.WrittenOf(r.GetWritten())
+				w.Unknown = r.GetUnknown()
+				if err := printWritten(&e.printer, w); err != nil || len(w.Unknown) != len(ids) {
+					return err
+				}
+				return exit.With(exit.NotFound, errors.New("this worker runs none of them"))
+			})
+		},
+	})
+	c.Flags().StringVar(&why, "why", "withdrawn", "withdrawn, destroyed (the id does not start again for 24 hours, "+
+		"and longer while a worker claims it) or failed (never started)")
+	cmdflag.Offer(c, "why", "withdrawn", "destroyed", "failed")
+	return c
+}
+
+func reconcileCommand(e *env) *cobra.Command {
+	var file string
+	var shrink bool
+	c := e.withNodeFlags(&cobra.Command{
+		Use: "reconcile -f FILE", Short: "Replace the list of a worker's machines", Args: cobra.NoArgs,
+		Example: `  firebreak machine reconcile -f machines.ndjson --node iad/iad-1`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if file == "" {
+				return exit.With(exit.Usage, errors.New("give the full list with -f FILE"))
+			}
+			list, err := machine.ReadFile(file, c.InOrStdin())
+			if err != nil {
+				return err
+			}
+			w, err := machine.Writer{Client: e.client, Note: e.note}.Reconcile(c.Context(), list, shrink)
+			if err != nil {
+				return err
+			}
+			return printWritten(&e.printer, w)
+		},
+	})
+	c.Flags().StringVarP(&file, "file", "f", "", "NDJSON file with one machine per line: all machines of this worker")
+	c.Flags().BoolVar(&shrink, "allow-shrink", false,
+		"allow an empty list, one that ends more than half, or one that takes addresses of running machines")
+	return c
+}
+
+func confirmCommand(e *env) *cobra.Command {
+	return e.withNodeFlags(&cobra.Command{
+		Use: "confirm", Short: "Confirm that a worker's listed machines are running", Args: cobra.NoArgs,
+		Long: `Confirm that all machines that the node lists for its worker are running, and no
+others. Nothing is written: the node stops asking for a full list, and hand-overs
+that waited for one continue. This command is for people; a worker's daemon sends
+its own list.
+
+The command prints the machines. If one of them is not running: firebreak machine
+withdraw ID.`,
+		Example: `  firebreak machine confirm --node iad/iad-1`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			worker, confirmed, err := machine.Confirm(c.Context(), e.client)
+			if err != nil {
+				return err
+			}
+			return e.print(confirmed, func() error {
+				if err := printMachineTable(&e.printer, confirmed.Machines); err != nil {
+					return err
+				}
+				return e.line("%d machines of worker %s are confirmed", confirmed.Count, worker)()
+			})
+		},
+	})
+}
+
+func printWritten(p *printer, w machine.Written) error {
+	return p.print(w, func() error {
+		fmt.Fprintf(p.out, "%d changed, %d unchanged\n", w.Changed, w.Unchanged)
+		list := func(what string, ids []string) {
+			if len(ids) > 0 {
+				fmt.Fprintf(p.out, "%s: %s\n", what, printable.Text(strings.Join(ids, " ")))
+			}
+		}
+		list("written as", w.Points)
+		list("ended", w.Ended)
+		list("will end once the node is caught up", w.Pending)
+		list("not run by this worker", w.Unknown)
+		list("not shown, as the id was destroyed: stop the machine, withdraw it, and start it with another id",
+			w.Destroyed)
+		list("not shown, as another worker took the machine over: "+
+			"stop it, or have this copy count with 'firebreak machine takeover ID'", w.Hidden)
+		return nil
+	})
+}

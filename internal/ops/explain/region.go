@@ -1,0 +1,84 @@
+package explain
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/router/overview"
+)
+
+// Region describes what one region answered.
+type Region struct {
+	Region   string `json:"region"`
+	Machines int    `json:"machines"`
+	Routable int    `json:"routable"`
+	AtLeast  int    `json:"at_least"` // machines in the region's last report; used if the region does not answer
+	Because  string `json:"because"`
+	AgeMS    int64  `json:"age_ms"` // age of the region's data; negative if unknown
+}
+
+// OnlyReported reports whether the region has machines of the app, but does not
+// answer to list them.
+func (r Region) OnlyReported() bool { return r.Machines == 0 && r.AtLeast > 0 }
+
+// silentRegions lists the regions that reported machines of the app but do not
+// answer.
+func (a *Answer) silentRegions() (out []Region) {
+	for _, r := range a.Regions {
+		if r.OnlyReported() {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+// coverageWords describes each coverage state.
+var coverageWords = map[string]string{
+	"live":         "it answered",
+	"pruned":       "it confirms that it runs none",
+	"stale":        "what it said is old",
+	"pruned_stale": "nothing proves that it runs none",
+	"timeout":      "it did not answer in time",
+	"unreachable":  "it cannot be reached",
+	"refused":      "it refuses",
+	"fenced":       "it reports in another generation",
+	"held":         "it has withdrawn the app, and the brake at global holds that",
+}
+
+// explainRegions describes each region's answer. Regions with machines that get
+// traffic come first.
+func (a *Answer) explainRegions(reports map[string]appRegion, around overview.Fleet) {
+	for name, c := range a.Coverage {
+		r := Region{Region: name, Because: cmp.Or(coverageWords[c.State], c.State), AgeMS: -1}
+		if !c.Covered() {
+			r.AtLeast = reports[name].AtLeast
+		}
+		alarm := alarmOf(around, "region "+name)
+		switch {
+		case c.AsOfMS > 0:
+			r.AgeMS = max(0, time.Now().UnixMilli()-c.AsOfMS)
+		case c.AgeMS > 0:
+			r.AgeMS = c.AgeMS
+		case alarm != nil && alarm.AgeMS > 0:
+			r.AgeMS = alarm.AgeMS
+		}
+		for _, m := range a.Machines {
+			if m.Region != name {
+				continue
+			}
+			r.Machines++
+			if m.Routable {
+				r.Routable++
+			}
+		}
+		r.AtLeast = max(r.AtLeast, r.Machines)
+		a.Regions = append(a.Regions, r)
+	}
+	slices.SortFunc(a.Regions, func(x, y Region) int {
+		return cmp.Or(
+			cmp.Compare(y.Routable, x.Routable), cmp.Compare(y.Machines, x.Machines),
+			cmp.Compare(y.AtLeast, x.AtLeast), cmp.Compare(x.Region, y.Region),
+		)
+	})
+}
