@@ -15,16 +15,12 @@ import (
 func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	f, err := real.Open(real.Config{Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 3}})
+	f, err := real.Start(ctx, real.Config{Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 3}})
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
 	defer f.Close()
-	if err := f.StartAll(ctx); err != nil {
-		fmt.Println(err)
-		return
-	}
 	nodes := f.Plan().In("iad")
 	if err := f.Kill(ctx, nodes[2]); err != nil {
 		fmt.Println(err)

@@ -36,7 +36,8 @@ type Machine struct {
 
 // MachineOf returns the machine of an endpoint in a catalog.
 func MachineOf(e catalog.Endpoint) Machine {
-	return Machine{Place: Place{Region: fleet.Region(e.Region), Worker: fleet.Worker(e.Worker)}, ID: fleet.MachineID(e.Machine), App: fleet.App(e.App)}
+	at := Place{Region: fleet.Region(e.Region), Worker: fleet.Worker(e.Worker)}
+	return Machine{Place: at, ID: fleet.MachineID(e.Machine), App: fleet.App(e.App)}
 }
 
 // String gives region/worker/id (app).
@@ -57,101 +58,106 @@ type edge struct {
 	region fleet.Region
 }
 
-// Truth is the set of machines that should run: those that the daemons of all workers run.
-// Each tier is compared with it. Safe for concurrent use.
+// Truth is what a world should show: the machines that the daemons of all workers run, and the
+// rows that nodes have acknowledged to users. Each tier is compared with it. Safe for concurrent use.
 type Truth struct {
 	mu      sync.Mutex
 	live    map[key]fleet.App
 	failing map[key]bool // of those that are live
 	ended   map[key]bool // ran before; Adopt must not take such a machine
-	edges   map[edge]int
+	edges   map[edge]int // number of live machines; never zero
+	rows    map[fleet.Region]map[Row]*history
 }
 
 // NewTruth returns one without machines.
 func NewTruth() *Truth {
-	return &Truth{live: map[key]fleet.App{}, failing: map[key]bool{}, ended: map[key]bool{}, edges: map[edge]int{}}
+	return &Truth{
+		live: map[key]fleet.App{}, failing: map[key]bool{}, ended: map[key]bool{}, edges: map[edge]int{},
+		rows: map[fleet.Region]map[Row]*history{},
+	}
 }
 
 // Put notes that a machine runs. It reports whether the machine is new, and whether it is
 // the first of its app in its region.
-func (m *Truth) Put(at Machine) (isNew, first bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (t *Truth) Put(at Machine) (isNew, first bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	k, e := key{at.Place, at.ID}, edge{at.App, at.Region}
-	app, there := m.live[k]
-	first = m.edges[e] == 0
+	app, there := t.live[k]
+	first = t.edges[e] == 0
 	if there {
-		m.drop(edge{app, at.Region})
+		t.drop(edge{app, at.Region})
 	}
-	m.live[k] = at.App
-	delete(m.ended, k)
-	m.edges[e]++
+	t.live[k] = at.App
+	delete(t.ended, k)
+	t.edges[e]++
 	return !there, first
 }
 
 // End notes that a machine has ended. It returns the machine's app, and whether this was the
 // app's last machine in the region. App is empty if there is no such machine.
-func (m *Truth) End(p Place, id fleet.MachineID) (app fleet.App, last bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (t *Truth) End(p Place, id fleet.MachineID) (app fleet.App, last bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	k := key{p, id}
-	app, ok := m.live[k]
+	app, ok := t.live[k]
 	if !ok {
 		return "", false
 	}
-	delete(m.live, k)
-	delete(m.failing, k)
-	m.ended[k] = true
-	return app, m.drop(edge{app, p.Region})
+	delete(t.live, k)
+	delete(t.failing, k)
+	t.ended[k] = true
+	return app, t.drop(edge{app, p.Region})
 }
 
 // SetFailing says whether a machine's checks fail. It reports whether there is
 // such a machine.
-func (m *Truth) SetFailing(p Place, id fleet.MachineID, failing bool) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (t *Truth) SetFailing(p Place, id fleet.MachineID, failing bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	k := key{p, id}
-	if _, live := m.live[k]; !live {
+	if _, live := t.live[k]; !live {
 		return false
 	}
-	if delete(m.failing, k); failing {
-		m.failing[k] = true
+	delete(t.failing, k)
+	if failing {
+		t.failing[k] = true
 	}
 	return true
 }
 
-func (m *Truth) drop(e edge) (last bool) {
-	m.edges[e]--
-	if m.edges[e] > 0 {
+func (t *Truth) drop(e edge) (last bool) {
+	t.edges[e]--
+	if t.edges[e] > 0 {
 		return false
 	}
-	delete(m.edges, e)
+	delete(t.edges, e)
 	return true
 }
 
 // Adopt adds machines that a person has published. It ignores machines that are known, also
 // those that have ended.
-func (m *Truth) Adopt(machines []Machine) {
+func (t *Truth) Adopt(machines []Machine) {
 	for _, at := range machines {
-		m.mu.Lock()
+		t.mu.Lock()
 		k := key{at.Place, at.ID}
-		_, live := m.live[k]
-		known := live || m.ended[k]
-		m.mu.Unlock()
+		_, live := t.live[k]
+		known := live || t.ended[k]
+		t.mu.Unlock()
 		if !known {
-			m.Put(at)
+			t.Put(at)
 		}
 	}
 }
 
 // Snapshot returns the truth as it is now.
-func (m *Truth) Snapshot() Snapshot {
-	m.mu.Lock()
-	out := make(Snapshot, 0, len(m.live))
-	for k, app := range m.live {
-		out = append(out, Machine{Place: k.Place, ID: k.id, App: app, Failing: m.failing[k]})
+func (t *Truth) Snapshot() Snapshot {
+	t.mu.Lock()
+	out := make(Snapshot, 0, len(t.live))
+	for k, app := range t.live {
+		out = append(out, Machine{Place: k.Place, ID: k.id, App: app, Failing: t.failing[k]})
 	}
-	m.mu.Unlock()
+	t.mu.Unlock()
 	slices.SortFunc(out, Machine.Compare)
 	return out
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab"
 )
 
-const selectAll = `SELECT 'audit_owned', worker, n FROM audit_owned UNION ALL SELECT 'audit_shared', worker, n FROM audit_shared`
+const selectAll = `SELECT 'audit_owned', worker, n FROM audit_owned
+UNION ALL SELECT 'audit_shared', worker, n FROM audit_shared`
 
 // client opens a connection for each request, so that none fails because its node has restarted
 // since the last one.
@@ -54,13 +55,9 @@ func post[T any](ctx context.Context, n lab.Node, path string, body any, each fu
 	}
 }
 
-func transact(ctx context.Context, n lab.Node, statements [][]any) error {
-	return post(ctx, n, "/v1/transactions", statements, func(struct{}) error { return nil })
-}
-
 // add adds a row of selectAll.
-func (rows Rows) add(cells json.RawMessage) error {
-	var r Row
+func add(rows lab.Rows, cells json.RawMessage) error {
+	var r lab.Row
 	if err := json.Unmarshal(cells, &[]any{&r.Table, &r.Worker, &r.N}); err != nil {
 		return err
 	}
@@ -71,20 +68,21 @@ func (rows Rows) add(cells json.RawMessage) error {
 var errCut = errors.New("the answer has no end")
 
 // AtNode asks a region node for all rows through /v1, and judges the answer.
-func (b *Book) AtNode(ctx context.Context, n lab.Node) (Verdict, error) {
-	return b.atNode(ctx, n, time.Now())
+func (a *Auditor) AtNode(ctx context.Context, n lab.Node) (lab.Lag, error) {
+	return a.atNode(ctx, n, time.Now())
 }
 
 // atNode judges the answer by the writes up to a time.
-func (b *Book) atNode(ctx context.Context, n lab.Node, asked time.Time) (Verdict, error) {
+func (a *Auditor) atNode(ctx context.Context, n lab.Node, asked time.Time) (lab.Lag, error) {
 	type line struct {
 		Row []json.RawMessage // a number and the cells
 		EOQ *struct{}
 	}
-	rows, ended := Rows{}, false
+	rows, ended := lab.Rows{}, false
 	err := post(ctx, n, "/v1/queries", selectAll, func(l line) error {
-		if ended = ended || l.EOQ != nil; len(l.Row) == 2 {
-			return rows.add(l.Row[1])
+		ended = ended || l.EOQ != nil
+		if len(l.Row) == 2 {
+			return add(rows, l.Row[1])
 		}
 		return nil
 	})
@@ -92,9 +90,9 @@ func (b *Book) atNode(ctx context.Context, n lab.Node, asked time.Time) (Verdict
 		err = errCut
 	}
 	if err != nil {
-		return Verdict{}, fmt.Errorf("ask %v: %w", n, err)
+		return lab.Lag{}, fmt.Errorf("ask %v: %w", n, err)
 	}
-	return b.Judge(n.Region, rows, asked), nil
+	return a.truth.Judge(n.Region, rows, asked), nil
 }
 
 // Answer is a router's answer about all regions.
@@ -105,13 +103,13 @@ type Answer struct {
 
 // Part is one region's part of an answer.
 type Part struct {
-	Verdict
+	lab.Lag
 	State  string // of its coverage; empty if the answer does not name the region
 	Detail string
 }
 
 // AtRouter asks a router for the rows of all regions through /api/v1, and judges the answer.
-func (b *Book) AtRouter(ctx context.Context, router lab.Node, regions []fleet.Region) (Answer, error) {
+func (a *Auditor) AtRouter(ctx context.Context, router lab.Node, regions []fleet.Region) (Answer, error) {
 	type end struct {
 		Complete bool
 		Coverage map[fleet.Region]struct{ State, Detail string }
@@ -121,7 +119,7 @@ func (b *Book) AtRouter(ctx context.Context, router lab.Node, regions []fleet.Re
 		Row    json.RawMessage
 		End    *end
 	}
-	asked, rows := time.Now(), map[fleet.Region]Rows{}
+	asked, rows := time.Now(), map[fleet.Region]lab.Rows{}
 	var last *end
 	err := post(ctx, router, "/api/v1/query", map[string]string{"sql": selectAll}, func(l line) error {
 		if l.Row == nil {
@@ -129,9 +127,9 @@ func (b *Book) AtRouter(ctx context.Context, router lab.Node, regions []fleet.Re
 			return nil
 		}
 		if rows[l.Region] == nil {
-			rows[l.Region] = Rows{}
+			rows[l.Region] = lab.Rows{}
 		}
-		return rows[l.Region].add(l.Row)
+		return add(rows[l.Region], l.Row)
 	})
 	if err == nil && last == nil {
 		err = errCut
@@ -139,11 +137,11 @@ func (b *Book) AtRouter(ctx context.Context, router lab.Node, regions []fleet.Re
 	if err != nil {
 		return Answer{}, fmt.Errorf("ask %v: %w", router, err)
 	}
-	a := Answer{Complete: last.Complete, Regions: map[fleet.Region]Part{}}
+	answer := Answer{Complete: last.Complete, Regions: map[fleet.Region]Part{}}
 	for _, r := range regions {
-		a.Regions[r] = Part{b.Judge(r, rows[r], asked), last.Coverage[r].State, last.Coverage[r].Detail}
+		answer.Regions[r] = Part{a.truth.Judge(r, rows[r], asked), last.Coverage[r].State, last.Coverage[r].Detail}
 	}
-	return a, nil
+	return answer, nil
 }
 
 const (
@@ -154,13 +152,13 @@ const (
 // Settle waits until each of the nodes shows every write that was acknowledged before the
 // call. After 30 seconds it returns what is still wrong. Missing and Returned are the sums over
 // the nodes; Live and Deleted count each region once.
-func (b *Book) Settle(ctx context.Context, nodes ...lab.Node) (sum Verdict, err error) {
+func (a *Auditor) Settle(ctx context.Context, nodes ...lab.Node) (sum lab.Lag, err error) {
 	begun := time.Now()
 	counted := map[fleet.Region]bool{}
 	for _, n := range nodes {
-		v, err := b.atNode(ctx, n, begun)
+		v, err := a.atNode(ctx, n, begun)
 		for (err != nil || !v.Current()) && time.Since(begun) < settleWithin && backoff.Wait(ctx, settleEvery) == nil {
-			v, err = b.atNode(ctx, n, begun)
+			v, err = a.atNode(ctx, n, begun)
 		}
 		if err != nil {
 			return sum, err
@@ -174,8 +172,8 @@ func (b *Book) Settle(ctx context.Context, nodes ...lab.Node) (sum Verdict, err 
 }
 
 // Spread is Settle for callers that cannot go on unless the nodes show every write.
-func (b *Book) Spread(ctx context.Context, nodes ...lab.Node) error {
-	v, err := b.Settle(ctx, nodes...)
+func (a *Auditor) Spread(ctx context.Context, nodes ...lab.Node) error {
+	v, err := a.Settle(ctx, nodes...)
 	if err == nil && !v.Current() {
 		err = fmt.Errorf("%v lack %d rows, and show %d deleted ones", nodes, v.Missing, v.Returned)
 	}

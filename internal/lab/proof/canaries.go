@@ -50,22 +50,28 @@ func (d day) rowPrefix() string {
 func (d day) losesProxies() bool { return d.strike != nil || d.badRow || d.starved }
 
 var days = []day{
-	{name: "6 proxies, 300 ms away: the canary is killed", proxies: 6, distance: 300 * time.Millisecond, every: 10 * time.Second,
+	{name: "6 proxies, 300 ms away: the canary is killed", proxies: 6, distance: 300 * time.Millisecond,
+		every:  10 * time.Second,
 		strike: func(ctx context.Context, r *dayRun) error { return r.replaceQuickest(ctx, 1) }},
-	{name: "12 proxies, 80 ms: half are replaced every 3 s", proxies: 12, distance: 80 * time.Millisecond, every: 3 * time.Second,
+	{name: "12 proxies, 80 ms: half are replaced every 3 s", proxies: 12, distance: 80 * time.Millisecond,
+		every:  3 * time.Second,
 		strike: func(ctx context.Context, r *dayRun) error { return r.replaceQuickest(ctx, 6) }},
-	{name: "12 proxies, 150 ms: rolling kill -9", proxies: 12, distance: 150 * time.Millisecond, every: 1250 * time.Millisecond,
+	{name: "12 proxies, 150 ms: rolling kill -9", proxies: 12, distance: 150 * time.Millisecond,
+		every:  1250 * time.Millisecond,
 		strike: func(ctx context.Context, r *dayRun) error { return r.restart(ctx, r.proxies[0]) }},
-	{name: "12 proxies, 80 ms: two go to the other router", routers: 2, proxies: 12, distance: 80 * time.Millisecond, every: 6 * time.Second,
+	{name: "12 proxies, 80 ms: two go to the other router", routers: 2, proxies: 12, distance: 80 * time.Millisecond,
+		every:  6 * time.Second,
 		strike: func(ctx context.Context, r *dayRun) error { return r.resetQuickest(ctx, 2) }},
 	{name: "12 proxies: two at a time lose power", proxies: 12, every: 12 * time.Second,
 		strike: func(ctx context.Context, r *dayRun) error { return r.powerOffQuickest(ctx, 2) }},
 	{name: "14 proxies: every tenth check fails", proxies: 14, failEvery: 10},
-	{name: "6 proxies, 150 ms: two crash by chance, and are replaced", proxies: 6, distance: 150 * time.Millisecond, accident: true, crash: true, every: time.Second,
+	{name: "6 proxies, 150 ms: two crash by chance, and are replaced", proxies: 6, distance: 150 * time.Millisecond, accident: true, crash: true,
+		every:  time.Second,
 		strike: func(ctx context.Context, r *dayRun) error { return r.restartLost(ctx) }},
 	{name: "14 proxies: a row hangs them, none returns", proxies: 14, badRow: true},
 	{name: "14 proxies: a row crashes them, none returns", proxies: 14, badRow: true, crash: true},
-	{name: "the same at 100 changes/s, and they return", proxies: 14, changes: 100, badRow: true, crash: true, every: time.Second,
+	{name: "the same at 100 changes/s, and they return", proxies: 14, changes: 100, badRow: true, crash: true,
+		every:  time.Second,
 		strike: func(ctx context.Context, r *dayRun) error { return r.restartLost(ctx) }},
 	{name: "6 proxies: the router is starved", proxies: 6, starved: true},
 }
@@ -78,8 +84,9 @@ func Canaries(ctx context.Context, cfg Config) (Table, error) {
 		return nil, fmt.Errorf("no day's name contains %q", cfg.Only)
 	}
 	var broken []error
-	err := withStage(ctx, cfg, lab.Spec{Regions: []fleet.Region{near}, Workers: 4, Globals: 1, Routers: 2}, func(s *stage) error {
-		c, err := newChurn(ctx, s, dayApps)
+	spec := lab.Spec{Regions: []fleet.Region{near}, Workers: 4, Globals: 1, Routers: 2}
+	err := withMachines(ctx, cfg, spec, func(s *stage) error {
+		c, err := newChurn(ctx, s)
 		if err != nil {
 			return err
 		}
@@ -125,7 +132,8 @@ func allowedLosses(after time.Duration) int {
 func (o outcome) row(d day) []string {
 	seconds := func(age time.Duration) string { return fmt.Sprintf("%.1f s", age.Seconds()) }
 	return []string{
-		d.name, fmt.Sprint(len(o.lost)), seconds(o.oldest), seconds(o.other), fmt.Sprintf("%.1f %%", 100*o.stopped/float64(max(1, o.lookups))),
+		d.name, fmt.Sprint(len(o.lost)), seconds(o.oldest), seconds(o.other),
+		fmt.Sprintf("%.1f %%", 100*o.stopped/float64(max(1, o.lookups))),
 		cmp.Or(strings.Join(slices.Sorted(maps.Keys(o.troubles)), ", "), "nothing"),
 	}
 }
@@ -143,9 +151,11 @@ func (o outcome) check(d day) error {
 	broken(!d.starved && !d.badRow && o.oldest > firstPause+roundTrips, "an app was %v old", o.oldest)
 	broken((d.badRow || d.accident) && len(o.lost) == 0, "the row reached no proxy")
 	broken(o.tooMany != "", "%s", o.tooMany)
-	broken(d.badRow && o.shownAge < o.lasted-maxOtherAge, "after %v, a proxy showed the waiting app with an Age of %v", o.lasted, o.shownAge)
+	broken(d.badRow && o.shownAge < o.lasted-maxOtherAge,
+		"after %v, a proxy showed the waiting app with an Age of %v", o.lasted, o.shownAge)
 	for kind, text := range o.troubles {
-		isSo := d.badRow && kind == string(trouble.Held) && strings.Contains(text, dayApps[0]) || d.starved && kind == string(trouble.RouterStarved)
+		isSo := d.badRow && kind == string(trouble.Held) && strings.Contains(text, dayApps[0]) ||
+			d.starved && kind == string(trouble.RouterStarved)
 		broken(!isSo, "status names %s: %s", kind, text)
 	}
 	return errors.Join(errs...)

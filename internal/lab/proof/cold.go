@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/router"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -22,10 +21,13 @@ const (
 	coldMachines = 10 // of each app
 )
 
+// addressPrefix begins the first 65,535 addresses of worker.Net, so each machine of Cold has it.
+const addressPrefix = "127.64."
+
 // Cold shows that an edge and a router start from their own files while all else is down.
 func Cold(ctx context.Context, cfg Config) (Table, error) {
 	table := Table{{"starts after kill -9 of all nodes", "machines at the edge", "after", "apps called complete"}}
-	err := withStage(ctx, cfg, lab.Spec{Regions: []fleet.Region{near, far}, Workers: 1, Globals: 1, Routers: 1}, func(s *stage) error {
+	err := withMachines(ctx, cfg, twoWorkers, func(s *stage) error {
 		apps, r := appNames(coldApps), s.Plan().Of(lab.Router)[0]
 		if err := errors.Join(s.warmUp(ctx, apps), s.Kill(ctx, s.Plan().Nodes...)); err != nil {
 			return err
@@ -38,7 +40,9 @@ func Cold(ctx context.Context, cfg Config) (Table, error) {
 		}{
 			{"an edge, with its file", func() error { return nil }, s.dir, coldApps * coldMachines},
 			{"a router with its files, and a new edge", func() error { return s.Start(ctx, r) }, "", coldApps * coldMachines},
-			{"a router and an edge, both without files", func() error { return errors.Join(s.Kill(ctx, r), s.Wipe(r), s.Start(ctx, r)) }, "", 0},
+			{"a router and an edge, both without files", func() error {
+				return errors.Join(s.Kill(ctx, r), s.Wipe(r), s.Start(ctx, r))
+			}, "", 0},
 		} {
 			cfg.Say(c.name)
 			begun := time.Now()
@@ -72,7 +76,7 @@ func Cold(ctx context.Context, cfg Config) (Table, error) {
 func (s *stage) warmUp(ctx context.Context, apps []string) error {
 	nodes := s.Plan().Of(lab.Region)
 	for i := range coldMachines {
-		if err := s.publish(ctx, nodes[i%len(nodes)], i, 0, apps...); err != nil {
+		if err := s.publish(ctx, nodes[i%len(nodes)], i, apps...); err != nil {
 			return err
 		}
 	}
@@ -84,7 +88,8 @@ func (s *stage) warmUp(ctx context.Context, apps []string) error {
 	if err := awaitAll(ctx, edge, patience, apps); err != nil {
 		return err
 	}
-	for _, file := range []string{filepath.Join(s.dir, catalog.LastGood), filepath.Join(s.DB(s.Plan().Of(lab.Router)[0]), router.LastMachines)} {
+	ofRouter := filepath.Join(s.DB(s.Plan().Of(lab.Router)[0]), router.LastMachines)
+	for _, file := range []string{filepath.Join(s.dir, catalog.LastGood), ofRouter} {
 		err := await(ctx, patience, func(context.Context) error {
 			data, err := os.ReadFile(file)
 			if saved := bytes.Count(data, []byte(addressPrefix)); err == nil && saved < coldApps*coldMachines {
@@ -103,7 +108,8 @@ func (s *stage) warmUp(ctx context.Context, apps []string) error {
 func census(edge *catalog.Client, apps []string) (machines, complete int) {
 	for _, app := range apps {
 		view, _ := edge.Lookup(app)
-		if machines += len(view.Endpoints); view.Complete {
+		machines += len(view.Endpoints)
+		if view.Complete {
 			complete++
 		}
 	}

@@ -23,24 +23,20 @@ const (
 	lateApp = "late"
 )
 
-// twoRegions is a fleet in which each region has two gateways and one other node.
-var twoRegions = lab.Spec{Regions: []fleet.Region{near, far}, Workers: 3, Globals: 2, Routers: 1}
-
 // Complete shows that no answer is called complete while it lacks a region.
 func Complete(ctx context.Context, cfg Config) (Table, error) {
 	table := Table{{"fault", "answers", "called complete", "falsely"}}
-	err := withStage(ctx, cfg, twoRegions, func(s *stage) error {
+	err := withMachines(ctx, cfg, twoRegions, func(s *stage) error {
 		nodes, router := s.Plan().In(far), s.Plan().Of(lab.Router)[0]
 		edge, stop, err := s.edge(ctx, "", farApp)
 		if err != nil {
 			return err
 		}
 		defer stop()
-		if err := s.publish(ctx, nodes[2], 0, 0, farApp); err != nil {
+		if err := s.publish(ctx, nodes[2], 0, farApp); err != nil {
 			return err
 		}
 		defer s.keepWriting(ctx, 100*time.Millisecond, s.Plan().In(near)[2], nodes[2])()
-		var late atomic.Pointer[time.Time]
 		for _, f := range []struct {
 			name string
 			do   func() error
@@ -48,9 +44,7 @@ func Complete(ctx context.Context, cfg Config) (Table, error) {
 			{"a region is killed", func() error { return s.Kill(ctx, nodes...) }},
 			{"a region is cut off, and writes on", func() error {
 				s.cutOff(nodes...)
-				err := s.publish(ctx, nodes[2], 1, 0, farApp, lateApp)
-				late.Store(new(time.Now()))
-				return err
+				return s.publish(ctx, nodes[2], 1, farApp, lateApp)
 			}},
 			{"a gateway returns with an empty disk, and its region stays down", func() error {
 				return errors.Join(s.Kill(ctx, nodes...), s.Wipe(nodes[0]), s.Start(ctx, nodes[0]))
@@ -60,7 +54,7 @@ func Complete(ctx context.Context, cfg Config) (Table, error) {
 			}},
 		} {
 			cfg.Say(f.name)
-			t, err := s.askThrough(ctx, s.questions(edge, &late), f.do)
+			t, err := s.askThrough(ctx, s.questions(edge), f.do)
 			if err != nil {
 				return fmt.Errorf("%s: %w", f.name, err)
 			}
@@ -81,28 +75,25 @@ type tally struct{ answers, complete, falsely int }
 // lacks a write or a machine that is older than maxAge.
 type question func(ctx context.Context, maxAge time.Duration) (complete, lacks bool)
 
-// questions returns a query at the router, a lookup there, and a lookup in a catalog. Late has the
-// time at which the late machines were published, or nil before.
-func (s *stage) questions(edge *catalog.Client, late *atomic.Pointer[time.Time]) []question {
-	isDue := func(maxAge time.Duration) bool { at := late.Load(); return at != nil && time.Since(*at) > maxAge }
+// questions returns a query at the router, a lookup there, and a lookup in a catalog.
+func (s *stage) questions(edge *catalog.Client) []question {
 	router := s.Plan().Of(lab.Router)[0]
 	return []question{
 		func(ctx context.Context, maxAge time.Duration) (bool, bool) {
-			a, _ := s.book.AtRouter(ctx, router, s.Plan().Spec.Regions)
+			a, _ := s.audit.AtRouter(ctx, router, s.Plan().Spec.Regions)
 			return a.Complete, max(a.Regions[near].Age, a.Regions[far].Age) > maxAge
 		},
 		func(ctx context.Context, maxAge time.Duration) (bool, bool) {
 			app := fleet.App(farApp)
-			if isDue(maxAge) {
+			if s.Hosts.Judge(lateApp, nil, time.Now()).Age > maxAge { // it has run for that long
 				app = lateApp
 			}
 			found, _ := s.Lookup(ctx, router, app)
 			return found.Complete, !slices.Contains(found.Regions, far)
 		},
 		func(_ context.Context, maxAge time.Duration) (bool, bool) {
-			due := isDue(maxAge)
-			view, _ := edge.Lookup(farApp)
-			return view.Complete, len(view.Endpoints) == 0 || due && len(view.Endpoints) < 2
+			view, lag := s.lookup(edge, farApp)
+			return view.Complete, len(view.Endpoints) == 0 || lag.Age > maxAge
 		},
 	}
 }
@@ -111,7 +102,8 @@ func (s *stage) questions(edge *catalog.Client, late *atomic.Pointer[time.Time])
 // until an answer is not complete, and then for Config.Hold. A complete answer must have every
 // write from before the fault, and every write that is older than 15 seconds.
 func (s *stage) askThrough(ctx context.Context, questions []question, fault func() error) (tally, error) {
-	if err := errors.Join(s.fill(ctx, s.Plan().In(far)[1]), s.book.Spread(ctx, s.Plan().In(near)...), awaitComplete(ctx, questions)); err != nil {
+	err := errors.Join(s.fill(ctx, s.Plan().In(far)[1]), s.audit.Spread(ctx, s.Plan().In(near)...))
+	if err := errors.Join(err, awaitComplete(ctx, questions)); err != nil {
 		return tally{}, err
 	}
 	var answers, complete, falsely, partial atomic.Int64
@@ -124,13 +116,16 @@ func (s *stage) askThrough(ctx context.Context, questions []question, fault func
 				isComplete, lacks := ask(ctx, min(time.Since(began)+settledFor, coverage.MaxAge))
 				if !isComplete {
 					partial.Add(1)
-				} else if complete.Add(1); lacks {
+					continue
+				}
+				complete.Add(1)
+				if lacks {
 					falsely.Add(1)
 				}
 			}
 		}))
 	}
-	err := errors.Join(fault(), await(ctx, patience, func(context.Context) error {
+	err = errors.Join(fault(), await(ctx, patience, func(context.Context) error {
 		if partial.Load()+falsely.Load() == 0 {
 			return errors.New("all answers stay complete, so the fault had no effect")
 		}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/link"
@@ -27,6 +28,10 @@ const (
 	statusEvery = time.Second
 	current     = time.Second // an app of this age has only changes on their way
 )
+
+// longStopped is how long after its end a machine counts as one that no proxy should choose, as
+// in the report of firebreak dev.
+const longStopped = 2 * time.Second
 
 // dayRun is one day in progress. Only the goroutine of play uses it.
 type dayRun struct {
@@ -57,7 +62,7 @@ func (s *stage) play(ctx context.Context, d day, c *churn) (outcome, error) {
 		defer func() { r.outcome.troubles = troubles }()
 		defer background(ctx, func(ctx context.Context) {
 			for backoff.Wait(ctx, statusEvery) == nil {
-				_ = r.troubles(ctx, troubles, func(string) bool { return d.losesProxies() }) // a starved router may not answer
+				_ = r.troubles(ctx, troubles, func(string) bool { return !d.losesProxies() }) // a starved router may be silent
 			}
 		})()
 		if err := r.suffer(ctx); err != nil {
@@ -90,9 +95,9 @@ func (r *dayRun) suffer(ctx context.Context) (err error) {
 		pid := r.PID(r.Plan().Of(lab.Router)[0])
 		defer background(ctx, func(ctx context.Context) { real.Starve(ctx, pid) })()
 	}
-	begun, writer, bad := time.Now(), r.Plan().In(near)[0], ""
+	begun, writer, bad := time.Now(), r.Plan().In(near)[0], r.churn.machine(dayApps[0], r.day.rowPrefix())
 	if r.day.badRow || r.day.accident {
-		if bad, err = r.churn.start(ctx, writer, dayApps[0], r.day.rowPrefix()); err != nil {
+		if err := r.tell(ctx, writer, bad); err != nil {
 			return err
 		}
 	}
@@ -119,7 +124,7 @@ func (r *dayRun) suffer(ctx context.Context) (err error) {
 			o.shownAge = min(o.shownAge, view.Age)
 		}
 	}
-	return r.churn.end(ctx, writer, dayApps[0], bad)
+	return r.tell(ctx, writer, lab.Change{ID: bad.ID, Gone: true})
 }
 
 // recover waits until the fleet is well again. A supervisor restarts the proxies that are lost.
@@ -154,7 +159,7 @@ func (r *dayRun) calm(ctx context.Context, within time.Duration) error {
 	runs := func(name string) bool {
 		return slices.ContainsFunc(r.proxies, func(p *proxy) bool { return p.name == name })
 	}
-	if err := r.troubles(ctx, left, func(name string) bool { return !runs(name) }); err != nil || len(left) == 0 {
+	if err := r.troubles(ctx, left, runs); err != nil || len(left) == 0 {
 		return err
 	}
 	return fmt.Errorf("status names %v", left)
@@ -169,9 +174,12 @@ func (r *dayRun) look() time.Duration {
 			continue
 		}
 		for i, app := range dayApps {
-			age, stopped := r.churn.judge(p.catalog, app)
-			ages[i] = max(ages[i], min(age, time.Since(p.begun)))
-			o.lookups, o.stopped = o.lookups+1, o.stopped+stopped
+			longAgo := time.Now().Add(-longStopped)
+			view, lag := r.lookup(p.catalog, app)
+			ages[i] = max(ages[i], min(lag.Age, time.Since(p.begun)))
+			stopped := r.Hosts.Judge(fleet.App(app), view.Endpoints, longAgo).Returned
+			o.stopped += float64(stopped) / float64(max(1, len(view.Endpoints)))
+			o.lookups++
 		}
 	}
 	if !r.day.badRow { // any one app may wait
@@ -219,7 +227,8 @@ func (r *dayRun) restartLost(ctx context.Context) (err error) {
 			continue
 		}
 		name := p.name
-		if r.outcome.lost[name] = true; r.day.accident {
+		r.outcome.lost[name] = true
+		if r.day.accident {
 			name = ""
 		}
 		r.kill(p)

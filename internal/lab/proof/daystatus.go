@@ -14,15 +14,15 @@ import (
 )
 
 // troubles adds what firebreak status would name to a map of texts by kind. It leaves out the
-// silence of proxies that are gone.
-func (r *dayRun) troubles(ctx context.Context, into map[string]string, isGone func(proxy string) bool) error {
+// silence of proxies that do not run.
+func (r *dayRun) troubles(ctx context.Context, into map[string]string, runs func(proxy string) bool) error {
 	for _, n := range r.Plan().Of(lab.Router) {
 		answer, err := r.Router(n).Fleet(ctx, &routerv1.FleetRequest{})
 		if err != nil {
 			return fmt.Errorf("status at %v: %w", n, err)
 		}
 		for _, t := range answer.GetTroubles() {
-			if t.GetKind() != string(trouble.EdgeSilent) || slices.ContainsFunc(t.GetWhere(), func(name string) bool { return !isGone(name) }) {
+			if t.GetKind() != string(trouble.EdgeSilent) || slices.ContainsFunc(t.GetWhere(), runs) {
 				into[t.GetKind()] = t.GetWhat()
 			}
 		}

@@ -14,8 +14,10 @@ import (
 
 // Down shows what still works in one region, and at an edge, while other parts are down.
 func Down(ctx context.Context, cfg Config) (Table, error) {
-	table := Table{{"killed", "a node writes", "its peer gets it", "a router answers", "an edge keeps all machines", "it gets new ones"}}
-	err := withStage(ctx, cfg, twoRegions, func(s *stage) error {
+	table := Table{{
+		"killed", "a node writes", "its peer gets it", "a router answers", "an edge keeps all machines", "it gets new ones",
+	}}
+	err := withMachines(ctx, cfg, twoRegions, func(s *stage) error {
 		p := s.Plan()
 		edge, stop, err := s.edge(ctx, "", downApp)
 		if err != nil {
@@ -23,7 +25,7 @@ func Down(ctx context.Context, cfg Config) (Table, error) {
 		}
 		defer stop()
 		for _, n := range p.Of(lab.Region) {
-			err = errors.Join(err, s.publish(ctx, n, 0, 0, downApp))
+			err = errors.Join(err, s.publish(ctx, n, 0, downApp))
 		}
 		own := p.In(near)[2]
 		for i, c := range []struct {
@@ -39,12 +41,13 @@ func Down(ctx context.Context, cfg Config) (Table, error) {
 		} {
 			cfg.Say(c.name)
 			known := len(p.Of(lab.Region)) + i
-			if err = errors.Join(err, s.heal(ctx), awaitMachines(ctx, edge, patience, known), s.Kill(ctx, c.nodes...)); err != nil {
+			if err = errors.Join(err, s.heal(ctx), s.awaitMachines(ctx, edge, patience), s.Kill(ctx, c.nodes...)); err != nil {
 				return fmt.Errorf("%s: %w", c.name, err)
 			}
 			want := strings.Fields(c.want)
 			got := s.probe(ctx, own, edge, known, want)
-			if table = append(table, append([]string{c.name}, got...)); !slices.Equal(got, want) {
+			table = append(table, append([]string{c.name}, got...))
+			if !slices.Equal(got, want) {
 				return fmt.Errorf("%s: got %v, want %v", c.name, got, want)
 			}
 		}
@@ -76,18 +79,18 @@ func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, k
 	}
 	shows := func(n lab.Node) func(context.Context) error {
 		return func(ctx context.Context) error {
-			v, err := s.book.AtNode(ctx, n)
+			v, err := s.audit.AtNode(ctx, n)
 			if err == nil && !v.Current() {
 				err = errors.New("it lacks the write")
 			}
 			return err
 		}
 	}
-	writes := word(errors.Join(s.book.Write(ctx, own), shows(own)(ctx), s.publish(ctx, own, known, 0, downApp)))
+	writes := word(errors.Join(s.audit.Write(ctx, own), shows(own)(ctx), s.publish(ctx, own, known, downApp)))
 	peer := word(await(ctx, limit(1), shows(s.Plan().In(near)[1])))
 	router := "no"
 	_ = await(ctx, limit(2), func(ctx context.Context) error {
-		a, err := s.book.AtRouter(ctx, s.Plan().Of(lab.Router)[0], s.Plan().Spec.Regions)
+		a, err := s.audit.AtRouter(ctx, s.Plan().Of(lab.Router)[0], s.Plan().Spec.Regions)
 		if part := a.Regions[near]; err == nil && part.Current() && a.Complete {
 			router = "yes"
 		} else if err == nil && part.Current() {
@@ -98,7 +101,7 @@ func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, k
 		}
 		return nil
 	})
-	gets := word(awaitMachines(ctx, edge, limit(4), known+1))
+	gets := word(s.awaitMachines(ctx, edge, limit(4)))
 	view, _ := edge.Lookup(downApp)
 	keeps := "no"
 	if len(view.Endpoints) >= known {
@@ -107,10 +110,16 @@ func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, k
 	return []string{writes, peer, router, keeps, gets}
 }
 
-func awaitMachines(ctx context.Context, edge *catalog.Client, limit time.Duration, want int) error {
+// awaitMachines waits until an edge has exactly the machines of the truth.
+func (s *stage) awaitMachines(ctx context.Context, edge *catalog.Client, limit time.Duration) error {
 	return await(ctx, limit, func(context.Context) error {
-		if view, _ := edge.Lookup(downApp); len(view.Endpoints) != want {
-			return fmt.Errorf("the edge has %d machines, want %d", len(view.Endpoints), want)
+		view, _ := edge.Lookup(downApp)
+		var machines []lab.Machine
+		for _, e := range view.Endpoints {
+			machines = append(machines, lab.MachineOf(e))
+		}
+		if diff := s.Truth().Snapshot().Diff(machines); diff != "" {
+			return fmt.Errorf("at the edge: %s", diff)
 		}
 		return nil
 	})

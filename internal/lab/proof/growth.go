@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"strconv"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // growthWait is how long Growth waits for a report that should not come: twice the time between
@@ -22,7 +24,7 @@ const growthWait = 4 * time.Second
 // machines nor their changes add to it.
 func Growth(ctx context.Context, cfg Config) (Table, error) {
 	table := Table{{"step, in each of 2 regions", "machines", "writes of machines", "rows at global", "global wrote"}}
-	err := withStage(ctx, cfg, lab.Spec{Regions: []fleet.Region{near, far}, Workers: 1, Globals: 1, Routers: 1}, func(s *stage) error {
+	err := withStage(ctx, cfg, twoWorkers, func(s *stage) error {
 		var before map[fleet.Region]lab.View
 		for _, step := range []struct {
 			name                    string
@@ -41,7 +43,10 @@ func Growth(ctx context.Context, cfg Config) (Table, error) {
 				return fmt.Errorf("%s: %w", step.name, err)
 			}
 			wrote := map[bool]string{true: "yes", false: "nothing"}[!reflect.DeepEqual(lanes, before)]
-			table = append(table, []string{step.name, strconv.Itoa(2 * step.apps * step.machines), strconv.Itoa(written), strconv.Itoa(rowsOf(lanes)), wrote})
+			table = append(table, []string{
+				step.name, strconv.Itoa(2 * step.apps * step.machines), strconv.Itoa(written),
+				strconv.Itoa(rowsOf(lanes)), wrote,
+			})
 			if before != nil && (rowsOf(lanes)-rowsOf(before) != step.moreRows || reflect.DeepEqual(lanes, before) == step.writes) {
 				return fmt.Errorf("%s: want %d more rows at global, and writes there: %v", step.name, step.moreRows, step.writes)
 			}
@@ -55,12 +60,13 @@ func Growth(ctx context.Context, cfg Config) (Table, error) {
 // grow publishes machines in every region. It returns how many of them were new or changed, and
 // the lanes of the global node once that has their counts.
 func (s *stage) grow(ctx context.Context, apps, machines, version int) (written int, lanes map[fleet.Region]lab.View, err error) {
-	written = -s.changed
 	for _, n := range s.Plan().Of(lab.Region) {
 		for i := range machines {
-			if err := s.publish(ctx, n, i, version, appNames(apps)...); err != nil {
+			changed, err := s.place(ctx, n, i, version, appNames(apps))
+			if err != nil {
 				return 0, nil, err
 			}
+			written += changed
 		}
 	}
 	if err := backoff.Wait(ctx, growthWait); err != nil {
@@ -79,7 +85,26 @@ func (s *stage) grow(ctx context.Context, apps, machines, version int) (written 
 		return 0, nil, err
 	}
 	d, err := s.Directory(ctx, global) // again, because it reads the lanes before the counts
-	return written + s.changed, d.Lanes, err
+	return written, d.Lanes, err
+}
+
+// place publishes the machine with this number of each app, at an address that depends on version.
+// It returns how many rows the node has changed. It uses no daemon, because the machines of a
+// daemon keep their addresses.
+func (s *stage) place(ctx context.Context, n lab.Node, number, version int, apps []string) (changed int, err error) {
+	address := fmt.Sprintf("fd77:%x::%x:%x", 1+version, 1+slices.Index(s.Plan().Nodes, n), 1+number)
+	req := &regionv1.PublishRequest{}
+	for _, app := range apps {
+		req.Machines = append(req.Machines, &regionv1.Machine{
+			Id: fmt.Sprintf("%s-%s-%d", app, n.Name, number), App: app,
+			State: regionv1.MachineState_MACHINE_STATE_STARTED, Addresses: []string{address},
+		})
+	}
+	answer, err := s.Daemon(n).Publish(ctx, req)
+	if err != nil {
+		return 0, fmt.Errorf("publish at %v: %w", n, err)
+	}
+	return int(answer.GetWritten().GetChanged()), nil
 }
 
 func rowsOf(lanes map[fleet.Region]lab.View) (rows int) {

@@ -1,6 +1,6 @@
-// Package proof has the experiments of docs/claims.md. Each starts a fleet of real processes,
-// breaks it, and returns a table of what it saw. It also returns an error if the claim did not
-// hold, or if the experiment showed nothing.
+// Package proof has the experiments of docs/claims.md. Each starts a world of real processes,
+// breaks it, and compares its answers with the world's truth. It returns a table of what it saw,
+// and an error if the claim did not hold or if the experiment showed nothing.
 package proof
 
 import (
@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -16,7 +15,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/audit"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -39,70 +37,96 @@ const (
 	far  fleet.Region = "ams"
 )
 
-// stage is the fleet of one experiment.
+// The fleets that several experiments use. In twoRegions, each region has two gateways and one
+// other node.
+var (
+	twoRegions = lab.Spec{Regions: []fleet.Region{near, far}, Workers: 3, Globals: 2, Routers: 1}
+	twoWorkers = lab.Spec{Regions: []fleet.Region{near, far}, Workers: 1, Globals: 1, Routers: 1}
+)
+
+// stage is the world of one experiment.
 type stage struct {
-	*real.Fleet
-	cfg     Config
-	book    audit.Book
-	dir     string // for files that are not the fleet's
-	changed int    // machines that publish has added or changed
+	*real.World
+	cfg    Config
+	audit  *audit.Auditor
+	faults *lab.Faults
+	dir    string // for files that are not the fleet's
 }
 
-// withStage calls fn while a fleet runs that has the tables of package audit.
+// withStage calls fn while a fleet runs that has the tables of package audit. Its daemons do not
+// run, so nodes get no writes but those of fn.
 func withStage(ctx context.Context, cfg Config, spec lab.Spec, fn func(*stage) error) (err error) {
-	s := &stage{cfg: cfg}
-	if s.dir, err = os.MkdirTemp("", "firebreak-proof-"); err != nil {
-		return err
-	}
-	defer os.RemoveAll(s.dir)
-	schema, err := audit.WriteSchema(s.dir)
+	dir, err := os.MkdirTemp("", "firebreak-proof-")
 	if err != nil {
 		return err
 	}
-	if s.Fleet, err = real.Open(real.Config{Spec: spec, Processes: true, Binary: cfg.Binary, Schema: schema}); err != nil {
+	defer os.RemoveAll(dir)
+	schema, err := audit.WriteSchema(dir)
+	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.Close()) }()
-	if err := s.StartAll(ctx); err != nil {
+	f, err := real.Start(ctx, real.Config{Spec: spec, Processes: true, Binary: cfg.Binary, Schema: schema})
+	if err != nil {
 		return err
 	}
-	if _, err := s.book.Settle(ctx, s.Plan().Of(lab.Region)...); err != nil { // waits for the tables
+	defer func() { err = errors.Join(err, f.Close()) }()
+	w, err := real.NewWorld(ctx, real.WorldConfig{Fleet: f})
+	if err != nil {
+		return err
+	}
+	defer w.Hosts.Close()
+	s := &stage{World: w, cfg: cfg, audit: audit.New(w.Truth()), faults: lab.NewFaults(lab.FaultsConfig{World: w}), dir: dir}
+	if _, err := s.audit.Settle(ctx, s.Plan().Of(lab.Region)...); err != nil { // waits for the tables
 		return err
 	}
 	return fn(s)
 }
 
-// heal makes the network whole, starts all nodes, and waits until they are ready.
-func (s *stage) heal(ctx context.Context) error {
-	s.Mend()
-	if err := s.Start(ctx, s.Plan().Nodes...); err != nil {
-		return err
-	}
-	return s.WaitReady(ctx, s.Plan().Nodes...)
+// withMachines is withStage with daemons that run.
+func withMachines(ctx context.Context, cfg Config, spec lab.Spec, fn func(*stage) error) error {
+	return withStage(ctx, cfg, spec, func(s *stage) error {
+		var failed error
+		stop := background(ctx, func(ctx context.Context) { failed = s.Run(ctx) })
+		err := fn(s)
+		stop()
+		return errors.Join(err, failed)
+	})
 }
 
-// addressPrefix begins the address of every machine.
-const addressPrefix = "fd77:"
+// heal makes the network whole, starts all nodes, and waits until they are ready.
+func (s *stage) heal(ctx context.Context) error {
+	return s.faults.Do(ctx, lab.Command{Kind: lab.Heal}, func(string) {})
+}
 
-// publish has a worker's daemon start the machine with this number of each app. A machine that
-// exists gets a new address if version differs.
-func (s *stage) publish(ctx context.Context, n lab.Node, number, version int, apps ...string) error {
-	const mostAtOnce = 1000
-	for some := range slices.Chunk(apps, mostAtOnce) {
-		req := &regionv1.PublishRequest{}
-		for _, app := range some {
-			req.Machines = append(req.Machines, &regionv1.Machine{
-				Id: fmt.Sprintf("%s-%s-%d", app, n.Name, number), App: app, State: regionv1.MachineState_MACHINE_STATE_STARTED,
-				Addresses: []string{fmt.Sprintf("%s%x::%x:%x", addressPrefix, 1+version, 1+slices.Index(s.Plan().Nodes, n), 1+number)},
-			})
-		}
-		answer, err := s.Daemon(n).Publish(ctx, req)
-		if err != nil {
-			return fmt.Errorf("publish at %v: %w", n, err)
-		}
-		s.changed += int(answer.GetWritten().GetChanged())
+// cutOff cuts the network between these nodes and all others.
+func (s *stage) cutOff(nodes ...lab.Node) { s.Add(lab.Command{Kind: lab.Partition}.Rule(nodes)) }
+
+// tell changes machines on a node's worker, and waits until the node has acknowledged that.
+func (s *stage) tell(ctx context.Context, n lab.Node, changes ...lab.Change) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	d := s.Daemons[n.Place()]
+	if err := d.Offer(ctx, changes...); err != nil {
+		return err
 	}
-	return nil
+	return d.Idle(ctx)
+}
+
+// publish starts the machine with this number of each app, on a node's worker.
+func (s *stage) publish(ctx context.Context, n lab.Node, number int, apps ...string) error {
+	var starts []lab.Change
+	for _, app := range apps {
+		id := fleet.MachineID(fmt.Sprintf("%s-%s-%d", app, n.Name, number))
+		starts = append(starts, lab.Change{ID: id, App: fleet.App(app)})
+	}
+	return s.tell(ctx, n, starts...)
+}
+
+// lookup returns a catalog's view of an app, and how far that is behind the app's nodes.
+func (s *stage) lookup(from *catalog.Client, app string) (catalog.View, lab.Lag) {
+	asked := time.Now()
+	view, _ := from.Lookup(app)
+	return view, s.Hosts.Judge(fleet.App(app), view.Endpoints, asked)
 }
 
 // appNames returns the names of so many apps.
@@ -116,7 +140,8 @@ func appNames(count int) (names []string) {
 // edge runs a catalog, as a proxy embeds it, until stop is called. Dir is for its last-good
 // file; empty keeps none.
 func (s *stage) edge(ctx context.Context, dir string, apps ...string) (c *catalog.Client, stop func(), err error) {
-	c, err = catalog.New(catalog.Config{Routers: s.Plan().Addresses(lab.Router), TLS: s.EdgeTLS(), Fleet: lab.FleetName, Dir: dir})
+	routers := s.Plan().Addresses(lab.Router)
+	c, err = catalog.New(catalog.Config{Routers: routers, TLS: s.EdgeTLS(), Fleet: lab.FleetName, Dir: dir})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -7,12 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/audit"
 )
 
 // rowFault is a fault of a region of three nodes. The nodes change their places in each round.
@@ -24,7 +24,7 @@ type rowFault struct {
 // Lost shows that an acknowledged write is not lost while a disk has it.
 func Lost(ctx context.Context, cfg Config) (Table, error) {
 	head := []string{"fault, while all 3 nodes write", "rounds", "rows acknowledged", "rows lost"}
-	return rounds(ctx, cfg, head, func(v audit.Verdict) (int, int) { return v.Live, v.Missing }, []rowFault{
+	return rounds(ctx, cfg, head, func(v lab.Lag) (int, int) { return v.Live, v.Missing }, []rowFault{
 		{"kill -9 of one node", func(ctx context.Context, s *stage, a, b, c lab.Node) error {
 			return s.whileWriting(ctx, func() error { return s.Kill(ctx, a) }, a, b, c)
 		}},
@@ -47,16 +47,16 @@ func Lost(ctx context.Context, cfg Config) (Table, error) {
 // Deleted shows that a node which has missed a delete does not bring the row back.
 func Deleted(ctx context.Context, cfg Config) (Table, error) {
 	head := []string{"fault", "rounds", "rows deleted", "rows that came back"}
-	return rounds(ctx, cfg, head, func(v audit.Verdict) (int, int) { return v.Deleted, v.Returned }, []rowFault{
+	return rounds(ctx, cfg, head, func(v lab.Lag) (int, int) { return v.Deleted, v.Returned }, []rowFault{
 		{"a peer is down during the delete", func(ctx context.Context, s *stage, a, b, _ lab.Node) error {
-			return errors.Join(s.fill(ctx, a), s.Kill(ctx, b), s.book.DeleteHalf(ctx, a))
+			return errors.Join(s.fill(ctx, a), s.Kill(ctx, b), s.audit.DeleteHalf(ctx, a))
 		}},
 		{"a peer is cut off, and returns after the deleter has died", func(ctx context.Context, s *stage, a, b, c lab.Node) error {
 			err := s.fill(ctx, a)
 			s.cutOff(b)
 			err = errors.Join(err, s.deleteAndSpread(ctx, a, c), s.Kill(ctx, a))
 			s.Mend()
-			return errors.Join(err, s.book.Spread(ctx, b, c))
+			return errors.Join(err, s.audit.Spread(ctx, b, c))
 		}},
 		{"both peers get their disks from before the delete", func(ctx context.Context, s *stage, a, b, c lab.Node) error {
 			return s.withOldDisks(ctx, a, b, c)
@@ -67,20 +67,22 @@ func Deleted(ctx context.Context, cfg Config) (Table, error) {
 	})
 }
 
-// rounds repeats each fault, heals the region, and compares each node with the book. Count
+// rounds repeats each fault, heals the region, and compares each node with the truth. Count
 // returns the rows that the experiment is about, and how many of them are wrong.
-func rounds(ctx context.Context, cfg Config, head []string, count func(audit.Verdict) (all, wrong int), faults []rowFault) (Table, error) {
+func rounds(
+	ctx context.Context, cfg Config, head []string, count func(lab.Lag) (all, wrong int), faults []rowFault,
+) (Table, error) {
 	table := Table{head}
 	err := withStage(ctx, cfg, lab.Spec{Regions: []fleet.Region{near}, Workers: 3}, func(s *stage) error {
 		nodes := s.Plan().Nodes
 		for _, f := range faults {
 			cfg.Say(f.name)
-			var v audit.Verdict
-			before := s.book.Judge(near, nil, time.Now())
+			var v lab.Lag
+			before := s.Truth().Judge(near, nil, time.Now())
 			for round := 0; round < cfg.Rounds && v.Current(); round++ {
 				err := f.do(ctx, s, nodes[round%3], nodes[(round+1)%3], nodes[(round+2)%3])
 				if err = errors.Join(err, s.heal(ctx)); err == nil {
-					v, err = s.book.Settle(ctx, nodes...)
+					v, err = s.audit.Settle(ctx, nodes...)
 				}
 				if err != nil {
 					return fmt.Errorf("%s: %w", f.name, err)
@@ -90,7 +92,8 @@ func rounds(ctx context.Context, cfg Config, head []string, count func(audit.Ver
 			all, wrong := count(v)
 			table = append(table, []string{f.name, strconv.Itoa(cfg.Rounds), strconv.Itoa(all - earlier), strconv.Itoa(wrong)})
 			if !v.Current() || all <= earlier {
-				return fmt.Errorf("%s: of %d more rows, the nodes lack %d, and show %d deleted ones", f.name, all-earlier, v.Missing, v.Returned)
+				return fmt.Errorf("%s: of %d more rows, the nodes lack %d, and show %d deleted ones",
+					f.name, all-earlier, v.Missing, v.Returned)
 			}
 		}
 		return nil
@@ -98,25 +101,20 @@ func rounds(ctx context.Context, cfg Config, head []string, count func(audit.Ver
 	return table, err
 }
 
-// cutOff cuts the network between these nodes and all others.
-func (s *stage) cutOff(nodes ...lab.Node) { s.Add(lab.Command{Kind: lab.Partition}.Rule(nodes)) }
-
 // keepWriting writes at each node until stop is called. Writes that fail are not acknowledged,
-// so the book does not judge them.
+// so they are not judged.
 func (s *stage) keepWriting(ctx context.Context, pause time.Duration, nodes ...lab.Node) (stop func()) {
-	var stops []func()
-	for _, n := range nodes {
-		stops = append(stops, background(ctx, func(running context.Context) {
-			for backoff.Wait(running, pause) == nil {
-				_ = s.book.Write(ctx, n)
-			}
-		}))
-	}
-	return func() {
-		for _, stop := range stops {
-			stop()
+	return background(ctx, func(running context.Context) {
+		var writers sync.WaitGroup
+		defer writers.Wait()
+		for _, n := range nodes {
+			writers.Go(func() {
+				for backoff.Wait(running, pause) == nil {
+					_ = s.audit.Write(ctx, n)
+				}
+			})
 		}
-	}
+	})
 }
 
 // whileWriting injects a fault after the nodes have written for half a second. They go on
@@ -131,19 +129,19 @@ func (s *stage) fill(ctx context.Context, nodes ...lab.Node) error {
 	const rows = 40
 	for _, n := range nodes {
 		for range rows {
-			if err := await(ctx, patience, func(ctx context.Context) error { return s.book.Write(ctx, n) }); err != nil {
+			if err := await(ctx, patience, func(ctx context.Context) error { return s.audit.Write(ctx, n) }); err != nil {
 				return err
 			}
 		}
 	}
-	return s.book.Spread(ctx, s.Plan().In(nodes[0].Region)...)
+	return s.audit.Spread(ctx, s.Plan().In(nodes[0].Region)...)
 }
 
 func (s *stage) deleteAndSpread(ctx context.Context, deleter lab.Node, to ...lab.Node) error {
-	if err := await(ctx, patience, func(ctx context.Context) error { return s.book.DeleteHalf(ctx, deleter) }); err != nil {
+	if err := await(ctx, patience, func(ctx context.Context) error { return s.audit.DeleteHalf(ctx, deleter) }); err != nil {
 		return err
 	}
-	return s.book.Spread(ctx, to...)
+	return s.audit.Spread(ctx, to...)
 }
 
 // withOldDisks copies the disks of some nodes, lets the whole region learn of a delete, and

@@ -1,22 +1,19 @@
 // Package real runs a fleet on this machine, with real sockets, certificates and
 // databases. Its nodes are all in this process, or each is a process of its own.
 //
-//	f, err := real.Open(real.Config{
+//	f, err := real.Start(ctx, real.Config{
 //		Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 3, Globals: 1, Routers: 1},
 //	})
 //	if err != nil {
 //		return err
 //	}
 //	defer f.Close()
-//	if err := f.StartAll(ctx); err != nil {
-//		return err
-//	}
 //	node := f.Plan().In("iad")[0]
 //	answer, err := f.Region(node).Status(ctx, &regionv1.StatusRequest{})
 //
-// Open takes directories, certificates and ports, and starts nothing. StartAll
-// returns once every node is ready. Start, Stop, Kill and Pause are for single nodes.
-// A fleet may grow: start some nodes of the plan, and others later.
+// [Start] returns once every node is ready. [Open] takes directories, certificates and ports,
+// and starts nothing, so a fleet may grow: start some nodes of the plan, and others later.
+// The methods Start, Stop, Kill and Pause are for single nodes.
 //
 // A node that ends by itself is reported and not started again, except after a
 // reseed of its region.
@@ -96,6 +93,18 @@ func Open(cfg Config) (*Fleet, error) {
 		f.cfg.Progress = func(string) {}
 	}
 	if err := f.open(); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// Start is Open and StartAll. The caller closes the fleet, unless there is an error.
+func Start(ctx context.Context, cfg Config) (*Fleet, error) {
+	f, err := Open(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := f.StartAll(ctx); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil

@@ -34,33 +34,34 @@ type Config struct {
 
 // Rehearsal is a series of rolls of one fleet.
 type Rehearsal struct {
-	cfg  Config
-	book audit.Book
+	cfg   Config
+	audit *audit.Auditor
 }
 
 // New returns a Rehearsal that has not written anything.
-func New(cfg Config) *Rehearsal { return &Rehearsal{cfg: cfg} }
+func New(cfg Config) *Rehearsal { return &Rehearsal{cfg, audit.New(cfg.Fleet.Truth())} }
 
 // Roll restarts every node with a program. It returns an error if a node does not become
 // ready; Result.Checks judges everything else.
 func (r *Rehearsal) Roll(ctx context.Context, program string) (Result, error) {
 	plan, begun, before := r.cfg.Fleet.Plan(), time.Now(), r.cfg.Requests.Report()
-	if _, err := r.book.Settle(ctx, plan.Of(lab.Region)...); err != nil { // the nodes may still load the schema
+	if _, err := r.audit.Settle(ctx, plan.Of(lab.Region)...); err != nil { // the nodes may still load the schema
 		return Result{}, err
 	}
 	out := Result{From: r.cfg.Fleet.Version(ctx, plan.Nodes[0])}
-	w := startWitness(ctx, &r.book, plan)
+	w := startWitness(ctx, r.cfg.Fleet, r.audit)
 	err := r.restartAll(ctx, w, program, &out)
 	out.Answers = w.stop()
 	if err != nil {
 		return out, err
 	}
-	rows, err := r.book.Settle(ctx, plan.Of(lab.Region)...)
+	rows, err := r.audit.Settle(ctx, plan.Of(lab.Region)...)
 	out.Rows = Rows{rows.Live, rows.Missing, rows.Deleted, rows.Returned}
 	after := r.cfg.Requests.Report()
 	out.Requests = Requests{
-		Sent: after.Requests - before.Requests, Failed: after.Errors - before.Errors, Excused: after.Excused - before.Excused,
-		WrongMachine: after.WrongMachine - before.WrongMachine, Failure: after.Failure,
+		Sent: after.Requests - before.Requests, Failed: after.Errors - before.Errors,
+		Excused: after.Excused - before.Excused, WrongMachine: after.WrongMachine - before.WrongMachine,
+		Failure: after.Failure,
 	}
 	out.To, out.Seconds = r.cfg.Fleet.Version(ctx, plan.Nodes[0]), time.Since(begun).Seconds()
 	return out, err
@@ -89,7 +90,9 @@ func (r *Rehearsal) restartAll(ctx context.Context, w *witness, program string, 
 			return err
 		}
 		r.cfg.Say(fmt.Sprintf("%v runs %s%s, ready after %.1f s", n, f.Version(ctx, n), d, away.Seconds()))
-		out.Restarts, out.Unknown, out.AwaySeconds = out.Restarts+1, out.Unknown+unknown, max(out.AwaySeconds, away.Seconds())
+		out.Restarts++
+		out.Unknown += unknown
+		out.AwaySeconds = max(out.AwaySeconds, away.Seconds())
 		if n.Gateway {
 			if err := backoff.Wait(ctx, min(away, maxRedial)); err != nil {
 				return err
@@ -133,7 +136,7 @@ func (r *Rehearsal) restart(ctx context.Context, w *witness, n lab.Node, d disk,
 		}
 		defer daemon.Release()
 		// A peer that shows this write has the daemon's earlier ones too.
-		if err := errors.Join(r.book.Write(ctx, n), r.book.Spread(ctx, f.Plan().In(n.Region)...)); err != nil {
+		if err := errors.Join(r.audit.Write(ctx, n), r.audit.Spread(ctx, f.Plan().In(n.Region)...)); err != nil {
 			return 0, err
 		}
 	}
@@ -161,7 +164,8 @@ func (r *Rehearsal) replaceDisk(ctx context.Context, n lab.Node, d disk, program
 		return err
 	}
 	dir := filepath.Join(r.cfg.Copies, string(n.Region))
-	restore := exec.CommandContext(ctx, program, "checkpoint", "restore", "--dir", dir, "--node", string(n.Name), "--to", r.cfg.Fleet.DB(n))
+	restore := exec.CommandContext(ctx, program, "checkpoint", "restore",
+		"--dir", dir, "--node", string(n.Name), "--to", r.cfg.Fleet.DB(n))
 	if out, err := restore.CombinedOutput(); err != nil {
 		return fmt.Errorf("restore a checkpoint: %w: %s", err, bytes.TrimSpace(out))
 	}

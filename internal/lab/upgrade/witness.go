@@ -8,25 +8,24 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/audit"
 )
 
-// The pauses of each writer and each reader.
+// How often each writer and each reader calls.
 const (
 	writeEvery = 200 * time.Millisecond
 	askEvery   = 250 * time.Millisecond
 )
 
-// witness writes at every region node, and asks every region node and router.
+// witness writes at every region node, and asks every region node and router. It counts the calls
+// that fail. The world's truth judges the answers.
 type witness struct {
 	// Set by startWitness, then constant.
-	book    *audit.Book
-	plan    lab.Plan
-	nodes   map[lab.Node]*watched
-	cancel  context.CancelFunc
-	running sync.WaitGroup
+	audit *audit.Auditor
+	plan  lab.Plan
+	nodes map[lab.Node]*watched
+	stops []func()
 
 	mu      sync.Mutex
 	answers Answers
@@ -38,16 +37,14 @@ type watched struct {
 	writing  chan struct{} // of size 1: held during a write, and by holdWrites
 }
 
-func startWitness(ctx context.Context, book *audit.Book, plan lab.Plan) *witness {
-	w := &witness{book: book, plan: plan, nodes: map[lab.Node]*watched{}}
-	loops, cancel := context.WithCancel(ctx)
-	w.cancel = cancel
+func startWitness(ctx context.Context, world lab.World, a *audit.Auditor) *witness {
+	plan := world.Plan()
+	w := &witness{audit: a, plan: plan, nodes: map[lab.Node]*watched{}}
 	repeat := func(every time.Duration, n lab.Node, call func(context.Context, lab.Node) (Answers, error)) {
-		w.running.Go(func() {
-			for backoff.Wait(loops, every) == nil {
-				w.count(ctx, n, call) // stop does not cancel a call, which would count as failed
-			}
-		})
+		w.stops = append(w.stops, world.Repeat(every, func(context.Context) error {
+			w.count(ctx, n, call) // stop does not cancel a call, which would count as failed
+			return nil
+		}))
 	}
 	for _, n := range plan.Nodes {
 		w.nodes[n] = &watched{writing: make(chan struct{}, 1)}
@@ -64,8 +61,9 @@ func startWitness(ctx context.Context, book *audit.Book, plan lab.Plan) *witness
 
 // stop waits for the calls that are under way, and returns what was counted.
 func (w *witness) stop() Answers {
-	w.cancel()
-	w.running.Wait()
+	for _, stop := range w.stops {
+		stop()
+	}
 	return w.answers
 }
 
@@ -100,17 +98,17 @@ func (w *witness) count(ctx context.Context, n lab.Node, call func(context.Conte
 
 func (w *witness) write(ctx context.Context, n lab.Node) (Answers, error) {
 	defer w.holdWrites(n)()
-	return Answers{}, w.book.Write(ctx, n)
+	return Answers{}, w.audit.Write(ctx, n)
 }
 
 func (w *witness) askNode(ctx context.Context, n lab.Node) (Answers, error) {
-	v, err := w.book.AtNode(ctx, n)
+	v, err := w.audit.AtNode(ctx, n)
 	return Answers{OldestSeconds: v.Age.Seconds()}, err
 }
 
 // askRouter fails if a region has not contributed to the answer.
 func (w *witness) askRouter(ctx context.Context, n lab.Node) (one Answers, err error) {
-	a, err := w.book.AtRouter(ctx, n, w.plan.Spec.Regions)
+	a, err := w.audit.AtRouter(ctx, n, w.plan.Spec.Regions)
 	for region, part := range a.Regions {
 		if part.State != "live" && part.State != "stale" {
 			return one, fmt.Errorf("ask %v: region %s is %q: %s", n, region, part.State, part.Detail)

@@ -2,25 +2,19 @@ package worker
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net"
-	"net/http"
 	"net/netip"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
 
-	"google.golang.org/grpc/codes"
-
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
 // Net has the addresses of all machines, and nothing else. Linux answers on each of them
@@ -44,6 +38,7 @@ type Hosts struct {
 	mu        sync.Mutex
 	machines  map[copyID]*machine
 	addressed map[netip.Addr]*machine // the same machines by address
+	running   map[copyID]*machine     // those of them that run
 	addresses uint32                  // given so far
 	stopped   []machine               // as they were when they stopped, the oldest first
 	lost      map[lab.Place]bool      // hosts that do not answer
@@ -74,7 +69,8 @@ func OpenHosts(ctx context.Context) (*Hosts, error) {
 	}
 	return &Hosts{
 		listener: loopback{lis}, port: netip.MustParseAddrPort(lis.Addr().String()).Port(),
-		machines: map[copyID]*machine{}, addressed: map[netip.Addr]*machine{}, lost: map[lab.Place]bool{},
+		machines: map[copyID]*machine{}, addressed: map[netip.Addr]*machine{},
+		running: map[copyID]*machine{}, lost: map[lab.Place]bool{},
 	}, nil
 }
 
@@ -124,6 +120,7 @@ func (h *Hosts) Start(m lab.Machine) netip.AddrPort {
 	}
 	if !known.running || known.App != m.App {
 		*known = machine{Machine: m, addr: known.addr, running: true, since: time.Now()}
+		h.running[at] = known
 	}
 	return netip.AddrPortFrom(known.addr, h.port)
 }
@@ -145,7 +142,9 @@ func (h *Hosts) Stop(at lab.Place, id fleet.MachineID) {
 		return
 	}
 	m.running, m.since, m.told = false, time.Now(), time.Time{}
-	if h.stopped = append(h.stopped, *m); len(h.stopped) <= maxStopped {
+	delete(h.running, copyID{at, id})
+	h.stopped = append(h.stopped, *m)
+	if len(h.stopped) <= maxStopped {
 		return
 	}
 	first := h.stopped[0]
@@ -212,8 +211,8 @@ func (h *Hosts) Running(at lab.Place) []lab.Machine {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var out []lab.Machine
-	for _, m := range h.machines {
-		if m.running && m.Place == at {
+	for _, m := range h.running {
+		if m.Place == at {
 			out = append(out, m.Machine)
 		}
 	}
@@ -227,8 +226,8 @@ func (h *Hosts) Running(at lab.Place) []lab.Machine {
 func (h *Hosts) Serving(since func(fleet.Region) time.Time) map[fleet.App][]fleet.Region {
 	first := map[fleet.Region]map[fleet.App]time.Time{} // when the node knew of the first such machine
 	h.mu.Lock()
-	for _, m := range h.machines {
-		if !m.running || m.Failing || m.told.IsZero() || h.lost[m.Place] {
+	for _, m := range h.running {
+		if m.Failing || m.told.IsZero() || h.lost[m.Place] {
 			continue
 		}
 		if first[m.Region] == nil {
@@ -251,112 +250,25 @@ func (h *Hosts) Serving(since func(fleet.Region) time.Time) map[fleet.App][]flee
 	return apps
 }
 
-// The headers of requests and answers.
-const (
-	AppHeader     = "Firebreak-App"     // of a request: the app for which the machine was chosen; optional
-	MachineHeader = "Firebreak-Machine" // of an answer: region/worker/id
-	StoppedHeader = "Firebreak-Stopped" // of a refusal: since when the node knows of the stop, in Unix nanoseconds; none if it does not
-)
-
-// The statuses of refusals.
-const (
-	StatusStopped = http.StatusGone
-	StatusUnknown = http.StatusMisdirectedRequest // no machine has this address
-)
-
-// answer is the body of an answer.
-type answer struct {
-	Region    fleet.Region    `json:"region"`
-	Worker    fleet.Worker    `json:"worker"`
-	Machine   fleet.MachineID `json:"machine"`
-	App       fleet.App       `json:"app,omitempty"`
-	Refused   string          `json:"refused,omitempty"`    // why
-	StoppedMs int64           `json:"stopped_ms,omitempty"` // milliseconds since the stop
-}
-
-// ServeHTTP answers for the machine to whose address a request came.
-func (h *Hosts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	to, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	var m machine
+// Judge compares the endpoints that a catalog shows of an app with the starts and stops that nodes
+// had acknowledged before the lookup. Machines that fail or are about to end are not judged.
+// Lag.Deleted counts only machines that are shown.
+func (h *Hosts) Judge(app fleet.App, endpoints []catalog.Endpoint, asked time.Time) (lag lab.Lag) {
 	h.mu.Lock()
-	known := h.addressed[to.AddrPort().Addr().Unmap()]
-	if known != nil {
-		m = *known
-	}
-	lost := h.lost[m.Place]
-	if h.drain > 0 && !m.running && r.Header.Get(AppHeader) == "" {
-		m.running = time.Since(m.since) < h.drain
-		lost = lost || !m.running
-	}
-	h.mu.Unlock()
-	if lost {
-		panic(http.ErrAbortHandler) // closes the connection
-	}
-	a, status := answer{Region: m.Region, Worker: m.Worker, Machine: m.ID, App: m.App}, http.StatusOK
-	asked := fleet.App(r.Header.Get(AppHeader))
-	switch {
-	case known == nil:
-		status, a.Refused = StatusUnknown, "it never ran here"
-	case !m.running || asked != "" && asked != m.App: // the machine of the other app is over
-		status, a.Refused, a.StoppedMs = StatusStopped, "it has stopped", time.Since(m.since).Milliseconds()
-		if !m.told.IsZero() {
-			w.Header().Set(StoppedHeader, strconv.FormatInt(m.told.UnixNano(), 10))
+	defer h.mu.Unlock()
+	shown := map[copyID]bool{}
+	for _, e := range endpoints {
+		of := lab.MachineOf(e)
+		at := copyID{of.Place, of.ID}
+		shown[at] = true
+		if m := h.machines[at]; m != nil && !m.running {
+			lag.CountDelete(m.told, asked, true)
 		}
 	}
-	if known != nil {
-		w.Header().Set(MachineHeader, m.Place.String()+"/"+string(m.ID))
+	for at, m := range h.running {
+		if m.App == app && !m.Failing {
+			lag.CountInsert(m.told, asked, shown[at])
+		}
 	}
-	if strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
-		answerCall(w, r, a)
-		return
-	}
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(a) // fails if the client has gone
-}
-
-// answerCall answers any unary call of gRPC with an empty message, or refuses it with NOT_FOUND.
-func answerCall(w http.ResponseWriter, r *http.Request, a answer) {
-	_, _ = io.Copy(io.Discard, r.Body)
-	w.Header().Set("Content-Type", "application/grpc")
-	code := codes.NotFound
-	if a.Refused == "" {
-		code = codes.OK
-		_, _ = w.Write(make([]byte, 5)) // not compressed, and of length 0
-	}
-	_ = http.NewResponseController(w).Flush() // so that the status follows as a trailer
-	w.Header().Set(http.TrailerPrefix+"Grpc-Status", strconv.Itoa(int(code)))
-}
-
-// The limits of one request.
-const (
-	headerWithin = 5 * time.Second
-	idleFor      = time.Minute
-	stopWithin   = time.Second
-)
-
-// Run answers until ctx ends.
-func (h *Hosts) Run(ctx context.Context) error {
-	var protocols http.Protocols
-	protocols.SetHTTP1(true)
-	protocols.SetUnencryptedHTTP2(true)
-	return Serve(ctx, &http.Server{Handler: h, Protocols: &protocols, ReadHeaderTimeout: headerWithin, IdleTimeout: idleFor}, h.listener)
-}
-
-// Serve serves until ctx ends, gives open requests a moment to finish, and closes everything.
-func Serve(ctx context.Context, srv *http.Server, lis net.Listener) error {
-	ended := make(chan error, 1)
-	go func() { ended <- srv.Serve(lis) }()
-	select {
-	case err := <-ended:
-		return err
-	case <-ctx.Done():
-	}
-	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopWithin)
-	defer cancel()
-	if srv.Shutdown(grace) != nil {
-		_ = srv.Close() // ends the requests that are still open
-	}
-	<-ended
-	return nil
+	return lag
 }

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -15,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/worker"
+	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
 var (
@@ -187,4 +190,40 @@ func TestAddressesAreDistinctAndOfTheMachinesNet(t *testing.T) {
 		}
 		seen[addr] = true
 	}
+}
+
+func TestJudgeFindsTheOldestStartOrStopThatACatalogLacks(t *testing.T) {
+	h, err := worker.OpenHosts(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer h.Close()
+	synctest.Test(t, func(t *testing.T) {
+		at := lab.Place{Region: "iad", Worker: "w1"}
+		for _, id := range []fleet.MachineID{"runs", "stops", "ending"} {
+			h.Start(lab.Machine{Place: at, ID: id, App: "web"})
+		}
+		h.Start(lab.Machine{Place: at, ID: "other", App: "api"})
+		h.SetFailing(at, "ending", true)
+		h.Told(at)
+		time.Sleep(3 * time.Second)
+		h.Stop(at, "stops")
+		h.Told(at)
+		h.Start(lab.Machine{Place: at, ID: "untold", App: "web"})
+		time.Sleep(2 * time.Second)
+		for shown, want := range map[string]lab.Lag{
+			"runs":               {Live: 1},
+			"runs ending untold": {Live: 1},
+			"":                   {Live: 1, Missing: 1, Age: 5 * time.Second},
+			"runs stops":         {Live: 1, Deleted: 1, Returned: 1, Age: 2 * time.Second},
+		} {
+			var endpoints []catalog.Endpoint
+			for _, id := range strings.Fields(shown) {
+				endpoints = append(endpoints, catalog.Endpoint{Region: "iad", Worker: "w1", Machine: id, App: "web"})
+			}
+			if got := h.Judge("web", endpoints, time.Now()); got != want {
+				t.Errorf("a catalog with %q: %+v, want %+v", shown, got, want)
+			}
+		}
+	})
 }
