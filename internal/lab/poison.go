@@ -56,7 +56,9 @@ func (f *Faults) poison(ctx context.Context, in injection) error {
 
 // awaitWithheld waits until a node withholds a record of the bad machine and shows the
 // others, and returns this record.
-func (f *Faults) awaitWithheld(ctx context.Context, n Node, bad fleet.MachineID, others ...fleet.MachineID) (held Held, ends int, err error) {
+func (f *Faults) awaitWithheld(
+	ctx context.Context, n Node, bad fleet.MachineID, others ...fleet.MachineID,
+) (held Held, ends int, err error) {
 	w := f.cfg.World
 	for until := w.Now().Add(awaitWithin); ; {
 		if slices.Contains(w.Down(), n) {
@@ -80,7 +82,8 @@ func (f *Faults) awaitWithheld(ctx context.Context, n Node, bad fleet.MachineID,
 			}
 		}
 		if stop := w.Wait(ctx, awaitEvery); stop != nil || w.Now().After(until) {
-			return held, ends, fmt.Errorf("it does not withhold %s and show the rows beside it: %w", bad, errors.Join(err, stop, errTooLong))
+			return held, ends, fmt.Errorf("it does not withhold %s and show the rows beside it: %w",
+				bad, errors.Join(err, stop, errTooLong))
 		}
 	}
 }

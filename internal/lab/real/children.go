@@ -147,7 +147,8 @@ func (f *Fleet) launchChild(ctx context.Context, r *run) error {
 	go func() {
 		defer close(r.ended)
 		defer detach()
-		if r.err = cmd.Wait(); r.err == nil {
+		r.err = cmd.Wait()
+		if r.err == nil {
 			r.err = errUnasked
 		}
 		r.err = fmt.Errorf("%w (its log is %s)", r.err, log.Name())
@@ -219,13 +220,14 @@ func (f *Fleet) config(n lab.Node) config.File {
 		return &config.Global{Common: common, Durability: "fsync", Brake: brake, Gossip: gossip, GRPC: grpc}
 	case lab.Router:
 		return &config.Router{
-			Common: common, Globals: f.plan.Addresses(lab.Global), Routers: f.plan.Addresses(lab.Router), NoCanary: f.cfg.NoCanary,
-			GRPC: grpc, HTTP: config.Page{Listen: n.HTTP},
+			Common: common, Globals: f.plan.Addresses(lab.Global), Routers: f.plan.Addresses(lab.Router),
+			NoCanary: f.cfg.NoCanary, GRPC: grpc, HTTP: config.Page{Listen: n.HTTP},
 		}
 	}
 	return &config.Region{
 		Common: common, Region: string(n.Region), Generation: f.generation(n).String(),
-		Durability: "fsync", Schema: f.cfg.Schema, Socket: f.paths.socketOf(n), Globals: f.plan.Addresses(lab.Global), Gossip: gossip, GRPC: grpc,
+		Durability: "fsync", Schema: f.cfg.Schema, Socket: f.Socket(n), Globals: f.plan.Addresses(lab.Global),
+		Gossip: gossip, GRPC: grpc,
 		HTTP: config.HTTP{Listen: n.HTTP}, Checkpoint: config.Checkpoint{Dir: f.copies(n)},
 	}
 }

@@ -3,12 +3,10 @@ package real
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -25,78 +23,74 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-func (f *Fleet) dial(n lab.Node) (err error) {
-	want := n.ID()
-	f.conns[n.GRPC], err = rpc.Dial(n.GRPC, f.operator, func(id identity.ID) error {
-		if id != want {
-			return fmt.Errorf("it is %v, want %v", id, want)
+// Client asks the nodes of a fleet, as its operator and as their hosts' daemons. It does not know
+// which nodes run. Safe for concurrent use.
+type Client struct {
+	// Set by Open, then constant.
+	plan    lab.Plan
+	conns   map[string]*grpc.ClientConn // by address
+	daemons map[string]*grpc.ClientConn // by name of the region node
+}
+
+// dial prepares the connections to a node. It does no I/O. Socket is empty if the node has none.
+func (c *Client) dial(n lab.Node, as *identity.Source, socket string) error {
+	conn, err := rpc.Dial(n.GRPC, as, func(id identity.ID) error {
+		if id != n.ID() {
+			return fmt.Errorf("it is %v, want %v", id, n.ID())
 		}
 		return nil
 	})
-	if path := f.paths.socketOf(n); path != "" && err == nil {
-		f.conns[path], err = rpc.DialSocket(path)
+	if err != nil {
+		return err
+	}
+	c.conns[n.GRPC] = conn
+	if socket == "" {
+		return nil
+	}
+	if conn, err = rpc.DialSocket(socket); err == nil {
+		c.daemons[n.String()] = conn
 	}
 	return err
 }
 
+func (c *Client) close() (err error) {
+	for _, conns := range []map[string]*grpc.ClientConn{c.conns, c.daemons} {
+		for _, conn := range conns {
+			err = errors.Join(err, conn.Close())
+		}
+	}
+	return err
+}
+
+// Plan returns the nodes and their addresses.
+func (c *Client) Plan() lab.Plan { return c.plan }
+
 // Conn returns a connection to a node, as an operator.
-func (f *Fleet) Conn(n lab.Node) *grpc.ClientConn { return f.conns[n.GRPC] }
+func (c *Client) Conn(n lab.Node) *grpc.ClientConn { return c.conns[n.GRPC] }
 
 // Region speaks to a region node as an operator.
-func (f *Fleet) Region(n lab.Node) regionv1.RegionServiceClient {
-	return regionv1.NewRegionServiceClient(f.Conn(n))
+func (c *Client) Region(n lab.Node) regionv1.RegionServiceClient {
+	return regionv1.NewRegionServiceClient(c.Conn(n))
 }
 
 // Daemon speaks to a region node as its host's daemon does: over the unix socket.
-func (f *Fleet) Daemon(n lab.Node) regionv1.RegionServiceClient {
-	return regionv1.NewRegionServiceClient(f.conns[f.paths.socketOf(n)])
+func (c *Client) Daemon(n lab.Node) regionv1.RegionServiceClient {
+	return regionv1.NewRegionServiceClient(c.daemons[n.String()])
 }
 
 // Global speaks to a global node as an operator.
-func (f *Fleet) Global(n lab.Node) globalv1.DirectoryServiceClient {
-	return globalv1.NewDirectoryServiceClient(f.Conn(n))
+func (c *Client) Global(n lab.Node) globalv1.DirectoryServiceClient {
+	return globalv1.NewDirectoryServiceClient(c.Conn(n))
 }
 
 // Router speaks to a router as an operator.
-func (f *Fleet) Router(n lab.Node) routerv1.RouterServiceClient {
-	return routerv1.NewRouterServiceClient(f.Conn(n))
-}
-
-// EdgeTLS is the configuration with which a proxy at the edge dials routers.
-func (f *Fleet) EdgeTLS() *tls.Config {
-	return f.client.Client(identity.HasRole(lab.FleetName, identity.Router))
-}
-
-// ProxyTLS is EdgeTLS with a certificate of this name. Routers count all proxies that share a
-// certificate as one canary.
-func (f *Fleet) ProxyTLS(name string) (*tls.Config, error) {
-	id, err := f.Issue(identity.ID{Role: identity.Client, Name: name})
-	if err != nil {
-		return nil, err
-	}
-	return id.Client(identity.HasRole(lab.FleetName, identity.Router)), nil
-}
-
-// Break gives the program of every region node a bug: it fails on peers' rows
-// of app [poison.App]. A process of its own ends, else the store panics.
-func (f *Fleet) Break() error {
-	if err := os.WriteFile(f.paths.bug(), nil, 0o600); err != nil {
-		return fmt.Errorf("break the nodes' program: %w", err)
-	}
-	return nil
-}
-
-// Repair takes the bug away.
-func (f *Fleet) Repair() error {
-	if err := os.Remove(f.paths.bug()); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("repair the nodes' program: %w", err)
-	}
-	return nil
+func (c *Client) Router(n lab.Node) routerv1.RouterServiceClient {
+	return routerv1.NewRouterServiceClient(c.Conn(n))
 }
 
 // Withheld returns the records that a region node has received and does not show.
-func (f *Fleet) Withheld(ctx context.Context, n lab.Node) ([]lab.Held, error) {
-	stream, err := adminv1.NewAdminServiceClient(f.Conn(n)).ListWithheld(ctx, &adminv1.ListWithheldRequest{})
+func (c *Client) Withheld(ctx context.Context, n lab.Node) ([]lab.Held, error) {
+	stream, err := adminv1.NewAdminServiceClient(c.Conn(n)).ListWithheld(ctx, &adminv1.ListWithheldRequest{})
 	var out []lab.Held
 	for err == nil {
 		var m *adminv1.ListWithheldResponse
@@ -112,8 +106,9 @@ func (f *Fleet) Withheld(ctx context.Context, n lab.Node) ([]lab.Held, error) {
 }
 
 // Release has a region node judge a withheld record anew.
-func (f *Fleet) Release(ctx context.Context, n lab.Node, hash string) error {
-	if _, err := adminv1.NewAdminServiceClient(f.Conn(n)).ReleaseWithheld(ctx, &adminv1.ReleaseWithheldRequest{Hash: hash}); err != nil {
+func (c *Client) Release(ctx context.Context, n lab.Node, hash string) error {
+	admin := adminv1.NewAdminServiceClient(c.Conn(n))
+	if _, err := admin.ReleaseWithheld(ctx, &adminv1.ReleaseWithheldRequest{Hash: hash}); err != nil {
 		return fmt.Errorf("node %v: %w", n, err)
 	}
 	return nil
@@ -121,7 +116,7 @@ func (f *Fleet) Release(ctx context.Context, n lab.Node, hash string) error {
 
 // Metrics returns what a node counts, by name with labels, as in
 // firebreak_mesh_bytes_sent_total{class="push"}.
-func (f *Fleet) Metrics(ctx context.Context, n lab.Node) (map[string]float64, error) {
+func (c *Client) Metrics(ctx context.Context, n lab.Node) (map[string]float64, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Admin+"/metrics", nil)
 	if err != nil {
 		return nil, err

@@ -114,11 +114,11 @@ func TestCertificatesAreMadeOnceAndSayWhoTheNodeIs(t *testing.T) {
 func TestLongDirectoriesGetShortSockets(t *testing.T) {
 	n := plan(t).Of(lab.Region)[0]
 	deep := paths{dir: "/" + strings.Repeat("x", 100)}
-	if len(deep.socketOf(n)) <= maxSocketPath {
+	if len(deep.Socket(n)) <= maxSocketPath {
 		t.Fatal("the test's directory is not long")
 	}
 	deep.sockets = "/tmp/firebreak-dev-1"
-	if got := deep.socketOf(n); len(got) > maxSocketPath || got != "/tmp/firebreak-dev-1/ams.ams-1" {
+	if got := deep.Socket(n); len(got) > maxSocketPath || got != "/tmp/firebreak-dev-1/ams.ams-1" {
 		t.Errorf("socket %s", got)
 	}
 }

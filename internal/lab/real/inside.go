@@ -43,7 +43,8 @@ func (f *Fleet) launchInside(ctx context.Context, r *run) error {
 		defer close(r.ended)
 		defer log.Close()
 		defer port.Close() // what is still open goes with the node
-		if r.err = node.Run(ctx); r.err == nil && ctx.Err() == nil {
+		r.err = node.Run(ctx)
+		if r.err == nil && ctx.Err() == nil {
 			r.err = errUnasked
 		}
 	}()
@@ -52,7 +53,9 @@ func (f *Fleet) launchInside(ctx context.Context, r *run) error {
 
 var errUnasked = errors.New("it returned without being told to")
 
-func (f *Fleet) openRole(ctx context.Context, n lab.Node, port *link.Port, reg *prometheus.Registry, log *slog.Logger) (role, error) {
+func (f *Fleet) openRole(
+	ctx context.Context, n lab.Node, port *link.Port, reg *prometheus.Registry, log *slog.Logger,
+) (role, error) {
 	id, err := identity.Open(identity.Config{Files: f.paths.identity(n.ID()), Logger: log, Metrics: reg})
 	if err != nil {
 		return nil, err
@@ -70,19 +73,21 @@ func (f *Fleet) openRole(ctx context.Context, n lab.Node, port *link.Port, reg *
 	case lab.Router:
 		return router.New(ctx, router.Config{
 			Fleet: lab.FleetName, Node: n.Name, Data: data, Identity: id, Control: control, Network: port,
-			GRPC: n.GRPC, Admin: n.Admin, HTTP: n.HTTP, Globals: f.plan.Addresses(lab.Global), Routers: f.plan.Addresses(lab.Router), NoCanary: f.cfg.NoCanary,
+			GRPC: n.GRPC, Admin: n.Admin, HTTP: n.HTTP,
+			Globals: f.plan.Addresses(lab.Global), Routers: f.plan.Addresses(lab.Router), NoCanary: f.cfg.NoCanary,
 			Logger: log, Registry: reg, Version: f.cfg.Version,
 		})
 	}
 	g := f.generation(n)
 	return region.New(ctx, region.Config{
-		Fleet: lab.FleetName, Region: n.Region, Node: n.Name, Locality: string(n.Where()), Generation: quic.Generation{Number: g.Number, Bits: g.Bits},
-		Data: data, Identity: id, Control: control, Network: port,
-		Gossip: n.Gossip, Seeds: f.plan.Seeds(n), GRPC: n.GRPC, Socket: f.paths.socketOf(n), Admin: n.Admin, HTTP: n.HTTP,
+		Fleet: lab.FleetName, Region: n.Region, Node: n.Name, Locality: string(n.Where()),
+		Generation: quic.Generation{Number: g.Number, Bits: g.Bits},
+		Data:       data, Identity: id, Control: control, Network: port,
+		Gossip: n.Gossip, Seeds: f.plan.Seeds(n), GRPC: n.GRPC, Socket: f.Socket(n), Admin: n.Admin, HTTP: n.HTTP,
 		Gateway: n.Gateway, Globals: f.plan.Addresses(lab.Global),
 		Durability: sqlite.Fsync, Schema: f.cfg.Schema, Trip: poison.Trip(f.paths.bug(), poison.Panic),
-		CheckpointDir: f.copies(n), CheckpointChild: append([]string{f.cfg.Binary}, f.cfg.CopyChild...), Restore: f.cfg.Restore,
-		Logger: log, Registry: reg, Version: f.cfg.Version,
+		CheckpointDir: f.copies(n), CheckpointChild: append([]string{f.cfg.Binary}, f.cfg.CopyChild...),
+		Restore: f.cfg.Restore, Logger: log, Registry: reg, Version: f.cfg.Version,
 	})
 }
 

@@ -1,9 +1,6 @@
 package real
 
 import (
-	"errors"
-	"os"
-	"path/filepath"
 	"reflect"
 
 	"github.com/pelletier/go-toml/v2"
@@ -23,20 +20,6 @@ func (f *Fleet) program(n lab.Node) string {
 		return *p
 	}
 	return f.cfg.Binary
-}
-
-// Wipe removes the database of a region node, or the last-good files of a router, as if it had a
-// new disk. The node must not run.
-func (f *Fleet) Wipe(n lab.Node) error {
-	pattern := f.DB(n) + "*"
-	if n.Role != lab.Region {
-		pattern = filepath.Join(f.DB(n), "*.last-good")
-	}
-	files, err := filepath.Glob(pattern)
-	for _, file := range files {
-		err = errors.Join(err, os.RemoveAll(file))
-	}
-	return err
 }
 
 // withoutNewKeys removes the keys from a configuration file that an older release may

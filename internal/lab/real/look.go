@@ -27,20 +27,21 @@ func machine(region fleet.Region, row *clusterv1.Row) (m lab.Machine, metadata s
 		}
 		return string(row.Values[i].GetText())
 	}
-	return lab.Machine{Place: lab.Place{Region: region, Worker: fleet.Worker(cell(0))}, ID: fleet.MachineID(cell(1)), App: fleet.App(cell(2))}, cell(3)
+	at := lab.Place{Region: region, Worker: fleet.Worker(cell(0))}
+	return lab.Machine{Place: at, ID: fleet.MachineID(cell(1)), App: fleet.App(cell(2))}, cell(3)
 }
 
 var errCut = errors.New("the answer was cut")
 
 // look asks a region node for its state and its machines. Each is told the metadata of
 // a machine.
-func (f *Fleet) look(ctx context.Context, n lab.Node, each func(m lab.Machine, metadata string)) (v lab.View, err error) {
-	s, err := f.Region(n).Status(ctx, &regionv1.StatusRequest{})
+func (c *Client) look(ctx context.Context, n lab.Node, each func(lab.Machine, string)) (v lab.View, err error) {
+	s, err := c.Region(n).Status(ctx, &regionv1.StatusRequest{})
 	if err != nil {
 		return v, err
 	}
 	v = lab.View{Root: s.Root, Rows: s.Rows, Withheld: s.Withheld, Gaps: s.Gaps}
-	stream, err := f.Region(n).Query(ctx, &regionv1.QueryRequest{Sql: machinesSQL})
+	stream, err := c.Region(n).Query(ctx, &regionv1.QueryRequest{Sql: machinesSQL})
 	ended := false
 	for err == nil {
 		var part *regionv1.QueryResponse
@@ -63,11 +64,12 @@ func (f *Fleet) look(ctx context.Context, n lab.Node, each func(m lab.Machine, m
 
 // Directory returns what a global node shows: by its list of regions, its status, and the
 // snapshot of a watch.
-func (f *Fleet) Directory(ctx context.Context, n lab.Node) (lab.Directory, error) {
+func (c *Client) Directory(ctx context.Context, n lab.Node) (lab.Directory, error) {
 	d := lab.Directory{
-		Classes: map[lab.Listing]presence.Class{}, Held: map[lab.Listing]bool{}, Confirmed: map[fleet.Region]time.Duration{}, Lanes: map[fleet.Region]lab.View{},
+		Classes: map[lab.Listing]presence.Class{}, Held: map[lab.Listing]bool{},
+		Confirmed: map[fleet.Region]time.Duration{}, Lanes: map[fleet.Region]lab.View{},
 	}
-	client := f.Global(n)
+	client := c.Global(n)
 	list, err := client.ListRegions(ctx, &globalv1.ListRegionsRequest{})
 	if err != nil {
 		return d, fmt.Errorf("list regions: %w", err)
@@ -94,20 +96,22 @@ func (f *Fleet) Directory(ctx context.Context, n lab.Node) (lab.Directory, error
 	}
 	for err == nil {
 		var part *globalv1.WatchResponse
-		if part, err = stream.Recv(); part.GetSynced() != nil {
+		part, err = stream.Recv()
+		if part.GetSynced() != nil {
 			return d, nil
 		}
 		if e := part.GetEntry(); e.GetPresence() != nil && e.Presence.Class > 0 {
-			d.Classes[lab.Listing{Region: fleet.Region(e.Region), App: fleet.App(e.Presence.App)}] = presence.Class(e.Presence.Class)
+			at := lab.Listing{Region: fleet.Region(e.Region), App: fleet.App(e.Presence.App)}
+			d.Classes[at] = presence.Class(e.Presence.Class)
 		}
 	}
 	return d, fmt.Errorf("the directory's watch ended before it was complete: %w", err)
 }
 
 // Lookup asks a global node or a router for an app's regions.
-func (f *Fleet) Lookup(ctx context.Context, n lab.Node, app fleet.App) (found lab.Found, err error) {
+func (c *Client) Lookup(ctx context.Context, n lab.Node, app fleet.App) (found lab.Found, err error) {
 	if n.Role == lab.Global {
-		answer, err := f.Global(n).Lookup(ctx, &globalv1.LookupRequest{App: string(app)})
+		answer, err := c.Global(n).Lookup(ctx, &globalv1.LookupRequest{App: string(app)})
 		for _, r := range answer.GetRegions() {
 			if r.Class > 0 {
 				found.Regions = append(found.Regions, fleet.Region(r.Region))
@@ -116,16 +120,16 @@ func (f *Fleet) Lookup(ctx context.Context, n lab.Node, app fleet.App) (found la
 		found.Complete = true
 		return found, err
 	}
-	answer, err := f.Router(n).Lookup(ctx, &routerv1.LookupRequest{App: string(app)})
+	answer, err := c.Router(n).Lookup(ctx, &routerv1.LookupRequest{App: string(app)})
 	for _, r := range answer.GetRegions() {
 		found.Regions = append(found.Regions, fleet.Region(r.Region))
 	}
 	covered := true
-	for _, c := range answer.GetCoverage() {
-		switch c.State {
+	for _, cover := range answer.GetCoverage() {
+		switch cover.State {
 		case clusterv1.CoverageState_COVERAGE_STATE_LIVE, clusterv1.CoverageState_COVERAGE_STATE_PRUNED:
 		case clusterv1.CoverageState_COVERAGE_STATE_HELD:
-			found.Held = append(found.Held, fleet.Region(c.Region))
+			found.Held = append(found.Held, fleet.Region(cover.Region))
 		default:
 			covered = false
 		}
@@ -135,12 +139,12 @@ func (f *Fleet) Lookup(ctx context.Context, n lab.Node, app fleet.App) (found la
 }
 
 // Query asks all regions for their machines through a router.
-func (f *Fleet) Query(ctx context.Context, n lab.Node) (machines []lab.Machine, err error) {
+func (c *Client) Query(ctx context.Context, n lab.Node) (machines []lab.Machine, err error) {
 	req := &routerv1.QueryRequest{Sql: machinesSQL, Policy: routerv1.Policy_POLICY_ALL}
 	if deadline, ok := ctx.Deadline(); ok {
 		req.TimeoutMs = time.Until(deadline).Milliseconds()
 	}
-	stream, err := f.Router(n).Query(ctx, req)
+	stream, err := c.Router(n).Query(ctx, req)
 	var end *routerv1.QueryEnd
 	for err == nil {
 		var part *routerv1.QueryResponse
@@ -159,26 +163,26 @@ func (f *Fleet) Query(ctx context.Context, n lab.Node) (machines []lab.Machine, 
 	case end == nil:
 		return nil, fmt.Errorf("query: %w", errCut)
 	}
-	return machines, f.uncovered(end)
+	return machines, c.uncovered(end)
 }
 
 // uncovered says how an answer over all regions is not complete.
-func (f *Fleet) uncovered(end *routerv1.QueryEnd) error {
+func (c *Client) uncovered(end *routerv1.QueryEnd) error {
 	var errs []error
 	if !end.Complete {
 		errs = append(errs, errors.New("the answer is not complete"))
 	}
 	covered := map[string]bool{}
-	for _, c := range end.Coverage {
-		covered[c.Region] = true
-		if c.Withheld > 0 {
-			errs = append(errs, fmt.Errorf("region %s withholds %d records", c.Region, c.Withheld))
+	for _, cover := range end.Coverage {
+		covered[cover.Region] = true
+		if cover.Withheld > 0 {
+			errs = append(errs, fmt.Errorf("region %s withholds %d records", cover.Region, cover.Withheld))
 		}
-		if c.State != clusterv1.CoverageState_COVERAGE_STATE_LIVE {
-			errs = append(errs, fmt.Errorf("region %s is covered as %v: %s", c.Region, c.State, c.Detail))
+		if cover.State != clusterv1.CoverageState_COVERAGE_STATE_LIVE {
+			errs = append(errs, fmt.Errorf("region %s is covered as %v: %s", cover.Region, cover.State, cover.Detail))
 		}
 	}
-	for _, r := range f.plan.Spec.Regions {
+	for _, r := range c.plan.Spec.Regions {
 		if !covered[string(r)] {
 			errs = append(errs, fmt.Errorf("region %s is not in the coverage", r))
 		}

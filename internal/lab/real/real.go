@@ -52,7 +52,7 @@ type Config struct {
 	Guest     bool          // adds a worker without a daemon
 	Enforce   bool          // brakes hold mass withdrawals; otherwise they only observe
 	BrakeAge  time.Duration // apps that leave a region sooner never trip a brake; child processes have their own
-	Portable  bool          // child processes get only the keys and flags that older releases have too, so links and the bug have no effect
+	Portable  bool          // child processes get only what older releases know too: no links, no bug
 	NoCanary  bool          // routers send each change to all proxies at once
 	Schema    string        // directory of schema files of every region node; empty for none
 	Copies    string        // directory for checkpoints of each region's gateways; empty makes none
@@ -65,18 +65,17 @@ type Config struct {
 	Restore func(ctx context.Context, from region.Copy, as record.Node, to string) (region.Copy, error)
 }
 
-// Fleet is the nodes of a plan. Safe for concurrent use.
+// Fleet starts and ends the nodes of a plan. Its Client asks them. Safe for concurrent use.
 type Fleet struct {
 	// Set by Open, then constant.
+	Client
+	paths
+	wallClock
 	cfg      Config
-	plan     lab.Plan
-	paths    paths
 	ports    *ports
-	operator *identity.Source
-	client   *identity.Source
-	conns    map[string]*grpc.ClientConn // by address of gRPC, and by path of a socket
-	children *thread                     // their parent; nil if all nodes are in this process
-	members  map[string]*member          // by name of the node
+	edge     *identity.Source   // of EdgeTLS
+	children *thread            // their parent; nil if all nodes are in this process
+	members  map[string]*member // by name of the node
 	closing  chan struct{}
 
 	listed   atomic.Bool // dev.json was written
@@ -85,7 +84,8 @@ type Fleet struct {
 
 // Open prepares what the nodes need. It starts none of them.
 func Open(cfg Config) (*Fleet, error) {
-	f := &Fleet{cfg: cfg, ports: newPorts(), conns: map[string]*grpc.ClientConn{}, members: map[string]*member{}, closing: make(chan struct{})}
+	f := &Fleet{cfg: cfg, ports: newPorts(), members: map[string]*member{}, closing: make(chan struct{})}
+	f.conns, f.daemons = map[string]*grpc.ClientConn{}, map[string]*grpc.ClientConn{}
 	if f.cfg.Links == nil {
 		f.cfg.Links = link.New(link.Config{})
 	}
@@ -159,17 +159,18 @@ func (f *Fleet) connect() (err error) {
 	if err != nil {
 		return err
 	}
-	if f.operator, err = f.paths.issue(ca, operatorID); err != nil {
+	operator, err := f.paths.issue(ca, operatorID)
+	if err != nil {
 		return err
 	}
-	if f.client, err = f.paths.issue(ca, clientID); err != nil {
+	if f.edge, err = f.paths.issue(ca, clientID); err != nil {
 		return err
 	}
 	for _, n := range f.plan.All() {
 		if _, err := f.paths.issue(ca, n.ID()); err != nil {
 			return err
 		}
-		if err := f.dial(n); err != nil {
+		if err := f.dial(n, operator, f.Socket(n)); err != nil {
 			return err
 		}
 		f.members[n.String()] = &member{node: n, turn: make(chan struct{}, 1)}
@@ -203,10 +204,7 @@ func (f *Fleet) Close() error {
 		f.children.close()
 	}
 	f.ports.releaseAll()
-	var errs []error
-	for _, conn := range f.conns {
-		errs = append(errs, conn.Close())
-	}
+	errs := []error{f.Client.close()}
 	if f.paths.temporary != "" && f.cfg.Dir != nil {
 		errs = append(errs, f.cfg.Dir.Close())
 	}
@@ -216,7 +214,7 @@ func (f *Fleet) Close() error {
 // removeSocket removes the socket of a node that was killed, unless a person has started the
 // node again.
 func (f *Fleet) removeSocket(n lab.Node) {
-	path := f.paths.socketOf(n)
+	path := f.Socket(n)
 	if path == "" {
 		return
 	}
@@ -227,12 +225,6 @@ func (f *Fleet) removeSocket(n lab.Node) {
 		_ = os.Remove(path) // else the node's next run does
 	}
 }
-
-// Plan returns the nodes and their addresses.
-func (f *Fleet) Plan() lab.Plan { return f.plan }
-
-// Dir returns the directory of the fleet. Commands of firebreak take it as --dev.
-func (f *Fleet) Dir() string { return f.paths.dir }
 
 // StartAll starts every node, tier by tier, returns once all are ready, and writes
 // dev.json.
@@ -269,7 +261,7 @@ func (f *Fleet) writeList() error {
 		n, files := r.node, f.paths.identity(r.node.ID())
 		d.Nodes = append(d.Nodes, devfile.Node{
 			Role: string(n.Role), Region: string(n.Region), Name: string(n.Name), PID: r.pid, DB: f.DB(n),
-			Gossip: n.Gossip, GRPC: n.GRPC, Admin: n.Admin, HTTP: n.HTTP, Socket: f.paths.socketOf(n),
+			Gossip: n.Gossip, GRPC: n.GRPC, Admin: n.Admin, HTTP: n.HTTP, Socket: f.Socket(n),
 			Cert: files.Cert, Key: files.Key, CA: files.CA,
 		})
 	}

@@ -55,8 +55,8 @@ func NewWorld(ctx context.Context, cfg WorldConfig) (*World, error) {
 	}
 	for i, p := range places {
 		w.Daemons[p] = worker.NewDaemon(worker.DaemonConfig{
-			Place: p, Client: w.Daemon(lab.Node{Role: lab.Region, Region: p.Region, Name: p.Worker}), Hosts: w.Hosts, Truth: w.truth, Tracker: cfg.Tracker,
-			Progress: w.cfg.Progress, Seed: cfg.Seed + uint64(i),
+			Place: p, Client: w.Daemon(lab.Node{Role: lab.Region, Region: p.Region, Name: p.Worker}),
+			Hosts: w.Hosts, Truth: w.truth, Tracker: cfg.Tracker, Progress: w.cfg.Progress, Seed: cfg.Seed + uint64(i),
 		})
 	}
 	w.Platform = worker.NewPlatform(worker.PlatformConfig{
@@ -115,14 +115,17 @@ func (f *Fleet) Add(r link.Rule) { f.cfg.Links.Add(r) }
 // Mend makes the network whole.
 func (f *Fleet) Mend() { f.cfg.Links.Mend() }
 
+// wallClock is the lab.Clock of real time.
+type wallClock struct{}
+
 // Now returns the time.
-func (f *Fleet) Now() time.Time { return time.Now() }
+func (wallClock) Now() time.Time { return time.Now() }
 
 // Wait lets some time pass.
-func (f *Fleet) Wait(ctx context.Context, d time.Duration) error { return backoff.Wait(ctx, d) }
+func (wallClock) Wait(ctx context.Context, d time.Duration) error { return backoff.Wait(ctx, d) }
 
 // Repeat calls do again and again.
-func (f *Fleet) Repeat(every time.Duration, do func(context.Context) error) (stop func()) {
+func (wallClock) Repeat(every time.Duration, do func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var calls sync.WaitGroup
 	calls.Go(func() {

@@ -76,7 +76,10 @@ func (s *session) checkEdges(l *lab.Look) []lab.Check {
 	for _, name := range s.edges.Lost() {
 		lost = append(lost, name+" hangs or has crashed")
 	}
-	checks := []lab.Check{edge.CheckCatalog(l, "catalog", s.catalog), lab.NewCheck("edges", lost, fmt.Sprintf("%d run", len(s.edges)))}
+	checks := []lab.Check{
+		edge.CheckCatalog(l, "catalog", s.catalog),
+		lab.NewCheck("edges", lost, fmt.Sprintf("%d run", len(s.edges))),
+	}
 	checks = append(checks, s.edges.CheckCatalogs(l)...)
 	if s.proxyHost != nil {
 		checks = append(checks, s.proxyHost.Check(s.Proxy, l.Truth))
@@ -117,5 +120,8 @@ func (s *session) users() edge.UsersConfig {
 		edges[e.Addr()], addresses = e, append(addresses, e.Addr())
 	}
 	lost := func(address string) bool { return edges[address].Lost() }
-	return edge.UsersConfig{Rate: s.Requests, Edges: addresses, Lost: lost, Found: found, Judged: judged, Tally: s.tally, Pulse: &s.pulse, Seed: s.Seed}
+	return edge.UsersConfig{
+		Rate: s.Requests, Edges: addresses, Lost: lost, Found: found, Judged: judged,
+		Tally: s.tally, Pulse: &s.pulse, Seed: s.Seed,
+	}
 }

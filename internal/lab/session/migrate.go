@@ -9,14 +9,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/worker"
-
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/edge"
+	"github.com/firebreak-dev/firebreak/internal/lab/worker"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -56,8 +55,10 @@ func (s *session) migrate(ctx context.Context, name string, to fleet.Region, say
 	}
 	places := make([]lab.Place, len(machines))
 	for i, m := range machines {
-		region, ok := cmp.Or(to, m.Region), false
-		if places[i], ok = s.world.Platform.Target(m, region); !ok {
+		region := cmp.Or(to, m.Region)
+		place, ok := s.world.Platform.Target(m, region)
+		places[i] = place
+		if !ok {
 			return fmt.Errorf("region %q has no other worker than %v: 'firebreak status' lists them", region, m.Place)
 		}
 	}
@@ -78,7 +79,8 @@ func (s *session) migrate(ctx context.Context, name string, to fleet.Region, say
 			if err != nil {
 				return err
 			}
-			say(fmt.Sprintf("%s runs on %v after %v, and its copy on %v stops", m.ID, place, time.Since(began).Round(time.Millisecond), m.Place))
+			say(fmt.Sprintf("%s runs on %v after %v, and its copy on %v stops",
+				m.ID, place, time.Since(began).Round(time.Millisecond), m.Place))
 			return nil
 		})
 	}

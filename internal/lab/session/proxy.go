@@ -26,7 +26,7 @@ func (s *session) startProxy(ctx context.Context) error {
 	}
 	s.world.Hosts.Drain(drainFor)
 	s.proxyHost, err = proxy.Start(ctx, proxy.Config{
-		Fleet: s.federation, Binary: s.binary, Dir: filepath.Join(s.federation.Dir(), "edge_host"), // no region has such a name
+		Fleet: s.federation, Binary: s.binary, Dir: filepath.Join(s.federation.Dir(), "edge_host"), // no region has this name
 		Locality: string(s.federation.Plan().Spec.Regions[0]), Proxies: map[proxy.Kind]string{kind: listen},
 	})
 	return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -11,14 +12,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
-
 	"github.com/google/renameio/v2"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/edge"
 	"github.com/firebreak-dev/firebreak/internal/lab/propagation"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 // Report is the file of --report. Its keys are a contract:
@@ -46,6 +46,48 @@ type Report struct {
 // AppReport is an app at the end of the run.
 type AppReport struct {
 	Machines int `json:"machines"`
+}
+
+// judge checks the federation, prints the results, and writes the report.
+func (s *session) judge(ctx context.Context) error {
+	if s.beforeCheck != nil {
+		s.beforeCheck(s.world.Truth())
+	}
+	if err := s.mend(ctx); err != nil {
+		return err
+	}
+	if err := s.arrive(ctx); err != nil {
+		return err
+	}
+	s.federation.StopProbes()
+	s.say.say("traffic has stopped; checking")
+	result := lab.CheckAll(ctx, lab.CheckConfig{
+		World: s.world, Apps: s.apps(), More: s.checkEdges, Within: s.checkWithin, Progress: s.say.say,
+	})
+	if ctx.Err() != nil {
+		return errors.New("the check was interrupted, and says nothing")
+	}
+	verdicts := s.faults.Judge(ctx, s.say.start)
+	for _, v := range verdicts {
+		result.Checks = append(result.Checks, lab.Check{Name: "fault " + v.Fault, OK: v.OK, Detail: v.Detail})
+	}
+	s.result = s.makeReport(ctx, result, verdicts)
+	for _, c := range result.Checks {
+		word := "ok"
+		if !c.OK {
+			word = "FAILED"
+		}
+		fmt.Fprintf(s.Out, "%-7s %-24s %s\n", word, c.Name, c.Detail)
+	}
+	if s.Report != "" {
+		if err := s.result.write(s.Report); err != nil {
+			return err
+		}
+	}
+	if err := result.Err(); err != nil {
+		return fmt.Errorf("self-check: %w", err)
+	}
+	return nil
 }
 
 func (s *session) makeReport(ctx context.Context, result lab.Result, verdicts []lab.Verdict) Report {

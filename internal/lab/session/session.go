@@ -37,10 +37,10 @@ type session struct {
 	// Only Compare, Rehearse and tests set these.
 	throwAway bool                                  // the caller removes the directory, so no hints are printed
 	binary    string                                // program of the processes; empty for this one
-	drive     func(context.Context, *session) error // runs beside the traffic, which ends with it; nil for none
+	drive     func(context.Context, *session) error // runs beside the traffic, and ends it; nil for none
 
 	// Only tests set these.
-	warm        bool                            // the fleet has its machines at the start, and the script waits for the first request
+	warm        bool                            // start with machines; the script waits for a request
 	beforeCheck func(*lab.Truth)                // called before the check; nil for no call
 	checkWithin time.Duration                   // how long checks may fail; zero for the default
 	foundWithin time.Duration                   // how soon edges must know a new machine; zero for the default

@@ -80,14 +80,16 @@ func (p picture) lines() []string {
 	for _, r := range p.regions[:min(len(p.regions), maxRows)] {
 		c := p.requests.Regions[r]
 		nodes := fmt.Sprintf("%d/%d", p.nodes[r]-down[r], p.nodes[r])
-		out = append(out, mark(down[r] > 0 || wrong(c))+fmt.Sprintf("%-12s %8s %10d %10d %8d %8d", r, nodes, count[r], c.Requests, c.Errors, c.Retries))
+		out = append(out, mark(down[r] > 0 || wrong(c))+fmt.Sprintf("%-12s %8s %10d %10d %8d %8d",
+			r, nodes, count[r], c.Requests, c.Errors, c.Retries))
 	}
 	if more := len(p.regions) - maxRows; more > 0 {
 		out = append(out, fmt.Sprintf("  and %d more", more))
 	}
 	c := p.requests.Counts
 	out = append(out,
-		mark(wrong(c))+fmt.Sprintf("edges: %d requests, %d failed, %d to the wrong machine, %d to stopped ones", c.Requests, c.Errors, c.WrongMachine, c.StoppedMachine),
+		mark(wrong(c))+fmt.Sprintf("edges: %d requests, %d failed, %d to the wrong machine, %d to stopped ones",
+			c.Requests, c.Errors, c.WrongMachine, c.StoppedMachine),
 		"  seen in ms, p50/p99: "+strings.Join(p.times(), ", "),
 	)
 	if len(p.down) > 0 {

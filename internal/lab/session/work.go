@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/signal"
 	"syscall"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/edge"
 	"github.com/firebreak-dev/firebreak/internal/lab/poison"
 	"github.com/firebreak-dev/firebreak/internal/lab/propagation"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
@@ -30,19 +28,32 @@ const syncWithin = 2 * time.Minute
 func (s *session) prepare(ctx context.Context) (err error) {
 	plan := s.federation.Plan()
 	routers := plan.Addresses(lab.Router)
-	if s.catalog, err = catalog.New(catalog.Config{Routers: routers, TLS: s.federation.EdgeTLS(), Client: "dev", NoCanary: true}); err != nil {
+	s.catalog, err = catalog.New(catalog.Config{
+		Routers: routers, TLS: s.federation.EdgeTLS(), Client: "dev", NoCanary: true,
+	})
+	if err != nil {
 		return fmt.Errorf("catalog: %w", err)
 	}
-	s.meter = &lab.Meter{Plan: plan, Ends: s.federation.Ends, Metrics: s.federation.Metrics, Told: func(p lab.Place) int64 { return s.world.Daemons[p].Told() }}
-	s.watches, s.tracker = propagation.Watch(propagation.WatchConfig{Nodes: s.federation, Catalog: s.catalog, Apps: s.apps(), Row: s.meter.Row})
-	if s.world, err = real.NewWorld(ctx, real.WorldConfig{Fleet: s.federation, Tracker: s.tracker, Shown: s.shown, Seed: s.Seed}); err != nil {
+	s.meter = &lab.Meter{
+		Plan: plan, Ends: s.federation.Ends, Metrics: s.federation.Metrics,
+		Told:   func(p lab.Place) int64 { return s.world.Daemons[p].Told() },
+		Errors: func(r fleet.Region) int64 { return int64(s.tally.Report().Regions[r].Errors) },
+	}
+	s.watches, s.tracker = propagation.Watch(propagation.WatchConfig{
+		Nodes: s.federation, Catalog: s.catalog, Apps: s.apps(), Row: s.meter.Row,
+	})
+	s.world, err = real.NewWorld(ctx, real.WorldConfig{
+		Fleet: s.federation, Tracker: s.tracker, Shown: s.shown, Seed: s.Seed,
+	})
+	if err != nil {
 		return err
 	}
 	if err := s.openEdges(ctx, plan, routers); err != nil {
 		return err
 	}
-	s.meter.Errors = func(r fleet.Region) int64 { return int64(s.tally.Report().Regions[r].Errors) }
-	s.faults = lab.NewFaults(lab.FaultsConfig{World: s.world, Edges: s.edges, Routers: s.federation, Rate: s.Rate, Sample: s.meter.Sample})
+	s.faults = lab.NewFaults(lab.FaultsConfig{
+		World: s.world, Edges: s.edges, Routers: s.federation, Rate: s.Rate, Sample: s.meter.Sample,
+	})
 	return nil
 }
 
@@ -57,7 +68,9 @@ func (s *session) work(ctx context.Context) error {
 	}
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var g errgroup.Group
-	for _, run := range []func(context.Context) error{s.world.Run, s.catalog.Run, s.pulse.Run, s.runEdges, s.watches.Run, s.ctl.Run} {
+	for _, run := range []func(context.Context) error{
+		s.world.Run, s.catalog.Run, s.pulse.Run, s.runEdges, s.watches.Run, s.ctl.Run,
+	} {
 		g.Go(func() error { return run(background) })
 	}
 	err := s.live(ctx)
@@ -169,7 +182,8 @@ func (s *session) sayReady() {
 	}
 	app := s.exampleApp()
 	s.say.say("see all of it in a browser: http://" + plan.Of(lab.Router)[0].HTTP)
-	s.say.sayf("ready: %d regions with %d workers each, %d global nodes, %d routers", len(plan.Spec.Regions), plan.Spec.Workers, plan.Spec.Globals, plan.Spec.Routers)
+	s.say.sayf("ready: %d regions with %d workers each, %d global nodes, %d routers",
+		len(plan.Spec.Regions), plan.Spec.Workers, plan.Spec.Globals, plan.Spec.Routers)
 	s.say.say("try, in another terminal" + hint + ":")
 	for _, line := range []string{
 		bin + " status",
@@ -184,161 +198,4 @@ func (s *session) sayReady() {
 	if s.ExitAfter == 0 && (s.Replay == nil || s.Replay.Until == trace.Never) {
 		s.say.say("Ctrl-C ends it")
 	}
-}
-
-// warmChanges is how many invented changes for each worker give a fleet its apps.
-const warmChanges = 100
-
-// feed makes traffic until it is time to end.
-func (s *session) feed(ctx context.Context) error {
-	if s.ExitAfter > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, s.ExitAfter)
-		defer cancel()
-	}
-	g, ctx := errgroup.WithContext(ctx)
-	ctx, end := context.WithCancel(ctx)
-	defer end()
-	if s.Rate > 0 {
-		model := traffic.NewModel(s.Seed, len(s.world.Daemons), fmt.Sprintf("dev-%d", time.Now().UnixMilli()))
-		for i := 0; s.warm && i < warmChanges*len(s.world.Daemons); i++ {
-			worker, change := model.Next()
-			if err := s.world.Offer(ctx, worker, change); err != nil {
-				return err
-			}
-		}
-		g.Go(func() error { return traffic.Invent(ctx, model, s.Rate, s.world) })
-	}
-	if s.Requests > 0 {
-		g.Go(func() error { return edge.SendRequests(ctx, s.users()) })
-	}
-	if s.Replay != nil {
-		g.Go(func() (err error) {
-			if s.reached, err = s.player().Run(ctx, s.world); err == nil && s.Replay.Until != trace.Never {
-				end()
-			}
-			return err
-		})
-	}
-	if s.Moves > 0 {
-		g.Go(func() error { return s.world.Platform.Migrate(ctx, s.Moves) })
-	}
-	if s.Upgrades > 0 {
-		g.Go(func() error { return s.upgradeNodes(ctx) })
-	}
-	if s.drive != nil {
-		g.Go(func() error {
-			defer end()
-			return s.drive(ctx, s)
-		})
-	}
-	if s.proxyHost != nil {
-		g.Go(func() error { s.sayProxy(ctx, s.exampleApp()); return nil })
-	}
-	g.Go(func() error { return s.view(ctx) })
-	g.Go(func() error { return s.runScript(ctx) })
-	g.Go(func() error {
-		<-ctx.Done()
-		return nil
-	})
-	return g.Wait()
-}
-
-func (s *session) player() traffic.Replay {
-	return traffic.Replay{
-		Events: s.events, Until: s.Replay.Until, Speed: s.Replay.Speed, Workers: len(s.world.Daemons),
-		Progress: func(now trace.Time, done int) {
-			waiting := 0
-			for _, d := range s.world.Daemons {
-				waiting += d.Waiting()
-			}
-			s.say.sayf("trace at %.0f s, %d of %d events, %d waiting for their node", now.Seconds(), done, len(s.events), waiting)
-		},
-	}
-}
-
-// upgradeWithin bounds one upgrade. After it, the node counts as lost.
-const upgradeWithin = time.Minute
-
-// upgradeNodes restarts one region node after the other, in an order of the
-// seed.
-func (s *session) upgradeNodes(ctx context.Context) error {
-	nodes := s.federation.Plan().Of(lab.Region)
-	rnd := rand.New(rand.NewPCG(s.Seed, 0x75706772616465))
-	rnd.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	t := time.NewTicker(s.Upgrades)
-	defer t.Stop()
-	for i := 0; ; i++ {
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			return nil
-		}
-		n := nodes[i%len(nodes)]
-		s.say.sayf("upgrading node %v; its machines run on", n)
-		// One that has begun is finished, so that the check finds every node.
-		if err := s.upgrade(context.WithoutCancel(ctx), n); err != nil {
-			return fmt.Errorf("upgrade node %v: %w", n, err)
-		}
-	}
-}
-
-// upgrade restarts a node as careful operators do: its daemon makes no calls meanwhile. The
-// machines keep running.
-func (s *session) upgrade(ctx context.Context, n lab.Node) error {
-	ctx, cancel := context.WithTimeout(ctx, upgradeWithin)
-	defer cancel()
-	d := s.world.Daemons[n.Place()]
-	defer s.faults.Upkeep(n)()
-	if err := d.Hold(ctx); err != nil {
-		return err
-	}
-	defer d.Release()
-	if err := s.federation.Stop(ctx, n); err != nil {
-		return err
-	}
-	if err := s.federation.Start(ctx, n); err != nil {
-		return err
-	}
-	return s.federation.WaitReady(ctx, n)
-}
-
-// judge checks the federation, prints the results, and writes the report.
-func (s *session) judge(ctx context.Context) error {
-	if s.beforeCheck != nil {
-		s.beforeCheck(s.world.Truth())
-	}
-	if err := s.mend(ctx); err != nil {
-		return err
-	}
-	if err := s.arrive(ctx); err != nil {
-		return err
-	}
-	s.federation.StopProbes()
-	s.say.say("traffic has stopped; checking")
-	result := lab.CheckAll(ctx, lab.CheckConfig{World: s.world, Apps: s.apps(), More: s.checkEdges, Within: s.checkWithin, Progress: s.say.say})
-	if ctx.Err() != nil {
-		return errors.New("the check was interrupted, and says nothing")
-	}
-	verdicts := s.faults.Judge(ctx, s.say.start)
-	for _, v := range verdicts {
-		result.Checks = append(result.Checks, lab.Check{Name: "fault " + v.Fault, OK: v.OK, Detail: v.Detail})
-	}
-	s.result = s.makeReport(ctx, result, verdicts)
-	for _, c := range result.Checks {
-		word := "ok"
-		if !c.OK {
-			word = "FAILED"
-		}
-		fmt.Fprintf(s.Out, "%-7s %-24s %s\n", word, c.Name, c.Detail)
-	}
-	if s.Report != "" {
-		if err := s.result.write(s.Report); err != nil {
-			return err
-		}
-	}
-	if err := result.Err(); err != nil {
-		return fmt.Errorf("self-check: %w", err)
-	}
-	return nil
 }

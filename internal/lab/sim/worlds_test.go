@@ -87,7 +87,7 @@ func TestEveryFaultHealsInBothWorlds(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the real world takes half a minute")
 	}
-	f, err := real.Open(real.Config{Spec: small()})
+	f, err := real.Start(t.Context(), real.Config{Spec: small()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,9 +96,6 @@ func TestEveryFaultHealsInBothWorlds(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	if err := f.StartAll(t.Context()); err != nil {
-		t.Fatal(err)
-	}
 	w, err := real.NewWorld(t.Context(), real.WorldConfig{Fleet: f})
 	if err != nil {
 		t.Fatal(err)
