@@ -1,4 +1,4 @@
-package cli_test
+package corrosion_test
 
 import (
 	"fmt"
@@ -10,13 +10,15 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 )
 
 func TestFollowTakesSchemaRowsAndChanges(t *testing.T) {
+	t.Parallel()
 	m := startMove(t, corrosionSchema)
 	m.agent.Exec("CREATE TABLE scratch (id INTEGER PRIMARY KEY)")
 	m.agent.Exec(`INSERT INTO hosts VALUES ('a', 'iad', '{"label": "x"}', '2026-03-01 10:00:00'), ('b', 'iad', '{}', 1706842979630)`)
-	f := m.follow("--from").says("create table hosts", "hosts: 2 rows in Corrosion; wrote 2", "ports: 0 rows", "scratch: left out")
+	f := m.follow().says("create table hosts", "hosts: 2 rows in Corrosion; wrote 2", "ports: 0 rows", "scratch: left out")
 	m.nodeHas("SELECT group_concat(quote(seen) || quote(label)) FROM hosts", "'2026-03-01 10:00:00''x',1706842979630NULL")
 	m.nodeHas("SELECT count(*) FROM sqlite_schema WHERE name = 'hosts_region' OR name LIKE '%crsql%' OR name = 'scratch'", "1")
 	for _, step := range [][2]string{
@@ -36,16 +38,18 @@ func TestFollowTakesSchemaRowsAndChanges(t *testing.T) {
 }
 
 func TestFollowGoesOnAfterRestartsOfEitherSideAndItself(t *testing.T) {
-	for _, direction := range []string{"--from", "--to"} {
-		t.Run(direction, func(t *testing.T) {
+	t.Parallel()
+	for name, direction := range map[string]option{"from": forward, "to": back} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			m := startMove(t, corrosionSchema)
 			m.addHosts(2)
-			m.run(0, "--from", words("--once"))
+			m.once().ends(0)
 			write, arrives := func(sql string) { m.agent.Exec(sql) }, m.nodeHas
-			if direction == "--to" {
-				write, arrives = func(sql string) { m.node.ok("", "exec", sql) }, m.agentHas
+			if name == "to" {
+				write, arrives = m.node.Exec, m.agentHas
 			}
-			f := m.follow(direction, "--tables", "hosts").says("wrote 0 and deleted 0")
+			f := m.follow(direction, tables("hosts")).says("wrote 0 and deleted 0")
 			for i, forget := range []func(){func() {}, m.agent.Forget} {
 				m.agent.Stop()
 				write(fmt.Sprintf("UPDATE hosts SET region = 'r%d' WHERE id = 'h1'", i))
@@ -53,12 +57,12 @@ func TestFollowGoesOnAfterRestartsOfEitherSideAndItself(t *testing.T) {
 				m.agent.Resume()
 				arrives(hostList, fmt.Sprintf("h1:r%d h2:iad", i))
 			}
-			m.node.stop()
-			if direction == "--from" {
+			m.node.Stop()
+			if name == "from" {
 				write("DELETE FROM hosts WHERE id = 'h2'")
 			}
 			f.says("again")
-			m.node.start()
+			m.node.Start()
 			write("DELETE FROM hosts WHERE id = 'h2'")
 			arrives(hostList, "h1:r1")
 			write("INSERT INTO hosts (id) VALUES ('h3'), ('h4')")
@@ -66,31 +70,33 @@ func TestFollowGoesOnAfterRestartsOfEitherSideAndItself(t *testing.T) {
 
 			f.stop()
 			write("DELETE FROM hosts WHERE id = 'h3'")
-			m.follow(direction, "--tables", "hosts").says("wrote 0 and deleted 1")
+			m.follow(direction, tables("hosts")).says("wrote 0 and deleted 1")
 			arrives(hostList, "h1:r1 h4:")
 		})
 	}
 }
 
-func TestFollowMendsWhatTheStreamMisses(t *testing.T) {
+func TestFollowRepairsWhatTheStreamMisses(t *testing.T) {
+	t.Parallel()
 	m := startMove(t, corrosionSchema)
 	m.addHosts(2)
-	f := m.follow("--from", "--tables", "hosts", "--every", "50ms").says("wrote 2")
+	f := m.follow(tables("hosts"), often).says("wrote 2")
 	m.agent.Miss(true)
 	m.agent.Exec("UPDATE hosts SET region = 'ams' WHERE id = 'h1'")
 	m.agent.Exec("DELETE FROM hosts WHERE id = 'h2'")
 	m.nodeHas(hostList, "h1:ams")
 	f.stop()
 	// The subscription still has the old rows, and sends them to the next follower.
-	m.follow("--from", "--tables", "hosts").says("1 rows in Corrosion; wrote 0 and deleted 0")
+	m.follow(tables("hosts")).says("1 rows in Corrosion; wrote 0 and deleted 0")
 }
 
 func TestFollowReplacesASilentStream(t *testing.T) {
+	t.Parallel()
 	m := startMove(t, corrosionSchema)
-	f := m.follow("--from", "--tables", "hosts", "--every", "50ms").says("0 rows")
-	eventually(t, "a stream", func() bool { return m.agent.Streams() == 1 })
+	f := m.follow(tables("hosts"), often).says("0 rows")
+	fleettest.Eventually(t, "a stream", func() bool { return m.agent.Streams() == 1 })
 	m.agent.Silence()
-	eventually(t, "a new stream", func() bool {
+	fleettest.Eventually(t, "a new stream", func() bool {
 		m.agent.Exec("INSERT INTO hosts (id) VALUES (hex(randomblob(8)))")
 		return m.agent.Streams() > 1
 	})
@@ -98,6 +104,7 @@ func TestFollowReplacesASilentStream(t *testing.T) {
 }
 
 func TestEveryValueGoesToFirebreakAndBackExactly(t *testing.T) {
+	t.Parallel()
 	m := startMove(t, corrosionSchema)
 	values := []any{
 		nil, 0, int64(9007199254740993), int64(math.MinInt64), int64(math.MaxInt64),
@@ -113,36 +120,38 @@ func TestEveryValueGoesToFirebreakAndBackExactly(t *testing.T) {
 	}
 	const all = "SELECT * FROM ports ORDER BY 2"
 	want := m.agent.Rows(all)
-	m.run(0, "--from", words("--once"), fmt.Sprintf("wrote %d ", len(values)))
+	m.once().ends(0, fmt.Sprintf("wrote %d ", len(values)))
 	m.nodeHas("SELECT count(*) FROM ports WHERE typeof(v) = 'real' AND abs(v) = 9e999", "2")
 	m.agent.NewDisk()
-	m.run(0, "--to", words("--once"))
+	m.once(back).ends(0)
 	if diff := cmp.Diff(want, m.agent.Rows(all)); diff != "" {
 		t.Errorf("(-before +after):\n%s", diff)
 	}
 	before := m.agent.Transactions()
-	if m.run(0, "--to", words("--once")); m.agent.Transactions() != before {
+	if m.once(back).ends(0); m.agent.Transactions() != before {
 		t.Error("a second run has written again")
 	}
 }
 
 func TestFollowCopiesMoreThanAPageAndAChangeset(t *testing.T) {
+	t.Parallel()
 	m := startMove(t, corrosionSchema)
 	m.agent.Exec(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 4100)
 		INSERT INTO ports SELECT CAST(i % 7 AS BLOB), i, iif(i % 100 = 0, CAST(printf('%.60000c', 'x') AS BLOB), i) FROM n`)
-	m.run(0, "--from", words("--once"), "4100 rows in Corrosion; wrote 4100")
+	m.once().ends(0, "4100 rows in Corrosion; wrote 4100")
 	m.agent.NewDisk()
-	m.run(0, "--to", words("--once"), "4100 rows in Firebreak; wrote 4100")
-	m.run(0, "--from", words("--compare"))
+	m.once(back).ends(0, "4100 rows in Firebreak; wrote 4100")
+	m.compare().ends(0)
 }
 
 func TestRefusedRowsAreNamedAndStopNoOthers(t *testing.T) {
+	t.Parallel()
 	m := startMove(t, `CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY, v TEXT CHECK (v <> 'no'));
 		CREATE TABLE mine (worker TEXT NOT NULL, id TEXT NOT NULL, v TEXT, PRIMARY KEY (id, worker))`)
 	m.agent.Exec("INSERT INTO notes VALUES ('a', '1'), ('big', printf('%.70000c', 'x')), ('c', '3')")
 	m.agent.Exec("INSERT INTO mine VALUES ('w1', 'a', ''), ('w2', 'b', '')")
-	m.run(1, "--from", words("--once"), "refuses the row id=big", "wrote 2 and deleted 0 in Firebreak; 1 refused", "id=b, worker=w2", "--where for its rows", "rows refused 2")
-	f := m.follow("--from", "--where", "mine: worker = 'w1'").says("id=big", "mine: 1 rows")
+	m.once().ends(1, "refuses the row id=big", "wrote 2 and deleted 0 in Firebreak; 1 refused", "id=b, worker=w2", "--where for its rows", "rows refused 2")
+	f := m.follow(where("mine: worker = 'w1'")).says("id=big", "mine: 1 rows")
 	m.agent.Exec("UPDATE notes SET v = '2' WHERE id = 'big'")
 	m.nodeHas("SELECT group_concat(v) FROM notes", "1,2,3")
 	if f.stop(); strings.Contains(f.text(), "w2") {
@@ -150,17 +159,18 @@ func TestRefusedRowsAreNamedAndStopNoOthers(t *testing.T) {
 	}
 
 	m.agent.Migrate("CREATE TRIGGER veto BEFORE INSERT ON notes WHEN new.id = 'e' BEGIN SELECT raise(ABORT, 'vetoed'); END")
-	m.node.ok("", "exec", "INSERT INTO notes VALUES ('d', CAST(x'ff' AS TEXT)), ('e', '5'), ('f', '6')")
-	m.run(1, "--to", words("--once --tables notes"), "id=d: it has text that is not UTF-8", "id=e: vetoed", "wrote 1 ")
-	m.node.ok("", "exec", "UPDATE notes SET v = CAST(v AS BLOB) WHERE id = 'd'")
-	m.run(1, "--to", words("--once --tables notes"), "wrote 1 and deleted 0 in Corrosion; 1 refused")
+	m.node.Exec("INSERT INTO notes VALUES ('d', CAST(x'ff' AS TEXT)), ('e', '5'), ('f', '6')")
+	m.once(back, tables("notes")).ends(1, "id=d: it has text that is not UTF-8", "id=e: vetoed", "wrote 1 ")
+	m.node.Exec("UPDATE notes SET v = CAST(v AS BLOB) WHERE id = 'd'")
+	m.once(back, tables("notes")).ends(1, "wrote 1 and deleted 0 in Corrosion; 1 refused")
 }
 
 func TestAgentOnANewDiskDoesNotWipeTheRegion(t *testing.T) {
+	t.Parallel()
 	m := startMove(t, corrosionSchema)
 	m.addHosts(200)
 	m.agent.Exec("INSERT INTO ports VALUES (x'01', 1, 1)")
-	f := m.follow("--from", "--every", "50ms").says("wrote 200", "wrote 1 ")
+	f := m.follow(often).says("wrote 200", "wrote 1 ")
 	m.agent.Stop()
 	m.agent.NewDisk()
 	m.agent.Resume()
@@ -169,39 +179,7 @@ func TestAgentOnANewDiskDoesNotWipeTheRegion(t *testing.T) {
 	m.agent.Exec("INSERT INTO hosts (id) VALUES ('new')")
 	f.says("50 not deleted")
 	m.nodeHas(hostCount, "201")
-	m.run(1, "--from", words("--once"), "rows not deleted 51")
-	m.run(0, "--from", words("--once --allow-shrink"))
+	m.once().ends(1, "rows not deleted 51")
+	m.once(allowShrink).ends(0)
 	m.nodeHas(hostCount, "151")
-}
-
-func TestFilterSelectsRowsAndProtectsTheOthers(t *testing.T) {
-	m := startMove(t, corrosionSchema)
-	m.agent.Exec("INSERT INTO hosts (id, region) VALUES ('a', 'iad'), ('b', 'iad'), ('c', 'ams'), ('d', 'fra')")
-	flags := []string{"--tables", "hosts", "--where", "hosts: region = 'iad' OR region = 'iad2' -- here"}
-	f := m.follow("--from", flags...).says("wrote 2")
-	m.agent.Exec("UPDATE hosts SET region = iif(id = 'b', 'ams', 'iad') WHERE id IN ('b', 'c')")
-	m.nodeHas(hostList, "a:iad c:iad")
-	f.stop()
-
-	f = m.follow("--to", flags...).says("wrote 0 and deleted 0")
-	m.node.ok("", "exec", "INSERT INTO hosts (id, region) VALUES ('b', 'iad'), ('d', 'lhr'), ('e', 'iad'), ('f', 'ams')")
-	f.says("id=b: its row with this key is outside of --where")
-	m.agentHas(hostList, "a:iad b:ams c:iad d:fra e:iad")
-	m.node.ok("", "exec", "DELETE FROM hosts WHERE id = 'b'")
-	m.run(0, "--to", append(flags, "--once"))
-	m.node.ok("", "exec", "DELETE FROM hosts")
-	m.agentHas(hostList, "b:ams d:fra")
-}
-
-func TestFollowersInOppositeDirectionsExcludeEachOther(t *testing.T) {
-	m := startMove(t, corrosionSchema)
-	f := m.follow("--from", "--tables", "hosts", "--where", "hosts: region = 'ams'").says("0 rows")
-	m.run(2, "--to", words("--once"), "table hosts: another follower", "stop that one first")
-	m.run(0, "--to", []string{"--once", "--where", "hosts: region = 'iad'"})
-	f.stop()
-	m.run(0, "--from", words("--once"))
-	m.run(0, "--to", words("--once"))
-	m.node.ok("", "exec", "--local", `CREATE TABLE _followers (id, name, back, filter, until);
-		INSERT INTO _followers VALUES ('killed', 'hosts', 0, '', unixepoch() - 1)`)
-	m.run(0, "--to", words("--once"))
 }

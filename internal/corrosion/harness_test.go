@@ -1,16 +1,23 @@
-package cli_test
+package corrosion_test
 
 import (
-	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
+	"github.com/firebreak-dev/firebreak/internal/corrosion"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // corrosionSchema has what is usual in Corrosion's schemas. The node of the tests has a
@@ -27,35 +34,169 @@ CREATE INDEX hosts_region ON hosts (region, label) WHERE region <> '';
 CREATE TABLE "Ports" (host BLOB NOT NULL, [order] INTEGER NOT NULL, v, PRIMARY KEY (host, [order] DESC)) WITHOUT ROWID;
 `
 
+const (
+	hostList  = "SELECT coalesce(group_concat(id || ':' || region, ' ' ORDER BY id), '') FROM hosts"
+	hostCount = "SELECT count(*) FROM hosts"
+)
+
 // move is an agent and a node.
 type move struct {
 	t     *testing.T
 	agent *corrosiontest.Agent
-	node  *realNode
+	node  *fleettest.Database
 }
 
 func startMove(t *testing.T, schema string) move {
 	t.Helper()
-	return move{t, corrosiontest.Start(t, corrosiontest.Config{Schema: schema}), startNode(t)}
+	return move{t, corrosiontest.Start(t, corrosiontest.Config{Schema: schema}), fleettest.StartDatabase(t)}
 }
 
-func (m move) arguments(direction string, more ...string) []string {
-	return append([]string{"follow", "corrosion", direction, m.agent.URL(), "--socket", m.node.socket, "--timeout", "1m"}, more...)
+func dial(t *testing.T, node *fleettest.Database) regionpb.RegionServiceClient {
+	t.Helper()
+	conn, err := rpc.DialSocket(node.Socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return regionpb.NewRegionServiceClient(conn)
 }
 
-// run runs follow to its end, and wants an exit code and words in its output.
-func (m move) run(code int, direction string, flags []string, want ...string) outcome {
+// option changes the configuration of a follower.
+type option func(*corrosion.Config) error
+
+func forward(*corrosion.Config) error         { return nil }
+func back(cfg *corrosion.Config) error        { cfg.Back = true; return nil }
+func often(cfg *corrosion.Config) error       { cfg.Every = 50 * time.Millisecond; return nil }
+func allowShrink(cfg *corrosion.Config) error { cfg.AllowShrink = true; return nil }
+
+func tables(names ...string) option {
+	return func(cfg *corrosion.Config) (err error) {
+		cfg.Tables, err = corrosion.ParseNames(names)
+		return err
+	}
+}
+
+func where(filters ...string) option {
+	return func(cfg *corrosion.Config) (err error) {
+		cfg.Where, err = corrosion.ParseFilters(filters)
+		return err
+	}
+}
+
+// config returns the configuration of a follower that reports to a log. Without the option often it
+// never sweeps by itself, so what arrives has come by the stream.
+func (m move) config(l *log, options ...option) corrosion.Config {
 	m.t.Helper()
-	got := run(m.t, "", m.arguments(direction, flags...)...)
-	for _, w := range want {
-		if !strings.Contains(got.out+got.err, w) {
-			m.t.Errorf("%s %q does not say %q: %v", direction, flags, w, got)
+	agent, err := corrosion.NewAgent(corrosion.AgentConfig{URL: m.agent.URL(), Timeout: time.Minute})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.t.Cleanup(agent.Close)
+	cfg := corrosion.Config{
+		Agent: agent, Node: corrosion.NewNode(dial(m.t, m.node), time.Minute),
+		Every: time.Hour, Grace: time.Millisecond, Report: func(e corrosion.Event) { l.add(e.String()) },
+	}
+	for _, apply := range options {
+		if err := apply(&cfg); err != nil {
+			m.t.Fatal(err)
 		}
 	}
-	if got.code != code {
-		m.t.Fatalf("%s %q: want exit %d: %v", direction, flags, code, got)
+	return cfg
+}
+
+// log holds what a follower has reported. Safe for concurrent use.
+type log struct {
+	mu    sync.Mutex
+	lines []string
+}
+
+func (l *log) add(line string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lines = append(l.lines, line)
+}
+
+func (l *log) text() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Join(l.lines, "\n")
+}
+
+// outcome is the report and the error of a call that has returned.
+type outcome struct {
+	t    *testing.T
+	text string
+	err  error
+}
+
+// ends wants an exit code, and words in the report or the error.
+func (o outcome) ends(code int, want ...string) {
+	o.t.Helper()
+	text := fmt.Sprintf("%s\nerror: %v", o.text, o.err)
+	for _, w := range want {
+		if !strings.Contains(text, w) {
+			o.t.Errorf("no %q in\n%s", w, text)
+		}
 	}
-	return got
+	if got := exit.Code(o.err); got != code {
+		o.t.Fatalf("exit %d, want %d:\n%s", got, code, text)
+	}
+}
+
+func (m move) once(options ...option) outcome { return m.call(corrosion.Once, options) }
+
+// run runs a follower that must fail at its start.
+func (m move) run(options ...option) outcome { return m.call(corrosion.Run, options) }
+
+func (m move) call(fn func(context.Context, corrosion.Config) error, options []option) outcome {
+	ctx, cancel := context.WithTimeout(m.t.Context(), 5*time.Minute)
+	defer cancel()
+	var l log
+	err := fn(ctx, m.config(&l, options...))
+	return outcome{m.t, l.text(), err}
+}
+
+// compare compares once. The report is the comparison as JSON, and a difference is an error.
+func (m move) compare(options ...option) outcome {
+	c, err := corrosion.Compare(m.t.Context(), m.config(new(log), options...),
+		corrosion.Rounds{Limit: 100, Done: func(corrosion.Comparison) error { return nil }})
+	if err == nil && !c.Equal {
+		err = errors.New("the two sides differ")
+	}
+	text, jsonErr := json.Marshal(c)
+	return outcome{m.t, string(text), cmp.Or(err, jsonErr)}
+}
+
+// follower runs until it is stopped.
+type follower struct {
+	log
+	t    *testing.T
+	stop func() // wants it to end without an error
+}
+
+func (m move) follow(options ...option) *follower {
+	f := &follower{t: m.t}
+	cfg := m.config(&f.log, options...)
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- corrosion.Run(ctx, cfg) }()
+	f.stop = sync.OnceFunc(func() {
+		cancel()
+		if err := <-done; err != nil || m.t.Failed() {
+			m.t.Errorf("the follower ended with %v:\n%s", err, f.text())
+		}
+	})
+	m.t.Cleanup(f.stop)
+	return f
+}
+
+// says waits until the follower has reported each of the words.
+func (f *follower) says(want ...string) *follower {
+	f.t.Helper()
+	for _, w := range want {
+		fleettest.Eventually(f.t, "the follower says "+w, func() bool { return strings.Contains(f.text(), w) })
+	}
+	return f
 }
 
 // addHosts inserts the hosts h1 to hN into Corrosion.
@@ -63,80 +204,17 @@ func (m move) addHosts(n int) {
 	m.agent.Exec(fmt.Sprintf("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) INSERT INTO hosts (id, region) SELECT 'h' || i, 'iad' FROM n", n))
 }
 
-// nodeHas waits until a query for one text has that result on the node.
+// nodeHas waits until a query for one value has that result on the node.
 func (m move) nodeHas(sql, want string) {
 	m.t.Helper()
-	eventually(m.t, sql+" on the node is "+want, func() bool {
-		return strings.Contains(m.node.run("", "sql", "SELECT '<' || ("+sql+") || '>'").out, "<"+want+">")
+	fleettest.Eventually(m.t, sql+" on the node is "+want, func() bool {
+		rows, err := m.node.Query(sql)
+		return err == nil && len(rows) > 0 && sqlvalue.Text(rows[0][0]) == want
 	})
 }
 
 // agentHas is nodeHas for the agent.
 func (m move) agentHas(sql, want string) {
 	m.t.Helper()
-	eventually(m.t, sql+" in Corrosion is "+want, func() bool { return m.agent.Rows("SELECT '' || (" + sql + ")")[0][0].Data == want })
-}
-
-const (
-	hostList  = "SELECT coalesce(group_concat(id || ':' || region, ' ' ORDER BY id), '') FROM hosts"
-	hostCount = "SELECT count(*) FROM hosts"
-)
-
-// running is a command that runs until it is stopped.
-type running struct {
-	t    *testing.T
-	stop func() // interrupts it, and wants exit code 0
-
-	mu  sync.Mutex
-	out bytes.Buffer
-}
-
-// follow starts a follower. Without --every it never sweeps by itself, so what arrives
-// has come by the stream.
-func (m move) follow(direction string, flags ...string) *running {
-	ctx, cancel := context.WithCancel(context.Background())
-	f, code := &running{t: m.t}, make(chan int, 1)
-	args := m.arguments(direction, append([]string{"--every", "1h"}, flags...)...)
-	go func() {
-		code <- cli.Main(ctx, cli.Config{Args: args, In: strings.NewReader(""), Out: f, Err: f, Version: "test"})
-	}()
-	f.stop = sync.OnceFunc(func() {
-		cancel()
-		if got := <-code; got != 0 || m.t.Failed() {
-			m.t.Errorf("%q: exit %d\n%s", args, got, f.text())
-		}
-	})
-	m.t.Cleanup(f.stop)
-	return f
-}
-
-func (f *running) Write(p []byte) (int, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.out.Write(p)
-}
-
-func (f *running) text() string {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.out.String()
-}
-
-// says waits until the follower has printed each of the words.
-func (f *running) says(want ...string) *running {
-	f.t.Helper()
-	for _, w := range want {
-		eventually(f.t, "the follower says "+w, func() bool { return strings.Contains(f.text(), w) })
-	}
-	return f
-}
-
-// compare runs --compare, and calls between where it would wait.
-func (m move) compare(between func(), flags ...string) outcome {
-	var out, errs bytes.Buffer
-	code := cli.Main(m.t.Context(), cli.Config{
-		Args: m.arguments("--from", append(flags, "--compare")...), Out: &out, Err: &errs,
-		Pause: func(context.Context, time.Duration) error { between(); return nil },
-	})
-	return outcome{code, out.String(), errs.String()}
+	fleettest.Eventually(m.t, sql+" in Corrosion is "+want, func() bool { return m.agent.Rows("SELECT '' || (" + sql + ")")[0][0].Data == want })
 }

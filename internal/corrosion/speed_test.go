@@ -1,9 +1,8 @@
-package cli_test
+package corrosion_test
 
 import (
 	"flag"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -22,15 +21,15 @@ func TestSpeedOfFollow(t *testing.T) {
 		INSERT INTO hosts SELECT hex(randomblob(7)), 'iad', json_object('label', hex(randomblob(70))), i FROM n`)
 	for _, what := range []string{"copy", "sweep without differences"} {
 		began := time.Now()
-		m.run(0, "--from", words("--once"))
+		m.once().ends(0)
 		t.Logf("%s: %v", what, time.Since(began))
 	}
-	m.follow("--from").says("100000 rows")
+	m.follow().says("100000 rows")
 	lags := make([]time.Duration, 200)
 	for i := range lags {
 		began := time.Now()
 		m.agent.Exec("INSERT INTO hosts (id, seen) VALUES ('probe', ?) ON CONFLICT DO UPDATE SET seen = excluded.seen", record.Of(i))
-		for !strings.Contains(m.node.ok("", "sql", "SELECT 'yes' || '!' FROM hosts WHERE id = 'probe' AND seen = "+record.Of(i).String()), "yes!") {
+		for m.node.Rows("SELECT 1 FROM hosts WHERE id = 'probe' AND seen = "+record.Of(i).String()) == "" {
 			if time.Since(began) > time.Minute {
 				t.Fatal("the change does not arrive")
 			}

@@ -43,12 +43,12 @@ func TestSchemaLintNeedsNoNode(t *testing.T) {
 func TestADroppedTableIsToldWithTheWayBack(t *testing.T) {
 	n := startNode(t)
 	const old, other = "CREATE TABLE old (id TEXT NOT NULL PRIMARY KEY);", "CREATE TABLE other (id TEXT NOT NULL PRIMARY KEY);"
-	n.ok("", "schema", "apply", n.file("old.sql", old))
+	n.ok("", "schema", "apply", n.File("old.sql", old))
 	n.ok("", "exec", "INSERT INTO old VALUES ('a')")
-	if got := n.run("", "schema", "apply", n.file("other.sql", other)); got.code != 0 || !strings.Contains(got.err, "table old is in none of these files, which are the whole schema: its 1 rows come back") {
+	if got := n.run("", "schema", "apply", n.File("other.sql", other)); got.code != 0 || !strings.Contains(got.err, "table old is in none of these files, which are the whole schema: its 1 rows come back") {
 		t.Error(got)
 	}
-	n.ok("", "schema", "apply", n.file("both.sql", old+other))
+	n.ok("", "schema", "apply", n.File("both.sql", old+other))
 	if got := n.rows("SELECT id FROM old"); !strings.Contains(got, `["a"]`) {
 		t.Errorf("after both were applied: %s", got)
 	}

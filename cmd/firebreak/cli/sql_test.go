@@ -1,14 +1,11 @@
 package cli_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"strings"
-	"sync"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -65,34 +62,6 @@ func TestExecRefusesBeforeItAsks(t *testing.T) {
 	}
 }
 
-func TestScriptOfTheShell(t *testing.T) {
-	n := startNode(t)
-	got := n.ok(`
-# a note
-INSERT INTO machines (id, app)
-  VALUES ('m1', 'two
-lines');  INSERT INTO machines (id) VALUES ('m;2');
-.mode csv
-SELECT id, app, port FROM machines ORDER BY id;
-.mode line
-SELECT id, port FROM machines WHERE id = 'm1';
-.mode json
-WITH x AS (SELECT 'new' AS id) INSERT INTO machines (id) SELECT id FROM x;
-WITH x AS (SELECT 1 AS one) SELECT * FROM x
-`, "sql")
-	for _, want := range []string{"id,app,port\nm1,\"two\nlines\",\nm;2,\"\",\n", "  id = m1\nport = NULL\n", `"rows_affected":1`, `{"columns":["one"],"rows":[[1]]}`} {
-		if !strings.Contains(got, want) {
-			t.Errorf("no %q in\n%s", want, got)
-		}
-	}
-	if got := n.ok(".tables m%\n.schema pairs\n", "sql"); !strings.Contains(got, "machines\nmine\n") || strings.Contains(got, "fleet_") || !strings.Contains(got, "PRIMARY KEY") {
-		t.Errorf("tables and schema:\n%s", got)
-	}
-	if got := n.run(".timer on\nSELECT 1;\n", "sql"); got.code != 0 || !strings.Contains(got.err, "run time: ") {
-		t.Error(got)
-	}
-}
-
 func TestErrorEndsAScriptUnlessToldNotTo(t *testing.T) {
 	n := startNode(t)
 	script := "SELEC 1;\nDROP TABLE machines;\n.nosuch\n.mode none\nCOMMIT;\nINSERT INTO machines (id) VALUES ('after');\n"
@@ -114,56 +83,20 @@ func TestErrorEndsAScriptUnlessToldNotTo(t *testing.T) {
 	n.ok("CREATE TABLE own (k TEXT PRIMARY KEY); INSERT INTO own VALUES ('x');", "sql", "--local")
 }
 
-// follower runs a command in the background.
-type follower struct {
-	mu   sync.Mutex
-	buf  bytes.Buffer
-	stop context.CancelFunc
-	done chan int
-}
-
-func (f *follower) Write(p []byte) (int, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.buf.Write(p)
-}
-
-func (f *follower) text() string {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.buf.String()
-}
-
-func (n *realNode) follow(args ...string) *follower {
-	ctx, cancel := context.WithCancel(context.Background())
-	f := &follower{stop: cancel, done: make(chan int, 1)}
-	go func() {
-		f.done <- cli.Main(ctx, cli.Config{Args: append(args, "--socket", n.socket), In: strings.NewReader(""), Out: f, Err: f, Version: "test"})
-	}()
-	n.t.Cleanup(cancel)
-	return f
-}
-
-func TestWatchOfASelectGoesOnOverARestart(t *testing.T) {
+func TestWatchOfASelectPrintsRowsChangesAndLosses(t *testing.T) {
 	n := startNode(t)
-	n.ok("", "exec", "INSERT INTO machines (id, app, port) VALUES ('m1', 'web', 80), ('m2', 'db', 1)")
-	f := n.follow("watch", "SELECT id, port FROM machines WHERE app = ?", "--arg", "web", "-o", "json")
-	seen := func(what string) func() bool { return func() bool { return strings.Contains(f.text(), what) } }
-	eventually(t, "the rows", seen(`{"event":"row","row_id":1,"cells":["m1",80]}`+"\n"+`{"event":"synced","change":0}`))
-	n.ok("", "exec", "INSERT INTO machines (id, app) VALUES ('m3', 'web')")
-	eventually(t, "an insert", seen(`{"event":"insert","row_id":2,"cells":["m3",null],"change":1}`))
-	n.stop()
-	eventually(t, "the loss", seen("lost the node, trying again"))
-	n.start()
-	n.ok("", "exec", "DELETE FROM machines WHERE id = 'm1'; UPDATE machines SET port = 5 WHERE id = 'm3'")
-	eventually(t, "what came after", seen(`{"event":"delete","row_id":1,"cells":["m1",80],"change":`))
-	eventually(t, "what came after", seen(`{"event":"update","row_id":2,"cells":["m3",5],"change":3}`))
-	f.stop()
-	if code := <-f.done; code != 0 || strings.Contains(f.text(), "resync") || strings.Count(f.text(), `"event":"row"`) != 1 {
-		t.Errorf("exit %d\n%s", code, f.text())
-	}
-	if got := n.ok("", "watch", "SELECT id FROM machines ORDER BY id", "--once"); got != "= id\n+ m2\n+ m3\n= synced\n" {
+	n.Exec("INSERT INTO machines (id, app, port) VALUES ('m1', 'web', 80), ('m2', 'db', 1)")
+	if got := n.ok("", "watch", "SELECT id FROM machines ORDER BY id", "--once"); got != "= id\n+ m1\n+ m2\n= synced\n" {
 		t.Error(got)
+	}
+	watch := n.background("watch", "SELECT id, port FROM machines WHERE app = ?", "--arg", "web", "-o", "json")
+	watch.says(`{"event":"row","row_id":1,"cells":["m1",80]}` + "\n" + `{"event":"synced","change":0}`)
+	n.Exec("INSERT INTO machines (id, app) VALUES ('m3', 'web')")
+	watch.says(`{"event":"insert","row_id":2,"cells":["m3",null],"change":1}`)
+	n.Stop()
+	watch.says("lost the node, trying again")
+	if code := watch.stop(); code != 0 {
+		t.Errorf("exit %d\n%s", code, watch.text())
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 func TestArgumentsAreStoredAsTyped(t *testing.T) {
 	n := startNode(t)
 	for _, arg := range []string{"3.20", "5104e17", "007", "+5", "1e3", "-0", "0x10", "1_000", " 5", "inf", "1.", "99999999999999999999"} {
-		if got := run(t, "", "exec", "--socket", n.socket, "--", "INSERT INTO types (id, t) VALUES ('x', ?) ON CONFLICT DO UPDATE SET t = excluded.t", arg); got.code != 0 {
+		if got := run(t, "", "exec", "--socket", n.Socket, "--", "INSERT INTO types (id, t) VALUES ('x', ?) ON CONFLICT DO UPDATE SET t = excluded.t", arg); got.code != 0 {
 			t.Errorf("%q: %v", arg, got)
 		}
 		if got := n.run("", "query", "SELECT typeof(t), t FROM types WHERE t = ?", "--arg="+arg, "-o", "ndjson"); !strings.Contains(got.out, `["text","`+arg+`"]`) {
@@ -42,7 +42,7 @@ func TestSQLMayBeginWithAComment(t *testing.T) {
 			t.Errorf("%s: %v", command, got)
 		}
 	}
-	if got := run(t, "", "exec", "--socket", n.socket, "--", sql); got.code != 0 {
+	if got := run(t, "", "exec", "--socket", n.Socket, "--", sql); got.code != 0 {
 		t.Errorf("as the message says: %v", got)
 	}
 	for _, args := range [][]string{{"exec", "--scoket", "x", "SELECT 1"}, {"query", "SELECT 1", "-x"}, {"sql", "-x"}} {
@@ -69,7 +69,7 @@ func TestShellPrintsInEveryModeFromTheStart(t *testing.T) {
 
 func TestDumpIsRefusedWithTheWayThatWorks(t *testing.T) {
 	n := startNode(t)
-	path := n.sqlite("CREATE TABLE pairs (a TEXT, b INTEGER, PRIMARY KEY (a, b)); INSERT INTO pairs VALUES ('x', 1), ('y', 2);")
+	path := n.SQLiteFile("CREATE TABLE pairs (a TEXT, b INTEGER, PRIMARY KEY (a, b)); INSERT INTO pairs VALUES ('x', 1), ('y', 2);")
 	dump, err := exec.Command("sqlite3", path, ".dump").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -80,7 +80,7 @@ func TestDumpIsRefusedWithTheWayThatWorks(t *testing.T) {
 			t.Errorf("%v: %v", args, got)
 		}
 	}
-	n.ok("", "import", "sqlite", n.sqlite(string(dump)))
+	n.ok("", "import", "sqlite", n.SQLiteFile(string(dump)))
 	if got := n.rows("SELECT * FROM pairs"); !strings.Contains(got, `["x",1]`) || !strings.Contains(got, `["y",2]`) {
 		t.Errorf("after what the message says: %s", got)
 	}

@@ -1,47 +1,16 @@
-package cli_test
+package load_test
 
 import (
-	"encoding/json"
-	"fmt"
+	"maps"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/firebreak-dev/firebreak/internal/host/csvfile"
+	"github.com/firebreak-dev/firebreak/internal/ops/load"
 )
-
-// sqlite creates a database with the sqlite3 shell and returns its path.
-func (n *realNode) sqlite(sql string) string {
-	n.t.Helper()
-	if _, err := exec.LookPath("sqlite3"); err != nil {
-		n.t.Skip("needs the sqlite3 shell to make another program's database")
-	}
-	path := filepath.Join(n.t.TempDir(), "other ?#%.db")
-	cmd := exec.Command("sqlite3", "-bail", path)
-	cmd.Stdin = strings.NewReader(sql)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		n.t.Fatalf("sqlite3: %v\n%s", err, out)
-	}
-	return path
-}
-
-// counts parses the output of import -o ndjson.
-func counts(t *testing.T, out string) map[string]map[string]float64 {
-	t.Helper()
-	all := map[string]map[string]float64{}
-	for line := range strings.Lines(out) {
-		var a struct {
-			Table                           string
-			Rows, Written, Changed, Refused float64
-		}
-		if err := json.Unmarshal([]byte(line), &a); err != nil {
-			t.Fatalf("%s: %v", line, err)
-		}
-		all[a.Table] = map[string]float64{"rows": a.Rows, "written": a.Written, "changed": a.Changed, "refused": a.Refused}
-	}
-	return all
-}
 
 const otherSQL = `
 CREATE TABLE machines (id TEXT PRIMARY KEY, app TEXT, port INTEGER, doc TEXT, name TEXT AS (json_extract(doc, '$.name')));
@@ -56,42 +25,36 @@ CREATE TRIGGER trig AFTER INSERT ON types BEGIN SELECT nosuch(); END;
 `
 
 func TestImportOfADatabaseKeepsEveryValue(t *testing.T) {
-	n := startNode(t)
-	path := n.sqlite(otherSQL)
-	got := n.ok("", "import", "sqlite", path, "-o", "json")
-	want := map[string]map[string]float64{
-		"machines": {"rows": 2500, "written": 2500, "changed": 2500, "refused": 0},
-		"types":    {"rows": 3, "written": 3, "changed": 3, "refused": 0},
-		"pairs":    {"rows": 2, "written": 2, "changed": 2, "refused": 0},
+	n := startTarget(t)
+	path := n.SQLiteFile(otherSQL)
+	want := map[string]load.Counts{
+		"machines": {Rows: 2500, Written: 2500, Changed: 2500},
+		"types":    {Rows: 3, Written: 3, Changed: 3},
+		"pairs":    {Rows: 2, Written: 2, Changed: 2},
 	}
-	if c := counts(t, got); fmt.Sprint(c) != fmt.Sprint(want) {
-		t.Errorf("%v\nwant %v", c, want)
+	if got := n.sqlite(path); got.code != 0 || !maps.Equal(got.tables, want) {
+		t.Errorf("%v\nwant %v", got, want)
 	}
 	for _, sql := range []string{
 		"id, typeof(i), i, typeof(r), r = 1e300, r = 9e999, r = 0, typeof(t), length(t), hex(t), typeof(b), hex(b) FROM types ORDER BY id",
 		"count(*), sum(port), count(doc), count(name), max(id) FROM machines", "a, b FROM pairs ORDER BY a",
 	} {
-		out, err := exec.Command("sqlite3", "-json", path, "SELECT json_array("+strings.Replace(sql, " FROM", ") AS x FROM", 1)).Output()
+		sql = "SELECT json_array(" + strings.Replace(sql, " FROM", ") FROM", 1)
+		there, err := exec.Command("sqlite3", "-list", "-noheader", path, sql).Output()
 		if err != nil {
 			t.Fatal(err)
 		}
-		var there, here []map[string]string
-		if err := json.Unmarshal(out, &there); err != nil {
-			t.Fatalf("%s: %v", out, err)
+		rows, err := n.Query(sql)
+		here := ""
+		for _, row := range rows {
+			here += row[0].Data + "\n"
 		}
-		for _, line := range strings.Split(strings.TrimSpace(n.rows("SELECT json_array("+strings.Replace(sql, " FROM", ") AS x FROM", 1))), "\n")[1:] {
-			var r struct{ Row []string }
-			if err := json.Unmarshal([]byte(line), &r); err != nil {
-				t.Fatalf("%s: %v", line, err)
-			}
-			here = append(here, map[string]string{"x": r.Row[0]})
-		}
-		if diff := cmp.Diff(there, here); diff != "" {
-			t.Errorf("%s (-there +here):\n%s", sql, diff)
+		if diff := cmp.Diff(string(there), here); diff != "" || err != nil {
+			t.Errorf("%s: %v (-there +here):\n%s", sql, err, diff)
 		}
 	}
-	again := counts(t, n.ok("", "import", "sqlite", path, "-o", "json"))
-	if again["machines"]["changed"] != 0 || again["types"]["changed"] != 0 || again["machines"]["written"] != 2500 {
+	again := n.sqlite(path)
+	if c := again.tables; again.code != 0 || c["machines"].Changed != 0 || c["types"].Changed != 0 || c["machines"].Written != 2500 {
 		t.Errorf("the same again changes rows: %v", again)
 	}
 }
@@ -99,34 +62,32 @@ func TestImportOfADatabaseKeepsEveryValue(t *testing.T) {
 // For a JSON list, or an object that spans lines, the error contains a command
 // that converts the file.
 func TestImportTellsEveryRefusedRow(t *testing.T) {
-	n := startNode(t)
+	n := startTarget(t)
 	big := strings.Repeat("x", 70<<10)
 	for _, c := range []struct {
 		kind, table, text string
-		extra             []string
-		written           float64
+		format            load.Format
+		written           int64
 		refused           []string // expected error of each refused row
 	}{
-		{"csv", "strict", "id,n\n1,10\n2,ten\n\"3,4\n4,5\n", nil, 1, []string{"line 3: refused: ", "line 4: refused: bad CSV"}},
-		{"csv", "machines", "\xef\xbb\xbfid,app,port\r\na,b,1\r\nb,c\r\n\"c\"d,e,2\r\nd,,\r\ne," + big + ",3\r\n", nil, 2,
+		{"csv", "strict", "id,n\n1,10\n2,ten\n\"3,4\n4,5\n", detected, 1, []string{"line 3: refused: ", "line 4: refused: bad CSV"}},
+		{"csv", "machines", "\xef\xbb\xbfid,app,port\r\na,b,1\r\nb,c\r\n\"c\"d,e,2\r\nd,,\r\ne," + big + ",3\r\n", detected, 2,
 			[]string{"line 3: refused: 2 fields, want 3", "line 4: refused: bad CSV", "line 6: refused: "}},
 		{"ndjson", "machines", `{"id":"a","port":9007199254740993}` + "\n\n" + `{"id":"b","colour":1}` + "\n" + `{"id":"c"` + "\n" + `[1]` + "\n" +
 			`{"id":"d","id":"e"}` + "\n" + `{"id":"f","port":9223372036854775808}` + "\n" + `{"id":null}` + "\n{\"id\":\"\xff\"}\n" + `{"id":"g"} x` + "\n" + `{"id":"h","doc":{"name":"N"}}`,
-			nil, 2, []string{"line 3: refused: table machines has no column colour", "line 4: refused: bad JSON", "line 5: refused: is a list, and no JSON object",
+			detected, 2, []string{"line 3: refused: table machines has no column colour", "line 4: refused: bad JSON", "line 5: refused: is a list, and no JSON object",
 				"line 6: refused: column id is there twice", "line 7: refused: column port", "line 8: refused: ", "line 9: refused: the line is not UTF-8", "line 10: refused: bad JSON"}},
-		{"ndjson", "mine", `{"worker":"w1","id":"1"}` + "\n" + `{"worker":"w2","id":"1"}` + "\n" + `{"worker":"w1","id":"2"}`, nil, 2, []string{"line 2: refused: "}},
-		{"csv", "types", "a1,NULL,7\na2,x,\n", []string{"--columns", "id,t,i", "--null", "NULL"}, 2, nil},
+		{"ndjson", "mine", `{"worker":"w1","id":"1"}` + "\n" + `{"worker":"w2","id":"1"}` + "\n" + `{"worker":"w1","id":"2"}`, detected, 2, []string{"line 2: refused: "}},
+		{"csv", "types", "a1,NULL,7\na2,x,\n", load.Format{Options: csvfile.Options{Columns: []string{"id", "t", "i"}}, Null: []string{"NULL"}}, 2, nil},
 	} {
-		path := n.file("rows", c.text)
-		args := append([]string{"import", c.kind, path, "--table", c.table, "-o", "json"}, c.extra...)
-		dry := n.run("", append(args, "--dry-run")...)
-		got := n.run("", args...)
-		one := counts(t, got.out)[c.table]
+		dry := n.dryRun().text(c.kind, c.table, c.text, c.format)
+		got := n.text(c.kind, c.table, c.text, c.format)
+		one := got.tables[c.table]
 		code := 0
 		if len(c.refused) > 0 {
 			code = 1
 		}
-		if got.code != code || one["written"] != c.written || int(one["refused"]) != len(c.refused) || one["rows"] != one["written"]+one["refused"] {
+		if got.code != code || one.Written != c.written || int(one.Refused) != len(c.refused) || one.Rows != one.Written+one.Refused {
 			t.Errorf("%s into %s: %v", c.kind, c.table, got)
 		}
 		for _, want := range c.refused {
@@ -134,42 +95,43 @@ func TestImportTellsEveryRefusedRow(t *testing.T) {
 				t.Errorf("%s into %s: nothing says %q in %.2000s", c.kind, c.table, want, got.err)
 			}
 		}
-		if d := counts(t, dry.out)[c.table]; d["written"] != 0 || d["changed"] != 0 || d["rows"] != one["rows"] {
+		if d := dry.tables[c.table]; d.Written != 0 || d.Changed != 0 || d.Rows != one.Rows {
 			t.Errorf("dry run: %v", dry)
 		}
 	}
 	for sql, want := range map[string]string{
-		"SELECT id, app, port, name FROM machines ORDER BY id": `{"row":["a","b",9007199254740993,null]}` + "\n" + `{"row":["d","",null,null]}` + "\n" + `{"row":["h","",null,"N"]}`,
-		"SELECT id, t, i FROM types ORDER BY id":               `{"row":["a1",null,7]}` + "\n" + `{"row":["a2","x",null]}`,
-		"SELECT count(*) FROM mine":                            `{"row":[2]}`,
+		"SELECT id, app, port, name FROM machines ORDER BY id": `["a","b",9007199254740993,null] ["d","",null,null] ["h","",null,"N"]`,
+		"SELECT id, t, i FROM types ORDER BY id":               `["a1",null,7] ["a2","x",null]`,
+		"SELECT count(*) FROM mine":                            `[2]`,
 	} {
-		if got := n.rows(sql); !strings.Contains(got, want) {
+		if got := n.Rows(sql); !strings.Contains(got, want) {
 			t.Errorf("%s:\n%s\nwant\n%s", sql, got, want)
 		}
 	}
 }
 
 func TestImportRefusesWhatDoesNotFitBeforeItWrites(t *testing.T) {
-	n := startNode(t)
-	path := n.sqlite("CREATE TABLE machines (id, color); INSERT INTO machines VALUES ('m', 1); CREATE TABLE nosuch (a); CREATE TABLE types (id); INSERT INTO types VALUES ('t');")
-	got := n.run("", "import", "sqlite", path)
+	n := startTarget(t)
+	path := n.SQLiteFile("CREATE TABLE machines (id, color); INSERT INTO machines VALUES ('m', 1); CREATE TABLE nosuch (a); CREATE TABLE types (id); INSERT INTO types VALUES ('t');")
+	got := n.sqlite(path)
 	if got.code != 2 || !strings.Contains(got.err, "no column color") || !strings.Contains(got.err, "no table nosuch") || !strings.Contains(got.err, "nothing was written") {
 		t.Error(got)
 	}
-	if got := n.rows("SELECT (SELECT count(*) FROM types) + (SELECT count(*) FROM machines)"); !strings.Contains(got, "[0]") {
+	if got := n.Rows("SELECT (SELECT count(*) FROM types) + (SELECT count(*) FROM machines)"); !strings.Contains(got, "[0]") {
 		t.Errorf("something was written: %s", got)
 	}
-	csv := n.file("a.csv", "id,name\nx,y\n")
-	for _, args := range [][]string{
-		{"sqlite", "/none"}, {"sqlite", t.TempDir()}, {"sqlite", csv}, {"sqlite", path, "--table", "none"}, {"csv", csv}, {"csv", csv, "--table", "nosuch"},
-		{"csv", csv, "--table", "machines"}, {"csv", n.file("e", ""), "--table", "machines"}, {"csv", "/none", "--table", "machines"}, {"corrosion", path},
+	csv := n.File("a.csv", "id,name\nx,y\n")
+	csvFile := func(path, table string) outcome { return n.file("csv", load.File{Path: path, Table: table}, detected) }
+	for i, got := range []outcome{
+		n.sqlite("/none"), n.sqlite(t.TempDir()), n.sqlite(csv), n.sqlite(path, "none"), n.corrosion(path),
+		csvFile(csv, ""), csvFile(csv, "nosuch"), csvFile(csv, "machines"), csvFile(n.File("e", ""), "machines"), csvFile("/none", "machines"),
 	} {
-		if got := n.run("", append([]string{"import"}, args...)...); got.code != 2 || got.out != "" {
-			t.Errorf("%v: %v", args, got)
+		if got.code != 2 || len(got.tables) > 0 {
+			t.Errorf("case %d: %v", i, got)
 		}
 	}
 	many := strings.Repeat("x\n", 50)
-	if got := n.run(many, "import", "ndjson", "-", "--table", "machines", "--max-refused", "10"); got.code != 1 || strings.Count(got.err, ": refused: ") != 11 || !strings.Contains(got.err, "too many rows were refused") {
+	if got := n.maxRefused(10).text("ndjson", "machines", many, detected); got.code != 1 || strings.Count(got.err, ": refused: ") != 11 || !strings.Contains(got.err, "too many rows were refused") {
 		t.Errorf("garbage: %v", got)
 	}
 }
@@ -203,39 +165,39 @@ CREATE TRIGGER machines__crsql_dtrig AFTER DELETE ON machines WHEN crsql_interna
 `
 
 func TestImportOfACorrosionDatabase(t *testing.T) {
-	n := startNode(t)
+	n := startTarget(t)
 	// The triggers call functions that only cr-sqlite has, so the rows are
 	// inserted before the triggers exist.
-	path := n.sqlite(corrosionSQL)
-	got := n.run("", "import", "corrosion", path, "-o", "json")
-	if c := counts(t, got.out); got.code != 0 || len(c) != 1 || c["machines"]["changed"] != 2 {
+	path := n.SQLiteFile(corrosionSQL)
+	got := n.corrosion(path)
+	if c := got.tables; got.code != 0 || len(c) != 1 || c["machines"].Changed != 2 {
 		t.Errorf("import: %v", got)
 	}
 	if !strings.Contains(got.err, "table scratch is not replicated and is left out") {
 		t.Errorf("a table that is left out is not named: %s", got.err)
 	}
-	if got := n.rows("SELECT id, app, port, name FROM machines ORDER BY id"); !strings.Contains(got, `["m1","web",80,null]`) || !strings.Contains(got, `["m2","web",null,"two"]`) {
+	if got := n.Rows("SELECT id, app, port, name FROM machines ORDER BY id"); !strings.Contains(got, `["m1","web",80,null]`) || !strings.Contains(got, `["m2","web",null,"two"]`) {
 		t.Error(got)
 	}
-	if got := n.run("", "import", "corrosion", path, "--table", "scratch"); got.code != 2 || !strings.Contains(got.err, "no table scratch") {
+	if got := n.corrosion(path, "scratch"); got.code != 2 || !strings.Contains(got.err, "no table scratch") {
 		t.Error(got)
 	}
 	// A backup for another version of Corrosion has no clock tables.
-	path = n.sqlite("CREATE TABLE machines (id TEXT NOT NULL PRIMARY KEY); CREATE TABLE __corro_state (key TEXT NOT NULL PRIMARY KEY, value);")
-	if got := n.run("", "import", "corrosion", path); got.code != 2 || !strings.Contains(got.err, "'firebreak import sqlite' takes them all") {
+	path = n.SQLiteFile("CREATE TABLE machines (id TEXT NOT NULL PRIMARY KEY); CREATE TABLE __corro_state (key TEXT NOT NULL PRIMARY KEY, value);")
+	if got := n.corrosion(path); got.code != 2 || !strings.Contains(got.err, "'firebreak import sqlite' takes them all") {
 		t.Error(got)
 	}
 }
 
 // From a copy of a node's database, only the users' tables are imported.
 func TestMachinesAreNotImported(t *testing.T) {
-	n := startNode(t)
-	copied := n.sqlite("CREATE TABLE fleet_machines (worker TEXT, id TEXT, PRIMARY KEY (worker, id)); INSERT INTO fleet_machines VALUES ('w1', 'm1');" +
+	n := startTarget(t)
+	copied := n.SQLiteFile("CREATE TABLE fleet_machines (worker TEXT, id TEXT, PRIMARY KEY (worker, id)); INSERT INTO fleet_machines VALUES ('w1', 'm1');" +
 		"CREATE TABLE _litestream_seq (id INTEGER); CREATE TABLE types (id TEXT PRIMARY KEY, t TEXT); INSERT INTO types VALUES ('a', 'x')")
-	if got := n.run("", "import", "sqlite", copied); got.code != 0 || !strings.HasPrefix(got.out, "types: 1 rows read, 1 rows written") {
+	if got := n.sqlite(copied); got.code != 0 || len(got.tables) != 1 || got.tables["types"].Written != 1 {
 		t.Error(got)
 	}
-	if got := n.run("worker,id,app\nw1,m1,web\n", "import", "csv", "-", "--table", "fleet_machines", "--dry-run"); got.code != 2 || !strings.Contains(got.err, "machine publish") {
+	if got := n.dryRun().text("csv", "fleet_machines", "worker,id,app\nw1,m1,web\n", detected); got.code != 2 || !strings.Contains(got.err, "machine publish") {
 		t.Error(got)
 	}
 }

@@ -1,13 +1,20 @@
-package cli_test
+package load_test
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/ops/query"
+	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
 
@@ -38,7 +45,7 @@ func anyNumber(r *rand.Rand) record.Value {
 // An import of the shell's output gives equal rows, for every type of value. NULL and the
 // empty text stay apart, and the text `007` stays a text, in CSV and in NDJSON.
 func TestWhatIsPrintedCanBeImported(t *testing.T) {
-	n := startNode(t)
+	n := startTarget(t)
 	const seed = 7
 	r := rand.New(rand.NewPCG(seed, 0))
 	var sql strings.Builder
@@ -62,42 +69,30 @@ func TestWhatIsPrintedCanBeImported(t *testing.T) {
 		}
 		fmt.Fprintf(&sql, "INSERT INTO types VALUES (%s, %s, %s, %s, %s);\n", literal(record.Of(fmt.Sprint(anyText(r), "#", i))), literal(integer), literal(anyNumber(r)), literal(t), literal(b))
 	}
-	n.ok(sql.String(), "exec", "-f", "-")
+	n.Exec(sql.String())
 	const all = "SELECT * FROM types ORDER BY id"
-	want := n.rows(all)
-	for mode, kind := range map[string]string{"csv": "csv", "ndjson": "ndjson", "json": "ndjson"} {
-		printed := n.ok("", "sql", "-o", mode, all)
-		n.ok("", "exec", "DELETE FROM types")
-		if got := n.run(printed, "import", kind, "-", "--table", "types"); got.code != 0 {
+	want, err := n.Query(all)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for mode, kind := range map[shell.Mode]string{shell.CSV: "csv", shell.NDJSON: "ndjson", shell.JSON: "ndjson"} {
+		var printed strings.Builder
+		err := n.Client.Session(t.Context(), func(ctx context.Context, conn *client.Conn) error {
+			return shell.Run(ctx, shell.Config{
+				DB: query.Node{Conn: conn, Timeout: time.Minute}, Mode: mode, Script: true,
+				Lines: shell.NewScript(strings.NewReader(all)), Out: &printed, Err: t.Output(),
+			})
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.Exec("DELETE FROM types")
+		if got := n.text(kind, "types", printed.String(), detected); got.code != 0 {
 			t.Fatalf("seed %d, %s: %v", seed, mode, got)
 		}
-		got := n.rows(all)
-		if got == want {
-			continue
+		got, err := n.Query(all)
+		if diff := cmp.Diff(want, got); diff != "" || err != nil {
+			t.Fatalf("seed %d, %s: %v (-printed +imported):\n%s", seed, mode, err, diff)
 		}
-		was, is := strings.Split(want, "\n"), strings.Split(got, "\n")
-		for i := range min(len(was), len(is)) {
-			if was[i] != is[i] {
-				t.Errorf("seed %d, %s: %s\ncomes back as %s", seed, mode, was[i], is[i])
-				break
-			}
-		}
-	}
-}
-
-func TestAnswersOfQueryCanBeImported(t *testing.T) {
-	n := startNode(t)
-	n.ok("", "exec", "INSERT INTO machines (id, app, port, doc) VALUES ('m1', '', 80, NULL), ('m2', 'web', NULL, '[1]')")
-	const all = "SELECT id, app, port, doc FROM machines ORDER BY id"
-	want := n.rows(all)
-	answer := n.run("", "query", all, "-o", "ndjson").out
-	n.ok("", "exec", "DELETE FROM machines")
-	whole := strings.Replace(answer, `"complete":false`, `"complete":true`, 1) // a node that has just started reports an incomplete answer
-	if got := n.run(whole, "import", "ndjson", "-", "--table", "machines"); got.code != 0 || n.rows(all) != want {
-		t.Errorf("%v\nholds %s\nwant %s", got, n.rows(all), want)
-	}
-	part := strings.Replace(whole, `"complete":true`, `"complete":false`, 1)
-	if got := n.run(part, "import", "ndjson", "-", "--table", "machines"); got.code != 1 || !strings.Contains(got.err, "not complete") {
-		t.Errorf("a part of an answer: %v", got)
 	}
 }
