@@ -34,11 +34,11 @@ func TestTheStoryNamesTheNextCommandForEachCopy(t *testing.T) {
 		},
 		"contested in one region": {
 			[]regionClaim{started("iad", "w1", 1, "", true), started("iad", "w2", 1, "", true)},
-			[]string{"contested", "contested"}, []string{"iad/w1" + takeover, "iad/w2" + takeover},
+			[]string{"contested", "contested"}, []string{"iad/w2" + takeover, "iad/w1" + takeover},
 		},
 		"contested across regions": {
 			[]regionClaim{started("iad", "w1", 1, "", false), started("ams", "w9", 1, "", false)},
-			[]string{"contested", "contested"}, []string{"iad/w1" + withdraw, "ams/w9" + withdraw},
+			[]string{"contested", "contested"}, []string{"ams/w9" + withdraw, "iad/w1" + withdraw},
 		},
 	} {
 		found := describe(tt.claims)
