@@ -97,9 +97,9 @@ partial (some region is not covered), 5 no router or node answered, 6 denied.`,
 	root.SetOut(e.out)
 	root.SetErr(e.err)
 	root.AddCommand(
-		statusCommand(e), explainCommand(e), eventsCommand(e), topCommand(e), e.debugCommand(), whereCommand(e), queryCommand(e), watchCommand(e), waitCommand(e),
-		machineCommand(e), e.regionCommand(), e.schemaCommand(), tlscmd.Command(), configcmd.Command(), versionCommand(e),
-		e.withheldCommand(), canaryCommand(e), e.nodeCommand(), workerCommand(e), rosterCommand(e, "edge", "edge-iad-1"), rosterCommand(e, "router", "router-2"), rosterCommand(e, "global", "global-3"), e.clockCommand(),
+		statusCommand(e), explainCommand(e), eventsCommand(e), topCommand(e), debugCommand(e), whereCommand(e), queryCommand(e), watchCommand(e), waitCommand(e),
+		machineCommand(e), regionCommand(e), schemaCommand(e), tlscmd.Command(), configcmd.Command(), versionCommand(e),
+		withheldCommand(e), canaryCommand(e), nodeCommand(e), workerCommand(e), rosterCommand(e, "edge", "edge-iad-1"), rosterCommand(e, "router", "router-2"), rosterCommand(e, "global", "global-3"), clockCommand(e),
 		sqlCommand(e), execCommand(e), importCommand(e), followCommand(e), manualCommand(),
 	)
 	root.AddCommand(contextCommand(e), appCommand(e), templateCommand(e))

@@ -1,18 +1,14 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // warnUncovered prints a note for each region whose data is missing or old, and
@@ -50,22 +46,4 @@ func (p *printer) warnSilent(all []coverage.Silent) error {
 		return nil
 	}
 	return exit.With(exit.Partial, fmt.Errorf("the answer is partial: region %s is silent", strings.Join(names, ", ")))
-}
-
-// Old names, for the commands that do not use the new ones yet. The last user deletes each.
-type silentRegion = coverage.Silent
-
-var generationText = wire.GenerationText
-
-// onNode calls ask with the region node that the flags name.
-func (e *env) onNode(ctx context.Context, ask func(context.Context, regionpb.RegionServiceClient) error) error {
-	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout())
-	defer cancel()
-	node, err := e.client.Node(client.Region)
-	if err != nil {
-		return err
-	}
-	return e.client.Ask(ctx, client.Region, node, func(ctx context.Context, conn *client.Conn) error {
-		return ask(ctx, conn.Region())
-	})
 }

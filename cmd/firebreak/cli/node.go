@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 )
@@ -30,7 +30,7 @@ type damage struct {
 	What  string `json:"what"`
 }
 
-func (e *env) nodeCommand() *cobra.Command {
+func nodeCommand(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "node", Short: "Check one node's data"}
 	c.AddCommand(e.withNodeFlags(&cobra.Command{
 		Use: "verify", Short: "Check every row of a node for damage",
@@ -40,50 +40,62 @@ accept. Writes continue meanwhile. The nodes compare their rows with those of th
 peers by themselves.
 
 Exit code 0: there is no damage. 1: damaged rows are listed.`,
-		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return e.onAdmin(c.Context(), e.verify) },
+		Example: "  firebreak node verify --node iad/iad-1",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return e.client.AskNode(c.Context(), client.AnyRole, func(ctx context.Context, conn *client.Conn) error {
+				v, err := verifyNode(ctx, conn)
+				if err != nil {
+					return err
+				}
+				if err := e.print(v, func() error { return printVerified(&e.printer, v) }); err != nil || v.Sound {
+					return err
+				}
+				damaged := uint64(len(v.Damage)) + v.More
+				return exit.With(exit.Failed, fmt.Errorf("%d rows are not what was received", damaged))
+			})
+		},
 	}))
 	return c
 }
 
-func (e *env) verify(ctx context.Context, a adminpb.AdminServiceClient) error {
-	s, err := a.Verify(ctx, &adminpb.VerifyRequest{})
-	out := verifyAnswer{Damage: []damage{}}
-	for err == nil {
-		var m *adminpb.VerifyResponse
-		if m, err = s.Recv(); err != nil {
-			break
+// verifyNode adds up the parts of a node's answer.
+func verifyNode(ctx context.Context, conn *client.Conn) (verifyAnswer, error) {
+	v := verifyAnswer{Damage: []damage{}}
+	stream, err := conn.Admin().Verify(ctx, &adminpb.VerifyRequest{})
+	if err != nil {
+		return v, err
+	}
+	for {
+		m, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			v.Sound = len(v.Damage) == 0
+			return v, nil
 		}
-		out.Rows, out.Withheld = out.Rows+m.GetRows(), out.Withheld+m.GetWithheld()
-		out.Writers, out.More = out.Writers+m.GetWriters(), out.More+m.GetMore()
+		if err != nil {
+			return v, err
+		}
+		v.Rows += m.GetRows()
+		v.Withheld += m.GetWithheld()
+		v.Writers += m.GetWriters()
+		v.More += m.GetMore()
 		for _, d := range m.GetDamage() {
-			out.Damage = append(out.Damage, damage{m.GetLane(), d.GetTable(), d.GetKey(), d.GetWhat()})
+			v.Damage = append(v.Damage, damage{m.GetLane(), d.GetTable(), d.GetKey(), d.GetWhat()})
 		}
 	}
-	if !errors.Is(err, io.EOF) {
-		return err
-	}
-	out.Sound = len(out.Damage) == 0
-	if err := e.printVerified(out); err != nil || out.Sound {
-		return err
-	}
-	return exit.With(exit.Failed, fmt.Errorf("%d rows are not what was received", uint64(len(out.Damage))+out.More))
 }
 
-func (e *env) printVerified(v verifyAnswer) error {
-	if e.format != formatTable {
-		return e.json(v)
-	}
+func printVerified(p *printer, v verifyAnswer) error {
 	if v.Sound {
-		_, err := fmt.Fprintf(e.out, "%d rows of %d writers are as they were received, %d of them withheld\n", v.Rows, v.Writers, v.Withheld)
-		return err
+		const sound = "%d rows of %d writers are as they were received, %d of them withheld"
+		return p.line(sound, v.Rows, v.Writers, v.Withheld)()
 	}
 	var rows [][]string
 	for _, d := range v.Damage {
 		rows = append(rows, []string{d.Lane, d.Table, d.Key, d.What})
 	}
 	if v.More > 0 {
-		rows = append(rows, []string{"", "", "", "and " + strconv.FormatUint(v.More, 10) + " more"})
+		rows = append(rows, []string{"", "", "", fmt.Sprintf("and %d more", v.More)})
 	}
-	return e.table([]string{"LANE", "TABLE", "KEY", "WHAT"}, rows)
+	return p.table([]string{"LANE", "TABLE", "KEY", "WHAT"}, rows)
 }

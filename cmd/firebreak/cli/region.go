@@ -3,26 +3,28 @@ package cli
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
-	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
-func (e *env) regionCommand() *cobra.Command {
+func regionCommand(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "region", Short: "Add, remove, drain and restore regions", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
-	c.AddCommand(e.regionListCommand(), e.regionAddCommand(), e.regionRemoveCommand(),
-		e.regionReleaseCommand(), e.regionDrainCommand(false), e.regionDrainCommand(true), e.regionReseedCommand())
+	c.AddCommand(regionListCommand(e), regionAddCommand(e), regionRemoveCommand(e), regionReleaseCommand(e),
+		regionDrainCommand(e, false), regionDrainCommand(e, true), regionReseedCommand(e))
 	return c
 }
 
-func (e *env) regionAddCommand() *cobra.Command {
+func regionAddCommand(e *env) *cobra.Command {
 	var generation string
 	c := e.withTargetFlags(&cobra.Command{
 		Use:   "add REGION",
@@ -33,7 +35,8 @@ printed.
 
 Add a region just before you start its nodes: until they report, every answer is
 partial. 'firebreak region remove' removes the region again.`,
-		Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		Example: "  firebreak region add fra",
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			req := &globalpb.AddRegionRequest{Region: args[0]}
 			if err := fleet.Region(args[0]).Check(); err != nil {
@@ -44,38 +47,129 @@ partial. 'firebreak region remove' removes the region again.`,
 				if err != nil {
 					return exit.With(exit.Usage, fmt.Errorf("generation: %w", err))
 				}
-				req.Generation = &clusterpb.Generation{Number: g.Number, Bits: g.Bits}
+				req.Generation = wire.EncodeGeneration(g)
 			}
-			return e.onGlobal(c.Context(), func(ctx context.Context, conn *client.Conn) error {
+			return e.client.AskGlobal(c.Context(), func(ctx context.Context, conn *client.Conn) error {
 				r, err := conn.Operator().AddRegion(ctx, req)
 				if err != nil {
 					return err
 				}
-				if err := e.printRegion(args[0], r); err != nil {
-					return err
-				}
-				if had := generationText(r.GetGeneration()); generation != "" && had != generation {
-					return exit.With(exit.Failed, fmt.Errorf("region %s has generation %s and keeps it: %s was not taken", args[0], had, generation))
-				}
-				return nil
+				added := addedRegion{args[0], wire.GenerationText(r.GetGeneration()), r.GetExisted()}
+				return printAddedRegion(&e.printer, added, generation)
 			})
 		},
 	}, aRouter|aNode)
-	c.Flags().StringVar(&generation, "generation", "", "generation of the region, such as 1-0123456789abcdef; empty creates a new one")
+	c.Flags().StringVar(&generation, "generation", "",
+		"generation of the region, such as 1-0123456789abcdef; empty creates a new one")
 	return c
 }
 
-func (e *env) printRegion(region string, r *globalpb.AddRegionResponse) error {
-	if e.format != formatTable {
-		return e.json(struct {
-			Region     string `json:"region"`
-			Generation string `json:"generation"`
-			Existed    bool   `json:"existed"`
-		}{region, generationText(r.GetGeneration()), r.GetExisted()})
+// addedRegion is the answer of region add.
+type addedRegion struct {
+	Region     string `json:"region"`
+	Generation string `json:"generation"`
+	Existed    bool   `json:"existed"`
+}
+
+// printAddedRegion prints a region. It fails if the user has wanted another generation.
+func printAddedRegion(p *printer, r addedRegion, wanted string) error {
+	err := p.print(r, func() error {
+		if r.Existed {
+			p.note("region %s was known already", r.Region)
+		}
+		return p.line("generation = %q", r.Generation)()
+	})
+	if err != nil || wanted == "" || wanted == r.Generation {
+		return err
 	}
-	if r.GetExisted() {
-		e.note("region %s was known already", region)
+	return exit.With(exit.Failed,
+		fmt.Errorf("region %s has generation %s and keeps it: %s was not taken", r.Region, r.Generation, wanted))
+}
+
+// regionChange changes one region at a global node. It returns a sentence for people, and fields
+// for JSON.
+type regionChange func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error)
+
+// withRegionChange completes a command that changes one region.
+func withRegionChange(e *env, c *cobra.Command, change regionChange) *cobra.Command {
+	c.Args, c.ValidArgsFunction = cobra.ExactArgs(1), cobra.NoFileCompletions
+	c.RunE = func(c *cobra.Command, args []string) error {
+		region := args[0]
+		if err := fleet.Region(region).Check(); err != nil {
+			return exit.With(exit.Usage, err)
+		}
+		return e.client.AskGlobal(c.Context(), func(ctx context.Context, conn *client.Conn) error {
+			said, fields, err := change(ctx, conn, region)
+			if err != nil {
+				return client.NotFound(err)
+			}
+			fields["region"] = region
+			return e.print(fields, e.line("%s", said))
+		})
 	}
-	_, err := fmt.Fprintf(e.out, "generation = %q\n", generationText(r.GetGeneration()))
-	return err
+	return e.withTargetFlags(c, aRouter|aNode)
+}
+
+func regionRemoveCommand(e *env) *cobra.Command {
+	force := false
+	c := withRegionChange(e, &cobra.Command{
+		Use: "remove REGION", Short: "Remove a closed region",
+		Long: `Remove a region from the list. Answers then neither mention it nor wait for it. Stop
+the region's nodes first: the command is refused while its gateways are connected. A
+region that was connected within the last day may only be down, so its removal
+requires --force.
+
+'firebreak region add' adds the region again, with its previous generation.
+
+Exit code 1: the region runs, or may only be down. 3: it is not in the list.`,
+		Example: "  firebreak region remove fra --force",
+	}, func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
+		r, err := conn.Operator().RemoveRegion(ctx, &globalpb.RemoveRegionRequest{Region: region, Force: force})
+		return fmt.Sprintf("region %s is removed; the directory had %d apps there", region, r.GetApps()),
+			map[string]any{"apps": r.GetApps()}, err
+	})
+	c.Flags().BoolVar(&force, "force", false, "remove the region even if it was connected within the last day")
+	return c
+}
+
+func regionReleaseCommand(e *env) *cobra.Command {
+	var last time.Duration
+	c := withRegionChange(e, &cobra.Command{
+		Use: "release REGION", Short: "Apply the withdrawals that the brake holds back",
+		Long: `Apply the withdrawals that the brake holds back, because the region's apps are
+really gone. The region sends them again within 15 seconds. New withdrawals are also
+applied at once, for an hour or for the time that --for sets.`,
+		Example: "  firebreak region release fra\n  firebreak region release fra --for 10m",
+	}, func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
+		request := &globalpb.ReleaseRegionRequest{Region: region, ForMs: last.Milliseconds()}
+		r, err := conn.Operator().ReleaseRegion(ctx, request)
+		said := fmt.Sprintf("region %s is released %s; %d held withdrawals go through within 15 seconds",
+			region, untilText(r.GetUntilUnixMs()), r.GetHeld())
+		return said, map[string]any{"held": r.GetHeld(), "released_until_unix_ms": r.GetUntilUnixMs()}, err
+	})
+	cmdflag.Positive(c.Flags(), &last, "for", time.Hour, "how long the brake holds nothing back")
+	return c
+}
+
+func regionDrainCommand(e *env, undo bool) *cobra.Command {
+	c := &cobra.Command{
+		Use: "drain REGION", Short: "Mark a region as draining, so that lookups list it last",
+		Long: `Mark a region as draining until 'firebreak region undrain'. The brake does not hold
+back its withdrawals, and lookups list it last. Within 30 s, proxies prefer the
+machines of other regions. Its machines continue to run.`,
+		Example: "  firebreak region drain fra",
+	}
+	said := "region %s is being drained; %d apps are there"
+	if undo {
+		c = &cobra.Command{
+			Use: "undrain REGION", Short: "Undo 'region drain'",
+			Example: "  firebreak region undrain fra",
+		}
+		said = "region %s is not being drained any more; %d apps are there"
+	}
+	drain := func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
+		r, err := conn.Operator().DrainRegion(ctx, &globalpb.DrainRegionRequest{Region: region, Undo: undo})
+		return fmt.Sprintf(said, region, r.GetApps()), map[string]any{"apps": r.GetApps(), "draining": !undo}, err
+	}
+	return withRegionChange(e, c, drain)
 }

@@ -5,6 +5,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // lint warns of columns whose type changes values: `ANY`, `JSON` and `BOOLEAN`
@@ -51,5 +55,56 @@ func TestADroppedTableIsToldWithTheWayBack(t *testing.T) {
 	n.ok("", "schema", "apply", n.File("both.sql", old+other))
 	if got := n.rows("SELECT id FROM old"); !strings.Contains(got, `["a"]`) {
 		t.Errorf("after both were applied: %s", got)
+	}
+}
+
+const flagsTable = "CREATE TABLE flags (name TEXT NOT NULL PRIMARY KEY, value TEXT);"
+
+func covered(region string, is bool) *clusterpb.Coverage {
+	c := &clusterpb.Coverage{Region: region, State: clusterpb.CoverageState_COVERAGE_STATE_LIVE}
+	if !is {
+		c.State, c.Detail = clusterpb.CoverageState_COVERAGE_STATE_UNREACHABLE, "its gateways left"
+	}
+	return c
+}
+
+// The tests of package rollout cover the procedure.
+func TestRolloutPrintsEachRegionAndHowToContinue(t *testing.T) {
+	f := newFleet(t)
+	dir, node := t.TempDir(), f.Node("iad", "iad-1", nil).GRPC
+	if err := os.WriteFile(filepath.Join(dir, "a.sql"), []byte(flagsTable), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	as := f.as(identity.Operator)
+	through := func(isCovered bool) []string {
+		known := []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{node}, Coverage: covered("iad", isCovered)}}
+		return append([]string{"--router", f.ServeRouter(&fakeRouter{known: known})}, as...)
+	}
+	healthy, apply := through(true), "schema apply "+dir
+	comesTo(t, ok, words("status --node "+node, as...)...)
+
+	got := run(t, "", words(apply+" --regions iad --soak 1m", through(false)...)...)
+	again := "to go on: firebreak " + apply + " --regions iad --soak 1m\n"
+	if got.code != 4 || !strings.Contains(got.out, "iad     stopped") || !strings.HasSuffix(got.out, again) ||
+		!strings.HasPrefix(got.err, "firebreak: region iad: ") {
+		t.Errorf("a region in trouble: %v", got)
+	}
+	if got := run(t, "", words("schema history -o json --node "+node, as...)...); got.out != "{\"changes\":[]}\n" {
+		t.Errorf("the region has changed: %v", got)
+	}
+	got = run(t, "", words(apply+" --regions iad --soak 1ms -o json", healthy...)...)
+	const complete = `{"complete":true,"regions":[{"region":"iad","state":"in effect","nodes":["iad-1"]`
+	if got.code != 0 || !strings.HasPrefix(got.out, complete) {
+		t.Errorf("a healthy region: %v", got)
+	}
+	for flags, want := range map[string]string{
+		" --regions iad,iad":      "region iad is named twice",
+		" --soak 1m":              "--soak is the time between",
+		" --regions iad --plan x": "--regions makes its own plans",
+		"":                        "asks one region node: give --node",
+	} {
+		if got := run(t, "", words(apply+flags, healthy...)...); got.code != 2 || !strings.Contains(got.err, want) {
+			t.Errorf("%s: %v", flags, got)
+		}
 	}
 }

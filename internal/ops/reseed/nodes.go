@@ -1,4 +1,4 @@
-package cli
+package reseed
 
 import (
 	"context"
@@ -10,101 +10,103 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-type reseedNode struct {
+// byHand is the remedy if a reseed is impossible.
+const byHand = "restore by hand: docs/runbooks/region-gone.md#restore-a-copy"
+
+// node is a running node of the region.
+type node struct {
 	client.Endpoint
 	generation presence.Generation
 	aside      presence.Generation // of the database that it has put aside; zero if none
 }
 
-func (r *reseed) sorted() (out []reseedNode) {
-	for _, name := range slices.Sorted(maps.Keys(r.nodes)) {
-		out = append(out, r.nodes[name])
-	}
-	return out
-}
-
-// findNodes asks the global tier for the region's gateways, and the gateways
-// for the region's nodes.
-func (r *reseed) findNodes(ctx context.Context) error {
-	gateways, err := r.gateways(ctx)
-	if err != nil {
-		return err
-	}
-	if len(gateways) == 0 {
-		return exit.With(exit.Unanswered, fmt.Errorf("no gateway of region %s has reported to the global nodes yet: start one, or try again in a few seconds", r.region))
-	}
-	r.nodes, r.missing = map[string]reseedNode{}, map[string]bool{}
-	var errs []error
-	for _, g := range gateways { // ask all gateways: after an incomplete reseed, they do not know each other
-		limit := r.e.client.Timeout() / time.Duration(len(gateways))
-		asking, cancel := context.WithTimeout(ctx, limit)
-		errs = append(errs, r.e.client.Ask(asking, client.Region, g, func(ctx context.Context, conn *client.Conn) error {
-			s, err := conn.Region().Status(ctx, &regionpb.StatusRequest{Nodes: true})
-			if err != nil {
-				return err
-			}
-			for _, n := range append(s.GetNodes(), s) {
-				g, aside := n.GetGeneration(), n.GetPutAside()
-				r.nodes[n.GetNode()] = reseedNode{
-					client.Endpoint{Role: "region", Region: r.region, Name: n.GetNode(), Address: n.GetGrpc()},
-					presence.Generation{Number: g.GetNumber(), Bits: g.GetBits()}, presence.Generation{Number: aside.GetNumber(), Bits: aside.GetBits()},
-				}
-			}
-			for _, m := range s.GetMembers() {
-				r.missing[m.GetNode()] = true
-			}
-			return nil
-		}))
-		cancel()
-	}
-	maps.DeleteFunc(r.missing, func(name string, _ bool) bool { return r.nodes[name].Name != "" })
-	if len(r.nodes) == 0 {
-		return exit.With(exit.Unanswered, fmt.Errorf("%w\na reseed is done by the region's running nodes: start them, or restore by hand: docs/runbooks/region-gone.md#restore-a-copy", errors.Join(errs...)))
-	}
-	return nil
-}
-
-// gateways asks the global tier for the region's gateways, and sets r.current. Just after a
-// reseed there are none.
-func (r *reseed) gateways(ctx context.Context) (out []client.Endpoint, err error) {
-	ctx, cancel := context.WithTimeout(ctx, r.e.client.Timeout())
-	defer cancel()
-	endpoints, err := r.e.client.Globals(ctx)
+// find asks the global tier for the region's gateways, and the gateways for the region's nodes.
+func find(ctx context.Context, c *client.Client, cfg Config) (*reseed, error) {
+	current, gateways, err := lookUp(ctx, c, cfg.Region)
 	if err != nil {
 		return nil, err
 	}
-	listed := false
-	err = r.e.client.AskFirst(ctx, client.Global, endpoints, func(ctx context.Context, conn *client.Conn) error {
-		all, err := conn.Directory().ListRegions(ctx, &globalpb.ListRegionsRequest{})
-		for _, i := range all.GetRegions() {
-			if i.GetRegion() != r.region {
-				continue
-			}
-			listed, r.current = true, presence.Generation{Number: i.GetGeneration().GetNumber(), Bits: i.GetGeneration().GetBits()}
-			for _, g := range i.GetRecord().GetGateways() {
-				out = append(out, client.Endpoint{Role: "region", Region: r.region, Name: g.GetNode(), Address: g.GetAddress()})
-			}
-		}
-		return err
-	})
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("%w\na reseed is told to a global node; without one, restore by hand: docs/runbooks/region-gone.md#restore-a-copy", err)
-	case !listed:
-		return nil, exit.With(exit.NotFound, fmt.Errorf("region %q is not in the list of regions (firebreak region list)", r.region))
+	if len(gateways) == 0 {
+		return nil, exit.With(exit.Unanswered, fmt.Errorf(
+			"no gateway of region %s has reported to the global nodes yet: start one, or try again in a few seconds",
+			cfg.Region))
 	}
-	return out, nil
+	nodes, members := map[string]node{}, map[string]bool{}
+	var errs []error
+	for _, gateway := range gateways { // ask all gateways: after an incomplete reseed, they do not know each other
+		answer, err := askGateway(ctx, c, gateway, c.Timeout()/time.Duration(len(gateways)))
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		for _, n := range append(answer.GetNodes(), answer) {
+			at := client.Endpoint{Role: client.Region, Region: cfg.Region, Name: n.GetNode(), Address: n.GetGrpc()}
+			nodes[at.Name] = node{at, wire.DecodeGeneration(n.GetGeneration()), wire.DecodeGeneration(n.GetPutAside())}
+		}
+		for _, m := range answer.GetMembers() {
+			members[m.GetNode()] = true
+		}
+	}
+	if len(nodes) == 0 {
+		return nil, exit.With(exit.Unanswered, fmt.Errorf(
+			"%w\na reseed is done by the region's running nodes: start them, or %s", errors.Join(errs...), byHand))
+	}
+	r := &reseed{Config: cfg, client: c, current: current}
+	for _, name := range slices.Sorted(maps.Keys(nodes)) {
+		r.nodes = append(r.nodes, nodes[name])
+		delete(members, name)
+	}
+	r.away = slices.Sorted(maps.Keys(members))
+	return r, nil
 }
 
-// callNode calls do with a connection to a node. There is no time limit for the
-// call.
-func (r *reseed) callNode(ctx context.Context, n reseedNode, do func(context.Context, regionpb.RegionServiceClient) error) error {
-	return r.e.client.Ask(ctx, client.Region, n.Endpoint, func(ctx context.Context, conn *client.Conn) error {
-		return do(ctx, conn.Region())
+// askGateway returns the status of a gateway and of the nodes that it reaches.
+func askGateway(
+	ctx context.Context, c *client.Client, gateway client.Endpoint, limit time.Duration,
+) (answer *regionpb.StatusResponse, err error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err = c.Ask(ctx, client.Region, gateway, func(ctx context.Context, conn *client.Conn) (err error) {
+		answer, err = conn.Region().Status(ctx, &regionpb.StatusRequest{Nodes: true})
+		return err
 	})
+	return answer, err
+}
+
+// lookUp asks the global tier for the generation and the gateways of a region. Just after a reseed
+// there are no gateways.
+func lookUp(
+	ctx context.Context, c *client.Client, region string,
+) (current presence.Generation, gateways []client.Endpoint, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout())
+	defer cancel()
+	globals, err := c.Globals(ctx)
+	if err != nil {
+		return current, nil, err
+	}
+	var regions []*globalpb.RegionInfo
+	err = c.AskFirst(ctx, client.Global, globals, func(ctx context.Context, conn *client.Conn) error {
+		answer, err := conn.Directory().ListRegions(ctx, &globalpb.ListRegionsRequest{})
+		regions = answer.GetRegions()
+		return err
+	})
+	if err != nil {
+		return current, nil, fmt.Errorf("%w\na reseed is told to a global node; without one, %s", err, byHand)
+	}
+	i := slices.IndexFunc(regions, func(r *globalpb.RegionInfo) bool { return r.GetRegion() == region })
+	if i < 0 {
+		return current, nil, exit.With(exit.NotFound,
+			fmt.Errorf("region %q is not in the list of regions (firebreak region list)", region))
+	}
+	for _, g := range regions[i].GetRecord().GetGateways() {
+		at := client.Endpoint{Role: client.Region, Region: region, Name: g.GetNode(), Address: g.GetAddress()}
+		gateways = append(gateways, at)
+	}
+	return wire.DecodeGeneration(regions[i].GetGeneration()), gateways, nil
 }

@@ -1,95 +1,203 @@
-package cli_test
+package reseed_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/ops/reseed"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// reseedable is a node whose copies are in a directory on its own host.
-type reseedable struct {
-	fakeRegion
-	mu    sync.Mutex
-	begun *regionpb.ReseedRequest
+// The generation of the region, and that of the reseed.
+var (
+	current = presence.Generation{Number: 2, Bits: 7}
+	next    = presence.Generation{Number: 3, Bits: 9}
+)
+
+// fakeNode is a gateway whose copies are in a directory on its own host.
+type fakeNode struct {
+	regionpb.UnimplementedRegionServiceServer
+	name, address     string
+	generation, aside presence.Generation
+	members           []*regionpb.Member
+	restore           func(context.Context) (moment int64, err error) // nil: it has only its own copies
+
+	order atomic.Pointer[regionpb.ReseedRequest]
 }
 
-func (r *reseedable) PrepareReseed(_ context.Context, req *regionpb.PrepareReseedRequest) (*regionpb.PrepareReseedResponse, error) {
-	if req.GetOf() != r.node {
-		return nil, status.Errorf(codes.NotFound, "%s has no checkpoints of node %q", req.GetFrom(), req.GetOf())
+func (n *fakeNode) Status(context.Context, *regionpb.StatusRequest) (*regionpb.StatusResponse, error) {
+	return &regionpb.StatusResponse{
+		Node: n.name, Grpc: n.address, Members: n.members,
+		Generation: wire.EncodeGeneration(n.generation), PutAside: wire.EncodeGeneration(n.aside),
+	}, nil
+}
+
+func (n *fakeNode) PrepareReseed(
+	ctx context.Context, request *regionpb.PrepareReseedRequest,
+) (_ *regionpb.PrepareReseedResponse, err error) {
+	answer := &regionpb.PrepareReseedResponse{MomentUnixMs: 1000, Rows: 3, Bytes: 1 << 20}
+	if n.restore != nil {
+		answer.MomentUnixMs, err = n.restore(ctx)
+	} else if request.GetOf() != n.name {
+		err = status.Errorf(codes.NotFound, "%s has no checkpoints of node %q", request.GetFrom(), request.GetOf())
 	}
-	return &regionpb.PrepareReseedResponse{MomentUnixMs: 1_700_000_000_000, Rows: 3, Bytes: 1 << 20}, nil
+	return answer, err
 }
 
-func (r *reseedable) Reseed(_ context.Context, req *regionpb.ReseedRequest) (*regionpb.ReseedResponse, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.begun = req
+func (n *fakeNode) Reseed(_ context.Context, request *regionpb.ReseedRequest) (*regionpb.ReseedResponse, error) {
+	n.order.Store(request)
 	return &regionpb.ReseedResponse{}, nil
 }
 
-func (g *fakeGlobal) RaiseGeneration(context.Context, *globalpb.RaiseGenerationRequest) (*globalpb.RaiseGenerationResponse, error) {
+// data says with which data the node was told to restart.
+func (n *fakeNode) data() string {
+	order := n.order.Load()
+	switch back := wire.DecodeGeneration(order.GetBack()); {
+	case order == nil:
+		return "-"
+	case order.GetBack() == nil:
+		return "copy"
+	case back == wire.DecodeGeneration(order.GetGeneration()):
+		return "empty"
+	default:
+		return fmt.Sprint(back.Number)
+	}
+}
+
+// region is region iad with the nodes a, b and c, and its global node.
+type region struct {
+	globalpb.UnimplementedDirectoryServiceServer
+	globalpb.UnimplementedOperatorServiceServer
+	client  *client.Client
+	a, b, c fakeNode
+	record  globalpb.RegionRecord
+	raised  atomic.Bool
+}
+
+func (r *region) ListRegions(context.Context, *globalpb.ListRegionsRequest) (*globalpb.ListRegionsResponse, error) {
+	iad := &globalpb.RegionInfo{Region: "iad", Generation: wire.EncodeGeneration(current), Record: &r.record}
+	return &globalpb.ListRegionsResponse{Regions: []*globalpb.RegionInfo{iad}}, nil
+}
+
+func (r *region) RaiseGeneration(
+	context.Context, *globalpb.RaiseGenerationRequest,
+) (*globalpb.RaiseGenerationResponse, error) {
+	r.raised.Store(true)
 	return &globalpb.RaiseGenerationResponse{}, nil
 }
 
-func TestReseedTakesACopyThatLiesOnOneHost(t *testing.T) {
-	f := newFleet(t)
-	nodes := map[string]*reseedable{}
-	record := &globalpb.RegionRecord{}
-	for _, name := range []string{"a", "b", "c"} {
-		n := &reseedable{fakeRegion: fakeRegion{node: name}}
-		nodes[name] = n
-		address := f.Serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: name}, func(s grpc.ServiceRegistrar) {
+func (r *region) data() string { return r.a.data() + " " + r.b.data() + " " + r.c.data() }
+
+func newRegion(t *testing.T) *region {
+	t.Parallel()
+	f, r := fleettest.New(t), &region{}
+	for name, n := range map[string]*fakeNode{"a": &r.a, "b": &r.b, "c": &r.c} {
+		n.name, n.generation = name, current
+		n.address = f.Serve(identity.ID{Role: identity.Gateway, Region: "iad", Name: name}, func(s grpc.ServiceRegistrar) {
 			regionpb.RegisterRegionServiceServer(s, n)
 		})
-		n.grpc = address
-		record.Gateways = append(record.Gateways, &globalpb.Gateway{Node: name, Address: address})
+		r.record.Gateways = append(r.record.Gateways, &globalpb.Gateway{Node: name, Address: n.address})
 	}
-	g := f.Serve(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
-		globalpb.RegisterOperatorServiceServer(s, &fakeGlobal{})
-		globalpb.RegisterDirectoryServiceServer(s, &fakeDirectory{regions: []*globalpb.RegionInfo{{
-			Region: "iad", Generation: &clusterpb.Generation{Number: 1, Bits: 7}, Record: record,
-		}}})
+	global := f.Serve(identity.ID{Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
+		globalpb.RegisterOperatorServiceServer(s, r)
+		globalpb.RegisterDirectoryServiceServer(s, r)
 	})
-	line := append(words("region reseed iad --from /copies --of b --node "+g), f.as(identity.Operator)...)
-	got := run(t, "", line...)
-	if got.code != 0 || !strings.Contains(got.out, "fill from the others") {
-		t.Fatal(got)
+	r.client = f.Client(identity.Operator, client.Settings{Node: global})
+	return r
+}
+
+func copyOf(t *testing.T, node string) reseed.Config {
+	return reseed.Config{Region: "iad", From: "/copies", Of: node, BudgetMB: 100, Note: t.Logf}
+}
+
+func TestReseedTakesACopyThatLiesOnOneHost(t *testing.T) {
+	r := newRegion(t)
+	r.c.restore = func(context.Context) (int64, error) { return 999, nil } // an older copy
+	plan, err := reseed.Preview(t.Context(), r.client, copyOf(t, "b"))
+	if err != nil || !strings.HasPrefix(plan.Generation, "3-") || plan.Rows != 3 || r.data() != "- - -" {
+		t.Fatalf("%+v, %v; the nodes restart with %s", plan, err, r.data())
 	}
-	if got = run(t, "", append(slices.Clone(line), "--generation", "2-0000000000000009")...); got.code != 0 {
-		t.Fatal(got)
+	result, err := reseed.Run(t.Context(), r.client, copyOf(t, "b"), next)
+	if err != nil || result.Err() != nil || !r.raised.Load() || r.data() != "empty copy empty" {
+		t.Errorf("%+v, %v; the nodes restart with %s", result, err, r.data())
 	}
-	for name, n := range nodes {
-		if back := n.begun.GetBack().GetNumber(); n.begun == nil || (back == 2) != (name != "b") {
-			t.Errorf("%s begins with %v: whoever lacks the copy begins empty", name, n.begun)
-		}
+}
+
+func TestACopyThatNoHostHasIsNotFound(t *testing.T) {
+	r := newRegion(t)
+	_, err := reseed.Preview(t.Context(), r.client, copyOf(t, "z"))
+	if exit.Code(err) != exit.NotFound || !strings.Contains(err.Error(), `no checkpoints of node "z"`) {
+		t.Error(err)
 	}
-	if got := run(t, "", words("region reseed iad --from /copies --of z --node "+g, f.as(identity.Operator)...)...); got.code != 3 || !strings.Contains(got.err, `no checkpoints of node "z"`) {
-		t.Errorf("a copy that no host has: %v", got)
+}
+
+func TestAFailedRestoreStopsTheOthersAndChangesNothing(t *testing.T) {
+	r := newRegion(t)
+	r.a.restore = func(ctx context.Context) (int64, error) {
+		<-ctx.Done()
+		return 0, ctx.Err()
+	}
+	r.c.restore = func(context.Context) (int64, error) { return 0, status.Error(codes.Internal, "disk full") }
+	_, err := reseed.Run(t.Context(), r.client, copyOf(t, "b"), next)
+	if !strings.Contains(fmt.Sprint(err), "disk full\nnothing has changed") || r.raised.Load() || r.data() != "- - -" {
+		t.Errorf("%v; the nodes restart with %s", err, r.data())
+	}
+}
+
+func TestAnInterruptedReseedContinuesAndNamesWhoIsAway(t *testing.T) {
+	r := newRegion(t)
+	r.b.generation = next
+	r.a.members = []*regionpb.Member{{Node: "c"}, {Node: "d"}}
+	result, err := reseed.Run(t.Context(), r.client, copyOf(t, "b"), next)
+	if err != nil || r.data() != "empty - empty" || !slices.Equal(result.Missed, []string{"d"}) {
+		t.Errorf("%+v, %v; the nodes restart with %s", result, err, r.data())
+	}
+	if err := result.Err(); exit.Code(err) != exit.Partial {
+		t.Errorf("without node d: %v", err)
+	}
+}
+
+func TestUndoReturnsToWhatWasPutAside(t *testing.T) {
+	r := newRegion(t)
+	cfg := reseed.Config{Region: "iad", Undo: true}
+	if _, err := reseed.Preview(t.Context(), r.client, cfg); exit.Code(err) != exit.NotFound {
+		t.Errorf("without a reseed before: %v", err)
+	}
+	r.c.aside = presence.Generation{Number: 1, Bits: 5}
+	plan, err := reseed.Preview(t.Context(), r.client, cfg)
+	if err != nil || plan.Back != r.c.aside {
+		t.Errorf("%+v, %v", plan, err)
+	}
+	r.c.generation = next
+	if _, err := reseed.Run(t.Context(), r.client, cfg, next); exit.Code(err) != exit.Usage || r.raised.Load() {
+		t.Errorf("after an interruption, without the generation: %v", err)
+	}
+	cfg.Back = plan.Back
+	if _, err := reseed.Run(t.Context(), r.client, cfg, next); err != nil || r.data() != "1 1 -" {
+		t.Errorf("%v; the nodes restart with %s", err, r.data())
 	}
 }
 
 func TestANodeJoinsAReseedBeforeAGatewayHasReported(t *testing.T) {
-	f := newFleet(t)
-	n := &reseedable{fakeRegion: fakeRegion{node: "a"}}
-	address := f.Serve(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: "a"}, func(s grpc.ServiceRegistrar) {
-		regionpb.RegisterRegionServiceServer(s, n)
-	})
-	g := f.Serve(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
-		globalpb.RegisterDirectoryServiceServer(s, &fakeDirectory{regions: []*globalpb.RegionInfo{{Region: "iad", Generation: &clusterpb.Generation{Number: 2, Bits: 7}}}})
-	})
-	got := run(t, "", words("region reseed iad --join "+address+" --node "+g, f.as(identity.Operator)...)...)
-	if got.code != 0 || n.begun.GetGeneration().GetNumber() != 2 {
-		t.Errorf("%v; the node begins with %v", got, n.begun)
+	r := newRegion(t)
+	r.record.Gateways = nil
+	result, err := reseed.Join(t.Context(), r.client, "iad", r.a.address)
+	if err != nil || r.data() != "empty - -" || wire.DecodeGeneration(r.a.order.Load().GetGeneration()) != current {
+		t.Errorf("%+v, %v; the node restarts with %v", result, err, r.a.order.Load())
 	}
 }

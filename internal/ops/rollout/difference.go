@@ -1,7 +1,9 @@
-package cli
+package rollout
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -9,86 +11,98 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 )
 
-// schemaDifference is a table that differs between the nodes of a region, or
+// Difference is a table that differs between the nodes of a region, or
 // from the schema files of a node.
-type schemaDifference struct {
+type Difference struct {
 	Region string   `json:"region"`
 	Table  string   `json:"table"`
 	Nodes  []string `json:"nodes"` // nodes on which it differs
 	What   string   `json:"what"`  // what differs, and how to resolve it
 }
 
-// schemaDifferences compares the nodes of each region, table by table.
-func schemaDifferences(list []schemaStatus) []schemaDifference {
-	out := []schemaDifference{}
-	add := func(region, table, node, what string) {
-		i := slices.IndexFunc(out, func(d schemaDifference) bool { return d.Region == region && d.Table == table })
-		if i < 0 {
-			i = len(out)
-			out = append(out, schemaDifference{Region: region, Table: table})
-		}
-		d := &out[i]
-		if !slices.Contains(d.Nodes, node) {
-			d.Nodes = append(d.Nodes, node)
-		}
-		if !strings.Contains(d.What, what) {
-			d.What = strings.TrimPrefix(d.What+"; "+what, "; ")
-		}
+// tableKey identifies a table of a region.
+type tableKey struct{ region, table string }
+
+// findings collects one Difference per table.
+type findings map[tableKey]Difference
+
+// add records what differs in a table on a node.
+func (f findings) add(key tableKey, node, what string) {
+	d := f[key]
+	d.Region, d.Table = key.region, key.table
+	if !slices.Contains(d.Nodes, node) {
+		d.Nodes = append(d.Nodes, node)
 	}
-	shapes := map[string]map[string]string{} // region and table name → node → definition
-	for _, n := range list {
+	if !strings.Contains(d.What, what) {
+		d.What = strings.TrimPrefix(d.What+"; "+what, "; ")
+	}
+	f[key] = d
+}
+
+// differences compares the nodes of each region, table by table.
+func differences(nodes []NodeStatus) []Difference {
+	found := findings{}
+	shapes := map[tableKey]map[string]string{} // definitions by node
+	for _, n := range nodes {
 		for _, x := range n.Idle {
 			what := strings.TrimSpace(x.What+" "+x.Name) + ": "
-			add(n.Region, x.Table, n.Node, strings.TrimPrefix(what, "files: ")+x.Why)
+			found.add(tableKey{n.Region, x.Table}, n.Node, strings.TrimPrefix(what, "files: ")+x.Why)
 		}
 		for _, p := range n.Pending {
-			add(n.Region, p.Table, n.Node, describePending(p))
+			found.add(tableKey{n.Region, p.Table}, n.Node, describePending(p))
 		}
 		for _, sql := range n.Tables {
 			name, shape := tableDefinition(sql)
-			key := n.Region + "\x00" + name
+			key := tableKey{n.Region, name}
 			if shapes[key] == nil {
 				shapes[key] = map[string]string{}
 			}
 			shapes[key][n.Node] = shape
 		}
 	}
-	for key, at := range shapes {
-		region, table, _ := strings.Cut(key, "\x00")
-		most := mostCommon(at)
-		for _, n := range list {
-			shape, there := at[n.Node]
-			if n.Region != region || shape == most || slices.ContainsFunc(out, func(d schemaDifference) bool {
-				return d.Region == region && d.Table == table && slices.Contains(d.Nodes, n.Node)
-			}) {
-				continue
-			}
-			what := "has other columns or options there"
-			if !there {
-				what = "is not there"
-			}
-			if i := slices.IndexFunc(list, func(o schemaStatus) bool { return o.Region == region && at[o.Node] == most }); i >= 0 && list[i].Received != n.Received {
-				what += ": not every node has received all definitions; if that lasts, 'firebreak status' says what keeps one behind"
-			} else {
-				what += ": it follows by itself"
-			}
-			add(region, table, n.Node, what)
-		}
+	for key, byNode := range shapes {
+		found.addOutliers(key, byNode, nodes)
 	}
-	slices.SortFunc(out, func(a, b schemaDifference) int {
-		return strings.Compare(a.Region+"\x00"+a.Table, b.Region+"\x00"+b.Table)
+	out := slices.AppendSeq([]Difference{}, maps.Values(found))
+	slices.SortFunc(out, func(a, b Difference) int {
+		return cmp.Or(strings.Compare(a.Region, b.Region), strings.Compare(a.Table, b.Table))
 	})
 	return out
 }
 
+// addOutliers adds the nodes that lack the most common definition of a table, unless they have
+// reported a reason themselves.
+func (f findings) addOutliers(key tableKey, shapes map[string]string, nodes []NodeStatus) {
+	most := mostCommon(shapes)
+	usual := slices.IndexFunc(nodes, func(n NodeStatus) bool { return n.Region == key.region && shapes[n.Node] == most })
+	for _, n := range nodes {
+		shape, there := shapes[n.Node]
+		if n.Region != key.region || shape == most || slices.Contains(f[key].Nodes, n.Node) {
+			continue
+		}
+		what := "has other columns or options there"
+		if !there {
+			what = "is not there"
+		}
+		if usual >= 0 && nodes[usual].Received != n.Received {
+			what += ": not every node has received all definitions; " +
+				"if that lasts, 'firebreak status' says what keeps one behind"
+		} else {
+			what += ": it follows by itself"
+		}
+		f.add(key, n.Node, what)
+	}
+}
+
 // describePending describes a pending step.
-func describePending(p schemaStep) string {
+func describePending(p Step) string {
 	what := strings.TrimSpace(p.Act + " " + p.Name)
 	switch {
 	case p.Why != "":
 		return fmt.Sprintf("%s fails, and is tried again by itself: %s", what, p.Why)
 	case p.Due > 0:
-		return fmt.Sprintf("%s comes by itself at %s, and writes wait %s", what, time.UnixMilli(p.Due).UTC().Format(time.TimeOnly), pauseText(p.PauseUS))
+		return fmt.Sprintf("%s comes by itself at %s, and writes wait %s",
+			what, time.UnixMilli(p.Due).UTC().Format(time.TimeOnly), p.PauseText())
 	}
 	return what + " comes by itself"
 }

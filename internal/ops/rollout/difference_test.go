@@ -1,4 +1,4 @@
-package cli
+package rollout
 
 import (
 	"testing"
@@ -13,21 +13,21 @@ func TestSchemaStatusSaysOnceATableWhatDiffers(t *testing.T) {
 		more   = `CREATE TABLE "flags" ("name" TEXT NOT NULL, "value" TEXT, "why" TEXT, PRIMARY KEY ("name")) WITHOUT ROWID`
 		disks  = `CREATE TABLE "Disks" ("id" TEXT NOT NULL, PRIMARY KEY ("id")) WITHOUT ROWID`
 	)
-	node := func(region, name, received string, tables ...string) schemaStatus {
-		return schemaStatus{Region: region, Node: name, Received: received, Tables: tables}
+	node := func(region, name, received string, tables ...string) NodeStatus {
+		return NodeStatus{Region: region, Node: name, Received: received, Tables: tables}
 	}
-	if got := schemaDifferences([]schemaStatus{node("iad", "w1", "a", flags), node("iad", "w2", "a", turned), node("ams", "w1", "b", more)}); len(got) != 0 {
+	if got := differences([]NodeStatus{node("iad", "w1", "a", flags), node("iad", "w2", "a", turned), node("ams", "w1", "b", more)}); len(got) != 0 {
 		t.Errorf("equal tables, and another region: %v", got)
 	}
 
 	late := node("iad", "w3", "a", flags)
-	late.Pending = []schemaStep{{Act: "add column", Table: "flags", Name: "why", Why: "disk full"}}
-	idle := schemaIdle{What: "files", Table: "leases", Why: "another definition is in effect: to have it as in the files: firebreak schema apply DIR --node HOST:PORT"}
+	late.Pending = []Step{{Act: "add column", Table: "flags", Name: "why", Why: "disk full"}}
+	idle := Idle{What: "files", Table: "leases", Why: "another definition is in effect: to have it as in the files: firebreak schema apply DIR --node HOST:PORT"}
 	first, second := node("iad", "w1", "b", more, disks), node("iad", "w2", "b", more, disks)
-	first.Idle, second.Idle = []schemaIdle{idle}, []schemaIdle{idle}
-	got := schemaDifferences([]schemaStatus{first, second, late, node("iad", "w4", "a", flags, disks)})
+	first.Idle, second.Idle = []Idle{idle}, []Idle{idle}
+	got := differences([]NodeStatus{first, second, late, node("iad", "w4", "a", flags, disks)})
 	behind := ": not every node has received all definitions; if that lasts, 'firebreak status' says what keeps one behind"
-	want := []schemaDifference{
+	want := []Difference{
 		{"iad", "disks", []string{"w3"}, "is not there" + behind},
 		{"iad", "flags", []string{"w3", "w4"}, "add column why fails, and is tried again by itself: disk full; has other columns or options there" + behind},
 		{"iad", "leases", []string{"w1", "w2"}, idle.Why},

@@ -1,4 +1,4 @@
-package cli
+package rollout
 
 import (
 	"context"
@@ -10,13 +10,16 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	fleetcoverage "github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/health"
 )
+
+// healthCheckEvery is the time between checks of a region's health.
+const healthCheckEvery = 10 * time.Second
 
 // observation is the health of one region.
 type observation struct {
@@ -25,13 +28,14 @@ type observation struct {
 }
 
 // checkHealth returns the health of a region, or an error if the region has a problem.
-func (r *rollout) checkHealth(ctx context.Context, g *rolledRegion) (observation, error) {
-	seen, err := r.observe(ctx, g)
+func checkHealth(ctx context.Context, c *client.Client, region string) (observation, error) {
+	seen, err := observe(ctx, c, region)
 	if err != nil {
 		return seen, err
 	}
+	blocks := func(t trouble.Trouble) bool { return t.Uncovered() || t.Kind == trouble.NodeUnready }
 	for _, t := range trouble.Lines(seen.troubles) {
-		if slices.ContainsFunc(append(t.Effects, t), func(t trouble.Trouble) bool { return t.Uncovered() || t.Kind == trouble.NodeUnready }) {
+		if blocks(t) || slices.ContainsFunc(t.Effects, blocks) {
 			return seen, errors.New(describeTrouble(t))
 		}
 	}
@@ -43,7 +47,7 @@ func describeTrouble(t trouble.Trouble) string { return trouble.Abbreviate(t.Whe
 // watch checks a region's health during the soak time. A problem counts only if
 // two consecutive checks find it, because a node may miss a single heartbeat.
 // So the watch ends only after a check without new problems.
-func (r *rollout) watch(ctx context.Context, g *rolledRegion, before observation, soak time.Duration) error {
+func (r *rollout) watch(ctx context.Context, region string, before observation, soak time.Duration) error {
 	known := problems(before, before)
 	last := map[string]string{}
 	for left := soak; left > 0 || len(last) > 0; left -= healthCheckEvery {
@@ -51,14 +55,14 @@ func (r *rollout) watch(ctx context.Context, g *rolledRegion, before observation
 		if left > 0 {
 			wait = min(left, healthCheckEvery)
 		}
-		if err := r.e.pause(ctx, wait); err != nil {
+		if err := r.Pause(ctx, wait); err != nil {
 			return err
 		}
-		all, err := r.observe(ctx, g)
+		seen, err := observe(ctx, r.client, region)
 		if err != nil {
 			return err
 		}
-		now := problems(all, before)
+		now := problems(seen, before)
 		for _, key := range slices.Sorted(maps.Keys(now)) {
 			if known[key] != "" {
 				delete(now, key)
@@ -85,7 +89,8 @@ func problems(now, before observation) map[string]string {
 			out[at+" restart"] = at + ": it has restarted since this began to watch: its log says why"
 		}
 		if i >= 0 && now.nodes[i].Withheld > b.Withheld {
-			out[at+" withheld"] = fmt.Sprintf("%s withholds %d records more than before: firebreak withheld list --node %s", at, now.nodes[i].Withheld-b.Withheld, now.nodes[i].Address)
+			out[at+" withheld"] = fmt.Sprintf("%s withholds %d records more than before: firebreak withheld list --node %s",
+				at, now.nodes[i].Withheld-b.Withheld, now.nodes[i].Address)
 		}
 	}
 	for _, t := range now.troubles {
@@ -102,64 +107,68 @@ func problems(now, before observation) map[string]string {
 const missingKey = " missing"
 
 // observe asks a router for the coverage of a region, and a gateway for the status of its nodes.
-func (r *rollout) observe(ctx context.Context, g *rolledRegion) (seen observation, err error) {
-	asking, cancel := context.WithTimeout(ctx, r.e.client.Timeout())
-	defer cancel()
-	regions, err := r.e.client.Regions(asking)
+func observe(ctx context.Context, c *client.Client, region string) (observation, error) {
+	regions, err := c.Regions(ctx)
 	if err != nil {
-		return seen, err
+		return observation{}, err
 	}
-	regions = slices.DeleteFunc(regions, func(i *routerpb.RegionInfo) bool { return i.GetRegion() != g.Region })
-	var endpoints []client.Endpoint
-	for _, i := range regions {
-		for _, address := range i.GetGateways() {
-			endpoints = append(endpoints, client.Endpoint{Role: "region", Region: g.Region, Address: address})
+	regions = slices.DeleteFunc(regions, func(r *routerpb.RegionInfo) bool { return r.GetRegion() != region })
+	var gateways []client.Endpoint
+	for _, r := range regions {
+		for _, address := range r.GetGateways() {
+			gateways = append(gateways, client.Endpoint{Role: client.Region, Region: region, Address: address})
 		}
 	}
 	var answer *regionpb.StatusResponse
-	err = r.ask(ctx, r.e.client.Timeout(), endpoints, func(ctx context.Context, c regionpb.RegionServiceClient, p client.Endpoint) (err error) {
-		if answer, err = c.Status(ctx, &regionpb.StatusRequest{Nodes: true}); err == nil {
-			answer.Grpc = p.Address
+	err = askRegion(ctx, c, c.Timeout(), gateways, func(ctx context.Context, conn *client.Conn) (err error) {
+		if answer, err = conn.Region().Status(ctx, &regionpb.StatusRequest{Nodes: true}); err == nil {
+			answer.Grpc = conn.At.Address
 		}
 		return err
 	})
 	if err != nil {
-		return seen, err
+		return observation{}, err
 	}
 	return judgeRegion(ctx, regions, answer), nil
 }
 
 // judgeRegion returns the health of a region, from a router's list that has only this region, and a
 // gateway's answer about all nodes.
-func judgeRegion(ctx context.Context, regions []*routerpb.RegionInfo, answer *regionpb.StatusResponse) (seen observation) {
+func judgeRegion(ctx context.Context, regions []*routerpb.RegionInfo, answer *regionpb.StatusResponse) observation {
 	c := health.New(health.Config{
 		Self: func() *routerpb.StatusResponse {
 			return &routerpb.StatusResponse{Node: "router", Ready: true, Regions: regions}
 		},
-		AskRegion: func(context.Context, string, bool) (*regionpb.StatusResponse, fleetcoverage.Part) {
+		AskRegion: func(context.Context, string, bool) (*regionpb.StatusResponse, coverage.Part) {
 			return answer, health.CoverageOf(answer, time.Now())
 		},
 	})
 	c.Round(ctx, true)
 	v := c.Judge(false)
+	var seen observation
 	for i, s := range survey.OfView(v).Processes {
 		if s.Role == trouble.RoleRegion && v.Processes[i].Answers {
 			seen.nodes = append(seen.nodes, s)
 		}
 	}
-	seen.troubles = slices.DeleteFunc(v.Troubles, func(t trouble.Trouble) bool { return t.Cause == trouble.ClockApart }) // the answer's time is not known here
+	// The time of the answer is not known here, so its clock cannot be judged.
+	seen.troubles = slices.DeleteFunc(v.Troubles, func(t trouble.Trouble) bool { return t.Cause == trouble.ClockApart })
 	return seen
 }
 
-// gatewaysIn returns the endpoints of the gateways, sorted by name. The order
+// gateways returns the endpoints of the gateways, sorted by name. The order
 // is stable because a plan depends on what its node has loaded before.
-func gatewaysIn(all []survey.Process) []client.Endpoint {
+func (o observation) gateways() []client.Endpoint {
 	var out []client.Endpoint
-	for _, s := range all {
+	for _, s := range o.nodes {
 		if s.Gateway {
-			out = append(out, client.Endpoint{Role: "region", Region: s.Region, Name: s.Name, Address: s.Address})
+			out = append(out, endpointOf(s))
 		}
 	}
 	slices.SortFunc(out, func(a, b client.Endpoint) int { return strings.Compare(a.Name, b.Name) })
 	return out
+}
+
+func endpointOf(node survey.Process) client.Endpoint {
+	return client.Endpoint{Role: client.Region, Region: node.Region, Name: node.Name, Address: node.Address}
 }

@@ -1,95 +1,127 @@
-package cli_test
+package rollout_test
 
 import (
-	"bytes"
+	"cmp"
 	"context"
+	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	flt "github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
+	"github.com/firebreak-dev/firebreak/internal/ops/rollout"
+	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/region"
 )
 
-// rollouts has regions with one real node each, a router that knows them, and a
-// fake clock for the command, so that the soak time passes immediately.
-type rollouts struct {
+// fixture has regions, a router that knows them, and a fake clock, so that the
+// soak time passes immediately.
+type fixture struct {
+	routerpb.UnimplementedRouterServiceServer
 	t      *testing.T
-	router *fakeRouter
-	flags  []string
-	nodes  map[string]string   // gRPC address by region
+	fleet  *fleettest.Fleet
+	client *client.Client // asks the router
+
+	gateways  map[string]string // gRPC address by region
+	uncovered atomic.Value      // name of a region without a current report
+
 	waited time.Duration       // total of all pauses
 	during func(time.Duration) // called in every pause; may be nil
 }
 
-func newRollouts(t *testing.T, names ...string) *rollouts {
-	t.Helper()
-	f := newFleet(t)
-	r := &rollouts{t: t, router: &fakeRouter{}, nodes: map[string]string{}}
+func newFixture(t *testing.T) *fixture {
+	t.Parallel()
+	f := &fixture{t: t, fleet: fleettest.New(t), gateways: map[string]string{}}
+	f.client = f.fleet.Client(identity.Operator, client.Settings{Router: []string{f.fleet.ServeRouter(f)}})
+	return f
+}
+
+// newRealRegions returns regions with one real node each.
+func newRealRegions(t *testing.T, names ...string) *fixture {
+	f := newFixture(t)
 	for _, name := range names {
-		n, err := region.New(t.Context(), region.Config{
-			Fleet: "acme", Region: flt.Region(name), Node: flt.Worker(name + "-1"), Generation: quic.Generation{Number: 1, Bits: 7}, Gateway: true,
-			Data: filepath.Join(f.Dir, name), Identity: f.Source(identity.ID{Role: identity.Gateway, Region: name, Name: name + "-1"}),
-			Gossip: "127.0.0.1:0", GRPC: "127.0.0.1:0", Durability: sqlite.OS, Version: "test",
+		f.gateways[name] = f.fleet.Node(name, name+"-1", nil).GRPC
+	}
+	for _, name := range names {
+		node := f.node(name)
+		routertest.Eventually(t, true, func() bool { // the node is ready
+			s, err := survey.Take(t.Context(), node)
+			return err == nil && s.Err() == nil
 		})
-		if err != nil {
-			t.Fatal(err)
+	}
+	return f
+}
+
+func (f *fixture) ListRegions(context.Context, *routerpb.ListRegionsRequest) (*routerpb.ListRegionsResponse, error) {
+	answer := &routerpb.ListRegionsResponse{}
+	for _, name := range slices.Sorted(maps.Keys(f.gateways)) {
+		c := &clusterpb.Coverage{Region: name, State: clusterpb.CoverageState_COVERAGE_STATE_LIVE}
+		if f.uncovered.Load() == name {
+			c.State, c.Detail = clusterpb.CoverageState_COVERAGE_STATE_UNREACHABLE, "its gateways left"
 		}
-		f.Go(n.Run)
-		r.nodes[name] = n.Addresses().GRPC
-		r.router.known = append(r.router.known, &routerpb.RegionInfo{Region: name, Gateways: []string{r.nodes[name]}, Coverage: covered(name, true)})
+		region := &routerpb.RegionInfo{Region: name, Gateways: []string{f.gateways[name]}, Coverage: c}
+		answer.Regions = append(answer.Regions, region)
 	}
-	r.flags = append(f.as(identity.Operator), "--router", f.ServeRouter(r.router))
-	for _, address := range r.nodes {
-		eventually(t, "node is ready", func() bool {
-			return run(t, "", append(f.as(identity.Operator), "status", "--node", address)...).code == 0
-		})
-	}
-	return r
+	return answer, nil
 }
 
-func covered(region string, is bool) *clusterpb.Coverage {
-	c := &clusterpb.Coverage{Region: region, State: clusterpb.CoverageState_COVERAGE_STATE_LIVE}
-	if !is {
-		c.State, c.Detail = clusterpb.CoverageState_COVERAGE_STATE_UNREACHABLE, "its gateways left"
-	}
-	return c
+// node returns a client that asks the gateway of a region.
+func (f *fixture) node(region string) *client.Client {
+	return f.fleet.Client(identity.Operator, client.Settings{Node: f.gateways[region]})
 }
 
-func (r *rollouts) files(sql string) string {
-	r.t.Helper()
-	dir := r.t.TempDir()
+func (f *fixture) files(sql string) string {
+	f.t.Helper()
+	dir := f.t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "a.sql"), []byte(sql), 0o600); err != nil {
-		r.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	return dir
 }
 
-func (r *rollouts) run(line string, more ...string) outcome {
-	r.t.Helper()
-	var out, errs bytes.Buffer
-	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
+func (f *fixture) pause(ctx context.Context, d time.Duration) error {
+	if d <= time.Second { // these short pauses wait for real nodes, so really sleep
+		return backoff.Wait(ctx, 50*time.Millisecond)
+	}
+	f.waited += d
+	if f.during != nil {
+		f.during(f.waited)
+	}
+	return nil
+}
+
+// run returns the result of a rollout, and why it has stopped or not begun.
+func (f *fixture) run(dir string, soak time.Duration, regions ...string) (rollout.Result, error) {
+	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
 	defer cancel()
-	code := cli.Main(ctx, cli.Config{Args: append(words(line, more...), r.flags...), In: strings.NewReader(""), Out: &out, Err: &errs, Version: "test",
-		Pause: func(_ context.Context, d time.Duration) error {
-			if d <= time.Second { // these short pauses wait for real nodes, so really sleep
-				<-time.After(50 * time.Millisecond)
-				return nil
-			}
-			if r.waited += d; r.during != nil {
-				r.during(r.waited)
-			}
-			return nil
-		}})
-	return outcome{code, out.String(), errs.String()}
+	cfg := rollout.Config{Dir: dir, Who: "me", Regions: regions, Soak: soak, Pause: f.pause, Note: f.t.Logf}
+	result, err := rollout.Run(ctx, f.client, cfg)
+	return result, cmp.Or(err, result.Err())
+}
+
+// states returns the state of each region, with the number of its nodes that have the schema.
+func states(result rollout.Result) string {
+	var all []string
+	for _, r := range result.Regions {
+		all = append(all, fmt.Sprintf("%s %d", r.State, len(r.Nodes)))
+	}
+	return strings.Join(all, ", ")
+}
+
+func fails(err error, code int, text string) bool {
+	return exit.Code(err) == code && strings.Contains(err.Error(), text)
 }
 
 const (
@@ -98,83 +130,77 @@ const (
 )
 
 func TestRolloutGoesRegionByRegionAndOnWhereItStopped(t *testing.T) {
-	r := newRollouts(t, "iad", "fra", "ams")
-	all := []string{"--regions", "iad,fra,ams", "--soak", "1m"}
-	dir := r.files(flagsTable)
-	got := r.run("schema apply "+dir+" -o json", all...)
-	if got.code != 0 || strings.Count(got.out, `"state":"in effect","nodes":["`) != 3 || !strings.Contains(got.out, `{"complete":true,`) {
-		t.Fatal(got)
+	all := []string{"iad", "fra", "ams"}
+	f := newRealRegions(t, all...)
+	got, err := f.run(f.files(flagsTable), time.Minute, all...)
+	if err != nil || !got.Complete || states(got) != "in effect 1, in effect 1, in effect 1" {
+		t.Fatalf("%s, %v", states(got), err)
 	}
-	if r.waited < 3*time.Minute || r.waited > 4*time.Minute {
-		t.Errorf("regions were watched for %v", r.waited)
+	if f.waited < 3*time.Minute || f.waited > 4*time.Minute {
+		t.Errorf("regions were watched for %v", f.waited)
 	}
 
 	// Region fra has a problem during its soak time.
-	dir = r.files(withColumn)
-	r.waited, r.during = 0, func(waited time.Duration) {
+	dir := f.files(withColumn)
+	f.waited, f.during = 0, func(waited time.Duration) {
 		if waited > 80*time.Second {
-			r.router.known[1].Coverage = covered("fra", false)
+			f.uncovered.Store("fra")
 		}
 	}
-	got = r.run("schema apply "+dir, all...)
-	again := "firebreak schema apply " + dir + " --regions iad,fra,ams --soak 1m"
-	back := "firebreak schema apply FORMER --node "
-	for region, want := range map[string][]string{
-		"iad": {"in effect", back + r.nodes["iad"]},
-		"fra": {"stopped", "its gateways left", "to go on: " + again, back + r.nodes["fra"]},
-		"ams": {"waits"},
-	} {
-		line := ""
-		for l := range strings.Lines(got.out) {
-			if strings.HasPrefix(l, region) {
-				line = l
-			}
-		}
-		for _, w := range want {
-			if !strings.Contains(line, w) {
-				t.Errorf("%s: %q does not say %q", region, line, w)
-			}
-		}
+	got, err = f.run(dir, time.Minute, all...)
+	const why = "region fra: Region fra answers, but the global nodes have no current report of it. " +
+		"Their reason: its gateways left"
+	if !fails(err, exit.Partial, why) || got.Complete || states(got) != "in effect 1, stopped 1, waits 0" {
+		t.Fatalf("a region in trouble: %s, %v", states(got), err)
 	}
-	if got.code != 4 || !strings.Contains(got.err, "firebreak: region fra: Region fra answers, but the global nodes have no current report of it. Their reason: its gateways left") {
-		t.Errorf("a region in trouble: %v", got)
+	again := "to go on: firebreak schema apply " + dir + " --regions iad,fra,ams --soak 1m"
+	back := "FORMER: firebreak schema apply FORMER --node "
+	for i, texts := range [][]string{{back + f.gateways["iad"]}, {"its gateways left", again, back + f.gateways["fra"]}} {
+		for _, want := range texts {
+			if advice := got.Regions[i].Advice(); !strings.Contains(advice, want) {
+				t.Errorf("%s: %q does not say %q", all[i], advice, want)
+			}
+		}
 	}
 
 	// The rollout continues only after the region has recovered.
-	r.during = nil
-	if got := r.run("schema apply "+dir, all...); got.code != 4 || !strings.Contains(got.err, "its gateways left") {
-		t.Errorf("a region that is not covered: %v", got)
+	f.during = nil
+	if _, err := f.run(dir, time.Minute, all...); !fails(err, exit.Partial, "its gateways left") {
+		t.Errorf("a region that is not covered: %v", err)
 	}
-	r.router.known[1].Coverage = covered("fra", true)
-	got = r.run("schema apply "+dir+" -o json", all...)
-	if got.code != 0 || strings.Count(got.out, `"state":"unchanged"`) != 2 || strings.Count(got.out, `"state":"in effect"`) != 1 {
-		t.Errorf("the same command again: %v", got)
+	f.uncovered.Store("")
+	got, err = f.run(dir, time.Minute, all...)
+	if err != nil || states(got) != "unchanged 1, unchanged 1, in effect 1" {
+		t.Errorf("the same call again: %s, %v", states(got), err)
 	}
 }
 
 func TestRolloutChangesNothingWhereRegionsDiffer(t *testing.T) {
-	r := newRollouts(t, "iad", "fra")
-	node := append([]string{"--node", r.nodes["fra"]}, r.flags[:6]...)
-	if got := run(t, "", append(words("schema apply "+r.files(flagsTable)), node...)...); got.code != 0 {
-		t.Fatal(got)
+	f := newRealRegions(t, "iad", "fra")
+	if _, err := rollout.Apply(t.Context(), f.node("fra"), f.files(flagsTable), "", "me"); err != nil {
+		t.Fatal(err)
 	}
-	got := r.run("schema apply "+r.files(withColumn), "--regions", "iad,fra")
-	if got.code != 4 || !strings.Contains(got.err, "region fra: the files would change other things than in region iad") {
-		t.Errorf("plans that differ: %v", got)
+	_, err := f.run(f.files(withColumn), time.Minute, "iad", "fra")
+	if !fails(err, exit.Partial, "region fra: the files would change other things than in region iad") {
+		t.Errorf("plans that differ: %v", err)
 	}
-	if got := run(t, "", append(words("schema history -o json --node "+r.nodes["iad"]), r.flags[:6]...)...); got.out != "{\"changes\":[]}\n" {
-		t.Errorf("region iad has changed: %v", got)
+	err = f.node("iad").AskNode(t.Context(), client.Region, func(ctx context.Context, conn *client.Conn) error {
+		history, err := conn.Region().SchemaHistory(ctx, &regionpb.SchemaHistoryRequest{})
+		if len(history.GetChanges()) > 0 {
+			t.Errorf("region iad has changed: %v", history)
+		}
+		return err
+	})
+	if err != nil {
+		t.Error(err)
 	}
-	for want, args := range map[string][]string{
-		"nullable-key":                     {r.files("CREATE TABLE t (id TEXT PRIMARY KEY)"), "--regions", "iad,fra"},
-		`no region "ord": there are iad`:   {r.files(flagsTable), "--regions", "iad,ord"},
-		"region iad is named twice":        {r.files(flagsTable), "--regions", "iad,iad"},
-		"--soak is the time between":       {r.files(flagsTable), "--soak", "1m"},
-		"--regions makes its own plans":    {r.files(flagsTable), "--regions", "iad", "--plan", "x"},
-		"asks one region node: give --nod": {r.files(flagsTable)},
+	for _, c := range []struct{ sql, second, want string }{
+		{"CREATE TABLE t (id TEXT PRIMARY KEY)", "fra", "nullable-key"},
+		{flagsTable, "ord", `no region "ord": there are fra, iad`},
+		{flagsTable, "iad", "region iad is named twice"},
 	} {
-		if got := r.run("schema apply", args...); got.code != 2 || !strings.Contains(got.err, want) {
-			t.Errorf("%v: %v", args, got)
+		if _, err := f.run(f.files(c.sql), time.Minute, "iad", c.second); !fails(err, exit.Usage, c.want) {
+			t.Errorf("%v, want %q", err, c.want)
 		}
 	}
 }

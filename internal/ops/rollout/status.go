@@ -1,187 +1,136 @@
-package cli
+package rollout
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"strconv"
-
-	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
+	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-func (e *env) schemaStatusCommand() *cobra.Command {
-	return e.withTargetFlags(&cobra.Command{
-		Use: "status", Short: "Compare the schema of nodes", Args: cobra.NoArgs,
-		Long: `Compare the schema of all nodes that a router (--router) or the dev federation
-knows, or show that of one node (--node, --socket). One line per table lists the
-nodes on which it differs, and how to resolve that.
+// Comparison is the state of the schema on many nodes.
+type Comparison struct {
+	Nodes       []NodeStatus      `json:"nodes"`
+	Differences []Difference      `json:"differences"`
+	Silent      []coverage.Silent `json:"silent,omitempty"` // regions that were not asked
 
-Exit code 4: some node does not answer, or does not have the whole schema in effect.`,
-		RunE: func(c *cobra.Command, _ []string) error {
-			endpoints, silent, err := e.schemaEndpoints(c.Context())
-			if err != nil {
-				return err
-			}
-			answers, lacks := make([]*regionpb.SchemaStatusResponse, len(endpoints)), make([]error, len(endpoints))
-			var g errgroup.Group
-			g.SetLimit(64)
-			for i, p := range endpoints {
-				g.Go(func() error {
-					ctx, cancel := context.WithTimeout(c.Context(), e.client.Timeout())
-					defer cancel()
-					lacks[i] = e.client.AskFirst(ctx, client.Region, []client.Endpoint{p}, func(ctx context.Context, conn *client.Conn) (err error) {
-						answers[i], err = conn.Region().SchemaStatus(ctx, &regionpb.SchemaStatusRequest{})
-						return err
-					})
-					return nil
-				})
-			}
-			_ = g.Wait()
-			var all []*regionpb.SchemaStatusResponse
-			var missing error
-			for i, err := range lacks {
-				switch {
-				case err == nil:
-					all = append(all, answers[i])
-				case len(endpoints) > 1 && client.NoAnswer(err):
-					e.note("not asked: %v", err)
-					missing = err
-				default:
-					return err
-				}
-			}
-			if missing != nil && len(all) == 0 {
-				return missing
-			}
-			err = e.printSchemaStatus(all, silent)
-			if err == nil && missing != nil && !e.client.HasRouter() {
-				err = exit.With(exit.Partial, errors.New("some nodes did not answer"))
-			}
-			return cmp.Or(e.warnSilent(silent), err)
-		},
-	}, aNode|aRouter)
+	incomplete bool // a node of the dev federation did not answer
 }
 
-// schemaEndpoints returns the nodes whose schemas are compared, and the regions
-// that do not answer.
-func (e *env) schemaEndpoints(ctx context.Context) (out []client.Endpoint, silent []silentRegion, err error) {
-	if !e.client.HasRouter() || e.client.HasNode() {
-		out, err = e.client.Nodes(client.Region)
-		return out, nil, err
-	}
-	asking, cancel := context.WithTimeout(ctx, e.client.Timeout())
-	defer cancel()
-	regions, err := e.client.Gateways(asking)
-	if err != nil {
-		return nil, nil, err
-	}
-	found, lacks := make([]observation, len(regions)), make([]error, len(regions))
-	var g errgroup.Group
-	for i, r := range regions {
-		g.Go(func() error {
-			found[i], lacks[i] = (&rollout{e: e}).observe(ctx, &rolledRegion{Region: r.Region})
-			return nil
-		})
-	}
-	_ = g.Wait()
-	for i, r := range regions {
-		if lacks[i] != nil && !client.NoAnswer(lacks[i]) {
-			return nil, nil, lacks[i]
-		} else if lacks[i] != nil {
-			silent = append(silent, silentRegion{r.Region, r.AgeMS})
-			continue
-		}
-		for _, s := range found[i].nodes {
-			out = append(out, client.Endpoint{Role: "region", Region: s.Region, Name: s.Name, Address: s.Address})
-		}
-	}
-	if len(out) == 0 {
-		return nil, nil, errors.Join(lacks...)
-	}
-	return out, silent, nil
+// NodeStatus is the state of the schema on one node.
+type NodeStatus struct {
+	Region   string   `json:"region"`
+	Node     string   `json:"node"`
+	Received string   `json:"received"` // hash; equal on nodes that have received the same definitions
+	Effect   string   `json:"effect"`   // hash; equal on nodes with the same tables
+	Skewed   bool     `json:"skewed"`   // the node has pending steps, or differs from the first node of its region
+	Tables   []string `json:"tables"`
+	Pending  []Step   `json:"pending"`
+	Idle     []Idle   `json:"idle"`
+	Hidden   []string `json:"hidden"`
+	Withheld uint64   `json:"withheld"`
+	Refused  string   `json:"refused"`
 }
 
-// schemaIdle is a part of the schema that is defined but not in effect.
-type schemaIdle struct {
+// Idle is a part of the schema that is defined but not in effect.
+type Idle struct {
 	What  string `json:"what"`
 	Table string `json:"table"`
 	Name  string `json:"name"`
 	Why   string `json:"why"`
 }
 
-// schemaStatus is the state of the schema on one node.
-type schemaStatus struct {
-	Region   string       `json:"region"`
-	Node     string       `json:"node"`
-	Received string       `json:"received"` // hash; equal on nodes that have received the same definitions
-	Effect   string       `json:"effect"`   // hash; equal on nodes with the same tables
-	Skewed   bool         `json:"skewed"`   // the node has pending steps, or differs from the first node of its region
-	Tables   []string     `json:"tables"`
-	Pending  []schemaStep `json:"pending"`
-	Idle     []schemaIdle `json:"idle"`
-	Hidden   []string     `json:"hidden"`
-	Withheld uint64       `json:"withheld"`
-	Refused  string       `json:"refused"`
-}
-
-func (e *env) printSchemaStatus(all []*regionpb.SchemaStatusResponse, silent []silentRegion) error {
-	list, skewed := []schemaStatus{}, false
-	first := map[string]*regionpb.SchemaStatusResponse{} // by region
-	for _, s := range all {
-		if first[s.GetRegion()] == nil {
-			first[s.GetRegion()] = s
-		}
-		one := first[s.GetRegion()]
-		n := schemaStatus{
-			Region: s.GetRegion(), Node: s.GetNode(), Received: s.GetReceived(), Effect: s.GetEffect(), Tables: append([]string{}, s.GetTables()...),
-			Pending: stepsOf(s.GetPending()), Idle: []schemaIdle{}, Hidden: append([]string{}, s.GetHidden()...), Withheld: s.GetWithheld(), Refused: s.GetRefused(),
-			Skewed: s.GetEffect() != one.GetEffect() || s.GetReceived() != one.GetReceived() || len(s.GetPending()) > 0,
-		}
-		for _, x := range s.GetIdle() {
-			n.Idle = append(n.Idle, schemaIdle{x.GetWhat(), x.GetTable(), x.GetName(), x.GetWhy()})
-		}
-		skewed = skewed || n.Skewed || n.Refused != "" || len(n.Idle) > 0
-		list = append(list, n)
+// Err returns nil if all nodes have the same schema in effect. The error has the exit code for a
+// partial answer. Silent regions are left to the caller.
+func (c Comparison) Err() error {
+	if slices.ContainsFunc(c.Nodes, func(n NodeStatus) bool { return n.Skewed || n.Refused != "" || len(n.Idle) > 0 }) {
+		return exit.With(exit.Partial,
+			errors.New("the schema is not the same, or not all of it in effect, at these nodes"))
 	}
-	if err := e.writeSchemaStatus(list, silent); err != nil {
-		return err
-	}
-	if skewed {
-		return exit.With(exit.Partial, errors.New("the schema is not the same, or not all of it in effect, at these nodes"))
+	if c.incomplete {
+		return exit.With(exit.Partial, errors.New("some nodes did not answer"))
 	}
 	return nil
 }
 
-func (e *env) writeSchemaStatus(list []schemaStatus, silent []silentRegion) error {
-	differ := schemaDifferences(list)
-	if e.format != formatTable {
-		return e.json(struct {
-			Nodes       []schemaStatus     `json:"nodes"`
-			Differences []schemaDifference `json:"differences"`
-			Silent      []silentRegion     `json:"silent,omitempty"`
-		}{list, differ, silent})
+// Compare asks the client's one node, or all nodes that a router or the dev federation knows. It
+// calls skipped for each of several nodes that does not answer.
+func Compare(ctx context.Context, c *client.Client, skipped func(error)) (Comparison, error) {
+	nodes, silent, err := findNodes(ctx, c)
+	if err != nil {
+		return Comparison{}, err
 	}
-	var rows [][]string
-	for _, n := range list {
-		rows = append(rows, []string{n.Region, n.Node, n.Received, n.Effect, strconv.Itoa(len(n.Tables)), strconv.Itoa(len(n.Pending)), strconv.Itoa(len(n.Idle)), strconv.FormatUint(n.Withheld, 10)})
-		if n.Refused != "" {
-			e.note("%s: schema files are not loaded: %s", n.Node, n.Refused)
+	answers, errs := client.All(nodes, func(n client.Endpoint) (answer *regionpb.SchemaStatusResponse, err error) {
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout())
+		defer cancel()
+		err = c.Ask(ctx, client.Region, n, func(ctx context.Context, conn *client.Conn) (err error) {
+			answer, err = conn.Region().SchemaStatus(ctx, &regionpb.SchemaStatusRequest{})
+			return err
+		})
+		return answer, err
+	})
+	list := []NodeStatus{}
+	var unanswered error
+	for i, err := range errs {
+		switch {
+		case err == nil:
+			list = append(list, statusOf(answers[i], list))
+		case len(nodes) > 1 && client.NoAnswer(err):
+			skipped(err)
+			unanswered = err
+		default:
+			return Comparison{}, err
 		}
 	}
-	if err := e.table([]string{"REGION", "NODE", "RECEIVED", "EFFECT", "TABLES", "PENDING", "IDLE", "WITHHELD"}, rows); err != nil || len(differ) == 0 {
-		return err
+	if unanswered != nil && len(list) == 0 {
+		return Comparison{}, unanswered
 	}
-	rows = nil
-	for _, d := range differ {
-		rows = append(rows, []string{d.Region, d.Table, trouble.Abbreviate(d.Nodes), d.What})
+	return Comparison{list, differences(list), silent, unanswered != nil && !c.HasRouter()}, nil
+}
+
+// findNodes returns the nodes whose schemas are compared, and the regions
+// that do not answer.
+func findNodes(ctx context.Context, c *client.Client) (nodes []client.Endpoint, silent []coverage.Silent, err error) {
+	if !c.HasRouter() || c.HasNode() {
+		nodes, err = c.Nodes(client.Region)
+		return nodes, nil, err
 	}
-	fmt.Fprintln(e.out)
-	return e.table([]string{"REGION", "TABLE", "DIFFERS AT", "WHAT"}, rows)
+	regions, err := c.Gateways(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	seen, errs := client.All(regions, func(r client.Gateways) (observation, error) { return observe(ctx, c, r.Region) })
+	for i, r := range regions {
+		if client.NoAnswer(errs[i]) {
+			silent = append(silent, coverage.Silent{Region: r.Region, AgeMS: r.AgeMS})
+		} else if errs[i] != nil {
+			return nil, nil, errs[i]
+		}
+		for _, n := range seen[i].nodes {
+			nodes = append(nodes, endpointOf(n))
+		}
+	}
+	if len(nodes) == 0 {
+		return nil, nil, errors.Join(errs...)
+	}
+	return nodes, silent, nil
+}
+
+// statusOf converts a node's answer, and compares it with the first of the earlier nodes of its
+// region.
+func statusOf(s *regionpb.SchemaStatusResponse, earlier []NodeStatus) NodeStatus {
+	n := NodeStatus{
+		Region: s.GetRegion(), Node: s.GetNode(), Received: s.GetReceived(), Effect: s.GetEffect(),
+		Tables: append([]string{}, s.GetTables()...), Pending: stepsOf(s.GetPending()), Idle: []Idle{},
+		Hidden: append([]string{}, s.GetHidden()...), Withheld: s.GetWithheld(), Refused: s.GetRefused(),
+	}
+	for _, x := range s.GetIdle() {
+		n.Idle = append(n.Idle, Idle{x.GetWhat(), x.GetTable(), x.GetName(), x.GetWhy()})
+	}
+	i := slices.IndexFunc(earlier, func(other NodeStatus) bool { return other.Region == n.Region })
+	n.Skewed = len(n.Pending) > 0 || i >= 0 && (n.Effect != earlier[i].Effect || n.Received != earlier[i].Received)
+	return n
 }

@@ -1,0 +1,171 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/reseed"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+)
+
+// reseedFlags holds the flags of region reseed.
+type reseedFlags struct {
+	from, of, at string
+	next         string // generation to start
+	undo         string // generation to return to, or lastGeneration; empty to use a copy
+	join         string // host:port of a node that missed the last reseed
+	budget       uint64
+}
+
+// lastGeneration is the value of --undo without an argument: the generation
+// before the last reseed.
+const lastGeneration = "last"
+
+func regionReseedCommand(e *env) *cobra.Command {
+	var flags reseedFlags
+	c := e.withTargetFlags(&cobra.Command{
+		Use:   "reseed REGION --from ADDRESS --of NODE",
+		Short: "Restore a region from a copy of one of its nodes",
+		Long: `Restore a region from a copy of one of its nodes. --from is the address of the
+copies as the region's nodes reach it: the value of their 'checkpoint.dir'.
+
+Without --generation nothing changes: a node restores the copy next to its database,
+and the command prints what would be lost, and the command that continues.
+
+With --generation, every node restores the copy, some at a time. Then all nodes
+start again in that new generation of the region. If the copies are in a directory
+on each host, nodes without this copy start empty and fetch the data from the
+others. Machines come back from their workers. Other regions keep what they know
+about the region until its workers have listed their machines. A node that was away
+is refused, and says so: --join lets it start empty and fetch the data from its
+peers.
+
+--undo returns to the data from before the last reseed, and --undo=GENERATION to the
+data of that generation. Nodes that do not have it start empty and fetch it from
+their peers.
+
+Exit code 4: some nodes were not reached.`,
+		Example: `  firebreak region reseed fra --from s3://copies/fra --of fra-1 --at 2026-11-25T13:00:00Z`,
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(c *cobra.Command, args []string) error {
+			cfg, next, err := flags.parse(args[0])
+			if err != nil {
+				return exit.With(exit.Usage, err)
+			}
+			cfg.Note = e.note
+			switch {
+			case flags.join != "":
+				result, err := reseed.Join(c.Context(), e.client, cfg.Region, flags.join)
+				if err != nil {
+					return err
+				}
+				return e.print(result, e.line("region %s: the node at %s begins anew, in generation %s",
+					result.Region, flags.join, result.Generation))
+			case flags.next == "":
+				plan, err := reseed.Preview(c.Context(), e.client, cfg)
+				if err != nil {
+					return err
+				}
+				return e.print(plan, func() error { return printReseedPlan(&e.printer, cfg, plan) })
+			}
+			result, err := reseed.Run(c.Context(), e.client, cfg, next)
+			if err != nil {
+				return err
+			}
+			return cmp.Or(e.print(result, e.line(
+				"region %s: %d nodes begin anew; write this into the files of its nodes:\ngeneration = %q",
+				result.Region, len(result.Begun), result.Generation)), result.Err())
+		},
+	}, aRouter|aNode)
+	f := c.Flags()
+	f.StringVar(&flags.from, "from", "", "address of the copies: a directory, or s3://BUCKET/PREFIX")
+	f.StringVar(&flags.of, "of", "", "node whose copy is restored")
+	cmdflag.At(c, &flags.at)
+	f.StringVar(&flags.next, "generation", "", "start the reseed with this generation, which the first run has printed")
+	f.StringVar(&flags.undo, "undo", "",
+		"return to the data from before the last reseed, or to the data of the given generation")
+	f.Lookup("undo").NoOptDefVal = lastGeneration
+	f.StringVar(&flags.join, "join", "",
+		"address of a node that missed the last reseed, and starts again with the region's data")
+	f.Uint64Var(&flags.budget, "budget", 10_000,
+		"megabytes that nodes may restore at the same time; at least one node always does")
+	return c
+}
+
+// parse checks the flags. It returns what to restore, and the generation to start.
+func (f reseedFlags) parse(region string) (cfg reseed.Config, next presence.Generation, err error) {
+	cfg = reseed.Config{Region: region, From: f.from, Of: f.of, Undo: f.undo != "", BudgetMB: f.budget}
+	if err := cmp.Or(fleet.Region(region).Check(), f.checkCombination()); err != nil {
+		return cfg, next, err
+	}
+	if cfg.Undo && f.undo != lastGeneration {
+		if cfg.Back, err = config.ParseGeneration(f.undo); err != nil {
+			return cfg, next, fmt.Errorf("--undo: %w", err)
+		}
+	}
+	if cfg.At, err = cmdflag.ParseAt(f.at); err != nil {
+		return cfg, next, err
+	}
+	if f.next != "" {
+		if next, err = config.ParseGeneration(f.next); err != nil {
+			return cfg, next, fmt.Errorf("--generation: %w", err)
+		}
+	}
+	return cfg, next, nil
+}
+
+// checkCombination refuses flags that exclude each other, or that need another.
+func (f reseedFlags) checkCombination() error {
+	undo := f.undo != ""
+	switch {
+	case f.join != "" && f.from+f.of+f.at+f.undo+f.next != "":
+		return errors.New("want nothing else with --join")
+	case f.join != "":
+		return nil
+	case undo != (f.from == "" && f.of == "") || undo && f.at != "":
+		return errors.New("want --from and --of, or --undo")
+	case !undo && (f.from == "" || f.of == ""):
+		return errors.New("want both --from and --of")
+	}
+	return nil
+}
+
+// printReseedPlan prints what a reseed would do, and the command that does it.
+func printReseedPlan(p *printer, cfg reseed.Config, plan reseed.Plan) error {
+	flags := fmt.Sprintf("--from '%s' --of %s --at %s", cfg.From, cfg.Of, plan.Moment)
+	data := fmt.Sprintf("the copy of %s of %s (nodes that cannot read it fill from the others): %d rows, %d MB each",
+		cfg.Of, plan.Moment, plan.Rows, plan.Bytes>>20)
+	if cfg.Undo {
+		flags = fmt.Sprintf("--undo=%v", plan.Back)
+		data = fmt.Sprintf("what they had in generation %v; rows that were written since then are put aside", plan.Back)
+	}
+	fmt.Fprintf(p.out, "region %s: %d nodes would go on from %s.\n", plan.Region, len(plan.Nodes), data)
+	fmt.Fprint(p.out, "Machines come back from their workers.")
+	if !cfg.Undo && len(plan.Changes) == 0 {
+		fmt.Fprint(p.out, " Users' tables stay as they are.")
+	}
+	fmt.Fprintln(p.out)
+	var rows [][]string
+	for _, c := range plan.Changes {
+		rows = append(rows, []string{c.Table, fmt.Sprint(c.Lost), fmt.Sprint(c.Back), strings.Join(c.Keys, "; ")})
+	}
+	if len(rows) > 0 {
+		if err := p.table([]string{"TABLE", "ROWS LOST", "ROWS BACK", "KEYS OF SOME LOST ROWS"}, rows); err != nil {
+			return err
+		}
+	}
+	if len(plan.Away) > 0 {
+		fmt.Fprintf(p.out, "Nodes that do not answer, and would need an empty disk: %s\n", strings.Join(plan.Away, ", "))
+	}
+	fmt.Fprintf(p.out, "Nothing has changed. To do it:\n  firebreak region reseed %s %s --generation %s\n",
+		plan.Region, flags, plan.Generation)
+	return nil
+}

@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/ops/rollout"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+func schemaStatusCommand(e *env) *cobra.Command {
+	return e.withTargetFlags(&cobra.Command{
+		Use: "status", Short: "Compare the schema of nodes", Args: cobra.NoArgs,
+		Long: `Compare the schema of all nodes that a router (--router) or the dev federation
+knows, or show that of one node (--node, --socket). One line per table lists the
+nodes on which it differs, and how to resolve that.
+
+Exit code 4: some node does not answer, or does not have the whole schema in effect.`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			all, err := rollout.Compare(c.Context(), e.client, func(err error) { e.note("not asked: %v", err) })
+			if err != nil {
+				return err
+			}
+			err = e.print(all, func() error { return printSchemaStatus(&e.printer, all) })
+			return cmp.Or(e.warnSilent(all.Silent), err, all.Err())
+		},
+	}, aNode|aRouter)
+}
+
+func printSchemaStatus(p *printer, all rollout.Comparison) error {
+	var rows [][]string
+	for _, n := range all.Nodes {
+		rows = append(rows, []string{
+			n.Region, n.Node, n.Received, n.Effect,
+			fmt.Sprint(len(n.Tables)), fmt.Sprint(len(n.Pending)), fmt.Sprint(len(n.Idle)), fmt.Sprint(n.Withheld),
+		})
+		if n.Refused != "" {
+			p.note("%s: schema files are not loaded: %s", n.Node, n.Refused)
+		}
+	}
+	err := p.table([]string{"REGION", "NODE", "RECEIVED", "EFFECT", "TABLES", "PENDING", "IDLE", "WITHHELD"}, rows)
+	if err != nil || len(all.Differences) == 0 {
+		return err
+	}
+	rows = nil
+	for _, d := range all.Differences {
+		rows = append(rows, []string{d.Region, d.Table, trouble.Abbreviate(d.Nodes), d.What})
+	}
+	fmt.Fprintln(p.out)
+	return p.table([]string{"REGION", "TABLE", "DIFFERS AT", "WHAT"}, rows)
+}
+
+func schemaHistoryCommand(e *env) *cobra.Command {
+	return e.withNodeFlags(&cobra.Command{
+		Use: "history", Short: "List the last change of each part of the schema", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return e.client.AskNode(c.Context(), client.Region, func(ctx context.Context, conn *client.Conn) error {
+				h, err := conn.Region().SchemaHistory(ctx, &regionpb.SchemaHistoryRequest{})
+				if err != nil {
+					return err
+				}
+				return printSchemaHistory(&e.printer, h.GetChanges())
+			})
+		},
+	})
+}
+
+// schemaChange is the last change of one part of the schema.
+type schemaChange struct {
+	What   string `json:"what"`
+	Table  string `json:"table"`
+	Name   string `json:"name"`
+	Number uint64 `json:"number"`
+	There  bool   `json:"there"`
+	SQL    string `json:"sql"`
+	Who    string `json:"who"`
+	Node   string `json:"node"`
+	At     int64  `json:"at_unix_ms"`
+}
+
+func printSchemaHistory(p *printer, changes []*regionpb.SchemaChange) error {
+	list, rows := []schemaChange{}, [][]string(nil)
+	for _, m := range changes {
+		c := schemaChange{
+			What: m.GetWhat(), Table: m.GetTable(), Name: m.GetName(), Number: m.GetNumber(),
+			There: m.GetNumber()%2 == 0, SQL: m.GetSql(), Who: m.GetWho(), Node: m.GetNode(), At: m.GetUnixMs(),
+		}
+		state := "there"
+		if !c.There {
+			state = "dropped"
+		}
+		at := time.UnixMilli(c.At).UTC().Format(time.RFC3339)
+		list = append(list, c)
+		rows = append(rows, []string{at, c.Who, c.Node, c.What, c.Table, c.Name, fmt.Sprint(c.Number), state})
+	}
+	return p.print(struct {
+		Changes []schemaChange `json:"changes"`
+	}{list}, func() error {
+		return p.table([]string{"AT", "WHO", "NODE", "WHAT", "TABLE", "NAME", "NUMBER", "STATE"}, rows)
+	})
+}
