@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
@@ -56,13 +56,5 @@ func (w *world) until(what string, try func(context.Context) error) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
 	defer cancel()
-	for {
-		err := try(ctx)
-		if err == nil {
-			return
-		}
-		if backoff.Wait(ctx, 20*time.Millisecond) != nil {
-			w.t.Fatalf("step failed: %s: %v", what, err)
-		}
-	}
+	exectest.Poll{Within: time.Minute, Every: 20 * time.Millisecond}.Until(w.t, what, func() error { return try(ctx) })
 }

@@ -66,7 +66,7 @@ func killStrayGlobal(known *process) func() {
 	stray.startWith(strings.Replace(f.configOf(stray), strconv.Quote(known.gossip()), "", 1)) // without seeds
 	f.restartRouter()
 	f.await("the router has met it", f.router, func(s status) error { return s.hasAnswersOf([]*process{stray}) })
-	stray.kill()
+	stray.Kill()
 	return func() {}
 }
 
@@ -148,9 +148,9 @@ func (f *fleet) obey(r remedy, args []string) {
 	if r.guard != "" {
 		f.eventually("its guard names "+r.guard, func() error {
 			got := f.run(args...)
-			if got.code == 0 {
+			if got.Code == 0 {
 				f.t.Fatalf("no guard refuses it: %v", got)
-			} else if !strings.Contains(got.err, r.guard) {
+			} else if !strings.Contains(got.Err, r.guard) {
 				return fmt.Errorf("%v", got)
 			}
 			return nil
@@ -161,7 +161,7 @@ func (f *fleet) obey(r remedy, args []string) {
 	if r.command == "status" {
 		code = exit.Partial
 	}
-	if got := f.exits(code, args...); !strings.Contains(got.out, r.prints) {
+	if got := f.exits(code, args...); !strings.Contains(got.Out, r.prints) {
 		f.t.Errorf("want %q in its output: %v", r.prints, got)
 	}
 }

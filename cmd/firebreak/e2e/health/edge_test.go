@@ -26,7 +26,7 @@ func TestEdgesAreExpected(t *testing.T) {
 }
 
 func refuseToForget(f *fleet, edge *process) {
-	if r := f.run("edge", "forget", edge.String()); r.code != 1 || !strings.Contains(r.err, "runs") {
+	if r := f.run("edge", "forget", edge.String()); r.Code != 1 || !strings.Contains(r.Err, "runs") {
 		f.t.Errorf("forget an edge that runs: %v", r)
 	}
 }
@@ -55,7 +55,7 @@ func startUnready(f *fleet, edge *process) {
 	check(f.t, os.Remove(edge.path("proxy.conf")))
 	edge.startWith(strings.Replace(edge.config, "template = [{", `template = [{check = "false", `, 1))
 	f.await("the edge is not ready", f.router, has("e1", trouble.NotReady))
-	if r := f.run("status"); r.code != exit.Partial {
+	if r := f.run("status"); r.Code != exit.Partial {
 		f.t.Errorf("status: %v", r)
 	}
 	edge.stop()

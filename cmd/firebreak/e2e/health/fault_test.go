@@ -80,7 +80,7 @@ func killPeers(p *process) func()   { return killAll(p.f.peersOf(p)) }
 func killCluster(p *process) func() { return killAll(wholeCluster(p)) }
 
 func killAll(all []*process) func() {
-	each(all, (*process).kill)
+	each(all, (*process).Kill)
 	return func() { each(all, (*process).start) }
 }
 
@@ -92,7 +92,7 @@ func stop(p *process) func() {
 func misspell(p *process) func() {
 	p.stop()
 	p.startWith("locallity = \"east\"\n" + p.config)
-	if p.wait() == 0 {
+	if p.Wait(patience) == 0 {
 		p.f.t.Fatalf("%v exits with 0 for an unknown key", p)
 	}
 	return p.start
@@ -105,7 +105,7 @@ func suspend(p *process) func() {
 
 func crashLoop(p *process) func() {
 	for range trouble.MaxCrashes {
-		p.kill()
+		p.Kill()
 		started := time.Now()
 		p.start()
 		p.awaitRunning(started)

@@ -94,12 +94,13 @@ func (f *fleet) add(name string) {
 	default:
 		p.role, p.id.Role = trouble.RoleEdge, identity.Client
 	}
+	p.Log = p.path("log")
 	p.disk = diskfault.MountTmpfs(f.t, p.path("data"))
 	p.certify(longTTL, p.ip)
 	f.processes = append(f.processes, p)
 	f.t.Cleanup(func() {
-		if p.kill(); f.t.Failed() {
-			f.t.Log(p.tail())
+		if p.Kill(); f.t.Failed() {
+			f.t.Logf("%v:%s", p, p.Tail())
 		}
 	})
 }

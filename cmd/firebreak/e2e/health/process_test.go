@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
 )
 
@@ -23,14 +23,13 @@ const (
 
 // process is one process of a fleet, on its own host.
 type process struct {
+	exectest.Process
 	*host
 	f      *fleet
 	role   string
 	id     identity.ID
 	config string // the text of its file
 	disk   diskfault.Small
-
-	cmd *exec.Cmd // nil while it is down
 }
 
 // String returns the name of the process as the place of a trouble.
@@ -70,13 +69,8 @@ func (p *process) start() {
 func (p *process) startWith(config string) {
 	p.f.t.Helper()
 	p.write("config.toml", config)
-	log, err := os.OpenFile(p.path("log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	check(p.f.t, err)
-	defer log.Close()
 	cmd := exec.Command(p.f.binary, "run", "--role", p.role, "-c", p.path("config.toml"))
-	cmd.Stderr, cmd.SysProcAttr = log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	check(p.f.t, p.do(cmd.Start))
-	p.cmd = cmd
+	check(p.f.t, p.do(func() error { return p.Start(cmd) }))
 }
 
 // awaitRunning waits until the process has recorded its start, so that its end counts as a crash.
@@ -93,39 +87,15 @@ func (p *process) awaitRunning(since time.Time) {
 
 func (p *process) signal(s syscall.Signal) {
 	p.f.t.Helper()
-	check(p.f.t, p.cmd.Process.Signal(s))
-}
-
-// wait waits for the end of the process, and returns its exit code.
-func (p *process) wait() int {
-	cmd := p.cmd
-	hung := time.AfterFunc(patience, func() { _ = cmd.Process.Kill() })
-	defer hung.Stop()
-	_ = cmd.Wait() // the exit code says it
-	p.cmd = nil
-	return cmd.ProcessState.ExitCode()
-}
-
-func (p *process) kill() {
-	if p.cmd != nil {
-		_ = p.cmd.Process.Kill() // fails if it has ended
-		p.wait()
-	}
+	check(p.f.t, p.Signal(s))
 }
 
 func (p *process) stop() {
 	p.f.t.Helper()
 	p.signal(syscall.SIGTERM)
-	if code := p.wait(); code != 0 {
+	if code := p.Wait(patience); code != 0 {
 		p.f.t.Fatalf("%v exits with %d after SIGTERM", p, code)
 	}
-}
-
-// tail returns the end of the process's log.
-func (p *process) tail() string {
-	text, _ := os.ReadFile(p.path("log")) // it has none if it never ran
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	return p.String() + ":\n  " + strings.Join(lines[max(0, len(lines)-4):], "\n  ")
 }
 
 func each(all []*process, do func(*process)) {

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,8 +11,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 )
 
 const (
@@ -21,16 +20,8 @@ const (
 	pollPause = 500 * time.Millisecond
 )
 
-// result is what a command did.
-type result struct {
-	code     int
-	out, err string
-}
-
-func (r result) String() string { return fmt.Sprintf("exit %d: %s%s", r.code, r.out, r.err) }
-
 // run runs a command as an operator who has set a certificate and a router.
-func (f *fleet) run(args ...string) result {
+func (f *fleet) run(args ...string) exectest.Result {
 	f.t.Helper()
 	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
 	defer cancel()
@@ -40,25 +31,20 @@ func (f *fleet) run(args ...string) result {
 	if f.router != nil {
 		cmd.Env = append(cmd.Env, "FIREBREAK_ROUTER="+f.router.grpc())
 	}
-	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	if err := cmd.Run(); cmd.ProcessState == nil {
-		f.t.Fatalf("firebreak %q: %v", args, err)
-	}
-	return result{cmd.ProcessState.ExitCode(), out.String(), errs.String()}
+	return exectest.Run(f.t, cmd)
 }
 
 // succeeds repeats a command until it succeeds, and returns its output.
 func (f *fleet) succeeds(args ...string) string {
 	f.t.Helper()
-	return f.exits(0, args...).out
+	return f.exits(0, args...).Out
 }
 
 // exits repeats a command until it exits with a code.
-func (f *fleet) exits(code int, args ...string) (r result) {
+func (f *fleet) exits(code int, args ...string) (r exectest.Result) {
 	f.t.Helper()
 	f.eventually("firebreak "+strings.Join(args[:min(len(args), 3)], " "), func() error {
-		if r = f.run(args...); r.code != code {
+		if r = f.run(args...); r.Code != code {
 			return fmt.Errorf("want exit %d, got %v", code, r)
 		}
 		return nil
@@ -69,15 +55,7 @@ func (f *fleet) exits(code int, args ...string) (r result) {
 // eventually waits until a function returns nil.
 func (f *fleet) eventually(what string, holds func() error) {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
-	defer cancel()
-	start := time.Now()
-	for err := holds(); err != nil; err = holds() {
-		if backoff.Wait(ctx, pollPause) != nil {
-			f.t.Fatalf("%s: not within %v: %v", what, patience, err)
-		}
-	}
-	f.t.Logf("%5.1f s  %s", time.Since(start).Seconds(), what)
+	exectest.Poll{Within: patience, Every: pollPause}.Until(f.t, what, holds)
 }
 
 // status is the output of firebreak status.
@@ -99,11 +77,11 @@ func (f *fleet) status(flags ...string) (s status) {
 		_, _ = f.fetch(*f.scraper, "/metrics") // fails while the router is down
 	}
 	r := f.run(append([]string{"status", "-o", "json"}, flags...)...)
-	if err := json.Unmarshal([]byte(r.out), &s); err != nil {
+	if err := json.Unmarshal([]byte(r.Out), &s); err != nil {
 		f.t.Fatalf("status %q: %v: %v", flags, err, r)
 	}
-	if (r.code == 0) != (len(s.Attention) == 0) || !slices.Contains([]int{0, exit.Partial, exit.Unanswered, exit.Denied}, r.code) {
-		f.t.Fatalf("status %q exits with %d: %s%v", flags, r.code, r.err, s)
+	if (r.Code == 0) != (len(s.Attention) == 0) || !slices.Contains([]int{0, exit.Partial, exit.Unanswered, exit.Denied}, r.Code) {
+		f.t.Fatalf("status %q exits with %d: %s%v", flags, r.Code, r.Err, s)
 	}
 	return s
 }

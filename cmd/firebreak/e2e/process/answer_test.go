@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 )
 
 // machine is one that was published: the truth that answers are held against.
@@ -51,7 +53,7 @@ func (f *federation) regions(app string) []string {
 }
 
 // ask asks one router as the edge.
-func (f *federation) ask(router string, args ...string) result {
+func (f *federation) ask(router string, args ...string) exectest.Result {
 	return f.run(append(append(args, "-o", "json", "--router", router), f.as("edge")...)...)
 }
 
@@ -63,7 +65,7 @@ func (f *federation) where(router, app string, codes ...int) (coverage, error) {
 		Regions  []struct{ Region string }
 		Coverage coverage
 	}
-	if err := json.Unmarshal([]byte(r.out), &a); err != nil {
+	if err := json.Unmarshal([]byte(r.Out), &a); err != nil {
 		return nil, fmt.Errorf("where %s: %v", app, r)
 	}
 	var got []string
@@ -71,7 +73,7 @@ func (f *federation) where(router, app string, codes ...int) (coverage, error) {
 		got = append(got, found.Region)
 	}
 	slices.Sort(got)
-	if !slices.Equal(got, f.regions(app)) || !slices.Contains(codes, r.code) {
+	if !slices.Equal(got, f.regions(app)) || !slices.Contains(codes, r.Code) {
 		return nil, fmt.Errorf("where %s: want %v and exit %v: %v", app, f.regions(app), codes, r)
 	}
 	return a.Coverage, nil
@@ -88,7 +90,7 @@ func (f *federation) query(router string, want []string, codes ...int) (coverage
 		Coverage coverage
 		Complete bool
 	}
-	if err := json.Unmarshal([]byte(r.out), &a); err != nil {
+	if err := json.Unmarshal([]byte(r.Out), &a); err != nil {
 		return nil, fmt.Errorf("query: %v", r)
 	}
 	var got []string
@@ -96,7 +98,7 @@ func (f *federation) query(router string, want []string, codes ...int) (coverage
 		got = append(got, row...)
 	}
 	slices.Sort(got)
-	if !slices.Equal(got, want) || !slices.Contains(codes, r.code) || a.Complete != (r.code == 0) {
+	if !slices.Equal(got, want) || !slices.Contains(codes, r.Code) || a.Complete != (r.Code == 0) {
 		return nil, fmt.Errorf("query: want %v and exit %v: %v", want, codes, r)
 	}
 	return a.Coverage, nil
@@ -106,7 +108,7 @@ func (f *federation) query(router string, want []string, codes ...int) (coverage
 func (f *federation) watch(router, app string) error {
 	r := f.ask(router, "watch", app, "--once")
 	var got []string
-	for line := range strings.Lines(r.out) {
+	for line := range strings.Lines(r.Out) {
 		var e struct {
 			Event   string
 			Machine struct{ ID string }
@@ -119,7 +121,7 @@ func (f *federation) watch(router, app string) error {
 		}
 	}
 	slices.Sort(got)
-	if got = slices.Compact(got); r.code != 0 || !slices.Equal(got, f.ids(app, nil)) {
+	if got = slices.Compact(got); r.Code != 0 || !slices.Equal(got, f.ids(app, nil)) {
 		return fmt.Errorf("watch %s: want %v: %v", app, f.ids(app, nil), r)
 	}
 	return nil
@@ -244,7 +246,7 @@ type status struct {
 func (f *federation) status(where ...string) []status {
 	r := f.run(append(append([]string{"status", "-o", "json"}, where...), f.as("ops")...)...)
 	var a struct{ Nodes []status }
-	_ = json.Unmarshal([]byte(r.out), &a) // what does not parse has no nodes
+	_ = json.Unmarshal([]byte(r.Out), &a) // what does not parse has no nodes
 	return a.Nodes
 }
 

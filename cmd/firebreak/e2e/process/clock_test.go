@@ -94,7 +94,7 @@ func TestNodeThatBootsWithAWrongClock(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.step("the schema is applied", healed, func() error {
-		if r := f.run(append([]string{"schema", "apply", schema}, at("w1")...)...); r.code != 0 {
+		if r := f.run(append([]string{"schema", "apply", schema}, at("w1")...)...); r.Code != 0 {
 			return fmt.Errorf("%v", r)
 		}
 		return nil
@@ -103,7 +103,7 @@ func TestNodeThatBootsWithAWrongClock(t *testing.T) {
 		t.Helper()
 		f.step(worker+" writes "+v, soon, func() error {
 			r := f.run(append([]string{"exec", "INSERT INTO flags VALUES ('f', '" + v + "') ON CONFLICT DO UPDATE SET v = excluded.v"}, at(worker)...)...)
-			if r.code != 0 {
+			if r.Code != 0 {
 				return fmt.Errorf("%v", r)
 			}
 			return nil
@@ -111,7 +111,7 @@ func TestNodeThatBootsWithAWrongClock(t *testing.T) {
 		for name, addr := range f.workers {
 			f.step(name+" has "+v, soon, func() error {
 				r := f.run(append([]string{"query", "SELECT v FROM flags", "-o", "json", "--node", addr}, f.as("ops")...)...)
-				if !strings.Contains(r.out, `"`+v+`"`) {
+				if !strings.Contains(r.Out, `"`+v+`"`) {
 					return fmt.Errorf("%v", r)
 				}
 				return nil
@@ -123,13 +123,13 @@ func TestNodeThatBootsWithAWrongClock(t *testing.T) {
 		wrong string
 	}{{0, "behind the median of 3 peers"}, {365 * 24 * time.Hour, "ahead of the median of 3 peers"}} {
 		if c.off != 0 {
-			f.each("iad-w1", (*process).kill)
+			f.each("iad-w1", (*process).Kill)
 			f.setClock("iad-w1", c.off)
 			f.each("iad-w1", (*process).start)
 		}
 		f.publish("iad/w1", "web", fmt.Sprintf("m%d", i))
 		f.step("its clock is known to be "+c.wrong, healed, func() error {
-			if r := f.run(append([]string{"status"}, at("w1")...)...); !strings.Contains(r.out+r.err, c.wrong) {
+			if r := f.run(append([]string{"status"}, at("w1")...)...); !strings.Contains(r.Out+r.Err, c.wrong) {
 				return fmt.Errorf("%v", r)
 			}
 			return nil

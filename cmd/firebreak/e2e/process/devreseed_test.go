@@ -47,7 +47,7 @@ func TestAPoisonedRegionIsReseededWhileItServes(t *testing.T) {
 				}
 			}
 			r := f.run("checkpoint", "list", "--dir", copies+"/iad", "-o", "json")
-			if err := json.Unmarshal([]byte(r.out), &all); err != nil {
+			if err := json.Unmarshal([]byte(r.Out), &all); err != nil {
 				return fmt.Errorf("%v: %w", r, err)
 			}
 			for _, c := range all.Checkpoints {
@@ -71,7 +71,7 @@ func TestAPoisonedRegionIsReseededWhileItServes(t *testing.T) {
 	}
 	f.must(append(strings.Fields(strings.ReplaceAll(next[1], "'", "")), at...)...)
 	f.step("the region has spoken", healed, func() error {
-		if r := f.run(append([]string{"status"}, at...)...); r.code != 0 || strings.Contains(r.out, "was reseeded") {
+		if r := f.run(append([]string{"status"}, at...)...); r.Code != 0 || strings.Contains(r.Out, "was reseeded") {
 			return fmt.Errorf("%v", r)
 		}
 		return nil

@@ -33,28 +33,28 @@ func TestFederationOfProcesses(t *testing.T) {
 	f.step("all is found, from everywhere", healed, f.complete)
 	f.step("an unknown app is not found", soon, f.unknown)
 
-	f.each("iad-w3", (*process).kill)
+	f.each("iad-w3", (*process).Kill)
 	f.step("a dead node is seen", healed, func() error { return f.member("iad/w1", "w3", "dead") })
 	f.step("a dead node takes no machine away", soon, f.complete)
 	f.each("iad-w3", (*process).start)
 	f.step("complete after a region node's restart", healed, f.complete)
 
-	f.each("g1", (*process).kill)
+	f.each("g1", (*process).Kill)
 	f.step("routers leave a dead global node", healed, func() error { return f.notFollowed("g1") })
 	f.step("a dead global node is not missed", soon, f.complete)
 	f.each("g1", (*process).start)
 	f.step("complete after a global node's restart", healed, f.complete)
 
-	f.each("ams-", (*process).kill)
+	f.each("ams-", (*process).Kill)
 	f.step("a dead region is partial and never empty", healed, func() error { return f.without("ams") })
 	f.each("ams-", (*process).start)
 	f.step("complete after a region's restart", healed, f.complete)
 
-	f.each("g", (*process).kill)
+	f.each("g", (*process).Kill)
 	f.step("without global all is found", soon, f.found)
 	f.publish("iad/w1", "web", "m6")
 	f.step("without global a new machine is found", soon, f.found)
-	f.each("r", (*process).kill)
+	f.each("r", (*process).Kill)
 	f.step("without routers the catalog serves", soon, f.edgeServes)
 	f.each("r", (*process).start)
 	f.step("routers start cold from the last good map", soon, f.cold)
@@ -86,7 +86,7 @@ func (f *federation) each(prefix string, do func(*process)) {
 // region is covered.
 func (f *federation) unknown() error {
 	for _, r := range f.routers {
-		if got := f.ask(r, "where", "nobody"); got.code != 3 {
+		if got := f.ask(r, "where", "nobody"); got.Code != 3 {
 			return fmt.Errorf("router %s: %v", r, got)
 		}
 	}

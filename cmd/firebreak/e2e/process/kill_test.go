@@ -97,7 +97,7 @@ func (f *federation) has(node string, writers []*writer) error {
 	const all = "SELECT id, v FROM notes UNION ALL SELECT worker || '/' || id, v FROM jobs"
 	r := f.run(append([]string{"query", all, "-o", "json", "--node", f.workers[node]}, f.as("ops")...)...)
 	var a struct{ Rows [][2]any }
-	if err := json.Unmarshal([]byte(r.out), &a); err != nil || r.code != 0 {
+	if err := json.Unmarshal([]byte(r.Out), &a); err != nil || r.Code != 0 {
 		return fmt.Errorf("%v", r)
 	}
 	got := map[any]float64{}
@@ -130,7 +130,7 @@ func TestKilledNodesLoseNoAcknowledgedWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.step("the schema is taken", healed, func() error {
-		if r := f.run(append([]string{"schema", "apply", schema, "--node", f.workers["iad/w1"]}, f.as("ops")...)...); r.code != 0 {
+		if r := f.run(append([]string{"schema", "apply", schema, "--node", f.workers["iad/w1"]}, f.as("ops")...)...); r.Code != 0 {
 			return fmt.Errorf("%v", r)
 		}
 		return nil
@@ -162,7 +162,7 @@ func TestKilledNodesLoseNoAcknowledgedWrite(t *testing.T) {
 		down := writers[:1+random.IntN(len(writers))]
 		f.after(down[0], 1+random.IntN(40))
 		for _, w := range down {
-			f.each("iad-"+w.name, (*process).kill)
+			f.each("iad-"+w.name, (*process).Kill)
 		}
 		for _, w := range down {
 			f.each("iad-"+w.name, (*process).start)

@@ -1,7 +1,6 @@
 package process
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -13,10 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
-
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 
 	// The binary is made of these; so that go test runs the test again when
@@ -27,67 +25,34 @@ import (
 
 // process is one role of the federation, started from its file.
 type process struct {
+	exectest.Process
 	f    *federation
 	role string
 	name string // unique
 	file string
-	log  string
-
-	cmd *exec.Cmd // nil while it is down
 }
 
 // start starts the binary. It ends with the test at the latest.
 func (p *process) start() {
 	p.f.t.Helper()
-	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		p.f.t.Fatal(err)
-	}
-	defer log.Close()
 	cmd := exec.Command(p.f.binary, "run", "--role", p.role, "-c", p.file)
-	cmd.Stderr = log
 	cmd.Env = append(os.Environ(), clockFile+"="+p.f.path(p.name+".clock"))
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // a test that is killed leaves nothing behind
-	if err := cmd.Start(); err != nil {
+	if err := p.Start(cmd); err != nil {
 		p.f.t.Fatalf("start %s: %v", p.name, err)
 	}
-	p.cmd = cmd
-}
-
-// kill is kill -9.
-func (p *process) kill() {
-	if p.cmd == nil {
-		return
-	}
-	_ = p.cmd.Process.Kill()
-	_ = p.cmd.Wait()
-	p.cmd = nil
 }
 
 // stop is SIGTERM: the process drains and exits 0.
 func (p *process) stop() {
 	p.f.t.Helper()
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := p.Signal(syscall.SIGTERM); err != nil {
 		p.f.t.Fatalf("stop %s: %v", p.name, err)
 	}
-	start := time.Now()
-	hung := time.AfterFunc(time.Minute, func() { _ = p.cmd.Process.Kill() })
-	defer hung.Stop()
-	if err := p.cmd.Wait(); err != nil {
-		p.f.t.Errorf("%s after SIGTERM: %v\n%s", p.name, err, p.tail())
+	begun := time.Now()
+	if code := p.Wait(time.Minute); code != 0 {
+		p.f.t.Errorf("%s exits with %d after SIGTERM:%s", p.name, code, p.Tail())
 	}
-	p.f.t.Logf("%-60s %v", p.name+" stops", time.Since(start).Round(time.Millisecond))
-	p.cmd = nil
-}
-
-// tail is the end of the process's log.
-func (p *process) tail() string {
-	data, err := os.ReadFile(p.log)
-	if err != nil {
-		return err.Error()
-	}
-	lines := strings.Split(strings.TrimSpace(string(data)), "\n")
-	return p.name + ":\n  " + strings.Join(lines[max(0, len(lines)-6):], "\n  ")
+	p.f.t.Logf("%5.1f s  %s stops", time.Since(begun).Seconds(), p.name)
 }
 
 // federation is a fleet of processes on this host.
@@ -125,9 +90,9 @@ func build(t *testing.T, flags ...string) *federation {
 	t.Cleanup(func() {
 		for _, p := range f.processes {
 			if t.Failed() {
-				t.Log(p.tail())
+				t.Logf("%s:%s", p.name, p.Tail())
 			}
-			p.kill()
+			p.Kill()
 		}
 	})
 	f.must("tls", "init", "--fleet", "acme", "--dir", f.path("ca"))
@@ -145,37 +110,23 @@ func (f *federation) path(parts ...string) string {
 	return filepath.Join(append([]string{f.dir}, parts...)...)
 }
 
-// result is what a command of the binary did.
-type result struct {
-	code     int
-	out, err string
-}
-
-func (r result) String() string { return fmt.Sprintf("exit %d: %s%s", r.code, r.out, r.err) }
-
 // run runs a command of the binary.
-func (f *federation) run(args ...string) result {
+func (f *federation) run(args ...string) exectest.Result {
 	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, f.binary, args...)
 	cmd.Env = append(os.Environ(), "FIREBREAK_DEV="+f.path("no-dev"))
-	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	err := cmd.Run()
-	if cmd.ProcessState == nil {
-		f.t.Fatalf("firebreak %s: %v", strings.Join(args, " "), err)
-	}
-	return result{cmd.ProcessState.ExitCode(), out.String(), errs.String()}
+	return exectest.Run(f.t, cmd)
 }
 
 // must runs a command that has to succeed.
 func (f *federation) must(args ...string) string {
 	f.t.Helper()
 	r := f.run(args...)
-	if r.code != 0 {
+	if r.Code != 0 {
 		f.t.Fatalf("firebreak %s: %v", strings.Join(args, " "), r)
 	}
-	return r.out
+	return r.Out
 }
 
 func (f *federation) issue(role, region, name string) {
@@ -198,7 +149,8 @@ func (f *federation) add(role, region, name, text string) *process {
 	dir := f.tlsDir(region, name)
 	text = fmt.Sprintf("fleet = \"acme\"\nnode = %q\ndata = %q\n%s[tls]\ncert = %q\nkey = %q\nca = %q\n", name, f.path("data", unique), text,
 		filepath.Join(dir, name+".pem"), filepath.Join(dir, name+".key"), filepath.Join(dir, "ca.pem"))
-	p := &process{f: f, role: role, name: unique, file: f.path(unique + ".toml"), log: f.path(unique + ".log")}
+	p := &process{f: f, role: role, name: unique, file: f.path(unique + ".toml")}
+	p.Log = f.path(unique + ".log")
 	if err := os.WriteFile(p.file, []byte(text), 0o600); err != nil {
 		f.t.Fatal(err)
 	}
@@ -210,25 +162,13 @@ func (f *federation) add(role, region, name, text string) *process {
 // step waits until check has nothing to say, within bound.
 func (f *federation) step(name string, bound time.Duration, check func() error) {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), bound)
-	defer cancel()
-	start := time.Now()
-	for {
-		err := check()
-		if err == nil {
-			f.t.Logf("%-60s %v", name, time.Since(start).Round(time.Millisecond))
-			return
-		}
-		if backoff.Wait(ctx, 100*time.Millisecond) != nil {
-			f.t.Fatalf("step failed: %s: not within %v: %v", name, bound, err)
-		}
-	}
+	exectest.Poll{Within: bound, Every: 100 * time.Millisecond}.Until(f.t, name, check)
 }
 
 func (f *federation) signal(name string, s syscall.Signal) func() {
 	return func() {
 		f.each(name, func(p *process) {
-			if err := p.cmd.Process.Signal(s); err != nil {
+			if err := p.Signal(s); err != nil {
 				f.t.Fatal(err)
 			}
 		})

@@ -22,9 +22,8 @@ import (
 func (f *federation) again(prefix string) {
 	f.t.Helper()
 	f.each(prefix, func(p *process) {
-		_ = p.cmd.Wait()
-		if code := p.cmd.ProcessState.ExitCode(); code != 75 {
-			f.t.Errorf("%s: exit code %d, want 75\n%s", p.name, code, p.tail())
+		if code := p.Wait(10 * time.Minute); code != 75 {
+			f.t.Errorf("%s: exit code %d, want 75:%s", p.name, code, p.Tail())
 		}
 		p.start()
 	})
@@ -33,7 +32,7 @@ func (f *federation) again(prefix string) {
 // notes reads a table of users at a node.
 func (f *federation) notes(worker string) string {
 	r := f.run(append([]string{"sql", "SELECT group_concat(id || '=' || v, ' ') FROM (SELECT * FROM notes ORDER BY id)", "--node", f.workers[worker], "-o", "json"}, f.as("ops")...)...)
-	return r.out + r.err
+	return r.Out + r.Err
 }
 
 // onlyTrouble returns a check that status has one line, of a cause and with a text. With an empty
@@ -44,11 +43,11 @@ func (f *federation) onlyTrouble(cause, text string) func() error {
 			Attention []struct{ Cause, Title, What string }
 		}
 		r := f.run(append([]string{"status", "-o", "json", "--router", f.routers[0]}, f.as("ops")...)...)
-		if err := json.Unmarshal([]byte(r.out), &status); err != nil {
+		if err := json.Unmarshal([]byte(r.Out), &status); err != nil {
 			return fmt.Errorf("%w: %v", err, r)
 		}
 		all := status.Attention
-		if cause == "" && r.code == 0 || len(all) == 1 && all[0].Cause == cause && strings.Contains(all[0].What, text) {
+		if cause == "" && r.Code == 0 || len(all) == 1 && all[0].Cause == cause && strings.Contains(all[0].What, text) {
 			return nil
 		}
 		return fmt.Errorf("status has %+v", all)
@@ -81,7 +80,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	at := append([]string{"--node", f.workers["iad/w1"]}, f.as("ops")...)
 	global := append([]string{"--node", f.globals[0], "-o", "json"}, f.as("ops")...)
 	f.step("the table is there", healed, func() error {
-		if r := f.run(append([]string{"schema", "apply", schema}, at...)...); r.code != 0 {
+		if r := f.run(append([]string{"schema", "apply", schema}, at...)...); r.Code != 0 {
 			return fmt.Errorf("%v", r)
 		}
 		return nil
@@ -104,7 +103,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 			}
 		}
 		r := f.run(append([]string{"status", "-o", "json"}, at...)...)
-		if json.Unmarshal([]byte(r.out), &s) != nil || len(s.Nodes) == 0 || s.Nodes[0].Checkpoints.Complete <= moment.UnixMilli() {
+		if json.Unmarshal([]byte(r.Out), &s) != nil || len(s.Nodes) == 0 || s.Nodes[0].Checkpoints.Complete <= moment.UnixMilli() {
 			return fmt.Errorf("%v", r)
 		}
 		return nil
@@ -149,25 +148,25 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	if got := f.notes("iad/w1"); !strings.Contains(got, "a=bad b=late") {
 		t.Errorf("the plan has changed something: %s", got)
 	}
-	if r := f.run(append([]string{"region", "reseed", "iad", "--from", copies, "--of", "w9"}, global...)...); r.code == 0 || !strings.Contains(r.err, "no checkpoints of node") {
+	if r := f.run(append([]string{"region", "reseed", "iad", "--from", copies, "--of", "w9"}, global...)...); r.Code == 0 || !strings.Contains(r.Err, "no checkpoints of node") {
 		t.Errorf("a copy that is not there: %v", r)
 	}
 
-	if r := f.run(append([]string{"region", "reseed", "iad", "--from", ofGlobal, "--of", "g1"}, global...)...); r.code == 0 || !strings.Contains(r.err, "the copy is of fleet acme, global") {
+	if r := f.run(append([]string{"region", "reseed", "iad", "--from", ofGlobal, "--of", "g1"}, global...)...); r.Code == 0 || !strings.Contains(r.Err, "the copy is of fleet acme, global") {
 		t.Errorf("a copy of somebody else: %v", r)
 	}
 
 	// One node misses it, and comes back as it was.
-	f.each("iad-w3", (*process).kill)
+	f.each("iad-w3", (*process).Kill)
 	begin := append(append(slices.Clone(from), "--generation", plan.Generation), global...)
-	if r := f.run(begin...); r.code != 4 || !strings.Contains(r.err, "nodes w3 were not reached") {
+	if r := f.run(begin...); r.Code != 4 || !strings.Contains(r.Err, "nodes w3 were not reached") {
 		t.Errorf("a reseed without w3: %v", r)
 	}
 	f.again("iad-w1")
 	f.again("iad-w2")
 	f.each("iad-w3", (*process).start)
 	f.step("the node that missed it says so", healed, func() error {
-		if r := f.run(append([]string{"status", "--node", f.workers["iad/w3"]}, f.as("ops")...)...); !strings.Contains(r.out, "firebreak region reseed iad --join "+f.workers["iad/w3"]) || strings.Contains(r.out, "gateway = true") {
+		if r := f.run(append([]string{"status", "--node", f.workers["iad/w3"]}, f.as("ops")...)...); !strings.Contains(r.Out, "firebreak region reseed iad --join "+f.workers["iad/w3"]) || strings.Contains(r.Out, "gateway = true") {
 			return fmt.Errorf("%v", r)
 		}
 		return nil
@@ -195,7 +194,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 				t.Fatal(err)
 			}
 			f.step("the daemon of "+worker+" says what runs", healed, func() error {
-				if r := f.run(append([]string{"machine", "reconcile", "-f", file, "--node", f.workers[worker]}, f.as("ops")...)...); r.code != 0 {
+				if r := f.run(append([]string{"machine", "reconcile", "-f", file, "--node", f.workers[worker]}, f.as("ops")...)...); r.Code != 0 {
 					return fmt.Errorf("%v", r)
 				}
 				return nil
@@ -218,7 +217,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	f.signal("iad-", syscall.SIGHUP)()
 	f.step("the reseed is over", healed, f.onlyTrouble("", ""))
 
-	if r := f.run(append([]string{"region", "reseed", "iad", "--undo=9-00000000000000aa"}, global...)...); r.code != 3 || !strings.Contains(r.err, "anything of generation 9") {
+	if r := f.run(append([]string{"region", "reseed", "iad", "--undo=9-00000000000000aa"}, global...)...); r.Code != 3 || !strings.Contains(r.Err, "anything of generation 9") {
 		t.Errorf("back to a generation that nobody knows: %v", r)
 	}
 	undo := []string{"region", "reseed", "iad", "--undo"}
@@ -241,7 +240,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 
 	// Global loses its disk, and fills from what the regions say.
 	f.each("g1", func(p *process) {
-		p.kill()
+		p.Kill()
 		if err := os.RemoveAll(f.path("data", "g1")); err != nil {
 			t.Fatal(err)
 		}
@@ -249,7 +248,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	})
 	f.step("global knows the regions again", healed, func() error {
 		r := f.run(append([]string{"region", "list"}, global...)...)
-		if !strings.Contains(r.out, `"ams"`) || !strings.Contains(r.out, plan.Generation) {
+		if !strings.Contains(r.Out, `"ams"`) || !strings.Contains(r.Out, plan.Generation) {
 			return fmt.Errorf("%v", r)
 		}
 		return nil
@@ -267,7 +266,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 		p.start()
 	})
 	f.step("global has the list of its copy", healed, func() error {
-		if r := f.run(append([]string{"region", "list"}, global...)...); !strings.Contains(r.out, `"nrt"`) {
+		if r := f.run(append([]string{"region", "list"}, global...)...); !strings.Contains(r.Out, `"nrt"`) {
 			return fmt.Errorf("%v", r)
 		}
 		return nil

@@ -45,10 +45,10 @@ func (f *federation) startRegion(region string, n int) {
 	var generation string
 	f.step("region "+region+" is added", healed, func() error {
 		r := f.run(append([]string{"region", "add", region, "--node", f.globals[0]}, f.as("ops")...)...)
-		if r.code != 0 {
+		if r.Code != 0 {
 			return fmt.Errorf("%v", r)
 		}
-		generation = r.out
+		generation = r.Out
 		return nil
 	})
 	var gossip []string
@@ -87,14 +87,14 @@ func (f *federation) publish(worker, app, id string) {
 	f.step("publish "+id+" of "+app+" at "+worker, healed, func() error {
 		r := f.run(append([]string{"machine", "publish", id, "--app", app, "--address", fmt.Sprintf("192.0.2.%d", len(f.truth)+1), "--port", "8080"}, flags...)...)
 		var w struct{ Points, Standing []string }
-		if err := json.Unmarshal([]byte(r.out), &w); r.code != 0 || err != nil {
+		if err := json.Unmarshal([]byte(r.Out), &w); r.Code != 0 || err != nil {
 			return fmt.Errorf("%v", r)
 		}
 		points = append(w.Points, w.Standing...)
 		return nil
 	})
 	f.step("all live nodes of the region have "+id, soon, func() error {
-		if r := f.run(append(append([]string{"wait", "--scope", "region"}, points...), flags...)...); r.code != 0 {
+		if r := f.run(append(append([]string{"wait", "--scope", "region"}, points...), flags...)...); r.Code != 0 {
 			return fmt.Errorf("%v", r)
 		}
 		return nil

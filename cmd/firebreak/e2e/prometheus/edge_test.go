@@ -1,19 +1,17 @@
 package prometheus
 
 import (
-	"bytes"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
-	"syscall"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 )
 
 const edgeFile = `fleet = %q
@@ -37,23 +35,16 @@ func startEdge(t *testing.T, devDir string, d devfile.Dev) (kill func()) {
 	if err := os.WriteFile(file, fmt.Appendf(nil, edgeFile, d.Fleet, dir, d.Of("router")[0].GRPC), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var log bytes.Buffer
-	cmd := exec.Command(os.Args[0], "run", "--role", "edge", "-c", file)
-	cmd.Stderr = &log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
+	edge := &exectest.Process{Log: filepath.Join(dir, "edge.log")}
+	if err := edge.Start(exec.Command(os.Args[0], "run", "--role", "edge", "-c", file)); err != nil {
 		t.Fatal(err)
 	}
-	kill = sync.OnceFunc(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // it reports the signal
-	})
 	t.Cleanup(func() {
-		if kill(); t.Failed() {
-			t.Logf("edge:\n%s", log.String())
+		if edge.Kill(); t.Failed() {
+			t.Log("edge:", edge.Tail())
 		}
 	})
-	return kill
+	return edge.Kill
 }
 
 // losesEdge kills the edge, which stays a target with an alert until an operator forgets it.

@@ -25,9 +25,9 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 )
 
@@ -49,21 +49,8 @@ func firebreak(ctx context.Context, args ...string) (string, int) {
 	return out.String(), code
 }
 
-// until repeats look until it returns nil; within a minute, or the test fails.
-func until(t *testing.T, what string, look func() error) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	for {
-		err := look()
-		if err == nil {
-			return
-		}
-		if backoff.Wait(ctx, 200*time.Millisecond) != nil {
-			t.Fatalf("%s: %v", what, err)
-		}
-	}
-}
+// until waits until a function returns nil.
+var until = exectest.Poll{Within: 2 * time.Minute, Every: 200 * time.Millisecond}.Until
 
 // startDev runs a federation until the test ends.
 func startDev(t *testing.T) (dir string, d devfile.Dev) {

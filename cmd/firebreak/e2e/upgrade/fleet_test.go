@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 
 	// The program is made of these, so go test runs the tests again when they change.
@@ -128,13 +128,7 @@ func (m *mixed) prints(want string, r release, args ...string) (out string) {
 
 func until(t *testing.T, ok func() error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	for err := ok(); err != nil; err = ok() {
-		if backoff.Wait(ctx, 100*time.Millisecond) != nil {
-			t.Fatal(err)
-		}
-	}
+	exectest.Poll{Within: time.Minute, Every: 100 * time.Millisecond}.Until(t, "the condition holds", ok)
 }
 
 // write writes a file into a new directory, and returns its path.
