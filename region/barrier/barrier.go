@@ -166,13 +166,13 @@ func (b *Barrier) waitHere(
 	if ctx.Err() != nil && len(lacks) == 0 {
 		return nil, ctx.Err()
 	}
-	held, err := read.Withheld(context.WithoutCancel(ctx), b.Store)
+	withheld, err := read.Withheld(context.WithoutCancel(ctx), b.Store)
 	if err != nil {
 		return nil, err
 	}
 	for _, p := range points {
-		if i := slices.IndexFunc(held, func(w store.Withheld) bool { return w.Point == p }); i >= 0 {
-			lacks = append(lacks, b.newLack(p, "withheld: "+string(held[i].Reason)))
+		if i := slices.IndexFunc(withheld, func(w store.Withheld) bool { return w.Point == p }); i >= 0 {
+			lacks = append(lacks, b.newLack(p, "withheld: "+string(withheld[i].Reason)))
 		}
 	}
 	return lacks, nil

@@ -81,8 +81,9 @@ func TestSaverWritesChangesOnlyAndOnceMoreAtTheEnd(t *testing.T) {
 func TestSaveIsDueAfterMaxAgeAFailureAndAtTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, wake, start := newDisk(t), make(chan struct{}), time.Now()
+		var changed atomic.Bool
 		content := func(due bool) []byte {
-			if !due {
+			if !changed.Swap(false) && !due {
 				return nil
 			}
 			return []byte(time.Since(start).String())
@@ -98,12 +99,13 @@ func TestSaveIsDueAfterMaxAgeAFailureAndAtTheEnd(t *testing.T) {
 		after(time.Minute, "1m1s")
 		after(time.Second)
 		_ = os.RemoveAll(filepath.Dir(d.Path))
-		after(time.Minute, "failed")
+		changed.Store(true)
+		after(time.Second, "failed")
 		_ = os.Mkdir(filepath.Dir(d.Path), 0o700)
-		after(time.Second, "2m3s")
+		after(time.Second, "1m4s")
 		after(time.Second)
 		stop()
-		d.expect(t, "2m4s")
+		d.expect(t, "1m5s")
 	})
 }
 

@@ -1,0 +1,38 @@
+package internal
+
+import (
+	"maps"
+	"path/filepath"
+	"testing"
+)
+
+// untested lists the packages of the product that need no test of their own, and why.
+var untested = map[string]string{
+	"internal/engine/mesh":   "an interface and its types; its implementations are tested",
+	"internal/host/network":  "an interface, and calls of package net",
+	"internal/host/screen":   "calls of the terminal; the test of top runs them in a pseudo-terminal",
+	"region/handover/driver": "the I/O around package handover; the tests of package region run it between nodes",
+	"internal/serve/alarm":   "copies the engine's findings into alarms, and has no rule of its own",
+	"router/edge/example":    "embedded files, which the tests of proxies run",
+}
+
+// A test in the package's folder tells whoever changes it, within seconds, that a rule broke.
+func TestPackagesAreTestedWhereTheyAre(t *testing.T) {
+	left := maps.Clone(untested)
+	for _, p := range packages(t) {
+		if anyWithin(p.path(), "cmd", "deploy", "internal/lab", "proto") {
+			continue
+		}
+		tests, _ := filepath.Glob(filepath.Join(p.Dir, "*_test.go"))
+		switch {
+		case len(tests) > 0:
+		case untested[p.path()] == "":
+			t.Errorf("%s has no test in its folder", p.path())
+		default:
+			delete(left, p.path())
+		}
+	}
+	for path := range left {
+		t.Errorf("%s is listed as untested, and is tested or gone", path)
+	}
+}

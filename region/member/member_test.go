@@ -1,0 +1,51 @@
+package member
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/region/table"
+)
+
+// owners is an index in which these workers have rows.
+type owners []fleet.Worker
+
+func (o owners) Owners() []fleet.Worker          { return o }
+func (owners) Workers() []table.Worker           { return nil }
+func (owners) SetSuspects(map[fleet.Worker]bool) {}
+
+func TestWorkersAreSuspectWhileTheirNodeIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var peers []mesh.Peer // each is named after its state
+		index := owners{"self", "unknown"}
+		for s := mesh.Alive; s <= mesh.Draining; s++ {
+			peers, index = append(peers, mesh.Peer{Node: record.Node(s.Name()), State: s}), append(index, fleet.Worker(s.Name()))
+		}
+		tracker := New(Config{Self: "self", Started: time.Now(), Index: index, Peers: func() []mesh.Peer { return peers }})
+		expect := func(when string, want ...fleet.Worker) {
+			t.Helper()
+			if got := slices.Sorted(maps.Keys(tracker.suspects())); !slices.Equal(got, want) {
+				t.Errorf("%s: the suspects are %q, want %q", when, got, want)
+			}
+		}
+		expect("at the start")
+		tracker.PeerChanged(mesh.Peer{Node: "dead"}, true)
+		tracker.PeerChanged(mesh.Peer{Node: "dead"}, false)
+		expect("once a node was met", "dead")
+		time.Sleep(meetingGrace + time.Second)
+		expect("later", "dead", "restarting", "unknown")
+	})
+}
+
+func TestARestartThatLastsCountsAsAStop(t *testing.T) {
+	soon, late := memberState(mesh.Restarting, restartLimit), memberState(mesh.Restarting, restartLimit+1)
+	if dead := memberState(mesh.Dead, time.Hour); soon != "restarting" || late != "stopped" || dead != "dead" {
+		t.Errorf("got %s, %s and %s", soon, late, dead)
+	}
+}
