@@ -33,7 +33,7 @@ type AgentConfig struct {
 type Agent struct {
 	url, token string
 	client     *http.Client
-	gate       gate
+	limiter    limiter
 }
 
 // NewAgent returns a client. It does not connect yet.
@@ -42,18 +42,19 @@ func NewAgent(cfg AgentConfig) (*Agent, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" {
 		return nil, errors.New("want the address of Corrosion's API as http://HOST:PORT or https://HOST:PORT")
 	}
+	// Streams carry no keep-alive lines, so only TCP notices that a host is gone.
+	keepAlive := net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 5 * time.Second, Count: 3}
 	transport := &http.Transport{
-		// Streams carry no keep-alive lines, so only TCP notices that a host is gone.
-		DialContext:           (&net.Dialer{Timeout: cfg.Timeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 5 * time.Second, Count: 3}}).DialContext,
+		DialContext:           (&net.Dialer{Timeout: cfg.Timeout, KeepAliveConfig: keepAlive}).DialContext,
 		TLSClientConfig:       &tls.Config{RootCAs: cfg.Roots},
 		TLSHandshakeTimeout:   cfg.Timeout,
 		ResponseHeaderTimeout: cfg.Timeout,
-		MaxIdleConnsPerHost:   concurrent,
+		MaxIdleConnsPerHost:   maxRequests,
 	}
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &Agent{
 		url: strings.TrimSuffix(strings.TrimRight(cfg.URL, "/"), "/v1"), token: cfg.Token,
-		client: &http.Client{Transport: transport, CheckRedirect: noRedirects}, gate: newGate(cfg.Timeout),
+		client: &http.Client{Transport: transport, CheckRedirect: noRedirects}, limiter: newLimiter(cfg.Timeout),
 	}, nil
 }
 
@@ -74,9 +75,11 @@ func (a *Agent) post(ctx context.Context, route string, body []byte) (io.ReadClo
 	}
 	resp, err := a.client.Do(req)
 	if _, untrusted := errors.AsType[x509.UnknownAuthorityError](err); untrusted {
-		return nil, exit.With(exit.Denied, fmt.Errorf("the certificate of %s is from an unknown authority: name its file with --corrosion-ca", a.url))
+		return nil, exit.With(exit.Denied, fmt.Errorf(
+			"the certificate of %s is from an unknown authority: name its file with --corrosion-ca", a.url))
 	} else if err != nil {
-		return nil, exit.With(exit.Unanswered, fmt.Errorf("no answer from Corrosion at %s: %w", a.url, cmp.Or(errors.Unwrap(err), err)))
+		return nil, exit.With(exit.Unanswered,
+			fmt.Errorf("no answer from Corrosion at %s: %w", a.url, cmp.Or(errors.Unwrap(err), err)))
 	}
 	if resp.StatusCode == http.StatusOK {
 		return resp.Body, nil
@@ -95,15 +98,16 @@ func (a *Agent) statusError(resp *http.Response) error {
 	for _, r := range body.Results {
 		body.Error += r.Error
 	}
-	why := fmt.Sprintf("%.300s", cmp.Or(body.Error, strings.TrimSpace(string(text)), resp.Status))
+	reason := fmt.Sprintf("%.300s", cmp.Or(body.Error, strings.TrimSpace(string(text)), resp.Status))
 	switch code := resp.StatusCode; {
 	case code == http.StatusUnauthorized:
-		return exit.With(exit.Denied, fmt.Errorf("%s wants a bearer token, or another one: put that of api.authz into a file, and name it with --token-file", a.url))
+		return exit.With(exit.Denied, fmt.Errorf("%s wants a bearer token, or another one: "+
+			"put that of api.authz into a file, and name it with --token-file", a.url))
 	case code == http.StatusBadRequest, code == http.StatusRequestEntityTooLarge, code == http.StatusUnprocessableEntity,
 		code == http.StatusInternalServerError && len(body.Results) > 0:
-		return &refusal{why: why}
+		return &refusal{reason: reason}
 	case code >= http.StatusInternalServerError:
-		return exit.With(exit.Unanswered, fmt.Errorf("status %d from Corrosion at %s: %s", code, a.url, why))
+		return exit.With(exit.Unanswered, fmt.Errorf("status %d from Corrosion at %s: %s", code, a.url, reason))
 	}
 	return fmt.Errorf("%s answers %s: give the address that is api.addr in Corrosion's configuration", a.url, resp.Status)
 }
@@ -117,14 +121,15 @@ func appendStatement(b []byte, s statement) []byte {
 }
 
 func (a *Agent) query(ctx context.Context, s statement) (rows [][]record.Value, err error) {
-	err = a.gate.pass(ctx, func(ctx context.Context) error {
+	err = a.limiter.do(ctx, func(ctx context.Context) error {
 		body, err := a.post(ctx, "queries", appendStatement(nil, s))
 		if err != nil {
 			return err
 		}
 		defer body.Close()
 		for d := newDecoder(body); ; {
-			switch l, err := d.next(); {
+			l, err := d.next()
+			switch {
 			case err != nil:
 				return fmt.Errorf("query Corrosion: %w", err)
 			case l.kind == rowLine:
@@ -146,7 +151,7 @@ func (a *Agent) exec(ctx context.Context, statements []statement) error {
 		}
 		request = appendStatement(request, s)
 	}
-	return a.gate.pass(ctx, func(ctx context.Context) error {
+	return a.limiter.do(ctx, func(ctx context.Context) error {
 		body, err := a.post(ctx, "transactions", append(request, ']'))
 		if err != nil {
 			return err
@@ -158,7 +163,7 @@ func (a *Agent) exec(ctx context.Context, statements []statement) error {
 		}
 		for _, r := range answer.Results {
 			if r.Error != "" {
-				return &refusal{why: r.Error}
+				return &refusal{reason: r.Error}
 			}
 		}
 		_, _ = io.Copy(io.Discard, body) // so that the connection is used again

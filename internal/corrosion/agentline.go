@@ -50,7 +50,7 @@ func newDecoder(r io.Reader) decoder {
 	return decoder{s}
 }
 
-var errCut = errors.New("the stream ended")
+var errStreamEnded = errors.New("the stream ended")
 
 // next returns the next line. Callers stop reading by themselves, so the end of the
 // stream is an error, and so is a line with an error.
@@ -59,9 +59,9 @@ func (d decoder) next() (line, error) {
 		return decodeLine(d.lines.Bytes())
 	}
 	if err := d.lines.Err(); err != nil {
-		return line{}, fmt.Errorf("%w: %w", errCut, err)
+		return line{}, fmt.Errorf("%w: %w", errStreamEnded, err)
 	}
-	return line{}, errCut
+	return line{}, errStreamEnded
 }
 
 func decodeLine(text []byte) (line, error) {

@@ -85,7 +85,7 @@ func answering(t *testing.T, text string) *Agent {
 func TestQueryThatIsCutAnywhereFails(t *testing.T) {
 	const whole = "{\"columns\":[\"a\"]}\n{\"row\":[1,[12]]}\n{\"eoq\":{\"time\":0.1}}\n"
 	for n := range len(whole) + 1 {
-		if _, err := answering(t, whole[:n]).query(t.Context(), sqlOf("")); errors.Is(err, errCut) != (n < len(whole)) {
+		if _, err := answering(t, whole[:n]).query(t.Context(), sqlOf("")); errors.Is(err, errStreamEnded) != (n < len(whole)) {
 			t.Errorf("%q: %v", whole[:n], err)
 		}
 	}

@@ -20,9 +20,10 @@ const (
 	minusInfinity = "\x9c\x41\xe7\x0b\x5d\xf2\x86\x3a\xc8\x17\x6e\xb4\x29\xd0\x73-"
 )
 
-func (a *Agent) read(column string) string {
+func (a *Agent) selectExpr(column string) string {
 	// The plus sign removes the column's affinity, under which the text 'Inf' is equal to infinity.
-	return fmt.Sprintf("CASE +%s WHEN 9e999 THEN x'%x' WHEN -9e999 THEN x'%x' ELSE %[1]s END", quote(column), plusInfinity, minusInfinity)
+	return fmt.Sprintf("CASE +%s WHEN 9e999 THEN x'%x' WHEN -9e999 THEN x'%x' ELSE %[1]s END",
+		quote(column), plusInfinity, minusInfinity)
 }
 
 func restoreInfinity(cells []record.Value) []record.Value {

@@ -10,10 +10,10 @@ const maxMarks = 1_000_000
 type backlog struct {
 	wake chan struct{} // has an element while there may be work
 
-	mu    sync.Mutex
-	marks map[key]bool // true if the source has announced that the row was deleted
-	sweep bool         // a sweep is due
-	heard uint64       // counts events of the stream
+	mu         sync.Mutex
+	marks      map[key]bool // true if the source has announced that the row was deleted
+	sweep      bool         // a sweep is due
+	eventCount uint64       // of the stream; only grows
 }
 
 func newBacklog() *backlog { return &backlog{wake: make(chan struct{}, 1), marks: map[key]bool{}} }
@@ -29,26 +29,26 @@ func (b *backlog) update(fn func()) {
 }
 
 // mark notes that the source has changed or deleted a row.
-func (b *backlog) mark(k key, gone bool) {
+func (b *backlog) mark(k key, deleted bool) {
 	b.update(func() {
-		b.heard++
-		b.add(k, gone)
+		b.eventCount++
+		b.add(k, deleted)
 	})
 }
 
-func (b *backlog) add(k key, gone bool) {
+func (b *backlog) add(k key, deleted bool) {
 	if len(b.marks) < maxMarks {
-		b.marks[k] = b.marks[k] || gone
+		b.marks[k] = b.marks[k] || deleted
 	} else {
 		b.sweep = true
 	}
 }
 
-// putBack returns marks whose rows could not be mended.
+// putBack restores marks whose rows could not be repaired.
 func (b *backlog) putBack(marks map[key]bool) {
 	b.update(func() {
-		for k, gone := range marks {
-			b.add(k, gone)
+		for k, deleted := range marks {
+			b.add(k, deleted)
 		}
 	})
 }
@@ -56,7 +56,7 @@ func (b *backlog) putBack(marks map[key]bool) {
 // connected notes that the stream announces every change from now on.
 func (b *backlog) connected() {
 	b.update(func() {
-		b.heard++
+		b.eventCount++
 		b.sweep = true
 	})
 }
@@ -80,5 +80,5 @@ func (b *backlog) takeMarks() (marks map[key]bool) {
 func (b *backlog) events() uint64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.heard
+	return b.eventCount
 }

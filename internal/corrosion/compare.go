@@ -13,8 +13,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
 
-// looksPerGrace is how often a comparison reads a row that differs before it decides.
-const looksPerGrace = 10
+// readsPerGrace is how often a comparison reads a differing row within the grace period.
+const readsPerGrace = 10
 
 // Comparison is the result of one round. Scripts rely on its keys.
 type Comparison struct {
@@ -109,7 +109,10 @@ func (c *comparer) round(ctx context.Context, limit int) (Comparison, error) {
 			rows[k] = before[k]
 		}
 		suspects[p.identity()] = rows
-		t := ComparedTable{Table: p.name.Agent, KeyColumns: p.from.columns[:p.from.keys], CorrosionRows: d.sourceRows, FirebreakRows: d.targetRows, InFlight: len(rows)}
+		t := ComparedTable{
+			Table: p.name.Agent, KeyColumns: p.from.columns[:p.from.keys],
+			CorrosionRows: d.sourceRows, FirebreakRows: d.targetRows, InFlight: len(rows),
+		}
 		if c.cfg.Back {
 			t.CorrosionRows, t.FirebreakRows = t.FirebreakRows, t.CorrosionRows
 		}
@@ -128,18 +131,19 @@ func (c *comparer) round(ctx context.Context, limit int) (Comparison, error) {
 	return out, nil
 }
 
-// observe looks at the suspects until none is left or the grace period is over. It
-// returns the time of its last look.
+// observe reads the suspects again until none is left or the grace period is over. It
+// returns the time of the last read.
 func (c *comparer) observe(ctx context.Context, pairs []pair) (time.Time, error) {
 	began := c.cfg.Now()
 	for now := began; ; now = c.cfg.Now() {
 		left := 0
 		for _, p := range pairs {
 			rows := c.suspects[p.identity()]
-			err := p.lookAt(ctx, slices.Sorted(maps.Keys(rows)), func(looks []look) error {
-				for _, l := range looks {
-					if rows[l.key] = rows[l.key].update(c.mismatches(l), now); len(rows[l.key]) == 0 {
-						delete(rows, l.key)
+			err := p.readRows(ctx, slices.Sorted(maps.Keys(rows)), func(current []rowPair) error {
+				for _, row := range current {
+					rows[row.key] = rows[row.key].update(c.mismatches(row), now)
+					if len(rows[row.key]) == 0 {
+						delete(rows, row.key)
 					}
 				}
 				return nil
@@ -152,25 +156,25 @@ func (c *comparer) observe(ctx context.Context, pairs []pair) (time.Time, error)
 		if left == 0 || now.Sub(began) >= c.cfg.Grace {
 			return now, nil
 		}
-		if err := c.cfg.Pause(ctx, c.cfg.Grace/looksPerGrace); err != nil {
+		if err := c.cfg.Pause(ctx, c.cfg.Grace/readsPerGrace); err != nil {
 			return now, err
 		}
 	}
 }
 
 // mismatches returns what differs in a row now.
-func (c *comparer) mismatches(l look) (out suspect) {
+func (c *comparer) mismatches(row rowPair) (out suspect) {
 	switch {
-	case l.extra():
+	case row.extra():
 		return suspect{{column: notInSource}}
-	case l.source.inside && !l.target.inside:
+	case row.source.inFilter && !row.target.inFilter:
 		return suspect{{column: notInTarget}}
-	case !l.stale():
+	case !row.stale():
 		return nil
 	}
 	hash := func(v record.Value) uint64 { return maphash.Comparable(c.seed, v) }
-	for i, v := range l.source.cells {
-		if other := l.target.cells[i]; !v.Equal(other) {
+	for i, v := range row.source.cells {
+		if other := row.target.cells[i]; !v.Equal(other) {
 			out = append(out, mismatch{column: i, values: [2]uint64{hash(v), hash(other)}})
 		}
 	}
@@ -218,7 +222,7 @@ const (
 	notInTarget = -2
 )
 
-// mismatch is a column that has differed at every look since some time.
+// mismatch is a column that has differed at every read since some time.
 type mismatch struct {
 	column int
 	values [2]uint64    // hashes of the source's and the target's value
@@ -231,14 +235,14 @@ func (m mismatch) age(now time.Time) time.Duration {
 	return max(now.Sub(m.since[0]), now.Sub(m.since[1]))
 }
 
-// update returns the mismatches of a new look, with the times of values that s had too.
+// update returns the mismatches of a new read, with the times of values that s had too.
 func (s suspect) update(next suspect, now time.Time) suspect {
 	for i := range next {
 		at := slices.IndexFunc(s, func(m mismatch) bool { return m.column == next[i].column })
-		for side := range 2 {
-			next[i].since[side] = now
-			if at >= 0 && s[at].values[side] == next[i].values[side] {
-				next[i].since[side] = s[at].since[side]
+		for j := range 2 {
+			next[i].since[j] = now
+			if at >= 0 && s[at].values[j] == next[i].values[j] {
+				next[i].since[j] = s[at].since[j]
 			}
 		}
 	}

@@ -7,7 +7,7 @@
 // and reordered events are harmless, and a follower needs no state file.
 //
 // A sweep reads a whole table on both sides and marks the keys that differ. It runs
-// after each connection and then periodically, so it mends what a stream has missed.
+// after each connection and then periodically, so it repairs what a stream has missed.
 // A sweep refuses to delete a large part of a table: its source may be on a new disk.
 //
 // Tables are followed independently, and transactions are not kept together. Memory
@@ -42,7 +42,7 @@ type Config struct {
 
 	Grace time.Duration                              // a difference of this age is lasting; zero means 5 s
 	Now   func() time.Time                           // clock of a comparison; nil means time.Now
-	Pause func(context.Context, time.Duration) error // waits between the looks of a comparison; nil sleeps
+	Pause func(context.Context, time.Duration) error // waits between the reads of a comparison; nil sleeps
 }
 
 func (c Config) withDefaults() Config {
@@ -93,7 +93,7 @@ type Counts struct {
 	Written int `json:"written"`
 	Deleted int `json:"deleted"`
 	Refused int `json:"refused"` // rows that the target still refuses
-	Held    int `json:"held"`    // rows that the last sweep did not dare to delete
+	Held    int `json:"held"`    // rows that the last sweep kept, because the source may have lost them
 }
 
 // Name is the name of a table on each side.

@@ -8,9 +8,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/jsonvalue"
 )
 
-// side is a database that can be the source or the target. Its methods are safe for
+// database is the agent or the node, as the source or the target. Its methods are safe for
 // concurrent use.
-type side interface {
+type database interface {
 	// String returns "Corrosion" or "Firebreak".
 	String() string
 	// query returns all rows of a SELECT. A *refusal says that the statement is wrong.
@@ -19,9 +19,9 @@ type side interface {
 	exec(context.Context, []statement) error
 	// listen marks the keys of a table that change, until the stream fails.
 	listen(context.Context, *table, *backlog) error
-	// read returns the expression with which query returns a column exactly.
-	read(column string) string
-	// bind adds a value to a statement so that it arrives exactly.
+	// selectExpr returns the expression with which query returns a column without loss.
+	selectExpr(column string) string
+	// bind adds a value to a statement so that it arrives without loss.
 	bind(*statement, record.Value)
 }
 
@@ -38,40 +38,42 @@ func (s *statement) add(text string, args ...record.Value) {
 	s.sql, s.args = append(s.sql, text...), append(s.args, args...)
 }
 
-// size returns about the bytes of a statement in a request of JSON, which is the larger form.
+// size estimates the bytes of a statement in a JSON request, which is the larger form.
 func (s statement) size() int {
 	return len(s.sql) + len(jsonvalue.AppendRow(nil, s.args)) + 16*len(s.args)
 }
 
 // refusal says that a side has understood a request and refused it.
 type refusal struct {
-	why  string
-	slow bool // the request only took too long
+	reason   string
+	timedOut bool // the request only took too long
 }
 
-func (r *refusal) Error() string { return r.why }
+func (r *refusal) Error() string { return r.reason }
 
-// concurrent limits the requests to one side, so that the sweeps of many tables
+// maxRequests limits the requests to one side, so that the sweeps of many tables
 // leave readers for the side's own clients.
-const concurrent = 4
+const maxRequests = 4
 
-// gate limits the number and the duration of requests.
-type gate struct {
+// limiter limits the number and the duration of requests.
+type limiter struct {
 	timeout time.Duration
-	places  chan struct{}
+	slots   chan struct{}
 }
 
-func newGate(timeout time.Duration) gate { return gate{timeout, make(chan struct{}, concurrent)} }
+func newLimiter(timeout time.Duration) limiter {
+	return limiter{timeout, make(chan struct{}, maxRequests)}
+}
 
-// pass waits for a place, and then calls request with the time limit.
-func (g gate) pass(ctx context.Context, request func(context.Context) error) error {
+// do waits for a free slot, and then calls request with the time limit.
+func (l limiter) do(ctx context.Context, request func(context.Context) error) error {
 	select {
-	case g.places <- struct{}{}:
-		defer func() { <-g.places }()
+	case l.slots <- struct{}{}:
+		defer func() { <-l.slots }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	ctx, cancel := context.WithTimeout(ctx, g.timeout)
+	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
 	return request(ctx)
 }

@@ -31,8 +31,9 @@ type column struct {
 }
 
 // readDefinitions returns the users' tables of a side, by name in lower case.
-func readDefinitions(ctx context.Context, s side) (map[string]*definition, error) {
-	rows, err := s.query(ctx, sqlOf("SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE type IN ('table', 'index') AND sql IS NOT NULL ORDER BY type DESC"))
+func readDefinitions(ctx context.Context, s database) (map[string]*definition, error) {
+	rows, err := s.query(ctx, sqlOf("SELECT type, name, tbl_name, sql FROM sqlite_schema "+
+		"WHERE type IN ('table', 'index') AND sql IS NOT NULL ORDER BY type DESC"))
 	if err != nil {
 		return nil, fmt.Errorf("read the schema: %w", err)
 	}
@@ -99,7 +100,9 @@ func parseDefinition(name, sql string) *definition {
 			continue
 		}
 		rest := item[1:]
-		declared := rest[:find(rest, "CONSTRAINT", "PRIMARY", "NOT", "NULL", "UNIQUE", "CHECK", "DEFAULT", "COLLATE", "REFERENCES", "GENERATED", "AS")]
+		declared := rest[:find(rest,
+			"CONSTRAINT", "PRIMARY", "NOT", "NULL", "UNIQUE", "CHECK", "DEFAULT", "COLLATE",
+			"REFERENCES", "GENERATED", "AS")]
 		d.columns = append(d.columns, column{
 			name: item[0].Ident(), affinity: schema.Table{}.Affinity(schema.Upper(sqltext.Text(declared))),
 			generated: find(rest, "AS") < len(rest), quoted: item[0].Kind != sqltext.Word,

@@ -22,7 +22,7 @@ type diff struct {
 // key and a hash of each row.
 func (p pair) diff(ctx context.Context, between func() error) (d diff, err error) {
 	// While the source is down, each attempt would read the whole target for nothing.
-	if _, err := p.from.side.query(ctx, sqlOf("SELECT 1")); err != nil {
+	if _, err := p.from.db.query(ctx, sqlOf("SELECT 1")); err != nil {
 		return d, err
 	}
 	seed, buffer := maphash.MakeSeed(), []byte(nil)
@@ -57,7 +57,7 @@ func (p pair) diff(ctx context.Context, between func() error) (d diff, err error
 }
 
 // Limits of one request: half of what a changeset holds, so that a transaction stays
-// well within a node's second.
+// well within a node's limit of one second.
 const (
 	batchRows  = 500
 	batchBytes = 512 << 10
@@ -69,7 +69,8 @@ func batches[T any](items []T, size func(T) int) iter.Seq[[]T] {
 		for rest := items; len(rest) > 0; {
 			n := 1
 			for bytes := size(rest[0]); n < min(len(rest), batchRows); n++ {
-				if bytes += size(rest[n]); bytes > batchBytes {
+				bytes += size(rest[n])
+				if bytes > batchBytes {
 					break
 				}
 			}
@@ -81,14 +82,14 @@ func batches[T any](items []T, size func(T) int) iter.Seq[[]T] {
 	}
 }
 
-// look is one row as both sides have it now.
-type look struct {
+// rowPair is one row as both sides have it now.
+type rowPair struct {
 	key            key
-	source, target found
+	source, target storedRow
 }
 
-// lookAt reads rows on both sides, and calls fn with each batch.
-func (p pair) lookAt(ctx context.Context, keys []key, fn func([]look) error) error {
+// readRows reads rows on both sides, and calls fn with each batch.
+func (p pair) readRows(ctx context.Context, keys []key, fn func([]rowPair) error) error {
 	for batch := range batches(keys, func(k key) int { return len(k) }) {
 		source, err := p.from.lookup(ctx, batch)
 		if err != nil {
@@ -98,22 +99,24 @@ func (p pair) lookAt(ctx context.Context, keys []key, fn func([]look) error) err
 		if err != nil {
 			return err
 		}
-		looks := make([]look, len(batch))
+		current := make([]rowPair, len(batch))
 		for i, k := range batch {
-			looks[i] = look{k, source[k], target[k]}
+			current[i] = rowPair{k, source[k], target[k]}
 		}
-		if err := fn(looks); err != nil {
+		if err := fn(current); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (l look) stale() bool {
-	return l.source.inside && !slices.EqualFunc(l.source.cells, l.target.cells, record.Value.Equal)
+// stale reports whether the target lacks the row of the source, or has other values.
+func (r rowPair) stale() bool {
+	return r.source.inFilter && !slices.EqualFunc(r.source.cells, r.target.cells, record.Value.Equal)
 }
 
-func (l look) extra() bool { return l.target.inside && !l.source.inside }
+// extra reports whether only the target has the row within the filter.
+func (r rowPair) extra() bool { return r.target.inFilter && !r.source.inFilter }
 
-// left reports whether the source still has an extra row, but outside of the filter.
-func (l look) left() bool { return l.extra() && l.source.cells != nil }
+// movedOut reports whether the source still has an extra row, but outside of the filter.
+func (r rowPair) movedOut() bool { return r.extra() && r.source.cells != nil }

@@ -17,7 +17,9 @@ var filePlace = regexp.MustCompile(`^(load )?schema: |\bline \d+: `)
 // extendNode gives the node what it lacks of the agent's tables, and returns the node's
 // definitions afterwards. It adds the node's reasons against a table to refused. Each
 // table is a request of its own, so that a refused one does not stop the others.
-func (l *layout) extendNode(ctx context.Context, cfg Config, names []Name, agent, node map[string]*definition, refused map[Name]string) (map[string]*definition, error) {
+func (l *layout) extendNode(ctx context.Context, cfg Config, names []Name,
+	agent, node map[string]*definition, refused map[Name]string,
+) (map[string]*definition, error) {
 	changed := false
 	for _, n := range names {
 		want, has := agent[n.Agent], node[n.Node]
@@ -26,9 +28,9 @@ func (l *layout) extendNode(ctx context.Context, cfg Config, names []Name, agent
 		}
 		plan, err := cfg.Node.addSchema(ctx, want.source(n.Node))
 		if r, ok := errors.AsType[*refusal](err); ok {
-			refused[n] = filePlace.ReplaceAllString(r.why, "")
+			refused[n] = filePlace.ReplaceAllString(r.reason, "")
 			if has != nil && !lacksColumn(has, want) {
-				l.notes = append(l.notes, Event{Kind: "note", Table: n.Agent, Text: "an index of Corrosion is left out: " + refused[n]})
+				l.note(n.Agent, "an index of Corrosion is left out: "+refused[n])
 			}
 			continue
 		} else if err != nil {

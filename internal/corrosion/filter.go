@@ -9,8 +9,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
-// A node that got a table through a filter lacks the rows of other regions. The way back
-// without a filter would delete those in Corrosion. So a table of that node alone remembers
+// A node that got a table through a filter lacks the rows of other regions. Copying it back
+// without a filter would delete those in Corrosion. So a local table of the node records
 // the filters.
 const createFollowed = "CREATE TABLE IF NOT EXISTS _followed (name TEXT PRIMARY KEY, filter TEXT)"
 
@@ -24,8 +24,8 @@ func recordFilters(ctx context.Context, node *Node, pairs []pair) error {
 	return nodeError(err)
 }
 
-// checkWhole refuses the way back without a filter for each table that came through one.
-func checkWhole(ctx context.Context, node *Node, pairs []pair) error {
+// checkFiltersBack refuses to copy a table back without a filter if it came through one.
+func checkFiltersBack(ctx context.Context, node *Node, pairs []pair) error {
 	if _, err := node.transact(ctx, []statement{sqlOf(createFollowed)}, true); err != nil {
 		return nodeError(err)
 	}
@@ -36,7 +36,10 @@ func checkWhole(ctx context.Context, node *Node, pairs []pair) error {
 	for _, p := range pairs {
 		for _, r := range rows {
 			if r[0].Data == p.name.Node && p.from.filter == "" {
-				err = errors.Join(err, fmt.Errorf(`table %s: the node got only some of its rows, and --to would delete the others in Corrosion: add --where "%[1]s: %s", or --where "%[1]s: true" for all rows`, p.name.Agent, r[1].Data))
+				err = errors.Join(err, fmt.Errorf(
+					`table %s: the node got only some of its rows, and --to would delete the others in Corrosion: `+
+						`add --where "%[1]s: %s", or --where "%[1]s: true" for all rows`,
+					p.name.Agent, r[1].Data))
 			}
 		}
 	}

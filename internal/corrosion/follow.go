@@ -12,16 +12,16 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 )
 
-// schemaEvery is the longest pause between two looks at the schemas. Each look also
+// schemaEvery is the longest pause between two reads of the schemas. Each read also
 // renews the lease.
 const schemaEvery = 5 * time.Second
 
-// follower runs a mirror for each table, and adapts them to the schemas.
+// follower runs a mirror for each table, and keeps that set in line with the schemas.
 type follower struct {
-	cfg     Config
-	lease   lease
-	running map[string]func() // stops a mirror and waits for it; by the identity of its pair
-	said    []Event           // about the last layout
+	cfg      Config
+	lease    lease
+	running  map[string]func() // stops a mirror and waits for it; by the identity of its pair
+	reported []Event           // the events about the last layout
 }
 
 // begin reads and checks the layout, and takes the lease.
@@ -34,12 +34,12 @@ func (f *follower) begin(ctx context.Context) (layout, error) {
 		err = f.lease.renew(ctx, l.pairs)
 	}
 	if err == nil && f.cfg.Back {
-		err = checkWhole(ctx, f.cfg.Node, l.pairs)
+		err = checkFiltersBack(ctx, f.cfg.Node, l.pairs)
 	} else if err == nil {
 		err = recordFilters(ctx, f.cfg.Node, l.pairs)
 	}
 	if err == nil {
-		f.tell(l.events())
+		f.reportNew(l.events())
 	}
 	return l, err
 }
@@ -52,14 +52,14 @@ func (l layout) events() []Event {
 	return out
 }
 
-// tell reports the events that were not among the last ones.
-func (f *follower) tell(events []Event) {
+// reportNew reports the events that the previous call did not have.
+func (f *follower) reportNew(events []Event) {
 	for _, e := range events {
-		if !slices.Contains(f.said, e) {
+		if !slices.Contains(f.reported, e) {
 			f.cfg.Report(e)
 		}
 	}
-	f.said = events
+	f.reported = events
 }
 
 // Run follows until ctx ends, and then returns nil. Both sides must answer at the
@@ -67,14 +67,14 @@ func (f *follower) tell(events []Event) {
 func Run(ctx context.Context, cfg Config) error {
 	f := &follower{cfg: cfg.withDefaults(), lease: newLease(cfg), running: map[string]func(){}}
 	defer f.lease.release(ctx)
-	defer f.adapt(ctx, nil)
+	defer f.reconcile(ctx, nil)
 	l, err := f.begin(ctx)
 	if ctx.Err() != nil {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	f.adapt(ctx, l.pairs)
+	f.reconcile(ctx, l.pairs)
 	for backoff.Wait(ctx, min(f.cfg.Every, schemaEvery)) == nil {
 		next, err := readLayout(ctx, f.cfg, !f.cfg.Back)
 		if err == nil {
@@ -84,18 +84,19 @@ func Run(ctx context.Context, cfg Config) error {
 		if errors.Is(leaseErr, errOpposite) {
 			return leaseErr
 		}
-		if err = errors.Join(err, leaseErr); err == nil {
-			f.tell(l.events())
-			f.adapt(ctx, l.pairs)
-		} else if ctx.Err() == nil && !slices.ContainsFunc(f.said, func(e Event) bool { return e.Kind == "retry" }) {
-			f.tell(append(l.events(), Event{Kind: "retry", Text: "trying again: " + err.Error()}))
+		err = errors.Join(err, leaseErr)
+		if err == nil {
+			f.reportNew(l.events())
+			f.reconcile(ctx, l.pairs)
+		} else if ctx.Err() == nil && !slices.ContainsFunc(f.reported, func(e Event) bool { return e.Kind == "retry" }) {
+			f.reportNew(append(l.events(), Event{Kind: "retry", Text: "trying again: " + err.Error()}))
 		}
 	}
 	return nil
 }
 
-// adapt stops and starts mirrors, so that exactly the given pairs have one.
-func (f *follower) adapt(ctx context.Context, pairs []pair) {
+// reconcile stops and starts mirrors, so that exactly the given pairs have one.
+func (f *follower) reconcile(ctx context.Context, pairs []pair) {
 	wanted := map[string]pair{}
 	for _, p := range pairs {
 		wanted[p.identity()] = p
@@ -132,18 +133,19 @@ func Once(ctx context.Context, cfg Config) error {
 	var keeping sync.WaitGroup
 	defer keeping.Wait()
 	defer end(nil)
-	keeping.Go(func() { f.lease.keep(ctx, l.pairs, end) })
-	refused, held := 0, 0
+	keeping.Go(func() { f.lease.keepAlive(ctx, l.pairs, end) })
+	refused, spared := 0, 0
 	for _, p := range l.pairs {
 		m := newMirror(f.cfg, p)
 		m.allowShrink = cfg.AllowShrink
 		if _, err := m.sweep(ctx); err != nil {
 			return fmt.Errorf("table %s: %w", p.name.Agent, cmp.Or(context.Cause(ctx), err))
 		}
-		refused, held = refused+len(m.refused), held+m.held
+		refused, spared = refused+len(m.refused), spared+m.spared
 	}
-	if refused+held+len(l.problems) > 0 {
-		return fmt.Errorf("the sides still differ: rows refused %d, rows not deleted %d, problems with the schema %d", refused, held, len(l.problems))
+	if refused+spared+len(l.problems) > 0 {
+		return fmt.Errorf("the sides still differ: rows refused %d, rows not deleted %d, problems with the schema %d",
+			refused, spared, len(l.problems))
 	}
 	return nil
 }

@@ -35,6 +35,10 @@ func (l *layout) problem(n Name, format string, args ...any) {
 	l.problems = append(l.problems, Problem{n.Agent, fmt.Sprintf(format, args...)})
 }
 
+func (l *layout) note(table, text string) {
+	l.notes = append(l.notes, Event{Kind: "note", Table: table, Text: text})
+}
+
 // readLayout reads both schemas and pairs their tables. If extend is set, it first
 // gives the node the tables, columns and indexes that it lacks.
 func readLayout(ctx context.Context, cfg Config, extend bool) (l layout, err error) {
@@ -67,16 +71,16 @@ func (l *layout) allNames(cfg Config, agent, node map[string]*definition) (names
 	for _, name := range slices.Sorted(maps.Keys(agent)) {
 		switch {
 		case !agent[name].replicated:
-			l.notes = append(l.notes, Event{Kind: "note", Table: name, Text: "left out, because Corrosion does not replicate it: name it in --tables to copy it"})
+			l.note(name, "left out, because Corrosion does not replicate it: name it in --tables to copy it")
 		case cfg.Back && node[name] == nil:
-			l.notes = append(l.notes, Event{Kind: "note", Table: name, Text: "left out, because Firebreak has no such table"})
+			l.note(name, "left out, because Firebreak has no such table")
 		default:
 			names = append(names, Name{name, name})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(node)) {
 		if cfg.Back && agent[name] == nil && name != "_followers" && name != "_followed" {
-			l.notes = append(l.notes, Event{Kind: "note", Table: name, Text: "left out, because Corrosion has no such table"})
+			l.note(name, "left out, because Corrosion has no such table")
 		}
 	}
 	return names
@@ -89,7 +93,8 @@ func (l *layout) match(cfg Config, n Name, agent, node *definition, refused stri
 	if cfg.Back {
 		remedy = "add it to the schema files of the side that lacks it"
 	} else if refused != "" {
-		remedy = fmt.Sprintf("Firebreak refuses Corrosion's definition (%s): put a corrected one into the node's schema files, or leave the table out with --tables", refused)
+		remedy = fmt.Sprintf("Firebreak refuses Corrosion's definition (%s): "+
+			"put a corrected one into the node's schema files, or leave the table out with --tables", refused)
 	}
 	switch {
 	case agent == nil:
@@ -99,15 +104,16 @@ func (l *layout) match(cfg Config, n Name, agent, node *definition, refused stri
 	case node == nil:
 		l.problem(n, "the node has no table %s; %s", n.Node, remedy)
 	case !sameKey(agent, node):
-		l.problem(n, "its key is (%s) in Corrosion, and (%s) or of other types in Firebreak: if these are different tables, choose another name with --tables %s=my_%[3]s",
+		l.problem(n, "its key is (%s) in Corrosion, and (%s) or of other types in Firebreak: "+
+			"if these are different tables, choose another name with --tables %s=my_%[3]s",
 			strings.Join(agent.key, ", "), strings.Join(node.key, ", "), n.Agent)
 	default:
-		p := pair{n, &table{side: cfg.Agent, definition: agent}, &table{side: cfg.Node, definition: node}}
+		p := pair{n, &table{db: cfg.Agent, definition: agent}, &table{db: cfg.Node, definition: node}}
 		if cfg.Back {
 			p.from, p.to = p.to, p.from
 		}
 		for _, c := range p.chooseColumns(agent, cfg.Where[n.Agent]) {
-			l.problem(n, "column %s is left out, because %v lacks it; %s", c, p.to.side, remedy)
+			l.problem(n, "column %s is left out, because %v lacks it; %s", c, p.to.db, remedy)
 		}
 		l.pairs = append(l.pairs, p)
 	}
@@ -159,11 +165,13 @@ func (l layout) check(ctx context.Context, cfg Config) error {
 		}
 	}
 	if len(l.pairs)+len(l.problems) == 0 {
-		errs = append(errs, errors.New("there is no table to copy: Corrosion replicates none, or with --to the node has none of them; --tables names others"))
+		errs = append(errs, errors.New("there is no table to copy: "+
+			"Corrosion replicates none, or with --to the node has none of them; --tables names others"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(cfg.Where)) {
 		if !paired(name) && !slices.ContainsFunc(l.problems, func(p Problem) bool { return p.Table == name }) {
-			errs = append(errs, fmt.Errorf("--where names the table %s, which is not among those to copy: use Corrosion's name of the table", name))
+			errs = append(errs, fmt.Errorf("--where names the table %s, which is not among those to copy: "+
+				"use Corrosion's name of the table", name))
 		}
 	}
 	for _, p := range l.pairs {
@@ -184,8 +192,8 @@ func (p pair) checkFilter(ctx context.Context) error {
 		return nil
 	}
 	for _, t := range []*table{p.from, p.to} {
-		if _, err := t.side.query(ctx, sqlOf("SELECT 1 FROM "+t.name()+" WHERE "+t.condition()+" LIMIT 0")); err != nil {
-			return fmt.Errorf("--where of table %s, in %v: %w", p.name.Agent, t.side, err)
+		if _, err := t.db.query(ctx, sqlOf("SELECT 1 FROM "+t.name()+" WHERE "+t.condition()+" LIMIT 0")); err != nil {
+			return fmt.Errorf("--where of table %s, in %v: %w", p.name.Agent, t.db, err)
 		}
 	}
 	return nil

@@ -11,32 +11,34 @@ import (
 )
 
 const (
-	// streamPatience is how long the first sweep waits for the stream to begin. If it
+	// streamWait is how long the first sweep waits for the stream to begin. If it
 	// begins later, a second sweep is necessary.
-	streamPatience = 5 * time.Second
+	streamWait = 5 * time.Second
 	// stableStream is how long a stream must last to reset the wait between attempts.
 	stableStream = 10 * time.Second
 )
 
-// mirror follows one table.
+// mirror follows one table. One goroutine reads the stream and only fills the backlog. Another
+// one empties the backlog and sweeps, and does all writes.
 type mirror struct {
 	// Set by newMirror, then constant.
 	every     time.Duration
 	backlog   *backlog
 	reconnect chan struct{} // asks for a new stream
 
-	// Owned by the goroutine that sweeps and mends.
-	mender
+	// Owned by the goroutine that sweeps and repairs.
+	repairer
 	allowShrink bool
 	swept       bool // a sweep has finished
-	rows, held  int  // as in Counts
-	lastRefused int  // as last reported
+	rows        int  // of the source, at the last sweep
+	spared      int  // extra rows that the last sweep did not delete; if positive, the next sweep deletes none either
+	lastRefused int  // number of refused rows in the last report
 }
 
 func newMirror(cfg Config, p pair) *mirror {
 	return &mirror{
 		every: cfg.Every, backlog: newBacklog(), reconnect: make(chan struct{}, 1),
-		mender: mender{pair: p, back: cfg.Back, report: cfg.Report, refused: map[key]bool{}},
+		repairer: repairer{pair: p, back: cfg.Back, report: cfg.Report, refused: map[key]bool{}},
 	}
 }
 
@@ -50,7 +52,7 @@ func (m *mirror) run(ctx context.Context) {
 	defer wg.Wait()
 	wg.Go(func() { m.listen(ctx) })
 	defer m.reportChanges()
-	timer := time.NewTimer(streamPatience)
+	timer := time.NewTimer(streamWait)
 	defer timer.Stop()
 	var silence silence
 	retry, failing := newRetry(), false
@@ -74,7 +76,7 @@ func (m *mirror) run(ctx context.Context) {
 		switch {
 		case err != nil && ctx.Err() == nil:
 			if !failing {
-				m.say("retry", "trying again: %v", err)
+				m.reportf("retry", "trying again: %v", err)
 			}
 			failing = true
 			m.backlog.askSweep() // a side may come back with other rows
@@ -82,7 +84,7 @@ func (m *mirror) run(ctx context.Context) {
 		case err == nil && failing:
 			failing = false
 			retry.Reset()
-			m.say("note", "both sides answer again")
+			m.reportf("note", "both sides answer again")
 		}
 	}
 }
@@ -90,11 +92,11 @@ func (m *mirror) run(ctx context.Context) {
 // silence is the suspicion that a stream is dead although its connection is open.
 type silence struct {
 	missed bool   // the last sweep was periodic, and changed rows
-	events uint64 // of the stream, before that sweep
+	events uint64 // count of the stream's events before that sweep
 }
 
 // sweepAndCheckStream sweeps. It asks for a new stream if the previous sweep has found
-// changes, and the stream has said nothing since.
+// changes, and the stream has sent nothing since.
 func (m *mirror) sweepAndCheckStream(ctx context.Context, s *silence, periodic bool) error {
 	events := m.backlog.events()
 	if s.missed && s.events == events {
@@ -112,7 +114,7 @@ var errSilent = errors.New("it is silent although rows have changed")
 
 // listen keeps a stream open until ctx ends.
 func (m *mirror) listen(ctx context.Context) {
-	retry, said := newRetry(), false
+	retry, reported := newRetry(), false
 	for first := true; ; first = false {
 		began, events := time.Now(), m.backlog.events()
 		err := m.listenOnce(ctx)
@@ -125,16 +127,16 @@ func (m *mirror) listen(ctx context.Context) {
 		if time.Since(began) > stableStream {
 			retry.Reset()
 		}
-		wait, news := retry.Next(), !said || m.backlog.events() != events
+		wait, worthReporting := retry.Next(), !reported || m.backlog.events() != events
 		if _, refused := errors.AsType[*refusal](err); refused {
 			wait = m.every
-			if news {
-				m.say("note", "%v does not stream its changes, so they are copied every %v (--every): %v", m.from.side, m.every, err)
+			if worthReporting {
+				m.reportf("note", "%v does not stream its changes, so they are copied every %v (--every): %v", m.from.db, m.every, err)
 			}
-		} else if news {
-			m.say("retry", "lost the changes of %v, connecting again: %v", m.from.side, err)
+		} else if worthReporting {
+			m.reportf("retry", "lost the changes of %v, connecting again: %v", m.from.db, err)
 		}
-		said = true
+		reported = true
 		if backoff.Wait(ctx, wait) != nil {
 			return
 		}
@@ -149,7 +151,7 @@ func (m *mirror) listenOnce(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ended := make(chan error, 1)
-	go func() { ended <- m.from.side.listen(ctx, m.from, m.backlog) }()
+	go func() { ended <- m.from.db.listen(ctx, m.from, m.backlog) }()
 	select {
 	case err := <-ended:
 		return err

@@ -18,24 +18,24 @@ import (
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// who names the follower in the node's logs and in the history of its schema.
-const who = "follow corrosion"
+// clientName names the follower in the node's logs and in the history of its schema.
+const clientName = "follow corrosion"
 
 // Node is a client of a region node.
 type Node struct {
-	client regionpb.RegionServiceClient
-	gate   gate
+	client  regionpb.RegionServiceClient
+	limiter limiter
 }
 
 // NewNode returns a client that waits for each answer until the timeout. The
 // connection must reconnect by itself.
 func NewNode(client regionpb.RegionServiceClient, timeout time.Duration) *Node {
-	return &Node{client, newGate(timeout)}
+	return &Node{client, newLimiter(timeout)}
 }
 
 func (n *Node) String() string { return "Firebreak" }
 
-func (n *Node) read(column string) string { return quote(column) }
+func (n *Node) selectExpr(column string) string { return quote(column) }
 
 func (n *Node) bind(s *statement, v record.Value) { s.add("?", v) }
 
@@ -46,13 +46,13 @@ func nodeError(err error) error {
 	case err == nil || !isStatus:
 		return err
 	case s.Code() == codes.InvalidArgument, s.Code() == codes.ResourceExhausted:
-		return &refusal{why: s.Message(), slow: s.Code() == codes.ResourceExhausted}
+		return &refusal{reason: s.Message(), timedOut: s.Code() == codes.ResourceExhausted}
 	}
 	return exit.With(exit.Code(err), fmt.Errorf("the Firebreak node: %s", s.Message()))
 }
 
 func (n *Node) query(ctx context.Context, s statement) (rows [][]record.Value, err error) {
-	err = n.gate.pass(ctx, func(ctx context.Context) error {
+	err = n.limiter.do(ctx, func(ctx context.Context) error {
 		stream, err := n.client.Query(ctx, &regionpb.QueryRequest{Sql: string(s.sql), Args: sqlvalue.ToRow(s.args).GetValues()})
 		for err == nil {
 			var m *regionpb.QueryResponse
@@ -72,7 +72,7 @@ func (n *Node) query(ctx context.Context, s statement) (rows [][]record.Value, e
 func (n *Node) exec(ctx context.Context, statements []statement) error {
 	_, err := n.transact(ctx, statements, false)
 	if s := status.Convert(err); s.Code() == codes.PermissionDenied { // the lease has shown that we may write
-		return &refusal{why: s.Message() + "; run a follower on each owner, with --where for its rows"}
+		return &refusal{reason: s.Message() + "; run a follower on each owner, with --where for its rows"}
 	}
 	return nodeError(err)
 }
@@ -84,7 +84,7 @@ func (n *Node) transact(ctx context.Context, statements []statement, local bool)
 	for _, s := range statements {
 		req.Statements = append(req.Statements, &regionpb.Statement{Sql: string(s.sql), Args: sqlvalue.ToRow(s.args).GetValues()})
 	}
-	err = n.gate.pass(ctx, func(ctx context.Context) error {
+	err = n.limiter.do(ctx, func(ctx context.Context) error {
 		answer, err = n.client.Exec(ctx, req)
 		return err
 	})
@@ -93,15 +93,15 @@ func (n *Node) transact(ctx context.Context, statements []statement, local bool)
 
 // addSchema adds what the region lacks of a table's definition.
 func (n *Node) addSchema(ctx context.Context, sql string) (plan *regionpb.SchemaPlan, err error) {
-	err = n.gate.pass(ctx, func(ctx context.Context) error {
-		answer, err := n.client.AddSchema(ctx, &regionpb.AddSchemaRequest{Files: []*regionpb.SchemaFile{{Sql: sql}}, Who: who})
+	err = n.limiter.do(ctx, func(ctx context.Context) error {
+		answer, err := n.client.AddSchema(ctx, &regionpb.AddSchemaRequest{Files: []*regionpb.SchemaFile{{Sql: sql}}, Who: clientName})
 		plan = answer.GetPlan()
 		return err
 	})
 	if s := status.Convert(err); s.Code() == codes.Unimplemented {
-		return nil, &refusal{why: "the node is of an older release"}
+		return nil, &refusal{reason: "the node is of an older release"}
 	} else if s.Code() == codes.FailedPrecondition {
-		return nil, &refusal{why: s.Message()}
+		return nil, &refusal{reason: s.Message()}
 	}
 	return plan, nodeError(err)
 }
@@ -116,13 +116,14 @@ func (n *Node) listen(ctx context.Context, t *table, b *backlog) error {
 	}
 	interest := &regionpb.WatchInterest{Id: 1, What: &regionpb.WatchInterest_Table{Table: schema.Lower(t.definition.name)}}
 	// Recv returns the reason if a Send fails.
-	_ = stream.Send(&regionpb.WatchRequest{Part: &regionpb.WatchRequest_Hello{Hello: &regionpb.WatchHello{Client: who}}})
+	_ = stream.Send(&regionpb.WatchRequest{Part: &regionpb.WatchRequest_Hello{Hello: &regionpb.WatchHello{Client: clientName}}})
 	_ = stream.Send(&regionpb.WatchRequest{Part: &regionpb.WatchRequest_Add{Add: interest}})
 	for synced := false; err == nil; {
 		var m *regionpb.WatchResponse
-		switch m, err = stream.Recv(); {
+		m, err = stream.Recv()
+		switch {
 		case m.GetRefused() != nil:
-			err = &refusal{why: m.GetRefused().GetReason()}
+			err = &refusal{reason: m.GetRefused().GetReason()}
 		case m.GetSnapshot() != nil:
 			synced = false
 		case m.GetSynced() != nil:
@@ -135,12 +136,12 @@ func (n *Node) listen(ctx context.Context, t *table, b *backlog) error {
 		}
 	}
 	if errors.Is(err, io.EOF) {
-		return errCut
+		return errStreamEnded
 	}
 	return nodeError(err)
 }
 
-func markRow(b *backlog, t *table, row *regionpb.WatchRow, gone bool) error {
+func markRow(b *backlog, t *table, row *regionpb.WatchRow, deleted bool) error {
 	cells := sqlvalue.FromRow(row.GetRow())
 	values := make([]record.Value, t.keys)
 	for i := range values {
@@ -150,6 +151,6 @@ func markRow(b *backlog, t *table, row *regionpb.WatchRow, gone bool) error {
 		}
 		values[i] = cells[at]
 	}
-	b.mark(keyOf(values), gone)
+	b.mark(keyOf(values), deleted)
 	return nil
 }

@@ -13,9 +13,9 @@ import (
 // maxNamed limits how many refused rows are named between two sweeps.
 const maxNamed = 100
 
-// mender writes the source's rows to the target. It belongs to one goroutine, so
+// repairer writes the source's rows to the target. It belongs to one goroutine, so
 // two writes of a row never overtake each other.
-type mender struct {
+type repairer struct {
 	pair
 	back   bool
 	report func(Event)
@@ -25,108 +25,110 @@ type mender struct {
 	named            int          // refusals that were reported since the last sweep
 }
 
-// write is the statement that mends one row.
+// write is the statement that repairs one row.
 type write struct {
 	statement
 	key     key
 	deletes bool
 }
 
-// mend makes rows of the target equal to the source's. It deletes a row that the
-// source lacks only if gone allows it: the source may have lost its disk since the
+// repair makes rows of the target equal to the source's. It deletes a row that the
+// source lacks only if mayDelete allows it: the source may have lost its disk since the
 // key was marked.
-func (m *mender) mend(ctx context.Context, looks []look, gone func(key) bool) error {
-	handOver, err := m.handsOver(ctx, looks)
+func (r *repairer) repair(ctx context.Context, current []rowPair, mayDelete func(key) bool) error {
+	keepMoved, err := r.keepsMovedRows(ctx, current)
 	if err != nil {
 		return err
 	}
 	var deletes, upserts []write
-	for _, l := range looks {
+	for _, row := range current {
 		switch {
-		case l.left() && handOver:
-			upserts = append(upserts, write{m.to.upsert(l.source.cells, true), l.key, false})
-		case l.left() || l.extra() && gone(l.key):
-			deletes = append(deletes, write{m.to.remove(l.key), l.key, true})
-		case !l.stale():
-			delete(m.refused, l.key)
-		case m.back && l.target.cells != nil && !l.target.inside:
-			m.refuse(l.key, "its row with this key is outside of --where, and so belongs to another writer: delete one of the two")
-		case m.back && hasBrokenText(l.source.cells):
-			m.refuse(l.key, "it has text that is not UTF-8: store that as a blob")
+		case row.movedOut() && keepMoved:
+			upserts = append(upserts, write{r.to.upsert(row.source.cells, true), row.key, false})
+		case row.movedOut() || row.extra() && mayDelete(row.key):
+			deletes = append(deletes, write{r.to.remove(row.key), row.key, true})
+		case !row.stale():
+			delete(r.refused, row.key)
+		case r.back && row.target.cells != nil && !row.target.inFilter:
+			r.refuse(row.key,
+				"its row with this key is outside of --where, and so belongs to another writer: delete one of the two")
+		case r.back && hasBrokenText(row.source.cells):
+			r.refuse(row.key, "it has text that is not UTF-8: store that as a blob")
 		default:
-			upserts = append(upserts, write{m.to.upsert(l.source.cells, m.back), l.key, false})
+			upserts = append(upserts, write{r.to.upsert(row.source.cells, r.back), row.key, false})
 		}
 	}
 	for batch := range batches(append(deletes, upserts...), write.size) {
-		if err := m.send(ctx, batch); err != nil {
+		if err := r.send(ctx, batch); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// handsOver reports whether rows that have left the filter stay in the target, with their
+// keepsMovedRows reports whether rows that have left the filter stay in the target, with their
 // new values. Corrosion keeps them, because they belong to another region now. A node keeps
 // them if a follower copies from it: that one would repeat a delete in Corrosion.
-func (m *mender) handsOver(ctx context.Context, looks []look) (bool, error) {
-	if m.back || !slices.ContainsFunc(looks, look.left) {
-		return m.back, nil
+func (r *repairer) keepsMovedRows(ctx context.Context, current []rowPair) (bool, error) {
+	if r.back || !slices.ContainsFunc(current, rowPair.movedOut) {
+		return r.back, nil
 	}
-	return copiedBack(ctx, m.to.side, m.name)
+	return copiedBack(ctx, r.to.db, r.name)
 }
 
 // send writes a batch. If the target refuses it, send halves it until it has found
 // the rows that are the cause.
-func (m *mender) send(ctx context.Context, batch []write) error {
+func (r *repairer) send(ctx context.Context, batch []write) error {
 	statements := make([]statement, len(batch))
 	for i, w := range batch {
 		statements[i] = w.statement
 	}
-	err := m.to.side.exec(ctx, statements)
-	r, refused := errors.AsType[*refusal](err)
-	if refused && !r.slow {
+	err := r.to.db.exec(ctx, statements)
+	cause, refused := errors.AsType[*refusal](err)
+	if refused && !cause.timedOut {
 		// A locked database refuses every transaction in the same way as a bad row.
-		if err := m.to.side.exec(ctx, []statement{sqlOf("DELETE FROM " + m.to.name() + " WHERE 0")}); err != nil {
-			return fmt.Errorf("%v takes no writes: %w", m.to.side, err)
+		if err := r.to.db.exec(ctx, []statement{sqlOf("DELETE FROM " + r.to.name() + " WHERE 0")}); err != nil {
+			return fmt.Errorf("%v takes no writes: %w", r.to.db, err)
 		}
 	}
 	switch {
 	case refused && len(batch) > 1:
-		if err := m.send(ctx, batch[:len(batch)/2]); err != nil {
+		if err := r.send(ctx, batch[:len(batch)/2]); err != nil {
 			return err
 		}
-		return m.send(ctx, batch[len(batch)/2:])
-	case refused && !r.slow:
-		m.refuse(batch[0].key, r.why)
+		return r.send(ctx, batch[len(batch)/2:])
+	case refused && !cause.timedOut:
+		r.refuse(batch[0].key, cause.reason)
 		return nil
 	case err != nil:
 		return err
 	}
 	for _, w := range batch {
-		delete(m.refused, w.key)
+		delete(r.refused, w.key)
 		if w.deletes {
-			m.deleted++
+			r.deleted++
 		} else {
-			m.written++
+			r.written++
 		}
 	}
 	return nil
 }
 
-func (m *mender) refuse(k key, why string) {
-	if m.refused[k] {
+func (r *repairer) refuse(k key, reason string) {
+	if r.refused[k] {
 		return
 	}
-	m.refused[k] = true
-	if m.named++; m.named <= maxNamed {
-		m.say("refused", "%v refuses the row %s: %s", m.to.side, KeyText(m.from.columns, k.values()), why)
-	} else if m.named == maxNamed+1 {
-		m.say("note", "more rows are refused: --compare lists them")
+	r.refused[k] = true
+	r.named++
+	if r.named <= maxNamed {
+		r.reportf("refused", "%v refuses the row %s: %s", r.to.db, KeyText(r.from.columns, k.values()), reason)
+	} else if r.named == maxNamed+1 {
+		r.reportf("note", "more rows are refused: --compare lists them")
 	}
 }
 
-func (m *mender) say(kind, format string, args ...any) {
-	m.report(Event{Kind: kind, Table: m.name.Agent, Text: fmt.Sprintf(format, args...)})
+func (r *repairer) reportf(kind, format string, args ...any) {
+	r.report(Event{Kind: kind, Table: r.name.Agent, Text: fmt.Sprintf(format, args...)})
 }
 
 // KeyText names a row for people. Columns begins with those of the key.

@@ -16,8 +16,8 @@ const (
 	progressEvery = 5 * time.Second
 )
 
-// sweep compares the whole table and mends it. It returns how many rows it has changed.
-// Marks of the stream do not wait for its end.
+// sweep compares the whole table and repairs it. It returns how many rows it has changed.
+// Between its batches, it also repairs the rows that the stream has marked.
 func (m *mirror) sweep(ctx context.Context) (changed int, err error) {
 	m.reportChanges()
 	m.named = 0
@@ -25,78 +25,80 @@ func (m *mirror) sweep(ctx context.Context) (changed int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	extra, held, err := m.guard(ctx, d)
+	extra, spared, err := m.checkDeletes(ctx, d)
 	if err != nil {
 		return 0, err
 	}
-	gone := map[key]bool{}
+	deletable := map[key]bool{}
 	for _, k := range extra {
-		gone[k] = true
+		deletable[k] = true
 	}
-	keys := m.withoutMostRefused(slices.Concat(extra, d.stale))
-	done, said, untried := 0, time.Now(), len(m.refused)-retriedRows
-	err = m.lookAt(ctx, keys, func(looks []look) error {
+	keys := m.limitRetries(slices.Concat(extra, d.stale))
+	done, reported, untried := 0, time.Now(), len(m.refused)-retriedRows
+	err = m.readRows(ctx, keys, func(current []rowPair) error {
 		before := m.written + m.deleted
-		if err := m.mend(ctx, looks, func(k key) bool { return gone[k] }); err != nil {
+		if err := m.repair(ctx, current, func(k key) bool { return deletable[k] }); err != nil {
 			return err
 		}
 		changed += m.written + m.deleted - before
-		if done += len(looks); time.Since(said) > progressEvery {
-			said = time.Now()
-			m.say("progress", "copied %d of %d rows that differ", done, len(keys))
+		done += len(current)
+		if time.Since(reported) > progressEvery {
+			reported = time.Now()
+			m.reportf("progress", "copied %d of %d rows that differ", done, len(keys))
 		}
 		return m.drain(ctx)
 	})
 	if err != nil {
 		return changed, err
 	}
-	if held > 0 && m.held == 0 {
-		m.say("held", "%v lacks %d of the %d rows that %v has, and they are not deleted: %[1]v may be on a new disk. If they are to go, run this command with --once --allow-shrink",
-			m.from.side, held, d.targetRows, m.to.side)
+	if spared > 0 && m.spared == 0 {
+		m.reportf("held", "%v lacks %d of the %d rows that %v has, and they are not deleted: "+
+			"%[1]v may be on a new disk. If they are to go, run this command with --once --allow-shrink",
+			m.from.db, spared, d.targetRows, m.to.db)
 	}
 	if waiting := len(m.refused); waiting > 0 && waiting == untried {
-		clear(m.refused) // the target took every row that was tried again, so it may take all
+		clear(m.refused) // the target accepted every retried row, so it may accept all
 		m.backlog.askSweep()
 	}
-	news := !m.swept || changed > 0 || held != m.held || len(m.refused) != m.lastRefused
-	m.rows, m.held, m.swept = d.sourceRows, held, true
-	if news {
-		m.reportCounts("swept", fmt.Sprintf("%d rows in %v; ", m.rows, m.from.side))
+	worthReporting := !m.swept || changed > 0 || spared != m.spared || len(m.refused) != m.lastRefused
+	m.rows, m.spared, m.swept = d.sourceRows, spared, true
+	if worthReporting {
+		m.reportCounts("swept", fmt.Sprintf("%d rows in %v; ", m.rows, m.from.db))
 	}
 	return changed, nil
 }
 
-// guard returns the extra rows of the target if the sweep may delete them, and
+// checkDeletes returns the extra rows of the target if the sweep may delete them, and
 // otherwise their number.
-func (m *mirror) guard(ctx context.Context, d diff) (extra []key, held int, err error) {
-	if m.allowShrink || !m.suspicious(len(d.extra), d) {
+func (m *mirror) checkDeletes(ctx context.Context, d diff) (extra []key, spared int, err error) {
+	if m.allowShrink || !m.suspectsLoss(len(d.extra), d) {
 		return d.extra, 0, nil
 	}
 	// The stream may have announced these deletes during the scan.
-	err = m.lookAt(ctx, d.extra, func(looks []look) error {
-		for _, l := range looks {
-			if l.extra() {
-				extra = append(extra, l.key)
+	err = m.readRows(ctx, d.extra, func(current []rowPair) error {
+		for _, row := range current {
+			if row.extra() {
+				extra = append(extra, row.key)
 			}
 		}
 		return m.drain(ctx)
 	})
-	if m.suspicious(len(extra), d) {
+	if m.suspectsLoss(len(extra), d) {
 		return nil, len(extra), err
 	}
 	return extra, 0, err
 }
 
-// suspicious reports whether a source that lacks n rows may have lost them: it is empty,
-// or lacks more than ten rows and a tenth. After that it stays suspicious until it lacks
+// suspectsLoss reports whether a source that lacks n rows may have lost them: it is empty,
+// or lacks more than ten rows and a tenth. The suspicion then lasts until the source lacks
 // none, because an agent on a new disk gets its rows back bit by bit.
-func (m *mirror) suspicious(n int, d diff) bool {
-	return n > 0 && (d.sourceRows == 0 || n > 10 && n > d.targetRows/10 || m.held > 0)
+func (m *mirror) suspectsLoss(n int, d diff) bool {
+	return n > 0 && (d.sourceRows == 0 || n > 10 && n > d.targetRows/10 || m.spared > 0)
 }
 
-// withoutMostRefused removes from the keys that differ all but some that the target has
-// refused before. It forgets the refusals of other keys.
-func (m *mirror) withoutMostRefused(keys []key) []key {
+// limitRetries keeps at most retriedRows of the keys that the target has refused before, and
+// all other keys. It forgets the refusals of rows that no longer differ.
+func (m *mirror) limitRetries(keys []key) []key {
 	still := map[key]bool{}
 	keys = slices.DeleteFunc(keys, func(k key) bool {
 		if m.refused[k] {
@@ -109,11 +111,11 @@ func (m *mirror) withoutMostRefused(keys []key) []key {
 	return append(keys, again[:min(len(again), retriedRows)]...)
 }
 
-// drain mends the rows that the stream has marked.
+// drain repairs the rows that the stream has marked.
 func (m *mirror) drain(ctx context.Context) error {
 	marks := m.backlog.takeMarks()
-	err := m.lookAt(ctx, slices.Sorted(maps.Keys(marks)), func(looks []look) error {
-		return m.mend(ctx, looks, func(k key) bool { return marks[k] })
+	err := m.readRows(ctx, slices.Sorted(maps.Keys(marks)), func(current []rowPair) error {
+		return m.repair(ctx, current, func(k key) bool { return marks[k] })
 	})
 	if err != nil {
 		m.backlog.putBack(marks)
@@ -129,8 +131,8 @@ func (m *mirror) reportChanges() {
 }
 
 func (m *mirror) reportCounts(kind, text string) {
-	c := &Counts{Rows: m.rows, Written: m.written, Deleted: m.deleted, Refused: len(m.refused), Held: m.held}
-	text += fmt.Sprintf("wrote %d and deleted %d in %v", c.Written, c.Deleted, m.to.side)
+	c := &Counts{Rows: m.rows, Written: m.written, Deleted: m.deleted, Refused: len(m.refused), Held: m.spared}
+	text += fmt.Sprintf("wrote %d and deleted %d in %v", c.Written, c.Deleted, m.to.db)
 	if c.Refused > 0 {
 		text += fmt.Sprintf("; %d refused", c.Refused)
 	}

@@ -28,7 +28,7 @@ func mockTable(t *testing.T, rows int) (*corrosiontest.Agent, *table) {
 	if err != nil || len(all) != 1 {
 		t.Fatalf("%v, %v", all, err)
 	}
-	return mock, &table{side: a, definition: all["services"], columns: []string{"node", "id", "region"}, keys: 2}
+	return mock, &table{db: a, definition: all["services"], columns: []string{"node", "id", "region"}, keys: 2}
 }
 
 func fill(mock *corrosiontest.Agent, rows int) {
@@ -39,11 +39,11 @@ func TestSweepWaitsWhileASourceGetsItsRowsBack(t *testing.T) {
 	source, from := mockTable(t, 0)
 	_, to := mockTable(t, 200)
 	m := newMirror(Config{}.withDefaults(), pair{from: from, to: to})
-	for _, step := range []struct{ rows, held int }{{0, 200}, {100, 100}, {100, 100}, {190, 10}, {195, 5}, {195, 5}, {200, 0}} {
+	for _, step := range []struct{ rows, spared int }{{0, 200}, {100, 100}, {100, 100}, {190, 10}, {195, 5}, {195, 5}, {200, 0}} {
 		fill(source, step.rows)
 		changed, err := m.sweep(t.Context())
-		if err != nil || m.held != step.held || changed+m.held != 200-step.rows {
-			t.Errorf("with %d rows: %d held, %d changed, %v; want %d held", step.rows, m.held, changed, err, step.held)
+		if err != nil || m.spared != step.spared || changed+m.spared != 200-step.rows {
+			t.Errorf("with %d rows: %d held, %d changed, %v; want %d held", step.rows, m.spared, changed, err, step.spared)
 		}
 	}
 }
@@ -64,20 +64,20 @@ func TestOnlyAnAnnouncedDeleteRemovesAMarkedRow(t *testing.T) {
 func TestStatementsSpareARowOutsideOfTheFilter(t *testing.T) {
 	mock, to := mockTable(t, 1)
 	to.filter = "region = 'ams' OR region = 'fra'"
-	err := to.side.exec(t.Context(), []statement{to.upsert(values("n", 1, "ams"), true), to.remove(keyOf(values("n", 1)))})
+	err := to.db.exec(t.Context(), []statement{to.upsert(values("n", 1, "ams"), true), to.remove(keyOf(values("n", 1)))})
 	if left := fmt.Sprint(mock.Rows("SELECT region FROM services")); err != nil || left != `[["iad"]]` {
 		t.Errorf("%s are left, %v", left, err)
 	}
 }
 
-// explaining is a side that records the plan of each query.
+// explaining is a database that records the plan of each query.
 type explaining struct {
-	side
+	database
 	plan *string
 }
 
 func (e explaining) query(ctx context.Context, s statement) ([][]record.Value, error) {
-	rows, err := e.side.query(ctx, sqlOf("EXPLAIN QUERY PLAN "+string(s.sql), s.args...))
+	rows, err := e.database.query(ctx, sqlOf("EXPLAIN QUERY PLAN "+string(s.sql), s.args...))
 	*e.plan = fmt.Sprint(rows)
 	return nil, err
 }
@@ -85,7 +85,7 @@ func (e explaining) query(ctx context.Context, s statement) ([][]record.Value, e
 func TestLookupUsesTheWholeKey(t *testing.T) {
 	_, table := mockTable(t, 1)
 	var plan string
-	table.side, table.filter = explaining{table.side, &plan}, "region = 'iad'"
+	table.db, table.filter = explaining{table.db, &plan}, "region = 'iad'"
 	if _, err := table.lookup(t.Context(), []key{keyOf(values("a", 1)), keyOf(values("b", 2))}); err != nil || !strings.Contains(plan, "(node=? AND id=?)") {
 		t.Errorf("%s, %v", plan, err)
 	}
@@ -106,24 +106,24 @@ func FuzzDefinition(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, sql string) { parseDefinition("t", sql).source("u") })
 }
 
-// refusing is a side that refuses the transactions for which refuses returns true.
+// refusing is a database that refuses the transactions for which refuses returns true.
 type refusing struct {
-	side
+	database
 	refuses func([]statement) bool
 }
 
 func (r refusing) exec(ctx context.Context, statements []statement) error {
 	if r.refuses(statements) {
-		return &refusal{why: "not now"}
+		return &refusal{reason: "not now"}
 	}
-	return r.side.exec(ctx, statements)
+	return r.database.exec(ctx, statements)
 }
 
 func TestATargetThatTakesNoWritesRefusesNoRow(t *testing.T) {
 	_, from := mockTable(t, 50)
 	_, to := mockTable(t, 0)
 	requests := 0
-	to.side = refusing{to.side, func([]statement) bool { requests++; return true }}
+	to.db = refusing{to.db, func([]statement) bool { requests++; return true }}
 	m := newMirror(Config{}.withDefaults(), pair{from: from, to: to})
 	if _, err := m.sweep(t.Context()); err == nil || len(m.refused) > 0 || requests > 2 {
 		t.Errorf("%d rows are refused after %d requests, %v", len(m.refused), requests, err)
@@ -134,7 +134,7 @@ func TestAllRefusedRowsFollowOnceTheTargetTakesSome(t *testing.T) {
 	_, from := mockTable(t, 3*retriedRows)
 	target, to := mockTable(t, 0)
 	full := true
-	to.side = refusing{to.side, func(s []statement) bool { return full && len(s[0].args) > 0 }}
+	to.db = refusing{to.db, func(s []statement) bool { return full && len(s[0].args) > 0 }}
 	m := newMirror(Config{}.withDefaults(), pair{from: from, to: to})
 	if _, err := m.sweep(t.Context()); err != nil || len(m.refused) != 3*retriedRows {
 		t.Fatalf("%d rows are refused, %v", len(m.refused), err)

@@ -34,7 +34,7 @@ func (k key) values() (out []record.Value) {
 
 // table is a table of one side, and makes its statements. Immutable.
 type table struct {
-	side       side
+	db         database
 	definition *definition
 	columns    []string // that are copied; the key comes first
 	keys       int      // columns of the key
@@ -66,7 +66,7 @@ func (t *table) condition() string {
 func (t *table) results() string {
 	out := quoteAll(t.columns[:t.keys])
 	for _, c := range t.columns[t.keys:] {
-		out += ", " + t.side.read(c)
+		out += ", " + t.db.selectExpr(c)
 	}
 	return out
 }
@@ -78,16 +78,16 @@ func (t *table) addList(s *statement, values []record.Value) {
 		if i > 0 {
 			s.add(", ")
 		}
-		t.side.bind(s, v)
+		t.db.bind(s, v)
 	}
 	s.add(")")
 }
 
 // query runs a SELECT whose rows must have width cells.
 func (t *table) query(ctx context.Context, s statement, width int) ([][]record.Value, error) {
-	rows, err := t.side.query(ctx, s)
+	rows, err := t.db.query(ctx, s)
 	if slices.ContainsFunc(rows, func(r []record.Value) bool { return len(r) != width }) {
-		return nil, fmt.Errorf("a row from %v does not have %d cells", t.side, width)
+		return nil, fmt.Errorf("a row from %v does not have %d cells", t.db, width)
 	}
 	return rows, err
 }
@@ -123,14 +123,14 @@ func (t *table) scan(ctx context.Context, fn func([][]record.Value) error) error
 	}
 }
 
-// found is the result of a lookup for one key. The zero value means no row.
-type found struct {
-	cells  []record.Value
-	inside bool // the row passes the filter
+// storedRow is the result of a lookup for one key. The zero value means no row.
+type storedRow struct {
+	cells    []record.Value
+	inFilter bool // the row passes the filter
 }
 
 // lookup reads the rows with the given keys, also those outside of the filter.
-func (t *table) lookup(ctx context.Context, keys []key) (map[key]found, error) {
+func (t *table) lookup(ctx context.Context, keys []key) (map[key]storedRow, error) {
 	// With a plain VALUES list, older versions of SQLite read the whole table.
 	s := sqlOf(fmt.Sprintf("SELECT %s, CASE WHEN %s THEN 1 ELSE 0 END FROM %s WHERE (%s) IN (SELECT * FROM (VALUES ",
 		t.results(), t.condition(), t.name(), quoteAll(t.columns[:t.keys])))
@@ -142,9 +142,9 @@ func (t *table) lookup(ctx context.Context, keys []key) (map[key]found, error) {
 	}
 	s.add("))")
 	rows, err := t.query(ctx, s, len(t.columns)+1)
-	out := make(map[key]found, len(rows))
+	out := make(map[key]storedRow, len(rows))
 	for _, r := range rows {
-		out[keyOf(r[:t.keys])] = found{r[:len(t.columns)], r[len(t.columns)].Int == 1}
+		out[keyOf(r[:t.keys])] = storedRow{r[:len(t.columns)], r[len(t.columns)].Int == 1}
 	}
 	return out, err
 }

@@ -87,50 +87,50 @@ func followCommand(e *env) *cobra.Command {
 	return group
 }
 
-func (in followFlags) checkMode(c *cobra.Command) error {
+func (f followFlags) checkMode(c *cobra.Command) error {
 	changed := c.Flags().Changed
 	switch {
-	case in.compare && (changed("once") || changed("allow-shrink")):
+	case f.compare && (changed("once") || changed("allow-shrink")):
 		return errors.New("--compare writes nothing: leave out --once and --allow-shrink")
-	case !in.once && changed("allow-shrink"):
+	case !f.once && changed("allow-shrink"):
 		return errors.New("--allow-shrink would apply at every restart: add --once, or leave it out")
-	case !in.compare && (changed("grace") || changed("for") || changed("limit")):
+	case !f.compare && (changed("grace") || changed("for") || changed("limit")):
 		return errors.New("--grace, --for and --limit belong to --compare: add it, or leave them out")
 	}
 	return nil
 }
 
 // fill sets the fields of cfg that need parsing or files.
-func (in followFlags) fill(cfg *corrosion.Config, timeout time.Duration) (err error) {
-	if (in.from == "") == (in.to == "") {
+func (f followFlags) fill(cfg *corrosion.Config, timeout time.Duration) (err error) {
+	if (f.from == "") == (f.to == "") {
 		return errors.New("give one direction: --from URL copies from Corrosion, --to URL to it")
 	}
-	cfg.Back = in.to != ""
-	agent := corrosion.AgentConfig{URL: cmp.Or(in.from, in.to), Timeout: timeout}
-	if in.tokenFile != "" {
-		text, err := textfile.Read(in.tokenFile)
+	cfg.Back = f.to != ""
+	agent := corrosion.AgentConfig{URL: cmp.Or(f.from, f.to), Timeout: timeout}
+	if f.tokenFile != "" {
+		text, err := textfile.Read(f.tokenFile)
 		if err != nil {
 			return fmt.Errorf("--token-file: %w", err)
 		}
 		agent.Token = strings.TrimSpace(text)
 		if agent.Token == "" || strings.ContainsFunc(agent.Token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-			return fmt.Errorf("--token-file: %s must hold the token and nothing else", in.tokenFile)
+			return fmt.Errorf("--token-file: %s must hold the token and nothing else", f.tokenFile)
 		}
 	}
-	if in.caFile != "" {
-		pem, err := os.ReadFile(in.caFile)
+	if f.caFile != "" {
+		pem, err := os.ReadFile(f.caFile)
 		if err != nil {
 			return fmt.Errorf("--corrosion-ca: %w", err)
 		}
 		agent.Roots = x509.NewCertPool()
 		if !agent.Roots.AppendCertsFromPEM(pem) {
-			return fmt.Errorf("--corrosion-ca: %s holds no certificate in PEM format", in.caFile)
+			return fmt.Errorf("--corrosion-ca: %s holds no certificate in PEM format", f.caFile)
 		}
 	}
 	var errs [3]error
 	cfg.Agent, errs[0] = corrosion.NewAgent(agent)
-	cfg.Tables, errs[1] = corrosion.ParseNames(in.tables)
-	cfg.Where, errs[2] = corrosion.ParseFilters(in.where)
+	cfg.Tables, errs[1] = corrosion.ParseNames(f.tables)
+	cfg.Where, errs[2] = corrosion.ParseFilters(f.where)
 	return errors.Join(errs[:]...)
 }
 
