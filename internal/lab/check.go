@@ -129,7 +129,7 @@ type Look struct {
 	Apps  []fleet.App // to look up, sorted
 	Truth Snapshot
 
-	held map[Listing]bool // apps whose withdrawal a brake holds
+	braked map[Listing]bool // apps whose withdrawal a brake holds
 }
 
 // seen is the answer to a question about something, mostly a node's, or why there is none.

@@ -28,7 +28,7 @@ func newLook(t *testing.T) *Look {
 	t.Helper()
 	return &Look{
 		World: planned{plan: plan(t, Spec{Regions: []fleet.Region{"iad", "ams"}, Workers: 1, Globals: 1, Routers: 1})},
-		Truth: machines(), held: map[Listing]bool{},
+		Truth: machines(), braked: map[Listing]bool{},
 	}
 }
 
@@ -94,11 +94,11 @@ func TestADirectoryMustHaveTheClassOfEveryAppAndFreshRegions(t *testing.T) {
 		{"extra", func(_ *Look, d *Directory) { d.Classes[Listing{"ams", "old"}] = 1 }, []string{"class of old in ams: 1, want 0"}},
 		{"held", func(l *Look, d *Directory) {
 			d.Classes[Listing{"ams", "old"}] = 1
-			l.held[Listing{"ams", "old"}] = true
+			l.braked[Listing{"ams", "old"}] = true
 		}, nil},
 		{"held is no excuse for a wrong class", func(l *Look, d *Directory) {
 			d.Classes[Listing{"iad", "web"}] = 2
-			l.held[Listing{"iad", "web"}] = true
+			l.braked[Listing{"iad", "web"}] = true
 		}, []string{"class of web in iad"}},
 		{"unknown region", func(_ *Look, d *Directory) { delete(d.Confirmed, "ams") }, []string{"region ams is not listed"}},
 		{"old", func(_ *Look, d *Directory) { d.Confirmed["iad"] = 16 * time.Second }, []string{"region iad was confirmed 16000 ms ago"}},
@@ -132,12 +132,12 @@ func TestALookupMustFindTheRegionsOfTheTruth(t *testing.T) {
 		{"true", Found{Regions: []fleet.Region{"ams", "iad"}, Complete: true}, nil},
 		{"missing", Found{Regions: []fleet.Region{"ams"}, Complete: true}, []string{"region iad: 0, want 1"}},
 		{"extra", Found{Regions: []fleet.Region{"ams", "iad", "nrt"}, Complete: true}, []string{"region nrt: 1, want 0"}},
-		{"extra while its withdrawal is held", Found{Regions: []fleet.Region{"ams", "iad", "lhr"}, Held: []fleet.Region{"lhr"}, Complete: true}, nil},
+		{"extra while its withdrawal is held", Found{Regions: []fleet.Region{"ams", "iad", "lhr"}, Braked: []fleet.Region{"lhr"}, Complete: true}, nil},
 		{"incomplete", Found{Regions: []fleet.Region{"ams", "iad"}}, []string{"is not complete"}},
-		{"held by nobody", Found{Regions: []fleet.Region{"ams", "iad"}, Held: []fleet.Region{"nrt"}, Complete: true}, []string{"region nrt is held"}},
+		{"held by nobody", Found{Regions: []fleet.Region{"ams", "iad"}, Braked: []fleet.Region{"nrt"}, Complete: true}, []string{"region nrt is held"}},
 	} {
 		l := newLook(t)
-		l.held[Listing{"lhr", "web"}] = true
+		l.braked[Listing{"lhr", "web"}] = true
 		expect(t, c.name, NewCheck("lookup", l.foundDiffers("web", l.Truth.Edges()["web"], c.found), ""), c.words...)
 	}
 }

@@ -20,18 +20,18 @@ const fresh = 15 * time.Second
 // all global nodes with each other.
 func (l *Look) directories(ctx context.Context) []Check {
 	all := ask(ctx, l.World.Plan().Of(Global), l.World.Directory)
-	l.held = map[Listing]bool{}
+	l.braked = map[Listing]bool{}
 	for _, d := range all {
-		maps.Copy(l.held, d.view.Held)
+		maps.Copy(l.braked, d.view.Braked)
 	}
 	pairs := 0
 	for _, regions := range l.Truth.Edges() {
 		pairs += len(regions)
 	}
 	good := fmt.Sprintf("%d apps, %d (app, region) pairs, every region confirmed", len(l.Truth.Apps()), pairs)
-	if len(l.held) > 0 {
+	if len(l.braked) > 0 {
 		var list []string
-		for h := range l.held {
+		for h := range l.braked {
 			list = append(list, string(h.Region)+"/"+string(h.App))
 		}
 		slices.Sort(list)
@@ -59,7 +59,7 @@ func (l *Look) directoryDiffers(d Directory) (differs []string) {
 	}
 	for at, class := range d.Classes {
 		key := string(at.App) + " in " + string(at.Region)
-		if want[key] > 0 || !l.held[at] { // a brake may hold the withdrawal
+		if want[key] > 0 || !l.braked[at] { // a brake may hold the withdrawal
 			got[key] = int(class)
 		}
 	}
@@ -148,7 +148,7 @@ func (l *Look) foundDiffers(app fleet.App, runs map[fleet.Region]int, found Foun
 		want[r] = 1
 	}
 	for _, r := range found.Regions {
-		if want[r] > 0 || !l.held[Listing{r, app}] {
+		if want[r] > 0 || !l.braked[Listing{r, app}] {
 			got[r]++
 		}
 	}
@@ -158,18 +158,18 @@ func (l *Look) foundDiffers(app fleet.App, runs map[fleet.Region]int, found Foun
 	if !found.Complete {
 		differs = append(differs, "the answer is not complete")
 	}
-	for _, r := range found.Held {
-		if !l.held[Listing{r, app}] {
+	for _, r := range found.Braked {
+		if !l.braked[Listing{r, app}] {
 			differs = append(differs, fmt.Sprintf("region %s is held, and no global node says so", r))
 		}
 	}
 	return differs
 }
 
-// IsHeld reports whether a brake holds a withdrawal of an app. Answers about the app are
+// IsBraked reports whether a brake holds a withdrawal of an app. Answers about the app are
 // incomplete then.
-func (l *Look) IsHeld(app fleet.App) bool {
-	for h := range l.held {
+func (l *Look) IsBraked(app fleet.App) bool {
+	for h := range l.braked {
 		if h.App == app {
 			return true
 		}

@@ -43,13 +43,13 @@ func (f *Faults) poison(ctx context.Context, in injection) error {
 		if n == nodes[0] {
 			continue
 		}
-		held, ends, err := f.awaitWithheld(ctx, n, bad, before, after)
+		withheld, ends, err := f.awaitWithheld(ctx, n, bad, before, after)
 		if err != nil {
 			return fmt.Errorf("poison: node %s: %w", nameOf(n), err)
 		}
 		in.say(fmt.Sprintf("%s ended %d times, shows the rows beside it, and withholds %s %s (%s): "+
 			"firebreak withheld release %s --node %v",
-			nameOf(n), ends, held.Table, held.Key, held.Reason, held.Hash, n))
+			nameOf(n), ends, withheld.Table, withheld.Key, withheld.Reason, withheld.Hash, n))
 	}
 	return nil
 }
@@ -58,16 +58,16 @@ func (f *Faults) poison(ctx context.Context, in injection) error {
 // others, and returns this record.
 func (f *Faults) awaitWithheld(
 	ctx context.Context, n Node, bad fleet.MachineID, others ...fleet.MachineID,
-) (held Held, ends int, err error) {
+) (withheld Withheld, ends int, err error) {
 	w := f.cfg.World
 	for until := w.Now().Add(awaitWithin); ; {
 		if slices.Contains(w.Down(), n) {
 			ends++
 			if ends > maxEnds {
-				return held, ends, fmt.Errorf("it ended %d times: a crash loop", ends)
+				return withheld, ends, fmt.Errorf("it ended %d times: a crash loop", ends)
 			}
 			if err := w.Start(ctx, n); err != nil {
-				return held, ends, err
+				return withheld, ends, err
 			}
 		}
 		view, err := w.Look(ctx, n)
@@ -75,14 +75,14 @@ func (f *Faults) awaitWithheld(
 			return slices.ContainsFunc(view.Machines, func(m Machine) bool { return m.ID == id })
 		}
 		if err == nil && !slices.ContainsFunc(others, func(id fleet.MachineID) bool { return !shows(id) }) {
-			var all []Held
+			var all []Withheld
 			all, err = w.Withheld(ctx, n)
-			if i := slices.IndexFunc(all, func(h Held) bool { return strings.Contains(h.Key, string(bad)) }); i >= 0 {
+			if i := slices.IndexFunc(all, func(h Withheld) bool { return strings.Contains(h.Key, string(bad)) }); i >= 0 {
 				return all[i], ends, nil
 			}
 		}
 		if stop := w.Wait(ctx, awaitEvery); stop != nil || w.Now().After(until) {
-			return held, ends, fmt.Errorf("it does not withhold %s and show the rows beside it: %w",
+			return withheld, ends, fmt.Errorf("it does not withhold %s and show the rows beside it: %w",
 				bad, errors.Join(err, stop, errTooLong))
 		}
 	}
@@ -103,7 +103,7 @@ func (f *Faults) repair(ctx context.Context) error {
 	f.mu.Lock()
 	for _, one := range f.faults {
 		if one.healed.IsZero() && one.Command.Kind == Poison {
-			one.held = during
+			one.withheld = during
 		}
 	}
 	f.mu.Unlock()
@@ -117,7 +117,7 @@ func (f *Faults) release(ctx context.Context, say func(string)) error {
 	}
 	w, released := f.cfg.World, 0
 	for _, n := range w.Plan().Of(Region) {
-		var all []Held
+		var all []Withheld
 		err := f.await(ctx, func() (err error) {
 			all, err = w.Withheld(ctx, n)
 			return err

@@ -22,11 +22,11 @@ type bug struct {
 func (w *world) Break() error  { w.bug.broken = true; return nil }
 func (w *world) Repair() error { w.bug.broken = false; return nil }
 
-func (w *world) Withheld(_ context.Context, n Node) ([]Held, error) {
+func (w *world) Withheld(_ context.Context, n Node) ([]Withheld, error) {
 	if n.String() != "iad/iad-2" || slices.Contains(w.bug.released, n.String()) {
 		return nil, nil
 	}
-	return []Held{
+	return []Withheld{
 		{Key: "\"iad-1\", \"poison-1\"", Hash: "abc", Reason: string(store.ReasonCrash)},
 		{Key: "\"iad-1\", \"other\"", Hash: "def", Reason: string(store.ReasonConstraint)},
 	}, nil
@@ -65,7 +65,7 @@ func TestANodeThatAPoisonedRowEndsIsStartedUntilItWithholdsIt(t *testing.T) {
 		t.Errorf("after heal: %+v, machines %v", w.bug, w.workers.truth.Snapshot())
 	}
 	v := w.Judge(t.Context(), w.faults[0].began)[0]
-	if v.Held != 1 || !slices.Equal(v.Touched, []fleet.Region{"iad"}) {
+	if v.Withholding != 1 || !slices.Equal(v.Touched, []fleet.Region{"iad"}) {
 		t.Errorf("verdict %+v", v)
 	}
 }

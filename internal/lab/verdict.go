@@ -14,14 +14,14 @@ import (
 
 // Fault is one that was injected.
 type Fault struct {
-	Command Command
-	regions []fleet.Region // that it may affect
-	tiers   []Role         // that it may affect: Global and Router
-	began   time.Time
-	over    time.Time // when an upgrade ended; zero before, and for other faults
-	healed  time.Time // zero while it lasts
-	before  Sample
-	held    map[string]int64 // of a poisoned row: records that nodes withheld before it was released, by nameOf
+	Command  Command
+	regions  []fleet.Region // that it may affect
+	tiers    []Role         // that it may affect: Global and Router
+	began    time.Time
+	over     time.Time // when an upgrade ended; zero before, and for other faults
+	healed   time.Time // zero while it lasts
+	before   Sample
+	withheld map[string]int64 // of a poisoned row: records that nodes withheld before it was released, by nameOf
 
 	edgesLost int // of a row that poisons edges: those that hung or had crashed at the heal
 
@@ -151,18 +151,18 @@ func (f *Fault) delays(r fleet.Region) bool {
 // Verdict is what one fault has done, up to the next fault after its heal.
 // The keys are a contract: docs/reference/dev-report.md.
 type Verdict struct {
-	Fault   string                 `json:"fault"`
-	Began   float64                `json:"began_s"`  // since Start
-	Healed  float64                `json:"healed_s"` // likewise
-	Scope   []string               `json:"scope"`    // regions that may be affected; also "globals", "routers" and "edges"
-	Touched []fleet.Region         `json:"touched"`  // regions with effects that traffic does not explain
-	Regions map[fleet.Region]Count `json:"regions"`
-	Nodes   int                    `json:"nodes_touched"`     // region nodes that took rows of the faulted workers, or ended
-	Written int64                  `json:"rows_written"`      // those rows, over all nodes
-	Held    int                    `json:"nodes_withholding"` // region nodes that have withheld a record since it began
-	Edges   int                    `json:"edges_lost"`        // edges that hung or had crashed at the heal
-	OK      bool                   `json:"ok"`
-	Detail  string                 `json:"detail"`
+	Fault       string                 `json:"fault"`
+	Began       float64                `json:"began_s"`  // since Start
+	Healed      float64                `json:"healed_s"` // likewise
+	Scope       []string               `json:"scope"`    // regions that may be affected; also "globals", "routers" and "edges"
+	Touched     []fleet.Region         `json:"touched"`  // regions with effects that traffic does not explain
+	Regions     map[fleet.Region]Count `json:"regions"`
+	Nodes       int                    `json:"nodes_touched"`     // region nodes that took rows of the faulted workers, or ended
+	Written     int64                  `json:"rows_written"`      // those rows, over all nodes
+	Withholding int                    `json:"nodes_withholding"` // region nodes that have withheld a record since it began
+	Edges       int                    `json:"edges_lost"`        // edges that hung or had crashed at the heal
+	OK          bool                   `json:"ok"`
+	Detail      string                 `json:"detail"`
 }
 
 // Judge returns a verdict on each fault. Times in verdicts count from start. No command may
@@ -213,9 +213,9 @@ func judge(p Plan, f *Fault, all []*Fault, until Sample) Verdict {
 	}
 	for _, n := range p.Of(Region) {
 		c := until.Nodes[nameOf(n)].since(f.before.Nodes[nameOf(n)])
-		c.Withheld = max(c.Withheld, f.held[nameOf(n)])
+		c.Withheld = max(c.Withheld, f.withheld[nameOf(n)])
 		if c.Withheld > 0 {
-			v.Held++
+			v.Withholding++
 		}
 		rows := int64(0)
 		for owner, k := range c.Owners {

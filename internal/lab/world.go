@@ -79,12 +79,12 @@ type Health = regionv1.HealthStatus
 type Program interface {
 	Break() error
 	Repair() error
-	Withheld(ctx context.Context, n Node) ([]Held, error) // records that a node does not show
+	Withheld(ctx context.Context, n Node) ([]Withheld, error) // records that a node does not show
 	Release(ctx context.Context, n Node, hash string) error
 }
 
-// Held is a record that a node has received and does not show.
-type Held struct{ Table, Key, Hash, Reason string }
+// Withheld is a record that a node has received and does not show.
+type Withheld struct{ Table, Key, Hash, Reason string }
 
 // Views are what the nodes show to their users.
 type Views interface {
@@ -118,7 +118,7 @@ type Listing struct {
 // Directory is what a global node knows of the regions.
 type Directory struct {
 	Classes   map[Listing]presence.Class     // how many machines, about
-	Held      map[Listing]bool               // withdrawals that the brake holds
+	Braked    map[Listing]bool               // withdrawals that the brake holds
 	Confirmed map[fleet.Region]time.Duration // age of each region's last confirmation; negative if there was none
 	Lanes     map[fleet.Region]View          // without machines
 }
@@ -126,8 +126,8 @@ type Directory struct {
 // Found is the answer to a lookup.
 type Found struct {
 	Regions  []fleet.Region // that run the app
-	Held     []fleet.Region // of which the brake holds the withdrawal of the app
-	Complete bool           // but for Held, every region was covered
+	Braked   []fleet.Region // of which the brake holds the withdrawal of the app
+	Complete bool           // but for Braked, every region was covered
 }
 
 // Clock is the time of a world: real or virtual.

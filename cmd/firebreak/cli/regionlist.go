@@ -22,7 +22,7 @@ type listedRegion struct {
 	Apps           uint64   `json:"apps"`
 	Gateways       []string `json:"gateways"`
 	ConfirmedAgeMS int64    `json:"confirmed_age_ms"` // since the last report or confirmation; negative: never
-	Held           []string `json:"held"`             // apps whose withdrawal the brake holds back
+	Braked         []string `json:"held"`             // apps whose withdrawal the brake holds back
 	DrainedUntil   int64    `json:"drained_until_unix_ms"`
 	ReleasedUntil  int64    `json:"released_until_unix_ms"`
 }
@@ -52,7 +52,7 @@ func printRegions(p *printer, regions []*globalpb.RegionInfo) error {
 		l := listedRegion{
 			Region: r.GetRegion(), Generation: wire.GenerationText(r.GetGeneration()),
 			Locality: r.GetRecord().GetLocality(), Apps: r.GetApps(), Gateways: []string{},
-			ConfirmedAgeMS: r.GetConfirmedAgeMs(), Held: append([]string{}, r.GetHeld()...),
+			ConfirmedAgeMS: r.GetConfirmedAgeMs(), Braked: append([]string{}, r.GetHeld()...),
 			DrainedUntil: r.GetDrainedUntilUnixMs(), ReleasedUntil: r.GetReleasedUntilUnixMs(),
 		}
 		for _, g := range r.GetRecord().GetGateways() {
@@ -75,7 +75,7 @@ func (l listedRegion) confirmed() string {
 
 func (l listedRegion) note() string {
 	var notes []string
-	if n := len(l.Held); n > 0 {
+	if n := len(l.Braked); n > 0 {
 		notes = append(notes, fmt.Sprintf("withdrawals held: %d", n))
 	}
 	if l.DrainedUntil > 0 {

@@ -35,7 +35,7 @@ func CheckCatalog(l *lab.Look, check string, from Catalog) lab.Check {
 		if d := want[app].Diff(got); d != "" {
 			differs = append(differs, fmt.Sprintf("app %s: %s", app, d))
 		}
-		if !view.Complete && view.Idle == 0 && !l.IsHeld(app) {
+		if !view.Complete && view.Idle == 0 && !l.IsBraked(app) {
 			differs = append(differs, fmt.Sprintf("app %s is not complete", app))
 		}
 	}

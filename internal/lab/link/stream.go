@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	maxHeld    = 1 << 20                // bytes that a connection takes before a Write waits
-	retransmit = 200 * time.Millisecond // what a lost segment costs
+	maxBuffered = 1 << 20                // bytes that a connection takes before a Write waits
+	retransmit  = 200 * time.Millisecond // what a lost segment costs
 )
 
 // stream is one end of a TCP connection. What is written is held until it is due.
@@ -37,7 +37,7 @@ func (s *stream) Close() error {
 // Write sends b, or holds it if the link is not perfect. It waits while too much is held.
 func (s *stream) Write(b []byte) (int, error) {
 	s.mu.Lock()
-	for s.err == nil && s.size >= maxHeld {
+	for s.err == nil && s.size >= maxBuffered {
 		s.sent.Wait()
 	}
 	if s.err != nil {

@@ -89,14 +89,14 @@ func (c *Client) Router(n lab.Node) routerv1.RouterServiceClient {
 }
 
 // Withheld returns the records that a region node has received and does not show.
-func (c *Client) Withheld(ctx context.Context, n lab.Node) ([]lab.Held, error) {
+func (c *Client) Withheld(ctx context.Context, n lab.Node) ([]lab.Withheld, error) {
 	stream, err := adminv1.NewAdminServiceClient(c.Conn(n)).ListWithheld(ctx, &adminv1.ListWithheldRequest{})
-	var out []lab.Held
+	var out []lab.Withheld
 	for err == nil {
 		var m *adminv1.ListWithheldResponse
 		m, err = stream.Recv()
 		for _, r := range m.GetRecords() {
-			out = append(out, lab.Held{Table: r.Table, Key: r.Key, Hash: r.Hash, Reason: r.Reason})
+			out = append(out, lab.Withheld{Table: r.Table, Key: r.Key, Hash: r.Hash, Reason: r.Reason})
 		}
 	}
 	if !errors.Is(err, io.EOF) {

@@ -66,7 +66,7 @@ func (c *Client) look(ctx context.Context, n lab.Node, each func(lab.Machine, st
 // snapshot of a watch.
 func (c *Client) Directory(ctx context.Context, n lab.Node) (lab.Directory, error) {
 	d := lab.Directory{
-		Classes: map[lab.Listing]presence.Class{}, Held: map[lab.Listing]bool{},
+		Classes: map[lab.Listing]presence.Class{}, Braked: map[lab.Listing]bool{},
 		Confirmed: map[fleet.Region]time.Duration{}, Lanes: map[fleet.Region]lab.View{},
 	}
 	client := c.Global(n)
@@ -78,7 +78,7 @@ func (c *Client) Directory(ctx context.Context, n lab.Node) (lab.Directory, erro
 		r := fleet.Region(info.Region)
 		d.Confirmed[r] = time.Duration(info.ConfirmedAgeMs) * time.Millisecond
 		for _, app := range info.Held {
-			d.Held[lab.Listing{Region: r, App: fleet.App(app)}] = true
+			d.Braked[lab.Listing{Region: r, App: fleet.App(app)}] = true
 		}
 	}
 	s, err := client.Status(ctx, &globalv1.StatusRequest{})
@@ -129,12 +129,12 @@ func (c *Client) Lookup(ctx context.Context, n lab.Node, app fleet.App) (found l
 		switch cover.State {
 		case clusterv1.CoverageState_COVERAGE_STATE_LIVE, clusterv1.CoverageState_COVERAGE_STATE_PRUNED:
 		case clusterv1.CoverageState_COVERAGE_STATE_HELD:
-			found.Held = append(found.Held, fleet.Region(cover.Region))
+			found.Braked = append(found.Braked, fleet.Region(cover.Region))
 		default:
 			covered = false
 		}
 	}
-	found.Complete = answer.GetComplete() || covered && len(found.Held) > 0
+	found.Complete = answer.GetComplete() || covered && len(found.Braked) > 0
 	return found, err
 }
 

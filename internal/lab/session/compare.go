@@ -99,7 +99,7 @@ func measure(ctx context.Context, cfg Config, fault lab.Command, say *progress) 
 	}
 	v, e := s.result.Faults[0], s.result.Edges
 	out := Side{
-		Nodes: len(s.federation.Plan().Of(lab.Region)), Touched: v.Nodes, Rows: v.Written, Withheld: v.Held,
+		Nodes: len(s.federation.Plan().Of(lab.Region)), Touched: v.Nodes, Rows: v.Written, Withheld: v.Withholding,
 		Requests: e.Requests, Failed: e.Errors, AtLost: e.LostEdge, Stopped: e.StoppedMachine,
 		Edges: len(s.edges), Lost: v.Edges, Canaries: !cfg.NoCanary,
 	}

@@ -42,7 +42,7 @@ func TestAPoisonedRowIsWithheldInItsRegionAlone(t *testing.T) {
 			during(t, s, ok, func() { poisonAndHeal(t, s, reason) })
 			r := readReport(t, s.Report)
 			v, iad, ams := r.Faults[0], r.Faults[0].Regions["iad"], r.Faults[0].Regions["ams"]
-			if !v.OK || !slices.Equal(v.Touched, []fleet.Region{"iad"}) || v.Held != 2 {
+			if !v.OK || !slices.Equal(v.Touched, []fleet.Region{"iad"}) || v.Withholding != 2 {
 				t.Errorf("%+v", v)
 			}
 			if iad.Restarts != ends || iad.Withheld != 2 || iad.Unasked != 0 {

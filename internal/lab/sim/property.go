@@ -146,7 +146,7 @@ func allShows(f *federation) error {
 			}))
 		}
 		for _, h := range r.withheld() {
-			f.hit(HitHeld)
+			f.hit(HitWithheld)
 			i := slices.IndexFunc(r.history.tables, func(t schema.Table) bool { return t.Name == h.Table })
 			p := place{r.history.tables[i].ID, h.Key}
 			delete(want, p)

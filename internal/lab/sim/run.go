@@ -45,7 +45,7 @@ const (
 	HitFailed    = "a sync broke off"
 	HitRepaired  = "copies that differed were repaired"
 	HitPushed    = "push alone sufficed"
-	HitHeld      = "a record was withheld"
+	HitWithheld  = "a record was withheld"
 	HitHanded    = "a machine was taken over, and its old copy stopped"
 	HitDestroyed = "a machine was destroyed, and a copy elsewhere stopped"
 	HitTwice     = "a machine ran twice at rest, and was marked"
@@ -58,7 +58,7 @@ const (
 
 // MustHit lists them, except those that are too rare.
 func MustHit() []string {
-	return []string{HitBack, HitGone, HitLeft, HitUnheard, HitEarly, HitFailed, HitRepaired, HitPushed, HitHeld, HitHanded, HitDestroyed, HitTwice, HitReseeded, HitBackAgain, HitJoined, HitLooped, HitRedefined}
+	return []string{HitBack, HitGone, HitLeft, HitUnheard, HitEarly, HitFailed, HitRepaired, HitPushed, HitWithheld, HitHanded, HitDestroyed, HitTwice, HitReseeded, HitBackAgain, HitJoined, HitLooped, HitRedefined}
 }
 
 // Run performs the script of a seed, then ends all faults and checks that all nodes become

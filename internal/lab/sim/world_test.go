@@ -196,7 +196,7 @@ func (w *World) Repair() error {
 }
 
 // Withheld returns the records that a region node does not show.
-func (w *World) Withheld(_ context.Context, n lab.Node) (out []lab.Held, err error) {
+func (w *World) Withheld(_ context.Context, n lab.Node) (out []lab.Withheld, err error) {
 	if w.isDown(n) {
 		return nil, errDown
 	}
@@ -205,7 +205,7 @@ func (w *World) Withheld(_ context.Context, n lab.Node) (out []lab.Held, err err
 		if h.Table == table.Machines { // a real program panics
 			reason = store.ReasonPanic
 		}
-		out = append(out, lab.Held{Table: h.Table, Key: fmt.Sprint(h.Key.Columns()), Hash: fmt.Sprintf("%x", h.Hash), Reason: string(reason)})
+		out = append(out, lab.Withheld{Table: h.Table, Key: fmt.Sprint(h.Key.Columns()), Hash: fmt.Sprintf("%x", h.Hash), Reason: string(reason)})
 	}
 	return out, nil
 }
@@ -251,7 +251,7 @@ func (w *World) Look(_ context.Context, n lab.Node) (v lab.View, err error) {
 func (w *World) Directory(_ context.Context, n lab.Node) (lab.Directory, error) {
 	w.looks.Lock()
 	defer w.looks.Unlock()
-	d := lab.Directory{Classes: map[lab.Listing]presence.Class{}, Held: map[lab.Listing]bool{}, Confirmed: map[fleet.Region]time.Duration{}, Lanes: map[fleet.Region]lab.View{}}
+	d := lab.Directory{Classes: map[lab.Listing]presence.Class{}, Braked: map[lab.Listing]bool{}, Confirmed: map[fleet.Region]time.Duration{}, Lanes: map[fleet.Region]lab.View{}}
 	if w.isDown(n) {
 		return d, errDown
 	}
@@ -263,7 +263,7 @@ func (w *World) Directory(_ context.Context, n lab.Node) (lab.Directory, error) 
 			}
 		}
 		for _, app := range core.BrakedApps() {
-			d.Held[lab.Listing{Region: r, App: app}] = true
+			d.Braked[lab.Listing{Region: r, App: app}] = true
 		}
 		if age, ok := core.Age(lane.directory.now()); ok {
 			d.Confirmed[r] = age
@@ -296,7 +296,7 @@ func (w *World) Lookup(ctx context.Context, n lab.Node, app fleet.App) (found la
 			found.Regions = append(found.Regions, c.name)
 		}
 		if s.Braked {
-			found.Held = append(found.Held, c.name)
+			found.Braked = append(found.Braked, c.name)
 		}
 		found.Complete = found.Complete && (s.MayPrune() || s.Braked || s.Part.State == coverage.Live)
 	}

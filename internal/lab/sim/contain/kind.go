@@ -30,10 +30,10 @@ func kinds() []kind {
 	return []kind{
 		{name: "storm", event: storm, inside: []measure{commits, peersApplied}, seen: []measure{newApps, routerRows}},
 		{name: "mass-delete", prepare: addManyApps, event: massDelete, inside: []measure{rowsVanished, routerSawBrake}, seen: []measure{withdrawals, routerGone}, longer: 8 * time.Second},
-		{name: "poison-row", event: poisonRow, inside: []measure{poisonHeld}, seen: []measure{toldWithheld}},
+		{name: "poison-row", event: poisonRow, inside: []measure{poisonWithheld}, seen: []measure{toldWithheld}},
 		{name: "old-reseed", prepare: takeCopies, event: oldReseed, inside: []measure{nodesReseeded, rowsVanished}, seen: []measure{newGeneration, routerGeneration}},
 		{name: "clock-ahead", event: clockAhead, inside: []measure{clocksAhead, futureRefused}},
-		{name: "schema-differs", event: schemaDiffers, inside: []measure{schemaHeld}, seen: []measure{toldWithheld}},
+		{name: "schema-differs", event: schemaDiffers, inside: []measure{schemaWithheld}, seen: []measure{toldWithheld}},
 		{name: "full-disk", event: fullDisk, inside: []measure{writesRefused}, seen: []measure{toldStale}},
 		{name: "deadlock", event: deadlock, inside: []measure{hung}, seen: []measure{spared, newApps}},
 		{name: "region-dies", event: regionDies, inside: []measure{nodesDown}, seen: []measure{routerUnproven, catalogStale, unanswered}},

@@ -22,17 +22,17 @@ type measure string
 
 // Measures inside the faulted region.
 const (
-	commits       measure = "writes"
-	peersApplied  measure = "at peers"
-	rowsVanished  measure = "rows gone"
-	poisonHeld    measure = "nodes withhold it"
-	schemaHeld    measure = "records withheld"
-	nodesReseeded measure = "nodes reseeded"
-	clocksAhead   measure = "clocks ahead"
-	writesRefused measure = "writes refused"
-	nodesDown     measure = "nodes dead"
-	forgedClaims  measure = "claims"
-	hung          measure = "proxies hung"
+	commits        measure = "writes"
+	peersApplied   measure = "at peers"
+	rowsVanished   measure = "rows gone"
+	poisonWithheld measure = "nodes withhold it"
+	schemaWithheld measure = "records withheld"
+	nodesReseeded  measure = "nodes reseeded"
+	clocksAhead    measure = "clocks ahead"
+	writesRefused  measure = "writes refused"
+	nodesDown      measure = "nodes dead"
+	forgedClaims   measure = "claims"
+	hung           measure = "proxies hung"
 )
 
 // Measures of what global nodes, routers and clients have seen of the faulted region.
@@ -84,9 +84,9 @@ func (w *world) probe() {
 		}
 		for _, h := range n.Withheld() {
 			if h.Reason == store.ReasonSchema {
-				now[schemaHeld]++
+				now[schemaWithheld]++
 			} else if h.Table == table.Machines {
-				now[poisonHeld]++
+				now[poisonWithheld]++
 			}
 		}
 	}
