@@ -75,7 +75,7 @@ func jsonKeys(typ reflect.Type) []string {
 		if !f.IsExported() && !f.Anonymous { // JSON leaves it out
 			continue
 		}
-		if key, _, _ := strings.Cut(f.Tag.Get("json"), ","); key != "" {
+		if key, _, _ := strings.Cut(f.Tag.Get("json"), ","); key != "" && key != "-" {
 			out = append(out, key)
 		}
 		if f.Type != reflect.SliceOf(typ) { // a trouble has troubles

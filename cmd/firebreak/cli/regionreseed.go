@@ -163,7 +163,8 @@ func printReseedPlan(p *printer, cfg reseed.Config, plan reseed.Plan) error {
 		}
 	}
 	if len(plan.Away) > 0 {
-		fmt.Fprintf(p.out, "Nodes that do not answer, and would need an empty disk: %s\n", strings.Join(plan.Away, ", "))
+		fmt.Fprintf(p.out, "Nodes that do not answer, and would need an empty disk: %s\n",
+			strings.Join(plan.Away, ", "))
 	}
 	fmt.Fprintf(p.out, "Nothing has changed. To do it:\n  firebreak region reseed %s %s --generation %s\n",
 		plan.Region, flags, plan.Generation)

@@ -74,7 +74,9 @@ func differences(nodes []NodeStatus) []Difference {
 // reported a reason themselves.
 func (f findings) addOutliers(key tableKey, shapes map[string]string, nodes []NodeStatus) {
 	most := mostCommon(shapes)
-	usual := slices.IndexFunc(nodes, func(n NodeStatus) bool { return n.Region == key.region && shapes[n.Node] == most })
+	usual := slices.IndexFunc(nodes, func(n NodeStatus) bool {
+		return n.Region == key.region && shapes[n.Node] == most
+	})
 	for _, n := range nodes {
 		shape, there := shapes[n.Node]
 		if n.Region != key.region || shape == most || slices.Contains(f[key].Nodes, n.Node) {

@@ -45,7 +45,7 @@ func (r *rollout) waitInEffect(ctx context.Context, g *Region) error {
 func (r *rollout) notInEffect(ctx context.Context, g *Region, nodes []survey.Process) (lacks string, err error) {
 	answers, errs := client.All(nodes, func(n survey.Process) (answer *regionpb.SchemaStatusResponse, err error) {
 		at := []client.Endpoint{{Role: client.Region, Address: n.Address}}
-		err = askRegion(ctx, r.client, r.client.Timeout(), at, func(ctx context.Context, conn *client.Conn) (err error) {
+		err = askRegion(ctx, r.client, r.client.Timeout(), at, func(ctx context.Context, conn *client.Conn) error {
 			answer, err = conn.Region().SchemaStatus(ctx, &regionpb.SchemaStatusRequest{})
 			return err
 		})
@@ -63,7 +63,9 @@ func (r *rollout) notInEffect(ctx context.Context, g *Region, nodes []survey.Pro
 			return "", err
 		}
 	}
-	slices.SortFunc(have, func(a, b *regionpb.SchemaStatusResponse) int { return cmp.Compare(a.GetNode(), b.GetNode()) })
+	slices.SortFunc(have, func(a, b *regionpb.SchemaStatusResponse) int {
+		return cmp.Compare(a.GetNode(), b.GetNode())
+	})
 	slices.Sort(silent)
 	g.Nodes, g.Silent = []string{}, silent
 	for _, s := range have {

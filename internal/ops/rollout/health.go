@@ -89,7 +89,8 @@ func problems(now, before observation) map[string]string {
 			out[at+" restart"] = at + ": it has restarted since this began to watch: its log says why"
 		}
 		if i >= 0 && now.nodes[i].Withheld > b.Withheld {
-			out[at+" withheld"] = fmt.Sprintf("%s withholds %d records more than before: firebreak withheld list --node %s",
+			out[at+" withheld"] = fmt.Sprintf(
+				"%s withholds %d records more than before: firebreak withheld list --node %s",
 				at, now.nodes[i].Withheld-b.Withheld, now.nodes[i].Address)
 		}
 	}

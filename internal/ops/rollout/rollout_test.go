@@ -18,7 +18,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
-	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
 	"github.com/firebreak-dev/firebreak/internal/ops/rollout"
 	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -56,7 +55,7 @@ func newRealRegions(t *testing.T, names ...string) *fixture {
 	}
 	for _, name := range names {
 		node := f.node(name)
-		routertest.Eventually(t, true, func() bool { // the node is ready
+		fleettest.Eventually(t, "the node is ready", func() bool {
 			s, err := survey.Take(t.Context(), node)
 			return err == nil && s.Err() == nil
 		})
