@@ -93,7 +93,7 @@ type Counts struct {
 	Written int `json:"written"`
 	Deleted int `json:"deleted"`
 	Refused int `json:"refused"` // rows that the target still refuses
-	Held    int `json:"held"`    // rows that the last sweep kept, because the source may have lost them
+	Spared  int `json:"held"`    // rows that the last sweep kept, because the source may have lost them
 }
 
 // Name is the name of a table on each side.

@@ -131,13 +131,13 @@ func (m *mirror) reportChanges() {
 }
 
 func (m *mirror) reportCounts(kind, text string) {
-	c := &Counts{Rows: m.rows, Written: m.written, Deleted: m.deleted, Refused: len(m.refused), Held: m.spared}
+	c := &Counts{Rows: m.rows, Written: m.written, Deleted: m.deleted, Refused: len(m.refused), Spared: m.spared}
 	text += fmt.Sprintf("wrote %d and deleted %d in %v", c.Written, c.Deleted, m.to.db)
 	if c.Refused > 0 {
 		text += fmt.Sprintf("; %d refused", c.Refused)
 	}
-	if c.Held > 0 {
-		text += fmt.Sprintf("; %d not deleted", c.Held)
+	if c.Spared > 0 {
+		text += fmt.Sprintf("; %d not deleted", c.Spared)
 	}
 	m.written, m.deleted, m.lastRefused = 0, 0, c.Refused
 	m.report(Event{Kind: kind, Table: m.name.Agent, Text: text, Counts: c})
