@@ -77,7 +77,8 @@ func printExplanation(p *printer, a explain.Answer) error {
 	}
 	directory := "no global node has answered it since its start"
 	if a.DirectoryAgeMS >= 0 {
-		directory = "a global node confirmed its list of apps and regions " + coverage.AgeText(a.DirectoryAgeMS) + " ago"
+		age := coverage.AgeText(a.DirectoryAgeMS)
+		directory = "a global node confirmed its list of apps and regions " + age + " ago"
 	}
 	fmt.Fprintf(p.out, "%s, says router %s; %s.\n\n", a.Summary(time.Now()), a.Router, directory)
 	if err := p.table([]string{"REGION", "MACHINES", "ROUTABLE", "BECAUSE", "AS OF"}, regions); err != nil {

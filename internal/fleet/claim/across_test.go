@@ -28,7 +28,8 @@ func TestOnlyRowsOfOtherRegionsChangeTheMarksOfARegion(t *testing.T) {
 			[]claim.Row{moving, in("ams", at("w9", 2, claim.Starting))}, []string{"iad/w1", "ams/w9"},
 		},
 		"a copy that a move hides is no longer contested": {
-			[]claim.Row{contested(moving), contested(at("w3", 1, claim.Started)), abroad}, []string{"iad/w3!", "ams/w9!"},
+			[]claim.Row{contested(moving), contested(at("w3", 1, claim.Started)), abroad},
+			[]string{"iad/w3!", "ams/w9!"},
 		},
 		// In a hand-over, the new copy may arrive before the news that the old one is hidden.
 		"a foreign row hides no row earlier than its region": {

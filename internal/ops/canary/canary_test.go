@@ -58,7 +58,9 @@ func (r *router) DenyHold(_ context.Context, req *routerpb.DenyHoldRequest) (*ro
 	return &routerpb.DenyHoldResponse{Holds: holds}, err
 }
 
-func (r *router) ReleaseHold(_ context.Context, req *routerpb.ReleaseHoldRequest) (*routerpb.ReleaseHoldResponse, error) {
+func (r *router) ReleaseHold(
+	_ context.Context, req *routerpb.ReleaseHoldRequest,
+) (*routerpb.ReleaseHoldResponse, error) {
 	holds, err := r.decide("release", req.Region, req.Worker, req.Machine)
 	return &routerpb.ReleaseHoldResponse{Holds: holds}, err
 }

@@ -28,8 +28,8 @@ func (a *Answer) findAttention(around overview.Fleet, holds []canary.Hold) {
 	a.explainIdle()
 	a.explainLackingService()
 	a.explainContested()
-	for _, t := range around.Alarms {
-		if t.Kind != trouble.Held && isAt(t, func(place string) bool { return about[place] }) { // explainHolds adds holds
+	for _, t := range around.Alarms { // without those of holds, which explainHolds adds
+		if t.Kind != trouble.Held && isAt(t, func(place string) bool { return about[place] }) {
 			a.Attention = append(a.Attention, t)
 		}
 	}

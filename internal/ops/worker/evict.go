@@ -36,7 +36,8 @@ func Evict(ctx context.Context, c *client.Client, name string, allowShrink bool)
 		region, worker = "", name
 	}
 	evict := func(ctx context.Context, conn *client.Conn) error {
-		reply, err := conn.Admin().EvictWorker(ctx, &adminpb.EvictWorkerRequest{Worker: worker, AllowShrink: allowShrink})
+		req := &adminpb.EvictWorkerRequest{Worker: worker, AllowShrink: allowShrink}
+		reply, err := conn.Admin().EvictWorker(ctx, req)
 		out = Evicted{worker, reply.GetBoot(), reply.GetMachines()}
 		return client.NotFound(err)
 	}
