@@ -25,15 +25,15 @@ func Command() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.AddCommand(
-		command(offer.Publish, "Write machines on every region node in turn",
+		command(offer.Publish, 50, "Write machines on every region node in turn",
 			`Write machines on every region node in turn, one per operation, each time with a
 new value; they are withdrawn at the end.`),
-		command(offer.Query, "Run a SELECT through the routers",
+		command(offer.Query, 100, "Run a SELECT through the routers",
 			`Run a SELECT through the routers. An answer that some region is missing from is
 a failure.`),
-		command(offer.Lookup, "Ask the routers where an app runs",
+		command(offer.Lookup, 1000, "Ask the routers where an app runs",
 			`Ask the routers where an app runs. An answer that is not complete is a failure.`),
-		command(offer.Watch, "Write machines and wait until a watch through a router shows them",
+		command(offer.Watch, 10, "Write machines and wait until a watch through a router shows them",
 			`Write machines as publish does, and wait until a watch of their app through a
 router shows each: the whole way from worker to edge.`))
 	return c
@@ -45,7 +45,7 @@ type flags struct {
 	output string
 }
 
-func command(kind offer.Kind, short, long string) *cobra.Command {
+func command(kind offer.Kind, exampleRate int, short, long string) *cobra.Command {
 	f := flags{Config: offer.Config{Kind: kind}}
 	c := &cobra.Command{
 		Use: string(kind), Short: short, Args: cobra.NoArgs,
@@ -54,7 +54,8 @@ func command(kind offer.Kind, short, long string) *cobra.Command {
 Operations begin when they are due, whether or not the former ones have ended,
 and latency counts from then. Exit code 1: some failed, were not begun in time,
 or were not taken back.`,
-		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
+		Example: fmt.Sprintf("  firebreak bench %s --rate %d --duration 10s", kind, exampleRate),
+		RunE:    func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
 	s, t := c.Flags(), &f.Target
 	s.StringSliceVar(&t.Routers, "router", nil, "host:port of routers (default all of the dev federation)")

@@ -2,12 +2,14 @@
 // over gRPC, and print tables, JSON or NDJSON. The JSON and the exit codes are
 // documented in docs/reference/cli.md, and scripts rely on them.
 //
-// The files of a command begin with its name: canary, machine, region, schema,
-// sql, status, worker. All commands share these files:
-//   - cli, arguments, completion: the command line
-//   - target, contextsettings: which process a command asks
-//   - connect, regiongateways, routerview: how it is asked
-//   - output, coverage: what is printed
+// A command parses its flags, makes one call, and prints. The call goes to package client if it is
+// one request, and to a package below internal/ops otherwise. Each command has a file of its name.
+// All commands share these files:
+//   - cli, arguments, flags, completion: the command line
+//   - format, output, coverage, trouble: what is printed
+//
+// The examples of commands have no addresses, because a context, a variable or a running
+// 'firebreak dev' provides them. Tests parse all examples and run most of them.
 package cli
 
 import (
@@ -47,9 +49,11 @@ type Config struct {
 	In       io.Reader
 	Out, Err io.Writer
 	Version  string
-	Extra    []*cobra.Command                           // commands of other packages
-	Pause    func(context.Context, time.Duration) error // waits between the checks of a rollout; nil sleeps
-	Run      string                                     // directory with the sockets of this host's nodes; empty means /run/firebreak
+	Extra    []*cobra.Command // commands of other packages
+	Run      string           // directory with the sockets of this host's nodes; empty means /run/firebreak
+
+	// Pause waits between the checks of a rollout; nil sleeps.
+	Pause func(context.Context, time.Duration) error
 }
 
 // Main runs one command until it finishes or ctx ends, and returns the exit
@@ -79,6 +83,23 @@ func Main(ctx context.Context, cfg Config) int {
 	return exit.Code(err)
 }
 
+// commands returns the commands of this package.
+func commands(e *env) []*cobra.Command {
+	return []*cobra.Command{
+		// These read the fleet.
+		statusCommand(e), explainCommand(e), eventsCommand(e), topCommand(e), debugCommand(e),
+		whereCommand(e), appCommand(e), queryCommand(e), watchCommand(e), waitCommand(e), templateCommand(e),
+		// These change machines and tables.
+		machineCommand(e), schemaCommand(e), sqlCommand(e), execCommand(e), importCommand(e), followCommand(e),
+		// These change the fleet itself.
+		regionCommand(e), workerCommand(e), nodeCommand(e), clockCommand(e), withheldCommand(e), canaryCommand(e),
+		rosterCommand(e, "edge", "edge-iad-1"), rosterCommand(e, "router", "router-2"),
+		rosterCommand(e, "global", "global-3"),
+		// These ask no process.
+		tlscmd.Command(), configcmd.Command(), contextCommand(e), versionCommand(e), manualCommand(),
+	}
+}
+
 func (e *env) root(extra []*cobra.Command) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "firebreak",
@@ -96,13 +117,7 @@ partial (some region is not covered), 5 no router or node answered, 6 denied.`,
 	root.SetIn(e.in)
 	root.SetOut(e.out)
 	root.SetErr(e.err)
-	root.AddCommand(
-		statusCommand(e), explainCommand(e), eventsCommand(e), topCommand(e), debugCommand(e), whereCommand(e), queryCommand(e), watchCommand(e), waitCommand(e),
-		machineCommand(e), regionCommand(e), schemaCommand(e), tlscmd.Command(), configcmd.Command(), versionCommand(e),
-		withheldCommand(e), canaryCommand(e), nodeCommand(e), workerCommand(e), rosterCommand(e, "edge", "edge-iad-1"), rosterCommand(e, "router", "router-2"), rosterCommand(e, "global", "global-3"), clockCommand(e),
-		sqlCommand(e), execCommand(e), importCommand(e), followCommand(e), manualCommand(),
-	)
-	root.AddCommand(contextCommand(e), appCommand(e), templateCommand(e))
+	root.AddCommand(commands(e)...)
 	root.AddCommand(extra...)
 	root.SetFlagErrorFunc(explainUnknownFlag)
 	root.SetVersionTemplate("{{.Version}}\n")
@@ -121,9 +136,6 @@ func (e *env) prepare(c *cobra.Command) {
 		makeGroup(c)
 	}
 	nameArguments(c)
-	if c.Example == "" {
-		c.Example = examples[c.CommandPath()]
-	}
 	e.completeNames(c)
 	if run := c.RunE; run != nil {
 		c.RunE = func(c *cobra.Command, args []string) error {

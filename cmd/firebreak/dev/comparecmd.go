@@ -32,8 +32,9 @@ of the first region; it begins after a quarter of the duration.
 
 With poison-edge the flat region also has no canaries. Its edges hang; with
 --fault 'poison-edge crash' they crash.`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return c.run(cmd, version) },
+		Example: "  firebreak dev compare --fault storm",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return c.run(cmd, version) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.fault, "fault", "", "storm, mass-delete, poison, poison-edge, upgrade, kill, stop or partition")

@@ -23,6 +23,7 @@ func ctlCommand() *cobra.Command {
 		Short: "Break or mend the federation of a running dev",
 		Long: "Break or mend the federation of a running dev. Each command says what it does and what\n" +
 			"should stay unaffected.\n\n" + session.Usage,
+		Example: "  firebreak dev ctl status",
 		ValidArgsFunction: func(_ *cobra.Command, words []string, _ string) ([]string, cobra.ShellCompDirective) {
 			if len(words) == 3 && words[0] == string(lab.PoisonEdge) {
 				return []string{"hang", "crash"}, cobra.ShellCompDirectiveNoFileComp

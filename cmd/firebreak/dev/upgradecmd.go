@@ -36,8 +36,9 @@ change, edges pass requests, and every node and router is written to or asked.
 
 Exit code 0: no request failed or went to a wrong machine, no answer was older
 than 15 seconds, no row was lost, and no deleted row came back. Otherwise it is 1.`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return r.run(cmd, version) },
+		Example: "  firebreak dev upgrade --from /usr/bin/firebreak",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return r.run(cmd, version) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&r.from, "from", "", "the older `program`, such as /usr/bin/firebreak")

@@ -51,7 +51,8 @@ directory belongs to another node; a person must fix that first. After all other
 codes the supervisor should restart the process: 70 a loop made no progress, 74 the
 disk did not confirm a write or returned other bytes, 75 the region was reseeded, 2
 the program crashed, 1 anything else.`,
-		Args: cobra.NoArgs,
+		Example: "  firebreak run --role region -c /etc/firebreak/region.toml",
+		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			r, err := config.ParseRole(role)
 			if err != nil {
