@@ -1,6 +1,8 @@
 package internal
 
 import (
+	"go/ast"
+	"path/filepath"
 	"slices"
 	"testing"
 )
@@ -95,3 +97,46 @@ func TestProtoIsImportedByNoEnginePackage(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyCmdKnowsTheCommandLine(t *testing.T) {
+	for _, p := range packages(t) {
+		for _, imp := range p.Imports {
+			if within(imp, "github.com/spf13") && !within(p.path(), "cmd") {
+				t.Errorf("%s imports %s: flags and help belong in cmd", p.path(), imp)
+			}
+		}
+	}
+}
+
+// A command parses flags, makes one call, and prints. Whatever asks several processes or retries is
+// a procedure, and belongs below internal/ops.
+func TestCommandsAreThin(t *testing.T) {
+	for _, p := range packages(t) {
+		if p.path() != "cmd/firebreak/cli" {
+			continue
+		}
+		fset, files := p.files(t)
+		for _, f := range files {
+			ast.Inspect(f, func(n ast.Node) bool {
+				if n == nil {
+					return false
+				}
+				at := fset.Position(n.Pos())
+				sel, _ := n.(*ast.SelectorExpr)
+				_, starts := n.(*ast.GoStmt)
+				switch {
+				case starts, sel != nil && (isPkg(sel, "errgroup") || isPkg(sel, "sync")):
+					t.Errorf("%v: a command starts goroutines: move the procedure below internal/ops", at)
+				case sel != nil && sel.Sel.Name == "format" && !slices.Contains(formatFiles, filepath.Base(at.Filename)):
+					t.Errorf("%v: a command looks at the output format: use printer.print or printList", at)
+				}
+				return true
+			})
+		}
+		return
+	}
+	t.Error("there is no package cmd/firebreak/cli")
+}
+
+// formatFiles set the output format, or print by it.
+var formatFiles = []string{"flags.go", "format.go", "output.go"}

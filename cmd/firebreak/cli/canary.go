@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/canary"
@@ -164,9 +165,9 @@ func printDecisions(p *printer, a canary.Answer) error {
 }
 
 // heldNames returns a completion that offers one name of each hold.
-func heldNames(e *env, name func(canary.Hold) string) func(context.Context) []string {
-	return func(ctx context.Context) (out []string) {
-		a, _ := canary.List(ctx, e.client)
+func heldNames(name func(canary.Hold) string) lookUp {
+	return func(ctx context.Context, c *client.Client) (out []string) {
+		a, _ := canary.List(ctx, c)
 		for _, r := range a.Routers {
 			for _, h := range r.Holds {
 				out = append(out, name(h))

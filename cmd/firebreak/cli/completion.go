@@ -19,22 +19,25 @@ import (
 // completionTime limits the queries for completions.
 const completionTime = time.Second
 
+// lookUp returns the names to offer, or none if no process answers.
+type lookUp func(context.Context, *client.Client) []string
+
 // completeNames adds completions for names of apps, regions, workers and so on.
 // It queries the fleet for them.
 func (e *env) completeNames(c *cobra.Command) {
-	known := map[string]func(context.Context) []string{
-		"APP": e.appNames, "REGION": e.regionNames, "WORKER": e.workerNames, "ID": e.machineNames, "CONTEXT": contextNames,
-		"app": e.appNames, "region": e.regionNames, "worker": e.workerNames, "node": e.nodeNames, "context": contextNames,
-		"REGION/WORKER": heldNames(e, canary.Hold.Path), // only the canary commands have these two
-		"machine":       heldNames(e, func(h canary.Hold) string { return h.Machine }),
+	known := map[string]lookUp{
+		"APP": appNames, "REGION": regionNames, "WORKER": workerNames, "ID": machineNames, "CONTEXT": contextNames,
+		"app": appNames, "region": regionNames, "worker": workerNames, "node": nodeNames, "context": contextNames,
+		"REGION/WORKER": heldNames(canary.Hold.Path), // only the canary commands have these two
+		"machine":       heldNames(func(h canary.Hold) string { return h.Machine }),
 	}
-	offers := func(look func(context.Context) []string) ([]string, cobra.ShellCompDirective) {
+	offers := func(look lookUp) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(context.Background(), completionTime)
 		defer cancel()
 		if e.findFleet(c) != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		return look(ctx), cobra.ShellCompDirectiveNoFileComp
+		return look(ctx, e.client), cobra.ShellCompDirectiveNoFileComp
 	}
 	names := argumentNames(c.Use)
 	if slices.ContainsFunc(names, func(n string) bool { return known[n] != nil || known[argumentName(n)] != nil }) {
@@ -67,34 +70,34 @@ func (e *env) completeNames(c *cobra.Command) {
 // and dots.
 func argumentName(name string) string { return strings.Trim(name, "[].…") }
 
-func contextNames(context.Context) []string {
+func contextNames(context.Context, *client.Client) []string {
 	all, _ := client.ReadContexts()
 	return all.Names()
 }
 
-func (e *env) appNames(ctx context.Context) []string {
-	return e.column(ctx, `SELECT DISTINCT app FROM fleet_machines`)
+func appNames(ctx context.Context, c *client.Client) []string {
+	return column(ctx, c, `SELECT DISTINCT app FROM fleet_machines`)
 }
 
-func (e *env) workerNames(ctx context.Context) []string {
-	return e.column(ctx, `SELECT DISTINCT worker FROM fleet_machines`)
+func workerNames(ctx context.Context, c *client.Client) []string {
+	return column(ctx, c, `SELECT DISTINCT worker FROM fleet_machines`)
 }
 
-func (e *env) machineNames(ctx context.Context) []string {
-	return e.column(ctx, `SELECT DISTINCT id FROM fleet_machines LIMIT 1000`)
+func machineNames(ctx context.Context, c *client.Client) []string {
+	return column(ctx, c, `SELECT DISTINCT id FROM fleet_machines LIMIT 1000`)
 }
 
 // column returns the first column of a SELECT. It queries all regions through a
 // router, or else one node. It returns nothing if no process answers.
-func (e *env) column(ctx context.Context, sql string) []string {
+func column(ctx context.Context, c *client.Client, sql string) []string {
 	var r query.Answer
-	if endpoints, err := e.client.Routers(); err == nil {
-		_ = e.client.AskFirst(ctx, client.Router, endpoints, func(ctx context.Context, conn *client.Conn) error {
+	if endpoints, err := c.Routers(); err == nil {
+		_ = c.AskFirst(ctx, client.Router, endpoints, func(ctx context.Context, conn *client.Conn) error {
 			r, err = query.FromRouter(ctx, conn, &routerpb.QueryRequest{Sql: sql})
 			return err
 		})
-	} else if endpoints, err := e.client.Nodes(client.Region); err == nil {
-		_ = e.client.AskFirst(ctx, client.Region, endpoints, func(ctx context.Context, conn *client.Conn) error {
+	} else if endpoints, err := c.Nodes(client.Region); err == nil {
+		_ = c.AskFirst(ctx, client.Region, endpoints, func(ctx context.Context, conn *client.Conn) error {
 			r, err = query.FromNode(ctx, conn, &regionpb.QueryRequest{Sql: sql})
 			return err
 		})
@@ -107,9 +110,10 @@ func (e *env) column(ctx context.Context, sql string) []string {
 	return slices.Compact(out)
 }
 
-func (e *env) regionNames(ctx context.Context) []string {
+func regionNames(ctx context.Context, c *client.Client) []string {
 	var out []string
-	for _, r := range e.knownRegions(ctx) {
+	regions, _ := c.Regions(ctx)
+	for _, r := range regions {
 		out = append(out, r.GetRegion())
 	}
 	return out
@@ -117,10 +121,10 @@ func (e *env) regionNames(ctx context.Context) []string {
 
 // nodeNames lists the nodes of a dev federation by name. With another fleet, it
 // lists the gateways that a router knows.
-func (e *env) nodeNames(ctx context.Context) []string {
+func nodeNames(ctx context.Context, c *client.Client) []string {
 	var out []string
-	if e.client.Dev() != nil {
-		all, _ := e.client.Processes()
+	if c.Dev() != nil {
+		all, _ := c.Processes()
 		for _, p := range all {
 			if p.Role != client.Router {
 				out = append(out, p.Flag())
@@ -128,15 +132,9 @@ func (e *env) nodeNames(ctx context.Context) []string {
 		}
 		return out
 	}
-	for _, r := range e.knownRegions(ctx) {
+	regions, _ := c.Regions(ctx)
+	for _, r := range regions {
 		out = append(out, r.GetGateways()...)
 	}
-	return out
-}
-
-// knownRegions returns the regions that a router knows, or nothing if no router
-// answers.
-func (e *env) knownRegions(ctx context.Context) []*routerpb.RegionInfo {
-	out, _ := e.client.Regions(ctx)
 	return out
 }

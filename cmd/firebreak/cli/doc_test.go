@@ -79,9 +79,7 @@ func jsonKeys(typ reflect.Type) []string {
 			out = append(out, key)
 		}
 		if f.Type != reflect.SliceOf(typ) { // a trouble has troubles
-			if f.Type != reflect.SliceOf(typ) {
-				out = append(out, jsonKeys(f.Type)...)
-			}
+			out = append(out, jsonKeys(f.Type)...)
 		}
 	}
 	return out
