@@ -21,9 +21,18 @@ func withheldCommand(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "withheld", Short: "Records that a node has received but does not show"}
 	c.AddCommand(
 		withheldListCommand(e),
-		withheldRecordCommand(e, "show", "Show a withheld record", showWithheld),
-		withheldRecordCommand(e, "release", "Check a withheld record again, and show it if it passes", releaseWithheld),
-		withheldRecordCommand(e, "discard", "Delete the content of a withheld record", discardWithheld),
+		withRecordAction(e, &cobra.Command{
+			Use: "show HASH", Short: "Show a withheld record",
+			Example: "  firebreak withheld show 9f86d081884c7d65 --node iad/iad-1",
+		}, showWithheld),
+		withRecordAction(e, &cobra.Command{
+			Use: "release HASH", Short: "Check a withheld record again, and show it if it passes",
+			Example: "  firebreak withheld release 9f86d081884c7d65 --node iad/iad-1",
+		}, releaseWithheld),
+		withRecordAction(e, &cobra.Command{
+			Use: "discard HASH", Short: "Delete the content of a withheld record",
+			Example: "  firebreak withheld discard 9f86d081884c7d65 --node iad/iad-1",
+		}, discardWithheld),
 	)
 	return c
 }
@@ -73,21 +82,19 @@ func printWithheld(p *printer, list withheld.Listing) error {
 // recordAction sends a request about one withheld record, and prints the answer.
 type recordAction func(ctx context.Context, p *printer, conn *client.Conn, hash string) error
 
-func withheldRecordCommand(e *env, name, short string, act recordAction) *cobra.Command {
-	return e.withNodeFlags(&cobra.Command{
-		Use: name + " HASH", Short: short,
-		Example: "  firebreak withheld " + name + " 9f86d081884c7d65 --node iad/iad-1",
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(c *cobra.Command, args []string) error {
-			return e.client.AskNode(c.Context(), client.AnyRole, func(ctx context.Context, conn *client.Conn) error {
-				err := act(ctx, &e.printer, conn, args[0])
-				if s := status.Convert(err); s.Code() == codes.InvalidArgument {
-					return exit.With(exit.Usage, errors.New(s.Message()))
-				}
-				return client.NotFound(err)
-			})
-		},
-	})
+// withRecordAction completes a command about one withheld record.
+func withRecordAction(e *env, c *cobra.Command, act recordAction) *cobra.Command {
+	c.Args, c.ValidArgsFunction = cobra.ExactArgs(1), cobra.NoFileCompletions
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return e.client.AskNode(c.Context(), client.AnyRole, func(ctx context.Context, conn *client.Conn) error {
+			err := act(ctx, &e.printer, conn, args[0])
+			if s := status.Convert(err); s.Code() == codes.InvalidArgument {
+				return exit.With(exit.Usage, errors.New(s.Message()))
+			}
+			return client.NotFound(err)
+		})
+	}
+	return e.withNodeFlags(c)
 }
 
 func releaseWithheld(ctx context.Context, p *printer, conn *client.Conn, hash string) error {
