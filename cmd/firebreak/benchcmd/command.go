@@ -25,15 +25,19 @@ func Command() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.AddCommand(
-		command(offer.Publish, 50, "Write machines on every region node in turn",
+		command(offer.Publish, "Write machines on every region node in turn",
+			"  firebreak bench publish --rate 50 --duration 10s",
 			`Write machines on every region node in turn, one per operation, each time with a
 new value; they are withdrawn at the end.`),
-		command(offer.Query, 100, "Run a SELECT through the routers",
+		command(offer.Query, "Run a SELECT through the routers",
+			"  firebreak bench query --rate 100 --duration 10s",
 			`Run a SELECT through the routers. An answer that some region is missing from is
 a failure.`),
-		command(offer.Lookup, 1000, "Ask the routers where an app runs",
+		command(offer.Lookup, "Ask the routers where an app runs",
+			"  firebreak bench lookup --rate 1000 --duration 10s",
 			`Ask the routers where an app runs. An answer that is not complete is a failure.`),
-		command(offer.Watch, 10, "Write machines and wait until a watch through a router shows them",
+		command(offer.Watch, "Write machines and wait until a watch through a router shows them",
+			"  firebreak bench watch --rate 10 --duration 10s",
 			`Write machines as publish does, and wait until a watch of their app through a
 router shows each: the whole way from worker to edge.`))
 	return c
@@ -45,7 +49,7 @@ type flags struct {
 	output string
 }
 
-func command(kind offer.Kind, exampleRate int, short, long string) *cobra.Command {
+func command(kind offer.Kind, short, example, long string) *cobra.Command {
 	f := flags{Config: offer.Config{Kind: kind}}
 	c := &cobra.Command{
 		Use: string(kind), Short: short, Args: cobra.NoArgs,
@@ -54,7 +58,7 @@ func command(kind offer.Kind, exampleRate int, short, long string) *cobra.Comman
 Operations begin when they are due, whether or not the former ones have ended,
 and latency counts from then. Exit code 1: some failed, were not begun in time,
 or were not taken back.`,
-		Example: fmt.Sprintf("  firebreak bench %s --rate %d --duration 10s", kind, exampleRate),
+		Example: example,
 		RunE:    func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
 	s, t := c.Flags(), &f.Target
