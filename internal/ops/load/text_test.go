@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 
-	"github.com/firebreak-dev/firebreak/internal/ops/load"
 	"github.com/firebreak-dev/firebreak/internal/host/csvfile"
+	"github.com/firebreak-dev/firebreak/internal/ops/load"
 )
 
 func zip(t *testing.T, text string) string {
