@@ -50,7 +50,7 @@ func (c *Client) Session(ctx context.Context, call Call) error {
 	if err != nil {
 		return err
 	}
-	return c.Ask(ctx, Region, node, call)
+	return c.AskFirst(ctx, Region, []Endpoint{node}, call)
 }
 
 // AskGlobal calls the first global node that answers, within the timeout.
@@ -89,7 +89,11 @@ func (c *Client) AskFirst(ctx context.Context, role string, endpoints []Endpoint
 // Ask calls one process, and refuses it unless it has the role. The timeout limits the handshake;
 // only ctx limits the call.
 func (c *Client) Ask(ctx context.Context, role string, p Endpoint, call Call) error {
-	return c.ask(ctx, role, p, handshakeTime(ctx, 1, c.cfg.Timeout), call)
+	handshake := c.cfg.Timeout
+	if at, ok := ctx.Deadline(); ok {
+		handshake = min(handshake, time.Until(at))
+	}
+	return c.ask(ctx, role, p, handshake, call)
 }
 
 func (c *Client) ask(ctx context.Context, role string, p Endpoint, handshake time.Duration, call Call) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -70,4 +72,26 @@ func TestAllKeepsTheOrderAndTheLimitAndGoesOnAfterAnError(t *testing.T) {
 			t.Errorf("the calls ended at %v with %v", ends, errs)
 		}
 	})
+}
+
+func TestEachCallReadsTheCertificateAgain(t *testing.T) {
+	f := fleettest.New(t)
+	id := identity.ID{Role: identity.Client, Name: "me"}
+	files, renewed := certtest.New(t, fleettest.Name).Files(id), f.Files(id)
+	c, err := client.New(client.Config{Settings: client.Settings{
+		Router: []string{f.ServeRouter(regionsRouter{})}, Cert: files.Cert, Key: files.Key, CA: files.CA,
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Regions(t.Context()); exit.Code(err) != exit.Denied {
+		t.Fatalf("with a certificate of another authority: %v", err)
+	}
+	err = errors.Join(os.Rename(renewed.Cert, files.Cert), os.Rename(renewed.Key, files.Key), os.Rename(renewed.CA, files.CA))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Regions(t.Context()); err != nil {
+		t.Errorf("with new files: %v", err)
+	}
 }

@@ -23,12 +23,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 
 // DefaultTimeout is the default of Config.Timeout.
@@ -46,14 +44,12 @@ type Config struct {
 	Timeout   time.Duration // for an answer; zero means DefaultTimeout
 }
 
-// Client asks the processes of one fleet. It holds no connection, and is safe for concurrent use.
+// Client asks the processes of one fleet. It holds no connection, and reads its certificate and the
+// dev federation for each call, so a command that runs for weeks gets a renewed certificate. It is
+// safe for concurrent use.
 type Client struct {
 	cfg   Config   // completed from the variables and the context
 	flags []string // the address flags that the user has given
-
-	// Each loads its files once, when they are first needed.
-	federation func() (*devfile.Dev, error)
-	identity   func() (*identity.Source, error)
 }
 
 // New completes cfg from the variables and the context. It connects to nothing.
@@ -65,7 +61,7 @@ func New(cfg Config) (*Client, error) {
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
 	flags := cfg.addressFlags()
 	if cfg.Dev != "" || len(flags) > 0 && !cfg.hasAddress() { // the latter names a node of a dev federation
-		return newClient(cfg, flags), nil
+		return &Client{cfg, flags}, nil
 	}
 	more, err := savedSettings(cfg)
 	if err != nil {
@@ -76,14 +72,7 @@ func New(cfg Config) (*Client, error) {
 	} else {
 		cfg.Socket = cfg.hostSocket()
 	}
-	return newClient(cfg, flags), nil
-}
-
-func newClient(cfg Config, flags []string) *Client {
-	c := &Client{cfg: cfg, flags: flags}
-	c.federation = sync.OnceValues(c.loadFederation)
-	c.identity = sync.OnceValues(c.loadIdentity)
-	return c
+	return &Client{cfg, flags}, nil
 }
 
 // savedSettings returns the settings of the variables and the context.
@@ -145,5 +134,5 @@ func (c *Client) Socket() string { return c.cfg.Socket }
 func (c *Client) Split() (routers, node *Client) {
 	cfg := c.cfg
 	cfg.Node, cfg.Socket = "", ""
-	return newClient(cfg, nil), newClient(c.cfg, nil)
+	return &Client{cfg: cfg}, &Client{cfg: c.cfg}
 }

@@ -15,9 +15,9 @@ import (
 )
 
 // handshakeTime returns the time limit for the next of n handshakes: an equal part of the remaining
-// time, and at most the timeout.
+// time, and at most the timeout. Without a deadline, DefaultTimeout remains.
 func handshakeTime(ctx context.Context, n int, timeout time.Duration) time.Duration {
-	left := timeout
+	left := DefaultTimeout
 	if at, ok := ctx.Deadline(); ok {
 		left = time.Until(at)
 	}
@@ -32,10 +32,10 @@ const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x0
 // TLS 1.3, a server refuses a client's certificate only after the client has
 // finished its handshake, and gRPC would retry as if the server were down. So
 // probe checks that first.
-func (c *Client) probe(ctx context.Context, p Endpoint, limit time.Duration) (identity.ID, error) {
+func probe(ctx context.Context, source *identity.Source, p Endpoint, limit time.Duration) (identity.ID, error) {
 	probing, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	id, err := c.shakeHands(probing, p)
+	id, err := shakeHands(probing, source, p)
 	if err != nil && probing.Err() != nil && ctx.Err() != context.Canceled {
 		limit = limit.Round(time.Millisecond)
 		return id, exit.With(exit.Unanswered, fmt.Errorf("it did not answer the handshake within %v", limit))
@@ -43,7 +43,7 @@ func (c *Client) probe(ctx context.Context, p Endpoint, limit time.Duration) (id
 	return id, err
 }
 
-func (c *Client) shakeHands(ctx context.Context, p Endpoint) (identity.ID, error) {
+func shakeHands(ctx context.Context, source *identity.Source, p Endpoint) (identity.ID, error) {
 	var server identity.ID
 	network := "tcp"
 	if p.Socket {
@@ -56,7 +56,6 @@ func (c *Client) shakeHands(ctx context.Context, p Endpoint) (identity.ID, error
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	if !p.Socket {
-		source, _ := c.identity() // dial has checked it
 		secure := tls.Client(conn, source.Client(func(id identity.ID) error { server = id; return nil }))
 		if err := secure.HandshakeContext(ctx); err != nil {
 			return server, connectionError(err)
@@ -100,7 +99,7 @@ func (c *Client) dial(ctx context.Context, p Endpoint, limit time.Duration) (*Co
 			return nil, err
 		}
 	}
-	id, err := c.probe(ctx, p, limit)
+	id, err := probe(ctx, source, p, limit)
 	if err != nil {
 		return nil, &endpointError{p, err}
 	}

@@ -60,7 +60,7 @@ func (c *Client) Identity() (*identity.Source, error) {
 	return c.identity()
 }
 
-func (c *Client) loadIdentity() (*identity.Source, error) {
+func (c *Client) identity() (*identity.Source, error) {
 	dev, err := c.federation()
 	if err != nil {
 		return nil, err
@@ -78,8 +78,8 @@ func (c *Client) Dev() *devfile.Dev {
 	return dev
 }
 
-// loadFederation returns nil if the client has an address and no directory of a federation.
-func (c *Client) loadFederation() (*devfile.Dev, error) {
+// federation returns nil if the client has an address and no directory of a federation.
+func (c *Client) federation() (*devfile.Dev, error) {
 	if c.cfg.Dev == "" && c.cfg.hasAddress() {
 		return nil, nil
 	}

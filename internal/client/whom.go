@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -165,9 +166,9 @@ func (c *Client) devNodes(roles ...string) ([]Endpoint, error) {
 	if _, err := c.identity(); err != nil {
 		return nil, err
 	}
-	dev, _ := c.federation() // identity has returned its error
+	dev, err := c.federation()
 	if dev == nil {
-		return nil, exit.With(exit.Usage, errNobody)
+		return nil, cmp.Or(err, exit.With(exit.Usage, errNobody))
 	}
 	var out []Endpoint
 	for _, role := range roles {

@@ -2,7 +2,7 @@ package query_test
 
 import (
 	"context"
-	"slices"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -21,8 +21,12 @@ func TestWatchResumesAfterARestartOfTheNode(t *testing.T) {
 	err := query.Watch(ctx, node.Client, query.WatchConfig{
 		SQL: "SELECT id, port FROM machines WHERE app = ? ORDER BY id", Args: []string{"web"},
 		Event: func(e query.Event) error {
-			if e.Event != "opened" {
-				events = append(events, strings.Join(append([]string{e.Event}, e.Cells.Texts()...), " "))
+			switch e.Event {
+			case "opened", "synced":
+			case "row":
+				events = append(events, fmt.Sprint("row ", e.RowID, e.Cells.Texts()))
+			default:
+				events = append(events, fmt.Sprintf("change %d: %s %d %v", *e.Change, e.Event, e.RowID, e.Cells.Texts()))
 			}
 			switch {
 			case e.Event == "synced" && lost == 0:
@@ -42,8 +46,9 @@ func TestWatchResumesAfterARestartOfTheNode(t *testing.T) {
 			}
 		},
 	})
-	got := strings.Join(slices.DeleteFunc(events, func(e string) bool { return e == "synced" }), ", ")
-	if want := "row m1 80, row m3 NULL, delete m1 80, update m3 5"; err != nil || lost == 0 || got != want {
+	got := strings.Join(events, ", ")
+	want := "row 1 [m1 80], row 2 [m3 NULL], change 2: delete 1 [m1 80], change 3: update 2 [m3 5]"
+	if err != nil || lost == 0 || got != want {
 		t.Errorf("%s after %d losses, %v\nwant %s", got, lost, err, want)
 	}
 }

@@ -148,7 +148,10 @@ func (j Job) catalog(c *client.Client, cfg template.Config, alive func(context.C
 	if err != nil {
 		return nil, err
 	}
-	source, _ := c.Identity() // Routers has checked it
+	source, err := c.Identity()
+	if err != nil {
+		return nil, err
+	}
 	files := source.Files()
 	own := catalog.Config{
 		Cert: files.Cert, Key: files.Key, CA: files.CA, Client: "firebreak template", Locality: j.Locality,
@@ -179,6 +182,9 @@ func dialNode(c *client.Client) (*grpc.ClientConn, error) {
 	if node.Socket {
 		return rpc.DialSocket(node.Address)
 	}
-	source, _ := c.Identity() // Node has checked it
+	source, err := c.Identity()
+	if err != nil {
+		return nil, err
+	}
 	return rpc.Dial(node.Address, source, identity.HasRole(source.ID().Fleet, identity.Node, identity.Gateway))
 }

@@ -18,7 +18,7 @@ import (
 // Collect runs one round of the collector that routers run, beginning with endpoints that c has
 // returned. If narrow is set, it asks only those and the peers that they miss.
 func Collect(ctx context.Context, c *client.Client, endpoints []client.Endpoint, narrow bool) Survey {
-	source, _ := c.Identity() // the client has checked it when it returned the endpoints
+	source, _ := c.Identity() // the client has just checked it; without one, only a socket is asked
 	dialer := health.Dialer{Identity: source, Timeout: c.Timeout() / 2}
 	cfg := health.Config{Narrow: narrow, Observer: observer(source), Ask: dialer.Ask}
 	for _, p := range endpoints {

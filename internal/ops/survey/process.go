@@ -63,7 +63,10 @@ type Checkpoints struct {
 	To       string `json:"to"`
 	Complete int64  `json:"complete_unix_ms"` // zero before the first copy
 	Restored int64  `json:"restored_unix_ms"` // when a drill last found an intact copy; zero if none did
-	Survives string `json:"survives"`         // largest loss after which the copies still exist: nothing, disk or host; empty if unknown
+
+	// Survives is the largest loss after which the copies still exist: nothing, disk or host. It is
+	// empty if unknown.
+	Survives string `json:"survives"`
 }
 
 func checkpointsOf(c *clusterpb.Checkpoints) *Checkpoints {

@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"net/url"
 	"slices"
 	"strconv"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/router/history"
 )
@@ -74,10 +72,10 @@ func newReader(c *client.Client, q Query) *reader {
 
 // list emits the changes that a router knows and that were not emitted yet. It
 // returns the number of the router's latest change.
-func (r *reader) list(ctx context.Context, v routerAPI) (last uint64, err error) {
+func (r *reader) list(ctx context.Context, router routerAPI) (last uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout())
 	defer cancel()
-	answer, err := r.fetch(ctx, v)
+	answer, err := r.fetch(ctx, router)
 	if err != nil {
 		return 0, err
 	}
@@ -108,7 +106,7 @@ func (r *reader) list(ctx context.Context, v routerAPI) (last uint64, err error)
 }
 
 // fetch returns the router's changes since r.from, or its latest ones if that is zero.
-func (r *reader) fetch(ctx context.Context, v routerAPI) (all history.Changes, err error) {
+func (r *reader) fetch(ctx context.Context, router routerAPI) (all history.Changes, err error) {
 	query := url.Values{}
 	if r.App != "" {
 		query.Set("app", r.App)
@@ -117,11 +115,11 @@ func (r *reader) fetch(ctx context.Context, v routerAPI) (all history.Changes, e
 		query.Set("from", strconv.FormatInt(r.from, 10))
 		query.Set("limit", "10000")
 	}
-	err = v.Get(ctx, "changes?"+query.Encode(), &all)
+	err = router.Get(ctx, "changes?"+query.Encode(), &all)
 	for err == nil && r.from > 0 && all.Cut && len(all.Changes) > 0 {
 		var older history.Changes
 		query.Set("before", strconv.FormatUint(all.Changes[0].Number, 10))
-		err = v.Get(ctx, "changes?"+query.Encode(), &older)
+		err = router.Get(ctx, "changes?"+query.Encode(), &older)
 		all.Changes, all.Cut = append(older.Changes, all.Changes...), older.Cut
 	}
 	return all, err
@@ -148,36 +146,31 @@ func Time(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339
 // follow emits changes until ctx ends. If no router answers at first, that is
 // an error. Later, follow retries.
 func (r *reader) follow(ctx context.Context) error {
-	retry := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
-	connected := false
-	for {
-		err := r.client.StayWithRouter(ctx, func(ctx context.Context, v *client.Conn) error {
-			last, err := r.list(ctx, v)
-			if err != nil {
-				return err
-			}
-			connected = true
-			retry.Reset()
-			return v.Follow(ctx, fmt.Sprintf("changes/watch?since=%d", last), func(line json.RawMessage) error {
-				var answer struct{ Change history.Change }
-				if err := json.Unmarshal(line, &answer); err != nil {
-					return err
-				}
-				r.troubles.add(answer.Change)
-				return r.emit(answer.Change)
-			})
-		})
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case !connected || !client.NoAnswer(err):
+	return client.Stream{
+		Follow: r.followRouter,
+		Retry:  client.NoAnswer,
+		Lost:   func(err error) { r.Note("lost the router, trying again: %v", err) },
+	}.Run(ctx)
+}
+
+// followRouter emits the changes of one router until it fails.
+func (r *reader) followRouter(ctx context.Context) (answered bool, err error) {
+	err = r.client.StayWithRouter(ctx, func(ctx context.Context, conn *client.Conn) error {
+		last, err := r.list(ctx, conn)
+		if err != nil {
 			return err
 		}
-		r.Note("lost the router, trying again: %v", err)
-		if backoff.Wait(ctx, retry.Next()) != nil {
-			return nil
-		}
-	}
+		answered = true
+		return conn.Follow(ctx, fmt.Sprintf("changes/watch?since=%d", last), func(line json.RawMessage) error {
+			var answer struct{ Change history.Change }
+			if err := json.Unmarshal(line, &answer); err != nil {
+				return err
+			}
+			r.troubles.add(answer.Change)
+			return r.emit(answer.Change)
+		})
+	})
+	return answered, err
 }
 
 // markEmitted records that all changes up to ms were emitted. Another router

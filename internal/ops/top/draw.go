@@ -91,7 +91,8 @@ func (t *Top) picture(columns, height int) []line {
 
 // firstLines keeps the heading and as many lines as fit, and counts the others.
 func firstLines(lines []line, most int, what string) []line {
-	if most = max(most, 2); len(lines) <= most {
+	most = max(most, 2)
+	if len(lines) <= most {
 		return lines
 	}
 	return append(slices.Clip(lines[:most-1]), line{"", fmt.Sprintf("… %d more %s", len(lines)-most+1, what)})

@@ -141,7 +141,10 @@ func checkSilent(ctx context.Context, c *client.Client, region, worker, gossip s
 	ctx, cancel := context.WithTimeout(ctx, silenceTimeout)
 	defer cancel()
 	address := addressOfWorker(ctx, c, region, worker)
-	source, _ := c.Identity() // a router has answered, so it is valid
+	source, err := c.Identity()
+	if err != nil {
+		return err
+	}
 	expect := identity.Named(worker, identity.InRegion(source.ID().Fleet, region, identity.Node, identity.Gateway))
 	if address == "" || !rpc.Answers(ctx, network.Host{}, address, source, expect) {
 		return nil
