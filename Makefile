@@ -67,7 +67,7 @@ go-test: $(TOOLS)/gotestsum
 # Each of these tests needs about half a processor, so two run at once.
 .PHONY: alone
 alone: export ALONE := 1
-alone: $(TOOLS)/gotestsum ## The tests that judge time, two at once: run nothing beside them
+alone: $(TOOLS)/gotestsum ## The tests that judge time, two at once: run no other load beside them
 	@.ci/alone tests >/dev/null
 	$(call TEST,$$(.ci/alone packages),-p 2 -parallel 1 -count=1 -timeout 30m -run "$$(.ci/alone tests)")
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
@@ -31,7 +31,7 @@ var generation = presence.Generation{Number: 1, Bits: 0xfeed}
 // clients.
 type world struct {
 	t         *testing.T
-	authority *identity.Authority
+	authority *certtest.Authority
 	dir       string
 	observe   bool
 	budget    sqlite.Budget
@@ -39,35 +39,14 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	a, err := identity.NewAuthority(fleetName, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	a := certtest.New(t, fleetName)
 	return &world{t: t, authority: a, dir: t.TempDir()}
 }
 
 func (w *world) identity(id identity.ID) *identity.Source {
 	w.t.Helper()
 	id.Fleet = fleetName
-	cert, key, err := w.authority.Issue(id, []string{"127.0.0.1"}, time.Hour)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	dir := w.t.TempDir()
-	write := func(name string, data []byte) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			w.t.Fatal(err)
-		}
-		return path
-	}
-	src, err := identity.Load(identity.Files{
-		Cert: write("cert.pem", cert), Key: write("key.pem", key), CA: write("ca.pem", w.authority.CertPEM()),
-	})
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	return src
+	return w.authority.Source(id, "127.0.0.1")
 }
 
 // streamFor limits each stream of a test, so that a stream that hangs fails with its

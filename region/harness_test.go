@@ -19,6 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -31,7 +32,7 @@ type cluster struct {
 	t     *testing.T
 	dir   string
 	host  string // address of all nodes
-	ca    *identity.Authority
+	ca    *certtest.Authority
 	nodes map[string]*node
 	seeds []string
 
@@ -53,10 +54,7 @@ type node struct {
 
 func newCluster(t *testing.T, names ...string) *cluster {
 	t.Helper()
-	ca, err := identity.NewAuthority("acme", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	ca := certtest.New(t, "acme")
 	// The path of a unix socket must be short, and the test's own directory may be too
 	// long.
 	dir, err := os.MkdirTemp("", "fb")
@@ -76,22 +74,7 @@ func newCluster(t *testing.T, names ...string) *cluster {
 
 func (c *cluster) identity(id identity.ID) *identity.Source {
 	c.t.Helper()
-	cert, key, err := c.ca.Issue(id, []string{c.host}, time.Hour)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	base := filepath.Join(c.dir, fmt.Sprintf("%v-%s-%s", id.Role, id.Region, id.Name))
-	f := identity.Files{Cert: base + ".pem", Key: base + ".key", CA: filepath.Join(c.dir, "ca.pem")}
-	for path, data := range map[string][]byte{f.Cert: cert, f.Key: key, f.CA: c.ca.CertPEM()} {
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			c.t.Fatal(err)
-		}
-	}
-	s, err := identity.Load(f)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return s
+	return c.ca.Source(id, c.host)
 }
 
 func (c *cluster) config(name string) region.Config {

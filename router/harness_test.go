@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"maps"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -23,6 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -39,7 +39,7 @@ const testFleet = "test"
 type world struct {
 	t       testing.TB
 	host    string
-	ca      *identity.Authority
+	ca      *certtest.Authority
 	dir     string
 	regions map[string]*region
 	global  *global
@@ -48,10 +48,7 @@ type world struct {
 
 func newWorld(t testing.TB, names ...string) *world {
 	t.Helper()
-	ca, err := identity.NewAuthority(testFleet, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	ca := certtest.New(t, testFleet)
 	w := &world{t: t, host: loopback.Host(), ca: ca, dir: t.TempDir(), regions: map[string]*region{}}
 	for _, name := range names {
 		w.regions[name] = &region{name: name, apps: map[string][]*regionv1.Machine{}, moved: make(chan struct{}), onLine: name}
@@ -67,25 +64,7 @@ func newWorld(t testing.TB, names ...string) *world {
 // source returns an identity of the fleet.
 func (w *world) source(id identity.ID) *identity.Source {
 	w.t.Helper()
-	dir, err := os.MkdirTemp(w.dir, "id")
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	cert, key, err := w.ca.Issue(id, []string{w.host}, time.Hour)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	f := identity.Files{Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem"), CA: filepath.Join(dir, "ca.pem")}
-	for path, data := range map[string][]byte{f.Cert: cert, f.Key: key, f.CA: w.ca.CertPEM()} {
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			w.t.Fatal(err)
-		}
-	}
-	src, err := identity.Load(f)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	return src
+	return w.ca.Source(id, w.host)
 }
 
 // serve runs a server until the test ends or stop is called.

@@ -2,8 +2,6 @@ package router
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -13,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/router/health"
@@ -21,26 +20,7 @@ import (
 
 func loadIdentity(t *testing.T) *identity.Source {
 	t.Helper()
-	a, err := identity.NewAuthority("test", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, key, err := a.Issue(identity.ID{Fleet: "test", Role: identity.Router, Name: "r1"}, nil, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	f := identity.Files{Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key"), CA: filepath.Join(dir, "ca")}
-	for path, data := range map[string][]byte{f.Cert: cert, f.Key: key, f.CA: a.CertPEM()} {
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	s, err := identity.Load(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
+	return certtest.New(t, "test").Source(identity.ID{Role: identity.Router, Name: "r1"})
 }
 
 // Alerts use the snapshots, whether or not somebody looks at them.

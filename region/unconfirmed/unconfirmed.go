@@ -96,8 +96,7 @@ func Open(cfg Config) (*Tracker, error) {
 		path: filepath.Join(cfg.Data, "unconfirmed.json"),
 		gauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_region_unconfirmed_machines",
-			Help: "Machines of this worker that changed without its daemon, and 1 more if it was evicted: " +
-				"the daemon must reconcile.",
+			Help: "Machines of this worker that changed without its daemon: the daemon must reconcile.",
 		}),
 		rowsChanged: make(chan struct{}, 1), saveWanted: make(chan struct{}, 1), evictions: make(chan struct{}, 1),
 		ids: map[fleet.MachineID]bool{}, changeCount: 1, markedCount: 1,

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -32,37 +34,19 @@ import (
 // edge is a certificate authority with the certificates of a test.
 type edge struct {
 	t     testing.TB
-	ca    *identity.Authority
+	ca    *certtest.Authority
 	hosts []string // host names in the certificates of source
 }
 
 func newEdge(t testing.TB) *edge {
 	t.Helper()
-	ca, err := identity.NewAuthority("test", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	ca := certtest.New(t, "test")
 	return &edge{t, ca, []string{"127.0.0.1"}}
 }
 
 func (e *edge) source(id identity.ID) *identity.Source {
 	e.t.Helper()
-	dir := e.t.TempDir()
-	cert, key, err := e.ca.Issue(id, e.hosts, time.Hour)
-	if err != nil {
-		e.t.Fatal(err)
-	}
-	f := identity.Files{Cert: filepath.Join(dir, "c"), Key: filepath.Join(dir, "k"), CA: filepath.Join(dir, "a")}
-	for path, data := range map[string][]byte{f.Cert: cert, f.Key: key, f.CA: e.ca.CertPEM()} {
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			e.t.Fatal(err)
-		}
-	}
-	src, err := identity.Load(f)
-	if err != nil {
-		e.t.Fatal(err)
-	}
-	return src
+	return e.ca.Source(id, e.hosts...)
 }
 
 func (e *edge) tls() *tls.Config {
@@ -396,6 +380,24 @@ func many(apps, machines int) (*core.Core, []string) {
 		co.Step(m, time.Now())
 	}
 	return co, names
+}
+
+func TestAMachineTakesAtMost300Bytes(t *testing.T) {
+	heap := func() int64 {
+		runtime.GC()
+		var stats runtime.MemStats
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	const apps, machines = 2_000, 20
+	before := heap()
+	co, _ := many(apps, machines)
+	c := catalog.Holding(co.Ready())
+	if each := (heap() - before) / (apps * machines); each > 300 {
+		t.Errorf("a machine takes %d bytes", each)
+	}
+	runtime.KeepAlive(co)
+	runtime.KeepAlive(c)
 }
 
 func BenchmarkLookup(b *testing.B) {

@@ -9,11 +9,9 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -24,18 +22,8 @@ import (
 // files writes a certificate of the fleet without host names.
 func (e *edge) files(id identity.ID) (cert, key, ca string) {
 	e.t.Helper()
-	certPEM, keyPEM, err := e.ca.Issue(id, nil, time.Hour)
-	if err != nil {
-		e.t.Fatal(err)
-	}
-	dir := e.t.TempDir()
-	cert, key, ca = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"), filepath.Join(dir, "ca.pem")
-	for path, data := range map[string][]byte{cert: certPEM, key: keyPEM, ca: e.ca.CertPEM()} {
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			e.t.Fatal(err)
-		}
-	}
-	return cert, key, ca
+	files := e.ca.Files(id)
+	return files.Cert, files.Key, files.CA
 }
 
 var edgeID = identity.ID{Fleet: "test", Role: identity.Client, Name: "edge"}

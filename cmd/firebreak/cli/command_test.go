@@ -274,7 +274,7 @@ func TestConfigCheckSaysEverythingAtOnce(t *testing.T) {
 	if err := os.WriteFile(file, []byte(example), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := run(t, "", "config", "check", file, "--role", "region"); got.code != 0 {
+	if got := run(t, "", "config", "check", file); got.code != 0 || !strings.Contains(got.out, "is a good configuration of a region") {
 		t.Errorf("the example: %v", got)
 	}
 	if err := os.WriteFile(file, []byte("regoin = \"iad\"\nfleet = 3\n"), 0o600); err != nil {

@@ -162,7 +162,8 @@ func (a *Agent) Migrate(sql string) {
 }
 
 func (a *Agent) migrate(sql string) error {
-	const keys = `SELECT t.name, c.name FROM sqlite_schema t, pragma_table_info(t.name) c WHERE t.type = 'table' AND c.pk > 0 AND t.rowid > ? ORDER BY c.pk`
+	const keys = `SELECT t.name, c.name FROM sqlite_schema t, pragma_table_info(t.name) c
+		WHERE t.type = 'table' AND c.pk > 0 AND t.rowid > ? ORDER BY c.pk`
 	last, err := dbfile.Number(a.db, "SELECT max(rowid) FROM sqlite_schema")
 	if err := cmp.Or(err, a.db.Script(sql+"; SELECT 1")); err != nil {
 		return err
@@ -183,10 +184,13 @@ func (a *Agent) migrate(sql string) error {
 // log the keys of changed rows as SQL.
 func bookkeeping(table string, key []string) string {
 	name := func(suffix string) string { return schema.Quote(table + "__crsql_" + suffix) }
-	out := fmt.Sprintf("CREATE TABLE %s (key INTEGER, col_name TEXT); CREATE INDEX %s ON %[1]s (key); CREATE TABLE %[3]s (key INTEGER);",
+	out := fmt.Sprintf("CREATE TABLE %s (key INTEGER, col_name TEXT); CREATE INDEX %s ON %[1]s (key); "+
+		"CREATE TABLE %[3]s (key INTEGER);",
 		name("clock"), name("clock_dbv_idx"), name("pks"))
 	before, after := keySQL("old.", key), keySQL("new.", key)
-	for event, keys := range map[string]string{"INSERT": after + ", " + after, "UPDATE": before + ", " + after, "DELETE": before + ", " + before} {
+	for event, keys := range map[string]string{
+		"INSERT": after + ", " + after, "UPDATE": before + ", " + after, "DELETE": before + ", " + before,
+	} {
 		out += fmt.Sprintf("CREATE TRIGGER %s AFTER %s ON %s BEGIN INSERT INTO __corro_changed (name, old, new) VALUES (%s, %s); END;",
 			name(event), event, schema.Quote(table), schema.Literal(record.Of(table)), keys)
 	}

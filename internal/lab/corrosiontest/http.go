@@ -24,7 +24,8 @@ func (a *Agent) httpServer() *http.Server {
 	mux.HandleFunc("POST /v1/queries", withBody(parseStatement, a.serveQuery))
 	mux.HandleFunc("POST /v1/subscriptions", withBody(parseStatement, a.serveSubscription))
 	mux.HandleFunc("GET /v1/subscriptions/{id}", a.serveKnownSubscription)
-	return &http.Server{ErrorLog: log.New(io.Discard, "", 0), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	quiet := log.New(io.Discard, "", 0)
+	return &http.Server{ErrorLog: quiet, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if a.cfg.Token != "" && r.Header.Get("Authorization") != "Bearer "+a.cfg.Token {
 			w.WriteHeader(http.StatusUnauthorized)
 			return

@@ -162,8 +162,10 @@ func (a *Agent) stream(w http.ResponseWriter, r *http.Request, s *subscription) 
 	var number int
 	a.locked(func() {
 		a.streams++
-		if number = a.streams; sent <= 0 {
-			if sent = len(s.changes); r.URL.Query().Get("skip_rows") != "true" {
+		number = a.streams
+		if sent <= 0 {
+			sent = len(s.changes)
+			if r.URL.Query().Get("skip_rows") != "true" {
 				out = s.snapshot()
 			}
 		}
@@ -177,7 +179,8 @@ func (a *Agent) stream(w http.ResponseWriter, r *http.Request, s *subscription) 
 			}
 		})
 		_, err := w.Write(out)
-		if out = nil; errors.Join(err, http.NewResponseController(w).Flush()) != nil {
+		out = nil
+		if errors.Join(err, http.NewResponseController(w).Flush()) != nil {
 			return
 		}
 		select {

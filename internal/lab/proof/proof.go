@@ -101,15 +101,23 @@ func (s *stage) heal(ctx context.Context) error {
 // cutOff cuts the network between these nodes and all others.
 func (s *stage) cutOff(nodes ...lab.Node) { s.Add(lab.Command{Kind: lab.Partition}.Rule(nodes)) }
 
-// tell changes machines on a node's worker, and waits until the node has acknowledged that.
+// tell changes machines on a node's worker, and waits until the node has acknowledged that. It
+// fails if the node refuses a change, although the daemon repairs that with its full list.
 func (s *stage) tell(ctx context.Context, n lab.Node, changes ...lab.Change) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	d := s.Daemons[n.Place()]
+	refused := d.Refused()
 	if err := d.Offer(ctx, changes...); err != nil {
 		return err
 	}
-	return d.Idle(ctx)
+	if err := d.Idle(ctx); err != nil {
+		return err
+	}
+	if d.Refused() > refused {
+		return fmt.Errorf("%v refused a change of its machines", n)
+	}
+	return nil
 }
 
 // publish starts the machine with this number of each app, on a node's worker.

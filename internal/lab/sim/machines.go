@@ -128,7 +128,7 @@ func (h *host) tick() {
 	w.At(w.Now()+handEvery, nil, h.tick)
 }
 
-// node drives the hand-over core as package region does.
+// node drives the hand-over core as package driver does.
 func (h *host) node(rows map[fleet.MachineID][]claim.Row) {
 	now := h.proc.World.Now()
 	h.core.SetDaemon(h.listed, true)

@@ -44,9 +44,10 @@ type DaemonConfig struct {
 
 // Daemon is one worker's daemon. Safe for concurrent use.
 type Daemon struct {
-	cfg  DaemonConfig  // constant
-	turn chan struct{} // held during a call to the node; callers get it in the order in which they wait
-	told atomic.Int64
+	cfg     DaemonConfig  // constant
+	turn    chan struct{} // held during a call to the node; callers get it in the order in which they wait
+	told    atomic.Int64
+	refused atomic.Int64
 
 	mu      sync.Mutex
 	changed *sync.Cond // one of the following has changed, or the turn is free
@@ -242,6 +243,10 @@ func (d *Daemon) Run(ctx context.Context) error {
 	}
 	return nil
 }
+
+// Refused returns how many calls with changes have failed. The daemon has sent the full list after
+// each. Failed full lists do not count.
+func (d *Daemon) Refused() int64 { return d.refused.Load() }
 
 func (d *Daemon) pauses() *backoff.Backoff {
 	return backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 3 * time.Second}, d.cfg.Seed)

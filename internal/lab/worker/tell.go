@@ -57,6 +57,7 @@ func (d *Daemon) tell(ctx context.Context) error {
 			err := step.do(call, batch)
 			cancel()
 			if err != nil {
+				d.refused.Add(1)
 				return err
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -21,6 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 )
 
 func tables() []schema.Table {
@@ -34,36 +34,18 @@ func tables() []schema.Table {
 
 // cluster is nodes that meet over UDP on this host.
 type cluster struct {
-	ca    *identity.Authority
+	ca    *certtest.Authority
 	seeds []string
 }
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	ca, err := identity.NewAuthority("f", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &cluster{ca: ca}
+	return &cluster{ca: certtest.New(t, "f")}
 }
 
 func (c *cluster) join(t *testing.T, name record.Node, w record.Incarnation) *quic.Mesh {
 	t.Helper()
-	cert, key, err := c.ca.Issue(identity.ID{Fleet: "f", Role: identity.Node, Region: "x", Name: string(name)}, nil, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	files := identity.Files{Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key"), CA: filepath.Join(dir, "ca")}
-	for path, data := range map[string][]byte{files.Cert: cert, files.Key: key, files.CA: c.ca.CertPEM()} {
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	id, err := identity.Load(files)
-	if err != nil {
-		t.Fatal(err)
-	}
+	id := c.ca.Source(identity.ID{Role: identity.Node, Region: "x", Name: string(name)})
 	m, err := quic.Listen(quic.Config{
 		Identity: id, Fleet: "f", Cluster: "region/x", Generation: quic.Generation{Number: 1, Bits: 1}, Node: name, Boot: w.Boot, Bits: w.Bits,
 		Bind: "127.0.0.1:0", Seeds: c.seeds,

@@ -55,9 +55,11 @@ func (db *DB) Release(ctx context.Context, hash record.Hash) error {
 	}
 	switch {
 	case h.reason == store.ReasonOwner:
-		return fmt.Errorf("release %v: %w: it is not in the name of its writer's node and is never shown; discard it", hash, store.ErrWithheld)
+		return fmt.Errorf("release %v: %w: it is not in the name of its writer's node and is never shown; discard it",
+			hash, store.ErrWithheld)
 	case h.Stub != nil:
-		return fmt.Errorf("release %v: %w: its cells were discarded; it is shown once the whole record comes from a node that has it", hash, store.ErrWithheld)
+		return fmt.Errorf("release %v: %w: its cells were discarded; "+
+			"it is shown once the whole record comes from a node that has it", hash, store.ErrWithheld)
 	}
 	if err := db.merger.releaseAlone(h, true); err != nil {
 		return fmt.Errorf("release %v: %w", hash, err)
