@@ -62,7 +62,7 @@ func TestCompareShowsThatOneRegionKeepsItsFault(t *testing.T) {
 		t.Skip("runs two federations one after the other, 20 s for each fault")
 	}
 	t.Parallel()
-	for fault, writes := range map[string]bool{"mass-delete": true, "storm": true, "kill": false} {
+	for _, fault := range []string{"mass-delete", "storm", "kill"} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
 			out, code, errText := command(t, "compare", "--fault", fault, "--regions", "iad,ams", "--workers", "1",
@@ -77,7 +77,8 @@ func TestCompareShowsThatOneRegionKeepsItsFault(t *testing.T) {
 			if got.TwoLevels.Touched != 1 || got.Flat.Touched != 2 || got.Fault != fault+" region iad" {
 				t.Errorf("%+v", got)
 			}
-			if writes && got.Flat.Rows <= got.TwoLevels.Rows {
+			// The rows of a storm depend on the speed of each run, so they are not compared.
+			if fault == "mass-delete" && got.Flat.Rows <= got.TwoLevels.Rows {
 				t.Errorf("the flat cluster wrote no more rows: %+v", got)
 			}
 		})

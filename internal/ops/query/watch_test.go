@@ -13,7 +13,7 @@ import (
 
 func TestWatchResumesAfterARestartOfTheNode(t *testing.T) {
 	node := fleettest.StartDatabase(t)
-	node.Exec("INSERT INTO machines (id, app, port) VALUES ('m1', 'web', 80), ('m2', 'db', 1), ('m3', 'web', NULL)")
+	node.Exec("INSERT INTO machines (id, app, port) VALUES ('m1', 'web', 80), ('m2', 'db', 1)")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var events []string
@@ -30,6 +30,8 @@ func TestWatchResumesAfterARestartOfTheNode(t *testing.T) {
 			}
 			switch {
 			case e.Event == "synced" && lost == 0:
+				node.Exec("INSERT INTO machines (id, app) VALUES ('m3', 'web')")
+			case e.Event == "insert":
 				node.Stop()
 			case e.Event == "delete":
 				node.Exec("UPDATE machines SET port = 5 WHERE id = 'm3'")
@@ -47,7 +49,7 @@ func TestWatchResumesAfterARestartOfTheNode(t *testing.T) {
 		},
 	})
 	got := strings.Join(events, ", ")
-	want := "row 1 [m1 80], row 2 [m3 NULL], change 2: delete 1 [m1 80], change 3: update 2 [m3 5]"
+	want := "row 1 [m1 80], change 1: insert 2 [m3 NULL], change 2: delete 1 [m1 80], change 3: update 2 [m3 5]"
 	if err != nil || lost == 0 || got != want {
 		t.Errorf("%s after %d losses, %v\nwant %s", got, lost, err, want)
 	}
