@@ -16,7 +16,7 @@ import (
 // Kind is the first word of a command.
 type Kind string
 
-// The kinds of faults, and Heal, which mends all of them.
+// The kinds of faults, and Heal, which ends all of them.
 const (
 	Partition  Kind = "partition"
 	Delay      Kind = "delay"
@@ -67,7 +67,7 @@ const (
 	someWorkers         // region nodes that have a daemon
 )
 
-// kinds lists all faults. A heal undoes whatever they did through the World: it mends the network,
+// kinds lists all faults. A heal undoes whatever they did through the World: it restores the network,
 // starts the nodes that are down, and withdraws the machines in Faults.written.
 func kinds() []kind {
 	return []kind{{

@@ -50,7 +50,7 @@ type Config struct {
 	Out      io.Writer // gets the results of the check, and the view if it is a terminal
 	Progress io.Writer // gets messages for a person
 
-	// What nodes need of the program that this package is part of.
+	// The nodes need these facts about the running program.
 	Version         string
 	CheckpointChild []string // arguments that run the child process of a checkpoint
 	Restore         func(ctx context.Context, from region.Copy, as record.Node, to string) (region.Copy, error)

@@ -122,8 +122,8 @@ func (s *session) awaitRequests(ctx context.Context) bool {
 // mendWithin bounds the heal before the check.
 const mendWithin = 2 * time.Minute
 
-// mend heals all faults that are still active.
-func (s *session) mend(ctx context.Context) error {
+// healAll heals all faults that are still active.
+func (s *session) healAll(ctx context.Context) error {
 	if len(s.faults.Active()) == 0 {
 		return nil
 	}

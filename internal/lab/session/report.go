@@ -53,7 +53,7 @@ func (s *session) judge(ctx context.Context) error {
 	if s.beforeCheck != nil {
 		s.beforeCheck(s.world.Truth())
 	}
-	if err := s.mend(ctx); err != nil {
+	if err := s.healAll(ctx); err != nil {
 		return err
 	}
 	if err := s.arrive(ctx); err != nil {
