@@ -20,8 +20,8 @@ func ctlCommand() *cobra.Command {
 	var data, to string
 	cmd := &cobra.Command{
 		Use:   "ctl COMMAND…",
-		Short: "Break or mend the federation of a running dev",
-		Long: "Break or mend the federation of a running dev. Each command says what it does and what\n" +
+		Short: "Break or heal the federation of a running dev",
+		Long: "Break or heal the federation of a running dev. Each command says what it does and what\n" +
 			"should stay unaffected.\n\n" + session.Usage,
 		Example: "  firebreak dev ctl status",
 		ValidArgsFunction: func(_ *cobra.Command, words []string, _ string) ([]string, cobra.ShellCompDirective) {

@@ -86,7 +86,7 @@ func (f *federation) run(args ...string) string {
 	return out
 }
 
-// ctl breaks and mends.
+// ctl breaks and heals.
 func (f *federation) ctl(words ...string) string {
 	f.t.Helper()
 	return f.run(append([]string{"dev", "ctl", "--data", f.dir}, words...)...)
