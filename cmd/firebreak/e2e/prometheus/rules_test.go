@@ -119,33 +119,56 @@ func inputOf(trips []trip) string {
 	return text.String()
 }
 
-// alertNames lists the alerts of the rules.
-func alertNames(t *testing.T) (names []string) {
+// rule is the text of a recording rule or of an alert.
+type rule struct {
+	name, text string
+	isAlert    bool
+}
+
+// readRules returns the rules in their order.
+func readRules(t *testing.T) (rules []rule) {
 	t.Helper()
-	rules, err := os.ReadFile(deployed + "prometheus/alerts.yml")
+	file, err := os.ReadFile(deployed + "prometheus/alerts.yml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(string(rules), -1) {
-		names = append(names, m[1])
+	for _, m := range regexp.MustCompile(`(?m)^      - (alert|record): (.+)\n(        .*\n)+`).FindAllStringSubmatch(string(file), -1) {
+		rules = append(rules, rule{name: m[2], text: m[0], isAlert: m[1] == "alert"})
+	}
+	return rules
+}
+
+// alertNames lists the alerts of the rules.
+func alertNames(t *testing.T) (names []string) {
+	t.Helper()
+	for _, r := range readRules(t) {
+		if r.isAlert {
+			names = append(names, r.name)
+		}
 	}
 	return names
 }
 
-// promtool runs tests of the rules with Prometheus' own tool.
-func promtool(t *testing.T, tests string) {
+// rulesOf returns a file with one alert, and with all rules that it depends on.
+func rulesOf(t *testing.T, alert string) string {
 	t.Helper()
-	promtoolEvery(t, "1m", tests)
+	var text string
+	for _, r := range slices.Backward(readRules(t)) { // a rule reads only the rules before it
+		if r.name == alert || strings.Contains(text, r.name) || r.isAlert && strings.Contains(text, "ALERTS") {
+			text = r.text + text
+		}
+	}
+	file := filepath.Join(t.TempDir(), "alerts.yml")
+	if err := os.WriteFile(file, []byte("groups:\n  - name: firebreak\n    rules:\n"+text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
 }
 
-// promtoolEvery evaluates the rules at another interval. A longer one is quicker.
-func promtoolEvery(t *testing.T, interval, tests string) {
+// testFile writes a file with tests of some rules. A longer interval between evaluations is quicker.
+func testFile(t *testing.T, rules, interval, tests string) string {
 	t.Helper()
-	tool, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Skip("Prometheus is not installed: .ci/deps does that on Debian")
-	}
-	path, err := filepath.Abs(deployed + "prometheus/alerts.yml")
+	path, err := filepath.Abs(rules)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -153,7 +176,29 @@ func promtoolEvery(t *testing.T, interval, tests string) {
 	if err := os.WriteFile(file, fmt.Appendf(nil, "rule_files: [%q]\nevaluation_interval: %s\ntests:\n%s", path, interval, tests), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.CommandContext(t.Context(), tool, "test", "rules", file).CombinedOutput(); err != nil {
+	return file
+}
+
+// promtool runs tests of all rules, which it evaluates once a minute.
+func promtool(t *testing.T, tests string) {
+	t.Helper()
+	promtoolEvery(t, "1m", tests)
+}
+
+// promtoolEvery evaluates the rules at another interval.
+func promtoolEvery(t *testing.T, interval, tests string) {
+	t.Helper()
+	runTestFiles(t, testFile(t, deployed+"prometheus/alerts.yml", interval, tests))
+}
+
+// runTestFiles runs tests with Prometheus' own tool.
+func runTestFiles(t *testing.T, files ...string) {
+	t.Helper()
+	tool, err := exec.LookPath("promtool")
+	if err != nil {
+		t.Skip("Prometheus is not installed: .ci/deps does that on Debian")
+	}
+	if out, err := exec.CommandContext(t.Context(), tool, append([]string{"test", "rules"}, files...)...).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
@@ -167,8 +212,9 @@ func TestAnAlertEndsWithItsTrouble(t *testing.T) {
 			t.Errorf("no history trips %s", name)
 		}
 	}
-	var text strings.Builder
+	var files []string
 	for _, history := range slices.Sorted(maps.Keys(trips)) {
+		var text strings.Builder
 		name, _, _ := strings.Cut(history, " ")
 		fmt.Fprintf(&text, "- name: %s\n  interval: 1m\n  input_series:\n%s", history, inputOf(trips[history]))
 		text.WriteString("  promql_expr_test:\n")
@@ -180,8 +226,9 @@ func TestAnAlertEndsWithItsTrouble(t *testing.T) {
 			firing(minute, "[{labels: '{}', value: 1}]")
 		}
 		firing(79, "[]")
+		files = append(files, testFile(t, rulesOf(t, name), "1m", text.String()))
 	}
-	promtool(t, text.String())
+	runTestFiles(t, files...)
 }
 
 // fleetOf is what Prometheus has of two regions of two nodes, two global nodes and two
