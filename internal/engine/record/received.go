@@ -219,8 +219,8 @@ func (h Received) Behind(o Received) bool {
 // Beyond returns the positions of h that are later than those of o. That of Nodes[""] comes
 // last, as it holds only for nodes without a position of their own.
 func (h Received) Beyond(o Received) (out []Position) {
-	for n := range h.Nodes { // in any order
-		if at := h.At(n); o.At(n).Before(at) {
+	for n, at := range h.Nodes { // in any order
+		if o.At(n).Before(at) {
 			out = append(out, at)
 		}
 	}
@@ -294,7 +294,7 @@ const minPosition = 1 + 16 + 1
 
 // ReadVector reads what AppendVector wrote and returns the rest.
 func ReadVector(b []byte) (Vector, []byte, error) {
-	v := Vector{}
+	v := make(Vector, countPositions(b))
 	rest, err := readPositions(b, func(p Position) error {
 		if _, twice := v[p.Incarnation]; twice || p.Sequence == 0 {
 			return fmt.Errorf("vector: bad entry %v", p)
@@ -303,6 +303,13 @@ func ReadVector(b []byte) (Vector, []byte, error) {
 		return nil
 	})
 	return v, rest, err
+}
+
+// countPositions returns the size of a map for a list of positions. It is bounded, because the list
+// has not been checked yet.
+func countPositions(b []byte) int {
+	n, _ := binary.Uvarint(b)
+	return int(min(n, uint64(len(b)/minPosition), 1024))
 }
 
 func readPositions(b []byte, fn func(Position) error) ([]byte, error) {
@@ -325,7 +332,9 @@ func readPositions(b []byte, fn func(Position) error) ([]byte, error) {
 // AppendReceived appends the positions of all nodes and the vector.
 func AppendReceived(b []byte, h Received) []byte {
 	b = binary.AppendUvarint(b, uint64(len(h.Nodes)))
-	for _, n := range slices.Sorted(maps.Keys(h.Nodes)) {
+	nodes := slices.AppendSeq(make([]Node, 0, len(h.Nodes)), maps.Keys(h.Nodes))
+	slices.Sort(nodes)
+	for _, n := range nodes {
 		b = AppendPosition(b, h.Nodes[n])
 	}
 	return AppendVector(b, h.Shared)
@@ -333,7 +342,7 @@ func AppendReceived(b []byte, h Received) []byte {
 
 // ReadReceived reads what AppendReceived wrote and returns the rest.
 func ReadReceived(b []byte) (Received, []byte, error) {
-	h := Received{Nodes: map[Node]Position{}}
+	h := Received{Nodes: make(map[Node]Position, countPositions(b))}
 	rest, err := readPositions(b, func(p Position) error {
 		if _, twice := h.Nodes[p.Incarnation.Node]; twice || p.Incarnation.Node == "" && !p.Evicted() {
 			return fmt.Errorf("positions: bad entry %v", p)
