@@ -59,11 +59,12 @@ func (c *Collector) due() (calls []*call) {
 		c.checks++
 		calls = append(calls, c.call(p, Handshake))
 	}
-	for _, p := range c.sorted() {
+	isDue := func(p *Process) bool {
 		isWanted := p.Seed || !c.cfg.Narrow || p.Role == trouble.RoleGlobal && !p.Heard()
-		if c.regions[p.Region] == nil && p.Role != trouble.RoleEdge && !p.self && isWanted && c.mayAsk(p, Status) {
-			calls = append(calls, c.call(p, statusOr(WithRegions, c.cfg.Self == nil)))
-		}
+		return c.regions[p.Region] == nil && p.Role != trouble.RoleEdge && !p.self && isWanted && c.mayAsk(p, Status)
+	}
+	for _, p := range c.sorted(isDue) {
+		calls = append(calls, c.call(p, statusOr(WithRegions, c.cfg.Self == nil)))
 	}
 	return calls
 }
@@ -124,7 +125,7 @@ func longestUntried(all []*Process) {
 
 // mayAsk reports whether a request can tell more of a process than this round knows.
 func (c *Collector) mayAsk(p *Process, r Request) bool {
-	return (p.Socket || isDialable(p.Address)) && (p.askedIn != c.round || p.askedFor < r && p.Reach == trouble.Answered)
+	return (p.askedIn != c.round || p.askedFor < r && p.Reach == trouble.Answered) && (p.Socket || isDialable(p.Address))
 }
 
 func (c *Collector) call(p *Process, r Request) *call {

@@ -3,7 +3,6 @@ package health
 import (
 	"cmp"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -115,10 +114,15 @@ func (c *Collector) nameSeed(k key, address string) *Process {
 	return p
 }
 
-// sorted returns the processes that are expected: by role and region, and then by name.
-func (c *Collector) sorted() []*Process {
+// sorted returns the processes that are expected and pass a test: by role and region, and then by
+// name.
+func (c *Collector) sorted(keep func(*Process) bool) (all []*Process) {
 	roles := []string{trouble.RoleRegion, trouble.RoleGlobal, trouble.RoleRouter, trouble.RoleEdge}
-	all := slices.DeleteFunc(slices.Collect(maps.Values(c.processes)), func(p *Process) bool { return !p.expected() })
+	for _, p := range c.processes { // in any order
+		if p.expected() && keep(p) {
+			all = append(all, p)
+		}
+	}
 	slices.SortFunc(all, func(a, b *Process) int {
 		return cmp.Or(
 			cmp.Compare(slices.Index(roles, a.Role), slices.Index(roles, b.Role)), cmp.Compare(a.Region, b.Region),

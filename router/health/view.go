@@ -36,7 +36,7 @@ func (c *Collector) Judge(starved bool) *View {
 		r.OnlyApps = only[name]
 		v.Regions, f.Regions = append(v.Regions, *r), append(f.Regions, r.Region)
 	}
-	for _, p := range c.sorted() {
+	for _, p := range c.sorted(func(*Process) bool { return true }) {
 		if p.Quiet = 0; !p.Answers {
 			p.Quiet = max(0, v.At.Sub(p.answeredAt))
 		}

@@ -43,15 +43,14 @@ func (a *Alarms) raiseDisk(d *clusterv1.Disk) {
 }
 
 func (a *Alarms) raiseCertificate(c *clusterv1.Certificate, nowMS int64) {
-	expiry := expiryArgs(c, c.GetNotAfterUnixMs())
 	switch {
 	case c.GetNotAfterUnixMs() == 0:
 	case nowMS > c.GetNotAfterUnixMs():
-		a.Raise(CertificateExpired, expiry)
+		a.Raise(CertificateExpired, expiryArgs(c, c.GetNotAfterUnixMs()))
 	case nowMS < c.GetNotBeforeUnixMs():
 		a.Raise(CertificateEarly, Args{"date": date(c.GetNotBeforeUnixMs()), "file": c.GetFile()})
 	case c.GetNoticeUnixMs() > 0 && nowMS >= c.GetNoticeUnixMs():
-		a.Raise(CertificateExpires, expiry)
+		a.Raise(CertificateExpires, expiryArgs(c, c.GetNotAfterUnixMs()))
 	}
 	if c.GetUnusable() != "" {
 		a.Raise(CertificateUnusable, Args{"error": strings.ReplaceAll(c.GetUnusable(), "\n", "; ")})

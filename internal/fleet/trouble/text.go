@@ -1,7 +1,6 @@
 package trouble
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -11,17 +10,23 @@ import (
 // Args are the arguments of a trouble, ready to print.
 type Args map[string]string
 
-var placeholder = regexp.MustCompile(`\{[a-z_]+\}`)
-
-// fill replaces the arguments in a template. ok is false if one of them is empty.
+// fill replaces the arguments in a template, such as {issuer_file}. ok is false if one of them is
+// empty.
 func (a Args) fill(template string) (text string, ok bool) {
 	ok = true
-	text = placeholder.ReplaceAllStringFunc(template, func(name string) string {
-		value := a[strings.Trim(name, "{}")]
-		ok = ok && value != ""
-		return value
-	})
-	return text, ok
+	for {
+		before, after, found := strings.Cut(template, "{")
+		if !found {
+			return text + template, ok
+		}
+		rest := strings.TrimLeft(after, "abcdefghijklmnopqrstuvwxyz_")
+		name := after[:len(after)-len(rest)]
+		if name == "" || !strings.HasPrefix(rest, "}") {
+			text, template = text+before+"{", after
+			continue
+		}
+		text, template, ok = text+before+a[name], rest[1:], ok && a[name] != ""
+	}
 }
 
 // sentences returns those of the templates whose arguments are known, as one text.

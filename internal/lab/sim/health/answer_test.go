@@ -96,7 +96,8 @@ func (w *world) facts(p *process) *clusterv1.Facts {
 		f.Callers = []*clusterv1.Caller{{Role: "client", Name: "prometheus", NotAfterUnixMs: p.started.Add(day).UnixMilli()}}
 	}
 	if p.isNode() {
-		f.Gossip = &clusterv1.Gossip{Address: p.address, Heard: uint32(len(w.heard(p))), Deaths: map[string]uint32{}}
+		heard, _ := w.heard(p)
+		f.Gossip = &clusterv1.Gossip{Address: p.address, Heard: uint32(heard), Deaths: map[string]uint32{}}
 		for peer, times := range p.deaths {
 			f.Gossip.Deaths[peer.name] = w.recent(times)
 		}

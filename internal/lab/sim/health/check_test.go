@@ -94,7 +94,8 @@ func (r *run) explains(t trouble.Trouble) bool {
 	case t.Kind == trouble.RegionSilent && r.isDark(t.Region):
 		return true
 	case t.Cause == trouble.NodeIsolated: // of two nodes that miss each other, nobody knows which is at fault
-		return len(r.heard(at[0])) == 0
+		heard, _ := r.heard(at[0])
+		return heard == 0
 	case t.Kind == trouble.Flapping && !slices.ContainsFunc(r.peers(at[0]), func(o *process) bool { return o.gossips() && r.recent(at[0].deaths[o]) < trouble.MaxDeaths }):
 		return true // it has lost all its peers each time, so the same holds here
 	case t.Kind == trouble.NodeSilent && slices.ContainsFunc(at, func(p *process) bool { return p.firewalled }):

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -26,6 +27,8 @@ const (
 )
 
 func TestEveryFaultIsNamedAndNothingElse(t *testing.T) {
+	// A round starts a goroutine for each call. The model answers faster than a thread wakes.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	count := *seeds
 	if testing.Short() {
 		count = min(count, 100)

@@ -35,7 +35,8 @@ type condition struct {
 type process struct {
 	role, region, name, address     string
 	gateway, firewalled, shortLived bool
-	home                            string // the router that an edge prefers
+	home                            string     // the router that an edge prefers
+	cluster                         []*process // those of its role and region, itself included
 
 	condition
 	takenOut bool
@@ -93,6 +94,9 @@ func newWorld(rng *rand.Rand) *world {
 	add(&process{role: trouble.RoleEdge, name: "e1", home: "r1"})
 	add(&process{role: trouble.RoleEdge, name: "e2", home: "r2"})
 	add(&process{role: trouble.RoleEdge, name: "proxy", home: []string{"r1", "r2"}[rng.IntN(2)], shortLived: true})
+	for _, p := range w.all {
+		p.cluster = w.pick(func(o *process) bool { return o.role == p.role && o.region == p.region })
+	}
 	return w
 }
 
@@ -116,7 +120,7 @@ func (w *world) inRegion(region string) []*process {
 }
 
 func (w *world) peers(p *process) []*process {
-	return w.pick(func(o *process) bool { return o != p && o.role == p.role && o.region == p.region })
+	return slices.DeleteFunc(slices.Clone(p.cluster), func(o *process) bool { return o == p || o.takenOut })
 }
 
 // step advances the model by one tick.
@@ -192,12 +196,22 @@ func (w *world) stateOf(p, peer *process) string {
 	return trouble.Dead
 }
 
-func (w *world) heard(p *process) []*process {
-	return slices.DeleteFunc(w.peers(p), func(o *process) bool { return w.stateOf(p, o) != trouble.Alive })
+// heard returns how many peers a node hears, and how many it has.
+func (w *world) heard(p *process) (heard, peers int) {
+	for _, o := range p.cluster {
+		if o == p || o.takenOut {
+			continue
+		}
+		if peers++; w.stateOf(p, o) == trouble.Alive {
+			heard++
+		}
+	}
+	return heard, peers
 }
 
 func (w *world) isFit(p *process) bool {
-	return !p.notReady && !p.diskFull && (p.role != trouble.RoleRegion || 2*(len(w.heard(p))+1) > len(w.peers(p))+1)
+	heard, peers := w.heard(p)
+	return !p.notReady && !p.diskFull && (p.role != trouble.RoleRegion || 2*(heard+1) > peers+1)
 }
 
 func (w *world) serves(global *process) bool { return global.connects() && w.isFit(global) }
