@@ -65,25 +65,21 @@ func (l *routerLife) checkProtection() {
 	}
 }
 
-// checkInstall holds two properties.
-//
-// Kept: no proxy loses a machine that runs, unless it has tried that machine itself, or
-// an operator has denied its version.
-// Saved: no proxy starts with a bad row from its own file.
-func (p *proxy) checkInstall(before map[canary.Row]*value, from *conn) {
-	w := p.world
-	for _, row := range sortedRows(before) {
-		now := w.newest[row]
-		if p.has[row] == nil && from != nil && !p.tried[row] && !before[row].denied && now != nil && now.born == before[row].born && w.Now() > now.born+settled {
-			w.failf("kept: %s has lost %v, which runs", p.name, row)
-		}
+// checkKept is called when a proxy has lost a machine. It holds the property Kept: no proxy loses
+// a machine that runs, unless it has tried that machine itself, or an operator has denied its
+// version.
+func (p *proxy) checkKept(lost *value) {
+	w, now := p.world, p.world.newest[lost.row]
+	if !p.tried[lost.row] && !lost.denied && now != nil && now.born == lost.born && w.Now() > now.born+settled {
+		w.failf("kept: %s has lost %v, which runs", p.name, lost.row)
 	}
+}
+
+// checkSaved holds the property Saved: no proxy starts with a bad row from its own file.
+func (p *proxy) checkSaved() {
 	for _, row := range sortedRows(p.has) {
-		if before[row] != p.has[row] {
-			w.tracef("%s installs %v: %v", p.name, row, p.has[row])
-		}
-		if s := p.has[row].spell; s != nil && from == nil && p.isHonest() && !s.excused && !w.liars {
-			w.failf("saved: %s starts with %v from its own file", p.name, row)
+		if s := p.has[row].spell; s != nil && p.isHonest() && !s.excused && !p.world.liars {
+			p.world.failf("saved: %s starts with %v from its own file", p.name, row)
 		}
 	}
 }

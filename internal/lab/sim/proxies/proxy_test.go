@@ -51,6 +51,8 @@ type proxy struct {
 	router int // the next one that it tries
 	hung   bool
 	has    map[canary.Row]*value
+	byApp  map[string][]*value // the values of has
+	bad    int                 // how many of them are bad
 	views  map[string]*core.App
 	checks int
 	// Of the present connection.
@@ -87,6 +89,7 @@ func (p *proxy) start() {
 		return
 	}
 	p.life, p.core, p.hung, p.has = &kernel.Life{}, core.New(""), false, map[canary.Row]*value{}
+	p.byApp, p.bad = map[string][]*value{}, 0
 	if p.router = p.home; p.file != nil {
 		_, err := p.core.Load(p.file, "sim", p.clock())
 		p.world.Fail(err)
@@ -238,7 +241,7 @@ func (p *proxy) receive(msgs []*routerv1.WatchResponse) {
 
 // check answers the batch that is asked for, if there is one.
 func (p *proxy) check(c *conn) {
-	if p.kind == stalls && (len(c.tries) > 0 || p.hasBadRow()) {
+	if p.kind == stalls && (len(c.tries) > 0 || p.bad > 0) {
 		return
 	}
 	batch, asked := p.core.BeginCheck()
@@ -262,11 +265,7 @@ func (p *proxy) isHonest() bool {
 	return p.kind == hangs || p.kind == crashes || p.kind == fails
 }
 
-func (p *proxy) isHurt() bool { return p.isHonest() && p.hasBadRow() }
-
-func (p *proxy) hasBadRow() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(p.has)), func(v *value) bool { return v.spell != nil })
-}
+func (p *proxy) isHurt() bool { return p.isHonest() && p.bad > 0 }
 
 // install takes the core's changes, which came from a connection or from the file.
 func (p *proxy) install(from *conn) {
@@ -274,19 +273,12 @@ func (p *proxy) install(from *conn) {
 	if ready == nil {
 		return
 	}
-	before := maps.Clone(p.has)
-	for name, app := range ready {
-		maps.DeleteFunc(p.has, func(row canary.Row, _ *value) bool { return string(row.App) == name })
-		if app != nil {
-			for _, e := range app.Endpoints {
-				v := p.world.values[e.Services[0].Port-1]
-				p.has[v.row] = v
-			}
-			p.views[name] = app
-			p.checkComplete(name, app)
-		}
+	for _, name := range slices.Sorted(maps.Keys(ready)) {
+		p.installApp(name, ready[name], from)
 	}
-	p.checkInstall(before, from)
+	if from == nil {
+		p.checkSaved()
+	}
 	if !p.isHurt() {
 		return
 	}
@@ -296,6 +288,40 @@ func (p *proxy) install(from *conn) {
 	case crashes:
 		if p.stop(); p.restarts > 0 {
 			p.world.After(p.restarts, nil, p.start)
+		}
+	}
+}
+
+// installApp replaces the rows of one app; nil removes them.
+func (p *proxy) installApp(name string, app *core.App, from *conn) {
+	var now []*value
+	if app != nil {
+		for _, e := range app.Endpoints {
+			now = append(now, p.world.values[e.Services[0].Port-1])
+		}
+		p.views[name] = app
+		p.checkComplete(name, app)
+	}
+	before := p.byApp[name]
+	p.byApp[name] = now
+	for _, v := range before {
+		if slices.Contains(now, v) {
+			continue
+		}
+		if delete(p.has, v.row); v.spell != nil {
+			p.bad--
+		}
+		if from != nil && !slices.ContainsFunc(now, func(o *value) bool { return o.row == v.row }) {
+			p.checkKept(v)
+		}
+	}
+	for _, v := range now {
+		if slices.Contains(before, v) {
+			continue
+		}
+		p.world.tracef("%s installs %v: %v", p.name, v.row, v)
+		if p.has[v.row] = v; v.spell != nil {
+			p.bad++
 		}
 	}
 }

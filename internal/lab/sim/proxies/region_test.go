@@ -14,14 +14,18 @@ import (
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
-type machines map[canary.Row]*regionv1.Machine
+// change is one write of a row. A machine is nil if it does not exist.
+type change struct {
+	row           canary.Row
+	before, after *regionv1.Machine
+}
 
 // region is a gateway that answers watches.
 type region struct {
 	world   *world
 	name    fleet.Region
 	delay   time.Duration // to and from the routers
-	log     []machines    // after each change; a position is an index
+	log     []change      // a position is a length
 	gateway uint64        // a router that meets another gateway gets snapshots
 	streams []*stream
 }
@@ -99,23 +103,27 @@ func (s *stream) tellAll() {
 
 // tell sends the changes of an interest's app.
 func (s *stream) tell(id uint64, synced bool) {
-	at := len(s.region.log) - 1
-	was, is := s.region.log[s.told[id]], s.region.log[at]
-	changed := machines{}
-	for _, all := range []machines{was, is} {
-		for row := range all {
-			if row.App == s.apps[id] && was[row] != is[row] {
-				changed[row] = is[row]
-			}
+	at, app := len(s.region.log), s.apps[id]
+	was, is := map[canary.Row]*regionv1.Machine{}, map[canary.Row]*regionv1.Machine{}
+	for _, c := range s.region.log[s.told[id]:] {
+		if c.row.App != app {
+			continue
 		}
+		if _, again := was[c.row]; !again {
+			was[c.row] = c.before
+		}
+		is[c.row] = c.after
 	}
 	var out []*regionv1.WatchResponse
-	for _, row := range sortedRows(changed) {
-		msg := &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Machine{Machine: changed[row]}}
-		if changed[row] == nil {
-			msg.Event = &regionv1.WatchResponse_Gone{Gone: &regionv1.MachineGone{Worker: string(row.Worker), Id: string(row.ID), Ended: true}}
+	for _, row := range sortedRows(is) {
+		switch {
+		case is[row] == was[row]:
+		case is[row] == nil:
+			gone := &regionv1.MachineGone{Worker: string(row.Worker), Id: string(row.ID), Ended: true}
+			out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Gone{Gone: gone}})
+		default:
+			out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Machine{Machine: is[row]}})
 		}
-		out = append(out, msg)
 	}
 	if synced {
 		out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}})

@@ -73,6 +73,14 @@ type try struct {
 	proxy string
 }
 
+// orNil returns the machine of a value, or nil if there is no value.
+func (v *value) orNil() *regionv1.Machine {
+	if v == nil {
+		return nil
+	}
+	return v.machine
+}
+
 func (v *value) String() string {
 	if v == nil {
 		return "nothing"
@@ -89,7 +97,7 @@ func newWorld(seed uint64, regions, routers int, apps []string, m mutant) *world
 		w.apps = append(w.apps, fleet.App(app))
 	}
 	for i := range regions {
-		w.regions = append(w.regions, &region{world: w, name: fleet.Region(fmt.Sprint("r", i)), delay: time.Duration(1+20*i) * ms, log: []machines{{}}})
+		w.regions = append(w.regions, &region{world: w, name: fleet.Region(fmt.Sprint("r", i)), delay: time.Duration(1+20*i) * ms})
 	}
 	for range routers {
 		r := &router{world: w}
@@ -150,7 +158,8 @@ func (w *world) write(row canary.Row, bad bool) {
 // set makes v the newest value of a row; nil ends the machine.
 func (w *world) set(row canary.Row, v *value) {
 	w.tracef("%v becomes %v", row, v)
-	if before := w.newest[row]; before != nil && before.spell != nil && (v == nil || v.spell == nil) {
+	before := w.newest[row]
+	if before != nil && before.spell != nil && (v == nil || v.spell == nil) {
 		before.spell.endedAt = w.Now()
 	}
 	w.writes[row] = append(w.writes[row], w.Now())
@@ -159,11 +168,7 @@ func (w *world) set(row canary.Row, v *value) {
 	}
 	for _, r := range w.regions {
 		if r.name == row.Region {
-			next := maps.Clone(r.log[len(r.log)-1])
-			if delete(next, row); v != nil {
-				next[row] = v.machine
-			}
-			r.log = append(r.log, next)
+			r.log = append(r.log, change{row, before.orNil(), v.orNil()})
 			for _, s := range r.streams {
 				s.tellAll()
 			}
