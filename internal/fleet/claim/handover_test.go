@@ -1,6 +1,7 @@
 package claim_test
 
 import (
+	"hash/maphash"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -137,9 +138,30 @@ type outcome struct {
 	Steps []string
 }
 
+// states numbers states from 0. Its index is much smaller than a map with states as keys.
+type states struct {
+	all    []state
+	byHash map[uint64]int32 // after a collision, the next free hash is used
+}
+
+var hashSeed = maphash.MakeSeed()
+
+func (set *states) add(s *state) (number int32, isNew bool) {
+	for h := maphash.Comparable(hashSeed, *s); ; h++ {
+		i, ok := set.byHash[h]
+		if !ok {
+			i = int32(len(set.all))
+			set.all, set.byHash[h] = append(set.all, *s), i
+		}
+		if !ok || set.all[i] == *s {
+			return i, !ok
+		}
+	}
+}
+
 // explore plays every history of a case, the shortest first. If stop is set, it ends at the
 // first fault.
-func (m *model) explore(t *testing.T, limit int, stop bool) (found []outcome, states int) {
+func (m *model) explore(t *testing.T, limit int, stop bool) (found []outcome, count int) {
 	t.Helper()
 	var first state
 	first.Copies = 1
@@ -150,7 +172,9 @@ func (m *model) explore(t *testing.T, limit int, stop bool) (found []outcome, st
 			first.Known[n][0] = 1
 		}
 	}
-	all, from, seen := []state{first}, []int32{-1}, map[state]int32{first: 0}
+	seen := states{byHash: map[uint64]int32{}}
+	seen.add(&first)
+	from := []int32{-1}
 	at := map[string]int32{}
 	faults := false
 	note := func(what []string, i int) {
@@ -163,21 +187,18 @@ func (m *model) explore(t *testing.T, limit int, stop bool) (found []outcome, st
 	}
 	var edges [][2]int32 // transitions that happen without an external event, as {to, from}
 	var quiet []int32
-	for i := 0; i < len(all) && !(stop && faults); i++ {
-		s, moves := all[i], false
+	for i := 0; i < len(seen.all) && !(stop && faults); i++ {
+		s, moves := seen.all[i], false
 		m.next(&s, func(_ string, n *state, must bool) {
 			moves = moves || must
 			if n.Over {
 				t.Fatal("a row has too many versions")
 			}
-			j, ok := seen[*n]
-			if !ok {
-				if len(all) >= limit {
+			j, isNew := seen.add(n)
+			if isNew {
+				if from = append(from, int32(i)); len(from) > limit {
 					t.Fatalf("more than %d states", limit)
 				}
-				j = int32(len(all))
-				seen[*n] = j
-				all, from = append(all, *n), append(from, int32(i))
 			}
 			if must {
 				edges = append(edges, [2]int32{j, int32(i)})
@@ -193,15 +214,15 @@ func (m *model) explore(t *testing.T, limit int, stop bool) (found []outcome, st
 		}
 	}
 	if !faults {
-		if i := restless(len(all), edges, quiet); i >= 0 {
+		if i := restless(len(from), edges, quiet); i >= 0 {
 			note([]string{"L: it never comes to rest"}, i)
 		}
 	}
 	for what, i := range at {
-		found = append(found, outcome{what, m.history(all, from, i)})
+		found = append(found, outcome{what, m.history(seen.all, from, i)})
 	}
 	slices.SortFunc(found, func(a, b outcome) int { return strings.Compare(a.What, b.What) })
-	return found, len(all)
+	return found, len(from)
 }
 
 // history returns the events that led to a state.

@@ -138,6 +138,9 @@ func (m *model) rows(v view) (out [workers]claim.Row) {
 
 // hides reports whether y's row hides w's claim.
 func (m *model) hides(v *view, y, w int) bool {
+	if y == w {
+		return false
+	}
 	a, b := m.rule(v[y], y), m.rule(v[w], w)
 	switch wo := &m.Without; {
 	case wo.StartingIsQuiet && a.State == claim.Starting, wo.TopEpoch && v[y].destroyed():
@@ -145,7 +148,7 @@ func (m *model) hides(v *view, y, w int) bool {
 	case wo.OnlyNamed && a.Location.Region != b.Location.Region:
 		b.MovedTo = a.Location.String()
 	}
-	return y != w && b.IsClaim() && a.Hides(b)
+	return b.IsClaim() && a.Hides(b)
 }
 
 // shown returns the workers whose claims are shown, and whether they are contested.
@@ -412,6 +415,9 @@ func (m *model) copyOf(s *state, w int) claim.LocalCopy {
 // workers.
 func (m *model) platform(s *state, w int, do step) {
 	wo, may, used := &m.Without, &m.May, &s.Used
+	if used.Take >= may.Take && used.New >= may.New && used.Withdraw >= may.Withdraw && used.Destroy >= may.Destroy && !s.Calling {
+		return
+	}
 	v := s.view(w)
 	me, rows, mine := v[w], m.rows(v), m.copyOf(s, w)
 	mine.Listed = mine.Listed || wo.TakeWhenListed
@@ -765,11 +771,12 @@ func (m *model) abroad(s *state, do step) {
 		if !s.alive(w) {
 			continue
 		}
-		me, from := s.row(w, w), m.rows(s.view(w))
+		me := s.row(w, w)
 		for y := range workers {
 			if m.Region[y] == m.Region[w] || !s.alive(y) {
 				continue
 			}
+			from := m.rows(s.view(w))
 			if s.Used.Move < m.May.Move && s.Runs[w] == 2 && me.State == claim.Started && me.To == 0 && m.copyOf(s, w).MayTakeOver(from[:]) {
 				do(false, func(n *state) string {
 					n.Used.Move++
