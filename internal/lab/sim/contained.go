@@ -12,15 +12,12 @@ import (
 // theRegion is the region whose events are left out in the second run.
 const theRegion = "r0"
 
-// contained runs a script twice: as it is, and without the events of one region and its lanes.
+// contained plays the script of a run again, without the events of one region and its lanes.
 // Everything that the other replicas send, and when, must be the same in both.
-func contained(o Options, script kernel.Script) error {
-	with, err := tracesOf(o, script)
-	if err != nil {
-		return err
-	}
+func contained(r Result) error {
+	o := r.Options
 	rest := kernel.Script{}
-	for _, a := range script {
+	for _, a := range r.Script {
 		inLane := !strings.HasPrefix(a.Who, "r") && slices.Contains(laneActions, a.Kind) && int(a.At/time.Millisecond)%o.Regions == 0
 		if a.Kind == "weather" || !strings.HasPrefix(a.Who, theRegion+"-") && !inLane {
 			rest = append(rest, a)
@@ -30,7 +27,7 @@ func contained(o Options, script kernel.Script) error {
 	if err != nil {
 		return err
 	}
-	for id, t := range with {
+	for id, t := range r.played {
 		if without[id] != t && !strings.HasPrefix(id, theRegion+"-") && !strings.HasSuffix(id, "/"+theRegion) {
 			return &Violation{ID: "S11", Says: "what happens in a region or lane leaves no trace in another", Err: fmt.Errorf("%s takes another course if nothing happens in region %s", id, theRegion)}
 		}
@@ -51,6 +48,5 @@ func tracesOf(o Options, script kernel.Script) (map[string]kernel.Trace, error) 
 	defer f.close()
 	f.script = script
 	err = f.play()
-	delete(f.world.Traces, "script")
-	return f.world.Traces, err
+	return f.played, err
 }

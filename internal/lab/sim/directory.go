@@ -21,22 +21,21 @@ import (
 // region has reported, one for the region itself, and one for its generation.
 const reports = "reports"
 
-func reportTable() schema.Table {
-	return schema.Table{
-		Name: reports, Kind: record.Ranked, Key: []schema.Column{text("subject")}, RankBy: []string{"generation", "stamp", "reporter"},
-		Columns: []schema.Column{number("generation"), number("stamp"), text("reporter"), text("entry")},
-	}.WithIDs()
-}
+var reportTable = schema.Table{
+	Name: reports, Kind: record.Ranked, Key: []schema.Column{text("subject")}, RankBy: []string{"generation", "stamp", "reporter"},
+	Columns: []schema.Column{number("generation"), number("stamp"), text("reporter"), text("entry")},
+}.WithIDs()
 
 // regionDirectory runs the directory core of one region at a global node. The core is fed with
 // the rows of the lane's store. It judges what the region reports.
 type regionDirectory struct {
-	replica *replica
-	core    *directory.Core
+	replica  *replica
+	core     *directory.Core
+	versions map[string]record.Position // of each row that the core has, by subject
 }
 
 func newDirectory(r *replica) *regionDirectory {
-	d := &regionDirectory{r, directory.New(directory.Config{Fleet: fleetName, Region: fleet.Region(r.Name)})}
+	d := &regionDirectory{r, directory.New(directory.Config{Fleet: fleetName, Region: fleet.Region(r.Name)}), map[string]record.Position{}}
 	d.core.PutGeneration(generationOf(0), "")
 	d.read()
 	d.tick()
@@ -57,21 +56,28 @@ func generationOf(number int) presence.Generation {
 	return presence.Generation{Number: uint64(number) + 1, Bits: 1}
 }
 
-// read feeds the core with the rows of the store.
+// read feeds the core with the rows of the store that have changed.
 func (d *regionDirectory) read() {
 	if d == nil || d.replica.Store == nil {
 		return
 	}
-	d.replica.scan(reports, func(row store.Row, rank func() string) {
+	d.replica.scan(reports, func(row store.Row, at record.Position) {
+		if d.versions[row[0].Data] == at {
+			return
+		}
+		d.versions[row[0].Data] = at
+		rec, err := reportTable.Record(row, "")
+		must(err)
+		rank := string(rec.Rank(at))
 		var e directory.Entry
 		must(json.Unmarshal([]byte(row[4].Data), &e))
 		switch {
 		case e.Presence != nil:
-			d.core.Put(*e.Presence, rank())
+			d.core.Put(*e.Presence, rank)
 		case e.Region != nil:
-			d.core.PutRegion(*e.Region, rank())
+			d.core.PutRegion(*e.Region, rank)
 		default:
-			d.core.PutGeneration(*e.Generation, rank())
+			d.core.PutGeneration(*e.Generation, rank)
 		}
 	})
 }

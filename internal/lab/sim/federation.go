@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	replication "github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
@@ -38,8 +39,9 @@ type Options struct {
 	Mutant   memory.Mutant // one of Mutants, a rule that is broken; empty means none
 	Script   kernel.Script // nil means that of the seed
 
-	hosts bool           // workers run machines; always true if Machines is set
-	names []fleet.Region // of the regions; nil means r0, r1 and so on
+	unchecked bool           // no property is checked after events
+	hosts     bool           // workers run machines; always true if Machines is set
+	names     []fleet.Region // of the regions; nil means r0, r1 and so on
 }
 
 func (o Options) withDefaults() Options {
@@ -97,9 +99,11 @@ type federation struct {
 	hits        Counts // states that were reached, and checks
 	faults      Counts // actions performed, by kind
 	script      kernel.Script
-	healed      bool // faults are over
-	damage      bool // stores may lose rows silently
-	bug         bool // the program fails on poisoned machines, see World.Break in the tests
+	compared    *error                  // how the stores differ; nil if a store may have changed since
+	played      map[string]kernel.Trace // by replica, at the end of the script
+	healed      bool                    // faults are over
+	damage      bool                    // stores may lose rows silently
+	bug         bool                    // the program fails on poisoned machines, see World.Break in the tests
 }
 
 // process is a node of a region, which has one lane, or a global node, which has a lane for
@@ -127,7 +131,14 @@ type replica struct {
 	directory *regionDirectory // of a global node's lane, if the report path is played
 	had       record.Received  // what it had received at the last check; empty after a start
 	changes   uint64           // events that may have changed its store
+
+	// Read from the store since its last change, or nil.
+	content *view
+	claims  map[fleet.MachineID][]claim.Row
 }
+
+// invalidate must be called whenever the store may have changed.
+func (r *replica) invalidate() { r.content, r.claims, r.fed.compared = nil, nil, nil }
 
 func newFederation(o Options) (*federation, error) {
 	f := &federation{
@@ -163,7 +174,7 @@ func newFederation(o Options) (*federation, error) {
 		for _, n := range f.plan.In(r) {
 			f.add(string(r), n, h)
 		}
-		lanes = append(lanes, newHistory("global", string(r), append(tables(), reportTable())))
+		lanes = append(lanes, newHistory("global", string(r), append(tables(), reportTable)))
 	}
 	regions := len(f.all)
 	for _, n := range f.plan.Of(lab.Global) {
@@ -226,11 +237,13 @@ func (r *replica) constrained() bool { return strings.HasSuffix(string(r.proc.Na
 
 // did checks the properties after an event at a replica.
 func (r *replica) did(what string) {
+	r.invalidate()
 	if r.fed.world.Failed() {
 		return
 	}
 	if r.changes++; r.fed.stage != nil {
-		r.fed.world.Note(what, r.ID(), fmt.Appendf(nil, "%x", r.Store.Received().Digest()))
+		digest := r.Store.Received().Digest()
+		r.fed.world.Note(what, r.ID(), digest[:])
 		r.directory.read()
 		return
 	}
@@ -240,8 +253,10 @@ func (r *replica) did(what string) {
 	if n := uint64(len(r.fed.all)); n > 16 && r.fed.world.Events()%n > 0 {
 		return // in a large cluster only some events are checked
 	}
-	if err := r.fed.check(r.look()); err != nil {
-		r.fed.world.Fail(fmt.Errorf("%s %s: %w", r.ID(), what, err))
+	if !r.fed.opts.unchecked {
+		if err := r.fed.check(r.look()); err != nil {
+			r.fed.world.Fail(fmt.Errorf("%s %s: %w", r.ID(), what, err))
+		}
 	}
 	r.directory.read()
 }

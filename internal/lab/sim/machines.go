@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -73,7 +74,7 @@ func (f *federation) startHosts() {
 }
 
 func machineID(region string, n int) fleet.MachineID {
-	return fleet.MachineID(fmt.Sprintf("%s-m%d", region, n))
+	return fleet.MachineID(region + "-m" + strconv.Itoa(n))
 }
 
 func (h *host) place() claim.Location {
@@ -83,15 +84,18 @@ func (h *host) place() claim.Location {
 // ready reports whether the node may write and its hand-over core has seen its rows.
 func (h *host) ready() bool { return h.proc.lanes[0].Begun() && h.life == h.proc.Life }
 
-// rows returns the rows that the node shows, by machine.
+// rows returns the rows that the node shows, by machine. Callers must not modify them.
 func (h *host) rows() map[fleet.MachineID][]claim.Row {
-	out := map[fleet.MachineID][]claim.Row{}
-	h.proc.lanes[0].scan(table.Machines, func(row store.Row, _ func() string) {
-		c, err := table.ClaimOf(fleet.Region(h.proc.Cluster), row)
-		must(err)
-		out[c.ID] = append(out[c.ID], c)
-	})
-	return out
+	r := h.proc.lanes[0]
+	if r.claims == nil {
+		r.claims = map[fleet.MachineID][]claim.Row{}
+		r.scan(table.Machines, func(row store.Row, _ record.Position) {
+			c, err := table.ClaimOf(fleet.Region(h.proc.Cluster), row)
+			must(err)
+			r.claims[c.ID] = append(r.claims[c.ID], c)
+		})
+	}
+	return r.claims
 }
 
 // own returns this worker's row of a machine, or an ended one if there is none.

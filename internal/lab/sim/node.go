@@ -121,8 +121,9 @@ func (n *Node) Fit() bool { return n.Up() && n.proc.reporter.fit() }
 func (n *Node) Changes() uint64 { return n.proc.lanes[0].changes }
 
 // Machines returns the rows of all machines that the node shows. The node must run.
-func (n *Node) Machines() (out []table.Machine) {
-	n.proc.lanes[0].scan(table.Machines, func(row store.Row, _ func() string) {
+func (n *Node) Machines() []table.Machine {
+	out := make([]table.Machine, 0, len(n.decoded))
+	n.proc.lanes[0].scan(table.Machines, func(row store.Row, _ record.Position) {
 		key := [2]string{row[0].Data, row[1].Data}
 		d := n.decoded[key]
 		if !slices.Equal(d.row, row) {

@@ -9,13 +9,11 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/region/report"
-	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // Times of the report path.
@@ -34,8 +32,7 @@ type reporter struct {
 	ticks int
 	links []*subscription // by global node; nil: none
 
-	// On a stage only.
-	excusedUntil time.Duration // until then it counts as fit although it is behind
+	excusedUntil time.Duration // on a stage: until then it counts as fit although it is behind
 	counted      report.Counts
 	countedAt    uint64 // changes of the replica at that count
 }
@@ -145,12 +142,12 @@ func (o *reporter) look() {
 	}
 }
 
-// counts returns the number of machines of each app. On a stage it counts again only after a
-// change.
+// counts returns the number of machines of each app. It counts again only after an event at the
+// store, unless rows may vanish silently.
 func (o *reporter) counts() report.Counts {
-	if changes := o.proc.lanes[0].changes; o.proc.fed.stage == nil || o.countedAt != changes {
+	if r := o.proc.lanes[0]; o.countedAt != r.changes || r.fed.damage && r.fed.stage == nil {
 		n := o.machines()
-		o.counted, o.countedAt = report.Counts{}, changes
+		o.counted, o.countedAt = report.Counts{}, r.changes
 		for _, app := range slices.Sorted(maps.Keys(n)) {
 			o.counted = append(o.counted, report.Count{App: app, Claims: n[app]})
 		}
@@ -161,32 +158,26 @@ func (o *reporter) counts() report.Counts {
 // machines counts the machines of the region, by app.
 func (o *reporter) machines() map[fleet.App]int {
 	n := map[fleet.App]int{}
-	o.proc.lanes[0].scan(owned, func(row store.Row, _ func() string) { n[fleet.App(row[1].Data)]++ })
-	if o.proc.fed.opts.hosts {
-		o.proc.lanes[0].scan(table.Machines, func(row store.Row, _ func() string) {
-			c, err := table.ClaimOf("", row)
-			must(err)
-			if c.IsClaim() {
-				n[c.App]++
+	o.proc.lanes[0].scan(owned, func(row store.Row, _ record.Position) { n[fleet.App(row[1].Data)]++ })
+	if h := o.proc.host; h != nil {
+		for _, rows := range h.rows() {
+			for _, c := range rows {
+				if c.IsClaim() {
+					n[c.App]++
+				}
 			}
-		})
+		}
 	}
 	return n
 }
 
-// scan calls fn for each row that a table shows, and a function that computes its rank.
-func (r *replica) scan(table string, fn func(row store.Row, rank func() string)) {
+// scan calls fn for each row that a table shows, with the position of its changeset.
+func (r *replica) scan(table string, fn func(store.Row, record.Position)) {
 	snap, err := r.Store.Snapshot(context.Background())
 	must(err)
 	defer func() { must(snap.Close()) }()
-	all := snap.Tables()
-	t := all[slices.IndexFunc(all, func(t schema.Table) bool { return t.Name == table })]
 	must(snap.Scan(table, nil, func(row store.Row, at record.Position, _ int64) error {
-		fn(row, func() string {
-			rec, err := t.Record(row, "")
-			must(err)
-			return string(rec.Rank(at))
-		})
+		fn(row, at)
 		return nil
 	}))
 }
@@ -220,7 +211,7 @@ func (o *reporter) hear(in report.Input) {
 // flush sends the messages of the core.
 func (o *reporter) flush() {
 	for _, m := range o.core.Ready() {
-		o.proc.World.Note("report", o.proc.lanes[0].ID(), []byte(fmt.Sprint(m.Global, m.Presence, m.Region, m.Confirmation)))
+		o.proc.World.Note("report", o.proc.lanes[0].ID(), fmt.Append(nil, m.Global, m.Presence, m.Region, m.Confirmation))
 		o.send(m)
 	}
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -22,6 +23,8 @@ type Result struct {
 	Hits    Counts // states that were reached, and checks of properties
 	Faults  Counts // actions performed, by kind, and what became of frames
 	Err     error  // what broke, if anything
+
+	played map[string]kernel.Trace // by replica, at the end of the script
 }
 
 // Counts counts things by name.
@@ -75,7 +78,7 @@ func Run(o Options) Result {
 	}
 	err = f.run()
 	f.faults.add(f.world.Net.Fates)
-	return Result{o, f.script, f.world.Trace(), f.world.Now(), f.world.Events(), f.hits, f.faults, err}
+	return Result{o, f.script, f.world.Trace(), f.world.Now(), f.world.Events(), f.hits, f.faults, err, f.played}
 }
 
 // begin is when the script starts. All nodes are connected by then.
@@ -119,7 +122,10 @@ func (f *federation) play() error {
 	for _, a := range f.script {
 		f.world.At(begin+a.At, nil, func() { f.perform(a) })
 	}
-	return f.world.Run(begin + f.opts.Spread)
+	err := f.world.Run(begin + f.opts.Spread)
+	f.played = maps.Clone(f.world.Traces)
+	delete(f.played, "script")
+	return err
 }
 
 // heal ends all faults, and fails unless all nodes become equal.
@@ -168,34 +174,56 @@ func (f *federation) recover(id, says string) error {
 
 // equal returns the first difference between replicas, or nil.
 func (f *federation) equal() error {
-	if err := f.received(); err != nil {
+	if err := f.ready(); err != nil {
 		return err
 	}
-	return allEqual(f)
+	if f.compared == nil {
+		f.compared = new(f.received())
+		if *f.compared == nil {
+			*f.compared = allEqual(f)
+		}
+	}
+	return *f.compared
 }
 
-// received returns nil if all nodes run, are connected, and have received the same.
-func (f *federation) received() error {
-	first, digests := map[*history]*replica{}, map[*history]record.Hash{}
+// ready returns nil if all nodes run, are connected, and may write.
+func (f *federation) ready() error {
 	for _, p := range f.all {
-		for _, o := range p.Peers() {
-			if !p.Connected(o) {
-				return fmt.Errorf("%s is not connected with %s", p.Name, o.Name)
-			}
+		if !p.ConnectedToAll() {
+			return fmt.Errorf("%s is not connected with all its peers", p.Name)
 		}
 		for _, r := range p.lanes {
 			if !r.Begun() {
 				return fmt.Errorf("%s may not write yet", r.ID())
 			}
-			have := r.Store.Received()
-			if o := first[r.history]; o == nil {
-				first[r.history], digests[r.history] = r, have.Digest()
-			} else if have.Digest() != digests[r.history] {
-				return fmt.Errorf("%s has received %v, %s %v", r.ID(), have, o.ID(), o.Store.Received())
+		}
+	}
+	return nil
+}
+
+// received returns nil if all nodes are ready, and have received the same.
+func (f *federation) received() error {
+	if err := f.ready(); err != nil {
+		return err
+	}
+	first := map[*history]*replica{}
+	for _, p := range f.all {
+		for _, r := range p.lanes {
+			o := cmp.Or(first[r.history], r)
+			first[r.history] = o
+			if a, b := r.Store.Received(), o.Store.Received(); !maps.Equal(a.Nodes, b.Nodes) || !maps.Equal(a.Shared, b.Shared) {
+				return unequal{r, o}
 			}
 		}
 	}
 	return nil
+}
+
+// unequal is two replicas that have not received the same. Its text is long, and seldom needed.
+type unequal [2]*replica
+
+func (u unequal) Error() string {
+	return fmt.Sprintf("%s has received %v, %s %v", u[0].ID(), u[0].Store.Received(), u[1].ID(), u[1].Store.Received())
 }
 
 // settle lets time pass until ok returns nil, and fails if that takes too long.

@@ -79,10 +79,12 @@ func newScript(f *federation) (s kernel.Script) {
 
 // perform does one action of a script, or nothing if it cannot be done now.
 func (f *federation) perform(a kernel.Action) {
-	if c, err := lab.Parse(strings.Fields(a.Kind)); err == nil && a.Who == "" && !f.healed {
-		f.world.Note(a.Kind, "script", nil)
-		f.faults[a.Kind]++
-		f.world.Fail(f.obey(c))
+	if a.Who == "" && !f.healed {
+		if c, err := lab.Parse(strings.Fields(a.Kind)); err == nil {
+			f.world.Note(a.Kind, "script", nil)
+			f.faults[a.Kind]++
+			f.world.Fail(f.obey(c))
+		}
 		return
 	}
 	p, with := f.named[a.Who], f.named[a.With]
@@ -235,11 +237,13 @@ func (r *replica) do(kind string, with *process, chance *rand.Rand) {
 		}
 		before := r.look()
 		must(r.Store.ForgetNodes(context.Background(), chance.IntN(4), met...))
+		r.invalidate()
 		r.fed.world.Fail(m.forgottenNodes(before, r.look()))
 		r.did("forgets nodes")
 	case kind == "damage" && r.fed.damage:
 		m.damaged = true
 		r.Store.(interface{ Damage(func(int) int) }).Damage(chance.IntN)
+		r.invalidate()
 	}
 }
 
@@ -260,6 +264,7 @@ func (r *replica) forget() {
 	before := r.look()
 	_, err := r.Store.Forget(context.Background(), r.proc.Wall().Add(time.Hour), 1000)
 	must(err)
+	r.invalidate()
 	after := r.look()
 	for p, t := range before.shared {
 		if t.rec.Deleted && after.shared[p].rank == "" {

@@ -83,11 +83,12 @@ func Execute(p Plan) Summary {
 func runTwice(o Options, once bool) Result {
 	r := Run(o)
 	if r.Err == nil && r.Options.Regions > 1 {
-		r.Err = contained(r.Options, r.Script)
+		r.Err = contained(r)
 	}
 	if once || r.Err != nil {
 		return r
 	}
+	o.unchecked = true // an equal course has passed the checks
 	if again := Run(o); again.Trace != r.Trace || again.Events != r.Events {
 		r.Err = &Violation{ID: "SEED", Says: "equal seeds give equal traces", Err: fmt.Errorf("traces %016x and %016x", r.Trace, again.Trace)}
 	}

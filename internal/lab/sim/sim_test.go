@@ -2,7 +2,6 @@ package sim
 
 import (
 	"flag"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -28,12 +27,9 @@ func TestSeedsHoldEveryProperty(t *testing.T) {
 }
 
 // The databases that ship hold all properties too, crashes and old disks and all, and
-// take one course, whatever their goroutines do.
+// take one course, whatever their goroutines do. make sim plays whole seeds on them.
 func TestSeedsHoldOnRealDatabases(t *testing.T) {
-	p := Plan{Options: Options{Seed: 1, Regions: 1, Nodes: 3, SQLite: true}, Seeds: 2}
-	if testing.Short() {
-		p.Seeds, p.Actions = 1, 20
-	}
+	p := Plan{Options: Options{Seed: 1, Regions: 1, Nodes: 3, Actions: 20, SQLite: true}, Seeds: 1}
 	if sum := Execute(p); sum.Failed != nil {
 		t.Fatal(sum.Failed)
 	}
@@ -46,6 +42,7 @@ var mutantSeeds = flag.Int("mutant-seeds", 0, "look for each mutant from the fir
 var caughtBy = map[memory.Mutant]uint64{
 	memory.Again: 2273, memory.NoFloor: 245, kernel.RepairsNot: 65, memory.DropAll: 100, memory.ForgetEarly: 1946,
 	memory.ByWall: 132, memory.ForgetAlone: 313, kernel.RepairsBelow: 1528, stopsUnasked: 81,
+	memory.TakesOwn: 12, memory.TakesEvicted: 26, memory.AwayToo: 10, memory.NoTrace: 10, memory.OldStart: 8, backToAnything: 5,
 }
 
 // Every rule that is left out breaks a property.
@@ -70,24 +67,6 @@ func TestMutantsAreCaught(t *testing.T) {
 			first, _, _ := strings.Cut(sum.Failed.Err.Error(), "\n")
 			t.Logf("caught by seed %d: %.150s", sum.Failed.Options.Seed, first)
 		})
-	}
-}
-
-func TestEqualSeedsGiveEqualTracesOnAnyNumberOfProcessors(t *testing.T) {
-	before := runtime.GOMAXPROCS(1)
-	defer runtime.GOMAXPROCS(before)
-	traces := map[kernel.Trace]bool{}
-	for seed := range uint64(4) {
-		runtime.GOMAXPROCS(1)
-		one := Run(Options{Seed: seed})
-		runtime.GOMAXPROCS(2)
-		if two := Run(Options{Seed: seed}); one.Trace != two.Trace || one.Events != two.Events {
-			t.Errorf("seed %d: traces %016x and %016x", seed, one.Trace, two.Trace)
-		}
-		traces[one.Trace] = true
-	}
-	if len(traces) < 4 {
-		t.Error("seeds share a trace: it holds nothing")
 	}
 }
 

@@ -198,8 +198,21 @@ func (v *view) covers(at record.Position) bool {
 	return v.have.Shared.Covers(v.replica.fed.opts.Mutant.Origin(at))
 }
 
-// look reads the content of a replica in the way in which peers receive it.
-func (r *replica) look() *view { return r.viewOf(r.Store) }
+// look reads the content of a replica in the way in which peers receive it. Callers must not
+// modify the result.
+func (r *replica) look() *view {
+	if r.content == nil {
+		r.content = r.viewOf(r.Store)
+	}
+	return r.content
+}
+
+var allBuckets = func() (all []int) {
+	for i := range store.Buckets {
+		all = append(all, i)
+	}
+	return all
+}()
 
 func (r *replica) viewOf(s store.Store) *view {
 	snap, err := s.Snapshot(context.Background())
@@ -208,11 +221,7 @@ func (r *replica) viewOf(s store.Store) *view {
 	v := &view{replica: r, owned: map[record.Node]rows{}, shared: map[place]written{}}
 	v.have, err = snap.Received()
 	must(err)
-	buckets := make([]int, store.Buckets)
-	for i := range buckets {
-		buckets[i] = i
-	}
-	each(snap, store.Question{Buckets: buckets}, -1, 1<<20, func(p store.Page) {
+	each(snap, store.Question{Buckets: allBuckets}, -1, 1<<20, func(p store.Page) {
 		for _, c := range p.Shared {
 			for _, rec := range c.Records {
 				w, at := written{rec, c.Position(), rec.Rank(c.Position())}, place{rec.Table, rec.Key}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
@@ -331,7 +332,7 @@ func (w *World) Repeat(every time.Duration, do func(context.Context) error) (sto
 
 // machines lists the machines that have not ended.
 func (r *replica) machines() (out []table.Machine) {
-	r.scan(table.Machines, func(row store.Row, _ func() string) {
+	r.scan(table.Machines, func(row store.Row, _ record.Position) {
 		m, err := table.MachineOf(row)
 		must(err)
 		if m.State != claim.Ended {

@@ -17,6 +17,7 @@ import (
 	"hash/fnv"
 	"runtime"
 	"slices"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 )
@@ -105,21 +106,49 @@ func playSeeds(k kind, p Plan) (Row, error) {
 
 // playPair plays one seed with and without the event, and compares the runs.
 func playPair(k kind, seed uint64, m Mutant) (Row, error) {
+	with, without, err := play(k, seed, m)
+	if err != nil {
+		return Row{}, err
+	}
+	return compare(k, with, without)
+}
+
+// play plays both runs of a seed side by side. It stops early once their records differ.
+func play(k kind, seed uint64, m Mutant) (with, without *log, err error) {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(k.name))
 	seed += uint64(h.Sum32()) << 24
-	with, err := play(k, seed, m, true)
-	if err != nil {
-		return Row{}, fmt.Errorf("with the event: %w", err)
+	a, errA := newWorld(k, seed, m, true)
+	b, errB := newWorld(k, seed, m, false)
+	if err := errors.Join(errA, errB); err != nil {
+		return nil, nil, err
 	}
-	without, err := play(k, seed, m, false)
-	if err != nil {
-		return Row{}, fmt.Errorf("without the event: %w", err)
+	for equal := 0; a.Now() < a.end()+quietFor; {
+		next := min(a.Now()+time.Second, a.end()+quietFor)
+		if err := a.Run(next); err != nil {
+			return nil, nil, fmt.Errorf("with the event: %w", err)
+		}
+		if err := b.Run(next); err != nil {
+			return nil, nil, fmt.Errorf("without the event: %w", err)
+		}
+		for ; equal < min(len(a.outside), len(b.outside)); equal++ {
+			if !a.outside[equal].equal(b.outside[equal]) {
+				return a.log, b.log, nil
+			}
+		}
 	}
+	for _, p := range slices.Concat(a.proxies, b.proxies) {
+		p.finish()
+	}
+	return a.log, b.log, nil
+}
+
+// compare returns an error if two runs differ outside, or are no evidence.
+func compare(k kind, with, without *log) (Row, error) {
 	row := newRow(k)
 	row.measure(with, without)
 	if row.Differed > 0 {
-		return row, fmt.Errorf("%w: %d of %d records differ; the first is\n%s", ErrLeak, row.Differed, row.Compared, firstDifference(with.outside, without.outside))
+		return row, fmt.Errorf("%w: %d of %d records differ so far; the first is\n%s", ErrLeak, row.Differed, row.Compared, firstDifference(with.outside, without.outside))
 	}
 	if err := checkEvidence(k, row, with, without); err != nil {
 		return row, fmt.Errorf("%w: %w", ErrNoEvidence, err)

@@ -22,18 +22,12 @@ func kindOf(t *testing.T, name string) kind {
 }
 
 // make sim plays five seeds of each kind, and make sim-long 200.
-func TestEveryKindStaysInItsRegion(t *testing.T) {
+func TestAKindThatStaysInItsRegionHasARow(t *testing.T) {
 	t.Parallel()
-	table, err := Execute(Plan{Kind: "all", Seed: 1000, Seeds: 1})
-	if err != nil {
-		t.Fatal(err)
+	table, err := Execute(Plan{Kind: "poison-row", Seed: 1000, Seeds: 1})
+	if err != nil || !strings.Contains(table.String(), "\n| poison-row | 1 | ") {
+		t.Errorf("got %v and\n%v", err, table)
 	}
-	for _, name := range Kinds() {
-		if !strings.Contains(table.String(), "\n| "+name+" | 1 | ") {
-			t.Errorf("the table has no row of %s", name)
-		}
-	}
-	t.Log("\n", table)
 }
 
 // caughtBy names a kind that catches each mutant, and the stream in which it shows first.
@@ -76,17 +70,24 @@ func TestLeaksAreCaught(t *testing.T) {
 
 // A harmless write changes the course of the region, but it is none of the events.
 func TestRunsWithoutTheirEventAreNoEvidence(t *testing.T) {
+	t.Parallel()
+	harmless := func(k kind) (with, without *log) {
+		k.event = func(w *world, _ *rand.Rand) { w.Nodes(faulted)[0].WriteShared("harmless", 1) }
+		with, without, err := play(k, 1, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return with, without
+	}
+	plainWith, plainWithout := harmless(kindOf(t, "poison-row")) // for all kinds that prepare nothing
 	for _, k := range kinds() {
-		t.Run(k.name, func(t *testing.T) {
-			if testing.Short() && k.name != "poison-row" {
-				t.Skip("one kind is enough for a short test")
-			}
-			t.Parallel()
-			k.event = func(w *world, _ *rand.Rand) { w.Nodes(faulted)[0].WriteShared("harmless", 1) }
-			if _, err := playPair(k, 1, ""); !errors.Is(err, ErrNoEvidence) {
-				t.Errorf("got %v", err)
-			}
-		})
+		with, without := plainWith, plainWithout
+		if k.prepare != nil {
+			with, without = harmless(k)
+		}
+		if _, err := compare(k, with, without); !errors.Is(err, ErrNoEvidence) {
+			t.Errorf("%s: got %v", k.name, err)
+		}
 	}
 }
 

@@ -37,7 +37,7 @@ type gateway struct {
 }
 
 // claims are the machines of an app that have not ended, by worker and id. They are never modified.
-type claims map[string]shown
+type claims map[string]*shown
 
 type shown struct {
 	*regionv1.Machine
@@ -77,9 +77,9 @@ func (g *gateway) read() {
 			}
 			key := string(m.Worker) + "/" + string(m.ID)
 			c := before[m.App][key]
-			if c.verdict != v || c.GetImage() != m.Image { // nothing else of a row ever changes
+			if c == nil || c.verdict != v || c.GetImage() != m.Image { // nothing else of a row ever changes
 				p := machine.ToProto(m, v, machine.Facts{})
-				c = shown{p, v, encode(p)}
+				c = &shown{p, v, encode(p)}
 			}
 			g.claims[m.App][key] = c
 		}
@@ -155,16 +155,19 @@ func (s *gatewayWatch) look() {
 func (s *gatewayWatch) changes(id uint64) (out []*regionv1.WatchResponse) {
 	it := s.interests[id]
 	now := s.claims[it.app]
+	if it.synced && maps.Equal(now, it.told) {
+		return nil
+	}
 	if !it.synced && !it.resumes {
 		out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}})
 	}
 	for _, key := range slices.Sorted(maps.Keys(now)) {
-		if now[key].encoded != it.told[key].encoded {
+		if told := it.told[key]; told == nil || told.encoded != now[key].encoded {
 			out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Machine{Machine: now[key].Machine}})
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(it.told)) {
-		if m := it.told[key]; now[key].Machine == nil {
+		if m := it.told[key]; now[key] == nil {
 			out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Gone{Gone: &regionv1.MachineGone{Worker: m.GetWorker(), Id: m.GetId(), Ended: s.hasEnded(m)}}})
 		}
 	}
@@ -181,7 +184,7 @@ func (s *gatewayWatch) changes(id uint64) (out []*regionv1.WatchResponse) {
 }
 
 // hasEnded reports whether the owner of a claim has ended it. Otherwise its row has vanished.
-func (g *gateway) hasEnded(c shown) bool {
+func (g *gateway) hasEnded(c *shown) bool {
 	return slices.ContainsFunc(g.all, func(m table.Machine) bool {
 		return string(m.ID) == c.GetId() && string(m.Worker) == c.GetWorker()
 	})

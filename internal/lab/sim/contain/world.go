@@ -49,8 +49,8 @@ type world struct {
 	queues   map[string]time.Duration // when each server is free again
 }
 
-// play plays one run. Everything but the event itself is the same with and without it.
-func play(k kind, seed uint64, m Mutant, event bool) (*log, error) {
+// newWorld sets up one run. Everything but the event itself is the same with and without it.
+func newWorld(k kind, seed uint64, m Mutant, event bool) (*world, error) {
 	w := &world{kind: k, mutant: m, gateways: map[fleet.Worker]*gateway{}, everHad: map[fleet.MachineID]bool{}, queues: map[string]time.Duration{}}
 	var err error
 	if w.Stage, err = sim.NewStage(seed, faultsLast, w.receiveReport); err != nil {
@@ -74,13 +74,7 @@ func play(k kind, seed uint64, m Mutant, event bool) (*log, error) {
 		w.At(between(chance, earliestEvent, latestEvent), nil, func() { k.event(w, chance) })
 	}
 	w.every(time.Second, w.probe)
-	if err := w.Run(w.end() + quietFor); err != nil {
-		return nil, err
-	}
-	for _, p := range w.proxies {
-		p.finish()
-	}
-	return w.log, nil
+	return w, nil
 }
 
 // startReaders starts a router without canaries, one with them and one for all apps, their

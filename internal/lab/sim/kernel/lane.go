@@ -35,6 +35,7 @@ type Lane struct {
 	Counts  Counts
 
 	*replica.Core
+	id      string
 	starts  *replica.Start // nil once this start may write
 	recalls bool           // it takes its rows from a peer
 	early   map[record.Node][]record.Changeset
@@ -80,7 +81,7 @@ func (l *Lane) start() {
 }
 
 // ID returns the name of the process and of the lane.
-func (l *Lane) ID() string { return string(l.Process.Name) + "/" + l.Name }
+func (l *Lane) ID() string { return l.id }
 
 // Begun reports whether this start may write.
 func (l *Lane) Begun() bool { return l.Store != nil && l.starts == nil }

@@ -43,7 +43,7 @@ type Network struct {
 	weather Weather
 	cut     map[[2]string]bool
 	rules   []link.Rule
-	flows   map[string]*flow
+	flows   map[[3]string]*flow // by sender, receiver and kind
 }
 
 // flow is the frames of one kind between two hosts. They keep their order, and draw from a
@@ -56,7 +56,7 @@ type flow struct {
 
 // NewNetwork returns the network of a world.
 func NewNetwork(w *Scheduler) *Network {
-	return &Network{world: w, cut: map[[2]string]bool{}, flows: map[string]*flow{}, Fates: map[string]uint64{}}
+	return &Network{world: w, cut: map[[2]string]bool{}, flows: map[[3]string]*flow{}, Fates: map[string]uint64{}}
 }
 
 // SetWeather changes how all links behave.
@@ -95,10 +95,10 @@ func (n *Network) Passes(a, b string) bool {
 
 // Send puts a frame on its way to a life of a host. Kind names its flow.
 func (n *Network) Send(from, to string, l *Life, kind string, size int, deliver func()) {
-	name := "link " + from + ">" + to + " " + kind
+	name := [3]string{from, to, kind}
 	f := n.flows[name]
 	if f == nil {
-		f = &flow{chance: n.world.Stream(name)}
+		f = &flow{chance: n.world.Stream("link " + from + ">" + to + " " + kind)}
 		n.flows[name] = f
 	}
 	f.free = max(f.free, n.world.now)
@@ -151,12 +151,12 @@ type Session struct {
 	lives  [2]*Life
 	chance *rand.Rand
 	broken bool
-	last   map[bool]time.Duration // when the last message arrives, by direction
+	last   [2]time.Duration // when the last message arrives at each end
 }
 
 // Session connects a life of one host with a life of another.
 func (n *Network) Session(from, to string, a, b *Life, kind string) *Session {
-	return &Session{net: n, ends: [2]string{from, to}, lives: [2]*Life{a, b}, chance: n.world.Stream("session " + from + "-" + to + " " + kind), last: map[bool]time.Duration{}}
+	return &Session{net: n, ends: [2]string{from, to}, lives: [2]*Life{a, b}, chance: n.world.Stream("session " + from + "-" + to + " " + kind)}
 }
 
 // Broken reports whether the session has ended, because a host stopped or the link was cut.
@@ -173,8 +173,12 @@ func (s *Session) Send(back bool, deliver func()) {
 	for s.chance.Float64() < weather.Loss {
 		at += retryAfter
 	}
-	s.last[back] = max(s.last[back], at)
-	s.net.world.At(s.last[back], nil, func() {
+	last := &s.last[1]
+	if back {
+		last = &s.last[0]
+	}
+	*last = max(*last, at)
+	s.net.world.At(*last, nil, func() {
 		if !s.Broken() {
 			deliver()
 		}

@@ -75,7 +75,7 @@ const (
 func (w *World) Add(cluster string, name record.Node, lanes ...*Lane) *Process {
 	p := &Process{World: w, Cluster: cluster, Name: name, Lanes: lanes}
 	for _, l := range lanes {
-		l.Process = p
+		l.Process, l.id = p, string(name)+"/"+l.Name
 	}
 	for _, o := range w.procs {
 		if o.Cluster == cluster {
@@ -134,6 +134,11 @@ func (p *Process) Connected(o *Process) bool {
 	return ok && p.conns[i].life == o.Life
 }
 
+// ConnectedToAll reports whether [Process.Connected] holds for every peer.
+func (p *Process) ConnectedToAll() bool {
+	return len(p.conns) == len(p.peers) && !slices.ContainsFunc(p.conns, func(c *conn) bool { return c.life != c.peer.Life })
+}
+
 // dial connects to peers that can be reached, gives up those that cannot, and comes
 // again.
 func (p *Process) dial() {
@@ -142,7 +147,7 @@ func (p *Process) dial() {
 		passes := p.Reaches(o) && (p.Generation == o.Generation || p.World.Mutant == MixesGenerations)
 		i, ok := p.find(o.Name)
 		switch {
-		case passes && !p.Connected(o):
+		case passes && !(ok && p.conns[i].life == o.Life):
 			p.meet(o)
 			o.meet(p)
 		case !ok:

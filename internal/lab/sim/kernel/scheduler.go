@@ -8,7 +8,6 @@
 package kernel
 
 import (
-	"container/heap"
 	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
@@ -68,7 +67,7 @@ func (l *Life) End() { l.over = true }
 // A time that has passed means now.
 func (w *Scheduler) At(when time.Duration, l *Life, do func()) {
 	w.added++
-	heap.Push(&w.events, &event{max(when, w.now), w.added, l, do})
+	w.events.push(event{max(when, w.now), w.added, l, do})
 }
 
 // After has something happen to a life after some time.
@@ -87,7 +86,7 @@ func (w *Scheduler) Failed() bool { return w.err != nil }
 // Run lets time pass until end, or until the run fails.
 func (w *Scheduler) Run(end time.Duration) error {
 	for w.err == nil && len(w.events) > 0 && w.events[0].at <= end {
-		e := heap.Pop(&w.events).(*event)
+		e := w.events.pop()
 		w.now = e.at
 		w.clock.Store(int64(e.at))
 		if e.life == nil || !e.life.over {
@@ -128,20 +127,35 @@ type event struct {
 	do     func()
 }
 
-// events is a heap with the next event first.
-type events []*event
+func (e *event) before(o *event) bool { return e.at < o.at || e.at == o.at && e.number < o.number }
 
-func (h events) Len() int      { return len(h) }
-func (h events) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *events) Push(e any)   { *h = append(*h, e.(*event)) }
+// events is a binary heap with the next event first. Package heap would allocate each event.
+type events []event
 
-func (h events) Less(i, j int) bool {
-	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].number < h[j].number
+func (h *events) push(e event) {
+	*h = append(*h, e)
+	h.rise(len(*h)-1, e)
 }
 
-func (h *events) Pop() any {
-	last := len(*h) - 1
-	e := (*h)[last]
-	(*h)[last], *h = nil, (*h)[:last]
-	return e
+// rise puts e into the free place i, or into that of an ancestor.
+func (h events) rise(i int, e event) {
+	for ; i > 0 && e.before(&h[(i-1)/2]); i = (i - 1) / 2 {
+		h[i] = h[(i-1)/2]
+	}
+	h[i] = e
+}
+
+// pop moves the free place from the root down to a leaf, and fills it with the last event.
+func (h *events) pop() event {
+	all, last := *h, len(*h)-1
+	first, i := all[0], 0
+	for child := 1; child < last; child = 2*i + 1 {
+		if child+1 < last && all[child+1].before(&all[child]) {
+			child++
+		}
+		all[i], i = all[child], child
+	}
+	all.rise(i, all[last])
+	all[last], *h = event{}, all[:last]
+	return first
 }

@@ -33,7 +33,7 @@ func (d *Disk) Copy() *Disk {
 type state struct {
 	tables  []schema.Table // definitions in effect
 	have    record.Received
-	horizon record.Vector
+	horizon record.Vector // shared between states: clone it before a change
 	rows    rows
 	foreign []*stored // rows that were written in another node's name
 	log     []entry   // the latest entries; the first only marks where the others begin
@@ -139,7 +139,6 @@ func (r rows) put(p place, to slot) rows {
 func (st *state) clone() *state {
 	c := *st
 	c.have = record.Received{Nodes: maps.Clone(st.have.Nodes), Shared: maps.Clone(st.have.Shared)}
-	c.horizon = maps.Clone(st.horizon)
 	return &c
 }
 

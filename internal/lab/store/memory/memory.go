@@ -44,8 +44,8 @@ type Store struct {
 	opened uint64        // number of the last log entry at the start; how rows were before older changes is unknown
 	begun  chan struct{} // closed once this node may write
 
-	progress store.Progress
-	writer   atomic.Pointer[record.Incarnation]
+	have   atomic.Pointer[record.Received] // of the last write
+	writer atomic.Pointer[record.Incarnation]
 
 	mu       sync.Mutex
 	disk     *Disk
@@ -117,7 +117,7 @@ func (s *Store) write(fn func() error) error {
 	if s.disk.now = s.st; len(s.local) > 0 {
 		s.disk.synced = s.st
 	}
-	s.progress.Set(s.st.have)
+	s.have.Store(&s.st.have)
 	close(s.wake)
 	s.wake = make(chan struct{})
 	for _, c := range s.local {
@@ -266,11 +266,26 @@ func (s *Store) Define(tables []schema.Table) error {
 func (s *Store) Incarnation() record.Incarnation { return *s.writer.Load() }
 
 // Received implements store.Store.
-func (s *Store) Received() record.Received { return s.progress.Received() }
+func (s *Store) Received() record.Received { return *s.have.Load() }
 
 // Reach implements store.Store.
 func (s *Store) Reach(ctx context.Context, want record.Received) error {
-	return s.progress.Reach(ctx, want)
+	for {
+		s.mu.Lock()
+		reached, ended, wake := s.Received().Reaches(want), s.ended, s.wake
+		s.mu.Unlock()
+		switch {
+		case reached:
+			return nil
+		case ended:
+			return store.ErrClosed
+		}
+		select {
+		case <-wake:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 // OnCommit implements store.Store.
@@ -295,7 +310,6 @@ func (s *Store) end(how func(*Disk)) {
 	if !s.ended {
 		s.ended = true
 		how(s.disk)
-		s.progress.Close()
 		close(s.wake)
 	}
 }

@@ -3,6 +3,7 @@ package memory
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -190,6 +191,7 @@ func (s *Store) Forget(_ context.Context, before time.Time, limit int) (dropped 
 			}
 			s.put(is.place(), slot{withheld: is.withheld})
 			if dropped++; s.cfg.Mutant != NoFloor {
+				s.st.horizon = maps.Clone(s.st.horizon)
 				s.st.horizon.Add(at)
 			}
 		}
@@ -202,6 +204,7 @@ func (s *Store) Forget(_ context.Context, before time.Time, limit int) (dropped 
 func (s *Store) ForgetNodes(_ context.Context, most int, met ...record.Node) error {
 	return s.write(func() error {
 		if s.hasBegun {
+			s.st.horizon = maps.Clone(s.st.horizon)
 			s.cfg.Mutant.forget(s.st.have, s.st.horizon, most, append(met, s.cfg.Node))
 		}
 		return nil
@@ -266,6 +269,7 @@ func (s *Store) cover(c store.Covered, there map[record.Hash]bool) {
 		}
 	}
 	s.st.have.Shared.Join(c.Shared)
+	s.st.horizon = maps.Clone(s.st.horizon)
 	s.st.horizon.Join(c.Horizon)
 }
 

@@ -57,8 +57,11 @@ func (v *snapshot) Withheld() (out []store.Withheld, err error) {
 			all = append(all, is.withheld)
 		}
 	}
+	if all = append(all, v.st.foreign...); len(all) == 0 {
+		return nil, nil
+	}
 	hasher := v.newHasher()
-	for _, k := range append(all, v.st.foreign...) {
+	for _, k := range all {
 		table := fmt.Sprintf("%016x", uint64(k.rec.Table))
 		if t := v.st.table(k.rec.Table); t != nil {
 			table = t.Name
@@ -127,7 +130,11 @@ func (v *snapshot) Answer(q store.Question) (store.Answer, error) {
 		return a, nil
 	}
 	if len(q.Buckets) > 0 {
-		a.shared(st, func(k *stored) bool { return slices.Contains(q.Buckets, store.BucketOf(k.rec.Table, k.rec.Key)) })
+		var asked [store.Buckets]bool
+		for _, b := range q.Buckets {
+			asked[b] = true
+		}
+		a.shared(st, func(k *stored) bool { return asked[store.BucketOf(k.rec.Table, k.rec.Key)] })
 		return a, nil
 	}
 	log, tails := v.tails(q.Have)
@@ -198,29 +205,30 @@ func (st *state) shared() (out []*stored) {
 func (a *answer) shared(st *state, wanted func(*stored) bool) {
 	for _, k := range st.shared() {
 		if wanted(k) {
-			c := record.Changeset{Incarnation: k.at.Incarnation, Sequence: k.at.Sequence, Wall: k.wall, Records: []record.Record{k.rec}}
-			*a = append(*a, func(p *store.Page) { p.Shared = append(p.Shared, c) })
+			*a = append(*a, func(p *store.Page) {
+				p.Shared = append(p.Shared, record.Changeset{Incarnation: k.at.Incarnation, Sequence: k.at.Sequence, Wall: k.wall, Records: []record.Record{k.rec}})
+			})
 		}
 	}
 }
 
 // set adds all owned rows of a node.
 func (a *answer) set(st *state, at record.Position) {
-	add := func(last bool, records ...record.Record) {
-		*a = append(*a, func(p *store.Page) {
-			if n := len(p.Sets); n == 0 || p.Sets[n-1].At != at {
-				p.Sets = append(p.Sets, store.Set{At: at})
-			}
-			set := &p.Sets[len(p.Sets)-1]
-			set.Records, set.Last = append(set.Records, records...), last
-		})
+	current := func(p *store.Page) *store.Set {
+		if n := len(p.Sets); n == 0 || p.Sets[n-1].At != at {
+			p.Sets = append(p.Sets, store.Set{At: at})
+		}
+		return &p.Sets[len(p.Sets)-1]
 	}
 	for _, is := range st.rows {
-		if r := is.latest().rec; is.owner() == at.Incarnation.Node && !r.Deleted && !at.Evicted() {
-			add(false, r)
+		if k := is.latest(); !at.Evicted() && is.owner() == at.Incarnation.Node && !k.rec.Deleted {
+			*a = append(*a, func(p *store.Page) {
+				set := current(p)
+				set.Records = append(set.Records, k.rec)
+			})
 		}
 	}
-	add(true)
+	*a = append(*a, func(p *store.Page) { current(p).Last = true })
 }
 
 // feed implements store.Feed.
