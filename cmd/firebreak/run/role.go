@@ -65,7 +65,7 @@ func openRegion(ctx context.Context, f *config.Region, s process) (role, error) 
 		Gateway: f.IsGateway(s.identity.ID()), Globals: f.Globals,
 		CheckpointDir: f.Checkpoint.Dir, CheckpointChild: append([]string{self}, checkpointcmd.ChildCommand()...), CheckpointDrill: append([]string{self}, checkpointcmd.DrillCommand()...),
 		Restore:    backup.RestoreForReseed,
-		Durability: durability(f.Durability), Control: f.Control, Schema: f.Schema, Trip: trip,
+		Durability: durability(f.Durability), Control: f.Control, Schema: f.Schema, Trip: trip, Now: s.now,
 		Logger: s.log, Registry: s.registry, Version: s.version, Network: s.network, SupportFiles: s.supportFiles(f),
 	})
 }

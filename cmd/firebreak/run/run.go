@@ -30,7 +30,11 @@ import (
 )
 
 // Command returns `firebreak run`.
-func Command(version string) *cobra.Command {
+func Command(version string) *cobra.Command { return CommandWithClock(version, time.Now) }
+
+// CommandWithClock is Command for a test of a host whose clock is wrong. Only a region node uses
+// that clock, and it checks certificates by the real time.
+func CommandWithClock(version string, now func() time.Time) *cobra.Command {
 	var role, file, bug string
 	var links int
 	var shortLived bool
@@ -73,7 +77,7 @@ the program crashed, 1 anything else.`,
 				return exit.With(exit.Config, fmt.Errorf("configuration:\n%w", err))
 			}
 			logs := newPipe(c.ErrOrStderr())
-			return logs.finalError(run(c.Context(), f, options{version, logs, links, bug, load}))
+			return logs.finalError(run(c.Context(), f, options{version, now, logs, links, bug, load}))
 		},
 	}
 	cmdflag.Role(c, &role)
@@ -104,6 +108,7 @@ type process struct {
 	recent   *recentLog // keeps the latest log
 	registry *prometheus.Registry
 	version  string
+	now      func() time.Time
 	network  network.Network
 	bug      string // see bugFlag
 }
@@ -126,6 +131,7 @@ func (s *process) readFiles(f config.File) (err error) {
 // options holds the flags of the command.
 type options struct {
 	version string
+	now     func() time.Time
 	logs    io.Writer
 	links   int    // see linksFlag
 	bug     string // see bugFlag
@@ -135,7 +141,7 @@ type options struct {
 // run runs the role of f until ctx ends.
 func run(ctx context.Context, f config.File, o options) error {
 	recent := &recentLog{out: o.logs}
-	s := process{Common: *f.Shared(), version: o.version, bug: o.bug, registry: newRegistry(o.version), log: logger(f.Shared().Log, recent), recent: recent}
+	s := process{Common: *f.Shared(), version: o.version, now: o.now, bug: o.bug, registry: newRegistry(o.version), log: logger(f.Shared().Log, recent), recent: recent}
 	hangups, stop := hangups()
 	defer stop()
 	if err := awaitFiles(ctx, s, hangups, func() error { return s.readFiles(f) }); err != nil {

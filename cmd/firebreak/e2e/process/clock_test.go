@@ -1,70 +1,38 @@
 package process
 
 import (
-	"encoding/json"
+	"context"
 	"fmt"
 	"os"
-	"path/filepath"
+	"os/signal"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 )
 
-// clockFile is the environment's word for the file that says how far the clock
-// of a process is off.
+// clockFile is the variable that names a file with the offset of a process's clock.
 const clockFile = "CLOCK_OF_THIS_TEST"
 
-// The host's clock of a region node reads the file anew each time it is asked.
-const shiftedClock = `package region
-
-import (
-	"os"
-	"strings"
-	"time"
-)
-
-func shifted() time.Time {
-	text, _ := os.ReadFile(os.Getenv("` + clockFile + `"))
-	off, _ := time.ParseDuration(strings.TrimSpace(string(text)))
-	return time.Now().Add(off)
-}
-`
-
-// clockOverlay makes go build take region nodes whose clocks can be wrong.
-// Certificates are judged by the real time all the same.
-func clockOverlay(t *testing.T) string {
-	t.Helper()
-	region, err := filepath.Abs("../../../../region")
-	if err != nil {
-		t.Fatal(err)
+// TestMain lets the test binary stand in for the program, as a node whose clock can be wrong.
+func TestMain(m *testing.M) {
+	file := os.Getenv(clockFile)
+	if file == "" {
+		os.Setenv("FIREBREAK_DEV", "no-dev") // keeps commands from a dev and a node of this host
+		os.Exit(m.Run())
 	}
-	config, err := os.ReadFile(filepath.Join(region, "config.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	const now = "c.Now = time.Now\n"
-	if strings.Count(string(config), now) != 1 {
-		t.Fatalf("region/config.go does not say %q once", now)
-	}
-	dir := t.TempDir()
-	replace := map[string]string{}
-	for name, text := range map[string]string{
-		"config.go": strings.Replace(string(config), now, "c.Now = shifted\n", 1), "shifted.go": shiftedClock,
-	} {
-		replace[filepath.Join(region, name)] = filepath.Join(dir, name)
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	b, err := json.Marshal(map[string]any{"Replace": replace})
-	if err != nil {
-		t.Fatal(err)
-	}
-	overlay := filepath.Join(dir, "overlay.json")
-	if err := os.WriteFile(overlay, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return overlay
+	node := run.CommandWithClock("test", func() time.Time {
+		text, _ := os.ReadFile(file) // without a file the clock is right
+		offset, _ := time.ParseDuration(string(text))
+		return time.Now().Add(offset)
+	})
+	ctx, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	os.Exit(cli.Main(ctx, cli.Config{Args: os.Args[1:], Out: os.Stdout, Err: os.Stderr, Extra: []*cobra.Command{node}}))
 }
 
 // setClock puts the clock of a process off by d, also while it runs.
@@ -82,7 +50,8 @@ func TestNodeThatBootsWithAWrongClock(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts five processes, which compare their clocks every five seconds")
 	}
-	f := build(t, "-overlay", clockOverlay(t))
+	t.Parallel()
+	f := newFederation(t, os.Args[0])
 	f.startGlobals(1)
 	f.setClock("iad-w1", -time.Duration(time.Now().Unix()-30)*time.Second)
 	f.startRegion("iad", 4)

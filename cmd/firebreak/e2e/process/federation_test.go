@@ -19,6 +19,7 @@ func TestFederationOfProcesses(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts eleven processes and waits for deaths to be noticed: about a minute")
 	}
+	t.Parallel()
 	f := build(t)
 	f.startGlobals(3)
 	f.startRegion("iad", 3)

@@ -122,6 +122,7 @@ func TestKilledNodesLoseNoAcknowledgedWrite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts four processes, and again after each kill")
 	}
+	t.Parallel()
 	f := build(t)
 	f.startGlobals(1)
 	f.startRegion("iad", 3)

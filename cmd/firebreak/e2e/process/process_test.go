@@ -6,21 +6,21 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
+
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/checkpointcmd"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/router/catalog"
-
-	// The binary is made of these; so that go test runs the test again when
-	// they change.
-	_ "github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
-	_ "github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 )
 
 // process is one role of the federation, started from its file.
@@ -71,22 +71,22 @@ type federation struct {
 	edge      *catalog.Client
 }
 
-// build builds the binary, with flags for go build, and an empty federation,
-// whose processes end with the test.
-func build(t *testing.T, flags ...string) *federation {
+var program = sync.OnceValues(func() (string, error) { return real.Build(context.Background(), "cmd/firebreak") })
+
+// build returns an empty federation of the real binary.
+func build(t *testing.T) *federation {
 	t.Helper()
-	f := &federation{t: t, dir: t.TempDir(), host: loopback.Host(), port: 7000, workers: map[string]string{}}
-	var err error
-	if f.binary, err = real.Build(t.Context(), "cmd/firebreak"); err != nil {
+	binary, err := program()
+	if err != nil {
 		t.Fatal(err)
 	}
-	if len(flags) > 0 {
-		f.binary = filepath.Join(f.dir, "firebreak")
-		args := slices.Concat([]string{"build", "-ldflags=-w"}, flags, []string{"-o", f.binary, "github.com/firebreak-dev/firebreak/cmd/firebreak"})
-		if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
-			t.Fatalf("go build: %v\n%s", err, out)
-		}
-	}
+	return newFederation(t, binary)
+}
+
+// newFederation returns an empty federation, whose processes end with the test.
+func newFederation(t *testing.T, binary string) *federation {
+	t.Helper()
+	f := &federation{t: t, dir: t.TempDir(), host: loopback.Host(), binary: binary, port: 7000, workers: map[string]string{}}
 	t.Cleanup(func() {
 		for _, p := range f.processes {
 			if t.Failed() {
@@ -110,13 +110,17 @@ func (f *federation) path(parts ...string) string {
 	return filepath.Join(append([]string{f.dir}, parts...)...)
 }
 
-// run runs a command of the binary.
+// run runs a command in this process. The tests repeat commands while they wait, and a start of the
+// binary costs several times as much as a command.
 func (f *federation) run(args ...string) exectest.Result {
 	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, f.binary, args...)
-	cmd.Env = append(os.Environ(), "FIREBREAK_DEV="+f.path("no-dev"))
-	return exectest.Run(f.t, cmd)
+	var out, errs strings.Builder
+	code := cli.Main(ctx, cli.Config{
+		Args: args, In: strings.NewReader(""), Out: &out, Err: &errs,
+		Extra: []*cobra.Command{dev.Command("test"), checkpointcmd.Command()},
+	})
+	return exectest.Result{Code: code, Out: out.String(), Err: errs.String()}
 }
 
 // must runs a command that has to succeed.
@@ -162,7 +166,7 @@ func (f *federation) add(role, region, name, text string) *process {
 // step waits until check has nothing to say, within bound.
 func (f *federation) step(name string, bound time.Duration, check func() error) {
 	f.t.Helper()
-	exectest.Poll{Within: bound, Every: 100 * time.Millisecond}.Until(f.t, name, check)
+	exectest.Poll{Within: bound, Every: 200 * time.Millisecond}.Until(f.t, name, check)
 }
 
 func (f *federation) signal(name string, s syscall.Signal) func() {

@@ -61,6 +61,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts seven processes, and restarts a region twice")
 	}
+	t.Parallel()
 	f := build(t)
 	copies, ofGlobal := f.path("copies"), f.path("copies-of-global")
 	f.more = fmt.Sprintf("[checkpoint]\ndir = %q\n", ofGlobal)
