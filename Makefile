@@ -165,12 +165,11 @@ sim-memory: lab sim-equal
 
 .PHONY: sim-equal
 sim-equal: lab ## The same seeds take one course on one processor, on two, and under the race detector
-	$(GO) build -race -buildvcs=false -ldflags -w -o bin/lab-race ./cmd/lab
-	@for how in '1 lab' '2 lab' '2 lab-race'; do \
-	  read -r procs program <<< "$$how"; \
-	  out=$$(GOMAXPROCS=$$procs bin/$$program sim -once -seeds $(SIM_EQUAL)) || { echo "$$out"; exit 1; }; \
+	@lab='$(SIMULATE) -once' race='$(GO) test -race -vet=off -count=1 -v ./internal/lab/sim/kernel -run PrintTheirTraces'; \
+	for how in "GOMAXPROCS=1 $$lab" "GOMAXPROCS=2 $$lab" "GOMAXPROCS=2 $$race"; do \
+	  out=$$(env $$how -seeds $(SIM_EQUAL)) || { echo "$$out"; exit 1; }; \
 	  got=$$(grep -o 'traces [0-9a-f]*' <<< "$$out"); \
-	  echo "$(SIM_EQUAL) seeds, GOMAXPROCS=$$procs $$program: $$got"; \
+	  echo "$$how -seeds $(SIM_EQUAL): $$got"; \
 	  if [ "$$got" != "$${first:=$$got}" ]; then echo "the same seeds took another course"; exit 1; fi; \
 	done
 
