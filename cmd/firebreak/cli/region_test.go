@@ -30,20 +30,28 @@ func (f *fleet) routerOf(global string) []string {
 // comesTo repeats a command until want accepts its outcome.
 func comesTo(t *testing.T, want func(outcome) bool, args ...string) outcome {
 	t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.After(2 * time.Minute); ; {
-		got := run(t, "", args...)
+	return repeat(t, func() outcome { return run(t, "", args...) }, want, args)
+}
+
+// repeat runs a command until want accepts its outcome. The pauses grow, because each run costs
+// several TLS handshakes.
+func repeat(t *testing.T, run func() outcome, want func(outcome) bool, what any) outcome {
+	t.Helper()
+	end := time.After(2 * time.Minute)
+	for pause := 25 * time.Millisecond; ; pause = min(2*pause, longestPause) {
+		got := run()
 		if want(got) {
 			return got
 		}
 		select {
 		case <-end:
-			t.Fatalf("%q goes on with %+v", args, got)
-		case <-tick.C:
+			t.Fatalf("%q goes on with %v", what, got)
+		case <-time.After(pause):
 		}
 	}
 }
+
+const longestPause = 500 * time.Millisecond
 
 func ok(o outcome) bool { return o.code == exit.Complete }
 

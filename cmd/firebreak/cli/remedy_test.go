@@ -54,19 +54,7 @@ func (p person) runs(args ...string) outcome {
 
 func (p person) sees(want func(outcome) bool, args ...string) outcome {
 	p.t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.After(2 * time.Minute); ; {
-		got := p.runs(args...)
-		if want(got) {
-			return got
-		}
-		select {
-		case <-end:
-			p.t.Fatalf("%q goes on with %v", args, got)
-		case <-tick.C:
-		}
-	}
+	return repeat(p.t, func() outcome { return p.runs(args...) }, want, args)
 }
 
 // Commands in errors and runbooks work as they are printed, both with

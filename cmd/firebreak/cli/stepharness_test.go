@@ -48,8 +48,6 @@ type stage struct {
 	statusAt time.Time
 }
 
-const pollEvery = 300 * time.Millisecond
-
 // looks runs a command. The scenes share one recent answer of status, which asks every node.
 func (s *scene) looks(args []string) outcome {
 	if !slices.Equal(args, []string{"status", "-o", "json"}) {
@@ -59,6 +57,7 @@ func (s *scene) looks(args []string) outcome {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.statusAt.Before(asked) {
+		<-time.After(time.Until(s.statusAt.Add(longestPause))) // meanwhile more scenes ask
 		s.statusAt = time.Now()
 		s.status = s.me.runs(args...)
 	}

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -76,24 +75,7 @@ func (t seen) ends() {
 // polls repeats a command until want accepts its outcome.
 func (s *scene) polls(args []string, want func(outcome) bool) {
 	s.t.Helper()
-	s.repeats(func() outcome { return s.looks(args) }, want)
-}
-
-func (s *scene) repeats(run func() outcome, want func(outcome) bool) {
-	s.t.Helper()
-	tick := time.NewTicker(pollEvery)
-	defer tick.Stop()
-	for end := time.After(2 * time.Minute); ; {
-		got := run()
-		if want(got) {
-			return
-		}
-		select {
-		case <-end:
-			s.t.Fatalf("it goes on with %v", got)
-		case <-tick.C:
-		}
-	}
+	repeat(s.t, func() outcome { return s.looks(args) }, want, args)
 }
 
 var argument = regexp.MustCompile(`\\\{[a-z_]+\\\}`)
@@ -147,8 +129,8 @@ func (t seen) isGuarded(index int, flag string) seen {
 // answer may be partial, because other cases stop nodes.
 func (t seen) tryPrints(index int, text string) seen {
 	t.scene.t.Helper()
-	t.scene.repeats(func() outcome { return t.try(index) }, func(o outcome) bool {
+	repeat(t.scene.t, func() outcome { return t.try(index) }, func(o outcome) bool {
 		return (ok(o) || o.code == exit.Partial) && strings.Contains(o.out, text)
-	})
+	}, t.Cause)
 	return t
 }
