@@ -50,7 +50,7 @@ test: ## Everything CI runs: installs what the tests need, runs them, and prints
 	  tail -v -n +1 $(TIMES)/* | sed 's|$(TIMES)/||'; echo "make test took $$SECONDS s"; \
 	  .ci/flaky $(FLAKY); exit $${status:-0}
 foreground:
-	@.ci/stages $(TIMES)/$@ go-test alone claims-short package-test sim-sqlite race
+	@.ci/stages $(TIMES)/$@ go-test alone sim-sqlite race+claims-short+package-test
 background:
 	@chrt --idle 0 .ci/stages $(TIMES)/$@ race-build vet lint sim-memory
 
