@@ -52,9 +52,9 @@ type message struct {
 // openBrowser starts Chromium, or skips the test where there is none.
 func openBrowser(t *testing.T) *browser {
 	t.Helper()
-	path, err := exec.LookPath("chromium")
+	path, err := exec.LookPath("chromium-headless-shell")
 	if err != nil {
-		t.Skip("Chromium is not installed: .ci/deps does that on Debian")
+		t.Skip("chromium-headless-shell is not installed: .ci/deps does that on Debian")
 	}
 	fromUs, toChild, err := os.Pipe()
 	if err != nil {
@@ -69,8 +69,9 @@ func openBrowser(t *testing.T) *browser {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	cmd := exec.CommandContext(ctx, path, "--headless=new", "--remote-debugging-pipe", "--no-sandbox", "--disable-gpu", "--no-first-run",
+	cmd := exec.CommandContext(ctx, path, "--remote-debugging-pipe", "--no-sandbox", "--disable-gpu", "--no-first-run",
 		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--hide-scrollbars",
+		"--js-flags=--no-opt,--no-maglev", "--disable-back-forward-cache", // pages are visited too briefly to gain from either
 		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--no-proxy-server", "--user-data-dir="+dir, "about:blank")
 	cmd.ExtraFiles = []*os.File{fromUs, toUs}
 	cmd.WaitDelay = 5 * time.Second

@@ -185,7 +185,10 @@ func (b *browser) barriers(checker string) (found []string) {
 	if checker == "" {
 		return nil
 	}
-	b.eval("window.axe || (0, function() {"+checker+"}).call(window); 0", nil)
+	var loaded bool
+	if b.eval("'axe' in window", &loaded); !loaded {
+		b.eval("(0, function() {"+checker+"}).call(window); 0", nil)
+	}
 	b.eval(`axe.run(document, {resultTypes: ['violations']}).then(r => r.violations.map(v =>
 		v.id + ': ' + v.help + ': ' + v.nodes.map(n => n.target + ' ' + n.failureSummary).join('; ')))`, &found)
 	return found
