@@ -21,8 +21,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
 
-	// The binary is made of these, so go test runs the tests again when they change.
-	_ "github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
+	// The binary is made of this too, so go test runs the tests again when it changes.
 	_ "github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 )
 

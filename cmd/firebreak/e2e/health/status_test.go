@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
@@ -17,7 +18,7 @@ import (
 
 const (
 	patience  = 2 * time.Minute // for anything; several times what it takes on an idle machine
-	pollPause = 500 * time.Millisecond
+	pollPause = time.Second     // status -o json connects to every process
 )
 
 // run runs a command as an operator who has set a certificate and a router.
@@ -32,6 +33,18 @@ func (f *fleet) run(args ...string) exectest.Result {
 		cmd.Env = append(cmd.Env, "FIREBREAK_ROUTER="+f.router.grpc())
 	}
 	return exectest.Run(f.t, cmd)
+}
+
+// runInside runs a command in this process, which costs a fraction of a start of the binary. The
+// arguments have to name the process to ask.
+func (f *fleet) runInside(args ...string) exectest.Result {
+	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
+	defer cancel()
+	files := f.operator()
+	args = append(args, "--cert", files.Cert, "--key", files.Key, "--ca", files.CA)
+	var out, errs strings.Builder
+	code := cli.Main(ctx, cli.Config{Args: args, Out: &out, Err: &errs})
+	return exectest.Result{Code: code, Out: out.String(), Err: errs.String()}
 }
 
 // succeeds repeats a command until it succeeds, and returns its output.
@@ -76,7 +89,10 @@ func (f *fleet) status(flags ...string) (s status) {
 	if f.scraper != nil {
 		_, _ = f.fetch(*f.scraper, "/metrics") // fails while the router is down
 	}
-	r := f.run(append([]string{"status", "-o", "json"}, flags...)...)
+	if len(flags) == 0 {
+		flags = []string{"--router", f.router.grpc()}
+	}
+	r := f.runInside(append([]string{"status", "-o", "json"}, flags...)...)
 	if err := json.Unmarshal([]byte(r.Out), &s); err != nil {
 		f.t.Fatalf("status %q: %v: %v", flags, err, r)
 	}
