@@ -66,7 +66,7 @@ func TestCompareShowsThatOneRegionKeepsItsFault(t *testing.T) {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
 			out, code, errText := command(t, "compare", "--fault", fault, "--regions", "iad,ams", "--workers", "1",
-				"--duration", "4s", "--traffic", "60/s", "--requests", "off", "-o", "json")
+				"--duration", "4s", "--traffic", "20/s", "--requests", "off", "-o", "json")
 			if code != 0 {
 				t.Fatalf("exit %d: %s", code, errText)
 			}
