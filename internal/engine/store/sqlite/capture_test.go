@@ -339,6 +339,9 @@ func TestTablesOfTheAPIAreOnlyRead(t *testing.T) {
 // The later write ranks above the earlier one within one tick of the clock. Within one
 // transaction they are one record and one event.
 func TestDeleteAndInsertAsFastAsTheyGo(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compares two nodes 100 times")
+	}
 	now := int64(1_700_000_000_000)
 	p := newPair(t, "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v INTEGER)")
 	for i := range 100 {

@@ -15,6 +15,9 @@ import (
 // A row that is deleted and written again within one tick of a clock that
 // stands still is there, here and at a peer, whatever the order it comes in.
 func TestDeleteAndInsertInOneTickKeepTheRow(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs 2,000 transactions, one at a time")
+	}
 	wall := newClock() // nobody moves it
 	dir := t.TempDir()
 	db := openAt(t, filepath.Join(dir, "a.db"), sqlite.Config{Now: wall.now, Durability: sqlite.OS})

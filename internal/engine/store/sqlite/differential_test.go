@@ -31,12 +31,11 @@ type differential struct {
 // statement answers as in plain SQLite, the tables of both nodes hold what
 // plain SQLite's does, and a changeset has just the rows that are different.
 func TestRandomSQLIsWhatPlainSQLiteDoes(t *testing.T) {
-	seeds := uint64(20)
 	if testing.Short() {
-		seeds = 8
+		t.Skip("runs 500 transactions, one at a time")
 	}
 	var written, refused, nothing int
-	for seed := range seeds {
+	for seed := range uint64(20) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			d := newDifferential(t, seed)
 			for range 25 {

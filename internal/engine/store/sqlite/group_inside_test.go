@@ -42,17 +42,14 @@ func together(t *testing.T, db *DB, writes ...func() error) (errs []error, commi
 // rests for a second after its turn; one that came amid writes would end their
 // transaction.
 func lockAheadOfTender(db *DB) {
-	for {
-		db.tender.wake()
-		db.writer.lock.Lock()
-		for asleep("(*tender).tend(") == 0 {
-			runtime.Gosched()
-		}
-		if len(db.tender.kick) == 0 {
-			return
-		}
-		db.writer.lock.Unlock() // it came by itself, and would come again at once
+	db.writer.lock.Lock()
+	db.tender.wake()
+	for asleep("(*tender).tend(") == 0 {
 		runtime.Gosched()
+	}
+	select {
+	case <-db.tender.kick: // it came by itself, and would come again at once
+	default:
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -266,6 +267,9 @@ func sums(tb testing.TB, db *sqlite.DB) store.Sums {
 
 func same(tb testing.TB, what string, want, got any) {
 	tb.Helper()
+	if reflect.DeepEqual(want, got) { // many times faster than cmp on the arrays of sums
+		return
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		tb.Errorf("%s (-want +got):\n%s", what, diff)
 	}

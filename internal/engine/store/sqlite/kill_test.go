@@ -20,8 +20,13 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 )
 
-// kills is how often a writing process is killed, with each durability.
-const kills = 20
+// kills returns how often a writing process is killed, with each durability.
+func kills() int {
+	if testing.Short() {
+		return 3
+	}
+	return 20
+}
 
 // writeUntilKilled writes own rows and a peer's, of every kind, and prints each
 // changeset once it is acknowledged: "+ID POINT" for a row that it has put, "-ID
@@ -137,7 +142,7 @@ func TestAcknowledgedWritesSurviveKill(t *testing.T) {
 			t.Logf("seed %d", seed)
 			path := filepath.Join(t.TempDir(), "node.db")
 			a := &acknowledged{rows: map[string]bool{}, gone: map[string]bool{}, last: map[string]bool{}, starts: map[string]int{}, heads: map[string]record.Sequence{}}
-			for range kills {
+			for range kills() {
 				a.killOnce(t, path, random, env...)
 			}
 			a.check(t, path)

@@ -116,7 +116,11 @@ func image(t *testing.T, from, to string) {
 // However a workload comes (the nodes in which order, in how big batches, how
 // often, and over how many crashes, some of them of a decoder), the end is the same.
 func TestWorkloadEndsEqualHoweverItComes(t *testing.T) {
-	for seed := range uint64(5) {
+	seeds := uint64(5)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		all := workload(t, rng)
 		plain := openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{Durability: sqlite.OS})

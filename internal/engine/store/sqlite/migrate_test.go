@@ -187,6 +187,9 @@ func ask(t *testing.T, db *sqlite.DB, text string) string {
 }
 
 func TestFormat5OpensWithEveryRow(t *testing.T) {
+	if testing.Short() {
+		t.Skip("upgrades five files, one at a time")
+	}
 	for _, node := range []string{"a", "b", "c", "e", "g1"} {
 		t.Run(node, func(t *testing.T) {
 			before := rowsIn(t, former(t, node))
@@ -289,6 +292,9 @@ func TestUpgradedNodesWithEqualRowsNeedNoTransfer(t *testing.T) {
 }
 
 func TestUpgradedNodesWithGapsBecomeEqual(t *testing.T) {
+	if testing.Short() {
+		t.Skip("upgrades 14 files, one at a time")
+	}
 	for _, order := range [][]string{{"c", "e"}, {"e", "c"}, {"c", "a"}, {"a", "e"}, {"c", "e", "a"}, {"a", "c", "e"}} {
 		t.Run(strings.Join(order, ""), func(t *testing.T) {
 			var dbs []*sqlite.DB

@@ -20,14 +20,6 @@ import (
 
 var schemaSeeds = flag.Int("schema-seeds", 3, "random histories of TestRandomSchemasEndEqual")
 
-// histories returns how many random histories a test plays.
-func histories() int {
-	if testing.Short() {
-		return 1
-	}
-	return *schemaSeeds
-}
-
 // schemaHistory is nodes that load, write and exchange at random.
 type schemaHistory struct {
 	*region
@@ -151,17 +143,21 @@ func (h *schemaHistory) visible(n record.Node) string {
 }
 
 func TestRandomSchemasEndEqual(t *testing.T) {
-	for seed := range histories() {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { randomSchemas(t, uint64(seed)) })
+	seeds, steps := *schemaSeeds, 120
+	if testing.Short() {
+		seeds, steps = 1, 50
+	}
+	for seed := range seeds {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { randomSchemas(t, uint64(seed), steps) })
 	}
 }
 
-func randomSchemas(t *testing.T, seed uint64) {
+func randomSchemas(t *testing.T, seed uint64, steps int) {
 	h := &schemaHistory{region: newRegion(t, "a", "b", "c"), rnd: rand.New(rand.NewPCG(seed, 1)), files: map[record.Node]map[string][]string{}}
 	for _, n := range h.names {
 		h.files[n] = map[string][]string{}
 	}
-	for range 120 {
+	for range steps {
 		n := h.names[h.rnd.IntN(len(h.names))]
 		switch h.rnd.IntN(10) {
 		case 0, 1, 2:
@@ -204,7 +200,10 @@ func randomSchemas(t *testing.T, seed uint64) {
 // their disks. No value goes that was ever written: the file with all columns shows
 // every one.
 func TestNoValueIsLostWhateverNodesLoad(t *testing.T) {
-	for seed := range histories() {
+	if testing.Short() {
+		t.Skip("plays long histories, one step at a time")
+	}
+	for seed := range *schemaSeeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { keepValues(t, uint64(seed)) })
 	}
 }

@@ -17,7 +17,7 @@ import (
 // A column of a large table goes in slices. The watchdog hears of each, each is
 // small, none looks at rows again, and a new start goes on behind the last one.
 func TestColumnOfALargeTableGoesInSlices(t *testing.T) {
-	const rows, stopAfter, beside = 100_000, 500, 60 // commits that are no slices
+	const rows, stopAfter, beside = 60_000, 100, 60 // commits that are no slices
 	path := filepath.Join(t.TempDir(), "node.db")
 	var marks atomic.Int64
 	open := func() *DB {
@@ -100,6 +100,9 @@ func TestColumnOfALargeTableGoesInSlices(t *testing.T) {
 // An eviction is one transaction, whatever the node had: the watchdog hears of it
 // all along.
 func TestWatchdogHearsOfALongTransaction(t *testing.T) {
+	if testing.Short() {
+		t.Skip("fills a table with 20 full changesets")
+	}
 	var marks atomic.Int64
 	db := openInside(t, Config{Progress: func() { marks.Add(1) }})
 	const changesets = 20

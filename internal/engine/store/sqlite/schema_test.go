@@ -66,6 +66,9 @@ func TestEqualFilesLoadedApartAreOneSchema(t *testing.T) {
 // No change of the schema makes or hashes a record. An index that is in no file any more
 // is dropped at every node.
 func TestChangeOfSchemaReplicatesNoRecord(t *testing.T) {
+	if testing.Short() {
+		t.Skip("hashes all rows after each of six changes")
+	}
 	r := newRegion(t, "w1", "w2")
 	r.load("w1", shop)
 	for i := range 300 {

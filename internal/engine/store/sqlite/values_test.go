@@ -130,6 +130,9 @@ func plainRows(tb testing.TB, db *plain.DB, sql string) []store.Row {
 // Keys of every kind, in order, and as keys of records. 1, '1' and x'31' are three keys
 // where the column's type lets them be.
 func TestStrangeKeysAreKept(t *testing.T) {
+	if testing.Short() {
+		t.Skip("writes every value into every type of key, one at a time")
+	}
 	for _, typ := range []string{"", "TEXT", "BLOB", "NUMERIC", "INT", "ANY"} {
 		strict := map[bool]string{true: " STRICT"}[typ == "ANY"] // where it is one
 		p := newPair(t, fmt.Sprintf("CREATE TABLE k (k %s NOT NULL, n INTEGER NOT NULL, v TEXT, PRIMARY KEY (k, n))%s", typ, strict))
