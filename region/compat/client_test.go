@@ -2,7 +2,9 @@ package compat_test
 
 import (
 	"bufio"
+	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -20,18 +22,29 @@ import (
 	"github.com/firebreak-dev/firebreak/region/compat"
 )
 
-// builtClient is the result of buildClient; empty before its first success.
-var builtClient string
-
 // buildClient compiles a program around the published Rust client for Corrosion. The
-// user's cache keeps the result.
+// user's cache keeps the result, under a hash of its source.
 func buildClient(t *testing.T) string {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("builds a Rust program of 200 crates; -short leaves it out")
 	}
-	if builtClient != "" {
-		return builtClient
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		t.Skipf("no cache directory to build in: %v", err)
+	}
+	hash := sha256.New()
+	for _, name := range []string{"Cargo.toml", "src/main.rs"} {
+		text, err := os.ReadFile(filepath.Join("testdata/corro-client", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		hash.Write(text)
+	}
+	target := filepath.Join(cache, "firebreak", "corro-client")
+	program := filepath.Join(target, fmt.Sprintf("drive-%.8x", hash.Sum(nil)))
+	if _, err := os.Stat(program); err == nil {
+		return program
 	}
 	out, err := exec.Command("cargo", "--version").Output()
 	if err != nil {
@@ -41,11 +54,6 @@ func buildClient(t *testing.T) string {
 	if _, err := fmt.Sscanf(string(out), "cargo %d.%d", &major, &minor); err != nil || major == 1 && minor < 89 {
 		t.Skipf("the published Rust client needs cargo 1.89, and this is %s", out)
 	}
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		t.Skipf("no cache directory to build in: %v", err)
-	}
-	target := filepath.Join(cache, "firebreak", "corro-client")
 	src := t.TempDir() // cargo writes its lock file next to the manifest
 	if err := os.CopyFS(src, os.DirFS("testdata/corro-client")); err != nil {
 		t.Fatal(err)
@@ -58,8 +66,10 @@ func buildClient(t *testing.T) string {
 		}
 		t.Fatalf("cargo build: %v\n%s", err, out)
 	}
-	builtClient = filepath.Join(target, "debug", "drive")
-	return builtClient
+	if err := os.Link(filepath.Join(target, "debug", "drive"), program); err != nil && !errors.Is(err, os.ErrExist) {
+		t.Fatal(err)
+	}
+	return program
 }
 
 // driver is the running program.

@@ -1,6 +1,7 @@
 package compat_test
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -125,7 +126,7 @@ func TestResetFlood(t *testing.T) {
 		for range 3 {
 			c, hungUp := s.rawH2()
 			var err error
-			for id := uint32(1); id < 40_000 && err == nil; id += 2 {
+			for id := uint32(1); id < uint32(sized(40_000, 4000)) && err == nil; id += 2 {
 				err = c.frames.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: c.headers("POST", "/v1/subscriptions"), EndHeaders: true})
 				if err == nil && id%3 == 0 {
 					err = c.frames.WriteData(id, true, body)
@@ -158,9 +159,14 @@ func TestFrameFloods(t *testing.T) {
 		}
 	})
 	flood := func(frames int, write func(*raw) error) error {
-		c := s.raw()
-		defer c.Close()
-		_, err := io.WriteString(c, http2.ClientPreface)
+		conn, err := narrow.Dial("tcp", s.addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		out := bufio.NewWriter(conn)
+		c := &raw{Conn: conn, frames: http2.NewFramer(out, conn)}
+		_, err = out.WriteString(http2.ClientPreface)
 		if err == nil {
 			err = c.frames.WriteSettings()
 		}
@@ -176,7 +182,7 @@ func TestFrameFloods(t *testing.T) {
 		}
 	})
 	s.stays("settings flood", func() {
-		_ = flood(300_000, func(c *raw) error {
+		_ = flood(sized(300_000, 5000), func(c *raw) error {
 			return c.frames.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1})
 		})
 	})
@@ -250,7 +256,7 @@ func TestSlowHeaders(t *testing.T) {
 // All receive changes, and they need little memory.
 func TestThousandsOfIdleSubscriptions(t *testing.T) {
 	s := newServer(t, compat.Config{})
-	const many = 2000
+	many := sized(2000, 300)
 	s.stays("idle subscriptions", func() {
 		var idle []*lines
 		for range many {

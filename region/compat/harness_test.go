@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -120,6 +122,30 @@ var (
 	h1 = &http.Client{Transport: &http.Transport{Protocols: protocols(false)}}
 	h2 = &http.Client{Transport: &http.Transport{Protocols: protocols(true)}}
 )
+
+// sized returns the size of an input: full, or short under -short.
+func sized(full, short int) int {
+	if testing.Short() {
+		return short
+	}
+	return full
+}
+
+// narrow dials connections that are full after some 100 KB, instead of several MB.
+var narrow = net.Dialer{Control: smallBuffers}
+
+// smallBuffers limits the buffers of a socket. Small segments keep the kernel from
+// giving the other end a large one.
+func smallBuffers(_, _ string, c syscall.RawConn) error {
+	var set error
+	err := c.Control(func(fd uintptr) {
+		set = errors.Join(
+			syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 16<<10),
+			syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_SNDBUF, 16<<10),
+			syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, 1024))
+	})
+	return errors.Join(err, set)
+}
 
 func protocols(http2 bool) *http.Protocols {
 	p := new(http.Protocols)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -158,7 +157,7 @@ func TestResumesUnderLoad(t *testing.T) {
 	first := s.stream(h2, "POST", "/v1/subscriptions", `"SELECT id, port FROM machines"`)
 	id := first.res.Header.Get("Corro-Query-Id")
 	first.expect(`{"columns":["id","port"]}`, `{"eoq":{"time":T,"change_id":0}}`)
-	const steps = 300
+	steps := sized(300, 100)
 	var all sync.WaitGroup
 	for range 3 {
 		l := s.stream(h2, "GET", "/v1/subscriptions/"+id+"?skip_rows=true", "") // before the first change
@@ -194,7 +193,7 @@ func TestResumesUnderLoad(t *testing.T) {
 func TestClientThatNeverReads(t *testing.T) {
 	cut := cutOffs{make(chan string, 1)}
 	s := newServer(t, compat.Config{Stall: 3 * time.Second, Logger: slog.New(slog.NewTextHandler(cut, nil))})
-	conn, err := net.Dial("tcp", s.addr)
+	conn, err := narrow.Dial("tcp", s.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,7 +202,7 @@ func TestClientThatNeverReads(t *testing.T) {
 	fmt.Fprintf(conn, "POST /v1/subscriptions HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
 	other := s.stream(h2, "POST", "/v1/subscriptions", `"SELECT id, port FROM machines"`)
 	other.expect(`{"columns":["id","port"]}`, `{"eoq":{"time":T,"change_id":0}}`)
-	const transactions, rows, size = 40, 10, 50_000 // more than fits into the socket buffers
+	const transactions, rows, size = 4, 10, 50_000 // more than fits into the socket buffers
 	big := strings.Repeat("x", size)
 	for i := range transactions {
 		statements := make([]string, rows)

@@ -120,6 +120,9 @@ func TestRefusalsReachThoseWhoStillSend(t *testing.T) {
 // Bodies may be compressed with gzip; the limit applies to the uncompressed size. Other
 // encodings get status 415 with a hint to gzip.
 func TestCompressedBodies(t *testing.T) {
+	if testing.Short() {
+		t.Skip("unpacks 17 MB, in one request at a time")
+	}
 	s := newServer(t, compat.Config{})
 	zip := func(text string) string {
 		var b bytes.Buffer
@@ -154,6 +157,9 @@ func TestCompressedBodies(t *testing.T) {
 // A transaction has the maximum number of statements, and then one more. On a slow
 // machine it may exceed its time limit of one second; then nothing is written.
 func TestTenThousandStatements(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs 10,000 statements in one request")
+	}
 	s := newServer(t, compat.Config{})
 	list := func(n int) string {
 		const one = `"INSERT INTO machines (id) VALUES ('one') ON CONFLICT DO UPDATE SET port = coalesce(port, 0) + 1",`
@@ -178,7 +184,7 @@ func TestTenThousandStatements(t *testing.T) {
 func TestManyQuietSubscriptions(t *testing.T) {
 	s := newServer(t, compat.Config{})
 	var quiet []*lines
-	for i := range 600 {
+	for i := range sized(600, 100) {
 		quiet = append(quiet, s.stream(h2, "POST", "/v1/subscriptions", fmt.Sprintf(`["SELECT id, port FROM machines WHERE app = ?", ["app%d"]]`, i)))
 	}
 	s.write(`["INSERT INTO machines (id, app, port) VALUES ('m1', 'app7', 80)"]`)
