@@ -2,9 +2,9 @@ package live_test
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -35,7 +35,8 @@ type node struct {
 	sql  string
 	more func(*sqlite.Config)
 
-	marked atomic.Uint64 // see live.Quiet
+	stopEngine func()        // leaves the database open
+	marked     atomic.Uint64 // see live.Quiet
 }
 
 // definitions makes a node apply users' tables from a definition file.
@@ -88,23 +89,36 @@ func (n *node) start() {
 	if err != nil {
 		n.t.Fatal(err)
 	}
+	n.startEngine()
+	n.stop = func() {
+		n.stopEngine()
+		if err := n.db.Close(); err != nil {
+			n.t.Error(err)
+		}
+		n.stop = func() {}
+	}
+}
+
+// startEngine runs a new engine on the open store.
+func (n *node) startEngine() {
+	n.t.Helper()
 	cfg := n.cfg
 	cfg.DB, cfg.Path = n.db, filepath.Join(n.dir, "watches.journal")
 	n.marked.Store(0)
 	cfg.Progress = func() { n.marked.Store(live.Reached(n.e)) } // called before each read of the feed
+	var err error
 	if n.e, err = live.New(cfg); err != nil {
 		n.t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- n.e.Run(ctx) }()
-	n.stop = func() {
+	n.stopEngine = sync.OnceFunc(func() {
 		cancel()
-		if err := errors.Join(<-done, n.db.Close()); err != nil {
+		if err := <-done; err != nil {
 			n.t.Error(err)
 		}
-		n.stop = func() {}
-	}
+	})
 }
 
 func (n *node) exec(sql string, args ...any) {

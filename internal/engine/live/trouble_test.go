@@ -201,7 +201,7 @@ func TestDamagedJournalStopsNoNode(t *testing.T) {
 		r.next()
 	}
 	id := r.w.ID()
-	n.stop()
+	n.stopEngine()
 	path := filepath.Join(n.dir, "watches.journal")
 	whole, err := os.ReadFile(path)
 	if err != nil {
@@ -220,7 +220,7 @@ func TestDamagedJournalStopsNoNode(t *testing.T) {
 			if err := os.WriteFile(path, spoil(slices.Clone(whole)), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			n.start()
+			n.startEngine()
 			if w, err := n.e.Find(n.ctx(), id); err == nil {
 				_, _, _ = live.Whole(n.ctx(), w)
 				_, _ = w.Next(n.ctx(), 0)
@@ -229,7 +229,7 @@ func TestDamagedJournalStopsNoNode(t *testing.T) {
 			if w, err := n.e.Open(n.ctx(), "SELECT id FROM m WHERE id = '1'", []record.Value(nil)); err == nil {
 				_, _, _ = live.Whole(n.ctx(), w)
 			}
-			n.stop()
+			n.stopEngine()
 		}
 	}
 }

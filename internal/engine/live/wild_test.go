@@ -228,7 +228,7 @@ func (p *peer) sendTo(t *testing.T, n *node) {
 func TestWatchedEqualsFreshOnAnySchema(t *testing.T) {
 	seeds := uint64(max(2, *queries/25))
 	if testing.Short() {
-		seeds = 2
+		seeds = 1
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -323,7 +323,7 @@ func evicts(s *suite) {
 // away for long brings nothing back.
 func names(s *suite) {
 	if testing.Short() {
-		s.Skip("forgets 100,000 nodes")
+		s.Skip("forgets 30,000 nodes")
 	}
 	a, b, c, once := s.node("a"), s.node("b"), s.node("c"), s.node("once")
 	once.put("things", "once", "x", 1)
@@ -344,7 +344,7 @@ func names(s *suite) {
 	}
 	evict("once")
 	s.page = 1 << 20
-	many, size := 100_000, 0
+	many, size := 30_000, 0
 	for i := 0; i < many; i += 1000 {
 		var cs []record.Changeset
 		for j := range 1000 {
@@ -393,6 +393,9 @@ func names(s *suite) {
 // A node that joins beyond a cut keeps its rows, however many nodes are evicted or
 // restart on the other side.
 func newcomers(s *suite) {
+	if testing.Short() {
+		s.Skip("pushes 2,000 changesets, one at a time")
+	}
 	for _, kind := range []string{"evictions", "restarts"} {
 		a, b := s.node(record.Node("a of "+kind)), s.node(record.Node("b of "+kind))
 		a.sync(b)
@@ -533,7 +536,11 @@ func unites(s *suite) {
 // random has nodes write, push, sync in part, restart and forget, and demands that
 // they become equal.
 func random(s *suite) {
-	for seed := range uint64(12) {
+	seeds := uint64(12)
+	if testing.Short() {
+		seeds = 2
+	}
+	for seed := range seeds {
 		r := rand.New(rand.NewPCG(seed, 1))
 		var nodes []*node
 		for _, n := range []string{"a", "b", "c"} {

@@ -2,11 +2,11 @@ package storage_test
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -61,9 +61,7 @@ func TestADirectoryAndABucketKeepFilesAlike(t *testing.T) {
 				t.Errorf("a new place has %v, %v", files, err)
 			}
 			big := make([]byte, 17<<20) // requires a multipart upload
-			for i := range big {
-				big[i] = byte(rand.Uint32())
-			}
+			rand.Read(big)
 			write(t, s, "w%2F1/7/ltx/0/a", []byte("first"))
 			write(t, s, "w%2F1/7/ltx/0/a", []byte("other"))
 			write(t, s, "w%2F1/7/ltx/1/empty", nil)
@@ -99,6 +97,9 @@ func TestADirectoryAndABucketKeepFilesAlike(t *testing.T) {
 }
 
 func TestAListGoesOnOverItsPages(t *testing.T) {
+	if testing.Short() {
+		t.Skip("lists 2,345 files, one page at a time")
+	}
 	server := s3test.Start(t)
 	s := open(t, server.Address)
 	dir := filepath.Join(server.Dir, "fleet", "w1")

@@ -77,7 +77,11 @@ func expect(t *testing.T, when string, n *Node, of record.Node, want mesh.State,
 func TestAPartitionLongerThanMembershipsMemoryHeals(t *testing.T) {
 	// Partitions of one or two minutes end while old connections still wait for an
 	// acknowledgement.
-	for _, length := range []time.Duration{40 * time.Second, 87 * time.Second, 100 * time.Second, 10 * time.Minute} {
+	lengths := []time.Duration{40 * time.Second, 87 * time.Second, 100 * time.Second, 10 * time.Minute}
+	if testing.Short() {
+		lengths = lengths[1:2]
+	}
+	for _, length := range lengths {
 		t.Run(length.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newSky(t)

@@ -99,7 +99,11 @@ func TestPacketsNeverOutgrowTheSmallestPath(t *testing.T) {
 	a := l.node(t, cfg)
 	b := (&Node{Name: "w1", OnFrame: func(_ mesh.Peer, _ mesh.Flow, f []byte) { got <- len(f) }}).Start(t, l.open(t, l.config(t, "w1", 10, 2)))
 	Meet(t, a, b)
-	for range 20 {
+	frames := 20
+	if testing.Short() {
+		frames = 2
+	}
+	for range frames {
 		if err := a.Send("w1", mesh.Flow{Class: mesh.Push}, make([]byte, 1<<20)); err != nil {
 			t.Fatal(err)
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net/netip"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -94,13 +95,14 @@ func TestAStreamCutAnywhereGivesNoHalfFrame(t *testing.T) {
 // A length over the limit is refused before memory is allocated for it.
 func TestALengthAloneTakesNoMemory(t *testing.T) {
 	lie := appendLength(nil, mesh.MaxFrame)
-	allocated := testing.Benchmark(func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
-			readFrame(bufio.NewReader(bytes.NewReader(lie)), mesh.MaxFrame)
-		}
-	}).AllocedBytesPerOp()
-	if allocated > mesh.MaxFrame/8 {
+	const runs = 100
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range runs {
+		readFrame(bufio.NewReader(bytes.NewReader(lie)), mesh.MaxFrame)
+	}
+	runtime.ReadMemStats(&after)
+	if allocated := (after.TotalAlloc - before.TotalAlloc) / runs; allocated > mesh.MaxFrame/8 {
 		t.Errorf("%d bytes for a frame that never comes", allocated)
 	}
 }
