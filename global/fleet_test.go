@@ -137,6 +137,7 @@ func (w *world) addRegion(n *running, region string) {
 // eventually repeats fn until it returns nil.
 func eventually(t *testing.T, what string, fn func() error) {
 	t.Helper()
+	began := time.Now()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	ticker := time.NewTicker(20 * time.Millisecond)
@@ -150,6 +151,7 @@ func eventually(t *testing.T, what string, fn func() error) {
 		case <-ctx.Done():
 			t.Fatalf("%s: %v", what, err)
 		case <-ticker.C:
+			ticker.Reset(20*time.Millisecond + time.Since(began)/10) // a long wait needs few looks
 		}
 	}
 }

@@ -178,6 +178,7 @@ func minute(t *testing.T) context.Context {
 // eventually calls `look` until it returns true.
 func eventually(t *testing.T, what string, look func() bool) {
 	t.Helper()
+	began := time.Now()
 	deadline, tick := time.After(time.Minute), time.NewTicker(20*time.Millisecond)
 	defer tick.Stop()
 	for !look() {
@@ -185,6 +186,7 @@ func eventually(t *testing.T, what string, look func() bool) {
 		case <-deadline:
 			t.Fatalf("not within a minute: %s", what)
 		case <-tick.C:
+			tick.Reset(20*time.Millisecond + time.Since(began)/10) // a long wait needs few looks
 		}
 	}
 }

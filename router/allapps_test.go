@@ -90,6 +90,9 @@ func TestTheListOfAllAppsIsNotCoveredWhileARegionOnlyReports(t *testing.T) {
 }
 
 func TestARegionThatInventsAppsCrowdsOutNoOther(t *testing.T) {
+	if testing.Short() {
+		t.Skip("watches 10,000 apps")
+	}
 	w := newWorld(t, "iad", "ams")
 	ams := w.regions["ams"]
 	ams.change(func() {

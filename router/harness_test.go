@@ -430,6 +430,7 @@ func nobody(t testing.TB) string {
 // eventually waits until cond returns true.
 func eventually(t testing.TB, what string, cond func() bool) {
 	t.Helper()
+	began := time.Now()
 	deadline := time.After(time.Minute)
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -438,6 +439,7 @@ func eventually(t testing.TB, what string, cond func() bool) {
 		case <-deadline:
 			t.Fatalf("not in time: %s", what)
 		case <-tick.C:
+			tick.Reset(10*time.Millisecond + time.Since(began)/10) // a long wait needs few looks
 		}
 	}
 }

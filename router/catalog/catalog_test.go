@@ -383,6 +383,9 @@ func many(apps, machines int) (*core.Core, []string) {
 }
 
 func TestAMachineTakesAtMost300Bytes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("measures 40,000 machines, in one goroutine")
+	}
 	heap := func() int64 {
 		runtime.GC()
 		var stats runtime.MemStats

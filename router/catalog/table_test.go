@@ -12,6 +12,9 @@ import (
 // After any sequence of added, changed and removed apps, the table has the same content as
 // a map.
 func TestTableIsAMap(t *testing.T) {
+	if testing.Short() {
+		t.Skip("makes 60,000 changes, in one goroutine")
+	}
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		table, want := newTable(), make(map[string]*core.App)
@@ -45,6 +48,9 @@ func TestTableIsAMap(t *testing.T) {
 
 // The table's memory depends on the current number of apps, not on earlier ones.
 func TestTableForgetsAppsThatAreGone(t *testing.T) {
+	if testing.Short() {
+		t.Skip("adds 100,000 apps, in one goroutine")
+	}
 	table := newTable()
 	for i := range 100_000 {
 		table.replace(map[string]*core.App{fmt.Sprint(i): {}})

@@ -301,6 +301,9 @@ func TestTheMembersOfThePreviousReleaseAreExpected(t *testing.T) {
 }
 
 func TestABadRegionFillsNothingAndSpeaksForNoOther(t *testing.T) {
+	if testing.Short() {
+		t.Skip("reads answers of many megabytes")
+	}
 	r, round := newRouter(t, "r1"), 0
 	r.regions["iad"] = gateway(true, "w2 stopped")
 	r.regions["bad"] = func() *regionv1.StatusResponse {

@@ -127,6 +127,9 @@ func TestTheFileCatchesUpWhenTheDiskWorksAgain(t *testing.T) {
 
 // The test writes in place of Run, so the disk hangs between two of its writes.
 func TestNoiseFillsNeitherTheBacklogNorTheDisk(t *testing.T) {
+	if testing.Short() {
+		t.Skip("writes megabytes of changes, in one goroutine")
+	}
 	dir := t.TempDir()
 	l, w := New(Config{Dir: dir}), new(writer)
 	noise := func(bytes int) {

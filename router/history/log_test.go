@@ -112,6 +112,9 @@ func TestAChangeWakesWatchers(t *testing.T) {
 }
 
 func TestANoisyRegionPushesOutOnlyItsOwnChanges(t *testing.T) {
+	if testing.Short() {
+		t.Skip("adds megabytes of changes, in one goroutine")
+	}
 	l := New(Config{})
 	for _, what := range []string{"alarm", "app", "node"} {
 		l.Add(Change{What: what, Region: "ams", Name: "ams/w1", Text: "quiet"})
@@ -158,6 +161,9 @@ func TestAWeekIsKeptAndNoMore(t *testing.T) {
 }
 
 func TestCurvesAreThinnedAndKeepTheWorstFigures(t *testing.T) {
+	if testing.Short() {
+		t.Skip("observes eight days, in one goroutine")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		l := New(Config{})
 		l.Observe(&overview.Fleet{Regions: []overview.Region{{Covered: true}}})

@@ -138,6 +138,7 @@ func (d *Database) SQLiteFile(sql string) string {
 // Eventually waits until look returns true.
 func Eventually(t testing.TB, what string, look func() bool) {
 	t.Helper()
+	began := time.Now()
 	deadline, tick := time.After(time.Minute), time.NewTicker(20*time.Millisecond)
 	defer tick.Stop()
 	for !look() {
@@ -145,6 +146,7 @@ func Eventually(t testing.TB, what string, look func() bool) {
 		case <-deadline:
 			t.Fatalf("not within a minute: %s", what)
 		case <-tick.C:
+			tick.Reset(20*time.Millisecond + time.Since(began)/10) // a long wait needs few looks
 		}
 	}
 }

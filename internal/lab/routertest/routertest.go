@@ -199,11 +199,13 @@ func Run(t testing.TB, run func(context.Context) error) (stop func()) {
 // Eventually waits until get returns want.
 func Eventually[T comparable](t testing.TB, want T, get func() T) {
 	t.Helper()
+	began := time.Now()
 	deadline, tick := time.After(time.Minute), time.NewTicker(5*time.Millisecond)
 	defer tick.Stop()
 	for got := get(); got != want; got = get() {
 		select {
 		case <-tick.C:
+			tick.Reset(5*time.Millisecond + time.Since(began)/10) // a long wait needs few looks
 		case <-deadline:
 			t.Fatalf("not in time:\ngot  %v\nwant %v", got, want)
 		}

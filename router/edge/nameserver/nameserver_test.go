@@ -292,6 +292,9 @@ func TestAQuestionThatWaitsDelaysNoOther(t *testing.T) {
 }
 
 func TestNoAnswerIsLargerThanItsQuestionAllows(t *testing.T) {
+	if testing.Short() {
+		t.Skip("answers for 6,000 machines, one question at a time")
+	}
 	f := start(t, unlimited)
 	many := func(n int) (all []routertest.Machine) {
 		for i := range n {
