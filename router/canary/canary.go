@@ -11,6 +11,9 @@
 //     if both are gone or a row that they got has changed. The pause doubles. No further proxy
 //     is tried while a quarter of them are lost this way.
 //
+// If no canary of an app works, its changes go to all. They wait up to 10 s first if a canary
+// can be expected: see Core.expectsReturn and Core.expectsSubscriber.
+//
 // A change takes this path:
 //
 //	Core.Note    its region reports it
@@ -18,7 +21,8 @@
 //	Core.Answer  the proxy has passed its check
 //	Core.Orders  the region takes the order to send it to all
 //
-// The Core does no I/O and has no clock: call Advance before each other method.
+// The Core does no I/O and has no clock: call Advance before each other method, and at least
+// once a second.
 package canary
 
 import (
@@ -106,9 +110,11 @@ type Event struct {
 type Core struct {
 	now, next time.Duration // next: when Advance has something to do, at the earliest
 	restUntil time.Duration // Advance does nothing earlier
+	resumedAt time.Duration // end of the last time in which the router did not run
 	off       bool
 
 	watchers map[Watcher]*watcher
+	left     map[string]*watcher // canaries whose connection ended within giveUpAfter, by name
 	topics   map[Topic]*topic
 	active   []*topic      // those with untried rows or a trial, in the order in which they got them
 	lastID   uint64        // of watchers and batches
@@ -120,15 +126,24 @@ type Core struct {
 	events []Event
 }
 
-const never = time.Duration(math.MaxInt64)
+const (
+	never  = time.Duration(math.MaxInt64)
+	maxGap = 1250 * time.Millisecond // between two calls of Advance; a longer one means that the router did not run
+)
 
 // New returns a Core without watchers.
 func New() *Core {
-	return &Core{next: never, watchers: map[Watcher]*watcher{}, topics: map[Topic]*topic{}, orders: map[fleet.Region][]Order{}}
+	return &Core{
+		next: never, watchers: map[Watcher]*watcher{}, left: map[string]*watcher{}, topics: map[Topic]*topic{},
+		orders: map[fleet.Region][]Order{},
+	}
 }
 
 // Advance sets the time of a monotonic clock, and does what is due.
 func (c *Core) Advance(now time.Duration) {
+	if now > c.now+maxGap {
+		c.resumedAt = now
+	}
 	if c.now = max(c.now, now); c.now >= c.Next() {
 		c.reviewAll()
 	}
@@ -150,6 +165,7 @@ func (c *Core) reviewSoon() { c.next = c.now }
 
 func (c *Core) reviewAll() {
 	c.next = never
+	c.forgetLeft()
 	c.review(c.active)
 	c.deactivate(nil)
 	c.pingIfDue()

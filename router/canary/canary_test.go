@@ -12,13 +12,15 @@ import (
 
 var row = canary.Row{Topic: canary.Topic{Region: "iad", App: "web"}, Worker: "w1", ID: "m1"}
 
-// bench is a core with three proxies, a, b and c, that watch one app. They answer pings at once,
-// and changes only when the test says so. Package internal/lab/sim/proxies tests whole histories.
+// bench is a core with three proxies, a, b and c, that watch one app. They answer pings at once
+// unless they are mute, and changes only when the test says so. Package internal/lab/sim/proxies
+// tests whole histories.
 type bench struct {
 	*canary.Core
 	now     time.Duration
+	mute    bool
 	ids     map[string]canary.Watcher
-	batches map[string]uint64 // with changes, and not answered
+	batches map[string]uint64 // that are not answered
 	log     []string          // who got changes, and the orders for the region
 }
 
@@ -36,12 +38,14 @@ func newBench() *bench {
 func (b *bench) settle() {
 	for b.Advance(b.now); len(b.TakeToWake()) > 0; b.Advance(b.now) {
 		for _, name := range []string{"a", "b", "c"} {
-			batch := b.Take(b.ids[name])
-			if len(batch.Changes) == 0 {
+			switch batch := b.Take(b.ids[name]); {
+			case len(batch.Changes) > 0:
+				b.batches[name], b.log = batch.End, append(b.log, name)
+			case !b.mute:
 				b.Answer(b.ids[name], batch.End, "")
-				continue
+			case batch.End != 0:
+				b.batches[name] = batch.End
 			}
-			b.batches[name], b.log = batch.End, append(b.log, name)
 		}
 	}
 	kinds := map[canary.OrderKind]string{
@@ -70,6 +74,10 @@ func (b *bench) do(step string) {
 		b.Deny("iad", "w1", "")
 	case "off":
 		b.SetOff(true)
+	case "mute":
+		b.mute = true
+	case "freeze": // the router does not run
+		b.now += time.Minute
 	}
 	pause, _ := time.ParseDuration(verb)
 	b.settle()
@@ -92,6 +100,12 @@ func TestChangesGoToProxiesByTheRules(t *testing.T) {
 		{"an operator releases it", "change 5s release", "a b wait pass resume"},
 		{"a denial outlasts a late answer", "change 5s deny answer:a", "a b wait deny resume"},
 		{"switched off, everything passes", "change 5s off", "a b wait pass resume"},
+		{"a change waits while all are late", "mute 12s change 5s answer:c", "wait c"},
+		{"until all are silent for ten seconds", "mute 12s change 9s", "wait pass resume"},
+		{"it does not wait for two", "mute 12s leave:c change", "pass"},
+		{"a pause of the router is not their silence", "mute 10500ms freeze change answer:c", "c"},
+		{"nor is it during a trial", "mute change 2s freeze answer:c", "a wait c"},
+		{"a trial without a second ends after ten seconds", "mute change 12s", "a wait pass resume"},
 	} {
 		b := newBench()
 		for _, step := range strings.Fields(c.script) {

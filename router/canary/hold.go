@@ -29,9 +29,8 @@ type Hold struct {
 func (c *Core) reviewWait(t *topic) {
 	tr := t.trial
 	inTime := func(w *watcher) bool { return w.holds(t) && !c.isLate(w) }
-	if !t.waits && c.isDue(t.since+minLate) && !slices.ContainsFunc(tr.holders, inTime) {
-		t.waits = true
-		c.order(Order{Kind: Wait, Change: Change{Row: Row{Topic: t.Topic}}, Since: t.since})
+	if !slices.ContainsFunc(tr.holders, inTime) {
+		c.beginWait(t)
 	}
 	at := t.since + TroubleAfter
 	if !t.waits || tr.trouble || !c.isDue(at) {
@@ -57,6 +56,14 @@ func (c *Core) hasOthers(tr *trial) bool {
 	return false
 }
 
+// beginWait says that a topic waits, once its oldest change is a second old.
+func (c *Core) beginWait(t *topic) {
+	if !t.waits && c.isDue(t.since+minLate) {
+		t.waits = true
+		c.order(Order{Kind: Wait, Change: Change{Row: Row{Topic: t.Topic}}, Since: t.since})
+	}
+}
+
 func (c *Core) endWait(t *topic) {
 	if t.waits {
 		c.order(Order{Kind: Resume, Change: Change{Row: Row{Topic: t.Topic}}})
@@ -79,7 +86,7 @@ func (t *topic) holds() (out []Hold) {
 // Holds returns the holds. Those of one topic follow each other, the oldest change first.
 func (c *Core) Holds() (out []Hold) {
 	for _, t := range c.active {
-		if t.waits {
+		if t.waits && t.trial != nil {
 			out = append(out, t.holds()...)
 		}
 		for _, h := range t.denials() {

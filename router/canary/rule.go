@@ -107,7 +107,11 @@ func (c *Core) chooseFirst(t *topic) []*watcher {
 	if t.first != nil {
 		return []*watcher{t.first}
 	}
-	if !slices.ContainsFunc(t.watchers, c.works) {
+	switch {
+	case slices.ContainsFunc(t.watchers, c.works):
+	case c.expectsReturn(t) || c.expectsSubscriber(t):
+		c.beginWait(t)
+	default:
 		c.pass(t, t.newest())
 	}
 	return nil
@@ -146,9 +150,9 @@ func (c *Core) planNextTry(t *topic) {
 		tr.due, tr.aloneAt = never, never
 	case hasOther:
 		after(otherFactor*pause, other)
-	default:
-		tr.due, tr.aloneAt = never, min(tr.aloneAt, c.now)
-		if c.isDue(tr.aloneAt + otherFactor*firstPause) {
+	default: // tr.due stays, so that a late answer to its ping counts
+		tr.aloneAt = min(tr.aloneAt, c.now)
+		if c.hasWaited(tr.aloneAt, giveUpAfter) {
 			c.pass(t, t.newest())
 		}
 	}

@@ -12,11 +12,12 @@ import (
 // topic holds the watchers of an app in a region, and its changes that have not passed.
 type topic struct {
 	Topic
-	watchers []*watcher
-	rows     map[Row]Change // the newest version of each untried row
-	denied   map[Row]*Hold
-	since    time.Duration // of the oldest change in rows
-	isActive bool          // it is in Core.active
+	watchers  []*watcher
+	rows      map[Row]Change // the newest version of each untried row
+	denied    map[Row]*Hold
+	since     time.Duration // of the oldest change in rows
+	watchedAt time.Duration // since when it has watchers
+	isActive  bool          // it is in Core.active
 
 	first     *watcher // without a trial: the busy proxy that gets rows next; nil means any
 	trial     *trial   // nil until a proxy gets rows, and again once one has answered for them
@@ -51,6 +52,9 @@ func (c *Core) note(t *topic, n Note) {
 		delete(t.denied, n.Row)
 		t.forgot = true
 	case n.Kind == Watched && w != nil:
+		if len(t.watchers) == 0 {
+			t.watchedAt = c.now
+		}
 		if _, ok := w.topics[t]; !ok {
 			t.watchers, w.topics[t] = append(t.watchers, w), struct{}{}
 		}

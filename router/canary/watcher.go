@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
 // The time within which a proxy says that it answers.
@@ -24,6 +26,7 @@ type watcher struct {
 	Hello
 	id     Watcher
 	topics map[*topic]struct{}
+	apps   map[fleet.App]struct{} // that it watches, in whichever regions run them; empty unless it is a canary
 
 	batch   uint64 // that it has not answered; 0 while it is idle
 	askedAt time.Duration
@@ -35,6 +38,7 @@ type watcher struct {
 	pace     time.Duration // usual time of its answers; 0 before the first
 	failure  string        // of its last answer
 	failures int           // answers in a row
+	leftAt   time.Duration // of those in Core.left
 }
 
 // try is the changes of one topic in one batch.
@@ -48,6 +52,7 @@ type Hello struct {
 	Name     string        // in its certificate; empty if it does not answer
 	Patience time.Duration // within which it answers; zero means DefaultPatience
 	Checks   bool          // it tests its proxy before it answers; no other watcher is a canary
+	AllApps  bool          // it watches every app
 }
 
 // Batch is what a watcher must send to its client.
@@ -60,11 +65,30 @@ type Batch struct {
 func (c *Core) Join(h Hello) Watcher {
 	c.lastID++
 	h.Patience, h.Checks = min(cmp.Or(h.Patience, DefaultPatience), MaxPatience), h.Checks && h.Name != ""
-	w := &watcher{Hello: h, id: Watcher(c.lastID), topics: map[*topic]struct{}{}}
+	w := &watcher{Hello: h, id: Watcher(c.lastID), topics: map[*topic]struct{}{}, apps: map[fleet.App]struct{}{}}
 	c.watchers[w.id] = w
 	c.ask(w)
 	c.isDue(max(c.pingedAt+pingEvery, c.now+1))
 	return w.id
+}
+
+// AddApp says that a connection watches an app. It will subscribe in each region that runs the app.
+func (c *Core) AddApp(id Watcher, app fleet.App) {
+	if w := c.watchers[id]; w != nil && w.Checks && !w.AllApps {
+		w.apps[app] = struct{}{}
+	}
+}
+
+// RemoveApp undoes AddApp.
+func (c *Core) RemoveApp(id Watcher, app fleet.App) {
+	if w := c.watchers[id]; w != nil {
+		delete(w.apps, app)
+	}
+}
+
+func (w *watcher) wants(app fleet.App) bool {
+	_, ok := w.apps[app]
+	return ok || w.AllApps
 }
 
 // Leave removes a connection.
@@ -80,6 +104,7 @@ func (c *Core) Leave(id Watcher) {
 	if w.Checks {
 		c.missed(w, "its connection ended")
 		c.restartIfLarge(w)
+		c.rememberLeft(w)
 		w.has = nil
 		c.reviewSoon()
 	}
@@ -185,9 +210,12 @@ func (c *Core) isLate(w *watcher) bool {
 	return w.batch != 0 && c.isDue(w.askedAt+max(w.Patience, minLate))
 }
 
-// works reports whether w can try changes now or soon. One failed check may be the fault of a
+// isCanary reports whether w has a check that can pass. One failed check may be the fault of a
 // change that is taken back by now.
-func (c *Core) works(w *watcher) bool { return w.Checks && w.failures < 2 && !c.isLate(w) }
+func (w *watcher) isCanary() bool { return w.Checks && w.failures < 2 }
+
+// works reports whether w can try changes now or soon.
+func (c *Core) works(w *watcher) bool { return w.isCanary() && !c.isLate(w) }
 
 // compareWatchers puts the quickest first. A proxy that reloads answers a ping at once, so nobody
 // counts as quicker than a hundredth of its patience.

@@ -71,7 +71,9 @@ func (h *Hub) Join(conn Connection) *Client {
 	for _, p := range conn.Positions {
 		c.resumeFrom[p.App] = append(c.resumeFrom[p.App], p)
 	}
-	hello := canary.Hello{Patience: time.Duration(conn.Hello.GetAnswerWithinMs()) * time.Millisecond, Checks: conn.Hello.GetChecks()}
+	hello := canary.Hello{
+		Patience: time.Duration(conn.Hello.GetAnswerWithinMs()) * time.Millisecond, Checks: conn.Hello.GetChecks(), AllApps: c.inbox.allApps,
+	}
 	if c.role == watch.Answering {
 		hello.Name = conn.Name
 	}

@@ -25,6 +25,7 @@ type router struct {
 	now    instant.Instant
 	feed   *hub.Feed
 	denied []string
+	empty  bool // the directory proves that the region has no app
 }
 
 func newRouter(t *testing.T) *router {
@@ -42,9 +43,11 @@ func (*router) Apps(fleet.Region) []fleet.App { return []fleet.App{"web"} }
 func (*router) AppCount(fleet.Region) int     { return 1 }
 func (*router) ListAge() time.Duration        { return 0 }
 
-func (*router) AppStatus(region fleet.Region, app fleet.App) (directory.AppStatus, bool) {
+func (r *router) AppStatus(region fleet.Region, app fleet.App) (directory.AppStatus, bool) {
 	status := directory.AppStatus{Region: region, Part: coverage.Part{Region: region, State: coverage.PrunedStale}}
-	if app == "web" {
+	if r.empty {
+		status.Part.State = coverage.Pruned
+	} else if app == "web" {
 		status.Class = 1
 	}
 	return status, true
@@ -78,6 +81,24 @@ func (r *router) receive(messages ...*regionv1.WatchResponse) {
 	})
 }
 
+// connect begins the stream of a fit gateway, which lists the machines of the first app.
+func (r *router) connect(machines ...*regionv1.Machine) {
+	r.feed.Update(func(core *watch.Region) { core.Connected(1, r.now) })
+	live := &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}}
+	r.receive(
+		&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: live}},
+		&regionv1.WatchResponse{Interest: 1, Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}},
+	)
+	for _, m := range machines {
+		r.receive(&regionv1.WatchResponse{Interest: 1, Event: &regionv1.WatchResponse_Machine{Machine: m}})
+	}
+	r.receive(&regionv1.WatchResponse{Interest: 1, Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}})
+}
+
+var m1 = &regionv1.Machine{
+	Worker: "w1", Id: "m1", App: "web", Current: true, Routable: true, State: regionv1.MachineState_MACHINE_STATE_STARTED,
+}
+
 // step returns the machines that a client gets now, and the function that answers its batch.
 func step(c *hub.Client) (machines string, answer func()) {
 	messages, _ := c.Step()
@@ -94,26 +115,63 @@ func TestAChangeReachesTheOthersAfterTheCanaryHasAnswered(t *testing.T) {
 	r := newRouter(t)
 	first := r.join("p1", &routerv1.WatchHello{Answers: true, Checks: true}, "web")
 	other := r.join("p2", &routerv1.WatchHello{}, "web")
-	r.feed.Update(func(core *watch.Region) { core.Connected(1, r.now) })
-	live := &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}}
-	r.receive(
-		&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: live}},
-		&regionv1.WatchResponse{Interest: 1, Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}},
-		&regionv1.WatchResponse{Interest: 1, Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}},
-	)
+	r.connect()
 	_, answerPing := step(first)
 	answerPing()
 	step(other)
 
-	m := &regionv1.Machine{
-		Worker: "w1", Id: "m1", App: "web", Current: true, Routable: true, State: regionv1.MachineState_MACHINE_STATE_STARTED,
-	}
-	r.receive(&regionv1.WatchResponse{Interest: 1, Event: &regionv1.WatchResponse_Machine{Machine: m}})
+	r.receive(&regionv1.WatchResponse{Interest: 1, Event: &regionv1.WatchResponse_Machine{Machine: m1}})
 	tried, answer := step(first)
 	early, _ := step(other)
 	answer()
 	if late, _ := step(other); tried != "m1" || early != "" || late != "m1" {
 		t.Errorf("the canary got %q; the other got %q before its answer and %q after it", tried, early, late)
+	}
+}
+
+// newInRegion returns a router at which the first machine of web in iad has arrived. So far only
+// other, which is no canary, has subscribed there.
+func newInRegion(t *testing.T, allApps bool, apps ...string) (r *router, canary, other *hub.Client) {
+	r = newRouter(t)
+	r.empty = true
+	canary = r.join("p1", &routerv1.WatchHello{Answers: true, Checks: true, AllApps: allApps}, apps...)
+	other = r.join("p2", &routerv1.WatchHello{}, "web")
+	_, answerPing := step(canary)
+	answerPing()
+	r.empty = false
+	r.DirectoryChanged("iad", "web")
+	step(other)
+	r.connect(m1)
+	return r, canary, other
+}
+
+func TestAnAppThatIsNewInARegionWaitsUntilItsCanaryHasSubscribed(t *testing.T) {
+	for allApps, apps := range map[bool][]string{false: {"web"}, true: nil} {
+		_, canary, other := newInRegion(t, allApps, apps...)
+		early, _ := step(other)
+		tried, answer := step(canary)
+		answer()
+		if late, _ := step(other); tried != "m1" || early != "" || late != "m1" {
+			t.Errorf("all apps %v: the canary got %q; the other got %q before its answer and %q after it", allApps, tried, early, late)
+		}
+	}
+}
+
+func TestANewAppWaitsTwoSecondsForACanaryThatDoesNotSubscribe(t *testing.T) {
+	r, _, other := newInRegion(t, false, "web")
+	for _, want := range []string{"", "m1"} {
+		r.now = r.now.Add(time.Second)
+		r.Advance(false)
+		if got, _ := step(other); got != want {
+			t.Errorf("the other got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestANewAppDoesNotWaitForACanaryOfOtherApps(t *testing.T) {
+	_, _, other := newInRegion(t, false, "api")
+	if got, _ := step(other); got != "m1" {
+		t.Errorf("the other got %q, want m1", got)
 	}
 }
 

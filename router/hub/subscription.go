@@ -6,6 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/router/canary"
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/position"
 	"github.com/firebreak-dev/firebreak/router/watch"
@@ -19,6 +20,7 @@ func (c *Client) add(app fleet.App) {
 	}
 	c.session.AddApp(app, c.hub.cfg.Now())
 	c.inbox.addApp(app)
+	c.hub.Canaries(func(core *canary.Core) { core.AddApp(c.id, app) })
 	for _, st := range c.appStatuses(app) {
 		c.updateSubscription(app, st)
 	}
@@ -27,6 +29,7 @@ func (c *Client) add(app fleet.App) {
 func (c *Client) remove(app fleet.App) {
 	delete(c.implicit, app)
 	c.inbox.removeApp(app)
+	c.hub.Canaries(func(core *canary.Core) { core.RemoveApp(c.id, app) })
 	delete(c.resumeFrom, app)
 	for _, region := range c.session.RemoveApp(app) {
 		c.unsubscribe(region, app)
