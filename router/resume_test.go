@@ -107,6 +107,9 @@ func TestLostPositionResyncsItsRegionOnly(t *testing.T) {
 }
 
 func TestGarbledPositionIsNoneAndHarmsNobody(t *testing.T) {
+	if testing.Short() {
+		t.Skip("decodes a position of 2 MB")
+	}
 	_, c, before := both(t)
 	flipped := before.where()
 	for i := range flipped {

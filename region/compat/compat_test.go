@@ -86,6 +86,9 @@ func TestEveryKindOfValueRoundTrips(t *testing.T) {
 // Queries of Corrosion's internal tables and functions fail with an error that names
 // the read barrier.
 func TestQueries(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes until a time limit, in one request at a time")
+	}
 	s := newServer(t, compat.Config{})
 	s.write(`["INSERT INTO machines (id, app) VALUES ('m1', 'web')"]`)
 	for _, c := range []struct {

@@ -34,6 +34,9 @@ func (s *server) curl(stdin string, args ...string) string {
 // KiB, a chunked one, one after `Expect: 100-continue`, HTTP/2 with prior knowledge,
 // and twenty requests on one connection.
 func TestEveryKindOfHTTPRequestWorksWithCurl(t *testing.T) {
+	if testing.Short() {
+		t.Skip("sends 5 MB through curl, one request at a time")
+	}
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("needs curl, whose ways of asking these are")
 	}

@@ -157,6 +157,9 @@ func TestSkewedNodesKeepWorking(t *testing.T) {
 // The cells of a column go into their rows when it comes, and beside them when
 // it goes, in slices: none is left out where two meet.
 func TestColumnsOfManyRowsComeAndGoWhole(t *testing.T) {
+	if testing.Short() {
+		t.Skip("fills a table with 1,300 rows")
+	}
 	r := newRegion(t, "w1", "w2")
 	const without = "CREATE TABLE t (a TEXT NOT NULL, id INTEGER NOT NULL, d TEXT, PRIMARY KEY (a, id))"
 	r.load("w1", without)
