@@ -1,6 +1,8 @@
 package router_test
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -106,6 +108,29 @@ func TestTheControlFileSwitchesCanariesOff(t *testing.T) {
 	c := w.dial(r, identity.Client, "someone")
 	switches(t, c, data, "no_canary = true\n")
 	eventually(t, "the row has passed", func() bool { return slices.Contains(silent.known(), "iad/bad") && len(holds(t, c)) == 0 })
+}
+
+func TestARouterRemembersItsCanariesOverRestarts(t *testing.T) {
+	t.Parallel()
+	w, data := newWorld(t, "iad"), t.TempDir()
+	w.global.report("iad", "web")
+	file := filepath.Join(data, "canaries.json")
+	if err := os.WriteFile(file, []byte(`[{"name":"cut off`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, r, stop := w.router(data, w.global.addr)
+	ready(t, c, 1)
+	<-fragile(t, w.dial(r, identity.Client, "p1"))
+	stop()
+	const want = `[{"name":"p1","apps":["web"]}]`
+	if got, err := os.ReadFile(file); string(got) != want {
+		t.Fatalf("after the first run: %s, %v", got, err)
+	}
+	_, _, stop = w.router(data, w.global.addr)
+	stop() // well within the 10 s for which it expects p1
+	if got, err := os.ReadFile(file); string(got) != want {
+		t.Errorf("after a run without p1: %s, %v", got, err)
+	}
 }
 
 func TestAWatchThatTheRouterEndsEndsAtOnce(t *testing.T) {

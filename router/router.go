@@ -71,6 +71,7 @@ type Router struct {
 	follower   *follower
 	saver      *statefile.Saver // of the directory
 	machines   *statefile.Saver // of the last known machines
+	canaries   *statefile.Saver // of the canaries that a restart waits for
 	control    *control.Control
 	dog        *watchdog.Watchdog
 	server     *rpc.Server
@@ -190,6 +191,7 @@ func (r *Router) assemble(m *metrics) {
 	}
 	// The watchdog does not watch the savers: a hung disk delays no answer.
 	r.saver, r.machines = newDirectorySaver(cfg, m, c), newMachineSaver(cfg, m, r.service.regions, c)
+	r.canaries = openCanaryFile(cfg, m, r.service.hub)
 }
 
 // askProcess asks a process at its address, unless the control file denies it.
@@ -250,6 +252,7 @@ func (r *Router) Run(ctx context.Context) error {
 	g.Go(func() error { return r.follower.run(ctx) })
 	g.Go(func() error { return r.saver.Run(ctx) })
 	g.Go(func() error { return r.machines.Run(ctx) })
+	g.Go(func() error { return r.canaries.Run(ctx) })
 	g.Go(func() error { return r.service.regions.run(ctx) })
 	g.Go(func() error { return r.runCanaries(ctx) })
 	g.Go(func() error { return rpc.Serve(ctx, r.server, r.lis) })

@@ -4,21 +4,24 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
 const (
 	giveUpAfter     = 10 * time.Second // without a working canary, until waiting changes go to all
 	subscribeWithin = 2 * time.Second  // from the first watcher of a topic until all others have subscribed
+	waitForAtLeast  = 3                // canaries that are missing; a bad row may have cost two
 )
 
 // expectsReturn reports whether a topic without a working canary waits for those that are late or
 // have just left. A bad row costs two proxies. If more are missing, the cause is probably a slow
 // host or the network, and they will be back soon.
 func (c *Core) expectsReturn(t *topic) bool {
-	var names []string // three at most
+	var names []string
 	var since time.Duration
 	missing := func(name string, at time.Duration) {
-		if len(names) < 3 && !slices.Contains(names, name) {
+		if len(names) < waitForAtLeast && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 		since = max(since, at)
@@ -33,7 +36,7 @@ func (c *Core) expectsReturn(t *topic) bool {
 			missing(w.Name, w.leftAt)
 		}
 	}
-	return len(names) == 3 && !c.hasWaited(min(since, t.since), giveUpAfter)
+	return len(names) == waitForAtLeast && !c.hasWaited(min(since, t.since), giveUpAfter)
 }
 
 // expectsSubscriber reports whether a new topic waits for a canary that watches its app. When an
@@ -60,6 +63,57 @@ func (c *Core) rememberLeft(w *watcher) {
 // forgetLeft drops the canaries that have had their time to return.
 func (c *Core) forgetLeft() {
 	maps.DeleteFunc(c.left, func(_ string, w *watcher) bool { return c.hasWaited(w.leftAt, giveUpAfter) })
+}
+
+// Known is a canary that a router remembers over its restart.
+type Known struct {
+	Name    string      `json:"name"`
+	AllApps bool        `json:"all_apps,omitempty"`
+	Apps    []fleet.App `json:"apps,omitempty"` // in any order
+}
+
+// Known returns the canaries that are connected or have just left, sorted by name. For each app it
+// names only as many as make the app wait.
+func (c *Core) Known() (out []Known) {
+	byName := maps.Clone(c.left)
+	for _, w := range c.allWatchers() {
+		if w.isCanary() {
+			byName[w.Name] = w
+		}
+	}
+	ofAll, ofApp := 0, map[fleet.App]int{}
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		k := Known{Name: name, AllApps: byName[name].AllApps}
+		for app := range byName[name].apps { // in any order
+			if ofAll+ofApp[app] < waitForAtLeast {
+				k.Apps = append(k.Apps, app)
+				ofApp[app]++
+			}
+		}
+		if k.AllApps || len(k.Apps) > 0 {
+			out = append(out, k)
+		}
+		if k.AllApps {
+			ofAll++
+		}
+		if ofAll == waitForAtLeast {
+			break
+		}
+	}
+	return out
+}
+
+// Expect treats the canaries of the router's previous run as if they had just left. Otherwise a
+// watcher without a check that reconnects before them would let untried rows pass.
+func (c *Core) Expect(known []Known) {
+	for _, k := range known {
+		w := &watcher{Hello: Hello{Name: k.Name, Checks: true, AllApps: k.AllApps}, apps: map[fleet.App]struct{}{}}
+		for _, app := range k.Apps {
+			w.apps[app] = struct{}{}
+		}
+		c.rememberLeft(w)
+	}
+	c.reviewSoon()
 }
 
 // hasWaited is isDue for a timeout that sends untried rows to all. It starts again after a time in

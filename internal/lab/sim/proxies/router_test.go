@@ -20,6 +20,7 @@ type router struct {
 	world *world
 	now   *routerLife // nil while it is down
 	file  map[fleet.Region][]watch.LastKnown
+	known []canary.Known // saved together with the file
 }
 
 // routerLife is one start of a router. Its directory has every app in every region.
@@ -69,6 +70,7 @@ func (r *router) start() {
 		l.feeds[region.name] = l.hub.NewFeed(region.name, r.file[region.name], func() { l.sendRequests(region) })
 		region.open(l)
 	}
+	l.hub.Canaries(func(c *canary.Core) { c.Expect(r.known) })
 	l.advanceAfter(0)
 	w.After(10*time.Second, l.life, r.save)
 }
@@ -129,6 +131,7 @@ func (r *router) save() {
 	for name, feed := range l.feeds {
 		feed.Read(func(core *watch.Region) { r.file[name] = core.LastKnown() })
 	}
+	l.hub.Canaries(func(c *canary.Core) { r.known = c.Known() })
 	r.world.After(10*time.Second, l.life, r.save)
 }
 

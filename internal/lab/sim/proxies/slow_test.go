@@ -91,3 +91,30 @@ func TestChangesWaitOnceForCanariesThatAreAllGone(t *testing.T) {
 	h.write(z, false)
 	h.after(20 * ms).wantEverywhere(z)
 }
+
+// restarted begins a history in which a bad row has cost two of six proxies, and the router has
+// restarted. So far only a proxy without a check has come back.
+func restarted(t *testing.T) (h *history, dns *proxy) {
+	h = waiting(t, 6, hangs)
+	dns = h.join("dns", unchecked, ms)
+	h.after(20 * time.Second).routers[0].crash(time.Second)
+	for _, p := range h.proxies[2:6] {
+		p.stop()
+	}
+	return h.after(6 * time.Second), dns
+}
+
+func TestARouterThatRestartsWaitsForItsCanaries(t *testing.T) {
+	h, _ := restarted(t)
+	for _, p := range h.proxies[2:6] {
+		p.start()
+	}
+	h.after(time.Minute).wantLost("p1", "p2", "p3", "p4")
+}
+
+func TestARouterThatRestartsWaitsOnceForCanariesThatStayAway(t *testing.T) {
+	h, dns := restarted(t)
+	h.write(z, false)
+	h.after(4*time.Second).want("z at dns is new", dns.has[z] == h.newest[z], false)
+	h.after(1100*ms).want("z at dns is new", dns.has[z] == h.newest[z], true)
+}

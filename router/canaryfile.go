@@ -1,0 +1,48 @@
+package router
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/host/statefile"
+	"github.com/firebreak-dev/firebreak/router/canary"
+	"github.com/firebreak-dev/firebreak/router/hub"
+)
+
+// canariesName is the file in the data directory that says which canaries watch which apps.
+const canariesName = "canaries.json"
+
+// openCanaryFile makes a hub expect the canaries of the previous run, and returns the saver of
+// the present ones.
+func openCanaryFile(cfg Config, m *metrics, h *hub.Hub) *statefile.Saver {
+	file := lastGoodFile(cfg, m, canariesName, "canaries not written")
+	known, err := readCanaries(file.Path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		cfg.Logger.Error("canaries not read: until they reconnect, changes go to all", "path", file.Path, "err", err)
+	}
+	h.Canaries(func(core *canary.Core) { core.Expect(known) })
+	content := func(bool) []byte {
+		var known []canary.Known
+		h.Canaries(func(core *canary.Core) { known = core.Known() })
+		for _, k := range known {
+			slices.Sort(k.Apps) // so that the same canaries cause no write
+		}
+		data, _ := json.Marshal(known) // cannot fail: it has only strings and booleans
+		return data
+	}
+	return &statefile.Saver{File: file, Content: content, Every: saveMachines, Costly: true}
+}
+
+func readCanaries(path string) ([]canary.Known, error) {
+	data, err := statefile.Read(path, maxFileBytes)
+	if err != nil {
+		return nil, err
+	}
+	var known []canary.Known
+	if err := json.Unmarshal(data, &known); err != nil {
+		return nil, err
+	}
+	return known, nil
+}
