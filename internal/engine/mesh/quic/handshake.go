@@ -59,13 +59,17 @@ func (c *connector) accept(ctx context.Context, listener *quicgo.Listener) error
 }
 
 // connect dials a node and returns the link to it. That may be a link that already existed.
-func (c *connector) connect(ctx context.Context, addr netip.AddrPort) (*link, error) {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTime+helloTime)
+// running ends when this node stops.
+func (c *connector) connect(running context.Context, addr netip.AddrPort) (*link, error) {
+	ctx, cancel := context.WithTimeout(running, handshakeTime+helloTime)
 	defer cancel()
 	conn, err := c.dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
+	// The peer counts this node as alive once it has its hello, which is before there is a link here.
+	stop := context.AfterFunc(running, func() { hangUp(conn, closeLeaving, "this node stops") })
+	defer stop()
 	l, err := c.dialerHandshake(ctx, conn)
 	if err == nil {
 		return l, nil

@@ -287,6 +287,17 @@ func (t *peerTable) memberDead(node record.Node) {
 	}
 }
 
+// doubt stores that a link must be verified, unless membership has learned of its peer meanwhile.
+func (t *peerTable) doubt(l *link) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p := t.peers[l.node]; p.link == l && !p.memberAlive {
+		p.doubted = l
+		t.markChanged(l.node)
+		wakeup.Send(t.maintain)
+	}
+}
+
 // alone reports whether the membership has no other live node.
 func (t *peerTable) alone() bool {
 	t.mu.Lock()

@@ -197,10 +197,11 @@ func (m *Mesh) Run(ctx context.Context, h mesh.Handler) error {
 	})
 	m.wg.Go(func() { notifyChanges(serving, m.peers, h) })
 	ml, err := startMembers(m.members, m.self, m.peers.tuning, m.log, &m.wg)
+	var dialers sync.WaitGroup
 	if err == nil {
 		m.rejoiner.members = ml
-		m.wg.Go(func() { m.maintainer.run(serving) })
-		m.wg.Go(func() { m.rejoiner.run(serving) })
+		dialers.Go(func() { m.maintainer.run(serving) })
+		dialers.Go(func() { m.rejoiner.run(serving) })
 		m.wg.Go(func() { m.announceSelf(serving, ml) })
 		select {
 		case <-ctx.Done():
@@ -213,6 +214,7 @@ func (m *Mesh) Run(ctx context.Context, h mesh.Handler) error {
 	for _, l := range m.peers.stop() {
 		l.close(closeLeaving, "this node stops")
 	}
+	dialers.Wait() // they need the port to close the connections that are no links yet
 	err = errors.Join(err, m.port.close())
 	m.wg.Wait()
 	return err

@@ -119,7 +119,8 @@ func (r *rejoiner) join(ctx context.Context, addr netip.AddrPort) {
 }
 
 // joinConnected exchanges the membership with peers that are connected but not alive in
-// memberlist. That happens after the two nodes had lost each other.
+// memberlist. That happens after the two nodes had lost each other, or if the peer crashed right
+// after its hello. memberlist probes no such peer, so one that fails the exchange is pinged.
 func (r *rejoiner) joinConnected() {
 	for _, l := range r.peers.links() {
 		if !r.peers.missesMember(l) {
@@ -127,6 +128,7 @@ func (r *rejoiner) joinConnected() {
 		}
 		if err := memberJoin(r.members, l.node); err != nil {
 			r.log.Debug("exchange memberships", "peer", l.node, "err", err)
+			r.peers.doubt(l)
 		}
 	}
 }
