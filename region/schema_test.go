@@ -89,7 +89,7 @@ func TestSchemaFilesAreFollowed(t *testing.T) {
 		return len(s.GetTables()) == 1 && strings.Contains(s.GetRefused(), "line 2")
 	}))
 	write("CREATE TABLE good (id TEXT NOT NULL PRIMARY KEY, v TEXT);\nCREATE TABLE more (id TEXT NOT NULL PRIMARY KEY);")
-	eventually(t, "what is mended is loaded", look(func(s *regionv1.SchemaStatusResponse) bool { return len(s.GetTables()) == 2 && s.GetRefused() == "" }))
+	eventually(t, "what is fixed is loaded", look(func(s *regionv1.SchemaStatusResponse) bool { return len(s.GetTables()) == 2 && s.GetRefused() == "" }))
 	if err := os.Remove(filepath.Join(c.schema, "a.sql")); err != nil {
 		t.Fatal(err)
 	}
@@ -197,7 +197,7 @@ func TestNodeServesWithTheSchemaThatItHasWhenFilesAreRefusedAtTheStart(t *testin
 	write("a.sql", good)
 	write("b.sql", "CREATE TABLE b (id TEXT NOT NULL PRIMARY KEY);")
 	write("c.SQL", "DROP TABLE IF EXISTS old;")
-	eventually(t, "what is mended is loaded", func() bool {
+	eventually(t, "what is fixed is loaded", func() bool {
 		_, _, err := n.query("SELECT id FROM b")
 		return err == nil && !strings.Contains(alarms(), "not loaded")
 	})

@@ -120,7 +120,7 @@ func (f *Faults) heal(ctx context.Context, say func(string)) error {
 	if err := f.repair(ctx); err != nil {
 		return err
 	}
-	w.Mend()
+	w.HealNetwork()
 	f.calm()
 	down := w.Down()
 	if err := w.Start(ctx, down...); err != nil {

@@ -108,7 +108,7 @@ func (w *world) Start(_ context.Context, all ...Node) error {
 func (w *world) WaitReady(context.Context, ...Node) error        { return nil }
 func (w *world) Down() []Node                                    { return w.fleet.Down() }
 func (w *world) Add(r link.Rule)                                 { w.links.Add(r) }
-func (w *world) Mend()                                           { w.links.Mend() }
+func (w *world) HealNetwork()                                    { w.links.Heal() }
 func (w *world) Truth() *Truth                                   { return w.workers.truth }
 func (w *world) Now() time.Time                                  { return time.Now() }
 func (w *world) Wait(ctx context.Context, d time.Duration) error { return backoff.Wait(ctx, d) }

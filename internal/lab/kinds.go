@@ -43,7 +43,7 @@ const Usage = `  partition TARGET               nothing passes between TARGET an
   upgrade region R [at-once]     every node is restarted, one after the other or all at once
   poison region R                a row that the program of every node but its writer's fails on
   poison-edge region R [crash]   a machine at which the program of every edge hangs, or crashes
-  heal                           mends everything
+  heal                           ends all faults
 TARGET is "region R", "node R/N,R/N" (also global/N, router/N), "globals" or "routers".`
 
 // kind has all that differs between two kinds of faults.

@@ -37,7 +37,7 @@ type World interface {
 
 	Plan() Plan
 	Add(link.Rule) // makes the network between nodes worse, in addition to earlier rules
-	Mend()         // removes all rules
+	HealNetwork()  // removes all rules
 }
 
 // Nodes can be started and ended.

@@ -31,7 +31,7 @@ deletes what others write to the target.
 none. For --to, Corrosion's schema files must have the tables.
 
 Changes come from the source's stream. A sweep compares all rows after each connection
-and then periodically, and mends what the stream has missed. A sweep deletes nothing if
+and then periodically, and repairs what the stream has missed. A sweep deletes nothing if
 the source's table is empty, or lacks more than ten rows and a tenth of the target's.
 
 --compare writes nothing. It lists the rows that still differ after --grace, and

@@ -102,14 +102,14 @@ func TestGatewayWithoutUDPIsEvictedOnlyWhileUnreachableAndThenRefused(t *testing
 	w.untilListed("web", false)
 
 	before := w.reportsWritten()
-	w.Mend()
+	w.HealNetwork()
 	w.deafen(deaf, by, nodes[2])
 	w.untilRefused(deaf, true)
 	if written := w.reportsWritten() - before; written != 0 {
 		t.Errorf("global wrote %v reports after the evicted gateway got its TCP back", written)
 	}
 
-	w.Mend()
+	w.HealNetwork()
 	w.untilRefused(deaf, false)
 	w.untilListed("web", true)
 }

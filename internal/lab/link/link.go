@@ -6,7 +6,7 @@
 // follows these qualities. The Port of a node in another process learns them over a socket
 // (Attach and Join).
 //
-// A cut loses packets and holds the bytes of connections until it is mended,
+// A cut loses packets and holds the bytes of connections until it is healed,
 // as a network that swallows everything does. Loss delays the bytes of a
 // connection by a retransmission. The same seed drops the same packets of a
 // link, counted from the start of its sender.
@@ -102,8 +102,8 @@ func homeOf(i int) netip.Addr {
 // Add adds a rule. It returns when every node follows the rule, also in other processes.
 func (l *Links) Add(r Rule) { l.change(func() { l.rules = append(l.rules, r) }) }
 
-// Mend removes all rules. It returns when every node has heard of this.
-func (l *Links) Mend() { l.change(func() { l.rules = nil }) }
+// Heal removes all rules. It returns when every node has heard of this.
+func (l *Links) Heal() { l.change(func() { l.rules = nil }) }
 
 // change makes one change and tells every node. It waits up to two seconds for the answers of
 // other processes.

@@ -65,7 +65,7 @@ func TestTheSameSeedLosesTheSamePackets(t *testing.T) {
 		for i := range byte(100) {
 			send(t, a, b, i)
 		}
-		l.Mend()
+		l.Heal()
 		send(t, a, b, 255)
 		got := arrivals(t, b)
 		if len(got) < 40 || len(got) > 90 {
@@ -105,7 +105,7 @@ func TestDelayedPacketsComeLateAndInOrder(t *testing.T) {
 	}
 }
 
-func TestACutLosesPacketsOneWayUntilItIsMended(t *testing.T) {
+func TestACutLosesPacketsOneWayUntilItIsHealed(t *testing.T) {
 	cut := atomic.Bool{}
 	cut.Store(true)
 	l := New(Config{Quality: func(from, to Node) Quality { return Quality{Cut: cut.Load() && from == "a"} }})
@@ -117,7 +117,7 @@ func TestACutLosesPacketsOneWayUntilItIsMended(t *testing.T) {
 		t.Errorf("the other way brought %v", got)
 	}
 	cut.Store(false)
-	l.Mend()
+	l.Heal()
 	send(t, a, b, 3)
 	send(t, a, b, 255)
 	if got := arrivals(t, b); string(got) != "\x03" {
@@ -178,7 +178,7 @@ func TestBothEndsOfAConnectionAreDelayedAndKeepTheirOrder(t *testing.T) {
 	}
 }
 
-func TestACutHoldsTheBytesOfConnectionsUntilItIsMended(t *testing.T) {
+func TestACutHoldsTheBytesOfConnectionsUntilItIsHealed(t *testing.T) {
 	l := New(Config{})
 	client, server, _ := connect(t, l)
 	worse(l, Quality{Cut: true}, "a", "b")
@@ -195,7 +195,7 @@ func TestACutHoldsTheBytesOfConnectionsUntilItIsMended(t *testing.T) {
 	if _, err := c.Dial(ctx, server.LocalAddr().String()); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("dial over a cut: %v", err)
 	}
-	l.Mend()
+	l.Heal()
 	if got, err := read(t, server, 4, time.Minute); got != "held" || err != nil {
 		t.Errorf("got %q, %v", got, err)
 	}

@@ -108,7 +108,7 @@ func (p *Port) Listen(addr string) (net.Listener, error) {
 }
 
 // Dial connects to a TCP port. While there is a cut on the way, it waits for
-// it to be mended.
+// it to be healed.
 func (p *Port) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	for {
 		q, _, changed, found := p.routes.find(addr)

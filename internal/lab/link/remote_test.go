@@ -48,7 +48,7 @@ func TestAnotherProcessGoesByARuleOnceItIsAdded(t *testing.T) {
 		before := q()
 		worse(l, Quality{Cut: true}, "b")
 		during := q()
-		l.Mend()
+		l.Heal()
 		want := []Quality{{Delay: time.Millisecond}, {Delay: time.Millisecond, Cut: true}, {Delay: time.Millisecond}}
 		if diff := cmp.Diff(want, []Quality{before, during, q()}); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
@@ -73,7 +73,7 @@ func TestNobodyWaitsForAProcessThatHasGone(t *testing.T) {
 		here, there := net.Pipe() // of a process that is stopped
 		defer there.Close()
 		defer l.Attach("a", here)()
-		l.Mend()
+		l.Heal()
 		if waited := time.Since(start); waited != answerWithin {
 			t.Errorf("it waited %v for one that does not answer", waited)
 		}

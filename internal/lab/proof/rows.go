@@ -55,7 +55,7 @@ func Deleted(ctx context.Context, cfg Config) (Table, error) {
 			err := s.fill(ctx, a)
 			s.cutOff(b)
 			err = errors.Join(err, s.deleteAndSpread(ctx, a, c), s.Kill(ctx, a))
-			s.Mend()
+			s.HealNetwork()
 			return errors.Join(err, s.audit.Spread(ctx, b, c))
 		}},
 		{"both peers get their disks from before the delete", func(ctx context.Context, s *stage, a, b, c lab.Node) error {

@@ -112,8 +112,8 @@ func (w *World) Look(ctx context.Context, n lab.Node) (lab.View, error) {
 // Add makes the network between the nodes worse.
 func (f *Fleet) Add(r link.Rule) { f.cfg.Links.Add(r) }
 
-// Mend makes the network whole.
-func (f *Fleet) Mend() { f.cfg.Links.Mend() }
+// HealNetwork makes the network whole.
+func (f *Fleet) HealNetwork() { f.cfg.Links.Heal() }
 
 // wallClock is the lab.Clock of real time.
 type wallClock struct{}

@@ -119,15 +119,15 @@ func (s *session) awaitRequests(ctx context.Context) bool {
 	return true
 }
 
-// mendWithin bounds the heal before the check.
-const mendWithin = 2 * time.Minute
+// healWithin bounds the heal before the check.
+const healWithin = 2 * time.Minute
 
 // healAll heals all faults that are still active.
 func (s *session) healAll(ctx context.Context) error {
 	if len(s.faults.Active()) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, mendWithin)
+	ctx, cancel := context.WithTimeout(ctx, healWithin)
 	defer cancel()
 	if err := s.inject(ctx, lab.Command{Kind: lab.Heal}, func(string) {}); err != nil {
 		return fmt.Errorf("heal: %w", errors.Join(err, ctx.Err()))

@@ -42,7 +42,7 @@ func (f *federation) obey(c lab.Command) error {
 	}
 	switch c.Kind {
 	case lab.Heal:
-		f.world.Net.Mend()
+		f.world.Net.Heal()
 	case lab.Kill:
 		do = server.crash
 	case lab.Stop:

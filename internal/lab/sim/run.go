@@ -131,14 +131,14 @@ func (f *federation) play() error {
 // heal ends all faults, and fails unless all nodes become equal.
 func (f *federation) heal() error {
 	f.healed = true
-	f.world.Net.Mend()
+	f.world.Net.Heal()
 	if f.router != nil {
 		f.router.start()
 	}
 	f.world.Net.SetWeather(calm)
 	f.world.Full = 0
 	for _, p := range f.all {
-		p.mend()
+		p.heal()
 	}
 	for _, region := range slices.Sorted(maps.Keys(f.generations)) {
 		f.join(region)
@@ -146,8 +146,8 @@ func (f *federation) heal() error {
 	return f.recover("L4", "every fault heals")
 }
 
-// mend sets the clock and the tables of p right, and starts it.
-func (p *process) mend() {
+// heal sets the clock and the tables of p right, and starts it.
+func (p *process) heal() {
 	p.Skew = 0
 	if p.lanes[0].lacking {
 		p.stop() // an upgrade: real databases change their tables only when they are opened

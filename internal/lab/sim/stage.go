@@ -94,7 +94,7 @@ func (s *Stage) Instant() instant.Instant { return s.fed.router.now() }
 var globalsSpared = strings.Fields("clock older empty-disk old-disk damage")
 
 // Background performs the script of the seed from now on: its work and faults in one region and
-// at the global nodes, and its weather. At the end of the script it mends these faults.
+// at the global nodes, and its weather. At the end of the script it heals these faults.
 func (s *Stage) Background(region fleet.Region) {
 	f := s.fed
 	s.Full = s.full
@@ -107,10 +107,10 @@ func (s *Stage) Background(region fleet.Region) {
 	}
 	s.After(f.opts.Spread, nil, func() {
 		f.healed, s.Full = true, 0
-		s.Net.Mend()
+		s.Net.Heal()
 		s.Net.SetWeather(calm)
 		for _, p := range slices.Concat(f.globals, f.of(string(region))) {
-			p.mend()
+			p.heal()
 		}
 		s.Join(region)
 	})

@@ -87,8 +87,8 @@ func (w *World) Down() []lab.Node {
 // Add makes the network worse.
 func (w *World) Add(r link.Rule) { w.fed.addRule(r) }
 
-// Mend makes the network whole.
-func (w *World) Mend() { w.fed.world.Net.Mend() }
+// HealNetwork makes the network whole.
+func (w *World) HealNetwork() { w.fed.world.Net.Heal() }
 
 // Now returns the virtual time.
 func (w *World) Now() time.Time { return w.fed.world.Epoch.Add(w.fed.world.Now()) }

@@ -314,7 +314,7 @@ func TestWaitingIsAnAlarmOnlyIfItLasts(t *testing.T) {
 	}
 }
 
-func TestAFailureIsAnAlarmUntilItIsMendedAndStopsNoOtherFile(t *testing.T) {
+func TestAFailureIsAnAlarmUntilItIsFixedAndStopsNoOtherFile(t *testing.T) {
 	f := start(t)
 	f.Set("web", healthy("iad", "a", "10.0.0.1"))
 	write(t, f.path("to"), "old")

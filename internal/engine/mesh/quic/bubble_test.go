@@ -102,7 +102,7 @@ func TestAPartitionLongerThanMembershipsMemoryHeals(t *testing.T) {
 				expect(t, "cut", nodes[0], "n1", mesh.Alive, true)
 				expect(t, "cut", nodes[0], "n2", mesh.Dead, false)
 				expect(t, "cut", nodes[3], "n1", mesh.Dead, false)
-				s.net.Mend()
+				s.net.Heal()
 				time.Sleep(12 * time.Second) // the limit for any partition
 				for _, a := range nodes {
 					for _, b := range nodes {

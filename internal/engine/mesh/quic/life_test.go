@@ -207,7 +207,7 @@ func TestAFalseDeathCostsNoConnection(t *testing.T) {
 		if got := a.Peer("n1"); got.Connected {
 			t.Errorf("a silent peer stays connected: %+v", got)
 		}
-		s.net.Mend() // before QUIC closes the connection
+		s.net.Heal() // before QUIC closes the connection
 		time.Sleep(3 * time.Second)
 		expect(t, "after it answers again", a, "n1", mesh.Alive, true)
 		if m.peers.linkOf("n1") != l {

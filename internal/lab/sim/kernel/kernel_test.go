@@ -171,7 +171,7 @@ func TestASessionKeepsOrderAndEndsWithItsLink(t *testing.T) {
 	s.Send(false, func() { t.Error("a message came over a link that was cut meanwhile") })
 	n.Cut("b", "a")
 	_ = w.Run(2 * time.Minute)
-	n.Mend()
+	n.Heal()
 	if !s.Broken() {
 		t.Error("a session outlives the cut of its link")
 	}

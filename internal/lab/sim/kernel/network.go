@@ -69,8 +69,8 @@ func (n *Network) Join(from, to string) { delete(n.cut, [2]string{from, to}) }
 // Add makes some links worse, as [link.Links] does for real sockets.
 func (n *Network) Add(r link.Rule) { n.rules = append(n.rules, r) }
 
-// Mend removes all rules and cuts.
-func (n *Network) Mend() {
+// Heal removes all rules and cuts.
+func (n *Network) Heal() {
 	n.rules = nil
 	clear(n.cut)
 }

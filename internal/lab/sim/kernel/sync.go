@@ -144,14 +144,14 @@ func (l *Lane) Repair(n record.Node) {
 			theirs.Shared = mine.Shared
 		}
 		nodes, buckets := replica.Differ(mine, theirs)
-		l.mend(n, nodes, buckets)
+		l.repair(n, nodes, buckets)
 	})
 }
 
-func (l *Lane) mend(n record.Node, nodes []record.Node, buckets []int) {
+func (l *Lane) repair(n record.Node, nodes []record.Node, buckets []int) {
 	switch {
-	case len(nodes) > 0 && nodes[0] == l.Process.Name: // the peer mends its copy
-		l.mend(n, nodes[1:], buckets)
+	case len(nodes) > 0 && nodes[0] == l.Process.Name: // the peer repairs its copy
+		l.repair(n, nodes[1:], buckets)
 	case len(nodes) > 0:
 		l.Counts.Repairs++
 		from, why := nodes[0], store.Repair
@@ -160,7 +160,7 @@ func (l *Lane) mend(n record.Node, nodes []record.Node, buckets []int) {
 		}
 		l.Sync(from, store.Question{Node: nodes[0]}, why, func(ok bool) {
 			if ok {
-				l.mend(n, nodes[1:], buckets)
+				l.repair(n, nodes[1:], buckets)
 			}
 		})
 	case len(buckets) > 0:
