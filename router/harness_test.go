@@ -439,7 +439,7 @@ func eventually(t testing.TB, what string, cond func() bool) {
 		case <-deadline:
 			t.Fatalf("not in time: %s", what)
 		case <-tick.C:
-			tick.Reset(10*time.Millisecond + time.Since(began)/10) // a long wait needs few looks
+			tick.Reset(10*time.Millisecond + time.Since(began)/10) // poll less often as the wait grows
 		}
 	}
 }

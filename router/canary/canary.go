@@ -170,7 +170,8 @@ func (c *Core) reviewAll() {
 	c.deactivate(nil)
 	c.pingIfDue()
 	// A review looks at each watcher of each topic. Under a large backlog it must not run all the time.
-	c.restUntil = c.now + min(time.Duration(len(c.active)*len(c.watchers))*100*time.Nanosecond, time.Second)
+	steps := len(c.active) * (len(c.watchers) + len(c.left))
+	c.restUntil = c.now + min(time.Duration(steps)*100*time.Nanosecond, time.Second)
 }
 
 // SetOff switches canaries off or on. While they are off, every change passes at once; so do

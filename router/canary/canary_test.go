@@ -77,7 +77,7 @@ func (b *bench) do(step string) {
 	case "mute":
 		b.mute = true
 	case "freeze": // the router does not run
-		b.now += time.Minute
+		b.now += 30 * time.Second
 	}
 	pause, _ := time.ParseDuration(verb)
 	b.settle()
@@ -105,6 +105,7 @@ func TestChangesGoToProxiesByTheRules(t *testing.T) {
 		{"it does not wait for two", "mute 12s leave:c change", "pass"},
 		{"a pause of the router is not their silence", "mute 10500ms freeze change answer:c", "c"},
 		{"nor is it during a trial", "mute change 2s freeze answer:c", "a wait c"},
+		{"pauses do not make a change wait for ever", "mute 10500ms freeze change freeze freeze", "wait pass resume"},
 		{"a trial without a second ends after ten seconds", "mute change 12s", "a wait pass resume"},
 	} {
 		b := newBench()

@@ -12,6 +12,9 @@ const (
 	giveUpAfter     = 10 * time.Second // without a working canary, until waiting changes go to all
 	subscribeWithin = 2 * time.Second  // from the first watcher of a topic until all others have subscribed
 	waitForAtLeast  = 3                // canaries that are missing; a bad row may have cost two
+
+	maxPauseCredit = time.Minute // by which pauses of the router can extend a timeout
+	maxKnownVisits = 100_000     // apps of canaries that Known looks at, so that it is quick
 )
 
 // expectsReturn reports whether a topic without a working canary waits for those that are late or
@@ -33,7 +36,7 @@ func (c *Core) expectsReturn(t *topic) bool {
 	}
 	for _, w := range c.left { // in any order
 		if w.wants(t.App) {
-			missing(w.Name, w.leftAt)
+			missing(w.Name, w.silentSince)
 		}
 	}
 	return len(names) == waitForAtLeast && !c.hasWaited(min(since, t.since), giveUpAfter)
@@ -55,14 +58,19 @@ func (c *Core) expectsSubscriber(t *topic) bool {
 
 // rememberLeft keeps a canary whose connection has ended for expectsReturn.
 func (c *Core) rememberLeft(w *watcher) {
-	if w.isCanary() && (w.AllApps || len(w.apps) > 0) {
-		c.left[w.Name] = &watcher{Hello: w.Hello, apps: w.apps, leftAt: c.now}
+	if !w.isCanary() || !w.AllApps && len(w.apps) == 0 {
+		return
 	}
+	silentSince := c.now
+	if w.batch != 0 {
+		silentSince = w.askedAt
+	}
+	c.left[w.Name] = &watcher{Hello: w.Hello, apps: w.apps, silentSince: silentSince}
 }
 
 // forgetLeft drops the canaries that have had their time to return.
 func (c *Core) forgetLeft() {
-	maps.DeleteFunc(c.left, func(_ string, w *watcher) bool { return c.hasWaited(w.leftAt, giveUpAfter) })
+	maps.DeleteFunc(c.left, func(_ string, w *watcher) bool { return c.hasWaited(w.silentSince, giveUpAfter) })
 }
 
 // Known is a canary that a router remembers over its restart.
@@ -81,7 +89,7 @@ func (c *Core) Known() (out []Known) {
 			byName[w.Name] = w
 		}
 	}
-	ofAll, ofApp := 0, map[fleet.App]int{}
+	ofAll, ofApp, visits := 0, map[fleet.App]int{}, 0
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		k := Known{Name: name, AllApps: byName[name].AllApps}
 		for app := range byName[name].apps { // in any order
@@ -96,7 +104,8 @@ func (c *Core) Known() (out []Known) {
 		if k.AllApps {
 			ofAll++
 		}
-		if ofAll == waitForAtLeast {
+		visits += len(byName[name].apps)
+		if ofAll == waitForAtLeast || visits >= maxKnownVisits {
 			break
 		}
 	}
@@ -117,7 +126,8 @@ func (c *Core) Expect(known []Known) {
 }
 
 // hasWaited is isDue for a timeout that sends untried rows to all. It starts again after a time in
-// which the router did not run, because the answers of that time are still unread.
+// which the router did not run, because the answers of that time are still unread. It ends even if
+// the router pauses all the time.
 func (c *Core) hasWaited(since, timeout time.Duration) bool {
-	return c.isDue(max(since, c.resumedAt) + timeout)
+	return c.isDue(min(max(since, c.resumedAt), since+maxPauseCredit) + timeout)
 }

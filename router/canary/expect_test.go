@@ -2,6 +2,7 @@ package canary_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -43,10 +44,26 @@ func TestARouterRemembersThreeCanariesOfEachAppUntilTheyStayAway(t *testing.T) {
 
 	restarted := &bench{Core: canary.New()}
 	restarted.Expect(want)
-	if restarted.do("9s"); !cmp.Equal(want, known(restarted.Core)) {
+	restarted.do("9s")
+	if !cmp.Equal(want, known(restarted.Core)) {
 		t.Errorf("a second restart would expect only %v", restarted.Known())
 	}
-	if restarted.do("2s"); restarted.Known() != nil {
+	restarted.do("2s")
+	if restarted.Known() != nil {
 		t.Errorf("after 11 s it still expects %v", restarted.Known())
+	}
+}
+
+func TestTheFirstTryAfterAWaitForCanariesIsNoHold(t *testing.T) {
+	b := newBench()
+	for _, step := range strings.Fields("mute 12s change 5s answer:c") {
+		b.do(step)
+	}
+	if holds := b.Holds(); len(holds) > 0 {
+		t.Errorf("while c is in time: %+v", holds)
+	}
+	b.do("2s")
+	if holds := b.Holds(); len(holds) != 1 {
+		t.Errorf("once c is late: %+v", holds)
 	}
 }

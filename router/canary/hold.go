@@ -30,10 +30,11 @@ func (c *Core) reviewWait(t *topic) {
 	tr := t.trial
 	inTime := func(w *watcher) bool { return w.holds(t) && !c.isLate(w) }
 	if !slices.ContainsFunc(tr.holders, inTime) {
+		tr.overdue = true
 		c.beginWait(t)
 	}
 	at := t.since + TroubleAfter
-	if !t.waits || tr.trouble || !c.isDue(at) {
+	if !t.isHeld() || tr.trouble || !c.isDue(at) {
 		return
 	}
 	if c.provenAt >= at || !c.hasOthers(tr) {
@@ -45,6 +46,9 @@ func (c *Core) reviewWait(t *topic) {
 	c.pingedAt = c.now - pingEvery
 	c.isDue(c.now + secondAfter)
 }
+
+// isHeld reports whether a topic waits because of its trial, and not just for a first canary.
+func (t *topic) isHeld() bool { return t.waits && t.trial != nil && t.trial.overdue }
 
 // hasOthers reports whether a proxy is connected that a trial has not tried.
 func (c *Core) hasOthers(tr *trial) bool {
@@ -86,7 +90,7 @@ func (t *topic) holds() (out []Hold) {
 // Holds returns the holds. Those of one topic follow each other, the oldest change first.
 func (c *Core) Holds() (out []Hold) {
 	for _, t := range c.active {
-		if t.waits && t.trial != nil {
+		if t.isHeld() {
 			out = append(out, t.holds()...)
 		}
 		for _, h := range t.denials() {

@@ -29,6 +29,7 @@ type trial struct {
 	failed   int // tries after the second that ended with a failed check
 	triedAt  time.Duration
 	aloneAt  time.Duration // since when no proxy is left to try; never while one is
+	overdue  bool          // at some time, every proxy that had its rows was late or gone
 	trouble  bool
 
 	due time.Duration       // since when it needs a further proxy; never if it needs none
@@ -216,7 +217,7 @@ func (c *Core) restartIfLarge(w *watcher) {
 		return
 	}
 	for _, one := range w.has {
-		if t := one.topic; t.trial != nil && t.trial.tries == 1 && !t.restarted && !t.waits {
+		if t := one.topic; t.trial != nil && t.trial.tries == 1 && !t.restarted && !t.isHeld() {
 			t.trial, t.restarted = nil, true
 		}
 	}

@@ -38,7 +38,8 @@ type watcher struct {
 	pace     time.Duration // usual time of its answers; 0 before the first
 	failure  string        // of its last answer
 	failures int           // answers in a row
-	leftAt   time.Duration // of those in Core.left
+
+	silentSince time.Duration // only in Core.left: since its last batch if it owed an answer, or else since it left
 }
 
 // try is the changes of one topic in one batch.

@@ -118,3 +118,13 @@ func TestARouterThatRestartsWaitsOnceForCanariesThatStayAway(t *testing.T) {
 	h.after(4*time.Second).want("z at dns is new", dns.has[z] == h.newest[z], false)
 	h.after(1100*ms).want("z at dns is new", dns.has[z] == h.newest[z], true)
 }
+
+func TestChangesDoNotWaitAgainWhenTheConnectionsOfSilentCanariesEnd(t *testing.T) {
+	h := slow(t, time.Hour)
+	dns := h.join("dns", unchecked, ms)
+	for _, p := range h.after(13 * time.Second).proxies[:6] {
+		p.stop()
+	}
+	h.after(time.Second).write(x, false)
+	h.after(20*ms).want("x at dns is new", dns.has[x] == h.newest[x], true)
+}
