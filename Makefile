@@ -11,10 +11,10 @@ LDFLAGS := -X main.version=$(VERSION)
 GO ?= go
 # Programs and tests are compiled alike, so each package is compiled once.
 export GOFLAGS := -trimpath $(filter-out -trimpath,$(GOFLAGS))
-# A test that fails runs once more, alone. If it passes then it is flaky, which is
-# a fault of ours: make test ends with the names of these tests. The target vet
-# checks everything once, so the tests need not. Packages that start fleets mostly wait,
-# so more of them run at once than there are processors.
+# A test that fails runs once more, after the others of its target. If it passes then it is flaky,
+# which is a fault of ours: make test ends with the names of these tests. The target vet checks
+# everything once, so the tests need not. Packages that start fleets mostly wait, so more of them
+# run at once than there are processors.
 FLAKY := $(TOOLS)/flaky
 TEST = mkdir -p $(FLAKY) && $(TOOLS)/gotestsum --format pkgname --format-hide-empty-pkg --hide-summary skipped \
   --rerun-fails=1 --rerun-fails-report=$(FLAKY)/$@ --packages="$(1)" -- -vet=off $(2)
@@ -165,10 +165,10 @@ sim-memory: lab sim-equal
 
 .PHONY: sim-equal
 sim-equal: lab ## The same seeds take one course on one processor, on two, and under the race detector
-	@lab='$(SIMULATE) -once' race='$(GO) test -race -vet=off -count=1 -v ./internal/lab/sim/kernel -run PrintTheirTraces'; \
+	@lab='$(SIMULATE) -once' race='$(GO) test -race -vet=off -count=1 -timeout 0 -v ./internal/lab/sim/kernel -run PrintTheirTraces'; \
 	for how in "GOMAXPROCS=1 $$lab" "GOMAXPROCS=2 $$lab" "GOMAXPROCS=2 $$race"; do \
 	  out=$$(env $$how -seeds $(SIM_EQUAL)) || { echo "$$out"; exit 1; }; \
-	  got=$$(grep -o 'traces [0-9a-f]*' <<< "$$out"); \
+	  got=$$(grep -oE '[0-9]+ events|traces [0-9a-f]+' <<< "$$out" | xargs); \
 	  echo "$$how -seeds $(SIM_EQUAL): $$got"; \
 	  if [ "$$got" != "$${first:=$$got}" ]; then echo "the same seeds took another course"; exit 1; fi; \
 	done

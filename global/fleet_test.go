@@ -151,7 +151,7 @@ func eventually(t *testing.T, what string, fn func() error) {
 		case <-ctx.Done():
 			t.Fatalf("%s: %v", what, err)
 		case <-ticker.C:
-			ticker.Reset(20*time.Millisecond + time.Since(began)/10) // a long wait needs few looks
+			ticker.Reset(20*time.Millisecond + time.Since(began)/10) // poll less often as the wait grows
 		}
 	}
 }

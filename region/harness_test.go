@@ -186,7 +186,7 @@ func eventually(t *testing.T, what string, look func() bool) {
 		case <-deadline:
 			t.Fatalf("not within a minute: %s", what)
 		case <-tick.C:
-			tick.Reset(20*time.Millisecond + time.Since(began)/10) // a long wait needs few looks
+			tick.Reset(20*time.Millisecond + time.Since(began)/10) // poll less often as the wait grows
 		}
 	}
 }

@@ -276,9 +276,6 @@ func TestBadListsAreRefusedWholeAndNameTheirLine(t *testing.T) {
 }
 
 func TestLargeStreamIsWrittenInParts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("publishes 2,500 machines in one stream")
-	}
 	t.Parallel()
 	c := newCluster(t, "w1", "w2")
 	c.together()

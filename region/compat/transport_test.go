@@ -34,15 +34,15 @@ func (s *server) curl(stdin string, args ...string) string {
 // KiB, a chunked one, one after `Expect: 100-continue`, HTTP/2 with prior knowledge,
 // and twenty requests on one connection.
 func TestEveryKindOfHTTPRequestWorksWithCurl(t *testing.T) {
-	if testing.Short() {
-		t.Skip("sends 5 MB through curl, one request at a time")
-	}
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("needs curl, whose ways of asking these are")
 	}
 	s := newServer(t, compat.Config{})
 	base := "http://" + s.addr + "/v1/"
 	large := strings.Repeat("x", 900<<10)
+	if testing.Short() {
+		large = large[:70<<10] // more than the first window of HTTP/2
+	}
 	for name, how := range map[string][]string{
 		"upgrade": {"--http2"}, "prior knowledge": {"--http2-prior-knowledge"}, "1.1": {"--http1.1"},
 		"chunked": {"--http1.1", "-H", "Transfer-Encoding: chunked"}, "expect": {"--http1.1", "-H", "Expect: 100-continue"},

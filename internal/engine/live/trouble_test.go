@@ -232,4 +232,10 @@ func TestDamagedJournalStopsNoNode(t *testing.T) {
 			n.stopEngine()
 		}
 	}
+	n.stop()
+	if err := os.WriteFile(path, whole[:len(whole)/2], 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n.start() // as after a crash, the store has a new incarnation
+	n.watch(sql)
 }

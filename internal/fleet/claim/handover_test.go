@@ -196,7 +196,8 @@ func (m *model) explore(t *testing.T, limit int, stop bool) (found []outcome, co
 			}
 			j, isNew := seen.add(n)
 			if isNew {
-				if from = append(from, int32(i)); len(from) > limit {
+				from = append(from, int32(i))
+				if len(from) > limit {
 					t.Fatalf("more than %d states", limit)
 				}
 			}

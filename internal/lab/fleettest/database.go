@@ -146,7 +146,7 @@ func Eventually(t testing.TB, what string, look func() bool) {
 		case <-deadline:
 			t.Fatalf("not within a minute: %s", what)
 		case <-tick.C:
-			tick.Reset(20*time.Millisecond + time.Since(began)/10) // a long wait needs few looks
+			tick.Reset(20*time.Millisecond + time.Since(began)/10) // poll less often as the wait grows
 		}
 	}
 }

@@ -205,7 +205,7 @@ func Eventually[T comparable](t testing.TB, want T, get func() T) {
 	for got := get(); got != want; got = get() {
 		select {
 		case <-tick.C:
-			tick.Reset(5*time.Millisecond + time.Since(began)/10) // a long wait needs few looks
+			tick.Reset(5*time.Millisecond + time.Since(began)/10) // poll less often as the wait grows
 		case <-deadline:
 			t.Fatalf("not in time:\ngot  %v\nwant %v", got, want)
 		}

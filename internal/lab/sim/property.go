@@ -44,6 +44,13 @@ func (v *Violation) Unwrap() error { return v.Err }
 
 // check returns the first violation after an event at a replica. At rest, v is nil.
 func (f *federation) check(v *view) error {
+	if v == nil { // a real database also works between events
+		for _, p := range f.all {
+			for _, r := range p.lanes {
+				r.invalidate()
+			}
+		}
+	}
 	for _, p := range f.properties {
 		var err error
 		switch {

@@ -88,7 +88,7 @@ func runTwice(o Options, once bool) Result {
 	if once || r.Err != nil {
 		return r
 	}
-	o.unchecked = true // an equal course has passed the checks
+	o.unchecked = true // the first run has checked the properties
 	if again := Run(o); again.Trace != r.Trace || again.Events != r.Events {
 		r.Err = &Violation{ID: "SEED", Says: "equal seeds give equal traces", Err: fmt.Errorf("traces %016x and %016x", r.Trace, again.Trace)}
 	}

@@ -27,7 +27,10 @@ func TestMain(m *testing.M) {
 	}
 	runtime.LockOSThread()                                                                         // Pdeathsig fires when the thread ends
 	cmd := exec.Command("/proc/self/exe", append([]string{"-test.parallel=6"}, os.Args[1:]...)...) // the fleets mostly wait
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), insideVariable+"=1"), os.Stdout, os.Stderr
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	config, _ := os.UserConfigDir() // go build may read it; commands must not find the user's contexts there
+	cmd.Env = append([]string{"GOENV=" + config + "/go/env"}, os.Environ()...)
+	cmd.Env = append(cmd.Env, "XDG_CONFIG_HOME="+os.DevNull, insideVariable+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	if _, noNamespace = exec.LookPath("ip"); noNamespace == nil {
 		noNamespace = cmd.Start()

@@ -186,7 +186,8 @@ func (b *browser) barriers(checker string) (found []string) {
 		return nil
 	}
 	var loaded bool
-	if b.eval("'axe' in window", &loaded); !loaded {
+	b.eval("'axe' in window", &loaded)
+	if !loaded {
 		b.eval("(0, function() {"+checker+"}).call(window); 0", nil)
 	}
 	b.eval(`axe.run(document, {resultTypes: ['violations']}).then(r => r.violations.map(v =>

@@ -23,7 +23,7 @@ const clockFile = "CLOCK_OF_THIS_TEST"
 func TestMain(m *testing.M) {
 	file := os.Getenv(clockFile)
 	if file == "" {
-		os.Setenv("FIREBREAK_DEV", "no-dev") // keeps commands from a dev and a node of this host
+		os.Setenv("FIREBREAK_DEV", "no-dev") // so that commands never use this host's dev or node
 		os.Exit(m.Run())
 	}
 	node := run.CommandWithClock("test", func() time.Time {

@@ -1,4 +1,3 @@
-// Package process tests the binary as it is deployed: separate processes from
-// configuration files, killed and restarted, asked through the commands that
-// an operator has.
+// Package process tests nodes as they are deployed: separate processes from configuration files,
+// which are killed and restarted. The operator's commands that ask them run in the test's process.
 package process

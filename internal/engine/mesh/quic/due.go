@@ -102,8 +102,8 @@ func (t *peerTable) complete() bool {
 	return true
 }
 
-// startPings returns the links to peers that membership calls dead and that are not being
-// pinged. The caller must ping them and then call endPing.
+// startPings returns the doubted links that are not being pinged. The caller must
+// ping them and then call endPing.
 func (t *peerTable) startPings() []*link {
 	t.mu.Lock()
 	defer t.mu.Unlock()

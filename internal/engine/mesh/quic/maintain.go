@@ -90,7 +90,7 @@ func (m *maintainer) closeLinks() {
 	}
 }
 
-// verify pings a peer that membership calls dead. If it does not answer, it counts as dead.
+// verify pings a peer that is not alive in the membership. If it does not answer, it counts as dead.
 // Its connection stays open until QUIC closes it, and verify is repeated until then: on an
 // overloaded host the membership is often wrong, and new handshakes would add load.
 func (m *maintainer) verify(ctx context.Context, l *link) {
@@ -98,7 +98,7 @@ func (m *maintainer) verify(ctx context.Context, l *link) {
 	defer cancel()
 	_, err := l.ping(ctx)
 	if m.peers.endPing(l, err == nil, ctx.Err() != nil) {
-		m.log.Info("peer does not answer, and membership says that it is dead", "peer", l.node)
+		m.log.Info("peer does not answer, and is not alive in the membership", "peer", l.node)
 	}
 }
 

@@ -22,7 +22,7 @@ type peer struct {
 	version          string   // of its program, as it said on its last link; empty if it did not
 	memberAlive      bool     // membership says that it is alive
 	link             *link    // nil if there is none
-	doubted          *link    // the link at the time when membership called the peer dead; nil once the peer answers
+	doubted          *link    // the link that must be verified by a ping; nil once the peer answers
 	unresponsive     *link    // the same link, after the peer did not answer a ping
 	leaveState       mesh.State
 	leaveIncarnation incarnation // the incarnation that announced leaveState

@@ -202,7 +202,8 @@ func (w *world) heard(p *process) (heard, peers int) {
 		if o == p || o.takenOut {
 			continue
 		}
-		if peers++; w.stateOf(p, o) == trouble.Alive {
+		peers++
+		if w.stateOf(p, o) == trouble.Alive {
 			heard++
 		}
 	}

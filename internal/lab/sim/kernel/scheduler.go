@@ -134,18 +134,18 @@ type events []event
 
 func (h *events) push(e event) {
 	*h = append(*h, e)
-	h.rise(len(*h)-1, e)
+	h.siftUp(len(*h)-1, e)
 }
 
-// rise puts e into the free place i, or into that of an ancestor.
-func (h events) rise(i int, e event) {
+// siftUp puts e into the hole at i, or into the place of an ancestor.
+func (h events) siftUp(i int, e event) {
 	for ; i > 0 && e.before(&h[(i-1)/2]); i = (i - 1) / 2 {
 		h[i] = h[(i-1)/2]
 	}
 	h[i] = e
 }
 
-// pop moves the free place from the root down to a leaf, and fills it with the last event.
+// pop moves the hole from the root down to a leaf, and fills it with the last event.
 func (h *events) pop() event {
 	all, last := *h, len(*h)-1
 	first, i := all[0], 0
@@ -155,7 +155,7 @@ func (h *events) pop() event {
 		}
 		all[i], i = all[child], child
 	}
-	all.rise(i, all[last])
+	all.siftUp(i, all[last])
 	all[last], *h = event{}, all[:last]
 	return first
 }

@@ -10,7 +10,7 @@ import (
 var seeds = flag.Int("seeds", 1, "how many seeds TestSeedsPrintTheirTraces plays")
 
 // make sim-equal runs this test under the race detector, and compares the traces with those of
-// bin/lab. The tests of this package need less to be compiled than cmd/lab or those of package sim.
+// bin/lab. This package compiles faster than cmd/lab or the tests of package sim.
 func TestSeedsPrintTheirTraces(t *testing.T) {
 	sum := sim.Execute(sim.Plan{Options: sim.Options{Seed: 1}, Seeds: *seeds, Once: true})
 	if sum.Failed != nil {

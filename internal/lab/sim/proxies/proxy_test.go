@@ -308,7 +308,8 @@ func (p *proxy) installApp(name string, app *core.App, from *conn) {
 		if slices.Contains(now, v) {
 			continue
 		}
-		if delete(p.has, v.row); v.spell != nil {
+		delete(p.has, v.row)
+		if v.spell != nil {
 			p.bad--
 		}
 		if from != nil && !slices.ContainsFunc(now, func(o *value) bool { return o.row == v.row }) {
@@ -320,7 +321,8 @@ func (p *proxy) installApp(name string, app *core.App, from *conn) {
 			continue
 		}
 		p.world.tracef("%s installs %v: %v", p.name, v.row, v)
-		if p.has[v.row] = v; v.spell != nil {
+		p.has[v.row] = v
+		if v.spell != nil {
 			p.bad++
 		}
 	}

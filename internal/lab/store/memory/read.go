@@ -57,7 +57,8 @@ func (v *snapshot) Withheld() (out []store.Withheld, err error) {
 			all = append(all, is.withheld)
 		}
 	}
-	if all = append(all, v.st.foreign...); len(all) == 0 {
+	all = append(all, v.st.foreign...)
+	if len(all) == 0 {
 		return nil, nil
 	}
 	hasher := v.newHasher()
