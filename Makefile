@@ -60,9 +60,10 @@ ROOMY := go-test check race race-build vet lint previous lab sim-equal
 $(ROOMY): export GOGC := 400
 $(ROOMY): export GOMEMLIMIT := 2GiB
 
+# The packages that wait longest come first, so that no processor is idle at the end.
 .PHONY: go-test
 go-test: $(TOOLS)/gotestsum
-	$(call TEST,./...,-p 6 -timeout 30m)
+	$(call TEST,./cmd/... ./router ./region ./region/compat ./...,-p 8 -timeout 30m)
 
 # Each of these tests needs about half a processor, so two run at once.
 .PHONY: alone
