@@ -105,6 +105,19 @@ func (b *browser) showsManyEdges(now time.Time, checker string) {
 	b.usable(checker)
 }
 
+// moveCursor presses a key on the timeline, and returns its text once the page has drawn it.
+func (b *browser) moveCursor(key string, code int) (text string) {
+	b.t.Helper()
+	const shown = "document.querySelector('.strip').getAttribute('aria-valuetext')"
+	const cursor = "(" + shown + ".startsWith('now') ? 'now' : document.querySelector('.strip').getAttribute('aria-valuenow'))"
+	var before string
+	b.eval(cursor, &before)
+	b.press(key, code, "")
+	b.until("the cursor at another time after "+key, cursor+" !== "+quote(before))
+	b.eval(shown, &text)
+	return text
+}
+
 func (b *browser) showsLastNight(now time.Time, checker string) {
 	b.t.Helper()
 	b.open(cannedRouter(b.t, healthy(now, 3), lastNight(now, history.Point{Machines: 240, Updates: 20, P99MS: 40})))
@@ -116,12 +129,11 @@ func (b *browser) showsLastNight(now time.Time, checker string) {
 	b.usable(checker)
 
 	b.eval("document.querySelector('.strip').focus()", nil)
-	b.press("Home", 36, "")
+	b.moveCursor("Home", 36)
 	for said := false; !said; { // the keys stop at each event, and at round times
-		b.press("ArrowRight", 39, "")
-		var text string
-		b.eval("new Promise(requestAnimationFrame).then(() => document.activeElement.getAttribute('aria-valuetext'))", &text)
-		if said = strings.Contains(text, "alice applied schema 14"); strings.HasPrefix(text, "now") {
+		text := b.moveCursor("ArrowRight", 39)
+		said = strings.Contains(text, "alice applied schema 14")
+		if strings.HasPrefix(text, "now") {
 			b.t.Fatal("the arrow keys pass the action of alice")
 		}
 	}

@@ -122,7 +122,12 @@ func TestEveryExampleServesThroughFaultsOfHostsMachinesAndEdges(t *testing.T) {
 
 	s.publish(on(1), on(2), on(3), on(4), on(5), on(6))
 	s.step("a request crashes the machine that gets it", func(f *front) error {
-		if err := errors.Join(f.traffic(ctx, gets, reach(f.machines...)), f.kill(ctx, request{path: machine.Crash}, 3)); err != nil {
+		// After a reload, an old worker of nginx takes requests for another 100 ms. It would crash
+		// the former machines, and have none left.
+		if err := errors.Join(f.traffic(ctx, gets, reach(f.machines...)), f.traffic(ctx, gets, onlyAt(50, f.machines...))); err != nil {
+			return err
+		}
+		if err := f.kill(ctx, request{path: machine.Crash}, 3); err != nil {
 			return err
 		}
 		alive := slices.DeleteFunc(slices.Clone(f.machines), func(m *machine.Machine) bool { return m.Requests(machine.Crash) > 0 })

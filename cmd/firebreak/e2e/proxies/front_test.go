@@ -145,6 +145,24 @@ func reach(machines ...*machine.Machine) func(tally) bool {
 	}
 }
 
+// onlyAt is enough after n answers in a row from these machines.
+func onlyAt(n int, machines ...*machine.Machine) func(tally) bool {
+	inARow, before := 0, 0
+	return func(t tally) bool {
+		sum := 0
+		for _, m := range machines {
+			sum += t[m.Name]
+		}
+		if sum == before { // another machine has given the newest answer
+			inARow = 0
+		} else {
+			inARow++
+		}
+		before = sum
+		return inARow >= n
+	}
+}
+
 // evenly is enough once the machines have n answers together, and each has its share within a
 // quarter. A proxy that picks at random gets there in the end, and an unfair one does not.
 func evenly(n int, machines ...*machine.Machine) func(tally) bool {
