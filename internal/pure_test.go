@@ -110,8 +110,8 @@ func checkPure(t *testing.T, p pkg) {
 	}
 }
 
-// exported finds the compiled interface of each package that the pure ones
-// depend on.
+// exported finds the compiled interface of the pure packages, of the libraries, and of all
+// that they depend on.
 func exported(t *testing.T) func(path string) (io.ReadCloser, error) {
 	t.Helper()
 	files, err := exports()
@@ -123,7 +123,7 @@ func exported(t *testing.T) func(path string) (io.ReadCloser, error) {
 
 var exports = sync.OnceValues(func() (map[string]string, error) {
 	args := []string{"list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}
-	for _, path := range pure {
+	for _, path := range slices.Concat(pure, libraries) {
 		args = append(args, module+"/"+path)
 	}
 	out, err := exec.Command("go", args...).Output()

@@ -379,3 +379,15 @@ func TestAnEmptyAnswerIsAsOldAsItsOldestProof(t *testing.T) {
 		}
 	}
 }
+
+func TestCompareOrdersByHealthThenLocality(t *testing.T) {
+	best := []core.Endpoint{
+		{Locality: "eu"}, {Locality: "us"}, {Locality: "eu", Warning: true},
+		{Locality: "eu", Suspect: true}, {Locality: "eu", Failing: true},
+	}
+	for i := range len(best) - 1 {
+		if core.Compare(&best[i], &best[i+1], "eu") >= 0 {
+			t.Errorf("%+v does not come before %+v", best[i], best[i+1])
+		}
+	}
+}

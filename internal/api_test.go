@@ -1,0 +1,100 @@
+package internal
+
+import (
+	"go/importer"
+	"go/token"
+	"go/types"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// libraries are the packages that users import into their own programs.
+var libraries = []string{"router/catalog", "router/resolver"}
+
+// Users' proxies must compile with every later release, also where nothing in this module
+// calls a function. testdata/api.txt has all that the libraries ever exported.
+func TestLibrariesKeepTheirAPI(t *testing.T) {
+	file := filepath.Join("testdata", "api.txt")
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	released := strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
+	var current []string
+	for _, path := range libraries {
+		p, err := importer.ForCompiler(token.NewFileSet(), "gc", exported(t)).Import(module + "/" + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		current = append(current, api(p)...)
+	}
+	if os.Getenv("REWRITE") != "" {
+		released = slices.Compact(slices.Sorted(slices.Values(append(released, current...))))
+		if err := os.WriteFile(file, []byte(strings.Join(released, "\n")+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, line := range released {
+		if !slices.Contains(current, line) {
+			t.Errorf("this is gone or has changed, and users' programs need it: %s", line)
+		}
+	}
+	for _, line := range current {
+		if !slices.Contains(released, line) {
+			t.Errorf("this is new: %s\nTo promise it for good, run: REWRITE=1 go test ./internal -run KeepTheirAPI", line)
+		}
+	}
+}
+
+// api returns a line for each exported name, field and method of p.
+func api(p *types.Package) (lines []string) {
+	add := func(prefix string, o types.Object, kind string) {
+		if o.Exported() {
+			lines = append(lines, prefix+"."+o.Name()+" "+kind)
+		}
+	}
+	for _, name := range p.Scope().Names() {
+		o := p.Scope().Lookup(name)
+		if _, isType := o.(*types.TypeName); !isType || !o.Exported() {
+			add(p.Name(), o, spell(o.Type()))
+			continue
+		}
+		owner := p.Name() + "." + name
+		if s, ok := o.Type().Underlying().(*types.Struct); ok {
+			add(p.Name(), o, "struct")
+			for field := range s.Fields() {
+				add(owner, field, spell(field.Type()))
+			}
+		} else {
+			add(p.Name(), o, "type "+spell(o.Type().Underlying()))
+		}
+		for method := range types.NewMethodSet(types.NewPointer(o.Type())).Methods() {
+			add(owner, method.Obj(), spell(method.Type()))
+		}
+	}
+	return lines
+}
+
+// spell prints a type without what a caller cannot depend on: the names of parameters, and
+// the package that defines a type which a library exports as an alias.
+func spell(t types.Type) string {
+	if f, ok := t.(*types.Signature); ok {
+		unnamed := func(vars *types.Tuple) *types.Tuple {
+			var out []*types.Var
+			for v := range vars.Variables() {
+				out = append(out, types.NewParam(token.NoPos, nil, "", v.Type()))
+			}
+			return types.NewTuple(out...)
+		}
+		t = types.NewSignatureType(nil, nil, nil, unnamed(f.Params()), unnamed(f.Results()), f.Variadic())
+	}
+	return types.TypeString(t, func(p *types.Package) string {
+		if within(p.Path(), module) && !within(p.Path(), module+"/proto") {
+			return ""
+		}
+		return p.Name()
+	})
+}
