@@ -110,6 +110,16 @@ func checkEmptyFlags(f *pflag.FlagSet) (err error) {
 	return err
 }
 
+// checkUnusedRouter refuses --router at a command that asks only nodes, unless a flag names the
+// node too. The command would otherwise ask a default node, perhaps of another fleet.
+func checkUnusedRouter(c *cobra.Command) error {
+	f := c.Flags()
+	if f.Changed("router") && f.Lookup("router").Hidden && !f.Changed("node") && !f.Changed("socket") {
+		return fmt.Errorf("%s does not ask by --router: give --node", commandName(c))
+	}
+	return nil
+}
+
 // explainUnknownFlag suggests how to fix an unknown flag: the subcommand before
 // it may be misspelt, or the command may ask another kind of process.
 func explainUnknownFlag(c *cobra.Command, err error) error {
@@ -121,12 +131,8 @@ func explainUnknownFlag(c *cobra.Command, err error) error {
 	switch {
 	case c.HasSubCommands() && c.Flags().Arg(0) != "":
 		return c.Args(c, c.Flags().Args())
-	case c.Flags().Lookup("dev") != nil && (name == "router" || name == "node" || name == "socket"):
-		uses := "--node"
-		if c.Flags().Lookup(uses[2:]) == nil {
-			uses = "--router"
-		}
-		return fmt.Errorf("%s does not ask by --%s: give %s", commandName(c), name, uses)
+	case c.Flags().Lookup("dev") != nil && (name == "node" || name == "socket"):
+		return fmt.Errorf("%s does not ask by --%s: give --router", commandName(c), name)
 	}
 	return flagError(c, unknown)
 }

@@ -142,6 +142,9 @@ func (e *env) prepare(c *cobra.Command) {
 			if err := checkEmptyFlags(c.Flags()); err != nil {
 				return err
 			}
+			if err := checkUnusedRouter(c); err != nil {
+				return err
+			}
 			e.started = true // the arguments are parsed
 			if err := e.findFleet(c); err != nil {
 				return err

@@ -32,6 +32,10 @@ func (e *env) addTargetFlags(c *cobra.Command, kinds processKinds) {
 	f, t := c.Flags(), &e.target
 	if kinds&aRouter != 0 {
 		f.StringSliceVar(&t.Router, "router", nil, "host:port of a router; several are tried in turn")
+	} else {
+		// Scripts pass the same flags to every command: see checkUnusedRouter.
+		f.StringSlice("router", nil, "")
+		f.Lookup("router").Hidden = true
 	}
 	if kinds&aNode != 0 {
 		f.StringVar(&t.Node, "node", "", "host:port of one region or global node, or region/name in a dev federation")

@@ -104,7 +104,7 @@ func exists(root *cobra.Command, words []string) error {
 		}
 		if name, long := strings.CutPrefix(w, "--"); long {
 			name, _, _ = strings.Cut(name, "=")
-			if c.Flag(name) == nil {
+			if f := c.Flag(name); f == nil || f.Hidden {
 				return fmt.Errorf("%s has no flag --%s", c.CommandPath(), name)
 			}
 		} else if len(w) > 1 && w[0] == '-' && w[1] >= 'A' && c.Flags().ShorthandLookup(w[1:2]) == nil {

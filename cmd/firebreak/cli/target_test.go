@@ -84,6 +84,22 @@ func TestVariablesStandForFlags(t *testing.T) {
 	}
 }
 
+func TestACommandForOneNodeIgnoresARouterOnlyBesideThatNode(t *testing.T) {
+	f := newFleet(t)
+	node := f.ServeRegion(&fakeRegion{})
+	list := words("machine list --router "+fleettest.Nowhere(t), f.as(identity.Operator)...)
+	if got := run(t, "", append(list, "--node", node)...); got.code != 0 {
+		t.Errorf("with --node: %v", got)
+	}
+	t.Setenv("FIREBREAK_NODE", node)
+	if got := run(t, "", list...); got.code != 2 || !strings.Contains(got.err, "does not ask by --router: give --node") {
+		t.Errorf("without --node: %v", got)
+	}
+	if got := run(t, "", "where", "web", "--node", node); got.code != 2 || !strings.Contains(got.err, "give --router") {
+		t.Errorf("a command for routers: %v", got)
+	}
+}
+
 func TestContextsNameFleets(t *testing.T) {
 	f := newFleet(t)
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
