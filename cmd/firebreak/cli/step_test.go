@@ -125,6 +125,8 @@ func nodeIsMissedAndReturns(s *scene) {
 	w1, w2 := s.two()
 	w2.does("publish missed-m --app missed --address 10.0.0.1")
 	w1.has("missed-m")
+	// After its restart w1 may not report, so the router must know its address by then.
+	s.me.sees(func(o outcome) bool { return strings.Contains(o.out, w1.cfg.GRPC) }, "status", "-o", "json")
 	w2.stop()
 	w1.stop()
 	w1.start()
