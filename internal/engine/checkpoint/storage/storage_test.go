@@ -51,12 +51,12 @@ func read(t *testing.T, s storage.Storage, name string, offset int64) ([]byte, e
 }
 
 func TestADirectoryAndABucketKeepFilesAlike(t *testing.T) {
-	for what, address := range map[string]func() string{
-		"directory": func() string { return filepath.Join(t.TempDir(), "copies") },
-		"bucket":    func() string { return s3test.Start(t).Address },
+	for what, address := range map[string]func(*testing.T) string{
+		"directory": func(t *testing.T) string { return filepath.Join(t.TempDir(), "copies") },
+		"bucket":    func(t *testing.T) string { return s3test.Start(t).Address },
 	} {
 		t.Run(what, func(t *testing.T) {
-			s := open(t, address())
+			s := open(t, address(t))
 			if files, err := s.List(t.Context(), ""); err != nil || len(files) > 0 {
 				t.Errorf("a new place has %v, %v", files, err)
 			}
