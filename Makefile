@@ -86,6 +86,7 @@ previous: compiler ## Build the previous release from the history, into .tools/p
 
 .PHONY: check
 check: static $(TOOLS)/gotestsum ## The quick part: format, vet, lint, tidy, generated code, short tests
+	@rm -rf $(FLAKY)
 	$(call TEST,./...,-p 6 -short -timeout 5m)
 	@.ci/flaky $(FLAKY)
 
