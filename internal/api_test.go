@@ -15,7 +15,7 @@ import (
 var libraries = []string{"router/catalog", "router/resolver"}
 
 // Users' proxies must compile with every later release, also where nothing in this module
-// calls a function. testdata/api.txt has all that the libraries ever exported.
+// calls a function. testdata/api.txt has all that their releases exported.
 func TestLibrariesKeepTheirAPI(t *testing.T) {
 	file := filepath.Join("testdata", "api.txt")
 	text, err := os.ReadFile(file)
