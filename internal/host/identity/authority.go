@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -34,9 +35,8 @@ const (
 	backdate      = 5 * time.Minute // certificates are valid from a little before now, because clocks of a fleet differ
 )
 
-// Authority is the certificate authority of one fleet, for development, tests
-// and small installations: one ECDSA P-256 key in a file. Safe for concurrent
-// use.
+// Authority is the root certificate authority of one fleet: one ECDSA P-256 key in a file. Safe
+// for concurrent use.
 type Authority struct {
 	fleet string
 	cert  *x509.Certificate
@@ -64,7 +64,7 @@ func NewAuthority(fleetName string, now time.Time) (*Authority, error) {
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		BasicConstraintsValid: true,
 		IsCA:                  true,
-		MaxPathLenZero:        true,
+		MaxPathLen:            1, // an Issuer
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	if err != nil {
@@ -81,9 +81,13 @@ func NewAuthority(fleetName string, now time.Time) (*Authority, error) {
 func (a *Authority) Fleet() string { return a.fleet }
 
 // CertPEM returns the authority's certificate in PEM, for a CA file.
-func (a *Authority) CertPEM() []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.cert.Raw})
-}
+func (a *Authority) CertPEM() []byte { return EncodeCerts(a.cert) }
+
+// Certificate returns the authority's certificate.
+func (a *Authority) Certificate() *x509.Certificate { return a.cert }
+
+// Signer returns the authority's key.
+func (a *Authority) Signer() crypto.Signer { return a.key }
 
 // hostName matches a DNS name in a certificate, with or without a leading
 // wildcard.
@@ -117,9 +121,18 @@ func (a *Authority) IssueBetween(id ID, hosts []string, from, to time.Time) (cer
 	if to.After(a.cert.NotAfter) {
 		to = a.cert.NotAfter
 	}
+	template, err := leafTemplate(id, hosts, from, to)
+	if err != nil {
+		return nil, nil, err
+	}
+	return a.sign(template)
+}
+
+// leafTemplate describes the certificate of a process or person.
+func leafTemplate(id ID, hosts []string, from, to time.Time) (*x509.Certificate, error) {
 	uri, err := url.Parse(id.String())
 	if err != nil {
-		return nil, nil, fmt.Errorf("issue %v: %w", id, err)
+		return nil, fmt.Errorf("issue %v: %w", id, err)
 	}
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: id.Name},
@@ -136,28 +149,33 @@ func (a *Authority) IssueBetween(id ID, hosts []string, from, to time.Time) (cer
 			template.DNSNames = append(template.DNSNames, h)
 		}
 	}
-	return a.sign(template)
+	return template, nil
 }
 
 // sign signs template, which the caller has checked, for a new key.
 func (a *Authority) sign(template *x509.Certificate) (certPEM, keyPEM []byte, err error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, err := NewKey()
 	if err != nil {
 		return nil, nil, fmt.Errorf("issue: %w", err)
 	}
+	cert, err := a.certify(template, &key.private.PublicKey)
+	if err != nil {
+		return nil, nil, err
+	}
+	return EncodeCerts(cert), key.pem, nil
+}
+
+// certify signs template, which the caller has checked, for a public key.
+func (a *Authority) certify(template *x509.Certificate, key *ecdsa.PublicKey) (_ *x509.Certificate, err error) {
 	if template.SerialNumber, err = newSerial(); err != nil {
-		return nil, nil, fmt.Errorf("issue: %w", err)
+		return nil, fmt.Errorf("issue: %w", err)
 	}
 	template.BasicConstraintsValid = true
-	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, &key.PublicKey, a.key)
+	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key, a.key)
 	if err != nil {
-		return nil, nil, fmt.Errorf("issue: %w", err)
+		return nil, fmt.Errorf("issue: %w", err)
 	}
-	keyPEM, err = encodeKey(key)
-	if err != nil {
-		return nil, nil, fmt.Errorf("issue: %w", err)
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), keyPEM, nil
+	return x509.ParseCertificate(der)
 }
 
 // Save writes the authority into dir and creates dir if necessary. Only the
@@ -186,7 +204,7 @@ func (a *Authority) Save(dir string) error {
 
 // LoadAuthority reads the files that Save wrote.
 func LoadAuthority(dir string) (*Authority, error) {
-	certs, err := readCerts(filepath.Join(dir, AuthorityCert))
+	certs, err := ReadCerts(filepath.Join(dir, AuthorityCert))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("load authority: %w: 'firebreak tls init' makes one", err)
 	}
@@ -214,7 +232,7 @@ func newSerial() (*big.Int, error) {
 	return rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 }
 
-func encodeKey(key *ecdsa.PrivateKey) ([]byte, error) {
+func encodeKey(key crypto.Signer) ([]byte, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, err

@@ -1,7 +1,10 @@
 package identity
 
 import (
+	"crypto/sha256"
 	"crypto/x509"
+	"encoding/hex"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,8 +12,8 @@ import (
 
 // FromCertificate reads the identity from a leaf certificate. The certificate
 // must have exactly one URI, in a form that Parse accepts, and both key usages
-// (client and server), and must not be an authority's. FromCertificate does not
-// check the signature or the validity period.
+// (client and server), and must not be an authority's, or an operator's from an Issuer.
+// FromCertificate does not check the signature or the validity period.
 func FromCertificate(c *x509.Certificate) (ID, error) {
 	switch {
 	case c == nil:
@@ -28,7 +31,40 @@ func FromCertificate(c *x509.Certificate) (ID, error) {
 			return ID{}, fmt.Errorf("the certificate may not be used as a %s", want.name)
 		}
 	}
-	return Parse(c.URIs[0].String())
+	id, err := Parse(c.URIs[0].String())
+	switch {
+	case err != nil || !isIssued(c):
+		return id, err
+	case id.Role == Operator:
+		return ID{}, errors.New("the certificate is an operator's, and from an issuing key: only an authority makes operators")
+	case !isFingerprint(c.Subject.SerialNumber):
+		return ID{}, errors.New("the certificate is from an issuing key, and names no host key")
+	}
+	return id, nil
+}
+
+// Fingerprint names a certificate by 32 hex digits.
+func Fingerprint(c *x509.Certificate) string { return fingerprint(c.Raw) }
+
+// FingerprintBytes is the length of a fingerprint before it is written in hex.
+const FingerprintBytes = 16
+
+func fingerprint(b []byte) string {
+	sum := sha256.Sum256(b)
+	return hex.EncodeToString(sum[:FingerprintBytes])
+}
+
+func isFingerprint(s string) bool {
+	b, err := hex.DecodeString(s)
+	return err == nil && len(b) == FingerprintBytes && hex.EncodeToString(b) == s
+}
+
+// EncodeCerts returns certificates in PEM.
+func EncodeCerts(certs ...*x509.Certificate) (out []byte) {
+	for _, c := range certs {
+		out = append(out, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
+	}
+	return out
 }
 
 // uriOf names a certificate in logs, even one without a URI.

@@ -13,7 +13,7 @@ import (
 )
 
 // Files names the PEM files of one identity. Cert may hold intermediate
-// certificates after the leaf. CA may hold several authorities, so that one can
+// certificates after the leaf. Key may hold several keys; the certificate's is used. CA may hold several authorities, so that one can
 // replace another without an interruption.
 type Files struct {
 	Cert, Key, CA string
@@ -30,6 +30,9 @@ type credentials struct {
 	id            ID
 	cert          tls.Certificate
 	leaf          *x509.Certificate
+	chain         []*x509.Certificate // as in the file, the leaf first
+	authority     *x509.Certificate   // the one that the chain leads to; nil if that is not known
+	authorities   []*x509.Certificate
 	firstToExpire *x509.Certificate // the certificate of the chain that expires first
 	roots         *x509.CertPool
 }
@@ -58,18 +61,20 @@ func (f Files) load() (*credentials, error) {
 // parse checks the contents of the files, as load does.
 func (f Files) parse(t fileTexts) (*credentials, error) {
 	var errs []error
-	certs, err := parseCerts(f.Cert, t.cert)
+	certs, err := ParseCerts(f.Cert, t.cert)
 	errs = append(errs, err)
-	key, err := parseKey(f.Key, t.key)
+	keys, err := parseKeys(f.Key, t.key)
 	errs = append(errs, err)
-	authorities, err := parseCerts(f.CA, t.ca)
+	authorities, err := ParseCerts(f.CA, t.ca)
 	errs = append(errs, err)
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
 	leaf := certs[0]
-	m := &credentials{from: t, leaf: leaf, firstToExpire: leaf, roots: x509.NewCertPool()}
-	m.cert = tls.Certificate{PrivateKey: key, Leaf: leaf}
+	m := &credentials{
+		from: t, leaf: leaf, chain: certs, authorities: authorities, firstToExpire: leaf, roots: x509.NewCertPool(),
+	}
+	m.cert = tls.Certificate{Leaf: leaf}
 	for _, c := range certs {
 		m.cert.Certificate = append(m.cert.Certificate, c.Raw)
 	}
@@ -79,7 +84,9 @@ func (f Files) parse(t fileTexts) (*credentials, error) {
 	if m.id, err = FromCertificate(leaf); err != nil {
 		errs = append(errs, fmt.Errorf("%s: %w", f.Cert, err))
 	}
-	if pub, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool }); !ok || !pub.Equal(leaf.PublicKey) {
+	if i := slices.IndexFunc(keys, func(k crypto.Signer) bool { return belongsTo(k, leaf) }); i >= 0 {
+		m.cert.PrivateKey = keys[i]
+	} else {
 		errs = append(errs, fmt.Errorf("the key in %s does not belong to the certificate in %s", f.Key, f.Cert))
 	}
 	chains, err := m.verify(certs, x509.ExtKeyUsageAny, time.Now())
@@ -88,13 +95,18 @@ func (f Files) parse(t fileTexts) (*credentials, error) {
 	}
 	switch {
 	case err == nil:
-		m.firstToExpire = lastToBreak(chains)
+		m.firstToExpire, m.authority = lastToBreak(chains), chains[0][len(chains[0])-1]
 	case isTime(err):
 		m.firstToExpire = slices.MinFunc(certs, byEnd)
 	default:
 		errs = append(errs, fmt.Errorf("the certificate in %s is not of an authority in %s: %w", f.Cert, f.CA, err))
 	}
 	return m, errors.Join(errs...)
+}
+
+func belongsTo(key crypto.Signer, cert *x509.Certificate) bool {
+	public, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool })
+	return ok && public.Equal(cert.PublicKey)
 }
 
 // verify checks the chain of certs[0] as of the given time. It returns every
@@ -128,15 +140,17 @@ func lastToBreak(chains [][]*x509.Certificate) *x509.Certificate {
 	return slices.MaxFunc(ends, byEnd)
 }
 
-func readCerts(path string) ([]*x509.Certificate, error) {
+// ReadCerts reads the certificates of a PEM file. It returns an error if there is none.
+func ReadCerts(path string) ([]*x509.Certificate, error) {
 	text, err := readText(path)
 	if err != nil {
 		return nil, err
 	}
-	return parseCerts(path, text)
+	return ParseCerts(path, text)
 }
 
-func parseCerts(path, text string) ([]*x509.Certificate, error) {
+// ParseCerts does the same for a text; path is its name in errors.
+func ParseCerts(path, text string) ([]*x509.Certificate, error) {
 	all, err := blocks(text)
 	if err != nil {
 		return nil, fmt.Errorf("read certificates of %s: %w", path, err)
@@ -166,10 +180,15 @@ func readKey(path string) (crypto.Signer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parseKey(path, text)
+	keys, err := parseKeys(path, text)
+	if err != nil {
+		return nil, err
+	}
+	return keys[0], nil
 }
 
-func parseKey(path, text string) (crypto.Signer, error) {
+// parseKeys returns at least one key, or an error.
+func parseKeys(path, text string) (keys []crypto.Signer, err error) {
 	all, err := blocks(text)
 	if err != nil {
 		return nil, fmt.Errorf("read key of %s: %w", path, err)
@@ -195,9 +214,12 @@ func parseKey(path, text string) (crypto.Signer, error) {
 		if !ok {
 			return nil, fmt.Errorf("read key: the key in %s cannot sign", path)
 		}
-		return signer, nil
+		keys = append(keys, signer)
 	}
-	return nil, fmt.Errorf("read key: %s holds no private key in PEM%s", path, foundInstead(text))
+	if len(keys) == 0 {
+		return nil, fmt.Errorf("read key: %s holds no private key in PEM%s", path, foundInstead(text))
+	}
+	return keys, nil
 }
 
 // foundInstead names what a file holds that lacks the expected PEM block.

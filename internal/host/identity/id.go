@@ -9,8 +9,9 @@
 // refusal is logged with the peer's address, its URI and the reason.
 //
 // A Source holds the certificate of one process and rereads its files when they
-// change; unusable files never replace the certificate in use. An Authority is
-// a small certificate authority for development and tests.
+// change; unusable files never replace the certificate in use. It refuses revoked
+// peers, and closes their connections. An Authority is the root of a fleet. An
+// Issuer is a key below it, with which global nodes issue certificates.
 package identity
 
 import (

@@ -1,7 +1,6 @@
 package identity
 
 import (
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -28,7 +27,7 @@ func (a *Authority) Install(dir, name string, certPEM, keyPEM []byte) (Files, er
 		err = files.replace(certPEM, keyPEM)
 	}
 	if err == nil {
-		err = replaceFile(files.CA, authorities, 0o644)
+		err = ReplaceFile(files.CA, authorities, 0o644)
 	}
 	if err != nil {
 		return Files{}, fmt.Errorf("issue certificate: %w", err)
@@ -43,13 +42,13 @@ func (a *Authority) mergeCA(path string) ([]byte, error) {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return out, nil
 	}
-	others, err := readCerts(path)
+	others, err := ReadCerts(path)
 	if err != nil {
 		return nil, err
 	}
 	for _, c := range others {
 		if !c.Equal(a.cert) {
-			out = append(out, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
+			out = append(out, EncodeCerts(c)...)
 		}
 	}
 	return out, nil
@@ -67,12 +66,12 @@ func (a *Authority) Renew(path string, ttl time.Duration) (ID, Files, error) {
 		return ID{}, files, fmt.Errorf(
 			"%s: its key is not in %s, where 'tls issue' puts it: issue it again there", path, files.Key)
 	}
-	certs, err := readCerts(path)
+	certs, err := ReadCerts(path)
 	if err != nil {
 		return ID{}, files, err
 	}
 	// A node that loads the new certificate must already trust this authority.
-	known, err := readCerts(files.CA)
+	known, err := ReadCerts(files.CA)
 	if err == nil && !slices.ContainsFunc(known, a.cert.Equal) {
 		return ID{}, files, fmt.Errorf(
 			"%s lacks this authority: add its ca.pem to that of every node first, then renew", files.CA)
@@ -95,17 +94,17 @@ func (a *Authority) Renew(path string, ttl time.Duration) (ID, Files, error) {
 
 // replace replaces the key and then the certificate.
 func (f Files) replace(certPEM, keyPEM []byte) error {
-	if err := replaceFile(f.Key, keyPEM, 0o600); err != nil {
+	if err := ReplaceFile(f.Key, keyPEM, 0o600); err != nil {
 		return err
 	}
-	return replaceFile(f.Cert, certPEM, 0o644)
+	return ReplaceFile(f.Cert, certPEM, 0o644)
 }
 
-// replaceFile replaces a file atomically, so that a process that rereads it
+// ReplaceFile replaces a file atomically, so that a process that rereads it
 // never sees a part. An existing file keeps its owner and mode. If root creates
 // the file, it belongs to the owner of the directory, so that the node can read
 // it.
-func replaceFile(path string, data []byte, mode fs.FileMode) error {
+func ReplaceFile(path string, data []byte, mode fs.FileMode) error {
 	f, err := renameio.NewPendingFile(path, renameio.WithStaticPermissions(mode), renameio.WithExistingPermissions())
 	if err != nil {
 		return err

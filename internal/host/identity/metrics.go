@@ -4,12 +4,13 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // Values of the label reason for refused handshakes.
 const (
-	refusedNone   = "none"   // no certificate
-	refusedChain  = "chain"  // signed by another authority, or not for this use
-	refusedTime   = "time"   // expired or not yet valid
-	refusedName   = "name"   // not exactly one URI, odd path, wrong usages
-	refusedFleet  = "fleet"  // another fleet
-	refusedAccept = "policy" // the accept function refused the region, role or name
+	refusedNone    = "none"  // no certificate
+	refusedChain   = "chain" // signed by another authority, or not for this use
+	refusedTime    = "time"  // expired or not yet valid
+	refusedName    = "name"  // not exactly one URI, odd path, wrong usages
+	refusedFleet   = "fleet" // another fleet
+	refusedRevoked = "revoked"
+	refusedAccept  = "policy" // the accept function refused the region, role or name
 )
 
 type metrics struct {

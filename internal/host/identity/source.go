@@ -2,8 +2,11 @@ package identity
 
 import (
 	"context"
+	"crypto"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -43,6 +46,9 @@ type Source struct {
 	current  atomic.Pointer[credentials]   // the credentials in use
 	unusable atomic.Pointer[string]        // why the files cannot be used; nil if they can
 	changed  atomic.Pointer[chan struct{}] // closed and replaced when the credentials change
+	renewal  atomic.Pointer[renewal]       // nil unless the process renews its certificate
+	revoked  atomic.Pointer[map[Holder]bool]
+	guards   sync.Map // the keys are *guard, one for each open connection
 
 	reloads chan chan<- reloadResult // from Reload to Run
 
@@ -150,6 +156,9 @@ func (s *Source) reread() (changed bool, err error) {
 	s.install(m)
 	next := make(chan struct{})
 	close(*s.changed.Swap(&next))
+	if m.from.ca != old.from.ca {
+		s.closeDistrusted()
+	}
 	return true, nil
 }
 
@@ -187,11 +196,34 @@ func (s *Source) install(m *credentials) {
 // ID returns the identity of this process. It never changes.
 func (s *Source) ID() ID { return s.current.Load().id }
 
+// Holder returns the holder of the certificate in use.
+func (s *Source) Holder() Holder {
+	m := s.current.Load()
+	return holderOf(m.id, m.leaf)
+}
+
+// Chain returns the certificate in use, followed by its intermediate certificates, and its key.
+// The caller must not change the slice.
+func (s *Source) Chain() ([]*x509.Certificate, crypto.Signer) {
+	m := s.current.Load()
+	return m.chain, m.cert.PrivateKey.(crypto.Signer)
+}
+
+// Authorities returns the authorities that this process trusts. The caller must not change the
+// slice.
+func (s *Source) Authorities() []*x509.Certificate { return s.current.Load().authorities }
+
+// Verify checks that a chain, which must not be empty, leads to one of the authorities at a time.
+func (s *Source) Verify(chain []*x509.Certificate, at time.Time) error {
+	_, err := s.current.Load().verify(chain, x509.ExtKeyUsageClientAuth, at)
+	return err
+}
+
 // NotAfter returns when the first certificate of the chain in use expires. From
 // then on, peers refuse this process.
 func (s *Source) NotAfter() time.Time { return s.current.Load().firstToExpire.NotAfter }
 
 // Changed returns a channel that is closed when the certificate or the
-// authorities are replaced. Open connections keep the old ones until their
+// authorities are replaced. Open connections keep the old certificate until their
 // owner closes them.
 func (s *Source) Changed() <-chan struct{} { return *s.changed.Load() }

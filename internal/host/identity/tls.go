@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -55,6 +56,9 @@ func (s *Source) Server(accept func(ID) error, protos ...string) *tls.Config {
 				SessionTicketsDisabled: true,
 				VerifyConnection: func(cs tls.ConnectionState) error {
 					_, err := m.verifyPeer(cs.PeerCertificates, x509.ExtKeyUsageClientAuth, accept)
+					if err == nil {
+						err = s.checkNotRevoked(cs.PeerCertificates[0])
+					}
 					s.recordRefusal(peer, err)
 					return err
 				},
@@ -70,6 +74,19 @@ func (s *Source) Public() *tls.Config {
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12,
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &s.current.Load().cert, nil },
+	}
+}
+
+// Pinnable returns the TLS configuration of a listener for clients that know only the fingerprint
+// of the authority. It sends the authority's certificate too, and asks for none.
+func (s *Source) Pinnable(protos ...string) *tls.Config {
+	m := s.current.Load()
+	cert := m.cert
+	if m.authority != nil {
+		cert.Certificate = append(slices.Clip(cert.Certificate), m.authority.Raw)
+	}
+	return &tls.Config{
+		MinVersion: tls.VersionTLS13, NextProtos: protos, Certificates: []tls.Certificate{cert}, SessionTicketsDisabled: true,
 	}
 }
 
@@ -90,7 +107,10 @@ func (s *Source) Client(expect func(ID) error, protos ...string) *tls.Config {
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			_, err := s.current.Load().verifyPeer(cs.PeerCertificates, x509.ExtKeyUsageServerAuth, expect)
-			return err
+			if err != nil {
+				return err
+			}
+			return s.checkNotRevoked(cs.PeerCertificates[0])
 		},
 	}
 }

@@ -20,6 +20,19 @@ func NoticeFrom(notBefore, notAfter time.Time) time.Time {
 	return notAfter.Add(-min(ExpiryNotice, notAfter.Sub(notBefore)/3))
 }
 
+// MaxAuthorities is the number of authorities that the facts name, and that an issuer distributes.
+const MaxAuthorities = 16
+
+// renewal is the state of a certificate that renews itself.
+type renewal struct {
+	due     time.Time
+	failure string // of the last attempt; empty for none
+}
+
+// SetRenewal records for Facts when the certificate is due for renewal, and why the last attempt
+// failed. failure is empty if it did not.
+func (s *Source) SetRenewal(due time.Time, failure string) { s.renewal.Store(&renewal{due, failure}) }
+
 // Facts describes the certificate in use. address is the host:port where
 // clients dial the process, or empty.
 func (s *Source) Facts(address string) *clusterv1.Certificate {
@@ -34,6 +47,18 @@ func (s *Source) Facts(address string) *clusterv1.Certificate {
 		if slices.ContainsFunc(m.cert.Certificate, func(der []byte) bool { return slices.Equal(der, first.Raw) }) {
 			out.IssuerFile = out.File
 		}
+	}
+	if m.authority != nil {
+		out.Authority = Fingerprint(m.authority)
+	}
+	for _, c := range m.authorities[:min(len(m.authorities), MaxAuthorities)] {
+		out.Authorities = append(out.Authorities, Fingerprint(c))
+	}
+	if isIssued(m.leaf) && len(m.chain) > 1 {
+		out.IssuingKey = Fingerprint(m.chain[1])
+	}
+	if r := s.renewal.Load(); r != nil {
+		out.RenewsUnixMs, out.RenewError = r.due.UnixMilli(), text(r.failure)
 	}
 	if bad := s.unusable.Load(); bad != nil {
 		out.Unusable = text(*bad)

@@ -30,7 +30,7 @@ func Dial(addr string, id *identity.Source, expect func(identity.ID) error) (*gr
 	if _, _, err := net.SplitHostPort(addr); err != nil {
 		return nil, fmt.Errorf("dial: %w", err)
 	}
-	return dial("dns:///"+addr, credentials.NewTLS(id.Client(expect)))
+	return dial("dns:///"+addr, guardedTLS{credentials.NewTLS(id.Client(expect)), id})
 }
 
 // DialVia does the same over the network via.
@@ -38,7 +38,7 @@ func DialVia(via network.Network, addr string, id *identity.Source, expect func(
 	if _, _, err := net.SplitHostPort(addr); err != nil {
 		return nil, fmt.Errorf("dial: %w", err)
 	}
-	return dial("dns:///"+addr, credentials.NewTLS(id.Client(expect)), grpc.WithContextDialer(via.Dial))
+	return dial("dns:///"+addr, guardedTLS{credentials.NewTLS(id.Client(expect)), id}, grpc.WithContextDialer(via.Dial))
 }
 
 // DialSocket returns a connection to a unix socket of this host.
@@ -73,6 +73,24 @@ func dial(target string, creds credentials.TransportCredentials, more ...grpc.Di
 		return nil, fmt.Errorf("dial %s: %w", target, err)
 	}
 	return conn, nil
+}
+
+// guardedTLS is the TLS transport of a client. It closes a connection when the server is revoked.
+type guardedTLS struct {
+	credentials.TransportCredentials
+	source *identity.Source
+}
+
+func (c guardedTLS) ClientHandshake(ctx context.Context, to string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn, info, err := c.TransportCredentials.ClientHandshake(ctx, to, raw)
+	if err != nil {
+		return nil, nil, err
+	}
+	return c.source.GuardConn(conn, raw, info.(credentials.TLSInfo).State.PeerCertificates), info, nil
+}
+
+func (c guardedTLS) Clone() credentials.TransportCredentials {
+	return guardedTLS{c.TransportCredentials.Clone(), c.source}
 }
 
 // hostOnly is the transport of a unix socket. It refuses connections over IP,

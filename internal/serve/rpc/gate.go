@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"runtime/debug"
 	"time"
@@ -33,6 +34,16 @@ type callerKey struct{}
 func PeerID(ctx context.Context) (identity.ID, bool) {
 	c, ok := ctx.Value(callerKey{}).(caller)
 	return c.id, ok
+}
+
+// PeerCertificate returns the certificate of a gRPC caller; nil on the unix socket.
+func PeerCertificate(ctx context.Context) *x509.Certificate {
+	if p, ok := peer.FromContext(ctx); ok {
+		if info, ok := p.AuthInfo.(identityInfo); ok {
+			return info.State.PeerCertificates[0]
+		}
+	}
+	return nil
 }
 
 // IsLocal reports whether a call came over the unix socket.

@@ -9,19 +9,30 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/access"
 )
 
 // identityTLS is the TLS transport of a server. It reads the peer's identity from the
 // certificate once per connection instead of once per call.
 type identityTLS struct {
 	credentials.TransportCredentials
+	source  *identity.Source
 	config  *tls.Config
 	web     *web    // nil: refuse peers that speak HTTP/1.1
+	door    Door    // nil for none
 	callers Callers // nil for none
 }
 
-func newIdentityTLS(config *tls.Config, web *web, callers Callers) identityTLS {
-	return identityTLS{credentials.NewTLS(config), config, web, callers}
+func newIdentityTLS(cfg ServerConfig, web *web) identityTLS {
+	protocols := []string{"h2"}
+	if web != nil {
+		protocols = append(protocols, http1)
+	}
+	config := cfg.Identity.Server(access.Accept(cfg.Identity.ID()), protocols...)
+	if cfg.Door != nil {
+		config = withDoor(config, cfg.Identity, cfg.Door)
+	}
+	return identityTLS{credentials.NewTLS(config), cfg.Identity, config, web, cfg.Door, cfg.Callers}
 }
 
 // identityInfo carries the identity from the connection to its calls.
@@ -41,18 +52,25 @@ func (c identityTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 		return nil, nil, err
 	}
 	state := conn.ConnectionState()
+	if c.door != nil && state.NegotiatedProtocol == DoorProtocol {
+		c.door.Serve(conn)
+		conn.Close()
+		return nil, nil, credentials.ErrConnDispatched
+	}
 	id, err := nameOf(state)
-	if err == nil && state.NegotiatedProtocol != "h2" {
-		if c.web != nil {
-			return nil, nil, c.web.serveConn(count(c.callers, conn, id, state.PeerCertificates[0]), id)
-		}
+	if err == nil && state.NegotiatedProtocol != "h2" && c.web == nil {
 		err = errors.New("it does not speak h2")
 	}
 	if err != nil {
 		conn.Close()
 		return nil, nil, fmt.Errorf("peer of a connection: %w", err)
 	}
-	return count(c.callers, conn, id, state.PeerCertificates[0]), identityInfo{credentials.TLSInfo{State: state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, id}, nil
+	known := count(c.callers, c.source.GuardConn(conn, raw, state.PeerCertificates), id, state.PeerCertificates[0])
+	if state.NegotiatedProtocol != "h2" {
+		return nil, nil, c.web.serveConn(known, id)
+	}
+	secure := credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}
+	return known, identityInfo{credentials.TLSInfo{State: state, CommonAuthInfo: secure}, id}, nil
 }
 
 // nameOf returns the identity of a verified peer.
@@ -63,6 +81,4 @@ func nameOf(state tls.ConnectionState) (identity.ID, error) {
 	return identity.FromCertificate(state.PeerCertificates[0])
 }
 
-func (c identityTLS) Clone() credentials.TransportCredentials {
-	return newIdentityTLS(c.config.Clone(), c.web, c.callers)
-}
+func (c identityTLS) Clone() credentials.TransportCredentials { return c } // nothing changes it

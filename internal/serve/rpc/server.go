@@ -26,7 +26,6 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/serve/access"
 )
 
 // Limits of every server and connection.
@@ -51,6 +50,7 @@ type ServerConfig struct {
 	Local    bool                  // for a unix socket: no TLS, callers are processes of this host
 	Health   *health.Server        // answers health checks; nil means always serving
 	HTTP     http.Handler          // serves callers that speak HTTP/1.1 and not h2, with the same certificates; nil refuses them
+	Door     Door                  // serves callers without a certificate; nil refuses them
 	Callers  Callers               // learns the certificates of callers; nil for none
 	Logger   *slog.Logger          // nil discards
 	Metrics  prometheus.Registerer // nil leaves metrics unregistered
@@ -79,11 +79,10 @@ func NewServer(cfg ServerConfig) *Server {
 		if cfg.Identity == nil {
 			panic("rpc: a server on TCP needs an identity")
 		}
-		protocols := []string{"h2"}
 		if cfg.HTTP != nil {
-			served, protocols = newWeb(cfg.HTTP), append(protocols, http1)
+			served = newWeb(cfg.HTTP)
 		}
-		listener, creds = "tcp", newIdentityTLS(cfg.Identity.Server(access.Accept(cfg.Identity.ID()), protocols...), served, cfg.Callers)
+		listener, creds = "tcp", newIdentityTLS(cfg, served)
 	}
 	g := &gate{succeeded: cfg.Succeeded, local: cfg.Local, fleet: cfg.Fleet, log: cfg.Logger, metrics: newMetrics(cfg.Metrics, listener)}
 	g.stopping, g.stop = context.WithCancel(context.Background())

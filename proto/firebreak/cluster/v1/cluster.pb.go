@@ -853,6 +853,11 @@ type Certificate struct {
 	IssuerFile      string                 `protobuf:"bytes,6,opt,name=issuer_file,json=issuerFile,proto3" json:"issuer_file,omitempty"`                     // the file that has the issuer's certificate
 	Unusable        string                 `protobuf:"bytes,7,opt,name=unusable,proto3" json:"unusable,omitempty"`                                           // why the files on disk cannot be used; empty if they can
 	LacksHost       string                 `protobuf:"bytes,8,opt,name=lacks_host,json=lacksHost,proto3" json:"lacks_host,omitempty"`                        // its advertised host, if the certificate names only other hosts
+	RenewsUnixMs    int64                  `protobuf:"varint,9,opt,name=renews_unix_ms,json=renewsUnixMs,proto3" json:"renews_unix_ms,omitempty"`            // when the process renews it; zero if it does not
+	RenewError      string                 `protobuf:"bytes,10,opt,name=renew_error,json=renewError,proto3" json:"renew_error,omitempty"`                    // why the last renewal failed; empty if it did not
+	Authority       string                 `protobuf:"bytes,11,opt,name=authority,proto3" json:"authority,omitempty"`                                        // fingerprint of the authority that it comes from
+	Authorities     []string               `protobuf:"bytes,12,rep,name=authorities,proto3" json:"authorities,omitempty"`                                    // fingerprints of the authorities that the process trusts; at most 16
+	IssuingKey      string                 `protobuf:"bytes,13,opt,name=issuing_key,json=issuingKey,proto3" json:"issuing_key,omitempty"`                    // fingerprint of the issuing key's certificate; empty if the fleet's issuer did not make it
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -939,6 +944,41 @@ func (x *Certificate) GetUnusable() string {
 func (x *Certificate) GetLacksHost() string {
 	if x != nil {
 		return x.LacksHost
+	}
+	return ""
+}
+
+func (x *Certificate) GetRenewsUnixMs() int64 {
+	if x != nil {
+		return x.RenewsUnixMs
+	}
+	return 0
+}
+
+func (x *Certificate) GetRenewError() string {
+	if x != nil {
+		return x.RenewError
+	}
+	return ""
+}
+
+func (x *Certificate) GetAuthority() string {
+	if x != nil {
+		return x.Authority
+	}
+	return ""
+}
+
+func (x *Certificate) GetAuthorities() []string {
+	if x != nil {
+		return x.Authorities
+	}
+	return nil
+}
+
+func (x *Certificate) GetIssuingKey() string {
+	if x != nil {
+		return x.IssuingKey
 	}
 	return ""
 }
@@ -1295,7 +1335,7 @@ const file_firebreak_cluster_v1_cluster_proto_rawDesc = "" +
 	"\vwrite_error\x18\x04 \x01(\tR\n" +
 	"writeError\x12\x19\n" +
 	"\bfsync_ms\x18\x05 \x01(\x03R\afsyncMsB\r\n" +
-	"\v_free_bytes\"\x93\x02\n" +
+	"\v_free_bytes\"\xbb\x03\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12+\n" +
 	"\x12not_before_unix_ms\x18\x02 \x01(\x03R\x0fnotBeforeUnixMs\x12)\n" +
@@ -1306,7 +1346,15 @@ const file_firebreak_cluster_v1_cluster_proto_rawDesc = "" +
 	"issuerFile\x12\x1a\n" +
 	"\bunusable\x18\a \x01(\tR\bunusable\x12\x1d\n" +
 	"\n" +
-	"lacks_host\x18\b \x01(\tR\tlacksHost\"\x8d\x01\n" +
+	"lacks_host\x18\b \x01(\tR\tlacksHost\x12$\n" +
+	"\x0erenews_unix_ms\x18\t \x01(\x03R\frenewsUnixMs\x12\x1f\n" +
+	"\vrenew_error\x18\n" +
+	" \x01(\tR\n" +
+	"renewError\x12\x1c\n" +
+	"\tauthority\x18\v \x01(\tR\tauthority\x12 \n" +
+	"\vauthorities\x18\f \x03(\tR\vauthorities\x12\x1f\n" +
+	"\vissuing_key\x18\r \x01(\tR\n" +
+	"issuingKey\"\x8d\x01\n" +
 	"\x06Caller\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x12\n" +

@@ -1,0 +1,110 @@
+package identity
+
+import (
+	"crypto/ecdsa"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// issuerUnit marks the name of an Issuer. Every certificate repeats the name of its issuer, so an
+// Issuer cannot make one without this mark.
+const issuerUnit = "Firebreak issuing key"
+
+// isIssued reports whether a certificate is from an Issuer.
+func isIssued(c *x509.Certificate) bool {
+	return slices.Contains(c.Issuer.OrganizationalUnit, issuerUnit)
+}
+
+// Issuer is the issuing key of a fleet, with a certificate from the Authority. It certifies
+// processes. Peers refuse an operator's certificate from it. Safe for concurrent use.
+type Issuer struct{ signer Authority }
+
+// NewIssuer creates an issuing key that is valid as long as a is.
+func (a *Authority) NewIssuer(now time.Time) (*Issuer, error) {
+	if a.cert.MaxPathLenZero {
+		return nil, errors.New("this authority cannot certify an issuing key: make a new one with 'firebreak tls init'")
+	}
+	key, err := NewKey()
+	if err != nil {
+		return nil, fmt.Errorf("new issuing key: %w", err)
+	}
+	cert, err := a.certify(&x509.Certificate{
+		Subject: pkix.Name{
+			CommonName: "Firebreak issuer of " + a.fleet, Organization: []string{a.fleet}, OrganizationalUnit: []string{issuerUnit},
+		},
+		NotBefore: now.Add(-backdate), NotAfter: a.cert.NotAfter,
+		KeyUsage: x509.KeyUsageCertSign, IsCA: true, MaxPathLenZero: true,
+	}, &key.private.PublicKey)
+	if err != nil {
+		return nil, err
+	}
+	return &Issuer{Authority{fleet: a.fleet, cert: cert, key: key.private}}, nil
+}
+
+// Encode returns the certificate and the private key in PEM.
+func (i *Issuer) Encode() ([]byte, error) {
+	key, err := encodeKey(i.signer.key)
+	return append(i.signer.CertPEM(), key...), err
+}
+
+// ParseIssuer reads what Encode returns.
+func ParseIssuer(text []byte) (*Issuer, error) {
+	const name = "the issuing key"
+	certs, err := ParseCerts(name, string(text))
+	if err != nil {
+		return nil, err
+	}
+	keys, err := parseKeys(name, string(text))
+	if err != nil {
+		return nil, err
+	}
+	cert := certs[0]
+	key, ok := keys[0].(*ecdsa.PrivateKey)
+	switch {
+	case !ok || !belongsTo(key, cert):
+		return nil, errors.New("the issuing key does not belong to its certificate")
+	case !cert.IsCA || !slices.Contains(cert.Subject.OrganizationalUnit, issuerUnit) || len(cert.Subject.Organization) != 1:
+		return nil, errors.New("the certificate is not that of an issuing key")
+	}
+	return &Issuer{Authority{fleet: cert.Subject.Organization[0], cert: cert, key: key}}, nil
+}
+
+// Fleet returns the only fleet for which i issues certificates.
+func (i *Issuer) Fleet() string { return i.signer.fleet }
+
+// Certificate returns the certificate of the issuing key.
+func (i *Issuer) Certificate() *x509.Certificate { return i.signer.cert }
+
+// Order describes a certificate that an Issuer makes.
+type Order struct {
+	ID    ID
+	Host  string // fingerprint of the host key
+	Key   *ecdsa.PublicKey
+	Hosts []string // DNS names or IP addresses at which ordinary TLS clients connect
+	TTL   time.Duration
+}
+
+// Issue returns a certificate that is valid from a little before now, followed by the issuer's own.
+// It may outlast the issuer's: the alarm about the expiry then names the issuer.
+func (i *Issuer) Issue(o Order, now time.Time) ([]*x509.Certificate, error) {
+	if err := o.ID.Check(); err != nil {
+		return nil, fmt.Errorf("issue: %w", err)
+	}
+	if o.ID.Fleet != i.Fleet() {
+		return nil, fmt.Errorf("issue: identity of fleet %q, the issuing key is of %q", o.ID.Fleet, i.Fleet())
+	}
+	template, err := leafTemplate(o.ID, o.Hosts, now.Add(-min(backdate, o.TTL/10)), now.Add(o.TTL))
+	if err != nil {
+		return nil, err
+	}
+	template.Subject.SerialNumber = o.Host
+	cert, err := i.signer.certify(template, o.Key)
+	if err != nil {
+		return nil, err
+	}
+	return []*x509.Certificate{cert, i.signer.cert}, nil
+}
