@@ -47,6 +47,14 @@ type Config struct {
 	Gateway bool     // answer routers and report to the global nodes
 	Globals []string // host:port of the global nodes; used by gateways
 
+	// Standby lets a node that is no gateway become one when its region has too few.
+	Standby bool
+
+	// These lists may change while the node runs. Each replaces its fixed list, unless it is nil.
+	// Seeds still decides whether the node may be the only one of its region.
+	LearnedGlobals network.Addresses
+	LearnedSeeds   network.Addresses
+
 	CheckpointDir   string   // address of the storage for copies of the database; empty makes no copies
 	CheckpointChild []string // command that writes one copy, run as a child process
 	CheckpointDrill []string // command that restores a copy to check it; empty disables these checks

@@ -35,6 +35,9 @@ type Config struct {
 	Logger        *slog.Logger             // nil discards
 	Registry      *prometheus.Registry     // nil leaves metrics unregistered
 	Report        func() []admin.DebugFile // configuration and log, for fault reports; nil means none
+
+	// LearnedGlobals may change while the router runs. It replaces Globals, unless it is nil.
+	LearnedGlobals network.Addresses
 }
 
 func (c Config) validate() error {

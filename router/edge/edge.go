@@ -29,6 +29,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
@@ -71,6 +72,9 @@ type Config struct {
 	Version  string
 	Logger   *slog.Logger         // nil discards
 	Registry *prometheus.Registry // nil means a new one
+
+	// LearnedRouters may change while the edge runs. It replaces Routers, unless it is nil.
+	LearnedRouters network.Addresses
 }
 
 // Addresses are host:port of an edge's listeners; empty for those that it does not have.

@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 )
 
 // Config configures a Mesh.
@@ -43,6 +44,9 @@ type Config struct {
 	Wrote   func(mesh.Flow, []byte) // called concurrently with each frame that was sent; may be nil
 	Logger  *slog.Logger            // nil discards
 	Metrics prometheus.Registerer   // nil leaves metrics unregistered
+
+	// LearnedSeeds may change while the mesh runs. It replaces Seeds, unless it is nil.
+	LearnedSeeds network.Addresses
 }
 
 // Generation identifies one life of a cluster.
