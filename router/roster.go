@@ -11,8 +11,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/health"
 	"github.com/firebreak-dev/firebreak/router/history"
@@ -79,8 +82,12 @@ func openRoster(cfg Config, c *health.Collector, changes *history.Log) *rosterFi
 // wake says that the roster may have changed.
 func (f *rosterFile) wake() { wakeup.Send(f.changed) }
 
-// Forget takes an edge, a router or a global node out of the roster.
+// Forget takes an edge, a router or a global node out of the roster. A process that leaves does
+// that for itself after it has stopped.
 func (s *service) Forget(ctx context.Context, req *routerv1.ForgetRequest) (*routerv1.ForgetResponse, error) {
+	if caller, _ := rpc.PeerID(ctx); !mayForget(caller, req) {
+		return nil, status.Errorf(codes.PermissionDenied, "%v may forget only itself: use an operator's certificate", caller)
+	}
 	if _, err := s.monitor.snapshotSince(ctx, time.Now()); err != nil {
 		return nil, status.FromContextError(err).Err()
 	}
@@ -93,4 +100,12 @@ func (s *service) Forget(ctx context.Context, req *routerv1.ForgetRequest) (*rou
 	s.monitor.roster.wake()
 	s.monitor.invalidate()
 	return &routerv1.ForgetResponse{}, nil
+}
+
+// mayForget reports whether the caller is an operator, or the process that the request names.
+func mayForget(caller identity.ID, req *routerv1.ForgetRequest) bool {
+	role, listed := map[identity.Role]string{
+		identity.Client: trouble.RoleEdge, identity.Router: trouble.RoleRouter, identity.Global: trouble.RoleGlobal,
+	}[caller.Role]
+	return caller.Role == identity.Operator || listed && role == req.GetRole() && caller.Name == req.GetName()
 }

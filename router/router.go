@@ -137,7 +137,7 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 		return nil, err
 	}
 	known := http.NewServeMux() // for callers with a client certificate
-	known.Handle("/api/v1/", api)
+	known.Handle("/api/v1/", refuseGlobalNodes(api))
 	known.Handle("/", admin.Public(admin.Config{Ready: r.service.notReady, Alarms: r.service.facts.Alarms, Registry: cfg.Registry}))
 	r.server = rpc.NewServer(rpc.ServerConfig{
 		Identity: cfg.Identity, Callers: &r.service.facts.Callers, Succeeded: actions.Record, Logger: cfg.Logger, Metrics: registerer(cfg.Registry), HTTP: known,
@@ -219,6 +219,18 @@ func (r *Router) openHTTP(api, page http.Handler) (err error) {
 		Logger: r.cfg.Logger, Metrics: registerer(r.cfg.Registry),
 	})
 	return err
+}
+
+// refuseGlobalNodes keeps global nodes from the HTTP API. They may connect to a router, but may not
+// read the regions' rows.
+func refuseGlobalNodes(api http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if caller, _ := rpc.PeerID(r.Context()); caller.Role == identity.Global {
+			http.Error(w, "role global may not use the HTTP API of a router", http.StatusForbidden)
+			return
+		}
+		api.ServeHTTP(w, r)
+	})
 }
 
 // registerer returns reg as an interface that is nil if reg is nil.

@@ -51,12 +51,15 @@ func makeRules() []Rule {
 		region = "firebreak.region.v1.RegionService"
 		global = "firebreak.global.v1."
 		router = "firebreak.router.v1.RouterService"
+		admin  = "firebreak.admin.v1.AdminService"
 	)
 	const write = "writes in the name of the node's worker"
 	writers := []identity.Role{identity.Operator, Local}
 	readers := []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client, Local}
 	edges := []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}
 	directory := []identity.Role{identity.Router, identity.Operator, identity.Client}
+	forgetters := []identity.Role{identity.Global, identity.Router, identity.Operator, identity.Client}
+	evictors := []identity.Role{identity.Node, identity.Gateway, identity.Global, identity.Operator, Local}
 	everyone := []identity.Role{identity.Node, identity.Gateway, identity.Global, identity.Router, identity.Operator, identity.Client, Local}
 	return []Rule{
 		{region, "Publish", writers, write},
@@ -80,9 +83,11 @@ func makeRules() []Rule {
 		{global + "OperatorService", "", []identity.Role{identity.Operator}, "the list of regions"},
 		{router, "ReleaseHold", []identity.Role{identity.Operator}, "sends a row to all proxies that two did not survive"},
 		{router, "DenyHold", []identity.Role{identity.Operator}, "keeps a row from all proxies"},
-		{router, "Forget", []identity.Role{identity.Operator}, "ends the trouble of an edge or router that is gone"},
+		{router, "Forget", forgetters, "ends the trouble of a process that is gone; all but an operator may name only themselves"},
+		{router, "Fleet", append(slices.Clone(edges), identity.Global), "the state of all processes"},
 		{router, "", edges, "answers that span regions"},
-		{"firebreak.admin.v1.AdminService", "", writers, "the process itself, and evictions of workers"},
+		{admin, "EvictWorker", evictors, "removes a node that is gone; a node may name only itself, in its own cluster"},
+		{admin, "", writers, "the process itself"},
 		{health, "", everyone, "load balancers and supervisors"},
 		{reflection, "", everyone, "tools that know no schema"},
 		{reflectOld, "", everyone, "tools that know no schema"},
@@ -92,10 +97,10 @@ func makeRules() []Rule {
 // Listeners returns the rules for connections.
 func Listeners() []Listener {
 	return []Listener{
-		{"region", []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}, true},  // regions are apart
-		{"global", []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}, false}, // gateways report
-		{"router", []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}, false}, // any edge may ask
-		{"edge", []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}, false},   // only its metrics
+		{"region", []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}, true},                   // regions are apart
+		{"global", []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}, false},                  // gateways report
+		{"router", []identity.Role{identity.Node, identity.Gateway, identity.Global, identity.Router, identity.Operator, identity.Client}, false}, // any edge may ask
+		{"edge", []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}, false},                    // only its metrics
 		{"socket", []identity.Role{Local}, false}, // by the mode of the socket's file
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 )
@@ -41,12 +42,17 @@ func (s *Service) WithWorkers(evict Evict) *Service {
 	return s
 }
 
-// EvictWorker implements the service.
+// EvictWorker implements the service. A node that leaves evicts itself after it has stopped.
 func (s *Service) EvictWorker(ctx context.Context, r *adminv1.EvictWorkerRequest) (*adminv1.EvictWorkerResponse, error) {
+	who, _ := rpc.PeerID(ctx)
+	itself := identity.Named(r.GetWorker(), identity.SameCluster(s.info.Fleet, s.info.Cluster))
+	if who.Cluster() != "" && itself(who) != nil {
+		return nil, status.Errorf(codes.PermissionDenied,
+			"%v may evict only itself, at a node of its own cluster: use an operator's certificate", who)
+	}
 	if s.evict == nil {
 		return nil, status.Error(codes.FailedPrecondition, "workers are evicted by a region node of their region")
 	}
-	who, _ := rpc.PeerID(ctx)
 	boot, machines, err := s.evict(ctx, r.GetWorker(), who.Name, r.GetAllowShrink())
 	if err != nil {
 		return nil, grpcError(err)
