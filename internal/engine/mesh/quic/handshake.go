@@ -269,9 +269,23 @@ func (c *connector) serve(l *link) {
 	c.wg.Go(func() { c.sender.writeFrames(ctx, l) })
 	c.wg.Go(func() { writeControl(ctx, l) })
 	c.wg.Go(func() {
+		c.guard(l)
 		<-ctx.Done()
 		c.remove(l)
 	})
+}
+
+// guard returns when the connection of l has ended. It closes the connection when the peer is
+// revoked, or its authority is retired.
+func (c *connector) guard(l *link) {
+	refused := make(chan struct{})
+	release := c.identity.Guard(l.conn.ConnectionState().TLS.PeerCertificates, func() { close(refused) })
+	defer release()
+	select {
+	case <-l.done():
+	case <-refused:
+		l.close(closeDenied, string(c.peers.self)+" no longer trusts the certificate of "+string(l.node))
+	}
 }
 
 // remove removes a link whose connection has ended.

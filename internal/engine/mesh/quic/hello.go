@@ -23,7 +23,7 @@ const (
 	closeLeaving    quicgo.ApplicationErrorCode = 0x01 // the node left, after it announced its state
 	closeExtra      quicgo.ApplicationErrorCode = 0x02 // the pair has another connection
 	closeRotate     quicgo.ApplicationErrorCode = 0x04 // the certificate was replaced: the peer should dial again
-	closeDenied     quicgo.ApplicationErrorCode = 0x05 // the control file denies the peer
+	closeDenied     quicgo.ApplicationErrorCode = 0x05 // the control file denies the peer, or it was revoked
 	closeMalformed  quicgo.ApplicationErrorCode = 0x10 // the peer violated the protocol
 	closeFleet      quicgo.ApplicationErrorCode = 0x11 // another fleet
 	closeCluster    quicgo.ApplicationErrorCode = 0x12 // another cluster

@@ -9,6 +9,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 
 // maxDials limits concurrent dials. When a whole cluster starts, there are up to 255 peers
@@ -34,8 +35,8 @@ func (m *maintainer) run(ctx context.Context) {
 	defer wg.Wait()
 	pause := time.NewTimer(m.tuning.maintainInterval)
 	defer pause.Stop()
-	identity := m.connector.identity
-	replaced := identity.Changed()
+	source := m.connector.identity
+	replaced, signed := source.Changed(), signatureOf(source)
 	slots := make(chan struct{}, maxDials)
 	for {
 		select {
@@ -43,8 +44,12 @@ func (m *maintainer) run(ctx context.Context) {
 			m.saved.save(m.peers, true)
 			return
 		case <-replaced:
-			replaced = identity.Changed()
-			m.rotate()
+			replaced = source.Changed()
+			before := signed
+			signed = signatureOf(source)
+			if !signed.renews(before) {
+				m.rotate()
+			}
 		case <-m.peers.maintain:
 		case <-pause.C:
 		}
@@ -69,11 +74,28 @@ func (m *maintainer) run(ctx context.Context) {
 	}
 }
 
+// signature tells who holds this node's certificate, and which key signed it.
+type signature struct {
+	holder identity.Holder
+	keyID  string
+}
+
+func signatureOf(s *identity.Source) signature {
+	chain, _ := s.Chain()
+	return signature{s.Holder(), string(chain[0].AuthorityKeyId)}
+}
+
+// renews reports whether the same issuing key has only renewed the certificate of a joined node.
+// Its links stay open then: a revocation names the old certificate as well as the new one.
+func (s signature) renews(before signature) bool { return s == before && s.holder.Host != "" }
+
 // rotate schedules each link to be closed at a random time, so that the connections are
 // reopened with the new certificate, but not all at once.
 func (m *maintainer) rotate() {
 	for _, l := range m.peers.links() {
-		l.rotateAt = time.Now().Add(rand.N(m.tuning.rotationTime))
+		if l.rotateAt.IsZero() {
+			l.rotateAt = time.Now().Add(rand.N(m.tuning.rotationTime))
+		}
 	}
 }
 

@@ -209,7 +209,7 @@ func (t *peerTable) remove(l *link, cause error) bool {
 	return !t.stopped
 }
 
-// updateInfo stores a later hello of a peer, which has a new incarnation.
+// updateInfo stores a later hello of a peer, which has a new incarnation or gateway address.
 func (t *peerTable) updateInfo(l *link, about nodeInfo) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

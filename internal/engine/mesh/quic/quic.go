@@ -141,7 +141,7 @@ func newMesh(cfg Config, t tuning, socket net.PacketConn, advertised netip.AddrP
 	}
 	m.maintainer = &maintainer{tuning: t, peers: m.peers, connector: m.connector, saved: saved, log: m.log, problems: problems, metrics: m.metrics}
 	m.rejoiner = &rejoiner{
-		seeds: cfg.Seeds, known: saved.addresses(cfg.Node), own: make(map[netip.AddrPort]bool),
+		seeds: seedsOf(cfg, advertised), known: saved.addresses(cfg.Node), own: make(map[netip.AddrPort]bool),
 		tuning: t, peers: m.peers, connector: m.connector, log: m.log, problems: problems,
 	}
 	return m
@@ -176,7 +176,14 @@ func (m *Mesh) Leave(as mesh.State) {
 }
 
 // SetIncarnation changes the incarnation that this node announces to its peers.
-func (m *Mesh) SetIncarnation(boot, bits uint64) { m.self.setIncarnation(incarnation{boot, bits}) }
+func (m *Mesh) SetIncarnation(boot, bits uint64) {
+	m.self.update(func(i *nodeInfo) { i.incarnation = incarnation{boot, bits} })
+}
+
+// SetGateway announces to the peers that this node is a gateway, with the host:port of its gRPC.
+func (m *Mesh) SetGateway(address string) {
+	m.self.update(func(i *nodeInfo) { i.gateway = address })
+}
 
 // Run implements [mesh.Mesh]. It returns an error if the port fails, or a
 // *DuplicateNameError if another live node has this node's name.
@@ -247,7 +254,7 @@ func (m *Mesh) announceSelf(ctx context.Context, ml *memberlist.Memberlist) {
 			l.sendControl(controlHello, m.self.hello())
 		}
 		if err := ml.UpdateNode(time.Second); err != nil {
-			m.log.Debug("announce the new writer", "err", err) // gossip repeats it
+			m.log.Debug("announce this node's new data", "err", err) // gossip repeats it
 		}
 	}
 }

@@ -17,11 +17,15 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 )
 
 // rejoinAtOnce limits the lost addresses that one round tries. One node that answers is
 // enough to merge the two sides of a partition.
 const rejoinAtOnce = 4
+
+// learnedAtOnce limits the learned seeds that one round tries.
+const learnedAtOnce = 16
 
 // firstNeighbour is how long after its start a node may be alone without a warning: the
 // others may be starting too.
@@ -30,7 +34,7 @@ const firstNeighbour = time.Minute
 // rejoiner joins the cluster through the seeds and the peers of the previous run. It repeats
 // that as long as some of them are lost, because memberlist forgets dead nodes.
 type rejoiner struct {
-	seeds     []string // Config.Seeds
+	seeds     network.Addresses
 	tuning    tuning
 	started   time.Time
 	members   *memberlist.Memberlist
@@ -45,15 +49,30 @@ type rejoiner struct {
 	own map[netip.AddrPort]bool // addresses of seeds that turned out to be this node itself
 }
 
+// seedsOf returns the seeds to try. A learned list loses this node's own address, so that the only
+// node of a region does not wait for a neighbour. A long one is cut to a random sample.
+func seedsOf(cfg Config, self netip.AddrPort) network.Addresses {
+	if cfg.LearnedSeeds == nil {
+		return cfg.LearnedSeeds.Or(cfg.Seeds)
+	}
+	return func() ([]string, <-chan struct{}) {
+		list, changed := cfg.LearnedSeeds()
+		list = slices.DeleteFunc(slices.Clone(list), func(seed string) bool { return seed == self.String() })
+		rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+		return list[:min(len(list), learnedAtOnce)], changed
+	}
+}
+
 func (r *rejoiner) run(ctx context.Context) {
 	wait := r.tuning.newBackoff()
 	for {
 		alone := r.peers.alone()
-		addrs := r.lostAddresses(ctx)
+		seeds := r.seeds.Current()
+		addrs := r.lostAddresses(ctx, seeds)
 		if !alone {
 			rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 		}
-		addrs = addrs[:min(len(addrs), rejoinAtOnce+len(r.seeds))]
+		addrs = addrs[:min(len(addrs), rejoinAtOnce+len(seeds))]
 		var tries sync.WaitGroup
 		for _, addr := range addrs {
 			tries.Go(func() { r.join(ctx, addr) })
@@ -62,9 +81,9 @@ func (r *rejoiner) run(ctx context.Context) {
 		r.joinConnected()
 		if !r.peers.alone() {
 			r.problems.isNews(joined, "")
-		} else if first := time.Since(r.started) < firstNeighbour; alone && len(r.seeds) > 0 && first && r.problems.isNews(joined, "first") {
+		} else if first := time.Since(r.started) < firstNeighbour; alone && len(seeds) > 0 && first && r.problems.isNews(joined, "first") {
 			r.log.Info("waiting for the first neighbour", "tried", len(addrs))
-		} else if alone && len(r.seeds) > 0 && !first && r.problems.isNews(joined, "no") {
+		} else if alone && len(seeds) > 0 && !first && r.problems.isNews(joined, "no") {
 			r.log.Warn("no seed or known peer could be joined yet; this is tried for as long as it takes", "tried", len(addrs))
 		}
 		d := r.tuning.rejoinInterval/2 + rand.N(r.tuning.rejoinInterval/2)
@@ -81,9 +100,9 @@ func (r *rejoiner) run(ctx context.Context) {
 
 // lostAddresses returns the addresses of seeds and known peers without a connection, seeds
 // first.
-func (r *rejoiner) lostAddresses(ctx context.Context) []netip.AddrPort {
+func (r *rejoiner) lostAddresses(ctx context.Context, names []string) []netip.AddrPort {
 	var seeds []netip.AddrPort
-	for _, seed := range r.seeds {
+	for _, seed := range names {
 		addrs, err := resolve(ctx, seed)
 		if err != nil && r.problems.isNews(seedAt+seed, resolveErrorKey(err)) {
 			r.log.Warn("seed not resolved", "seed", seed, "err", err)

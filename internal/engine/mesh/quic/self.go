@@ -10,7 +10,7 @@ import (
 // localNode is this node as its peers see it. Safe for concurrent use.
 type localNode struct {
 	cluster cluster                  // constant
-	info    atomic.Pointer[nodeInfo] // only its incarnation changes
+	info    atomic.Pointer[nodeInfo] // only its incarnation and gateway change
 	changed chan struct{}            // of size 1: info has changed
 	leaveAs atomic.Int32             // a mesh.State
 	leaving atomic.Bool              // this node is announcing that it leaves
@@ -34,9 +34,15 @@ func (n *localNode) state() mesh.State {
 	return mesh.Alive
 }
 
-func (n *localNode) setIncarnation(i incarnation) {
-	info := *n.info.Load()
-	info.incarnation = i
-	n.info.Store(&info)
-	wakeup.Send(n.changed)
+// update changes the node's data, and has it announced. change may be called more than once.
+func (n *localNode) update(change func(*nodeInfo)) {
+	for {
+		old := n.info.Load()
+		info := *old
+		change(&info)
+		if n.info.CompareAndSwap(old, &info) {
+			wakeup.Send(n.changed)
+			return
+		}
+	}
 }
