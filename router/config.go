@@ -70,6 +70,9 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
+// globals returns the addresses of the global nodes as they are now.
+func (c Config) globals() []string { return c.LearnedGlobals.Or(c.Globals).Current() }
+
 // Addresses are the addresses that a router listens on.
 type Addresses struct {
 	GRPC  string

@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
@@ -29,12 +30,12 @@ const (
 )
 
 // follower keeps the copy of the directory current. It follows one global node, and the
-// next one if that fails.
+// next one if that fails. A change of the list of global nodes ends no session.
 type follower struct {
 	// Set by New, then constant.
 	router    string
 	address   string // host:port of this router's gRPC
-	targets   []string
+	targets   network.Addresses
 	dial      func(addr string) (*grpc.ClientConn, error)
 	control   *control.Control
 	directory *directoryCopy
@@ -58,23 +59,21 @@ var (
 
 // run follows global nodes until ctx ends.
 func (f *follower) run(ctx context.Context) error {
+	f.loop.Rest()
 	defer f.loop.Rest()
-	if len(f.targets) == 0 {
-		f.loop.Rest()
-		<-ctx.Done()
-		return nil
-	}
+	seed := rand.Uint64()
+	order := func(n int) []int { return rand.New(rand.NewPCG(seed, 0)).Perm(n) }
 	lost := false // a node was lost before in this outage
 	wait := backoff.New(backoff.Config{Base: 200 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
-	for i := rand.IntN(len(f.targets)); ctx.Err() == nil; i++ {
-		f.loop.Mark()
+	for target := range f.targets.Cycle(ctx, order) {
 		if f.control.ServeLastGood() {
 			_ = backoff.Wait(ctx, time.Second)
 			continue
 		}
-		target := f.targets[i%len(f.targets)]
+		f.loop.Mark()
 		complete, err := f.follow(ctx, target)
 		f.directory.unfollow()
+		f.loop.Rest() // the list may be empty for any time
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -268,7 +267,7 @@ func (s *globalSession) handleConfirmations(c *globalv1.Confirmations) (bool, er
 	switch {
 	case s.directory.missingApps() == 0:
 		s.otherNodesAsked = 0
-	case s.otherNodesAsked+1 < len(s.targets) && now.Since(s.syncedAt) > askAnotherAfter:
+	case s.otherNodesAsked+1 < len(s.targets.Current()) && now.Since(s.syncedAt) > askAnotherAfter:
 		s.otherNodesAsked++
 		return true, errAskAnother
 	}

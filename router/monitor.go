@@ -56,7 +56,7 @@ type monitor struct {
 func newMonitor(s *service, changes *history.Log, ask func(context.Context, health.Target, health.Request) health.Answer) *monitor {
 	l := &monitor{service: s, changes: changes, roundWanted: make(chan struct{}, 1), updated: make(chan struct{}), startedAt: time.Now()}
 	var seeds []health.Target
-	for _, address := range s.cfg.Globals {
+	for _, address := range s.cfg.globals() {
 		seeds = append(seeds, health.Target{Role: trouble.RoleGlobal, Address: address})
 	}
 	for _, address := range s.cfg.Routers {
@@ -199,6 +199,7 @@ func (l *monitor) round(ctx context.Context, whole bool) {
 	defer starved()
 	asking, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
+	l.collector.SetSeeds(trouble.RoleGlobal, l.service.cfg.globals())
 	l.collector.Round(asking, whole)
 	if ctx.Err() != nil {
 		return // the router is stopping

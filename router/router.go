@@ -186,7 +186,8 @@ func (r *Router) assemble(m *metrics) {
 	r.monitor = newMonitor(r.service, changes, r.askProcess)
 	r.service.monitor = r.monitor
 	r.follower = &follower{
-		router: string(cfg.Node), targets: cfg.Globals, control: r.control, directory: c, onChange: r.service.hub.DirectoryChanged, log: cfg.Logger, metrics: m,
+		router: string(cfg.Node), targets: cfg.LearnedGlobals.Or(cfg.Globals),
+		control: r.control, directory: c, onChange: r.service.hub.DirectoryChanged, log: cfg.Logger, metrics: m,
 		loop: r.dog.Loop("follow global", loopBound), dial: dialGlobal,
 	}
 	// The watchdog does not watch the savers: a hung disk delays no answer.

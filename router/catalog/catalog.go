@@ -52,6 +52,7 @@ package catalog
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -71,7 +72,7 @@ import (
 
 // Config configures a Client.
 type Config struct {
-	Routers  []string              // host:port of the routers' gRPC, tried in an order that follows from the names of host and proxy; required
+	Routers  []string              // host:port of the routers' gRPC, tried in an order that follows from the names of host and proxy; required without RouterList
 	Cert     string                // file with the proxy's certificate, in PEM; read again when it changes
 	Key      string                // file with the certificate's key
 	CA       string                // file with the fleet's certificate authorities
@@ -98,11 +99,22 @@ type Config struct {
 	// The fleet expects a catalog that it has seen, and `firebreak status` says when one is
 	// missing. With Unlisted or NoCanary, it expects the catalog only after SetReport.
 	Unlisted bool
+
+	// RouterList replaces Routers by a list that may change. It returns the current list, and a
+	// channel that is closed at the next change. A change ends no connection: the catalog uses the
+	// new list when it loses its router. The function must not block or change a list that it has
+	// returned.
+	RouterList func() (routers []string, changed <-chan struct{})
+
+	// Guard is called for each connection with the router's certificate chain. The proxy may call
+	// disconnect, which does not block, when it no longer trusts that chain. The catalog calls
+	// release when the connection has ended. Guard may be nil.
+	Guard func(chain []*x509.Certificate, disconnect func()) (release func())
 }
 
 func (c Config) validate() error {
 	var errs []error
-	if len(c.Routers) == 0 {
+	if len(c.Routers) == 0 && c.RouterList == nil {
 		errs = append(errs, errors.New("no routers"))
 	}
 	switch {

@@ -2,9 +2,11 @@ package catalog
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -12,8 +14,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/peer"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -50,10 +54,9 @@ func (c *Client) Run(ctx context.Context) error {
 // follow connects to one router after the other.
 func (c *Client) follow(ctx context.Context) error {
 	wait := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
-	routers := c.routerOrder()
+	routers := network.Addresses(c.cfg.RouterList).Or(c.cfg.Routers)
 	said := map[string]string{} // last error by router, so that a lasting problem is logged once
-	for i := 0; ; i++ {
-		addr := c.cfg.Routers[routers[i%len(routers)]]
+	for addr := range routers.Cycle(ctx, c.routerOrder) {
 		begun := time.Now()
 		err := c.session(ctx, addr)
 		if c.staleSince.IsZero() { // it was connected
@@ -78,21 +81,22 @@ func (c *Client) follow(ctx context.Context) error {
 			return nil
 		}
 	}
+	return nil
 }
 
-// routerOrder returns the order in which to try the routers. It differs between proxies, and
+// routerOrder returns the order in which to try n routers. It differs between proxies, and
 // stays over a restart: an app that waits is tried first on the proxies that got it before.
-func (c *Client) routerOrder() []int {
+func (c *Client) routerOrder(n int) []int {
 	host, _ := os.Hostname() // without it the order is only less even
 	name := c.cfg.Client
 	if c.identity != nil {
 		name += "\x00" + c.identity.ID().Name
 	}
-	return rand.New(rand.NewPCG(xxh3.HashString(host), xxh3.HashString(name))).Perm(len(c.cfg.Routers))
+	return rand.New(rand.NewPCG(xxh3.HashString(host), xxh3.HashString(name))).Perm(n)
 }
 
 // session connects to one router and serves its stream until that ends.
-func (c *Client) session(ctx context.Context, addr string) error {
+func (c *Client) session(ctx context.Context, addr string) (err error) {
 	conn, err := grpc.NewClient("dns:///"+addr,
 		grpc.WithTransportCredentials(credentials.NewTLS(c.cfg.TLS)),
 		grpc.WithNoProxy(), // HTTPS_PROXY is for hosts outside the fleet
@@ -112,6 +116,18 @@ func (c *Client) session(ctx context.Context, addr string) error {
 	opened()
 	if err != nil {
 		return fmt.Errorf("watch: %w", err)
+	}
+	if p, ok := peer.FromContext(stream.Context()); ok && c.cfg.Guard != nil {
+		var distrusted atomic.Bool
+		release := c.cfg.Guard(p.AuthInfo.(credentials.TLSInfo).State.PeerCertificates, func() {
+			distrusted.Store(true)
+			endStream()
+		})
+		defer func() {
+			if release(); distrusted.Load() {
+				err = errors.New("its certificate is no longer trusted")
+			}
+		}()
 	}
 	runCtx := ctx
 	stopping := func() bool { return runCtx.Err() != nil }

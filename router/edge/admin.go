@@ -37,6 +37,7 @@ func (e *Edge) openMetrics() (_ io.Closer, err error) {
 	e.metrics, err = httpd.New(httpd.Config{
 		Name: "metrics", Listen: e.cfg.Metrics, TLS: id.Server(access.Accept(id.ID()), "http/1.1"), Secured: true,
 		Handler: e.facts.Callers.Count(admin.Public(e.adminConfig())), Conns: maxScrapers, Logger: e.cfg.Logger,
+		ConnState: closeRevoked(id),
 	})
 	return e.metrics, err
 }

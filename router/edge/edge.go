@@ -45,7 +45,7 @@ import (
 // Config configures an Edge.
 type Config struct {
 	Identity *identity.Source // with the role client; required
-	Routers  []string         // host:port of the routers' gRPC; required
+	Routers  []string         // host:port of the routers' gRPC; required without LearnedRouters
 	Locality string           // machines in regions of this locality come first
 	Data     string           // directory of the last-good file; empty for none
 	Apps     backend.Apps     // watched from the start; others are watched from the first question for them
@@ -133,6 +133,7 @@ func (e *Edge) openCatalog() (err error) {
 		Routers: cfg.Routers, TLS: cfg.Identity.Client(identity.HasRole(id.Fleet, identity.Router)), Fleet: id.Fleet, Client: id.Name,
 		Locality: cfg.Locality, Dir: cfg.Data, AllApps: cfg.Apps.All(), Metadata: len(cfg.Templates) > 0, Logger: cfg.Logger, Metrics: cfg.Registry,
 		Alive: alive, AliveWithin: template.AliveWithin, Unlisted: true, // until its first report
+		RouterList: cfg.LearnedRouters, Guard: cfg.Identity.Guard,
 	})
 	if err != nil {
 		return err

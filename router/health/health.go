@@ -89,6 +89,7 @@ type Collector struct {
 	edges      int                      // in the roster, also those that have left
 	globalView *globalv1.StatusResponse // of the global node that hears most others in this round
 	processes  map[key]*Process
+	seeds      []Target // Config.Seeds, as SetSeeds has changed them
 	regions    map[string]*Region
 	directory  *routerv1.StatusResponse // of the router whose list of regions counts; nil for none
 	troubles   []trouble.Trouble        // of the last round
@@ -100,7 +101,9 @@ func New(cfg Config) *Collector {
 		cfg.Now = time.Now
 	}
 	c := &Collector{cfg: cfg, processes: map[key]*Process{}, regions: map[string]*Region{}}
-	c.addSeeds()
+	for _, t := range cfg.Seeds {
+		c.addSeed(t)
+	}
 	return c
 }
 

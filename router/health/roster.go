@@ -91,14 +91,6 @@ func (c *Collector) remove(p *Process) {
 	}
 }
 
-// addSeeds adds the seeds. One without a name has its address for a name until the name is known.
-func (c *Collector) addSeeds() {
-	for _, t := range c.cfg.Seeds {
-		p := c.enter(key{t.Role, t.Region, cmp.Or(t.Name, t.Address)})
-		p.Address, p.Socket, p.Seed, p.Reached = t.Address, t.Socket, true, true
-	}
-}
-
 // nameSeed returns the process with a key. It takes the place of an unnamed seed at its address.
 func (c *Collector) nameSeed(k key, address string) *Process {
 	p := c.enter(k)

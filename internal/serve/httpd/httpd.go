@@ -49,6 +49,8 @@ type Config struct {
 	Requests int                   // limit of requests at once; zero means 20,000; further ones are answered with 503
 	Bodies   int                   // limit for request bodies in memory, in bytes; zero means 256 MiB; beyond it, reading a large body fails with ErrBodies
 	Metrics  prometheus.Registerer // nil leaves metrics unregistered
+
+	ConnState func(net.Conn, http.ConnState) // as in http.Server; may be nil
 }
 
 // Server is an open listener.
@@ -100,6 +102,7 @@ func newServer(cfg Config, lis net.Listener) *Server {
 		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: maxStreams, SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
+		ConnState:         cfg.ConnState,
 		ConnContext:       withConn,
 		MaxHeaderBytes:    maxHeader,
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
