@@ -185,7 +185,7 @@ func (n *Node) assembleLedger() (*ledger.Ledger, error) {
 	}
 	n.sweeper = ledger.NewSweeper(remover, n.log, cfg.Registry)
 	n.workerRow = &workerRow{
-		locality: cfg.Locality, gateway: n.gatewayAddress(),
+		locality: cfg.Locality, gateway: n.gatewayAddress, standby: n.isStandby(),
 		ledger: rows, failed: n.db.Failed, seed: uint64(n.jitterSeed()), log: n.log,
 	}
 	n.handovers = driver.New(driver.Config{

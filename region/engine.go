@@ -66,7 +66,7 @@ func (n *Node) openMesh() (err error) {
 		Identity: n.cfg.Identity, Fleet: n.cfg.Fleet, Cluster: n.cfg.cluster(), Generation: n.generation,
 		Node: w.Node, Boot: w.Boot, Bits: w.Bits, Locality: n.cfg.Locality,
 		Bind: n.cfg.Gossip, Advertise: n.cfg.GossipAdvertise, ProbeInterval: n.cfg.ProbeInterval,
-		Seeds: n.cfg.Seeds, PeersFile: filepath.Join(n.cfg.Data, "peers"),
+		Seeds: n.cfg.Seeds, LearnedSeeds: n.cfg.LearnedSeeds, PeersFile: filepath.Join(n.cfg.Data, "peers"),
 		Gateway: n.gatewayAddress(), Version: n.cfg.Version, Denied: n.control.DenyNode,
 		Logger: n.log, Metrics: n.cfg.Registry,
 	}

@@ -19,7 +19,8 @@
 //   - The worker's daemon: unconfirmed asks it for its list; handover tells it what to stop;
 //     massend records when it ends too much.
 //   - Other nodes: peer carries questions; member tracks who is alive; fitness decides whether
-//     this node may speak for its region; report decides what the global nodes are told.
+//     this node may speak for its region; report decides what the global nodes are told;
+//     standby decides when this node becomes a gateway.
 //   - Operators: status describes the node; clock, probe and outage find troubles; evict and
 //     reseed repair a region.
 //
@@ -79,7 +80,7 @@ var ErrRestart = reseed.ErrRestart
 
 // Node is a region node. Create it with New and call Run once.
 //
-// New sets every field, and only `stopping` and the broadcasts change afterwards. No part
+// New sets every field, and only the atomic ones and the broadcasts change afterwards. No part
 // has a pointer to the Node. A part may use the parts that are built before it. Where it
 // needs a later one, it gets a func that reads the field at each call, and it calls that
 // func only while the node runs. The exception is OtherVersions in openSchema, which New may
@@ -117,8 +118,11 @@ type Node struct {
 	massEnds    *massend.Recorder
 	outages     *outage.Monitor
 	status      *status.Service
-	reporter    *reporter.Reporter     // nil unless the node is a gateway that knows global nodes
 	checkpoints *checkpoint.Supervisor // nil without a checkpoint storage
+
+	// A standby sets these two when it takes over.
+	gateway  atomic.Bool
+	reporter atomic.Pointer[reporter.Reporter] // nil unless the node is a gateway that may know global nodes
 
 	coverageChanged     watch.Broadcast // fired when watches may have to send a new status
 	instructionsChanged watch.Broadcast // fired when the instructions for the daemon may have changed
@@ -133,6 +137,7 @@ func New(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	cfg = cfg.withDefaults()
 	n := &Node{cfg: cfg, log: cfg.Logger, started: time.Now()}
+	n.gateway.Store(cfg.Gateway)
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.close())
@@ -177,14 +182,6 @@ func New(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	return n, nil
-}
-
-// gatewayAddress returns the address that routers dial; empty if this node is no gateway.
-func (n *Node) gatewayAddress() string {
-	if !n.cfg.Gateway {
-		return ""
-	}
-	return n.grpcAddress()
 }
 
 // grpcAddress returns the address that clients dial.

@@ -23,13 +23,14 @@ import (
 // maxGateways is the number of gateways that a region reports to the global nodes.
 const maxGateways = 4
 
-// assembleReporter creates the reporter if this node is a gateway that knows global nodes.
-func (n *Node) assembleReporter() (err error) {
+// assembleReporter creates the reporter if this node is a gateway that knows global nodes, or
+// may learn some.
+func (n *Node) assembleReporter() error {
 	cfg := n.cfg
-	if !cfg.Gateway || len(cfg.Globals) == 0 {
+	if !n.gateway.Load() || len(cfg.Globals) == 0 && cfg.LearnedGlobals == nil {
 		return nil
 	}
-	n.reporter, err = reporter.New(reporter.Config{
+	r, err := reporter.New(reporter.Config{
 		Fleet: cfg.Fleet, Region: cfg.Region, Node: cfg.Node, Locality: cfg.Locality,
 		Generation: presence.Generation{Number: n.generation.Number, Bits: n.generation.Bits},
 		Boot:       func() uint64 { return n.db.Incarnation().Boot },
@@ -37,7 +38,7 @@ func (n *Node) assembleReporter() (err error) {
 			at := n.db.At(record.Node(node))
 			return at.Evicted() && boot <= at.Incarnation.Boot
 		},
-		SchemaHash: schemaHash(n.db.Tables()), Globals: cfg.Globals,
+		SchemaHash: schemaHash(n.db.Tables()), Globals: cfg.Globals, LearnedGlobals: cfg.LearnedGlobals,
 		Dial: func(addr string) (*grpc.ClientConn, error) {
 			return rpc.DialVia(cfg.Network, addr, cfg.Identity, identity.HasRole(cfg.Fleet, identity.Global))
 		},
@@ -48,6 +49,7 @@ func (n *Node) assembleReporter() (err error) {
 	if err != nil {
 		return fmt.Errorf("reporter: %w", err)
 	}
+	n.reporter.Store(r)
 	return nil
 }
 

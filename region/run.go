@@ -52,8 +52,11 @@ func (n *Node) serve(ctx context.Context) error {
 		services.Go(func() error { return runNamed(name, ctx, loop) })
 	}
 	n.servers.run(start)
-	if n.reporter != nil {
-		start("reporter", n.reporter.Run)
+	if r := n.reporter.Load(); r != nil {
+		start("reporter", r.Run)
+	}
+	if n.workerRow.standby {
+		start("standby", n.afterLoad(n.standBy))
 	}
 	start("store", n.db.Watch)
 	start("schema", n.schemaFiles.Run)

@@ -25,7 +25,7 @@ func (n *Node) assembleStatus(peers *status.Peers) error {
 			Fleet: cfg.Fleet, Region: string(cfg.Region), Node: string(cfg.Node), Locality: cfg.Locality,
 			Generation: &clusterv1.Generation{Number: n.generation.Number, Bits: n.generation.Bits},
 			Version:    cfg.Version, Protocol: uint32(release.Newest),
-			Gateway: cfg.Gateway, Grpc: n.grpcAddress(), StartedUnixMs: n.started.UnixMilli(),
+			Grpc: n.grpcAddress(), StartedUnixMs: n.started.UnixMilli(),
 		},
 		DB: n.db, Index: n.hub, Facts: n.facts, Peers: peers,
 		Describe: n.describe, Alarms: n.alarms, MassEnded: n.massEnds.Ended,
@@ -39,6 +39,7 @@ func (n *Node) assembleStatus(peers *status.Peers) error {
 // describe collects the fields of a status from the parts.
 func (n *Node) describe(ctx context.Context, out *regionv1.StatusResponse) {
 	out.Fit, out.UnfitBecause = n.fitness.IsFit(), n.fitness.UnfitReason()
+	out.Gateway = n.gateway.Load()
 	out.Members = n.members.List(ctx)
 	out.CertificateEndsUnixMs = n.cfg.Identity.NotAfter().UnixMilli()
 	out.ClockApartMs = n.clock.Offset().Milliseconds()
@@ -46,8 +47,8 @@ func (n *Node) describe(ctx context.Context, out *regionv1.StatusResponse) {
 	out.PropagationP50Ms, out.PropagationP99Ms = n.probes.Percentiles(probe.MinSamples)
 	out.Listed = n.unconfirmed.DaemonHasListed()
 	out.PutAside = n.reseeder.KeptGeneration()
-	if n.reporter != nil {
-		out.Reporter = n.reporter.Active()
+	if r := n.reporter.Load(); r != nil {
+		out.Reporter = r.Active()
 	}
 	if n.checkpoints != nil {
 		out.Checkpoints = n.checkpoints.Status().Proto()
@@ -71,7 +72,8 @@ func (n *Node) alarms(stats sqlite.Stats) trouble.Alarms {
 func (n *Node) regionAlarms() (out trouble.Alarms) {
 	region, missed := string(n.cfg.Region), n.reseeder.Missed()
 	isGateway := func(p mesh.Peer) bool { return p.Gateway != "" }
-	if len(n.cfg.Globals) > 0 && !n.cfg.Gateway && !missed && !slices.ContainsFunc(n.mesh.Peers(), isGateway) {
+	globals := n.cfg.LearnedGlobals.Or(n.cfg.Globals).Current()
+	if len(globals) > 0 && !n.gateway.Load() && !missed && !slices.ContainsFunc(n.mesh.Peers(), isGateway) {
 		out.Raise(trouble.NoGateway, trouble.Args{"region": region})
 	}
 	if n.runner.Waits() {
@@ -83,8 +85,8 @@ func (n *Node) regionAlarms() (out trouble.Alarms) {
 	if gone := n.fitness.MissingNode(); gone != "" {
 		out.Raise(trouble.RowsMissed, trouble.Args{"region": region, "worker": gone})
 	}
-	if n.reporter != nil {
-		out = append(out, n.reporter.Alarms()...)
+	if r := n.reporter.Load(); r != nil {
+		out = append(out, r.Alarms()...)
 	}
 	return out
 }

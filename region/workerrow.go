@@ -11,14 +11,15 @@ import (
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
-// workerRow writes locality and gateway address from the configuration into the row of this
-// node's worker.
+// workerRow writes the node's locality and gateway address into the row of its worker.
 type workerRow struct {
-	locality, gateway string
-	ledger            *ledger.Ledger
-	failed            func() error // returns an error if the database has failed for good
-	seed              uint64       // for the pauses between attempts
-	log               *slog.Logger
+	locality string
+	gateway  func() string // returns the address for routers; empty while the node is no gateway
+	standby  bool          // the row is the only record of a takeover, so its gateway address is never cleared
+	ledger   *ledger.Ledger
+	failed   func() error // returns an error if the database has failed for good
+	seed     uint64       // for the pauses between attempts
+	log      *slog.Logger
 }
 
 // write repeats the write until it succeeds or ctx ends. It returns an error only if the
@@ -27,7 +28,7 @@ func (r *workerRow) write(ctx context.Context) error {
 	const what = "write the worker's row"
 	pause := backoff.New(backoff.Config{Base: time.Second, Max: 30 * time.Second}, r.seed)
 	for {
-		_, err := r.ledger.SetWorker(ctx, func(w *table.Worker) { w.Locality, w.Gateway = r.locality, r.gateway })
+		_, err := r.ledger.SetWorker(ctx, r.update)
 		if err == nil || ctx.Err() != nil {
 			return nil
 		}
@@ -38,5 +39,12 @@ func (r *workerRow) write(ctx context.Context) error {
 		if backoff.Wait(ctx, pause.Next()) != nil {
 			return nil
 		}
+	}
+}
+
+func (r *workerRow) update(w *table.Worker) {
+	w.Locality = r.locality
+	if address := r.gateway(); address != "" || !r.standby {
+		w.Gateway = address
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -73,6 +74,7 @@ type Monitor struct {
 	rounds      *prometheus.CounterVec
 	roundWanted chan struct{} // capacity 1; requests a full round now
 
+	gateway    atomic.Bool
 	roundEnded watch.Broadcast // fired after each full round
 
 	// Only Run writes these. fitAt <= lastGoodAt, and both are zero until everFit.
@@ -95,7 +97,7 @@ type round struct {
 
 // New returns a monitor. Call Run to start it.
 func New(cfg Config) *Monitor {
-	return &Monitor{
+	m := &Monitor{
 		cfg: cfg,
 		fitGauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_region_fit",
@@ -108,6 +110,15 @@ func New(cfg Config) *Monitor {
 		roundWanted: make(chan struct{}, 1),
 		lastRound:   round{verdict: Verdict{Reason: "not yet caught up since its start"}},
 	}
+	m.gateway.Store(cfg.Gateway)
+	return m
+}
+
+// SetGateway makes the monitor run the frequent rounds of a gateway. Their outcome counts for a
+// shorter time, so call it soon after a round.
+func (m *Monitor) SetGateway() {
+	m.gateway.Store(true)
+	wakeup.Send(m.roundWanted)
 }
 
 // Run runs rounds until ctx ends. It repeats a failed round after firstRoundInterval.
@@ -144,7 +155,7 @@ func (m *Monitor) nextPeriod() time.Duration {
 	switch {
 	case !ever:
 		return firstRoundInterval
-	case good && !m.cfg.Gateway:
+	case good && !m.gateway.Load():
 		return 2 * m.basePeriod()
 	}
 	return m.basePeriod()
@@ -153,7 +164,7 @@ func (m *Monitor) nextPeriod() time.Duration {
 // basePeriod returns the pause between rounds once the node was fit. Nodes that are no
 // gateways pause twice as long while they are fit.
 func (m *Monitor) basePeriod() time.Duration {
-	if m.cfg.Gateway {
+	if m.gateway.Load() {
 		return gatewayRoundInterval
 	}
 	return nodeRoundInterval
@@ -181,7 +192,7 @@ func (m *Monitor) checkOnePeer(ctx context.Context) (same bool, err error) {
 	last := m.lastRound
 	m.mu.Unlock()
 	long := max(fullRoundInterval, time.Duration(last.known)*fullRoundPerPeer)
-	fullRoundDue := m.cfg.Gateway || began.Sub(last.began) >= long
+	fullRoundDue := m.gateway.Load() || began.Sub(last.began) >= long
 	if fullRoundDue || !last.verdict.Fit || !m.IsFit() || 2*m.cfg.Connected() <= last.known {
 		return false, nil
 	}

@@ -67,6 +67,7 @@ type sentRecord struct {
 
 // global is the state of one global node.
 type global struct {
+	unused              bool // no global node has this index now
 	connected, complete bool // a session is open; everything that the node holds was received
 	presence            map[fleet.App]presence.Record
 	region              *presence.Region
@@ -106,6 +107,8 @@ func (c *Core) Step(now instant.Instant, in Input) {
 		c.members.Gateways = slices.Clone(in.Gateways)
 		slices.SortFunc(c.members.Gateways, compareGateways)
 		c.members.Gateways = c.members.Gateways[:min(len(c.members.Gateways), presence.MaxGateways)]
+	case Listed:
+		c.setListed(in)
 	case Connected:
 		if g := c.global(in.Global); g != nil {
 			*g = global{connected: in.Up, avoidUntil: g.avoidUntil}
@@ -169,6 +172,18 @@ func (c *Core) global(i int) *global {
 		return nil
 	}
 	return &c.globals[i]
+}
+
+// setListed adds or removes a global node. Its refusals go with it.
+func (c *Core) setListed(in Listed) {
+	for len(c.globals) <= in.Global {
+		c.globals = append(c.globals, global{unused: true})
+	}
+	c.globals[in.Global] = global{unused: !in.In}
+	c.refusals = slices.DeleteFunc(c.refusals, func(i int) bool { return i == in.Global })
+	if c.refusal.Code == BadNode && c.refusal.Global == in.Global {
+		c.refusal = Refused{}
+	}
 }
 
 // restartHolds restarts the hold time of every change. It is called when the node

@@ -5,8 +5,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
-// Input is an event that Core.Step processes. Fields named Global are indexes into the
-// configured list of global nodes.
+// Input is an event that Core.Step processes. Fields named Global are indexes that the
+// caller gives to the global nodes.
 type Input interface{ input() }
 
 // Count is the number of current claims of an app.
@@ -27,6 +27,13 @@ type Members struct {
 	Gateways   []presence.Gateway
 	Locality   string
 	SchemaHash uint64
+}
+
+// Listed tells that a global node was added to those in use, or removed after its last session.
+// The index of a removed one may be used again.
+type Listed struct {
+	Global int
+	In     bool
 }
 
 // Connected tells that a session with a global node has begun or ended. After it has
@@ -85,6 +92,7 @@ type Refused struct {
 
 func (Counts) input()     {}
 func (Members) input()    {}
+func (Listed) input()     {}
 func (Connected) input()  {}
 func (GlobalRows) input() {}
 func (Token) input()      {}

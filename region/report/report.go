@@ -63,5 +63,5 @@ type Config struct {
 	Node       fleet.Worker
 	Boot       uint64
 	Generation presence.Generation
-	Globals    int // number of configured global nodes
+	Globals    int // number of global nodes at the start; Listed adds and removes some
 }

@@ -173,7 +173,13 @@ func (c *Core) avoidGlobal(now instant.Instant, in Refused) {
 		c.refusals = append(c.refusals, in.Global)
 	}
 	c.refusal = in
-	if len(c.refusals) >= min(2, len(c.globals)) {
+	inUse := 0
+	for i := range c.globals {
+		if !c.globals[i].unused {
+			inUse++
+		}
+	}
+	if len(c.refusals) >= min(2, inUse) {
 		c.refusals, c.pausedUntil = nil, now.Mono+PauseFor<<min(c.pauses, 4)
 		c.pauses++
 	}

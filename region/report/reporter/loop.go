@@ -2,6 +2,7 @@ package reporter
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/region/report"
@@ -16,9 +17,10 @@ const (
 
 // loop owns the core. All fields belong to the goroutine of Reporter.loop.
 type loop struct {
-	r     *Reporter
-	core  *report.Core
-	links []link // indexed like Config.Globals
+	r        *Reporter
+	core     *report.Core
+	slots    []slot         // indexed like the global nodes of the core
+	sessions sync.WaitGroup // the goroutines of the slots
 
 	changed  <-chan struct{} // closed when counts change; nil while a read is scheduled
 	reread   *time.Timer
@@ -38,14 +40,17 @@ type event struct {
 	global int
 	began  *link
 	ended  bool
+	left   bool // its address has left the list, and no further session follows
 	in     report.Input
 }
 
 func (r *Reporter) loop(ctx context.Context) error {
-	l := &loop{r: r, links: make([]link, len(r.cfg.Globals)), core: report.New(report.Config{
+	l := &loop{r: r, core: report.New(report.Config{
 		Fleet: r.cfg.Fleet, Region: r.cfg.Region, Node: r.cfg.Node, Boot: r.cfg.Boot(),
-		Generation: r.cfg.Generation, Globals: len(r.cfg.Globals),
+		Generation: r.cfg.Generation,
 	})}
+	defer l.sessions.Wait()
+	l.addGlobals(ctx)
 	l.reread = time.NewTimer(0) // fires at once for the first read
 	defer l.reread.Stop()
 	ticker := time.NewTicker(tick)
@@ -67,6 +72,7 @@ func (r *Reporter) loop(ctx context.Context) error {
 			l.readMembers()
 			l.readCounts()
 		case <-ticker.C:
+			l.addGlobals(ctx) // not at each change of the list, which may be far more frequent
 			l.readMembers()
 			l.core.Tick(r.now())
 		}
@@ -78,11 +84,13 @@ func (r *Reporter) loop(ctx context.Context) error {
 func (l *loop) event(e event) {
 	switch {
 	case e.began != nil:
-		l.links[e.global] = *e.began
+		l.slots[e.global].link = *e.began
 		l.core.Step(l.r.now(), report.Connected{Global: e.global, Up: true})
 		l.r.metrics.sessions.Inc()
+	case e.left:
+		l.removeGlobal(e.global)
 	case e.ended:
-		l.links[e.global] = link{}
+		l.slots[e.global].link = link{}
 		l.core.Step(l.r.now(), report.Connected{Global: e.global})
 		l.r.metrics.sessions.Dec()
 	default:
@@ -130,21 +138,21 @@ func (l *loop) confirm(asked []token) {
 func (l *loop) flush() {
 	frozen := l.r.cfg.Freeze()
 	for _, m := range l.core.Ready() {
-		if frozen || l.links[m.Global].out == nil {
+		if frozen || l.slots[m.Global].link.out == nil {
 			continue
 		}
 		select {
-		case l.links[m.Global].out <- m:
+		case l.slots[m.Global].link.out <- m:
 			l.r.metrics.count(m)
 		default:
 			l.r.metrics.dropped.Inc()
-			l.links[m.Global].end()
+			l.slots[m.Global].link.end()
 		}
 	}
 	if frozen {
-		for _, link := range l.links {
-			if link.end != nil {
-				link.end()
+		for _, s := range l.slots {
+			if s.link.end != nil {
+				s.link.end()
 			}
 		}
 	}

@@ -1,5 +1,5 @@
 // Package reporter connects a report.Core with the region and with the global nodes. It
-// reads the region through a View and keeps a Report stream to every configured global
+// reads the region through a View and keeps a Report stream to every known global
 // node. Records are sent to one of them, the ingress. Every global node sends its own
 // tokens and receives its own confirmations, so global nodes need not replicate
 // confirmations.
@@ -28,6 +28,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	"github.com/firebreak-dev/firebreak/region/report"
 )
@@ -61,7 +62,7 @@ type Config struct {
 	Generation presence.Generation
 	Boot       func() uint64 // the current boot of this node, which rises when it returns from an eviction; nil means zero
 	SchemaHash uint64
-	Globals    []string                                    // host:port of each global node's gRPC; required
+	Globals    []string                                    // host:port of each global node's gRPC; required without LearnedGlobals
 	Dial       func(addr string) (*grpc.ClientConn, error) // required
 	View       View                                        // required
 	Alone      func() bool                                 // value of report.Members.Alone; nil means never
@@ -72,6 +73,9 @@ type Config struct {
 	Progress   func()                                      // called regularly while the loop makes progress, for the watchdog; may be nil
 	Logger     *slog.Logger                                // nil discards
 	Metrics    prometheus.Registerer                       // nil leaves metrics unregistered
+
+	// LearnedGlobals may change while the reporter runs. It replaces Globals, unless it is nil.
+	LearnedGlobals network.Addresses
 }
 
 func (c Config) validate() error {
@@ -83,7 +87,7 @@ func (c Config) validate() error {
 	if c.Generation.Number == 0 {
 		errs = append(errs, errors.New("generation is missing"))
 	}
-	if len(c.Globals) == 0 {
+	if len(c.Globals) == 0 && c.LearnedGlobals == nil {
 		errs = append(errs, errors.New("no global nodes"))
 	}
 	if c.Dial == nil || c.View == nil {
@@ -93,6 +97,7 @@ func (c Config) validate() error {
 }
 
 func (c Config) withDefaults() Config {
+	c.LearnedGlobals = c.LearnedGlobals.Or(c.Globals)
 	if c.Alone == nil {
 		c.Alone = func() bool { return false }
 	}
@@ -134,9 +139,9 @@ type Reporter struct {
 	refusal  atomic.Pointer[report.Refused]
 	braked   atomic.Int64 // withdrawals that the brake of the global nodes holds back
 
-	// Written by the sessions: why global nodes refuse sessions; nil if one has
-	// begun.
-	sessionRefusal atomic.Pointer[status.Status]
+	// Written by the sessions.
+	admitted       atomic.Int64                  // open sessions in which the global node has sent a message
+	sessionRefusal atomic.Pointer[status.Status] // why global nodes refuse sessions; nil once one is admitted
 
 	mu     sync.Mutex // guards tokens
 	tokens []token
@@ -194,9 +199,6 @@ func (r *Reporter) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return r.loop(ctx) })
 	group.Go(func() error { return r.answerTokens(ctx) })
-	for i := range r.cfg.Globals {
-		group.Go(func() error { return r.keepSession(ctx, i) })
-	}
 	return group.Wait()
 }
 

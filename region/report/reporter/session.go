@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -27,32 +28,40 @@ const outQueue = 16
 // without a long pause.
 const stableAfter = 10 * time.Second
 
-// keepSession keeps a session open with one global node and reconnects when it ends.
-func (r *Reporter) keepSession(ctx context.Context, global int) error {
+// keepSession keeps a session open with one global node and reconnects when it ends. It
+// returns when ctx ends, or when the address is no longer in the list.
+func (r *Reporter) keepSession(ctx context.Context, global int, address string) {
 	retry := backoff.New(backoff.Config{Base: 200 * time.Millisecond, Max: 5 * time.Second}, uint64(r.cfg.Seed)+uint64(global))
-	for {
+	var refusal *status.Status // the last one that this global node gave
+	defer func() { r.sessionRefusal.CompareAndSwap(refusal, nil) }()
+	for slices.Contains(r.cfg.LearnedGlobals.Current(), address) {
 		if !r.cfg.Freeze() {
 			begin := time.Now()
-			err := r.session(ctx, global)
-			if s := status.Convert(err); s.Code() == codes.FailedPrecondition || s.Code() == codes.PermissionDenied {
-				r.sessionRefusal.Store(s)
+			err := r.session(ctx, global, address)
+			if isRefusal(err) && r.admitted.Load() == 0 { // a new global node may not know the region yet
+				refusal = status.Convert(err)
+				r.sessionRefusal.Store(refusal)
 			}
 			if ctx.Err() == nil {
-				r.cfg.Logger.Debug("session with global ended", "peer", r.cfg.Globals[global], "err", err)
+				r.cfg.Logger.Debug("session with global ended", "peer", address, "err", err)
 			}
 			if time.Since(begin) > stableAfter {
 				retry.Reset()
 			}
 		}
 		if backoff.Wait(ctx, retry.Next()) != nil {
-			return nil
+			return
 		}
 	}
 }
 
+func isRefusal(err error) bool {
+	return status.Code(err) == codes.FailedPrecondition || status.Code(err) == codes.PermissionDenied
+}
+
 // session runs one session until it ends.
-func (r *Reporter) session(ctx context.Context, global int) error {
-	conn, err := r.cfg.Dial(r.cfg.Globals[global])
+func (r *Reporter) session(ctx context.Context, global int, address string) error {
+	conn, err := r.cfg.Dial(address)
 	if err != nil {
 		return fmt.Errorf("dial: %w", err)
 	}
@@ -114,13 +123,17 @@ func (r *Reporter) send(ctx context.Context, stream globalv1.ReportService_Repor
 }
 
 func (r *Reporter) receive(ctx context.Context, stream globalv1.ReportService_ReportClient, global int, evicted chan<- *globalv1.ReportRequest) error {
-	for {
+	for first := true; ; first = false {
 		m, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err != nil {
 			return err
+		}
+		if first {
+			r.admitted.Add(1)
+			defer r.admitted.Add(-1)
 		}
 		r.sessionRefusal.Store(nil)
 		if t := m.GetToken(); t != nil {
