@@ -24,13 +24,14 @@ type Config struct {
 	Data     string           // directory of this node, with one database per lane and the list of known peers; created if missing
 	Identity *identity.Source // certificate with role global; required
 
-	Gossip          string        // UDP host:port to bind; port 0 for any
-	GossipAdvertise string        // host:port that peers dial; empty means the bound address
-	ProbeInterval   time.Duration // time between two SWIM probes; see quic.Config
-	Seeds           []string      // UDP host:port of other global nodes; without any, this node starts alone
-	GRPC            string        // TCP host:port to bind
-	GRPCAdvertise   string        // host:port that clients dial; empty means the bound address
-	Admin           string        // host:port of the admin listener; empty for none
+	Gossip          string            // UDP host:port to bind; port 0 for any
+	GossipAdvertise string            // host:port that peers dial; empty means the bound address
+	ProbeInterval   time.Duration     // time between two SWIM probes; see quic.Config
+	Seeds           []string          // UDP host:port of other global nodes; without any, this node starts alone
+	LearnedSeeds    network.Addresses // the seeds to keep trying, if they may change; nil means Seeds
+	GRPC            string            // TCP host:port to bind
+	GRPCAdvertise   string            // host:port that clients dial; empty means the bound address
+	Admin           string            // host:port of the admin listener; empty for none
 
 	CheckpointDir   string   // address of the storage for copies of the list of regions; empty makes no copies
 	CheckpointChild []string // command that writes one copy, run as a child process
@@ -46,6 +47,8 @@ type Config struct {
 	Registry     *prometheus.Registry // nil means a new registry
 	Version      string
 	SupportFiles func() []admin.DebugFile // configuration and log files for a support bundle; nil for none
+
+	IssuerClock func() time.Time // for tests of a wrong clock; nil means time.Now
 }
 
 func (c Config) validate() error {

@@ -7,7 +7,7 @@
 // no other region. The list of regions is a lane too. Its name is empty, its file is
 // global.db, and only operators write it. When the list first names a region, its lane
 // is opened. Frames for a lane that is not open are dropped; once it is open, it
-// synchronizes with the peers.
+// synchronizes with the peers. One more lane has the rows of package issuer.
 //
 // Confirmations are kept in memory only. They arrive again within seconds after a
 // restart.
@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/global/directory"
+	"github.com/firebreak-dev/firebreak/global/issuer"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
@@ -44,10 +45,12 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/door"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
 // loopTimeout is how long the loop of a lane may make no progress before the watchdog
@@ -67,6 +70,7 @@ type Node struct {
 	lanes        *lanes
 	peers        *peers
 	serving      *servingGate
+	issuer       *issuer.Issuer
 	facts        *facts.Monitor
 	actions      *action.Journal
 	mesh         *quic.Mesh
@@ -130,9 +134,10 @@ func (n *Node) open(ctx context.Context) (err error) {
 	n.mesh, err = quic.Listen(quic.Config{
 		Identity: cfg.Identity, Fleet: cfg.Fleet, Cluster: "global", Node: record.Node(cfg.Node),
 		Boot: w.Boot, Bits: w.Bits, Locality: cfg.Locality, Bind: cfg.Gossip, Advertise: cfg.GossipAdvertise,
-		ProbeInterval: cfg.ProbeInterval, Conn: conn, Seeds: cfg.Seeds, PeersFile: filepath.Join(cfg.Data, "peers"),
-		Gateway: cmp.Or(cfg.GRPCAdvertise, n.grpcListener.Addr().String()),
-		Version: cfg.Version, Denied: n.control.DenyNode, Logger: cfg.Logger, Metrics: cfg.Registry,
+		ProbeInterval: cfg.ProbeInterval, Conn: conn, Seeds: cfg.Seeds, LearnedSeeds: cfg.LearnedSeeds,
+		PeersFile: filepath.Join(cfg.Data, "peers"),
+		Gateway:   cmp.Or(cfg.GRPCAdvertise, n.grpcListener.Addr().String()),
+		Version:   cfg.Version, Denied: n.control.DenyNode, Logger: cfg.Logger, Metrics: cfg.Registry,
 	})
 	if err != nil {
 		_ = conn.Close() // closes it a second time, unless the mesh refused its configuration
@@ -156,6 +161,9 @@ func (n *Node) open(ctx context.Context) (err error) {
 	n.serving = &servingGate{
 		seeded: len(cfg.Seeds) > 0, lanes: n.lanes, members: n.mesh.Peers, disk: n.facts.Disk,
 		gauge: n.metrics.serving, log: cfg.Logger,
+	}
+	if err := n.openIssuer(ctx); err != nil {
+		return err
 	}
 	if err := cfg.Registry.Register(n.alarmsGauge()); err != nil {
 		return fmt.Errorf("metrics: %w", err)
@@ -188,6 +196,9 @@ func (n *Node) openCheckpoints(db *sqlite.DB) error {
 }
 
 func (n *Node) dbPath(laneName string) string {
+	if laneName == issuerLane {
+		return filepath.Join(n.cfg.Data, issuerLane, "issuer.db")
+	}
 	return filepath.Join(n.cfg.Data, cmp.Or(laneName, "global")+".db")
 }
 
@@ -269,6 +280,8 @@ func (n *Node) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return n.mesh.Run(ctx, &laneRouter{n.lanes, n.peers, &n.facts.Peers, n.metrics}) })
 	group.Go(func() error { return n.list.run(ctx) })
+	group.Go(func() error { return n.lanes.issuer.run(ctx) })
+	group.Go(func() error { return n.issuer.Run(ctx) })
 	group.Go(func() error { return n.runLanes(ctx) })
 	group.Go(func() error { return n.serving.run(ctx) })
 	group.Go(func() error { return n.facts.Run(ctx) })
@@ -327,7 +340,7 @@ func (n *Node) runLanes(ctx context.Context) error {
 func (n *Node) server() *rpc.Server {
 	srv := rpc.NewServer(rpc.ServerConfig{
 		Identity: n.cfg.Identity, Fleet: n.cfg.Fleet, Callers: &n.facts.Callers, Succeeded: n.actions.Record,
-		Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
+		Door: door.NewServer(n.issuer.Join, n.cfg.Registry), Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
 		HTTP: admin.Public(admin.Config{Ready: n.serving.check, Alarms: n.facts.Alarms, Registry: n.cfg.Registry}),
 	})
 	globalv1.RegisterReportServiceServer(srv, &reportService{
@@ -337,9 +350,8 @@ func (n *Node) server() *rpc.Server {
 		fleet: n.cfg.Fleet, self: string(n.cfg.Node), lanes: n.lanes, followers: &n.followers,
 		checkServing: n.serving.check, frozen: n.control.FreezeEgress, now: n.now, status: n.status, metrics: n.metrics,
 	})
-	globalv1.RegisterOperatorServiceServer(srv, &operatorService{
-		lanes: n.lanes, checkServing: n.serving.check, now: n.now,
-	})
+	globalv1.RegisterOperatorServiceServer(srv, n.operator())
+	issuerv1.RegisterIssuerServiceServer(srv, n.issuer)
 	evictions := evictor{
 		self: record.Node(n.cfg.Node), lanes: n.lanes, members: n.mesh.Peers,
 		responds: func(ctx context.Context, p mesh.Peer) bool {
@@ -354,14 +366,19 @@ func (n *Node) server() *rpc.Server {
 	return srv
 }
 
-// adminLanes returns the databases of all lanes for the admin service, including the
-// list of regions.
+func (n *Node) operator() *operatorService {
+	return &operatorService{lanes: n.lanes, checkServing: n.serving.check, now: n.now}
+}
+
+// adminLanes returns the databases of the regions and of their list for the admin service.
 func (n *Node) adminLanes() []admin.Lane {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var out []admin.Lane
 	for _, db := range n.stores {
-		out = append(out, admin.Lane{Name: db.Lane(), Records: db})
+		if db.Lane() != issuerLane {
+			out = append(out, admin.Lane{Name: db.Lane(), Records: db})
+		}
 	}
 	return out
 }

@@ -29,8 +29,11 @@ type laneRouter struct {
 var _ mesh.Handler = (*laneRouter)(nil)
 
 func (s *laneRouter) laneStore(lane string) *laneStore {
-	if lane == "" {
+	switch lane {
+	case "":
 		return s.lanes.list
+	case issuerLane:
+		return s.lanes.issuer
 	}
 	if l := s.lanes.get(fleet.Region(lane)); l != nil && l.failure() == nil {
 		return l.laneStore

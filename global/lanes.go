@@ -25,6 +25,7 @@ type lanes struct {
 	open          func(fleet.Region) (*lane, error) // returns a failed lane and the error if the lane cannot be opened
 	opened        wakeSignal                        // signalled when a lane must be run
 	list          *laneStore
+	issuer        *laneStore
 	unlisted      unlistedRegions // regions that report here without being in the list
 	adoptsRegions atomic.Bool     // the list was empty at the start: regions that report are added to it
 

@@ -18,7 +18,7 @@ import (
 )
 
 // laneStore has the database of one lane and its replication. The lane is a region's,
-// or the list of regions.
+// the issuer's, or the list of regions.
 type laneStore struct {
 	// Set when it is opened, then constant.
 	lane    string // name of the region; empty for the list of regions
@@ -29,6 +29,7 @@ type laneStore struct {
 	tables  map[string]schema.Table
 	onRow   func(table string, row store.Row, rank record.Rank) error // called for each row that was loaded or has changed
 	onBatch func()                                                    // called after each batch of rows
+	speaks  func(mesh.Peer) bool                                      // reports whether a peer has this lane; nil means that all have
 	log     *slog.Logger
 
 	once   sync.Once
@@ -50,7 +51,7 @@ func (l *laneStore) run(ctx context.Context) error {
 		defer l.loop.Rest() // the watchdog must not expect progress after the end
 		return l.runner.Run(ctx)
 	})
-	group.Go(func() error { return l.peers.follow(ctx, l.runner) })
+	group.Go(func() error { return l.peers.follow(ctx, l.runner, l.speaks) })
 	if db, ok := l.store.(interface{ Watch(context.Context) error }); ok {
 		group.Go(func() error { return db.Watch(ctx) })
 	}
@@ -192,15 +193,16 @@ func (p *peers) all() (map[record.Node]peerState, <-chan struct{}) {
 	return out, p.changed
 }
 
-// follow calls r.PeerChanged for every known peer, and again whenever a peer changes.
-func (p *peers) follow(ctx context.Context, r *runner.Runner) error {
+// follow calls r.PeerChanged for every known peer, and again whenever a peer changes. A peer
+// counts as connected only if speaks is nil or reports true.
+func (p *peers) follow(ctx context.Context, r *runner.Runner, speaks func(mesh.Peer) bool) error {
 	told := map[record.Node]peerState{}
 	for {
 		now, changed := p.all()
 		for n, s := range now {
 			if told[n] != s {
 				told[n] = s
-				r.PeerChanged(s.peer, s.connected)
+				r.PeerChanged(s.peer, s.connected && (speaks == nil || speaks(s.peer)))
 			}
 		}
 		select {

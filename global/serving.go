@@ -159,6 +159,9 @@ func (g *servingGate) catchUp(ctx context.Context, late bool) error {
 	if err := g.listApplied(ctx); err != nil {
 		return err
 	}
+	if err := g.issuerCaughtUp(ctx); err != nil {
+		return err
+	}
 	for _, l := range g.lanes.sorted() {
 		if l.failure() != nil {
 			continue // it raises an alarm; the other lanes are served
@@ -171,6 +174,21 @@ func (g *servingGate) catchUp(ctx context.Context, late bool) error {
 		}
 	}
 	return nil
+}
+
+// issuerCaughtUp waits until the issuer has applied what its live peers had.
+func (g *servingGate) issuerCaughtUp(ctx context.Context) error {
+	var peers []record.Node
+	for _, p := range g.members() {
+		if p.IsAlive() && hasIssuer(p) {
+			peers = append(peers, p.Node)
+		}
+	}
+	if err := g.lanes.issuer.waitCaughtUp(ctx, peers); err != nil {
+		return err
+	}
+	_, err := g.lanes.issuer.load(ctx) // its feed may lag
+	return err
 }
 
 // listApplied returns an error unless every region in the stored list has a lane.

@@ -58,11 +58,12 @@ func openRegion(ctx context.Context, f *config.Region, s process) (role, error) 
 	return region.New(ctx, region.Config{
 		Fleet: f.Fleet, Region: fleet.Region(f.Region), Node: s.worker(), Locality: f.Locality,
 		Generation: quic.Generation{Number: g.Number, Bits: g.Bits},
-		Data:       f.Data, Identity: s.identity, Seeds: f.Gossip.Seeds,
+		Data:       f.Data, Identity: s.identity, Seeds: s.seeds(f.Gossip), LearnedSeeds: s.learned().seeds,
 		Gossip: f.Gossip.Listen, GossipAdvertise: f.Gossip.Advertise, ProbeInterval: probe,
 		GRPC: f.GRPC.Listen, GRPCAdvertise: f.GRPC.Advertise, Socket: f.Socket, Admin: f.Admin,
 		HTTP: f.HTTP.Listen, HTTPS: f.HTTP.TLS, HTTPToken: s.token, HTTPEndpoint: f.HTTP.Endpoint,
-		Gateway: f.IsGateway(s.identity.ID()), Globals: f.Globals,
+		Gateway: f.IsGateway(s.identity.ID()), Standby: s.agent != nil && f.Gateway == nil,
+		Globals: f.Globals, LearnedGlobals: s.learned().globals,
 		CheckpointDir: f.Checkpoint.Dir, CheckpointChild: append([]string{self}, checkpointcmd.ChildCommand()...), CheckpointDrill: append([]string{self}, checkpointcmd.DrillCommand()...),
 		Restore:    backup.RestoreForReseed,
 		Durability: durability(f.Durability), Control: f.Control, Schema: f.Schema, Trip: trip, Now: s.now,
@@ -81,7 +82,8 @@ func openGlobal(ctx context.Context, f *config.Global, s process) (role, error) 
 	}
 	return global.New(ctx, global.Config{
 		Fleet: f.Fleet, Node: s.worker(), Locality: f.Locality, Data: f.Data, Identity: s.identity,
-		Gossip: f.Gossip.Listen, GossipAdvertise: f.Gossip.Advertise, ProbeInterval: probe, Seeds: f.Gossip.Seeds,
+		Gossip: f.Gossip.Listen, GossipAdvertise: f.Gossip.Advertise, ProbeInterval: probe,
+		Seeds: s.seeds(f.Gossip), LearnedSeeds: s.learned().seeds,
 		GRPC: f.GRPC.Listen, GRPCAdvertise: f.GRPC.Advertise, Admin: f.Admin,
 		CheckpointDir: f.Checkpoint.Dir, CheckpointChild: append([]string{self}, checkpointcmd.ChildCommand()...), CheckpointDrill: append([]string{self}, checkpointcmd.DrillCommand()...),
 		Control: f.Control, Durability: durability(f.Durability), BrakeObserve: f.Brake == "observe",
@@ -94,7 +96,7 @@ func openRouter(ctx context.Context, f *config.Router, s process) (role, error) 
 		Fleet: f.Fleet, Node: s.worker(), Locality: f.Locality, Data: f.Data, Identity: s.identity,
 		GRPC: f.GRPC.Listen, GRPCAdvertise: f.GRPC.Advertise, Admin: f.Admin,
 		HTTP: f.HTTP.Listen, HTTPS: f.HTTP.TLS, HTTPToken: s.token,
-		Globals: f.Globals, Routers: f.Routers, Control: f.Control, NoCanary: f.NoCanary,
+		Globals: f.Globals, LearnedGlobals: s.learned().globals, Routers: f.Routers, Control: f.Control, NoCanary: f.NoCanary,
 		Logger: s.log, Registry: s.registry, Version: s.version, Network: s.network, Report: s.supportFiles(f),
 	})
 }
@@ -106,7 +108,8 @@ func openEdge(f *config.Edge, s process) (role, error) {
 	}
 	dns, _ := netip.ParseAddrPort(f.DNS.Listen) // the zero value if the key is empty
 	return edge.New(edge.Config{
-		Identity: s.identity, Routers: f.Routers, Locality: f.Locality, Data: f.Data, Apps: f.Apps, Partial: f.Partial, ShortLived: f.ShortLived,
+		Identity: s.identity, Routers: f.Routers, LearnedRouters: s.learned().routers,
+		Locality: f.Locality, Data: f.Data, Apps: f.Apps, Partial: f.Partial, ShortLived: f.ShortLived,
 		Templates: templates, Socket: f.Socket, Admin: f.Admin,
 		Metrics: f.Metrics.Listen, MetricsAdvertise: f.Metrics.Advertise,
 		XDS: f.XDS.Listen, XDSLimits: xds.Limits{Connections: uint32(f.XDS.MaxConnections), Requests: uint32(f.XDS.MaxRequests)},

@@ -26,6 +26,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/mount"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/region"
 )
 
@@ -103,7 +104,8 @@ type role interface {
 type process struct {
 	config.Common
 	identity *identity.Source
-	token    string // token of the HTTP API; empty for none
+	agent    *member.Agent // nil unless the process has joined with a token
+	token    string        // token of the HTTP API; empty for none
 	log      *slog.Logger
 	recent   *recentLog // keeps the latest log
 	registry *prometheus.Registry
@@ -165,6 +167,7 @@ func run(ctx context.Context, f config.File, o options) error {
 	if err != nil {
 		return err
 	}
+	s.agent = openAgent(f, s)
 	var n role
 	withLongStart(s.log, func() { n, err = open(ctx, f, s) })
 	if errors.Is(err, sqlite.ErrForeign) {
@@ -184,6 +187,9 @@ func run(ctx context.Context, f config.File, o options) error {
 func serve(ctx context.Context, n role, s process, follow, answer func(context.Context) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.Run(ctx) })
+	if s.agent != nil {
+		g.Go(func() error { return s.agent.Run(ctx) })
+	}
 	g.Go(func() error { return heartbeat(ctx, s.log) })
 	g.Go(func() error { cpus.Fit(ctx); return nil })
 	g.Go(func() error { return follow(ctx) })

@@ -17,7 +17,8 @@ type Protocol uint32
 // raises Oldest only up to the Newest of the release before it.
 const (
 	Oldest Protocol = 2 // of release b727739
-	Newest Protocol = 3 // since release 72471ec
+	Issuer Protocol = 4 // adds the issuer; release 72471ec speaks 3
+	Newest          = Issuer
 )
 
 // Of returns the protocol of a process from the number in its status. A process of protocol
@@ -70,6 +71,7 @@ var features = []struct {
 	{3, "global", "the key gossip.probe_interval, and the refusal to remove a region that reported within a day"},
 	{3, "router", "canaries for every proxy, edges that watch all apps, the keys routers and no_canary"},
 	{3, "", "stale lookups while half of a region's nodes are silent"},
+	{4, "", "the commands join, leave, revoke and authority"},
 }
 
 // Wait is something that does not work everywhere until some processes are upgraded.

@@ -30,7 +30,7 @@ type renewal struct {
 }
 
 // SetRenewal records for Facts when the certificate is due for renewal, and why the last attempt
-// failed. failure is empty if it did not.
+// failed. due is zero if the process does not renew it; failure is empty if none failed.
 func (s *Source) SetRenewal(due time.Time, failure string) { s.renewal.Store(&renewal{due, failure}) }
 
 // Facts describes the certificate in use. address is the host:port where
@@ -57,7 +57,7 @@ func (s *Source) Facts(address string) *clusterv1.Certificate {
 	if isIssued(m.leaf) && len(m.chain) > 1 {
 		out.IssuingKey = Fingerprint(m.chain[1])
 	}
-	if r := s.renewal.Load(); r != nil {
+	if r := s.renewal.Load(); r != nil && !r.due.IsZero() {
 		out.RenewsUnixMs, out.RenewError = r.due.UnixMilli(), text(r.failure)
 	}
 	if bad := s.unusable.Load(); bad != nil {

@@ -51,6 +51,7 @@ func makeRules() []Rule {
 		region = "firebreak.region.v1.RegionService"
 		global = "firebreak.global.v1."
 		router = "firebreak.router.v1.RouterService"
+		issuer = "firebreak.issuer.v1.IssuerService"
 		admin  = "firebreak.admin.v1.AdminService"
 	)
 	const write = "writes in the name of the node's worker"
@@ -60,6 +61,7 @@ func makeRules() []Rule {
 	directory := []identity.Role{identity.Router, identity.Operator, identity.Client}
 	forgetters := []identity.Role{identity.Global, identity.Router, identity.Operator, identity.Client}
 	evictors := []identity.Role{identity.Node, identity.Gateway, identity.Global, identity.Operator, Local}
+	processes := []identity.Role{identity.Node, identity.Gateway, identity.Global, identity.Router, identity.Client}
 	everyone := []identity.Role{identity.Node, identity.Gateway, identity.Global, identity.Router, identity.Operator, identity.Client, Local}
 	return []Rule{
 		{region, "Publish", writers, write},
@@ -81,6 +83,10 @@ func makeRules() []Rule {
 		{global + "ReportService", "", []identity.Role{identity.Node, identity.Gateway}, "a gateway reports for its own region"},
 		{global + "DirectoryService", "", directory, "the directory"},
 		{global + "OperatorService", "", []identity.Role{identity.Operator}, "the list of regions"},
+		{issuer, "Renew", processes, "a process renews its own certificate"},
+		{issuer, "Follow", processes, "addresses, authorities, and the revocations that concern the caller"},
+		{issuer, "Revoke", append([]identity.Role{identity.Operator}, processes...), "a process may revoke only itself"},
+		{issuer, "", []identity.Role{identity.Operator}, "tokens, members and the issuing key"},
 		{router, "ReleaseHold", []identity.Role{identity.Operator}, "sends a row to all proxies that two did not survive"},
 		{router, "DenyHold", []identity.Role{identity.Operator}, "keeps a row from all proxies"},
 		{router, "Forget", forgetters, "ends the trouble of a process that is gone; all but an operator may name only themselves"},
@@ -98,7 +104,7 @@ func makeRules() []Rule {
 func Listeners() []Listener {
 	return []Listener{
 		{"region", []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}, true},                   // regions are apart
-		{"global", []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}, false},                  // gateways report
+		{"global", []identity.Role{identity.Node, identity.Gateway, identity.Global, identity.Router, identity.Operator, identity.Client}, false}, // gateways report
 		{"router", []identity.Role{identity.Node, identity.Gateway, identity.Global, identity.Router, identity.Operator, identity.Client}, false}, // any edge may ask
 		{"edge", []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}, false},                    // only its metrics
 		{"socket", []identity.Role{Local}, false}, // by the mode of the socket's file

@@ -173,7 +173,7 @@ func TestHandshakeLetsInOnlyWhoHasBusinessThere(t *testing.T) {
 		{identity.ID{Fleet: fleet, Role: identity.Node, Region: "ams", Name: "c"}, []string{"global", "router", "edge"}},
 		{identity.ID{Fleet: fleet, Role: identity.Gateway, Region: "iad", Name: "c"}, []string{"region", "global", "router", "edge"}},
 		{identity.ID{Fleet: fleet, Role: identity.Gateway, Region: "ams", Name: "c"}, []string{"global", "router", "edge"}},
-		{identity.ID{Fleet: fleet, Role: identity.Global, Name: "c"}, []string{"router"}},
+		{identity.ID{Fleet: fleet, Role: identity.Global, Name: "c"}, []string{"global", "router"}},
 		{identity.ID{Fleet: fleet, Role: identity.Router, Name: "c"}, []string{"region", "global", "router", "edge"}},
 		{identity.ID{Fleet: fleet, Role: identity.Operator, Name: "c"}, []string{"region", "global", "router", "edge"}},
 		{identity.ID{Fleet: fleet, Role: identity.Client, Name: "c"}, []string{"region", "global", "router", "edge"}},

@@ -198,7 +198,7 @@ func TestHellosThatDoNotAgreeAreRefusedByCode(t *testing.T) {
 		{"generation", hello(func(h *clusterv1.Hello) { h.Generation.Number = 2 }), closeGeneration, "2-0000000000000007"},
 		{"no generation", hello(func(h *clusterv1.Hello) { h.Generation = nil }), closeGeneration, "0-0000000000000000"},
 		{"protocol", hello(func(h *clusterv1.Hello) { h.ProtocolMin, h.ProtocolMax = 1, 1 }), closeProtocol, "protocol 1 to 1"},
-		{"later protocol", hello(func(h *clusterv1.Hello) { h.ProtocolMin, h.ProtocolMax = protocolMax+1, protocolMax+1 }), closeProtocol, "protocol 4 to 4"},
+		{"later protocol", hello(func(h *clusterv1.Hello) { h.ProtocolMin, h.ProtocolMax = protocolMax+1, protocolMax+1 }), closeProtocol, fmt.Sprintf("protocol %d to %[1]d", protocolMax+1)},
 		{"name", hello(func(h *clusterv1.Hello) { h.Node = "w2" }), closeName, "w2"},
 		{"boot", hello(func(h *clusterv1.Hello) { h.Boot = 0 }), closeMalformed, "boot is zero"},
 		{"address", hello(func(h *clusterv1.Hello) { h.Address = "host:1" }), closeMalformed, "no IP literal"},

@@ -1,0 +1,61 @@
+package run
+
+import (
+	"cmp"
+	"net"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/host/network"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+)
+
+// openAgent returns the agent of a process that has joined with a token, and nil for any other.
+func openAgent(f config.File, s process) *member.Agent {
+	if !member.HasJoined(s.identity) {
+		return nil
+	}
+	cfg := member.Config{Identity: s.identity, Addresses: member.AddressesOf(f), Network: s.network, Logger: s.log, Metrics: s.registry}
+	switch f := f.(type) {
+	case *config.Region:
+		cfg.Globals, cfg.Seeds = f.Globals, f.Gossip.Seeds
+	case *config.Global:
+		cfg.Globals, cfg.Seeds = []string{fromThisHost(f.GRPC.Listen)}, f.Gossip.Seeds
+	case *config.Router:
+		cfg.Globals = f.Globals
+	case *config.Edge:
+		cfg.Routers = f.Routers
+	}
+	return member.Open(cfg)
+}
+
+// fromThisHost returns the address at which this host reaches one of its listeners. Behind a NAT,
+// the advertised address may not work from inside.
+func fromThisHost(listen string) string {
+	host, port, _ := net.SplitHostPort(listen) // the configuration was checked
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// learned has the lists of addresses that may change. All are nil for a process without an agent.
+type learned struct{ globals, routers, seeds network.Addresses }
+
+func (s process) learned() learned {
+	if s.agent == nil {
+		return learned{}
+	}
+	return learned{s.agent.Globals, s.agent.Routers, s.agent.Seeds}
+}
+
+// seeds returns the nodes that this one expects at its start. A node without seeds in its file may
+// begin alone, and so may one whose seeds were all taken out.
+func (s process) seeds(g config.Gossip) []string {
+	if s.agent == nil || len(g.Seeds) == 0 {
+		return g.Seeds
+	}
+	list, _ := s.agent.Seeds()
+	own := cmp.Or(g.Advertise, g.Listen)
+	return slices.DeleteFunc(slices.Clone(list), func(seed string) bool { return seed == own })
+}

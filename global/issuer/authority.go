@@ -1,0 +1,97 @@
+package issuer
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+)
+
+// The life of the certificates that the issuer makes is between these.
+const (
+	minTTL = time.Minute
+	maxTTL = 366 * 24 * time.Hour
+)
+
+// GetAuthority implements issuerv1.IssuerServiceServer.
+func (s *Issuer) GetAuthority(ctx context.Context, _ *issuerv1.GetAuthorityRequest) (*issuerv1.GetAuthorityResponse, error) {
+	if _, err := s.caller(ctx); err != nil {
+		return nil, err
+	}
+	a := s.registry.currentAuthority()
+	out := &issuerv1.GetAuthorityResponse{Trust: a.signed, TtlMs: a.ttl.Milliseconds()}
+	if a.key != nil {
+		out.IssuerCertificate = a.key.Certificate().Raw
+	}
+	return out, nil
+}
+
+// SetAuthority implements issuerv1.IssuerServiceServer. Afterwards the issuing key is always below
+// an authority of the list, and this node trusts that authority.
+func (s *Issuer) SetAuthority(ctx context.Context, in *issuerv1.SetAuthorityRequest) (*issuerv1.SetAuthorityResponse, error) {
+	if _, err := s.caller(ctx); err != nil {
+		return nil, err
+	}
+	release, err := s.takeTurn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	rows, err := s.authorityRows(in)
+	if err != nil {
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
+	return &issuerv1.SetAuthorityResponse{}, s.put(ctx, rows...)
+}
+
+func (s *Issuer) authorityRows(in *issuerv1.SetAuthorityRequest) (rows []Row, err error) {
+	a := s.registry.currentAuthority()
+	if in.GetTrust() != nil {
+		trust, err := signed.CheckTrust(in.GetTrust(), s.cfg.Identity.Authorities())
+		if err != nil {
+			return nil, fmt.Errorf("%w: this global node's are in %s", err, s.cfg.Identity.Files().CA)
+		}
+		if trust.Number <= a.trust.Number {
+			return nil, fmt.Errorf("the list of authorities has changed meanwhile (number %d): try again", a.trust.Number)
+		}
+		a.trust, rows = trust, append(rows, newRow(kindTrust, "", in.GetTrust()))
+	}
+	if len(in.GetIssuer()) > 0 {
+		if a.key, err = s.checkKey(in); err != nil {
+			return nil, err
+		}
+		rows = append(rows, newRow(kindKey, "", &issuerv1.SetAuthorityRequest{Issuer: in.GetIssuer(), TtlMs: in.GetTtlMs()}))
+	}
+	if a.key == nil {
+		return nil, errors.New(status.Convert(errNoKey).Message())
+	}
+	if a.trust.Certifies([]*x509.Certificate{a.key.Certificate()}) != nil {
+		return nil, errors.New("the list of authorities would lack that of the issuing key")
+	}
+	return rows, nil
+}
+
+// checkKey returns the issuing key of a request.
+func (s *Issuer) checkKey(in *issuerv1.SetAuthorityRequest) (*identity.Issuer, error) {
+	key, err := identity.ParseIssuer(in.GetIssuer())
+	switch ms := in.GetTtlMs(); {
+	case err != nil:
+		return nil, err
+	case key.Fleet() != s.fleet():
+		return nil, fmt.Errorf("the authority is of fleet %q, want %q", key.Fleet(), s.fleet())
+	case ms < minTTL.Milliseconds() || ms > maxTTL.Milliseconds():
+		return nil, fmt.Errorf("certificates must be valid for a time from %v to %v", minTTL, maxTTL)
+	}
+	if err := s.cfg.Identity.Verify([]*x509.Certificate{key.Certificate()}, s.cfg.Now()); err != nil {
+		return nil, fmt.Errorf("this global node does not accept the issuing key by the authorities in %s: %w", s.cfg.Identity.Files().CA, err)
+	}
+	return key, nil
+}

@@ -1,0 +1,107 @@
+package issuer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	process "github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+)
+
+const (
+	maxSeeds = 5
+	maxGone  = 256
+)
+
+// isOut reports whether a name was revoked and has no live member, if the holders in also were
+// revoked too.
+func isOut(members []member, name string, also []identity.Holder, now time.Time) bool {
+	revoked := slices.ContainsFunc(also, func(h identity.Holder) bool { return h.ID.Name == name })
+	for _, m := range members {
+		if m.ID.Name != name {
+			continue
+		}
+		if m.isLive(now) && !slices.Contains(also, m.Holder) {
+			return false
+		}
+		revoked = revoked || m.revocation != nil
+	}
+	return revoked
+}
+
+// processes returns the live members of a group, followed by the processes in seen that are neither
+// among them nor revoked. gone has the revoked and the evicted.
+func (v *views) processes(g group, seen []Process, evicted []string) (present, gone []Process) {
+	members, now := v.registry.group(g), v.cfg.Now()
+	for _, m := range members {
+		p := Process{m.ID.Name, m.info.GetAddresses().GetGrpc(), m.info.GetAddresses().GetGossip()}
+		switch {
+		case m.revocation != nil || slices.Contains(evicted, p.Name):
+			gone = append(gone, p)
+		case m.isLive(now):
+			present = append(present, p)
+		}
+	}
+	for _, p := range seen {
+		switch {
+		case slices.Contains(evicted, p.Name) || isOut(members, p.Name, nil, now):
+			gone = append(gone, p)
+		case !slices.ContainsFunc(present, func(o Process) bool { return o.Name == p.Name }):
+			present = append(present, p)
+		}
+	}
+	return present, gone
+}
+
+func (v *views) globals() (present, gone []Process) {
+	met, evicted := v.cfg.Directory.Globals()
+	return v.processes(group{role: identity.Global}, met, evicted)
+}
+
+func (v *views) routers() (present, gone []Process) {
+	return v.processes(group{role: identity.Router}, v.cfg.Directory.Routers(), nil)
+}
+
+// directions returns the addresses for the members of a group. A region gets none of another region.
+func (v *views) directions(g group) *issuerv1.Directions {
+	globals, goneGlobals := v.globals()
+	routers, goneRouters := v.routers()
+	var peers, gonePeers []Process
+	switch g.role {
+	case identity.Node:
+		peers, gonePeers = v.processes(g, nil, nil)
+	case identity.Global:
+		peers, gonePeers = globals, goneGlobals
+	}
+	grpc, gossip := func(p Process) string { return p.GRPC }, func(p Process) string { return p.Gossip }
+	present := slices.Concat(addresses(globals, grpc), addresses(routers, grpc), addresses(peers, gossip))
+	gone := slices.Concat(addresses(gonePeers, gossip), addresses(goneRouters, grpc), addresses(goneGlobals, grpc))
+	gone = slices.DeleteFunc(gone, func(address string) bool { return slices.Contains(present, address) })
+	return &issuerv1.Directions{
+		Globals: first(addresses(globals, grpc), process.MaxAddresses),
+		Routers: first(addresses(routers, grpc), process.MaxAddresses),
+		Seeds:   seedsOf(addresses(peers, gossip)),
+		Gone:    gone[max(0, len(gone)-maxGone):],
+	}
+}
+
+// seedsOf returns the oldest addresses, which rarely change, and the two newest: the hosts of the
+// oldest may be gone without a word.
+func seedsOf(all []string) []string {
+	if len(all) <= maxSeeds {
+		return all
+	}
+	return slices.Concat(all[:maxSeeds-2], all[len(all)-2:])
+}
+
+func addresses(all []Process, of func(Process) string) (out []string) {
+	for _, p := range all {
+		if address := of(p); address != "" {
+			out = append(out, address)
+		}
+	}
+	return out
+}
+
+func first(list []string, n int) []string { return list[:min(len(list), n)] }

@@ -1,0 +1,102 @@
+// Package issuer lets hosts join a fleet with a token, renews their certificates, and tells them
+// addresses and revocations. Every global node runs one. They share the issuing key, the tokens, the
+// members and the revocations as replicated rows.
+//
+// There is no consensus. One node counts the uses of a token and the holders of a name exactly. Two
+// nodes that do not hear each other may each give away the last use, or the same name.
+//
+// Until an operator gives it an issuing key, the issuer does nothing.
+package issuer
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+)
+
+// Config configures an Issuer. All fields are required, unless they say what nil means.
+type Config struct {
+	Identity  *identity.Source // of this global node
+	Directory Directory
+	// Put stores rows in one transaction, each above its earlier version, and passes them to Apply.
+	Put    func(context.Context, ...Row) error
+	Ready  func() error     // returns a gRPC status until this node has caught up with its peers
+	Now    func() time.Time // nil means time.Now
+	Logger *slog.Logger     // nil discards
+}
+
+// Directory is what a global node knows of the fleet, also of processes that have not joined.
+type Directory interface {
+	// Globals returns the global nodes that this one has met, itself first, and the names of the evicted.
+	Globals() (met []Process, evicted []string)
+	// Routers returns the routers that follow this node.
+	Routers() []Process
+	// Region returns a region's generation and the names of its gateways; false if it is not in the list.
+	Region(name string) (g presence.Generation, gateways []string, ok bool)
+	// AddRegion adds a region to the list, unless it is there.
+	AddRegion(ctx context.Context, name string) error
+}
+
+// Process is a global node or a router.
+type Process struct{ Name, GRPC, Gossip string }
+
+// Issuer implements issuerv1.IssuerServiceServer, and answers the door. Safe for concurrent use.
+type Issuer struct {
+	issuerv1.UnimplementedIssuerServiceServer
+	cfg      Config
+	registry *registry
+	views    *views
+	quotas   *quotas
+	turn     chan struct{} // of size 1; full while a call checks rows and then writes
+}
+
+// New returns an issuer without rows.
+func New(cfg Config) *Issuer {
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	r := newRegistry()
+	return &Issuer{cfg: cfg, registry: r, views: newViews(cfg, r), quotas: newQuotas(), turn: make(chan struct{}, 1)}
+}
+
+// Apply takes a stored row. rank orders the versions of one row.
+func (s *Issuer) Apply(row Row, rank string) error {
+	err := s.registry.apply(row, rank)
+	s.views.invalidate()
+	return err
+}
+
+// Run keeps what followers are told up to date, until ctx ends. It returns nil.
+func (s *Issuer) Run(ctx context.Context) error { return s.views.run(ctx) }
+
+// takeTurn waits until this node is the only writer that has checked rows. Its error is a gRPC status.
+func (s *Issuer) takeTurn(ctx context.Context) (release func(), err error) {
+	if err := s.cfg.Ready(); err != nil {
+		return nil, err
+	}
+	select {
+	case s.turn <- struct{}{}:
+		return func() { <-s.turn }, nil
+	case <-ctx.Done():
+		return nil, status.Error(codes.Unavailable, "the issuer is busy: try again")
+	}
+}
+
+// put stores rows. Its error is a gRPC status.
+func (s *Issuer) put(ctx context.Context, rows ...Row) error {
+	if err := s.cfg.Put(ctx, rows...); err != nil {
+		return status.Errorf(codes.Unavailable, "this global node cannot write: %v", err)
+	}
+	return nil
+}
+
+func (s *Issuer) fleet() string { return s.cfg.Identity.ID().Fleet }

@@ -1,0 +1,180 @@
+package issuer
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+)
+
+const (
+	gatewaysWanted = 3      // in a region
+	maxLive        = 10_000 // members of one region, or of one other role
+)
+
+const newToken = "make another with 'firebreak token create'"
+
+func refuse(why issuerv1.Refusal, format string, args ...any) *issuerv1.JoinResponse {
+	return &issuerv1.JoinResponse{Refusal: why, Reason: strings.ToValidUTF8(fmt.Sprintf(format, args...), "?")}
+}
+
+// refusalOf converts a gRPC status.
+func refusalOf(err error) *issuerv1.JoinResponse {
+	s := status.Convert(err)
+	if s.Code() == codes.InvalidArgument {
+		return refuse(issuerv1.Refusal_REFUSAL_INVALID, "%s", s.Message())
+	}
+	return refuse(issuerv1.Refusal_REFUSAL_UNAVAILABLE, "%s", s.Message())
+}
+
+// Join answers a caller without a certificate. One without a token's secret learns nothing, and
+// makes nobody wait.
+func (s *Issuer) Join(ctx context.Context, in *issuerv1.JoinRequest) *issuerv1.JoinResponse {
+	if s.cfg.Ready() != nil {
+		return refuse(issuerv1.Refusal_REFUSAL_UNAVAILABLE, "it is not ready")
+	}
+	var hash string
+	if len(in.GetSecret()) == len(token.Secret{}) {
+		hash = token.Secret(in.GetSecret()).Hash()
+	}
+	if s.registry.token(hash) == nil {
+		return refuse(issuerv1.Refusal_REFUSAL_UNKNOWN_TOKEN, "it does not know this token: %s", newToken)
+	}
+	release, err := s.takeTurn(ctx)
+	if err != nil {
+		return refusalOf(err)
+	}
+	defer release()
+	t := s.registry.token(hash)
+	response := s.admit(ctx, t, in)
+	if response.GetRefusal() != issuerv1.Refusal_REFUSAL_UNSPECIFIED {
+		s.cfg.Logger.Info("host refused", "token", t.GetId(), "err", response.GetReason())
+	}
+	return response
+}
+
+// admit judges the request of a host that has the secret of t. The caller has the turn.
+func (s *Issuer) admit(ctx context.Context, t *issuerv1.Token, in *issuerv1.JoinRequest) *issuerv1.JoinResponse {
+	id := token.Token{Fleet: s.fleet(), Role: config.Role(t.GetRole()), Region: t.GetRegion()}.Identity(in.GetName())
+	if in.GetGatewayRole() && id.Role == identity.Node {
+		id.Role = identity.Gateway
+	}
+	if err := id.Check(); err != nil {
+		return refuse(issuerv1.Refusal_REFUSAL_INVALID, "%v", err)
+	}
+	if err := signed.CheckClaim(in.GetHostKey(), in.GetPublicKey(), in.GetSignature()); err != nil {
+		return refuse(issuerv1.Refusal_REFUSAL_INVALID, "host key: %v", err)
+	}
+	m := s.registry.member(identity.NewHolder(id, identity.HostOf(in.GetHostKey())))
+	now := s.cfg.Now()
+	others := slices.DeleteFunc(s.registry.group(groupOf(id)), func(o member) bool { return o.Holder == m.Holder || !o.isLive(now) })
+	if refusal := s.checkToken(t, m); refusal != nil {
+		return refusal
+	}
+	if refusal := checkName(m, others); refusal != nil {
+		return refusal
+	}
+	response := &issuerv1.JoinResponse{}
+	if id.Region != "" {
+		generation, gateways, ok := s.cfg.Directory.Region(id.Region)
+		if !ok {
+			return refuse(issuerv1.Refusal_REFUSAL_INVALID, "region %s was removed: to add it again, %s", id.Region, newToken)
+		}
+		response.Generation = generation.String()
+		response.Gateway = slices.Contains(gateways, id.Name) || max(len(others), len(gateways)) < gatewaysWanted
+	}
+	if err := s.enroll(ctx, t, m, id, in, response); err != nil {
+		return refusalOf(err)
+	}
+	s.cfg.Logger.Info("host joined", "peer", id.String(), "address", in.GetAddresses().GetGrpc(), "token", t.GetId())
+	return response
+}
+
+// checkToken returns why a member cannot join with a token, or nil. A host that has used the token
+// before does not use it again.
+func (s *Issuer) checkToken(t *issuerv1.Token, m member) *issuerv1.JoinResponse {
+	switch state := stateOf(t, s.cfg.Now()); {
+	case state == stateRevoked:
+		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_REVOKED, "the token was revoked: %s", newToken)
+	case state == stateExpired:
+		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED, "the token expired at %s: %s",
+			time.UnixMilli(t.GetExpiresUnixMs()).UTC().Format(time.RFC3339), newToken)
+	case state == stateUsed && !s.registry.has(useRow(t.GetId(), m.Holder)):
+		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_USED, "the token is used up (%d of %d uses): %s", t.GetUses(), t.GetMaxUses(), newToken)
+	case t.GetName() != "" && t.GetName() != m.ID.Name:
+		return refuse(issuerv1.Refusal_REFUSAL_INVALID, "the token is only for the name %s: leave out --name", t.GetName())
+	case m.revocation != nil:
+		return refuse(issuerv1.Refusal_REFUSAL_HOST_REVOKED, "this host's key was revoked")
+	}
+	return nil
+}
+
+// checkName returns why a member cannot join beside the other live members of its group, or nil.
+func checkName(m member, others []member) *issuerv1.JoinResponse {
+	if i := slices.IndexFunc(others, func(o member) bool { return o.ID == m.ID }); i >= 0 {
+		where := []string{"--role", string(roleOf(m.ID))}
+		if m.ID.Region != "" {
+			where = []string{"--region", m.ID.Region}
+		}
+		holder := "another host"
+		if at := others[i].info.GetAddresses().GetGrpc(); at != "" {
+			holder = "the host at " + at
+		}
+		return refuse(issuerv1.Refusal_REFUSAL_NAME_IN_USE,
+			"%s has the name %s: choose another with --name. If this host replaces that one, join with a token from: %s",
+			holder, m.ID.Name, fleet.Command(slices.Concat([]string{"token", "create"}, where, []string{"--replace", m.ID.Name})...))
+	}
+	if len(others) >= maxLive {
+		return refuse(issuerv1.Refusal_REFUSAL_INVALID,
+			"this region or role has %d members, which is the limit: take some out with 'firebreak leave'", len(others))
+	}
+	return nil
+}
+
+func roleOf(id identity.ID) config.Role {
+	switch id.Role {
+	case identity.Global:
+		return config.RoleGlobal
+	case identity.Router:
+		return config.RoleRouter
+	case identity.Client:
+		return config.RoleEdge
+	}
+	return config.RoleRegion
+}
+
+// enroll issues the certificate of a member, stores the member, and completes the response.
+func (s *Issuer) enroll(
+	ctx context.Context, t *issuerv1.Token, m member, id identity.ID, in *issuerv1.JoinRequest, response *issuerv1.JoinResponse,
+) error {
+	response.Directions = s.views.directions(groupOf(id))
+	if id.Role == identity.Client && len(response.GetDirections().GetRouters()) == 0 {
+		return status.Error(codes.Unavailable, "it knows no router, and an edge needs one: let a router join first")
+	}
+	pem, expires, err := s.issue(id, m.Host, in.GetPublicKey(), in.GetAddresses())
+	if err != nil {
+		return err
+	}
+	info := s.describe(m, in.GetAddresses(), expires)
+	info.Token = t.GetId()
+	rows := []Row{newRow(kindMember, keyOf(m.Holder), info)}
+	if use := useRow(t.GetId(), m.Holder); !s.registry.has(use) {
+		rows = append(rows, use)
+	}
+	trust := s.registry.currentAuthority().trust
+	response.Certificate, response.Authorities, response.TrustNumber = pem, identity.EncodeCerts(trust.Authorities...), trust.Number
+	own := in.GetAddresses().GetGossip()
+	response.Directions.Seeds = slices.DeleteFunc(response.Directions.Seeds, func(seed string) bool { return seed == own })
+	return s.put(ctx, rows...)
+}

@@ -1,0 +1,106 @@
+package issuer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	process "github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+)
+
+var errNoKey = status.Error(codes.FailedPrecondition, "the fleet has no issuing key: 'firebreak authority use' makes one")
+
+// Renew implements issuerv1.IssuerServiceServer. The certificate of the caller says all that is
+// needed, so renewal goes on if this node cannot write, or has lost its list of members.
+func (s *Issuer) Renew(ctx context.Context, in *issuerv1.RenewRequest) (*issuerv1.RenewResponse, error) {
+	m, err := s.joinedCaller(ctx)
+	if err != nil {
+		return nil, err
+	}
+	id, _ := rpc.PeerID(ctx)
+	pem, expires, err := s.issue(id, m.Host, in.GetPublicKey(), in.GetAddresses())
+	if err != nil {
+		return nil, err
+	}
+	s.record(ctx, m, in.GetAddresses(), expires)
+	return &issuerv1.RenewResponse{Certificate: pem}, nil
+}
+
+// issue returns a certificate in PEM, and its end. Its error is a gRPC status.
+func (s *Issuer) issue(id identity.ID, host string, publicKey []byte, at *issuerv1.Addresses) ([]byte, time.Time, error) {
+	key, err := identity.ParsePublicKey(publicKey)
+	hosts, errHosts := hostsOf(id, at)
+	if err := errors.Join(err, errHosts); err != nil {
+		return nil, time.Time{}, status.Error(codes.InvalidArgument, err.Error())
+	}
+	a := s.registry.currentAuthority()
+	if a.key == nil {
+		return nil, time.Time{}, errNoKey
+	}
+	chain, err := a.key.Issue(identity.Order{ID: id, Host: host, Key: key, Hosts: hosts, TTL: a.ttl}, s.cfg.Now())
+	if err != nil {
+		return nil, time.Time{}, status.Error(codes.Internal, err.Error())
+	}
+	return identity.EncodeCerts(chain...), chain[0].NotAfter, nil
+}
+
+// hostsOf checks the addresses of a process, and returns their hosts.
+func hostsOf(id identity.ID, at *issuerv1.Addresses) (hosts []string, err error) {
+	if at.GetGrpc() == "" && id.Role != identity.Client || (at.GetGossip() == "") != (id.Cluster() == "") {
+		return nil, fmt.Errorf("the addresses do not fit the role %v", id.Role)
+	}
+	for _, address := range []string{at.GetGrpc(), at.GetGossip()} {
+		if address == "" {
+			continue
+		}
+		if len(address) > process.MaxAddress {
+			return nil, fmt.Errorf("an address of %d bytes is over the limit of %d", len(address), process.MaxAddress)
+		}
+		host, _, _ := net.SplitHostPort(address) // CheckDialable reports the error
+		if err := cmp.Or(config.CheckDialable(address), identity.CheckHost(host)); err != nil {
+			return nil, err
+		}
+		if host[0] == '*' {
+			return nil, fmt.Errorf("%q: nobody can dial a wildcard", address)
+		}
+		hosts = append(hosts, host)
+	}
+	return slices.Compact(hosts), nil
+}
+
+const recordWithin = 2 * time.Second
+
+// record stores the addresses of a member and the end of its certificate, if they are news.
+func (s *Issuer) record(ctx context.Context, m member, at *issuerv1.Addresses, expires time.Time) {
+	info := s.describe(m, at, expires)
+	if proto.Equal(info, m.info) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, recordWithin)
+	defer cancel()
+	if err := s.cfg.Put(ctx, newRow(kindMember, keyOf(m.Holder), info)); err != nil {
+		s.cfg.Logger.Warn("member not recorded", "peer", m.ID.String(), "err", err)
+	}
+}
+
+// describe returns the row of a member with new addresses, and a certificate that ends at a time.
+func (s *Issuer) describe(m member, at *issuerv1.Addresses, expires time.Time) *issuerv1.Member {
+	return &issuerv1.Member{
+		Identity: m.ID.String(), Host: m.Host, Token: m.info.GetToken(),
+		Addresses:     &issuerv1.Addresses{Grpc: at.GetGrpc(), Gossip: at.GetGossip()},
+		JoinedUnixMs:  cmp.Or(m.info.GetJoinedUnixMs(), s.cfg.Now().UnixMilli()),
+		ExpiresUnixMs: max(m.info.GetExpiresUnixMs(), expires.UnixMilli()),
+	}
+}

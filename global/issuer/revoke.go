@@ -1,0 +1,143 @@
+package issuer
+
+import (
+	"context"
+	"slices"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+)
+
+const (
+	maxRevocations = 64 // in one call
+	membersPerPage = 1000
+)
+
+// Revoke implements issuerv1.IssuerServiceServer. An operator may revoke anybody, a process only itself.
+func (s *Issuer) Revoke(ctx context.Context, in *issuerv1.RevokeRequest) (*issuerv1.RevokeResponse, error) {
+	caller, err := s.caller(ctx)
+	if err == nil && caller.ID.Role != identity.Operator {
+		caller, err = s.joinedCaller(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if s.registry.currentAuthority().key == nil {
+		return nil, errNoKey
+	}
+	holders, rows, err := s.revocationRows(caller.Holder, in.GetRevocations())
+	if err != nil {
+		return nil, err
+	}
+	release, err := s.takeTurn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	if !in.GetForce() {
+		if err := s.checkOthersRemain(caller.Holder, holders); err != nil {
+			return nil, err
+		}
+	}
+	if !in.GetDryRun() && len(rows) > 0 {
+		err = s.put(ctx, rows...)
+	}
+	return &issuerv1.RevokeResponse{}, err
+}
+
+// revocationRows checks the revocations of a call, and returns those that are not stored yet.
+func (s *Issuer) revocationRows(caller identity.Holder, all []*issuerv1.Signed) (holders []identity.Holder, rows []Row, _ error) {
+	if len(all) == 0 || len(all) > maxRevocations {
+		return nil, nil, status.Errorf(codes.InvalidArgument, "%d revocations, want 1 to %d", len(all), maxRevocations)
+	}
+	for _, one := range all {
+		h, err := signed.CheckRevocation(one, s.cfg.Identity)
+		switch {
+		case err != nil:
+			return nil, nil, status.Errorf(codes.InvalidArgument, "revocation: %v", err)
+		case caller.ID.Role != identity.Operator && h != caller:
+			return nil, nil, status.Error(codes.PermissionDenied, "only an operator may revoke others")
+		case s.registry.member(h).revocation != nil:
+			continue
+		}
+		if len(one.GetHostKey()) > 0 { // the signature does not cover the rest
+			one = &issuerv1.Signed{Statement: one.GetStatement(), Signature: one.GetSignature(), HostKey: one.GetHostKey()}
+		}
+		if size := proto.Size(one); size > maxRevocationBytes {
+			return nil, nil, status.Errorf(codes.InvalidArgument, "a revocation of %d bytes is over the limit of %d", size, maxRevocationBytes)
+		}
+		holders, rows = append(holders, h), append(rows, newRow(kindRevocation, keyOf(h), one))
+	}
+	return holders, rows, nil
+}
+
+// checkOthersRemain returns an error if the revocation of holders would leave a region without a
+// gateway, or the fleet without a router or a global node, or would lock the calling operator out.
+func (s *Issuer) checkOthersRemain(caller identity.Holder, holders []identity.Holder) error {
+	const force = "add --force to do it anyway"
+	for _, h := range holders {
+		if h == caller && h.ID.Role == identity.Operator {
+			return status.Errorf(codes.FailedPrecondition, "%s is your own name, and would be refused for good: %s", h.ID.Name, force)
+		}
+		needed, what := s.neededOf(h.ID)
+		members := s.registry.group(groupOf(h.ID))
+		remains := func(name string) bool { return !isOut(members, name, holders, s.cfg.Now()) }
+		if slices.Contains(needed, h.ID.Name) && !slices.ContainsFunc(needed, remains) {
+			return status.Errorf(codes.FailedPrecondition, "%s is the last %s: let another host join first, or %s", h.ID.Name, what, force)
+		}
+	}
+	return nil
+}
+
+// neededOf returns the names in an identity's group of which one must remain, and what these are.
+func (s *Issuer) neededOf(id identity.ID) (names []string, what string) {
+	var all []Process
+	switch id.Role {
+	case identity.Node:
+		_, names, _ = s.cfg.Directory.Region(id.Region)
+		return names, "gateway of region " + id.Region + ", and routers could not reach the region"
+	case identity.Router:
+		all, _ = s.views.routers()
+		what = "router, and edges would get no more changes"
+	case identity.Global:
+		all, _ = s.views.globals()
+		what = "global node, and no certificate would be renewed"
+	}
+	for _, p := range all {
+		names = append(names, p.Name)
+	}
+	return names, what
+}
+
+// ListMembers implements issuerv1.IssuerServiceServer.
+func (s *Issuer) ListMembers(in *issuerv1.ListMembersRequest, stream grpc.ServerStreamingServer[issuerv1.ListMembersResponse]) error {
+	if _, err := s.caller(stream.Context()); err != nil {
+		return err
+	}
+	var all []member
+	for _, g := range s.registry.groups() {
+		all = append(all, s.registry.group(g)...)
+	}
+	all = slices.DeleteFunc(all, func(m member) bool { return in.GetName() != "" && m.ID.Name != in.GetName() })
+	slices.SortStableFunc(all, byAge)
+	for page := range slices.Chunk(all, membersPerPage) {
+		out := &issuerv1.ListMembersResponse{}
+		for _, m := range page {
+			info := &issuerv1.Member{Identity: m.ID.String(), Host: m.Host, Revoked: m.revocation != nil}
+			if m.info != nil {
+				proto.Merge(info, m.info)
+			}
+			out.Members = append(out.Members, info)
+		}
+		if err := stream.Send(out); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,38 @@
+package issuer
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+)
+
+// Row is one stored fact. A later row with the same kind and key replaces it. No row is deleted.
+type Row struct {
+	Kind, Key string
+	Data      []byte // a message of the issuer's API
+	Written   int64  // Unix milliseconds, and above that of the row's earlier version; Config.Put sets it
+}
+
+// The kinds of rows, with their keys and messages. A node skips kinds that it does not know.
+const (
+	kindTrust      = "trust"      // no key; Signed
+	kindKey        = "key"        // no key; SetAuthorityRequest
+	kindToken      = "token"      // hash of the secret; Token
+	kindUse        = "use"        // a token's id, a space and a holder; no message
+	kindMember     = "member"     // holder; Member
+	kindRevocation = "revocation" // holder; Signed
+)
+
+// MaxRow limits Row.Data, in bytes.
+const MaxRow = 64 << 10
+
+func newRow(kind, key string, m proto.Message) Row {
+	data, _ := proto.Marshal(m) // it fails only for invalid UTF-8, and all texts were checked
+	return Row{Kind: kind, Key: key, Data: data}
+}
+
+func keyOf(h identity.Holder) string { return h.ID.String() + " " + h.Host }
+
+func useRow(token string, h identity.Holder) Row {
+	return Row{Kind: kindUse, Key: token + " " + keyOf(h)}
+}

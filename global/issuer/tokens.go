@@ -1,0 +1,153 @@
+package issuer
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+)
+
+// The states of a token.
+const (
+	stateActive  = "active"
+	stateExpired = "expired"
+	stateUsed    = "used"
+	stateRevoked = "revoked" // the only one that is stored
+)
+
+const (
+	maxTokenLife    = 10 * 365 * 24 * time.Hour
+	maxActiveTokens = 10_000
+	listedInactive  = 100
+)
+
+func stateOf(t *issuerv1.Token, now time.Time) string {
+	switch {
+	case t.GetState() == stateRevoked:
+		return stateRevoked
+	case now.UnixMilli() >= t.GetExpiresUnixMs():
+		return stateExpired
+	case t.GetMaxUses() > 0 && t.GetUses() >= t.GetMaxUses():
+		return stateUsed
+	}
+	return stateActive
+}
+
+// CreateToken implements issuerv1.IssuerServiceServer.
+func (s *Issuer) CreateToken(ctx context.Context, in *issuerv1.CreateTokenRequest) (*issuerv1.CreateTokenResponse, error) {
+	operator, err := s.caller(ctx)
+	if err != nil {
+		return nil, err
+	}
+	a := s.registry.currentAuthority()
+	if a.key == nil {
+		return nil, errNoKey
+	}
+	globals := s.views.directions(group{}).GetGlobals()
+	t := token.Token{
+		Fleet: s.fleet(), Role: config.Role(in.GetRole()), Region: in.GetRegion(), Name: in.GetName(),
+		Globals: s.ownFirst(globals)[:min(len(globals), token.MaxGlobals)], Pins: s.pins(a), Secret: token.NewSecret(),
+	}
+	if err := t.Check(); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	if ms := in.GetTtlMs(); ms <= 0 || ms > maxTokenLife.Milliseconds() {
+		return nil, status.Error(codes.InvalidArgument, "a token must expire, within ten years")
+	}
+	if active, _ := s.tokens(); len(active) >= maxActiveTokens {
+		return nil, status.Errorf(codes.ResourceExhausted,
+			"%d tokens are active, which is the limit: revoke some with 'firebreak token revoke'", len(active))
+	}
+	if t.Region != "" {
+		if err := s.cfg.Directory.AddRegion(ctx, t.Region); err != nil {
+			return nil, err
+		}
+	}
+	now := s.cfg.Now().UnixMilli()
+	info := &issuerv1.Token{
+		Id: t.Secret.ID(), Role: in.GetRole(), Region: t.Region, Name: t.Name, MaxUses: in.GetMaxUses(),
+		CreatedUnixMs: now, ExpiresUnixMs: now + in.GetTtlMs(), CreatedBy: operator.ID.Name,
+	}
+	if err := s.put(ctx, newRow(kindToken, t.Secret.Hash(), info)); err != nil {
+		return nil, err
+	}
+	info.State = stateActive
+	return &issuerv1.CreateTokenResponse{Token: info, Text: t.Text()}, nil
+}
+
+// ownFirst moves this node's address to the front: it knows a new token before the others do.
+func (s *Issuer) ownFirst(globals []string) []string {
+	met, _ := s.cfg.Directory.Globals()
+	if i := slices.Index(globals, met[0].GRPC); i > 0 {
+		globals[0], globals[i] = globals[i], globals[0]
+	}
+	return globals
+}
+
+// pins returns the fingerprints of the authorities that a joining host may meet: that of the issuing
+// key, and that of this node's certificate, which may not be renewed yet.
+func (s *Issuer) pins(a authority) (pins []string) {
+	signedKey := func(c *x509.Certificate) bool { return a.key.Certificate().CheckSignatureFrom(c) == nil }
+	if i := slices.IndexFunc(a.trust.Authorities, signedKey); i >= 0 {
+		pins = append(pins, identity.Fingerprint(a.trust.Authorities[i]))
+	}
+	if own := s.cfg.Identity.Facts("").GetAuthority(); own != "" {
+		pins = append(pins, own)
+	}
+	return slices.Compact(pins)
+}
+
+// tokens returns all tokens with their states, the oldest first.
+func (s *Issuer) tokens() (active, others []*issuerv1.Token) {
+	now := s.cfg.Now()
+	for _, hash := range s.registry.tokenHashes() {
+		t := s.registry.token(hash)
+		if t.State = stateOf(t, now); t.GetState() == stateActive {
+			active = append(active, t)
+		} else {
+			others = append(others, t)
+		}
+	}
+	slices.SortFunc(active, byCreation)
+	slices.SortFunc(others, byCreation)
+	return active, others
+}
+
+func byCreation(a, b *issuerv1.Token) int {
+	return cmp.Or(cmp.Compare(a.GetCreatedUnixMs(), b.GetCreatedUnixMs()), cmp.Compare(a.GetId(), b.GetId()))
+}
+
+// ListTokens implements issuerv1.IssuerServiceServer.
+func (s *Issuer) ListTokens(ctx context.Context, _ *issuerv1.ListTokensRequest) (*issuerv1.ListTokensResponse, error) {
+	if _, err := s.caller(ctx); err != nil {
+		return nil, err
+	}
+	active, others := s.tokens()
+	all := append(active, others[max(0, len(others)-listedInactive):]...)
+	slices.SortFunc(all, byCreation)
+	return &issuerv1.ListTokensResponse{Tokens: all}, nil
+}
+
+// RevokeToken implements issuerv1.IssuerServiceServer.
+func (s *Issuer) RevokeToken(ctx context.Context, in *issuerv1.RevokeTokenRequest) (*issuerv1.RevokeTokenResponse, error) {
+	if _, err := s.caller(ctx); err != nil {
+		return nil, err
+	}
+	for _, hash := range s.registry.tokenHashes() {
+		if t := s.registry.token(hash); t.GetId() == in.GetId() {
+			t.State, t.Uses = stateRevoked, 0
+			return &issuerv1.RevokeTokenResponse{}, s.put(ctx, newRow(kindToken, hash, t))
+		}
+	}
+	// The id is not repeated, because it may be a whole token that was pasted here.
+	return nil, status.Error(codes.NotFound, "no token has this id: 'firebreak token list' shows them")
+}

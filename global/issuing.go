@@ -1,0 +1,142 @@
+package global
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/global/directory"
+	"github.com/firebreak-dev/firebreak/global/issuer"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
+	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+)
+
+// The rows of the issuer have a lane of their own. No region can have its name. It has the issuing
+// key, so it is in no checkpoint and no answer, and only this user may enter its directory.
+const (
+	issuerLane  = "_issuer"
+	tableIssuer = "fleet_issuer"
+)
+
+func issuerTables() []schema.Table {
+	return []schema.Table{schema.Table{
+		Name: tableIssuer, Kind: record.Ranked, Key: []schema.Column{text("kind"), text("name")},
+		Columns: []schema.Column{integer("written"), {Name: "data", Type: "BLOB", NotNull: true}}, RankBy: []string{"written"},
+		Checks: schema.Checks(fmt.Sprintf("length(data) <= %d", issuer.MaxRow)),
+	}.WithIDs()}
+}
+
+// hasIssuer reports whether a peer runs a release with the issuer's lane.
+func hasIssuer(p mesh.Peer) bool { return release.Of(p.Protocol) >= release.Issuer }
+
+// openIssuer opens the issuer and its lane.
+func (n *Node) openIssuer(ctx context.Context) error {
+	if err := os.MkdirAll(filepath.Dir(n.dbPath(issuerLane)), 0o700); err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+	lane, err := n.openLaneStore(ctx, issuerLane, issuerTables())
+	if err != nil {
+		return fmt.Errorf("issuer: %w", err)
+	}
+	n.issuer = issuer.New(issuer.Config{
+		Identity: n.cfg.Identity, Ready: n.serving.check, Now: n.cfg.IssuerClock, Logger: n.cfg.Logger,
+		Put: func(ctx context.Context, rows ...issuer.Row) error { return putIssuerRows(ctx, lane, rows) },
+		Directory: issuerDirectory{
+			self:  issuer.Process{Name: string(n.cfg.Node), GRPC: n.Addresses().GRPC, Gossip: n.mesh.Addr()},
+			peers: n.mesh.Peers, evicted: n.evictedNodes, followers: &n.followers, operator: n.operator(),
+		},
+	})
+	lane.speaks, lane.onBatch = hasIssuer, func() {}
+	lane.onRow = func(_ string, row store.Row, rank record.Rank) error {
+		if err := rowWidth(row, 4); err != nil {
+			return err
+		}
+		return n.issuer.Apply(issuer.Row{Kind: row[0].Data, Key: row[1].Data, Written: row[2].Int, Data: []byte(row[3].Data)}, string(rank))
+	}
+	n.lanes.issuer = lane
+	return nil
+}
+
+// putIssuerRows implements issuer.Config.Put.
+func putIssuerRows(ctx context.Context, lane *laneStore, rows []issuer.Row) error {
+	stored := make([]store.Row, len(rows))
+	commit, err := lane.store.Update(ctx, func(tx store.Tx) error {
+		for i, r := range rows {
+			had, ok, err := tx.Get(tableIssuer, record.Of(r.Kind), record.Of(r.Key))
+			if err != nil {
+				return err
+			}
+			written := time.Now().UnixMilli()
+			if ok {
+				written = max(written, had[2].Int+1)
+			}
+			stored[i] = store.Row{record.Of(r.Kind), record.Of(r.Key), record.Of(written), record.Of(append([]byte{}, r.Data...))}
+			if err := tx.Put(tableIssuer, stored[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, row := range stored {
+		lane.applyRow(tableIssuer, row, commit.Point)
+	}
+	return nil
+}
+
+// issuerDirectory implements issuer.Directory.
+type issuerDirectory struct {
+	self      issuer.Process
+	peers     func() []mesh.Peer
+	evicted   func([]mesh.Peer) []string
+	followers *followers
+	operator  *operatorService
+}
+
+func (d issuerDirectory) Globals() (met []issuer.Process, evicted []string) {
+	peers := d.peers()
+	for _, p := range peers {
+		met = append(met, issuer.Process{Name: string(p.Node), GRPC: p.Gateway, Gossip: p.Address})
+	}
+	slices.SortFunc(met, func(a, b issuer.Process) int { return strings.Compare(a.Name, b.Name) })
+	return append([]issuer.Process{d.self}, met...), d.evicted(peers)
+}
+
+func (d issuerDirectory) Routers() (out []issuer.Process) {
+	for _, f := range d.followers.list() {
+		out = append(out, issuer.Process{Name: f.GetName(), GRPC: f.GetAddress()})
+	}
+	return out
+}
+
+func (d issuerDirectory) Region(name string) (g presence.Generation, gateways []string, ok bool) {
+	l := d.operator.lanes.listed(fleet.Region(name))
+	if l == nil {
+		return g, nil, false
+	}
+	l.withDirectory(func(c *directory.Core) {
+		g, ok = c.Generation()
+		reported, _ := c.Region()
+		for _, gateway := range reported.Gateways {
+			gateways = append(gateways, string(gateway.Node))
+		}
+	})
+	return g, gateways, ok
+}
+
+func (d issuerDirectory) AddRegion(ctx context.Context, name string) error {
+	_, err := d.operator.AddRegion(ctx, &globalv1.AddRegionRequest{Region: name})
+	return err
+}

@@ -1,0 +1,81 @@
+package member
+
+import (
+	"bytes"
+	"slices"
+	"sync/atomic"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+)
+
+// MaxRevoked is the number of revocations that a process keeps. Beyond it, the oldest are dropped.
+const MaxRevoked = 50_000
+
+// book has what a process has learned, and passes it on to the rest of the process. Only the
+// follower uses learned, revoked and set.
+type book struct {
+	// Set by openBook, then constant.
+	cfg     Config
+	metrics *metrics
+	changed chan struct{} // of size 1: there is something to save
+
+	globals, routers, seeds addressList
+	text                    atomic.Pointer[[]byte] // for the file; nil until it differs from what was read
+
+	learned Learned
+	encoded []byte
+	revoked map[identity.Holder]bool // never changed, only replaced
+}
+
+func openBook(cfg Config, m *metrics) *book {
+	b := &book{cfg: cfg, metrics: m, changed: make(chan struct{}, 1)}
+	l, err := ReadLearned(cfg.Identity.Files())
+	if err != nil {
+		cfg.Logger.Error("learned addresses and revocations not read: they are learned again", "err", err)
+	}
+	b.encoded = l.encode()
+	b.publish(l)
+	return b
+}
+
+// configured returns all addresses of the configuration file.
+func (b *book) configured() []string { return slices.Concat(b.cfg.Globals, b.cfg.Routers, b.cfg.Seeds) }
+
+// set makes the process use l, and has it saved.
+func (b *book) set(l Learned) {
+	l.Revoked = l.Revoked[max(0, len(l.Revoked)-MaxRevoked):]
+	encoded := l.encode()
+	if bytes.Equal(encoded, b.encoded) {
+		return
+	}
+	b.encoded = encoded
+	b.text.Store(&encoded)
+	wakeup.Send(b.changed)
+	b.publish(l)
+}
+
+func (b *book) publish(l Learned) {
+	if !slices.Equal(l.Revoked, b.learned.Revoked) {
+		b.revoked = make(map[identity.Holder]bool, len(l.Revoked))
+		for _, r := range l.Revoked {
+			if h, err := identity.ParseHolder(r.Identity, r.Host); err == nil {
+				b.revoked[h] = true
+			}
+		}
+		b.cfg.Identity.SetRevoked(b.revoked)
+		b.metrics.revoked.Set(float64(len(b.revoked)))
+	}
+	b.learned = l
+	b.globals.set(l.inUse(b.cfg.Globals, l.Globals))
+	b.routers.set(l.inUse(b.cfg.Routers, l.Routers))
+	b.seeds.set(l.inUse(b.cfg.Seeds, l.Seeds))
+}
+
+// unsaved returns the content of the file, or nil if the process has learned nothing new.
+func (b *book) unsaved() []byte {
+	if text := b.text.Load(); text != nil {
+		return *text
+	}
+	return nil
+}

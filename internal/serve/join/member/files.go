@@ -1,0 +1,73 @@
+package member
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+)
+
+// HostKeyFile returns the path of the host key, beside the certificate.
+func HostKeyFile(f identity.Files) string { return beside(f, ".host.key") }
+
+// LearnedFile returns the path of the file with all that a process has learned, beside the
+// certificate. It outlasts the data directory, which operators remove to repair a node.
+func LearnedFile(f identity.Files) string { return beside(f, ".learned.json") }
+
+func beside(f identity.Files, suffix string) string {
+	return strings.TrimSuffix(f.Cert, filepath.Ext(f.Cert)) + suffix
+}
+
+// Learned is what a process has learned from the issuer.
+type Learned struct {
+	Globals     []string  `json:"globals"`
+	Routers     []string  `json:"routers"`
+	Seeds       []string  `json:"seeds"`
+	Gone        []string  `json:"gone"` // addresses of the configuration file whose processes were taken out
+	TrustNumber uint64    `json:"trust_number"`
+	Revoked     []Revoked `json:"revoked"` // the oldest first
+}
+
+// Revoked is an identity.Holder that was revoked.
+type Revoked struct {
+	Identity string `json:"identity"`
+	Host     string `json:"host"`
+}
+
+// ReadLearned reads the file. If there is none, the process has learned nothing.
+func ReadLearned(f identity.Files) (Learned, error) {
+	data, err := os.ReadFile(LearnedFile(f))
+	if errors.Is(err, fs.ErrNotExist) {
+		return Learned{}, nil
+	} else if err != nil {
+		return Learned{}, err
+	}
+	var l Learned
+	if err := json.Unmarshal(data, &l); err != nil {
+		return Learned{}, fmt.Errorf("%s is damaged: %w", LearnedFile(f), err)
+	}
+	l.Globals, l.Routers, l.Seeds = dialable(l.Globals), dialable(l.Routers), dialable(l.Seeds)
+	return l, nil
+}
+
+func (l Learned) encode() []byte {
+	data, _ := json.MarshalIndent(l, "", " ") // it has only strings and numbers
+	return append(data, '\n')
+}
+
+// Remove deletes the keys, the certificate and the learned file of a process that has left. The file
+// of authorities stays, because other processes may share it.
+func Remove(f identity.Files) error {
+	var errs []error
+	for _, path := range []string{f.Key, HostKeyFile(f), f.Cert, LearnedFile(f)} {
+		if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}

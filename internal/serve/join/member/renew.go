@@ -1,0 +1,232 @@
+package member
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+)
+
+const (
+	lookEvery   = time.Minute     // at the wall clock, which timers do not follow
+	renewWithin = 5 * time.Second // for one global node to answer
+	spread      = 3 * time.Second // of the renewals after a new issuing key; also the least pause between two
+	maxRetry    = time.Minute     // between two attempts
+)
+
+// Due returns when a certificate is renewed: after a third of its life, and up to a fifteenth more.
+// Its random serial number decides, so hosts that joined together drift apart.
+func Due(c *x509.Certificate) time.Time {
+	life := c.NotAfter.Sub(c.NotBefore)
+	share := float64(c.SerialNumber.Uint64()%1000) / 1000
+	return c.NotBefore.Add(life/3 + time.Duration(share*float64(life/15)))
+}
+
+// renewer renews the certificate when it is due, when the issuing key was replaced, and when it
+// lacks an address of the process.
+type renewer struct {
+	// Set by newRenewer, then constant.
+	cfg     Config
+	issuer  *issuerClient
+	metrics *metrics
+	wake    chan struct{} // of size 1
+
+	issuingKey atomic.Value // string: fingerprint of the one that the issuer uses; empty if unknown
+}
+
+func newRenewer(cfg Config, issuer *issuerClient, m *metrics) *renewer {
+	r := &renewer{cfg: cfg, issuer: issuer, metrics: m, wake: make(chan struct{}, 1)}
+	r.issuingKey.Store("")
+	r.report("")
+	return r
+}
+
+// announce tells the renewer which issuing key the issuer uses.
+func (r *renewer) announce(issuingKey string) {
+	if r.issuingKey.Swap(issuingKey) != issuingKey {
+		wakeup.Send(r.wake)
+	}
+}
+
+func (r *renewer) run(ctx context.Context) {
+	for r.waitUntilWanted(ctx) == nil {
+		r.renewUntilDone(ctx)
+		if backoff.Wait(ctx, spread) != nil {
+			return
+		}
+	}
+}
+
+// waitUntilWanted returns nil once the certificate should be renewed.
+func (r *renewer) waitUntilWanted(ctx context.Context) error {
+	for !r.isWanted() {
+		r.report("")
+		pause := lookEvery
+		if HasJoined(r.cfg.Identity) {
+			pause = min(pause, time.Until(Due(r.leaf())))
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-r.cfg.Identity.Changed():
+		case <-time.After(pause):
+		case <-r.wake:
+			if r.isWanted() {
+				return backoff.Wait(ctx, rand.N(spread)) // all processes hear of a new issuing key at once
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+func (r *renewer) leaf() *x509.Certificate {
+	chain, _ := r.cfg.Identity.Chain()
+	return chain[0]
+}
+
+// isWanted reports whether the certificate should be renewed now. One that an operator has put in
+// its place is left alone.
+func (r *renewer) isWanted() bool {
+	source, key := r.cfg.Identity, r.issuingKey.Load()
+	return HasJoined(source) && (!time.Now().Before(Due(r.leaf())) ||
+		key != "" && key != source.Facts("").GetIssuingKey() ||
+		source.LacksHost(r.cfg.Addresses.GetGrpc()) != "")
+}
+
+// renewUntilDone tries until no renewal is wanted. It waits longer each time, up to a thirtieth of the
+// certificate's life.
+func (r *renewer) renewUntilDone(ctx context.Context) {
+	life := r.leaf().NotAfter.Sub(r.leaf().NotBefore)
+	wait := backoff.New(backoff.Config{Base: time.Second, Max: max(time.Second, min(maxRetry, life/30))}, rand.Uint64())
+	for failed := false; r.isWanted(); failed = true {
+		err := r.renew(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err == nil:
+			r.metrics.renewals.WithLabelValues("ok").Inc()
+			r.cfg.Logger.Info("certificate renewed", "not_after", r.cfg.Identity.NotAfter())
+		default:
+			r.metrics.renewals.WithLabelValues("failed").Inc()
+			if !failed {
+				r.cfg.Logger.Warn("certificate not renewed: trying again", "not_after", r.cfg.Identity.NotAfter(), "err", err)
+			}
+		}
+		r.report(textOf(err))
+		if err == nil && !r.isWanted() || backoff.Wait(ctx, wait.Next()) != nil {
+			return
+		}
+	}
+}
+
+// maxFailure limits the text of a failure in the facts of the process, in bytes.
+const maxFailure = 400
+
+func textOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	text := strings.ReplaceAll(err.Error(), "\n", "; ")
+	return text[:min(len(text), maxFailure)]
+}
+
+func (r *renewer) report(failure string) {
+	var due time.Time
+	if HasJoined(r.cfg.Identity) {
+		due = Due(r.leaf())
+		r.metrics.due.Set(float64(due.Unix()))
+	}
+	r.cfg.Identity.SetRenewal(due, failure)
+}
+
+// renew asks one global node after the other, and installs the first good certificate.
+func (r *renewer) renew(ctx context.Context) error {
+	key, err := identity.NewKey()
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, address := range r.issuer.addresses() {
+		chain, err := r.ask(ctx, address, key)
+		if err == nil {
+			err = checkRenewed(r.cfg.Identity, chain, key, time.Now())
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("global node %s: %w", address, err))
+			continue
+		}
+		if err := r.cfg.Identity.Files().Switch(key, chain); err != nil {
+			return fmt.Errorf("write the new certificate: %w", err)
+		}
+		_, err = r.cfg.Identity.Reload(ctx)
+		return err
+	}
+	if len(errs) == 0 {
+		return errors.New("no global node is known")
+	}
+	return errors.Join(errs...)
+}
+
+func (r *renewer) ask(ctx context.Context, address string, key *identity.Key) ([]*x509.Certificate, error) {
+	conn, err := r.issuer.dial(address)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = conn.Close() }()
+	ctx, cancel := context.WithTimeout(ctx, renewWithin)
+	defer cancel()
+	request := &issuerv1.RenewRequest{PublicKey: key.Public, Addresses: r.cfg.Addresses}
+	response, err := issuerv1.NewIssuerServiceClient(conn).Renew(ctx, request)
+	if err != nil {
+		return nil, plainError(err)
+	}
+	return identity.ParseCerts("its answer", string(response.GetCertificate()))
+}
+
+// plainError returns the message of a gRPC error, without the details of a failed connection.
+func plainError(err error) error {
+	message := status.Convert(err).Message()
+	if _, cause, ok := strings.Cut(message, "transport: "); ok {
+		message = strings.TrimSuffix(cause, `"`)
+	}
+	return errors.New(message)
+}
+
+// checkRenewed returns an error unless a chain is for the same holder and for key, and is better than
+// the one in use.
+func checkRenewed(source *identity.Source, chain []*x509.Certificate, key *identity.Key, now time.Time) error {
+	old, _ := source.Chain()
+	leaf := chain[0]
+	id, err := identity.FromCertificate(leaf)
+	holder, _ := identity.HolderOf(leaf) // it fails only with FromCertificate
+	switch {
+	case err != nil:
+		return err
+	case id != source.ID() || holder != source.Holder() || !key.Matches(leaf) || len(chain) != 2:
+		return errors.New("the new certificate is not the one that was requested")
+	case now.Before(leaf.NotBefore) || !now.Before(Due(leaf)):
+		return fmt.Errorf("the new certificate begins at %v, and this host's clock shows %v: one of the two clocks is wrong",
+			leaf.NotBefore.UTC(), now.UTC().Truncate(time.Second))
+	}
+	if err := source.Verify(chain, now); err != nil {
+		return fmt.Errorf("the new certificate is not from an authority that this process trusts: %w", err)
+	}
+	// Only an authority can make a new issuing key, and only that may shorten the life of certificates.
+	oldKey, newKey := old[len(old)-1], chain[1]
+	replaced := !newKey.Equal(oldKey) && !newKey.NotBefore.Before(oldKey.NotBefore)
+	if leaf.NotAfter.Before(old[0].NotAfter) && !replaced {
+		return fmt.Errorf("the new certificate would expire at %v, before the one in use", leaf.NotAfter.UTC())
+	}
+	return nil
+}
