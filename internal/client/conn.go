@@ -7,6 +7,7 @@ import (
 
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	issuerpb "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -32,6 +33,9 @@ func (c *Conn) Directory() globalpb.DirectoryServiceClient {
 
 // Operator returns the service with which a global node is changed.
 func (c *Conn) Operator() globalpb.OperatorServiceClient { return globalpb.NewOperatorServiceClient(c) }
+
+// Issuer returns the service of a global node for tokens, revocations and authorities.
+func (c *Conn) Issuer() issuerpb.IssuerServiceClient { return issuerpb.NewIssuerServiceClient(c) }
 
 // Admin returns the operator's service, which every role has.
 func (c *Conn) Admin() adminpb.AdminServiceClient { return adminpb.NewAdminServiceClient(c) }

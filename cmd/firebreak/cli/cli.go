@@ -95,6 +95,8 @@ func commands(e *env) []*cobra.Command {
 		regionCommand(e), workerCommand(e), nodeCommand(e), clockCommand(e), withheldCommand(e), canaryCommand(e),
 		rosterCommand(e, "edge", "edge-iad-1"), rosterCommand(e, "router", "router-2"),
 		rosterCommand(e, "global", "global-3"),
+		// These decide who belongs to the fleet.
+		tokenCommand(e),
 		// These ask no process.
 		tlscmd.Command(), configcmd.Command(), contextCommand(e), versionCommand(e), manualCommand(),
 	}

@@ -1,0 +1,173 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/admission"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
+)
+
+func tokenCommand(e *env) *cobra.Command {
+	c := &cobra.Command{Use: "token", Short: "Make, list and revoke the tokens with which hosts join"}
+	c.AddCommand(tokenCreateCommand(e), tokenListCommand(e), tokenRevokeCommand(e))
+	return c
+}
+
+func tokenCreateCommand(e *env) *cobra.Command {
+	var order admission.Order
+	var role string
+	var uses uint32
+	c := e.withTargetFlags(&cobra.Command{
+		Use: "create", Short: "Print the line with which a host joins", Args: cobra.NoArgs,
+		Long: `Print the line with which a host joins, as a node of a region or in another role. It
+is the only line on standard output. The token is a secret, and is shown only once.
+A region that the fleet does not have yet is added.
+
+A token for a region or for edges admits any number of hosts for 24 hours. One for a
+router admits one host. One for a global node admits one host for an hour, because
+that host gets the key that issues certificates.
+
+--replace is for a host that takes the place of another: it revokes the hosts that
+have joined with that name, and makes a token for that name alone.
+
+Exit code 1: the fleet has no issuing key, or --replace needs --force. 3: no host has
+joined with the name to replace.`,
+		Example: `  firebreak token create --region iad
+  firebreak token create --role edge --ttl 30d
+  firebreak token create --region iad --replace iad-3`,
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			if c.Flags().Changed("uses") {
+				order.Uses = &uses
+			}
+			if order.Role, err = roleOfToken(role, order); err != nil {
+				return exit.With(exit.Usage, err)
+			}
+			t, err := admission.CreateToken(c.Context(), e.client, order)
+			if err != nil {
+				return err
+			}
+			describeToken(&e.printer, t)
+			return e.print(t, e.line("%s", t.Command))
+		},
+	}, aRouter|aNode)
+	f := c.Flags()
+	f.StringVar(&order.Region, "region", "", "hosts join as nodes of this region")
+	f.StringVar(&role, "role", "", "hosts join in this role: edge, router or global")
+	cmdflag.Offer(c, "role", "edge", "router", "global")
+	cmdflag.Positive(f, &order.TTL, "ttl", 0, "how long the token is valid (default 24h; 1h for a global node)")
+	f.Uint32Var(&uses, "uses", 0, "how many hosts may join; 0 for no limit (default: no limit; 1 for a router or global node)")
+	f.StringVar(&order.Replace, "replace", "", "revoke the host of this name, and admit one host under that name")
+	f.BoolVar(&order.Force, "force", false, "replace even the last gateway of a region, the last router or the last global node")
+	return c
+}
+
+// roleOfToken checks the flags of token create, and returns the role that they mean.
+func roleOfToken(flag string, o admission.Order) (config.Role, error) {
+	role, err := config.ParseRole(cmp.Or(flag, string(config.RoleRegion)))
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("--role: %w", err)
+	case role == config.RoleRegion && o.Region == "":
+		return "", errors.New("say what joins: give --region REGION, or --role edge, router or global")
+	case role != config.RoleRegion && o.Region != "":
+		return "", fmt.Errorf("the role %s belongs to no region: give --region or --role, not both", role)
+	case o.Replace != "" && o.Uses != nil && *o.Uses != 1:
+		return "", errors.New("a token with --replace admits one host: leave out --uses")
+	case o.Force && o.Replace == "":
+		return "", errors.New("--force is for --replace: leave it out")
+	}
+	return role, nil
+}
+
+// describeToken says on standard error what a new token is good for.
+func describeToken(p *printer, t admission.Created) {
+	if t.NewRegion {
+		p.note("region %s is new; if that is a typo, run 'firebreak token revoke %s' and 'firebreak region remove %[1]s'", t.Region, t.ID)
+	}
+	if t.Replaced > 0 {
+		p.note("the host that had the name %s is revoked", t.Name)
+	}
+	hosts := fmt.Sprintf("%d hosts", t.MaxUses)
+	switch {
+	case t.Name != "":
+		hosts = "one host named " + t.Name
+	case t.MaxUses == 0:
+		hosts = "any number of hosts"
+	case t.MaxUses == 1:
+		hosts = "one host"
+	}
+	p.note("token %s admits %s to %s until %s; run this line there as root:", t.ID, hosts, placeOf(t.Token), utc(t.Expires))
+}
+
+func placeOf(t admission.Token) string {
+	if t.Region != "" {
+		return "region " + t.Region
+	}
+	return "the role " + t.Role
+}
+
+func utc(unixMS int64) string { return time.UnixMilli(unixMS).UTC().Format(time.RFC3339) }
+
+func tokenListCommand(e *env) *cobra.Command {
+	return e.withTargetFlags(&cobra.Command{
+		Use: "list", Short: "List the tokens, without their secrets", Args: cobra.NoArgs,
+		Long:    "List all active tokens and the newest 100 others, without their secrets.",
+		Example: "  firebreak token list",
+		RunE: func(c *cobra.Command, _ []string) error {
+			all, err := admission.ListTokens(c.Context(), e.client)
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, t := range all {
+				uses := fmt.Sprint(t.Uses)
+				if t.MaxUses > 0 {
+					uses += fmt.Sprintf(" of %d", t.MaxUses)
+				}
+				what := strings.Join(strings.Fields(t.Role+" "+t.Region), " ")
+				rows = append(rows, []string{t.ID, what, cmp.Or(t.Name, "any"), t.State, uses, utc(t.Expires), t.CreatedBy})
+			}
+			return e.printList(all, linesOf(all), func() error {
+				return e.table([]string{"ID", "FOR", "NAME", "STATE", "USES", "EXPIRES", "CREATED BY"}, rows)
+			})
+		},
+	}, aRouter|aNode)
+}
+
+// revokedToken is the answer of token revoke.
+type revokedToken struct {
+	ID string `json:"id"`
+}
+
+func tokenRevokeCommand(e *env) *cobra.Command {
+	return e.withTargetFlags(&cobra.Command{
+		Use: "revoke ID", Short: "Make a token unusable",
+		Long: `Make a token unusable. ID is from 'token list', or is the token itself. The hosts that
+have joined with it stay: 'firebreak leave NAME' takes one out.
+
+Exit code 3: there is no such token.`,
+		Example: "  firebreak token revoke 3f9a1c0b77de",
+		// Further arguments are accepted, because the error about them would repeat a pasted token.
+		Args: cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(c *cobra.Command, args []string) error {
+			text := strings.Join(args, " ")
+			if strings.Count(text, token.Prefix) > 1 {
+				return exit.With(exit.Usage, errors.New("give one token at a time"))
+			}
+			id, err := admission.RevokeToken(c.Context(), e.client, text)
+			if err != nil {
+				return err
+			}
+			return e.print(revokedToken{id}, e.line("token %s is revoked; the hosts that have joined with it stay", id))
+		},
+	}, aRouter|aNode)
+}

@@ -1,0 +1,180 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
+	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	issuerpb "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+)
+
+// Token describes a token. It has no secret.
+type Token struct {
+	ID        string `json:"id"`
+	Role      string `json:"role"`
+	Region    string `json:"region"`
+	Name      string `json:"name"`  // the only name that may join; empty for any
+	State     string `json:"state"` // active, expired, used or revoked
+	Uses      uint32 `json:"uses"`
+	MaxUses   uint32 `json:"max_uses"` // zero for no limit
+	Created   int64  `json:"created_unix_ms"`
+	Expires   int64  `json:"expires_unix_ms"`
+	CreatedBy string `json:"created_by"`
+}
+
+const stateActive = "active"
+
+func tokenOf(t *issuerpb.Token) Token {
+	return Token{
+		ID: t.GetId(), Role: t.GetRole(), Region: t.GetRegion(), Name: t.GetName(), State: t.GetState(),
+		Uses: t.GetUses(), MaxUses: t.GetMaxUses(),
+		Created: t.GetCreatedUnixMs(), Expires: t.GetExpiresUnixMs(), CreatedBy: t.GetCreatedBy(),
+	}
+}
+
+// Order describes a token to make.
+type Order struct {
+	Role    config.Role
+	Region  string        // for the role region only
+	TTL     time.Duration // zero means 24h, and 1h for a global node
+	Uses    *uint32       // zero for no limit; nil means no limit for regions and edges, and 1 otherwise
+	Replace string        // a name whose holders are revoked; only that name may join, once
+	Force   bool          // replace even the last gateway, router or global node
+}
+
+func (o Order) request() *issuerpb.CreateTokenRequest {
+	ttl, uses := 24*time.Hour, uint32(0)
+	if o.Role == config.RoleGlobal { // its holder gets the issuing key
+		ttl = time.Hour
+	}
+	if o.TTL > 0 {
+		ttl = o.TTL
+	}
+	if o.Role == config.RoleGlobal || o.Role == config.RoleRouter || o.Replace != "" {
+		uses = 1
+	}
+	if o.Uses != nil {
+		uses = *o.Uses
+	}
+	return &issuerpb.CreateTokenRequest{
+		Role: string(o.Role), Region: o.Region, Name: o.Replace, TtlMs: max(1, ttl.Milliseconds()), MaxUses: uses,
+	}
+}
+
+// Created is the answer of token create.
+type Created struct {
+	Token
+	Text      string `json:"token"`   // with the secret
+	Command   string `json:"command"` // the line to paste
+	NewRegion bool   `json:"new_region"`
+	Replaced  int    `json:"replaced"` // hosts of the name that this call has revoked
+}
+
+// CreateToken makes a token.
+func CreateToken(ctx context.Context, c *client.Client, o Order) (out Created, err error) {
+	operator, err := operatorOf(c)
+	if err != nil {
+		return out, err
+	}
+	kind := token.Token{Fleet: operator.ID().Fleet, Role: o.Role, Region: o.Region}
+	if err := kind.Identity("any").Check(); err != nil {
+		return out, exit.With(exit.Usage, err)
+	}
+	replaced := kind.Identity(o.Replace)
+	if err := replaced.Check(); o.Replace != "" && err != nil {
+		return out, exit.With(exit.Usage, fmt.Errorf("--replace: %w", err))
+	}
+	err = c.AskIssuer(ctx, func(ctx context.Context, conn *client.Conn) (err error) {
+		if o.Replace != "" {
+			if out.Replaced, err = revokeReplaced(ctx, conn, operator, replaced, o.Force); err != nil {
+				return err
+			}
+		}
+		if out.NewRegion, err = isNewRegion(ctx, conn, o.Region); err != nil {
+			return err
+		}
+		reply, err := conn.Issuer().CreateToken(ctx, o.request())
+		out.Token, out.Text, out.Command = tokenOf(reply.GetToken()), reply.GetText(), "firebreak join "+reply.GetText()
+		if err == nil && !isPlainToken(out.Text) {
+			return fmt.Errorf("%v has answered with something that is no token", conn.At)
+		}
+		return err
+	})
+	return out, err
+}
+
+// isPlainToken reports whether a text is a token and nothing else. The text goes to a root shell.
+func isPlainToken(text string) bool {
+	t, err := token.Parse(text)
+	return err == nil && t.Text() == text
+}
+
+// revokeReplaced revokes the hosts that have joined with an identity, and returns their number.
+func revokeReplaced(ctx context.Context, conn *client.Conn, operator *identity.Source, id identity.ID, force bool) (int, error) {
+	members, err := Members(ctx, conn, id.Name)
+	if err != nil {
+		return 0, err
+	}
+	members = slices.DeleteFunc(members, func(m Member) bool { return m.ID != id })
+	if len(members) == 0 {
+		return 0, exit.With(exit.NotFound, fmt.Errorf("no host has joined as %s, so the name is free: leave out --replace. "+
+			"For a certificate that was made by hand, first run 'firebreak revoke %[1]s'", Path(id)))
+	}
+	holders := unrevoked(members)
+	return len(holders), revoke(ctx, conn, operator, holders, &issuerpb.RevokeRequest{Force: force})
+}
+
+func isNewRegion(ctx context.Context, conn *client.Conn, region string) (bool, error) {
+	if region == "" {
+		return false, nil
+	}
+	reply, err := conn.Directory().ListRegions(ctx, &globalpb.ListRegionsRequest{})
+	return !slices.ContainsFunc(reply.GetRegions(), func(r *globalpb.RegionInfo) bool { return r.GetRegion() == region }), err
+}
+
+// ListTokens returns all active tokens and the newest others, the oldest first.
+func ListTokens(ctx context.Context, c *client.Client) (all []Token, err error) {
+	err = c.AskIssuer(ctx, func(ctx context.Context, conn *client.Conn) (err error) {
+		all, err = listTokens(ctx, conn)
+		return err
+	})
+	return all, err
+}
+
+func listTokens(ctx context.Context, conn *client.Conn) ([]Token, error) {
+	reply, err := conn.Issuer().ListTokens(ctx, &issuerpb.ListTokensRequest{})
+	all := []Token{}
+	for _, t := range reply.GetTokens() {
+		all = append(all, tokenOf(t))
+	}
+	return all, err
+}
+
+// RevokeToken makes a token unusable, and returns its id. text is the id, or has the token itself.
+// No error repeats text, and no secret leaves this host.
+func RevokeToken(ctx context.Context, c *client.Client, text string) (id string, _ error) {
+	id = strings.TrimSpace(text)
+	if strings.Contains(text, token.Prefix) {
+		t, err := token.Parse(text)
+		if err != nil {
+			return "", exit.With(exit.Usage, err)
+		}
+		id = t.Secret.ID()
+	}
+	if len(id) != len(token.Secret{}.ID()) {
+		return "", exit.With(exit.Usage, errors.New("this is neither a token nor an id: 'firebreak token list' shows the ids"))
+	}
+	return id, c.AskIssuer(ctx, func(ctx context.Context, conn *client.Conn) error {
+		_, err := conn.Issuer().RevokeToken(ctx, &issuerpb.RevokeTokenRequest{Id: id})
+		return client.NotFound(err)
+	})
+}
