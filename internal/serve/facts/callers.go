@@ -46,11 +46,16 @@ func (c *caller) compare(other *caller) int {
 	return cmp.Or(c.notBefore.Compare(other.notBefore), c.notAfter.Compare(other.notAfter))
 }
 
-// Connected implements rpc.Callers.
+// Connected implements rpc.Callers. It forgets a caller that has joined: that one renews its
+// certificate while its connections stay open, and reports a failure itself.
 func (c *Callers) Connected(id identity.ID, cert *x509.Certificate) (closed func()) {
 	one := &caller{notBefore: cert.NotBefore, notAfter: cert.NotAfter}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if holder, _ := identity.HolderOf(cert); holder.Host != "" {
+		delete(c.all, id)
+		return func() {}
+	}
 	one = c.entry(id, one, time.Now())
 	one.open++
 	return func() {

@@ -2,6 +2,7 @@ package facts
 
 import (
 	"context"
+	"crypto/ecdsa"
 	"crypto/x509"
 	"fmt"
 	"io"
@@ -127,4 +128,29 @@ func TestAServerCountsGRPCAndHTTPAndExpiredCertificatesOfItsAuthority(t *testing
 	if late := c.expiring(time.Now().Add(2 * callerMemory)); len(late) > 0 {
 		t.Errorf("closed connections count as open: %v", late)
 	}
+}
+
+func TestACallerThatRenewsItselfIsNotListed(t *testing.T) {
+	ca, err := identity.NewAuthority("acme", time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	issuer, err := ca.NewIssuer(time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := identity.ID{Fleet: "acme", Role: identity.Client, Name: "e1"}
+	order := identity.Order{
+		ID: id, Host: strings.Repeat("ab", identity.FingerprintBytes), TTL: time.Minute,
+		Key: ca.Certificate().PublicKey.(*ecdsa.PublicKey),
+	}
+	chain, err := issuer.Issue(order, time.Now().Add(-50*time.Second))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var c Callers
+	c.Connected(id, &x509.Certificate{NotBefore: time.Now().Add(-day), NotAfter: time.Now()})()
+	wantCallers(t, &c, "before it joins", "e1")
+	defer c.Connected(id, chain[0])()
+	wantCallers(t, &c, "after it has joined", "")
 }
