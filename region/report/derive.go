@@ -3,6 +3,7 @@ package report
 import (
 	"slices"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
@@ -13,7 +14,7 @@ func (c *Core) sendDifferences(now instant.Instant, m mode) {
 	g := &c.globals[c.ingress]
 	disputed := c.disputed()
 	lower := m == reporting && !disputed
-	c.sendRegion(now, g, lower)
+	c.sendRegion(now, g, lower || m == reporting && c.mayCorrectGateways(g))
 	var up, down []*app
 	for _, a := range c.sortedApps {
 		stored, ours := c.storedClass(g, a)
@@ -127,8 +128,8 @@ func (c *Core) enqueue(now instant.Instant, g *global, m Message) {
 }
 
 // sendRegion sends the region's own record if it differs. If another reporter is
-// confirmed too, it sends only a missing record: two reporters with different
-// configurations would otherwise replace each other's record forever.
+// confirmed too, it is not sure and sends only a missing record: two reporters with
+// different configurations would otherwise replace each other's record forever.
 func (c *Core) sendRegion(now instant.Instant, g *global, sure bool) {
 	want := c.region()
 	if g.region != nil && g.region.Rank.Generation == c.cfg.Generation && (want.SameContent(*g.region) || !sure) {
@@ -141,6 +142,17 @@ func (c *Core) sendRegion(now instant.Instant, g *global, sure bool) {
 	want.Rank = c.nextRank(now)
 	g.regionSent, g.regionNotBefore = &want, now.Mono+ResendAfter
 	c.enqueue(now, g, Message{Global: c.ingress, Region: &want})
+}
+
+// mayCorrectGateways reports whether g has an outdated list of gateways that this node may replace
+// although other reporters are confirmed. A reporter stays confirmed for a while after it has handed
+// over to a new gateway or was evicted, and the region is not covered until the list is right. A
+// reporter that this node knows will not undo that: it has the same rows, or is not fit.
+func (c *Core) mayCorrectGateways(g *global) bool {
+	known := slices.Concat(c.gateways(), c.members.Candidates, c.members.Evicted)
+	isStranger := func(w fleet.Worker) bool { return !slices.Contains(known, w) }
+	return g.region != nil && !slices.Equal(g.region.Gateways, c.members.Gateways) &&
+		!slices.ContainsFunc(c.Reporters(), isStranger)
 }
 
 // region returns the region's own record, without a rank.

@@ -25,6 +25,7 @@ type Members struct {
 	Alone      bool           // this node was fit, and is not only because too many nodes do not answer
 	Candidates []fleet.Worker // live gateways that are fit
 	Gateways   []presence.Gateway
+	Evicted    []fleet.Worker // those of Core.Reporters that were evicted
 	Locality   string
 	SchemaHash uint64
 }

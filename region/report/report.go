@@ -13,6 +13,8 @@
 //     lasted for Hold.
 //   - A node that is not fit never lowers or withdraws a class, nor does any node while
 //     two reporters of the region are confirmed.
+//   - While another reporter is confirmed, the region's record is replaced only to correct
+//     its gateways, and only if that reporter is a gateway that this node knows, or evicted.
 //   - A withdrawal keeps the stamp of its first report until the global node accepts
 //     it. Withdrawals are sent in the order in which the brake judges them.
 //   - The gateway with the highest rendezvous hash among the live fit ones reports. The

@@ -98,10 +98,15 @@ func (c *Core) confirmedReporters() (connected bool, all []fleet.Worker) {
 	return connected, slices.Compact(all)
 }
 
+// Reporters returns the nodes that the connected global nodes show as confirmed reporters.
+func (c *Core) Reporters() []fleet.Worker {
+	_, all := c.confirmedReporters()
+	return all
+}
+
 // disputed reports whether another node is confirmed as reporter.
 func (c *Core) disputed() bool {
-	_, all := c.confirmedReporters()
-	return slices.ContainsFunc(all, func(w fleet.Worker) bool { return w != c.cfg.Node })
+	return slices.ContainsFunc(c.Reporters(), func(w fleet.Worker) bool { return w != c.cfg.Node })
 }
 
 // chooseIngress selects the global node that receives the reports, and reports whether

@@ -26,7 +26,7 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the answers in testdata")
 //
 //	at DURATION                       time passes until then, with ticks
 //	counts APP=N …                    the region's counts
-//	members [unfit] [alone] NODE …    candidates
+//	members [unfit] [alone] NODE …    candidates; also gateway=NODE for a further gateway, and evicted=NODE
 //	up G | down G                     a session begins or ends
 //	own G [APP=CLASS@STAMP[/NODE] …] [confirmed=NODE,…]   everything that a global node holds
 //	shows G …                         a change of it
@@ -171,7 +171,13 @@ func input(t *testing.T, word []string) report.Input {
 		s := self()
 		m := report.Members{Fit: true, Gateways: s.Gateways, Locality: s.Locality, SchemaHash: s.SchemaHash}
 		for _, w := range rest {
-			switch w {
+			switch w, node, _ := strings.Cut(w, "="); w {
+			case "gateway":
+				m.Gateways = append(m.Gateways, presence.Gateway{Node: fleet.Worker(node), Address: node + ":1"})
+				continue
+			case "evicted":
+				m.Evicted = append(m.Evicted, fleet.Worker(node))
+				continue
 			case "unfit":
 				m.Fit = false
 				continue

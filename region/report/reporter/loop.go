@@ -2,9 +2,11 @@ package reporter
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/region/report"
 )
 
@@ -117,9 +119,10 @@ func (l *loop) readCounts() {
 
 func (l *loop) readMembers() {
 	cfg := l.r.cfg
+	evicted := slices.DeleteFunc(l.core.Reporters(), func(w fleet.Worker) bool { return !cfg.Evicted(w, 0) })
 	l.core.Step(l.r.now(), report.Members{
 		Fit: cfg.View.Fit(), Alone: cfg.Alone(), Candidates: cfg.View.Candidates(), Gateways: cfg.View.Gateways(),
-		Locality: cfg.Locality, SchemaHash: cfg.SchemaHash,
+		Evicted: evicted, Locality: cfg.Locality, SchemaHash: cfg.SchemaHash,
 	})
 }
 
