@@ -354,3 +354,22 @@ func FuzzDecode(f *testing.F) {
 		r.restart()
 	})
 }
+
+func TestALearnedAddressIsExpectedUntilItLeavesTheList(t *testing.T) {
+	r := newRouter(t, "r1")
+	if err := r.Decode([]byte(`{"processes": [{"role": "global", "name": "g1", "address": "g1:1"}]}`)); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct{ list, want string }{{"g1:1 g2:1", "g1 g2:1"}, {"g1:1", "g1"}, {"", "g1"}} {
+		r.SetSeeds(trouble.RoleGlobal, strings.Fields(step.list))
+		var got []string
+		for _, p := range r.round().Processes {
+			if p.Role == trouble.RoleGlobal {
+				got = append(got, p.Name)
+			}
+		}
+		if strings.Join(got, " ") != step.want {
+			t.Errorf("list %q: expects %q, want %q", step.list, got, step.want)
+		}
+	}
+}
