@@ -166,8 +166,8 @@ func classify(err error) (trouble.Reach, string) {
 	if err == nil {
 		return trouble.Answered, ""
 	}
-	if errors.Is(err, identity.ErrRevoked) { // it counts as gone, whether it runs or not
-		return trouble.NoAnswer, "its certificate was revoked"
+	if errors.Is(err, identity.ErrRevoked) {
+		return trouble.Revoked, "its certificate was revoked"
 	}
 	refused, plain := rpc.Explain(err)
 	text := status.Convert(plain).Message()

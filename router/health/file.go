@@ -32,6 +32,7 @@ type keptProcess struct {
 	Reached         bool          `json:"reached,omitempty"`
 	Reach           trouble.Reach `json:"reach,omitempty"`
 	CertificateEnds int64         `json:"certificate_ends_unix_ms,omitempty"`
+	Joined          bool          `json:"joined,omitempty"`
 	Answered        int64         `json:"answered_unix_ms"`
 	Seen            int64         `json:"seen_unix_ms,omitempty"`
 	Left            int64         `json:"left_unix_ms,omitempty"`
@@ -58,7 +59,7 @@ func (c *Collector) Encode() (data []byte, changes string) {
 		}
 		kept := keptProcess{
 			Role: p.Role, Region: p.Region, Name: p.Name, Address: p.Address, Gateway: p.Gateway, ShortLived: p.ShortLived,
-			Router: p.Router, Reached: p.Reached, Reach: p.Reach, CertificateEnds: p.CertificateEnds, Left: unixMS(p.leftAt),
+			Router: p.Router, Reached: p.Reached, Reach: p.Reach, CertificateEnds: p.CertificateEnds, Joined: p.Joined, Left: unixMS(p.leftAt),
 		}
 		stable = append(stable, fmt.Sprint(kept, p.expected()))
 		kept.Answered, kept.Seen = unixMS(p.answeredAt), unixMS(p.seenAt)
@@ -98,7 +99,7 @@ func (c *Collector) Decode(data []byte) error {
 	for _, kept := range f.Processes {
 		p := c.nameSeed(key{kept.Role, kept.Region, kept.Name}, kept.Address)
 		p.Address, p.Gateway, p.ShortLived, p.Router = cmp.Or(p.Address, kept.Address), kept.Gateway, kept.ShortLived, kept.Router
-		p.Reached, p.Reach, p.CertificateEnds = p.Reached || kept.Reached, kept.Reach, kept.CertificateEnds
+		p.Reached, p.Reach, p.CertificateEnds, p.Joined = p.Reached || kept.Reached, kept.Reach, kept.CertificateEnds, kept.Joined
 		p.answeredAt, p.seenAt, p.leftAt = c.orNow(kept.Answered), fromUnixMS(kept.Seen), fromUnixMS(kept.Left)
 	}
 	c.troubles = slices.DeleteFunc(f.Troubles, func(t trouble.Trouble) bool { return len(t.Where) == 0 })

@@ -168,7 +168,7 @@ func (c *Collector) Shared() (out []*routerv1.RosterEntry) {
 		if isShared(p.Role) && !p.seenAt.IsZero() {
 			out = append(out, &routerv1.RosterEntry{
 				Role: p.Role, Name: p.Name, Address: p.Address, ShortLived: p.ShortLived, Router: p.Router,
-				SeenUnixMs: unixMS(p.seenAt), LeftUnixMs: unixMS(p.leftAt), CertificateEndsUnixMs: p.CertificateEnds,
+				SeenUnixMs: unixMS(p.seenAt), LeftUnixMs: unixMS(p.leftAt), CertificateEndsUnixMs: p.CertificateEnds, Joined: p.Joined,
 			})
 		}
 	}
@@ -188,7 +188,7 @@ func (c *Collector) merge(entries []*routerv1.RosterEntry) {
 			p.Address = cmp.Or(p.Address, e.GetAddress())
 		}
 		if seen.After(p.seenAt) && !p.Answers {
-			p.CertificateEnds = e.GetCertificateEndsUnixMs()
+			p.CertificateEnds, p.Joined = e.GetCertificateEndsUnixMs(), p.Joined || e.GetJoined()
 			if p.Role == trouble.RoleEdge {
 				p.answeredAt, p.Address, p.ShortLived, p.Router = seen, e.GetAddress(), e.GetShortLived(), e.GetRouter()
 			}

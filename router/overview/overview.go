@@ -23,7 +23,8 @@ type Fleet struct {
 	Regions  []Region          `json:"regions"`
 	Nodes    []Node            `json:"nodes"`
 	Edges    []Edge            `json:"edges"`
-	Alarms   []trouble.Trouble `json:"alarms"` // as trouble.Lines arranges them
+	Runway   *Runway           `json:"runway,omitempty"` // nil if no process renews its certificate
+	Alarms   []trouble.Trouble `json:"alarms"`           // as trouble.Lines arranges them
 
 	Troubles []trouble.Trouble `json:"-"` // the same, one for each place
 }
@@ -86,7 +87,9 @@ type Node struct {
 	Alarms          int    `json:"alarms"`
 	Version         string `json:"version"` // empty if unknown
 	CertificateEnds int64  `json:"certificate_ends_unix_ms"`
-	GRPC            string `json:"grpc"` // host:port that clients dial; empty if unknown
+	Joined          bool   `json:"joined"`  // its certificate is from the fleet's issuer
+	Revoked         bool   `json:"revoked"` // it runs with a revoked certificate
+	GRPC            string `json:"grpc"`    // host:port that clients dial; empty if unknown
 
 	Status proto.Message `json:"-"` // its last status message; nil if there was none
 }
@@ -103,6 +106,7 @@ type Edge struct {
 	MapAgeMS        int64  `json:"map_age_ms"` // how long its proxy has routed by an old map; zero while the map is current
 	Version         string `json:"version"`    // empty if unknown
 	CertificateEnds int64  `json:"certificate_ends_unix_ms"`
+	Joined          bool   `json:"joined"`  // its certificate is from the fleet's issuer
 	Metrics         string `json:"metrics"` // host:port that Prometheus scrapes; empty for none
 
 	Report *routerv1.EdgeReport `json:"-"` // its last report; nil if there was none

@@ -24,10 +24,14 @@ const (
 // Edges are among the processes on request, and else in the status of their router. The statuses
 // lack their facts, so that the answer about a large fleet fits into one message.
 func (f *Fleet) Proto(req *routerv1.FleetRequest) *routerv1.FleetResponse {
-	out := &routerv1.FleetResponse{Complete: f.Complete, Troubles: withinShares(troublesToProto(f.Alarms), maxTroubleBytes/(len(f.Regions)+1))}
+	if req.GetCertificates() {
+		return f.certificates()
+	}
+	out := &routerv1.FleetResponse{Complete: f.Complete, Runway: f.Runway.proto()}
+	out.Troubles = withinShares(troublesToProto(f.Alarms), maxTroubleBytes/(len(f.Regions)+1))
 	used := map[string]int{} // by region
 	for _, n := range f.Nodes {
-		p := &routerv1.Process{Role: n.Role, Region: n.Region, Name: n.Name, Address: n.GRPC, State: n.State, StateAgeMs: n.StateAgeMS, Because: n.Reason}
+		p := n.proto()
 		switch s := proto.Clone(n.Status).(type) {
 		case *regionv1.StatusResponse:
 			p.NodeStatus, s.Facts = s, nil
@@ -57,11 +61,24 @@ func (f *Fleet) Proto(req *routerv1.FleetRequest) *routerv1.FleetResponse {
 			Name: e.Name, Version: e.Version, Alarms: e.Report.GetAlarms(), AlarmKinds: e.Report.GetAlarmKinds(),
 			CertificateEndsUnixMs: e.CertificateEnds, NotReady: !e.Ready, Permanent: !e.ShortLived, MapAgeMs: e.MapAgeMS,
 		}
-		out.Processes = append(out.Processes, &routerv1.Process{
-			Role: trouble.RoleEdge, Name: e.Name, Address: e.Metrics, State: e.State, StateAgeMs: e.StateAgeMS, Because: e.Reason, EdgeReport: report,
-		})
+		p := e.proto()
+		p.EdgeReport, out.Processes = report, append(out.Processes, p)
 	}
 	return out
+}
+
+func (n Node) proto() *routerv1.Process {
+	return &routerv1.Process{
+		Role: n.Role, Region: n.Region, Name: n.Name, Address: n.GRPC, State: n.State, StateAgeMs: n.StateAgeMS,
+		Because: n.Reason, Joined: n.Joined, Revoked: n.Revoked,
+	}
+}
+
+func (e Edge) proto() *routerv1.Process {
+	return &routerv1.Process{
+		Role: trouble.RoleEdge, Name: e.Name, Address: e.Metrics, State: e.State, StateAgeMs: e.StateAgeMS,
+		Because: e.Reason, Joined: e.Joined,
+	}
 }
 
 // withinShares returns the troubles that fit into so many bytes for each region. Roots come before

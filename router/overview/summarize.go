@@ -21,7 +21,7 @@ func Summarize(v *health.View, address string) *Fleet {
 	f := &Fleet{
 		Name: router.GetFleet(), AtMS: v.At.UnixMilli(), Regions: []Region{}, Nodes: []Node{}, Edges: []Edge{},
 		Router: Router{router.GetNode(), router.GetVersion(), router.GetGlobalNode(), router.GetDirectoryAgeMs(), router.GetWatches()},
-		Alarms: trouble.Lines(v.Troubles), Troubles: v.Troubles,
+		Alarms: trouble.Lines(v.Troubles), Troubles: v.Troubles, Runway: runwayOf(v),
 	}
 	reasons := reasonsOf(v.Troubles)
 	for _, p := range v.Processes {
@@ -57,6 +57,7 @@ func nodeOf(p health.Process, reason string) Node {
 	n := Node{
 		Role: p.Role, Region: p.Region, Name: p.Name, State: stateOf(p.Process), Reason: reason, Gateway: p.Gateway,
 		Version: p.Report.Version, CertificateEnds: p.CertificateEnds, GRPC: p.Address, Status: p.Status,
+		Joined: p.Joined, Revoked: p.Reach == trouble.Revoked && !p.Answers,
 	}
 	if n.State == trouble.Alive || n.State == trouble.Suspected {
 		n.Ready, n.Because, n.Alarms = p.Report.Ready, p.Report.Because, len(p.Report.Alarms)
@@ -87,7 +88,7 @@ func edgeOf(p health.Process, reason string) Edge {
 	return Edge{
 		Name: p.Name, State: stateOf(p.Process), StateAgeMS: p.Quiet.Milliseconds(), ShortLived: p.ShortLived, Ready: p.Answers && p.Report.Ready,
 		Reason: reason, Router: p.Router, MapAgeMS: report.GetMapAgeMs() + p.Quiet.Milliseconds(), Version: p.Report.Version,
-		CertificateEnds: p.CertificateEnds, Metrics: p.Address, Report: report,
+		CertificateEnds: p.CertificateEnds, Joined: p.Joined, Metrics: p.Address, Report: report,
 	}
 }
 

@@ -14,7 +14,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/ops/survey"
+	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
 func statusCommand(e *env) *cobra.Command {
@@ -27,7 +29,10 @@ knows it (--router, or the dev federation), or what one node knows (--node,
 what waits for the older ones.
 
 Every process that was ever part of the fleet is expected until you take it out:
-see 'worker evict', 'edge forget' and 'router forget'.
+see 'leave', 'worker evict', 'edge forget' and 'router forget'.
+
+If processes renew their certificates themselves, one line says for how long the
+fleet would run on with all global nodes down.
 
 Exit code 0: nothing needs attention. 4: something does. 5: no process answered.`,
 		Example: "  firebreak status",
@@ -57,15 +62,24 @@ func printStatus(p *printer, s survey.Survey) error {
 		Attention []trouble.Trouble `json:"attention"`
 		Versions  []release.Version `json:"versions"`
 		Waiting   []release.Wait    `json:"waiting"`
-	}{asked, append([]trouble.Trouble{}, s.Troubles...), versions, waits}
+		Runway    *overview.Runway  `json:"runway,omitempty"`
+	}{asked, append([]trouble.Trouble{}, s.Troubles...), versions, waits, s.Runway}
 	return p.printList(document, linesOf(asked), func() error {
+		urgent := s.Runway != nil && s.Runway.GlobalDown
+		if urgent {
+			fmt.Fprintf(p.out, "%s\n\n", printable.Line(s.Runway.Text(time.Now())))
+		}
 		if len(s.Troubles) > 0 {
 			if err := printTroubles(p, s.Troubles); err != nil {
 				return err
 			}
 			fmt.Fprintln(p.out)
 		}
-		return errors.Join(printProcesses(p, s.Processes), printCopies(p, s.Processes), printVersions(p, versions, waits))
+		err := errors.Join(printProcesses(p, s.Processes), printCopies(p, s.Processes), printVersions(p, versions, waits))
+		if s.Runway != nil && !urgent {
+			fmt.Fprintf(p.out, "\n%s\n", printable.Line(s.Runway.Text(time.Now())))
+		}
+		return err
 	})
 }
 
@@ -135,7 +149,7 @@ func processRow(s survey.Process) []string {
 	case !s.Ready:
 		state = "not ready"
 	}
-	if ends := time.UnixMilli(s.CertificateEnds); s.CertificateEnds > 0 && time.Until(ends) < identity.ExpiryNotice {
+	if ends := time.UnixMilli(s.CertificateEnds); s.CertificateEnds > 0 && !s.Joined && time.Until(ends) < identity.ExpiryNotice {
 		state += ", certificate ends " + ends.UTC().Format(time.DateOnly)
 	}
 	n := func(v uint64) string { return strconv.FormatUint(v, 10) }

@@ -129,10 +129,14 @@ func (f *finder) addCallers() {
 			}
 		}
 	}
+	joined := map[string]bool{} // an older router lists an edge by the certificate that opened its connection
+	for _, edge := range f.clusters[RoleEdge] {
+		joined[edge.Name] = edge.Joined
+	}
 	for _, key := range slices.Sorted(maps.Keys(newest)) {
 		c := newest[key]
 		edge := Process{Role: RoleEdge, Name: c.GetName()}
-		if c.GetRenewed() || c.GetRole() == "client" && f.has(edge.id(string(CertificateExpired))) {
+		if c.GetRenewed() || c.GetRole() == "client" && (joined[edge.Name] || f.has(edge.id(string(CertificateExpired)))) {
 			continue
 		}
 		verb := "expires"

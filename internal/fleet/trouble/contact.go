@@ -39,7 +39,7 @@ func (f *finder) addContact(p Process) {
 	}
 	age := p.Quiet
 	if !p.Answers {
-		f.addEvictArgs(args, p)
+		f.addTakeOutArgs(args, p)
 		if !p.Heard() {
 			age = max(age, p.PeersAge)
 		}
@@ -58,6 +58,8 @@ func (f *finder) contactCause(p Process) Cause {
 	switch {
 	case p.Role == RoleEdge:
 		return f.edgeCause(p)
+	case p.Reach == Revoked && !p.Answers:
+		return NodeRevoked
 	case p.Answers && f.isIsolated(p):
 		return NodeIsolated
 	case p.Answers && p.Peers == Dead && !hasJustStarted(p):
@@ -154,7 +156,7 @@ func (t Trouble) SaysGone(p Process) bool {
 	return t.ID == p.contactID() && (t.Kind == EdgeSilent || slices.Contains(downCauses, t.Cause))
 }
 
-var downCauses = []Cause{NodeStopped, NodeDown, NodeQuiet}
+var downCauses = []Cause{NodeStopped, NodeDown, NodeQuiet, NodeRevoked}
 
 // isDown reports whether a process gives no sign of life.
 func (f *finder) isDown(p Process) bool { return slices.Contains(downCauses, f.contactCause(p)) }
@@ -204,6 +206,21 @@ func (f *finder) downOf(all []Process) (paths []string, age time.Duration) {
 		}
 	}
 	return paths, age
+}
+
+// addTakeOutArgs adds the arguments of the command that takes a process out of the fleet. For one
+// that has joined that is leave, which needs a global node.
+func (f *finder) addTakeOutArgs(args Args, p Process) {
+	global := f.witnesses[RoleGlobal].address
+	if !p.Joined || global == "" {
+		args["forget"] = args[RoleRouter]
+		f.addEvictArgs(args, p)
+		return
+	}
+	args["member"], args[RoleEdge], args["unlisted"] = MemberPath(p.Role, p.Region, p.Name), "", ""
+	if f.Observer.Role != RoleRouter {
+		args["node"] = global
+	}
 }
 
 // addEvictArgs adds the arguments of the command that evicts a node, if a peer is there to run it.

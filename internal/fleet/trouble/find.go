@@ -102,6 +102,9 @@ func troubleAt(p Process, cause Cause, args Args) Trouble {
 		}
 	}
 	all["place"] = p.Path()
+	if r.Kind == Certificate {
+		addRejoinArgs(all, p)
+	}
 	t := New(cause, []string{p.Path()}, all)
 	t.ID, t.Role, t.Region = p.id(string(cmp.Or(r.Becomes, cause))), p.Role, p.Region
 	for _, name := range r.Subject {

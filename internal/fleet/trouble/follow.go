@@ -97,12 +97,12 @@ func (f *finder) blameGlobal() {
 	}
 	var causes []int
 	for i, t := range f.out {
-		if t.Role == RoleGlobal && t.Follows == "" && t.Severity != Notice {
+		if t.Role == RoleGlobal && t.Follows == "" && t.Severity != Notice && t.Kind != Renewal {
 			causes = append(causes, i)
 		}
 	}
 	for i, t := range f.out {
-		if t.Role == RoleRouter && t.Kind == GlobalSilent || t.Cause == RegionNotReporting {
+		if t.Role == RoleRouter && t.Kind == GlobalSilent || t.Cause == RegionNotReporting || t.Kind == Renewal {
 			f.followAny(i, causes)
 		}
 	}

@@ -23,7 +23,7 @@ const CountWindow = 10 * time.Minute
 // with its disk, its certificate and its starts, and the alarms that it has raised.
 func AlarmsOf(f *clusterv1.Facts) (out Alarms) {
 	out.raiseDisk(f.GetDisk())
-	out.raiseCertificate(f.GetCertificate(), f.GetClockUnixMs())
+	out.raiseCertificate(f)
 	if n := f.GetCrashes(); n >= MaxCrashes {
 		out.Raise(Crashes, Args{"count": strconv.Itoa(int(n))})
 	}
@@ -42,13 +42,17 @@ func (a *Alarms) raiseDisk(d *clusterv1.Disk) {
 	}
 }
 
-func (a *Alarms) raiseCertificate(c *clusterv1.Certificate, nowMS int64) {
+func (a *Alarms) raiseCertificate(f *clusterv1.Facts) {
+	c, nowMS := f.GetCertificate(), f.GetClockUnixMs()
 	switch {
 	case c.GetNotAfterUnixMs() == 0:
 	case nowMS > c.GetNotAfterUnixMs():
 		a.Raise(CertificateExpired, expiryArgs(c, c.GetNotAfterUnixMs()))
 	case nowMS < c.GetNotBeforeUnixMs():
 		a.Raise(CertificateEarly, Args{"date": date(c.GetNotBeforeUnixMs()), "file": c.GetFile()})
+	case isOverdue(f):
+		a.Raise(RenewalOverdue, overdueArgs(c))
+	case c.GetRenewsUnixMs() > 0 && c.GetIssuer() == "": // it is about to renew
 	case c.GetNoticeUnixMs() > 0 && nowMS >= c.GetNoticeUnixMs():
 		a.Raise(CertificateExpires, expiryArgs(c, c.GetNotAfterUnixMs()))
 	}
@@ -62,8 +66,13 @@ func (a *Alarms) raiseCertificate(c *clusterv1.Certificate, nowMS int64) {
 
 // expiryArgs describes a certificate that expires at a time. c may be nil.
 func expiryArgs(c *clusterv1.Certificate, unixMS int64) Args {
-	if c.GetIssuer() != "" {
+	switch joined := c.GetIssuingKey() != ""; {
+	case c.GetIssuer() != "" && joined:
+		return Args{"date": date(unixMS), "authority": c.GetIssuer()}
+	case c.GetIssuer() != "":
 		return Args{"date": date(unixMS), "issuer": c.GetIssuer(), "issuer_file": c.GetIssuerFile()}
+	case joined:
+		return Args{"date": date(unixMS), "issued": cmp.Or(c.GetFile(), "the certificate")}
 	}
 	return Args{"date": date(unixMS), "file": cmp.Or(c.GetFile(), "it")}
 }

@@ -15,7 +15,7 @@ const (
 func Lines(all []Trouble) []Trouble {
 	effects := map[string][]Trouble{}
 	var roots []Trouble
-	for _, t := range all {
+	for _, t := range foldOverdue(all) {
 		if t.Follows == "" {
 			roots = append(roots, t)
 		} else {

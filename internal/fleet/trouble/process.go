@@ -35,6 +35,7 @@ type Process struct {
 	ShortLived      bool   // an edge that leaves the roster by itself
 	Router          string // that an edge followed last
 	CertificateEnds int64  // Unix milliseconds; zero if unknown
+	Joined          bool   // its certificate is from the fleet's issuer
 
 	// Its own report. If it does not answer, this is its last one.
 	Answers bool          // directly, or through a peer or router
@@ -77,6 +78,7 @@ const (
 	Closed   Reach = "closed"    // its host refuses connections to the port
 	NoAnswer Reach = "no-answer" // no connection or no answer in time, or another process answers there
 	Denied   Reach = "denied"    // one side refuses the other's certificate, or the request
+	Revoked  Reach = "revoked"   // it runs with a revoked certificate, and counts as gone
 )
 
 // Failed reports whether an attempt was made, and failed.

@@ -22,6 +22,7 @@ const (
 	NodeStopped    Cause = "stopped"
 	NodeDown       Cause = "down"
 	NodeQuiet      Cause = "silent"
+	NodeRevoked    Cause = "revoked"
 	NodeMute       Cause = "mute"
 	NodesDown      Cause = "several-down"
 	GlobalDown     Cause = "global-down"
@@ -48,11 +49,14 @@ var downText = []string{
 	"Edges of router {router} go on with the other routers that they know.",
 }
 
+var leaveStep = Step{Text: "If it is gone for good", Command: firebreak("leave", "{member}", "--node", "{node}"), Destroys: true}
+
 var takeOutSteps = []Step{
+	leaveStep,
 	{Text: "If its host is gone for good", Command: firebreak("worker", "evict", "{evict}", "--node", "{node}", "--socket", "{socket}"), Destroys: true},
 	{Text: "If the other global nodes have never known it", Command: firebreak("global", "forget", "{unlisted}"), Destroys: true},
 	{Text: "If it is gone for good, remove {configured} from the configuration of {observer}."},
-	{Text: "If it is gone for good", Command: firebreak("router", "forget", "{router}"), Destroys: true},
+	{Text: "If it is gone for good", Command: firebreak("router", "forget", "{forget}"), Destroys: true},
 }
 
 func downRow(cause Cause, title, first, remedy string) Row {
@@ -70,6 +74,8 @@ var contactRows = []Row{
 	downRow(NodeStopped, "Stopped", "It was stopped, and has not started again.", "Start it. If it does not start, its log says why."),
 	downRow(NodeDown, "Does not run", "Its host refuses connections to {address}.", "Start it. If it does not start, its log says why."),
 	downRow(NodeQuiet, "Does not answer", "It gives {observer} no sign of life: it has ended, hangs or is cut off.", "Check its host and its network, and start it."),
+	downRow(NodeRevoked, "Revoked, and still runs", "It runs at {address} with a revoked certificate, so every process that has joined refuses it.",
+		"Stop it. To keep its host in the fleet, let it join again with a new token."),
 	{
 		Cause: NodeMute, Kind: NodeSilent, Severity: Warning, Title: "Gives no status",
 		Text:  []string{"Other processes hear it, but it does not answer {observer}, so its health is unknown."},
@@ -139,6 +145,7 @@ var contactRows = []Row{
 		Text: []string{"The edge has ended, hangs or is cut off.", "Its proxy routes by an old map, and finds no new app or machine."},
 		Steps: []Step{
 			{Text: "Start it. If it runs, its log says why it reaches no router."},
+			leaveStep,
 			{Text: "If it is gone for good", Command: firebreak("edge", "forget", "{edge}"), Destroys: true},
 		},
 		FollowsHere: []Kind{Certificate, Restarts},
@@ -146,7 +153,7 @@ var contactRows = []Row{
 	{
 		Cause: ProxyGone, Kind: EdgeSilent, Severity: Warning, Title: "Proxy left without a goodbye",
 		Text:        []string{"The proxy has crashed, hangs or is cut off.", "It is short-lived, so it leaves the roster ten minutes after it was last seen."},
-		Steps:       []Step{{Text: "To take it out now", Command: firebreak("edge", "forget", "{edge}"), Destroys: true}},
+		Steps:       []Step{leaveStep, {Text: "To take it out now", Command: firebreak("edge", "forget", "{edge}"), Destroys: true}},
 		FollowsHere: []Kind{Certificate, Restarts},
 	},
 	{

@@ -5,6 +5,7 @@ const (
 	BadCertificate Kind = "bad-certificate" // new certificate files cannot be used
 	Disk           Kind = "disk"            // the database's disk or write-ahead log has a problem
 	SlowDisk       Kind = "disk-slow"       // an fsync takes seconds
+	Renewal        Kind = "renewal"         // a process cannot renew its certificate
 	Restarts       Kind = "restarts"        // a process keeps crashing
 )
 
@@ -15,16 +16,21 @@ const (
 	DiskSlow            Cause = "disk-slow"
 	CertificateExpires  Cause = "certificate-expires"
 	CertificateExpired  Cause = "certificate-expired"
+	RenewalOverdue      Cause = "renewal-overdue"
 	CertificateEarly    Cause = "certificate-early"
 	CertificateUnusable Cause = "certificate-unusable"
 	CertificateHost     Cause = "certificate-host"
 	Crashes             Cause = "crashes"
 )
 
-// renewSteps have the argument "file" for a process's own certificate, or else "issuer".
+// renewSteps have the arguments of expiryArgs and addRejoinArgs.
 var renewSteps = []Step{
 	{Text: "Renew {file} on the host that has the authority, and copy it and its key back; the process needs no restart. To see how", Command: firebreak("tls", "renew", "--help")},
 	{Text: "The certificate in question is that of its issuer {issuer}: put the issuer's new certificate into {issuer_file} on every host, and issue the certificates again if it has a new key."},
+	{Text: "The certificate in question is that of {authority}: replace the fleet's authority. To see how", Command: firebreak("authority", "--help")},
+	{Text: "If no global node has a valid certificate, first renew that of {rescue} on the host that has the authority. To see how", Command: firebreak("tls", "renew", "--help")},
+	{Text: "Make a token for {group}", Command: firebreak("token", "create", "--region", "{token_region}", "--role", "{token_role}")},
+	{Text: "Join again on its host, with the line of a new token. That replaces {issued}, and the process keeps its name and its data."},
 }
 
 var hostRows = []Row{
@@ -52,6 +58,15 @@ var hostRows = []Row{
 		Cause: CertificateExpired, Kind: Certificate, Severity: Critical, Alert: "FirebreakCertificateEnds", Title: "Certificate expired",
 		Text:  []string{"The certificate expired on {date}, so other processes refuse every new connection."},
 		Steps: renewSteps,
+	},
+	{
+		Cause: RenewalOverdue, Kind: Renewal, Severity: Warning, Alert: "FirebreakRenewalOverdue", Title: "Certificate is not renewed",
+		Text: []string{
+			"The certificate expires at {expires}, and its renewal is overdue.", "The last attempt ended with: {error}.",
+			"After the expiry other processes refuse every new connection, and the host must join again with a token.",
+		},
+		Steps:       []Step{{Text: "Check that a global node runs, that the process reaches its gRPC port, and that their clocks agree. The process keeps trying."}},
+		FollowsHere: []Kind{Clock, BadCertificate}, FollowsNear: []Kind{GlobalSilent},
 	},
 	{
 		Cause: CertificateEarly, Kind: Certificate, Severity: Critical, Title: "Certificate not valid yet",

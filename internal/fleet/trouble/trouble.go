@@ -64,6 +64,18 @@ func cluster(role, region string) string {
 
 func regionPlace(name string) string { return "region " + name }
 
+// MemberPath returns a process's name as the commands leave and revoke take it. A region that is
+// called like a role is marked as a region.
+func MemberPath(role, region, name string) string {
+	switch region {
+	case "":
+		return role + "/" + name
+	case RoleGlobal, RoleRouter, RoleEdge, "client", "operator":
+		return RoleRegion + "/" + NodePath(region, name)
+	}
+	return NodePath(region, name)
+}
+
 // NodePath returns a process's name as the flag --node takes it.
 func NodePath(region, name string) string {
 	if region == "" {

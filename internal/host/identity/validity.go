@@ -107,6 +107,8 @@ func (s *Source) logValidity() {
 		s.log.Info("own certificate is valid", about[:4]...)
 	case trouble.CertificateExpires:
 		s.log.Warn("own certificate ends soon", about...)
+	case trouble.RenewalOverdue:
+		s.log.Warn("renewal of own certificate is overdue", about...)
 	default:
 		s.log.Error("waiting for a certificate that is valid now; this host is served meanwhile", about...)
 	}

@@ -18,6 +18,17 @@ import (
 // Collect runs one round of the collector that routers run, beginning with endpoints that c has
 // returned. If narrow is set, it asks only those and the peers that they miss.
 func Collect(ctx context.Context, c *client.Client, endpoints []client.Endpoint, narrow bool) Survey {
+	s := OfView(round(ctx, c, endpoints, narrow))
+	if narrow { // scripts expect the process that they have named first
+		s.moveFirst(func(p Process) bool {
+			return slices.ContainsFunc(endpoints, func(e client.Endpoint) bool { return e.Address == p.Address })
+		})
+		s.Runway = nil
+	}
+	return s
+}
+
+func round(ctx context.Context, c *client.Client, endpoints []client.Endpoint, narrow bool) *health.View {
 	source, _ := c.Identity() // the client has just checked it; without one, only a socket is asked
 	dialer := health.Dialer{Identity: source, Timeout: c.Timeout() / 2}
 	cfg := health.Config{Narrow: narrow, Observer: observer(source), Ask: dialer.Ask}
@@ -27,19 +38,14 @@ func Collect(ctx context.Context, c *client.Client, endpoints []client.Endpoint,
 	}
 	collector := health.New(cfg)
 	collector.Round(ctx, true)
-	s := OfView(collector.Judge(false))
-	if narrow { // scripts expect the process that they have named first
-		s.moveFirst(func(p Process) bool {
-			return slices.ContainsFunc(endpoints, func(e client.Endpoint) bool { return e.Address == p.Address })
-		})
-	}
-	return s
+	return collector.Judge(false)
 }
 
 // OfView returns a view as a router would tell it, and what only its observer knows.
 func OfView(v *health.View) Survey {
 	summary := overview.Summarize(v, "")
 	s := Survey{Processes: processesOf(summary.Proto(&routerpb.FleetRequest{Edges: true})), Troubles: summary.Alarms}
+	s.Runway = summary.Runway
 	for i, p := range v.Processes { // both lists have the edges last
 		one := &s.Processes[i]
 		one.fillRegions(p.Regions)

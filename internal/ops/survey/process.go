@@ -24,6 +24,7 @@ type Process struct {
 	Protocol release.Protocol `json:"protocol,omitempty"` // the newest that it speaks
 
 	CertificateEnds int64 `json:"certificate_ends_unix_ms,omitempty"`
+	Joined          bool  `json:"joined,omitempty"` // its certificate is from the fleet's issuer
 
 	Switches *Switches `json:"switches,omitempty"` // only operators and callers on the host may see them
 

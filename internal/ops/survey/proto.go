@@ -43,7 +43,7 @@ func processOf(from *routerpb.Process) Process {
 		p.fillEdge(from.GetEdgeReport())
 	}
 	p.Role, p.Region, p.Name = from.GetRole(), from.GetRegion(), from.GetName()
-	p.Address, p.State = from.GetAddress(), from.GetState()
+	p.Address, p.State, p.Joined = from.GetAddress(), from.GetState(), from.GetJoined()
 	p.Answers = p.State == trouble.Alive || p.State == trouble.Suspected
 	if !p.Answers {
 		p.Ready, p.Error = false, from.GetBecause()

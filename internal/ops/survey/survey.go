@@ -23,6 +23,7 @@ import (
 type Survey struct {
 	Processes []Process
 	Troubles  []trouble.Trouble // as trouble.Lines arranges them
+	Runway    *overview.Runway  // nil if no process renews its certificate, or if only a part was asked
 
 	denied bool // a process has refused the client
 }
@@ -74,6 +75,7 @@ func askRouter(ctx context.Context, c *client.Client) (Survey, error) {
 		return Survey{}, err
 	}
 	s := Survey{Processes: processesOf(reply), Troubles: overview.TroublesFromProto(reply.GetTroubles(), time.Now())}
+	s.Runway = overview.RunwayFromProto(reply.GetRunway())
 	others, _ := c.Routers() // AskRouter has returned its error
 	others = slices.DeleteFunc(others, func(p client.Endpoint) bool {
 		return p.Address == asked.Address || s.has(trouble.RoleRouter, p.Name, p.Address)

@@ -106,7 +106,7 @@ func truncate(text string, columns int) string {
 	return string([]rune(text)[:columns-1]) + "…"
 }
 
-// headLines summarizes the fleet in two lines.
+// headLines summarizes the fleet in two or three lines.
 func (t *Top) headLines() []line {
 	f := t.fleet
 	open, machines, up, all := 0, uint64(0), 0, 0
@@ -131,10 +131,16 @@ func (t *Top) headLines() []line {
 	if open > 0 {
 		style = badStyle
 	}
-	return []line{
+	out := []line{
 		{style, fmt.Sprintf("%s %s: %s", timeOfDay(f.AtMS), f.Name, verdict)},
 		{"", fmt.Sprintf("%d machines, %d of %d nodes up; as router %s knows it", machines, up, all, f.Router.Name)},
 	}
+	if r := f.Runway; r != nil && r.GlobalDown {
+		out = append(out, line{badStyle, r.Text(time.UnixMilli(f.AtMS))})
+	} else if r != nil {
+		out = append(out, line{"", r.Text(time.UnixMilli(f.AtMS))})
+	}
+	return out
 }
 
 // regionLines is a table of the regions, those with problems first.

@@ -2343,7 +2343,8 @@ type RosterEntry struct {
 	SeenUnixMs            int64                  `protobuf:"varint,5,opt,name=seen_unix_ms,json=seenUnixMs,proto3" json:"seen_unix_ms,omitempty"`
 	LeftUnixMs            int64                  `protobuf:"varint,6,opt,name=left_unix_ms,json=leftUnixMs,proto3" json:"left_unix_ms,omitempty"` // zero if it never left
 	CertificateEndsUnixMs int64                  `protobuf:"varint,7,opt,name=certificate_ends_unix_ms,json=certificateEndsUnixMs,proto3" json:"certificate_ends_unix_ms,omitempty"`
-	Router                string                 `protobuf:"bytes,8,opt,name=router,proto3" json:"router,omitempty"` // that an edge followed last
+	Router                string                 `protobuf:"bytes,8,opt,name=router,proto3" json:"router,omitempty"`  // that an edge followed last
+	Joined                bool                   `protobuf:"varint,9,opt,name=joined,proto3" json:"joined,omitempty"` // as in Process
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -2432,6 +2433,13 @@ func (x *RosterEntry) GetRouter() string {
 		return x.Router
 	}
 	return ""
+}
+
+func (x *RosterEntry) GetJoined() bool {
+	if x != nil {
+		return x.Joined
+	}
+	return false
 }
 
 type ForgetRequest struct {
@@ -2524,7 +2532,8 @@ func (*ForgetResponse) Descriptor() ([]byte, []int) {
 
 type FleetRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Edges         bool                   `protobuf:"varint,1,opt,name=edges,proto3" json:"edges,omitempty"` // list edges among the processes
+	Edges         bool                   `protobuf:"varint,1,opt,name=edges,proto3" json:"edges,omitempty"`               // list edges among the processes
+	Certificates  bool                   `protobuf:"varint,2,opt,name=certificates,proto3" json:"certificates,omitempty"` // give all processes with their certificates, and neither statuses nor troubles
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2566,11 +2575,20 @@ func (x *FleetRequest) GetEdges() bool {
 	return false
 }
 
+func (x *FleetRequest) GetCertificates() bool {
+	if x != nil {
+		return x.Certificates
+	}
+	return false
+}
+
 type FleetResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Complete      bool                   `protobuf:"varint,1,opt,name=complete,proto3" json:"complete,omitempty"` // every region is covered, and the list of regions is current
 	Processes     []*Process             `protobuf:"bytes,2,rep,name=processes,proto3" json:"processes,omitempty"`
-	Troubles      []*Trouble             `protobuf:"bytes,3,rep,name=troubles,proto3" json:"troubles,omitempty"` // the heaviest first
+	Troubles      []*Trouble             `protobuf:"bytes,3,rep,name=troubles,proto3" json:"troubles,omitempty"`          // the heaviest first
+	Certificates  bool                   `protobuf:"varint,4,opt,name=certificates,proto3" json:"certificates,omitempty"` // as requested; older routers ignore that request
+	Runway        *Runway                `protobuf:"bytes,5,opt,name=runway,proto3" json:"runway,omitempty"`              // absent if no process renews its certificate
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2626,7 +2644,82 @@ func (x *FleetResponse) GetTroubles() []*Trouble {
 	return nil
 }
 
-// Process is a process of the roster. One of the last four fields has what it said last, if
+func (x *FleetResponse) GetCertificates() bool {
+	if x != nil {
+		return x.Certificates
+	}
+	return false
+}
+
+func (x *FleetResponse) GetRunway() *Runway {
+	if x != nil {
+		return x.Runway
+	}
+	return nil
+}
+
+// Runway says how long the fleet would run on with all global nodes down.
+type Runway struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	EndsUnixMs    int64                  `protobuf:"varint,1,opt,name=ends_unix_ms,json=endsUnixMs,proto3" json:"ends_unix_ms,omitempty"` // the first expiry among the processes that renew their certificates
+	Process       string                 `protobuf:"bytes,2,opt,name=process,proto3" json:"process,omitempty"`                            // whose certificate that is
+	GlobalDown    bool                   `protobuf:"varint,3,opt,name=global_down,json=globalDown,proto3" json:"global_down,omitempty"`   // no global node answers
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Runway) Reset() {
+	*x = Runway{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Runway) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Runway) ProtoMessage() {}
+
+func (x *Runway) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Runway.ProtoReflect.Descriptor instead.
+func (*Runway) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *Runway) GetEndsUnixMs() int64 {
+	if x != nil {
+		return x.EndsUnixMs
+	}
+	return 0
+}
+
+func (x *Runway) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *Runway) GetGlobalDown() bool {
+	if x != nil {
+		return x.GlobalDown
+	}
+	return false
+}
+
+// Process is a process of the roster. One of the fields 8 to 11 has what it said last, if
 // it has said anything since this router started.
 type Process struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2641,13 +2734,16 @@ type Process struct {
 	GlobalStatus  *v12.StatusResponse    `protobuf:"bytes,9,opt,name=global_status,json=globalStatus,proto3" json:"global_status,omitempty"`
 	RouterStatus  *StatusResponse        `protobuf:"bytes,10,opt,name=router_status,json=routerStatus,proto3" json:"router_status,omitempty"`
 	EdgeReport    *EdgeReport            `protobuf:"bytes,11,opt,name=edge_report,json=edgeReport,proto3" json:"edge_report,omitempty"`
+	Joined        bool                   `protobuf:"varint,12,opt,name=joined,proto3" json:"joined,omitempty"`          // its certificate is from the fleet's issuer
+	Revoked       bool                   `protobuf:"varint,13,opt,name=revoked,proto3" json:"revoked,omitempty"`        // the router has found a revoked certificate at its address
+	Certificate   *v1.Certificate        `protobuf:"bytes,14,opt,name=certificate,proto3" json:"certificate,omitempty"` // on request: its expiry and fingerprints; absent if it tells none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2659,7 +2755,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2672,7 +2768,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Process) GetRole() string {
@@ -2752,6 +2848,27 @@ func (x *Process) GetEdgeReport() *EdgeReport {
 	return nil
 }
 
+func (x *Process) GetJoined() bool {
+	if x != nil {
+		return x.Joined
+	}
+	return false
+}
+
+func (x *Process) GetRevoked() bool {
+	if x != nil {
+		return x.Revoked
+	}
+	return false
+}
+
+func (x *Process) GetCertificate() *v1.Certificate {
+	if x != nil {
+		return x.Certificate
+	}
+	return nil
+}
+
 // Trouble is one thing that needs a person, told once however many processes say it.
 type Trouble struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2779,7 +2896,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2791,7 +2908,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2804,7 +2921,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Trouble) GetKind() string {
@@ -2946,7 +3063,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2958,7 +3075,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2971,7 +3088,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Step) GetText() string {
@@ -3010,7 +3127,7 @@ type ListCanariesRequest struct {
 
 func (x *ListCanariesRequest) Reset() {
 	*x = ListCanariesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3022,7 +3139,7 @@ func (x *ListCanariesRequest) String() string {
 func (*ListCanariesRequest) ProtoMessage() {}
 
 func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3035,7 +3152,7 @@ func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesRequest.ProtoReflect.Descriptor instead.
 func (*ListCanariesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
 }
 
 type ListCanariesResponse struct {
@@ -3050,7 +3167,7 @@ type ListCanariesResponse struct {
 
 func (x *ListCanariesResponse) Reset() {
 	*x = ListCanariesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3062,7 +3179,7 @@ func (x *ListCanariesResponse) String() string {
 func (*ListCanariesResponse) ProtoMessage() {}
 
 func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3075,7 +3192,7 @@ func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesResponse.ProtoReflect.Descriptor instead.
 func (*ListCanariesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListCanariesResponse) GetRouter() string {
@@ -3122,7 +3239,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3134,7 +3251,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3147,7 +3264,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Canary) GetName() string {
@@ -3218,7 +3335,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3230,7 +3347,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3243,7 +3360,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Hold) GetRegion() string {
@@ -3321,7 +3438,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3333,7 +3450,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3346,7 +3463,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReleaseHoldRequest) GetRegion() string {
@@ -3379,7 +3496,7 @@ type ReleaseHoldResponse struct {
 
 func (x *ReleaseHoldResponse) Reset() {
 	*x = ReleaseHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3391,7 +3508,7 @@ func (x *ReleaseHoldResponse) String() string {
 func (*ReleaseHoldResponse) ProtoMessage() {}
 
 func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3404,7 +3521,7 @@ func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReleaseHoldResponse) GetHolds() []*Hold {
@@ -3426,7 +3543,7 @@ type DenyHoldRequest struct {
 
 func (x *DenyHoldRequest) Reset() {
 	*x = DenyHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3438,7 +3555,7 @@ func (x *DenyHoldRequest) String() string {
 func (*DenyHoldRequest) ProtoMessage() {}
 
 func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3451,7 +3568,7 @@ func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldRequest.ProtoReflect.Descriptor instead.
 func (*DenyHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DenyHoldRequest) GetRegion() string {
@@ -3484,7 +3601,7 @@ type DenyHoldResponse struct {
 
 func (x *DenyHoldResponse) Reset() {
 	*x = DenyHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3496,7 +3613,7 @@ func (x *DenyHoldResponse) String() string {
 func (*DenyHoldResponse) ProtoMessage() {}
 
 func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3509,7 +3626,7 @@ func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldResponse.ProtoReflect.Descriptor instead.
 func (*DenyHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DenyHoldResponse) GetHolds() []*Hold {
@@ -3688,7 +3805,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\fedge_reports\x18\x0e \x03(\v2\x1f.firebreak.router.v1.EdgeReportR\vedgeReports\x12\x1a\n" +
 	"\bprotocol\x18\x0f \x01(\rR\bprotocol\x121\n" +
 	"\x05facts\x18\x10 \x01(\v2\x1b.firebreak.cluster.v1.FactsR\x05facts\x128\n" +
-	"\x06roster\x18\x11 \x03(\v2 .firebreak.router.v1.RosterEntryR\x06roster\"\x85\x02\n" +
+	"\x06roster\x18\x11 \x03(\v2 .firebreak.router.v1.RosterEntryR\x06roster\"\x9d\x02\n" +
 	"\vRosterEntry\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -3700,17 +3817,27 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\fleft_unix_ms\x18\x06 \x01(\x03R\n" +
 	"leftUnixMs\x127\n" +
 	"\x18certificate_ends_unix_ms\x18\a \x01(\x03R\x15certificateEndsUnixMs\x12\x16\n" +
-	"\x06router\x18\b \x01(\tR\x06router\"7\n" +
+	"\x06router\x18\b \x01(\tR\x06router\x12\x16\n" +
+	"\x06joined\x18\t \x01(\bR\x06joined\"7\n" +
 	"\rForgetRequest\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"\x10\n" +
-	"\x0eForgetResponse\"$\n" +
+	"\x0eForgetResponse\"H\n" +
 	"\fFleetRequest\x12\x14\n" +
-	"\x05edges\x18\x01 \x01(\bR\x05edges\"\xa1\x01\n" +
+	"\x05edges\x18\x01 \x01(\bR\x05edges\x12\"\n" +
+	"\fcertificates\x18\x02 \x01(\bR\fcertificates\"\xfa\x01\n" +
 	"\rFleetResponse\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12:\n" +
 	"\tprocesses\x18\x02 \x03(\v2\x1c.firebreak.router.v1.ProcessR\tprocesses\x128\n" +
-	"\btroubles\x18\x03 \x03(\v2\x1c.firebreak.router.v1.TroubleR\btroubles\"\xd1\x03\n" +
+	"\btroubles\x18\x03 \x03(\v2\x1c.firebreak.router.v1.TroubleR\btroubles\x12\"\n" +
+	"\fcertificates\x18\x04 \x01(\bR\fcertificates\x123\n" +
+	"\x06runway\x18\x05 \x01(\v2\x1b.firebreak.router.v1.RunwayR\x06runway\"e\n" +
+	"\x06Runway\x12 \n" +
+	"\fends_unix_ms\x18\x01 \x01(\x03R\n" +
+	"endsUnixMs\x12\x18\n" +
+	"\aprocess\x18\x02 \x01(\tR\aprocess\x12\x1f\n" +
+	"\vglobal_down\x18\x03 \x01(\bR\n" +
+	"globalDown\"\xc8\x04\n" +
 	"\aProcess\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x12\n" +
@@ -3726,7 +3853,10 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\rrouter_status\x18\n" +
 	" \x01(\v2#.firebreak.router.v1.StatusResponseR\frouterStatus\x12@\n" +
 	"\vedge_report\x18\v \x01(\v2\x1f.firebreak.router.v1.EdgeReportR\n" +
-	"edgeReport\"\xc5\x04\n" +
+	"edgeReport\x12\x16\n" +
+	"\x06joined\x18\f \x01(\bR\x06joined\x12\x18\n" +
+	"\arevoked\x18\r \x01(\bR\arevoked\x12C\n" +
+	"\vcertificate\x18\x0e \x01(\v2!.firebreak.cluster.v1.CertificateR\vcertificate\"\xc5\x04\n" +
 	"\aTrouble\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05where\x18\x02 \x03(\tR\x05where\x12\"\n" +
@@ -3824,7 +3954,7 @@ func file_firebreak_router_v1_router_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_router_v1_router_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(Policy)(0),                  // 0: firebreak.router.v1.Policy
 	(*LookupRequest)(nil),        // 1: firebreak.router.v1.LookupRequest
@@ -3862,45 +3992,47 @@ var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(*ForgetResponse)(nil),       // 33: firebreak.router.v1.ForgetResponse
 	(*FleetRequest)(nil),         // 34: firebreak.router.v1.FleetRequest
 	(*FleetResponse)(nil),        // 35: firebreak.router.v1.FleetResponse
-	(*Process)(nil),              // 36: firebreak.router.v1.Process
-	(*Trouble)(nil),              // 37: firebreak.router.v1.Trouble
-	(*Step)(nil),                 // 38: firebreak.router.v1.Step
-	(*ListCanariesRequest)(nil),  // 39: firebreak.router.v1.ListCanariesRequest
-	(*ListCanariesResponse)(nil), // 40: firebreak.router.v1.ListCanariesResponse
-	(*Canary)(nil),               // 41: firebreak.router.v1.Canary
-	(*Hold)(nil),                 // 42: firebreak.router.v1.Hold
-	(*ReleaseHoldRequest)(nil),   // 43: firebreak.router.v1.ReleaseHoldRequest
-	(*ReleaseHoldResponse)(nil),  // 44: firebreak.router.v1.ReleaseHoldResponse
-	(*DenyHoldRequest)(nil),      // 45: firebreak.router.v1.DenyHoldRequest
-	(*DenyHoldResponse)(nil),     // 46: firebreak.router.v1.DenyHoldResponse
-	nil,                          // 47: firebreak.router.v1.Trouble.ArgsEntry
-	(*v1.Coverage)(nil),          // 48: firebreak.cluster.v1.Coverage
-	(*v1.Value)(nil),             // 49: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),               // 50: firebreak.cluster.v1.Row
-	(*v1.Facts)(nil),             // 51: firebreak.cluster.v1.Facts
-	(*v11.Machine)(nil),          // 52: firebreak.region.v1.Machine
-	(*v11.MachineGone)(nil),      // 53: firebreak.region.v1.MachineGone
-	(*v11.StatusResponse)(nil),   // 54: firebreak.region.v1.StatusResponse
-	(*v12.StatusResponse)(nil),   // 55: firebreak.global.v1.StatusResponse
+	(*Runway)(nil),               // 36: firebreak.router.v1.Runway
+	(*Process)(nil),              // 37: firebreak.router.v1.Process
+	(*Trouble)(nil),              // 38: firebreak.router.v1.Trouble
+	(*Step)(nil),                 // 39: firebreak.router.v1.Step
+	(*ListCanariesRequest)(nil),  // 40: firebreak.router.v1.ListCanariesRequest
+	(*ListCanariesResponse)(nil), // 41: firebreak.router.v1.ListCanariesResponse
+	(*Canary)(nil),               // 42: firebreak.router.v1.Canary
+	(*Hold)(nil),                 // 43: firebreak.router.v1.Hold
+	(*ReleaseHoldRequest)(nil),   // 44: firebreak.router.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),  // 45: firebreak.router.v1.ReleaseHoldResponse
+	(*DenyHoldRequest)(nil),      // 46: firebreak.router.v1.DenyHoldRequest
+	(*DenyHoldResponse)(nil),     // 47: firebreak.router.v1.DenyHoldResponse
+	nil,                          // 48: firebreak.router.v1.Trouble.ArgsEntry
+	(*v1.Coverage)(nil),          // 49: firebreak.cluster.v1.Coverage
+	(*v1.Value)(nil),             // 50: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),               // 51: firebreak.cluster.v1.Row
+	(*v1.Facts)(nil),             // 52: firebreak.cluster.v1.Facts
+	(*v11.Machine)(nil),          // 53: firebreak.region.v1.Machine
+	(*v11.MachineGone)(nil),      // 54: firebreak.region.v1.MachineGone
+	(*v11.StatusResponse)(nil),   // 55: firebreak.region.v1.StatusResponse
+	(*v12.StatusResponse)(nil),   // 56: firebreak.global.v1.StatusResponse
+	(*v1.Certificate)(nil),       // 57: firebreak.cluster.v1.Certificate
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	3,  // 0: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	48, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	49, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	49, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	50, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	5,  // 3: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
 	0,  // 4: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	50, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	51, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	7,  // 6: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	48, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	49, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
 	9,  // 8: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
 	14, // 9: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
 	13, // 10: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
 	10, // 11: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
 	11, // 12: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
 	12, // 13: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
-	51, // 14: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
-	52, // 15: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	53, // 16: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	52, // 14: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
+	53, // 15: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	54, // 16: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
 	18, // 17: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
 	22, // 18: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
 	24, // 19: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
@@ -3910,53 +4042,55 @@ var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	20, // 23: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
 	16, // 24: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
 	17, // 25: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
-	48, // 26: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	48, // 27: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	49, // 26: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	49, // 27: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
 	27, // 28: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	48, // 29: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	49, // 29: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
 	28, // 30: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
 	27, // 31: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
 	13, // 32: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	51, // 33: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	52, // 33: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
 	31, // 34: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
-	36, // 35: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	37, // 36: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	54, // 37: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	55, // 38: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	30, // 39: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	13, // 40: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
-	47, // 41: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
-	38, // 42: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
-	37, // 43: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
-	41, // 44: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
-	42, // 45: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
-	42, // 46: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	42, // 47: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	1,  // 48: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,  // 49: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,  // 50: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	25, // 51: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	29, // 52: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	34, // 53: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	32, // 54: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
-	39, // 55: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
-	43, // 56: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
-	45, // 57: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
-	2,  // 58: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,  // 59: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	15, // 60: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	26, // 61: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	30, // 62: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	35, // 63: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	33, // 64: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
-	40, // 65: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
-	44, // 66: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
-	46, // 67: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
-	58, // [58:68] is the sub-list for method output_type
-	48, // [48:58] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	37, // 35: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	38, // 36: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	36, // 37: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
+	55, // 38: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	56, // 39: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	30, // 40: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	13, // 41: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
+	57, // 42: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
+	48, // 43: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
+	39, // 44: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
+	38, // 45: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
+	42, // 46: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
+	43, // 47: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
+	43, // 48: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	43, // 49: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	1,  // 50: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,  // 51: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,  // 52: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	25, // 53: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	29, // 54: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	34, // 55: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	32, // 56: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
+	40, // 57: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	44, // 58: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	46, // 59: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	2,  // 60: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,  // 61: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	15, // 62: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	26, // 63: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	30, // 64: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	35, // 65: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	33, // 66: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
+	41, // 67: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	45, // 68: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	47, // 69: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	60, // [60:70] is the sub-list for method output_type
+	50, // [50:60] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
@@ -3998,7 +4132,7 @@ func file_firebreak_router_v1_router_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_router_v1_router_proto_rawDesc), len(file_firebreak_router_v1_router_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   47,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

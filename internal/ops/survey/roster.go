@@ -1,0 +1,90 @@
+package survey
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/overview"
+)
+
+// Entry is a process of the roster, with its certificate.
+type Entry struct {
+	ID      identity.ID // never has the role Gateway; the name is its address if nobody knows it
+	Address string
+	Answers bool
+	Joined  bool
+	Revoked bool // a router has found a revoked certificate at its address
+
+	// Certificate has the expiry and the fingerprints that it told last. It is nil for an earlier release.
+	Certificate *clusterpb.Certificate
+}
+
+// maxRosterBytes has room for more processes than a roster may have.
+const maxRosterBytes = 256 << 20
+
+// Roster returns every process of the fleet. It asks the first router that tells certificates. If
+// there is none, it asks the processes themselves.
+func Roster(ctx context.Context, c *client.Client) ([]Entry, error) {
+	source, err := c.Operator()
+	if err != nil {
+		return nil, err
+	}
+	request := &routerpb.FleetRequest{Certificates: true}
+	var reply *routerpb.FleetResponse
+	err = c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) (err error) {
+		reply, err = conn.Router().Fleet(ctx, request, grpc.MaxCallRecvMsgSize(maxRosterBytes))
+		if status.Code(err) == codes.Unimplemented || err == nil && !reply.GetCertificates() {
+			return exit.With(exit.Unanswered, errNoFleet)
+		}
+		return err
+	})
+	if err != nil {
+		endpoints, err := c.Processes()
+		if err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout())
+		defer cancel()
+		reply = overview.Summarize(round(ctx, c, endpoints, false), "").Proto(request)
+	}
+	all := entriesOf(source.ID().Fleet, reply)
+	if !slices.ContainsFunc(all, func(e Entry) bool { return e.Answers }) {
+		return nil, exit.With(exit.Unanswered, errors.New("no process of the fleet answers: see 'firebreak status'"))
+	}
+	return all, nil
+}
+
+func entriesOf(fleet string, reply *routerpb.FleetResponse) (all []Entry) {
+	roles := map[string]identity.Role{
+		trouble.RoleRegion: identity.Node, trouble.RoleGlobal: identity.Global,
+		trouble.RoleRouter: identity.Router, trouble.RoleEdge: identity.Client,
+	}
+	for _, p := range reply.GetProcesses() {
+		all = append(all, Entry{
+			ID:      identity.ID{Fleet: fleet, Role: roles[p.GetRole()], Region: p.GetRegion(), Name: p.GetName()},
+			Address: p.GetAddress(), Answers: p.GetState() == trouble.Alive || p.GetState() == trouble.Suspected,
+			Joined: p.GetJoined(), Revoked: p.GetRevoked(), Certificate: p.GetCertificate(),
+		})
+	}
+	return all
+}
+
+// Path returns the name of a process as the commands leave and revoke take it.
+func Path(id identity.ID) string {
+	role := id.Role.String()
+	if id.Role == identity.Client {
+		role = trouble.RoleEdge
+	}
+	return trouble.MemberPath(role, id.Region, id.Name)
+}
