@@ -4,28 +4,49 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
+
+// ErrNoGlobal says that there is no global node to ask.
+var ErrNoGlobal = exit.With(exit.Unanswered, errors.New("the router knows no global node: try again, or name one with --node"))
 
 var errNoIssuer = errors.New("it runs an earlier release, which issues no certificates")
 
 // AskIssuer calls the first global node that answers and has an issuer, within the timeout.
 func (c *Client) AskIssuer(ctx context.Context, call Call) error {
+	return c.AskIssuerBesides(ctx, "", call)
+}
+
+// AskIssuerBesides is AskIssuer, but asks the global node with a name last. A node that is to be
+// revoked may be broken or stolen, and keep its revocation to itself.
+func (c *Client) AskIssuerBesides(ctx context.Context, name string, call Call) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
 	globals, err := c.Globals(ctx)
-	if err != nil {
+	if exit.Code(err) == exit.Unanswered {
+		return fmt.Errorf("%w\nto ask a global node without a router, give its address with --node", err)
+	} else if err != nil {
 		return err
 	}
+	if i := slices.IndexFunc(globals, func(e Endpoint) bool { return e.Name == name }); i >= 0 {
+		globals = slices.Concat(globals[:i], globals[i+1:], globals[i:i+1])
+	}
+	return c.AskIssuerAmong(ctx, globals, call)
+}
+
+// AskIssuerAmong is AskFirst for global nodes, and also skips those that have no issuer.
+func (c *Client) AskIssuerAmong(ctx context.Context, globals []Endpoint, call Call) error {
 	if len(globals) == 0 {
-		return exit.With(exit.Unanswered, errors.New("the router knows no global node yet: try again, or name one with --node"))
+		return ErrNoGlobal
 	}
 	old := 0
-	err = c.AskFirst(ctx, Global, globals, func(ctx context.Context, conn *Conn) error {
+	err := c.AskFirst(ctx, Global, globals, func(ctx context.Context, conn *Conn) error {
 		err := call(ctx, conn)
 		if status.Code(err) != codes.Unimplemented {
 			return err
@@ -37,4 +58,14 @@ func (c *Client) AskIssuer(ctx context.Context, call Call) error {
 		return exit.With(exit.Failed, fmt.Errorf("%w\nupgrade a global node to this release, and try again", err))
 	}
 	return err
+}
+
+// Operator returns the certificate of a command that cannot do without one.
+func (c *Client) Operator() (*identity.Source, error) {
+	source, err := c.Identity()
+	if err == nil && source == nil {
+		err = exit.With(exit.Usage, errors.New("this command needs an operator's certificate: "+
+			"run it where 'firebreak init' ran, or give --router, --cert, --key and --ca"))
+	}
+	return source, err
 }

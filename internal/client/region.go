@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -63,17 +64,23 @@ func (c *Client) Gateways(ctx context.Context) ([]Gateways, error) {
 }
 
 // Globals returns the global node that the user has named, or the global nodes that a router knows,
-// or those of the dev federation.
+// or those of the dev federation. Of a router's, the revoked are left out, and those that answer it
+// come first.
 func (c *Client) Globals(ctx context.Context) (globals []Endpoint, err error) {
 	if !c.HasRouter() {
 		return c.Nodes(Global)
 	}
 	var fleet overview.Fleet
 	err = c.AskRouter(ctx, func(ctx context.Context, conn *Conn) error { return conn.Get(ctx, "fleet", &fleet) })
+	var silent []Endpoint
 	for _, n := range fleet.Nodes {
-		if n.Role == Global && n.GRPC != "" {
-			globals = append(globals, Endpoint{Role: Global, Name: n.Name, Address: n.GRPC})
+		switch at := (Endpoint{Role: Global, Name: n.Name, Address: n.GRPC}); {
+		case n.Role != Global || n.GRPC == "" || n.Revoked:
+		case n.State == trouble.Alive:
+			globals = append(globals, at)
+		default:
+			silent = append(silent, at)
 		}
 	}
-	return globals, err
+	return append(globals, silent...), err
 }

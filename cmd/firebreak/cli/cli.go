@@ -96,7 +96,7 @@ func commands(e *env) []*cobra.Command {
 		rosterCommand(e, "edge", "edge-iad-1"), rosterCommand(e, "router", "router-2"),
 		rosterCommand(e, "global", "global-3"),
 		// These decide who belongs to the fleet.
-		tokenCommand(e),
+		tokenCommand(e), revokeCommand(e), leaveCommand(e), authorityCommand(e),
 		// These ask no process.
 		tlscmd.Command(), configcmd.Command(), contextCommand(e), versionCommand(e), manualCommand(),
 	}

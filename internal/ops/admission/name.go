@@ -7,12 +7,10 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
-
-// regionPrefix marks a region that is called like a role: region/edge/NAME.
-const regionPrefix = "region/"
 
 // roleOf returns the role that a word before a name stands for. An edge has a client's certificate.
 func roleOf(word string) (identity.Role, bool) {
@@ -42,7 +40,7 @@ func parsePattern(fleetName, text string) (pattern, error) {
 	switch id, errURI := identity.Parse(text); {
 	case errURI == nil && id.Fleet == fleetName:
 		ids = append(ids, identity.NewHolder(id, "").ID)
-	case len(parts) == 3 && strings.HasPrefix(text, regionPrefix):
+	case len(parts) == 3 && parts[0] == trouble.RoleRegion:
 		ids = append(ids, node(parts[1], name))
 	case len(parts) == 2:
 		if role, ok := roleOf(parts[0]); ok {
@@ -90,11 +88,10 @@ func (p pattern) choose(known []identity.ID) (identity.ID, bool, error) {
 
 // Path returns the name of an identity, as revoke and leave accept it.
 func Path(id identity.ID) string {
-	if id.Region == "" {
-		return id.Role.String() + "/" + id.Name
-	}
-	if _, isRole := roleOf(id.Region); isRole {
-		return regionPrefix + id.Region + "/" + id.Name
-	}
-	return id.Region + "/" + id.Name
+	return trouble.MemberPath(id.Role.String(), id.Region, id.Name)
+}
+
+// isCaller reports whether the pattern names an operator, or a client that need not be an edge.
+func (p pattern) isCaller() bool {
+	return len(p.ids) > 0 && (p.ids[0].Role == identity.Operator || p.ids[0].Role == identity.Client && !strings.HasPrefix(p.typed, "edge/"))
 }

@@ -2,24 +2,73 @@ package admission
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	issuerpb "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
-// operatorOf returns the certificate with which the client signs revocations.
-func operatorOf(c *client.Client) (*identity.Source, error) {
-	source, err := c.Identity()
-	if err == nil && source == nil {
-		err = exit.With(exit.Usage, errors.New("this command asks a global node, with an operator's certificate: "+
-			"run it where 'firebreak init' ran, or give --router, --cert, --key and --ca"))
+// Revoked is the answer of revoke.
+type Revoked struct {
+	Name     string   `json:"name"` // with its region or role
+	Identity string   `json:"identity"`
+	Already  bool     `json:"already"`       // nothing was left to revoke
+	HandMade bool     `json:"hand_made"`     // every certificate of this identity that the issuer did not make is refused, for good
+	Known    bool     `json:"known"`         // the issuer or a router knows the name; otherwise nobody could check its spelling
+	Expected bool     `json:"expected"`      // it is still in the roster
+	Tokens   []string `json:"active_tokens"` // ids of the active tokens that it has joined with
+	Unaware  []string `json:"unaware"`       // processes that have not joined, and so hear no revocations
+	OnlySelf bool     `json:"only_itself"`   // no global node but the revoked one has stored the revocation
+}
+
+// Revoke revokes all certificates of a name. force also revokes the last of a kind, the caller itself,
+// and a process that nobody knows.
+func Revoke(ctx context.Context, c *client.Client, name string, force bool) (Revoked, error) {
+	s, err := findSubject(ctx, c, name, force)
+	if err != nil {
+		return Revoked{}, err
 	}
-	return source, err
+	return s.revoke(ctx, c, &issuerpb.RevokeRequest{Force: force})
+}
+
+func (s subject) revoke(ctx context.Context, c *client.Client, options *issuerpb.RevokeRequest) (Revoked, error) {
+	holders := s.holders()
+	out := Revoked{
+		Name: s.path, Identity: s.ID.String(), Already: len(holders) == 0, HandMade: s.handMade,
+		Known: s.listed, Expected: s.process.ID == s.ID, Tokens: []string{}, Unaware: []string{},
+	}
+	for _, e := range s.roster {
+		if e.Answers && !e.Joined && e.ID != s.ID && signed.Concerns(e.ID, identity.Holder{ID: s.ID}) {
+			out.Unaware = append(out.Unaware, survey.Path(e.ID))
+		}
+	}
+	operator, err := c.Operator()
+	if err != nil {
+		return out, err
+	}
+	err = c.AskIssuerBesides(ctx, s.Name, func(ctx context.Context, conn *client.Conn) error {
+		tokens, err := listTokens(ctx, conn)
+		if err != nil {
+			return err
+		}
+		out.Tokens, out.OnlySelf = s.activeTokens(tokens), s.Role == identity.Global && conn.At.Name == s.Name
+		return revoke(ctx, conn, operator, holders, options)
+	})
+	return out, err
+}
+
+// activeTokens returns the ids of the tokens that the subject has joined with, and that still admit hosts.
+func (s subject) activeTokens(tokens []Token) []string {
+	ids := []string{}
+	for _, t := range tokens {
+		if t.State == stateActive && slices.ContainsFunc(s.members, func(m Member) bool { return m.Token == t.ID }) {
+			ids = append(ids, t.ID)
+		}
+	}
+	return ids
 }
 
 func unrevoked(members []Member) (out []identity.Holder) {

@@ -81,7 +81,7 @@ type Created struct {
 
 // CreateToken makes a token.
 func CreateToken(ctx context.Context, c *client.Client, o Order) (out Created, err error) {
-	operator, err := operatorOf(c)
+	operator, err := c.Operator()
 	if err != nil {
 		return out, err
 	}
@@ -93,7 +93,7 @@ func CreateToken(ctx context.Context, c *client.Client, o Order) (out Created, e
 	if err := replaced.Check(); o.Replace != "" && err != nil {
 		return out, exit.With(exit.Usage, fmt.Errorf("--replace: %w", err))
 	}
-	err = c.AskIssuer(ctx, func(ctx context.Context, conn *client.Conn) (err error) {
+	err = c.AskIssuerBesides(ctx, o.Replace, func(ctx context.Context, conn *client.Conn) (err error) {
 		if o.Replace != "" {
 			if out.Replaced, err = revokeReplaced(ctx, conn, operator, replaced, o.Force); err != nil {
 				return err

@@ -1,0 +1,121 @@
+package admission
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/ops/survey"
+)
+
+// subject is the identity that an operator has named, with all that the fleet knows of it.
+type subject struct {
+	identity.ID
+	path     string   // as the operator can type it
+	members  []Member // with that identity
+	handMade bool     // it has a certificate that the issuer did not make
+	listed   bool     // the issuer or the roster knows it
+	process  survey.Entry
+	roster   []survey.Entry // of the whole fleet; empty if nobody has told it
+}
+
+// rosterWithin limits the wait for the roster. A revocation is urgent, and works without it.
+const rosterWithin = 5 * time.Second
+
+// findSubject returns what a name means. With unlisted, a name with a region or role may also be one
+// that nobody knows. Callers such as operators always may, because nobody lists them.
+func findSubject(ctx context.Context, c *client.Client, text string, unlisted bool) (s subject, _ error) {
+	operator, err := c.Operator()
+	if err != nil {
+		return s, err
+	}
+	p, err := parsePattern(operator.ID().Fleet, text)
+	if err != nil {
+		return s, err
+	}
+	var members []Member
+	err = c.AskIssuerBesides(ctx, p.name, func(ctx context.Context, conn *client.Conn) (err error) {
+		members, err = Members(ctx, conn, p.name)
+		return err
+	})
+	if err != nil {
+		return s, err
+	}
+	roster, _ := survey.Roster(ctx, c.WithTimeout(min(c.Timeout(), rosterWithin)))
+	return p.resolve(members, roster, unlisted)
+}
+
+// resolve returns the one identity that the pattern means. A certificate that was made by hand is
+// revoked for good, so a bare name never means one.
+func (p pattern) resolve(members []Member, roster []survey.Entry, unlisted bool) (subject, error) {
+	var known []identity.ID
+	for _, m := range members {
+		known = append(known, m.ID)
+	}
+	hasMember := len(known) > 0
+	for _, e := range roster {
+		known = append(known, e.ID)
+	}
+	id, listed, err := p.choose(known)
+	switch bare := len(p.ids) == 0; {
+	case err != nil:
+		return subject{}, err
+	case bare && listed && !hasMember:
+		return subject{}, notFound("no host has joined as %s. If you mean the process of that name, write %s", p.name, survey.Path(id))
+	case bare && !listed:
+		return subject{}, notFound("no host has joined as %s: 'firebreak status' lists the processes. "+
+			"For a certificate that was made by hand, write operator/%[1]s, client/%[1]s or REGION/%[1]s", p.name)
+	case !listed && !unlisted && !p.isCaller():
+		return subject{}, notFound("the fleet knows no %s: 'firebreak status' lists the processes. "+
+			"To revoke a certificate of that name anyway, run 'firebreak revoke %[1]s --force'", p.typed)
+	case !listed:
+		id = p.ids[0]
+	}
+	s := subject{ID: id, path: Path(id), listed: listed, roster: roster}
+	s.members = slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.ID != id })
+	joined := slices.ContainsFunc(s.members, Member.HasJoined)
+	if i := slices.IndexFunc(roster, func(e survey.Entry) bool { return e.ID == id }); i >= 0 {
+		s.process = roster[i]
+	}
+	if joined || s.process.ID == id {
+		s.path = survey.Path(id)
+	}
+	if len(s.members) == 0 && s.process.Joined {
+		return subject{}, notFound("%s has joined, but this global node does not list it yet: try again", s.path)
+	}
+	s.handMade = !joined || len(p.ids) > 0 && s.process.Answers && !s.process.Joined
+	return s, nil
+}
+
+func notFound(format string, args ...any) error {
+	return exit.With(exit.NotFound, fmt.Errorf(format, args...))
+}
+
+// holders returns the holders of the subject's certificates that are not revoked yet.
+func (s subject) holders() []identity.Holder {
+	holders := unrevoked(s.members)
+	if s.handMade && !slices.ContainsFunc(s.members, func(m Member) bool { return !m.HasJoined() }) {
+		holders = append(holders, identity.NewHolder(s.ID, ""))
+	}
+	return holders
+}
+
+// peers returns the other processes of the subject's region or role, those that answer first.
+func (s subject) peers(role string) (all []client.Endpoint) {
+	for _, e := range s.roster {
+		if e.ID.Role != s.Role || e.ID.Region != s.Region || e.ID == s.ID || e.Revoked || e.Address == "" {
+			continue
+		}
+		at := client.Endpoint{Role: role, Region: e.ID.Region, Name: e.ID.Name, Address: e.Address}
+		if e.Answers {
+			all = slices.Insert(all, 0, at)
+		} else {
+			all = append(all, at)
+		}
+	}
+	return all
+}

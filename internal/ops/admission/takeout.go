@@ -1,0 +1,99 @@
+package admission
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
+	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// The peers of a revoked process take it for alive until they have heard of the revocation, and have
+// missed it for some seconds.
+const (
+	retryEvery = time.Second
+	maxRetries = 45
+	patience   = 45 * time.Second // because one attempt may take seconds
+)
+
+// takeOut evicts or forgets the revoked process, and returns how many machines went with it. Its peers
+// decide whether it is gone: this client knows no revocations, and would still get an answer from it.
+func (l leaver) takeOut(ctx context.Context) (machines uint64, err error) {
+	evict := func(ctx context.Context, conn *client.Conn) error {
+		reply, err := conn.Admin().EvictWorker(ctx, &adminpb.EvictWorkerRequest{Worker: l.Name, AllowShrink: l.cfg.AllowShrink})
+		machines = reply.GetMachines()
+		return err
+	}
+	role := trouble.RoleEdge
+	switch l.Role {
+	case identity.Node:
+		peers := l.peers(client.Region)
+		if len(peers) == 0 && l.process.ID == l.ID {
+			l.cfg.Note("region %s has no other node: 'firebreak region remove %[1]s' takes the region out", l.Region)
+		}
+		_, err = l.insist(ctx, client.Region, peers, evict)
+		return machines, err
+	case identity.Global:
+		if found, err := l.insist(ctx, client.Global, l.peers(client.Global), evict); found || err != nil {
+			return 0, err
+		}
+		role = trouble.RoleGlobal // the other global nodes have never met it, but a router may have
+	case identity.Router:
+		role = trouble.RoleRouter
+	}
+	_, err = l.insist(ctx, client.Router, l.routers(), func(ctx context.Context, conn *client.Conn) error {
+		_, err := conn.Router().Forget(ctx, &routerpb.ForgetRequest{Role: role, Name: l.Name})
+		return err
+	})
+	return 0, err
+}
+
+// routers returns the routers other than the subject: those of the client, and then those of the roster.
+func (l leaver) routers() []client.Endpoint {
+	named, _ := l.client.Routers() // it has none if it names a node
+	all := append(named, subject{ID: identity.ID{Role: identity.Router}, roster: l.roster}.peers(client.Router)...)
+	return slices.DeleteFunc(all, func(e client.Endpoint) bool {
+		return l.Role == identity.Router && (e.Name == l.Name || e.Address == l.process.Address)
+	})
+}
+
+// insist repeats a call while it is refused because the subject seems to run. found is false if there
+// is nobody to ask, or if the subject is unknown there.
+func (l leaver) insist(ctx context.Context, role string, peers []client.Endpoint, call client.Call) (found bool, _ error) {
+	if len(peers) == 0 {
+		return false, nil
+	}
+	for attempt, begun := 0, time.Now(); ; attempt++ {
+		var code codes.Code
+		err := l.ask(ctx, role, peers, func(ctx context.Context, conn *client.Conn) error {
+			if conn.At.Role == client.Router && l.Role == identity.Router && conn.At.Name == l.Name {
+				return exit.With(exit.Unanswered, fmt.Errorf("%v is the router that leaves", conn.At))
+			}
+			err := call(ctx, conn)
+			code = status.Code(err)
+			return err
+		})
+		switch {
+		case code == codes.NotFound:
+			return false, nil
+		case code != codes.FailedPrecondition:
+			return true, err
+		case attempt == maxRetries || time.Since(begun) > patience:
+			return true, fmt.Errorf("%w\na peer that has not joined, or hears no global node, still accepts %s: stop it on its host", err, l.path)
+		case attempt == 0:
+			l.cfg.Note("%s is revoked; waiting until its peers miss it", l.path)
+		}
+		if err := l.cfg.Pause(ctx, retryEvery); err != nil {
+			return true, err
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package authority
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+)
+
+// Remove ends the trust of the fleet and the caller in an authority. old is its path or its fingerprint.
+func Remove(ctx context.Context, cl *client.Client, old string, cfg Config) (Result, error) {
+	fingerprint, named := old, []*x509.Certificate(nil)
+	if a, err := readAuthority(old); err == nil {
+		fingerprint, named = identity.Fingerprint(a), append(named, a)
+	} else if len(old) != 2*identity.FingerprintBytes || strings.Trim(old, "0123456789abcdef") != "" {
+		return Result{}, err
+	}
+	c, err := begin(ctx, cl, cfg, named...)
+	if err != nil {
+		return Result{}, err
+	}
+	isOld := func(a *x509.Certificate) bool { return identity.Fingerprint(a) == fingerprint }
+	if isOld(c.signer.Certificate()) {
+		return Result{}, exit.With(exit.Usage, errors.New("an authority cannot remove itself: give --dir the one that stays"))
+	}
+	if err := c.checkSignerIsListed(); err != nil {
+		return Result{}, err
+	}
+	if i := slices.IndexFunc(c.issuer.trust.Authorities, isOld); i < 0 {
+		c.Note("the fleet's list does not have authority %s any more, or never had it", fingerprint)
+	} else if err := c.checkUnused(ctx, c.issuer.trust.Authorities[i]); err != nil {
+		return Result{}, err
+	} else if err := c.storeList(ctx, slices.Delete(slices.Clone(c.issuer.trust.Authorities), i, i+1)); err != nil {
+		return Result{}, err
+	}
+	lags := func(p Process) bool { return !p.isKnown() || p.trusts(fingerprint) }
+	all, err := c.await(ctx, "drop the old authority", func(p Process) bool {
+		return lags(p) && !(c.Force && (!p.Answers || p.Authority == fingerprint))
+	})
+	if err == nil && c.caller.Facts("").GetAuthority() != fingerprint {
+		err = c.distrust(fingerprint)
+	}
+	return resultOf(fingerprint, all, lags), err
+}
+
+// checkUnused returns an error while the issuer, the caller or a process depends on an authority.
+func (c change) checkUnused(ctx context.Context, old *x509.Certificate) error {
+	fingerprint := identity.Fingerprint(old)
+	switch {
+	case c.issuer.issuesFrom(old):
+		return fmt.Errorf("the fleet still issues certificates from this authority: first run: %s", fleet.Command("authority", "use", c.Dir))
+	case c.caller.Facts("").GetAuthority() == fingerprint:
+		return fmt.Errorf("your own certificate is from this authority, and would be refused: first run: %s",
+			fleet.Command("tls", "renew", c.caller.Files().Cert, "--dir", c.Dir))
+	case c.Force:
+		return nil
+	}
+	all, err := readProcesses(ctx, c.client, c.issuer)
+	if err != nil {
+		return err
+	}
+	var o objections
+	o.add(all, silentText, func(p Process) bool { return !p.Answers && (!p.isKnown() || p.Authority == fingerprint) })
+	o.add(all, "a certificate from it is still in use at %s: wait for the renewal",
+		func(p Process) bool { return p.Answers && p.Joined && p.Authority == fingerprint })
+	o.add(all, "a certificate that was made by hand from it is in use at %s: run 'firebreak join' there, or 'firebreak tls renew' with the new authority",
+		func(p Process) bool { return p.Answers && !p.Joined && p.Authority == fingerprint })
+	o.add(all, "the authority of %s is unknown (an earlier release, or a proxy's catalog): check it by hand",
+		func(p Process) bool { return p.Answers && !p.isKnown() })
+	if len(o) > 0 {
+		return fmt.Errorf("the removal could cut processes off (--force removes it anyway):\n%v", o)
+	}
+	return nil
+}
