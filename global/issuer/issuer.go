@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -75,8 +76,15 @@ func (s *Issuer) Apply(row Row, rank string) error {
 	return err
 }
 
-// Run keeps what followers are told up to date, until ctx ends. It returns nil.
-func (s *Issuer) Run(ctx context.Context) error { return s.views.run(ctx) }
+// Run keeps what followers are told up to date, and this node's certificate valid, until ctx ends.
+// It returns nil.
+func (s *Issuer) Run(ctx context.Context) error {
+	var group sync.WaitGroup
+	group.Go(func() { s.views.run(ctx) })
+	group.Go(func() { s.keepOwnValid(ctx) })
+	group.Wait()
+	return nil
+}
 
 // takeTurn waits until this node is the only writer that has checked rows. Its error is a gRPC status.
 func (s *Issuer) takeTurn(ctx context.Context) (release func(), err error) {

@@ -45,13 +45,14 @@ func (s *Issuer) Revoke(ctx context.Context, in *issuerv1.RevokeRequest) (*issue
 			return nil, err
 		}
 	}
-	if !in.GetDryRun() && len(rows) > 0 {
+	if !in.GetDryRun() {
 		err = s.put(ctx, rows...)
 	}
 	return &issuerv1.RevokeResponse{}, err
 }
 
-// revocationRows checks the revocations of a call, and returns those that are not stored yet.
+// revocationRows checks the revocations of a call, and returns their rows. A second revocation of a
+// holder replaces the first, whose signer may be of an authority that is being retired.
 func (s *Issuer) revocationRows(caller identity.Holder, all []*issuerv1.Signed) (holders []identity.Holder, rows []Row, _ error) {
 	if len(all) == 0 || len(all) > maxRevocations {
 		return nil, nil, status.Errorf(codes.InvalidArgument, "%d revocations, want 1 to %d", len(all), maxRevocations)
@@ -63,8 +64,6 @@ func (s *Issuer) revocationRows(caller identity.Holder, all []*issuerv1.Signed) 
 			return nil, nil, status.Errorf(codes.InvalidArgument, "revocation: %v", err)
 		case caller.ID.Role != identity.Operator && h != caller:
 			return nil, nil, status.Error(codes.PermissionDenied, "only an operator may revoke others")
-		case s.registry.member(h).revocation != nil:
-			continue
 		}
 		if len(one.GetHostKey()) > 0 { // the signature does not cover the rest
 			one = &issuerv1.Signed{Statement: one.GetStatement(), Signature: one.GetSignature(), HostKey: one.GetHostKey()}
@@ -84,6 +83,9 @@ func (s *Issuer) checkOthersRemain(caller identity.Holder, holders []identity.Ho
 	for _, h := range holders {
 		if h == caller && h.ID.Role == identity.Operator {
 			return status.Errorf(codes.FailedPrecondition, "%s is your own name, and would be refused for good: %s", h.ID.Name, force)
+		}
+		if s.registry.member(h).revocation != nil {
+			continue
 		}
 		needed, what := s.neededOf(h.ID)
 		members := s.registry.group(groupOf(h.ID))

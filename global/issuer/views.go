@@ -66,14 +66,14 @@ func (v *views) get(g group) *view {
 	return v.all[g]
 }
 
-func (v *views) run(ctx context.Context) error {
+func (v *views) run(ctx context.Context) {
 	var seen string
 	var builtAt time.Time
 	for {
 		changed := false
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-v.stale:
 			changed = true
 		case <-beat.Next(time.Second):

@@ -43,6 +43,15 @@ func FromCertificate(c *x509.Certificate) (ID, error) {
 	return id, nil
 }
 
+// HostsOf returns the DNS names and IP addresses of a certificate.
+func HostsOf(c *x509.Certificate) []string {
+	hosts := slices.Clone(c.DNSNames)
+	for _, ip := range c.IPAddresses {
+		hosts = append(hosts, ip.String())
+	}
+	return hosts
+}
+
 // Fingerprint names a certificate by 32 hex digits.
 func Fingerprint(c *x509.Certificate) string { return fingerprint(c.Raw) }
 

@@ -81,11 +81,7 @@ func (a *Authority) Renew(path string, ttl time.Duration) (ID, Files, error) {
 	if err != nil {
 		return ID{}, files, fmt.Errorf("%s: %w", path, err)
 	}
-	hosts := slices.Clone(old.DNSNames)
-	for _, ip := range old.IPAddresses {
-		hosts = append(hosts, ip.String())
-	}
-	certPEM, keyPEM, err := a.Issue(id, hosts, ttl)
+	certPEM, keyPEM, err := a.Issue(id, HostsOf(old), ttl)
 	if err != nil {
 		return ID{}, files, err
 	}

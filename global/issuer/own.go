@@ -1,0 +1,61 @@
+package issuer
+
+import (
+	"context"
+	"crypto/x509"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/beat"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+)
+
+// keepOwnValid replaces the certificate of this global node whenever it is not valid, until ctx ends.
+// All other renewals go over a connection, which needs valid certificates at both ends. So after the
+// global nodes were off for longer than their certificates last, this is how the first comes back.
+func (s *Issuer) keepOwnValid(ctx context.Context) {
+	for failed := false; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-beat.Next(time.Second):
+		}
+		err := s.replaceInvalidOwn(ctx)
+		if err != nil && !failed && ctx.Err() == nil {
+			s.cfg.Logger.Error("own certificate is not valid, and was not replaced", "err", err)
+		}
+		failed = err != nil
+	}
+}
+
+func (s *Issuer) replaceInvalidOwn(ctx context.Context) error {
+	self, now := s.cfg.Identity, time.Now() // by the clock of TLS handshakes
+	own, _ := self.Chain()
+	if !now.Before(own[0].NotBefore) && now.Before(own[0].NotAfter) {
+		return nil
+	}
+	m, a := s.registry.member(self.Holder()), s.registry.currentAuthority()
+	if m.Host == "" || m.revocation != nil || a.key == nil {
+		return nil
+	}
+	if err := self.Verify([]*x509.Certificate{a.key.Certificate()}, now); err != nil {
+		return err
+	}
+	key, err := identity.NewKey()
+	if err != nil {
+		return err
+	}
+	public, err := identity.ParsePublicKey(key.Public)
+	if err != nil {
+		return err
+	}
+	chain, err := a.key.Issue(identity.Order{ID: self.ID(), Host: m.Host, Key: public, Hosts: identity.HostsOf(own[0]), TTL: a.ttl}, now)
+	if err != nil {
+		return err
+	}
+	if err := self.Files().Switch(key, chain); err != nil {
+		return err
+	}
+	s.cfg.Logger.Warn("own certificate was not valid, and is replaced", "not_after", chain[0].NotAfter)
+	_, err = self.Reload(ctx)
+	return err
+}
