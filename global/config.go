@@ -47,8 +47,6 @@ type Config struct {
 	Registry     *prometheus.Registry // nil means a new registry
 	Version      string
 	SupportFiles func() []admin.DebugFile // configuration and log files for a support bundle; nil for none
-
-	IssuerClock func() time.Time // for tests of a wrong clock; nil means time.Now
 }
 
 func (c Config) validate() error {

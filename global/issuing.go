@@ -49,7 +49,7 @@ func (n *Node) openIssuer(ctx context.Context) error {
 		return fmt.Errorf("issuer: %w", err)
 	}
 	n.issuer = issuer.New(issuer.Config{
-		Identity: n.cfg.Identity, Ready: n.serving.check, Now: n.cfg.IssuerClock, Logger: n.cfg.Logger,
+		Identity: n.cfg.Identity, Ready: n.serving.check, Logger: n.cfg.Logger,
 		Put: func(ctx context.Context, rows ...issuer.Row) error { return putIssuerRows(ctx, lane, rows) },
 		Directory: issuerDirectory{
 			self:  issuer.Process{Name: string(n.cfg.Node), GRPC: n.Addresses().GRPC, Gossip: n.mesh.Addr()},
