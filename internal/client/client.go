@@ -75,6 +75,11 @@ func New(cfg Config) (*Client, error) {
 	return &Client{cfg, flags}, nil
 }
 
+// Exactly returns a client that takes nothing from the variables, a context or a dev federation.
+func Exactly(s Settings, timeout time.Duration) *Client {
+	return &Client{cfg: Config{Settings: s, Timeout: timeout}}
+}
+
 // savedSettings returns the settings of the variables and the context.
 func savedSettings(cfg Config) (Settings, error) {
 	var more Settings

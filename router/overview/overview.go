@@ -92,6 +92,7 @@ type Node struct {
 	GRPC            string `json:"grpc"`    // host:port that clients dial; empty if unknown
 
 	Status proto.Message `json:"-"` // its last status message; nil if there was none
+	Reach  trouble.Reach `json:"-"` // of the last call to its own address
 }
 
 // Edge is one edge, or one catalog inside a proxy.

@@ -32,6 +32,7 @@ func (f *Fleet) Proto(req *routerv1.FleetRequest) *routerv1.FleetResponse {
 	used := map[string]int{} // by region
 	for _, n := range f.Nodes {
 		p := n.proto()
+		p.Reach = string(n.Reach)
 		switch s := proto.Clone(n.Status).(type) {
 		case *regionv1.StatusResponse:
 			p.NodeStatus, s.Facts = s, nil

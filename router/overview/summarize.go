@@ -57,7 +57,7 @@ func nodeOf(p health.Process, reason string) Node {
 	n := Node{
 		Role: p.Role, Region: p.Region, Name: p.Name, State: stateOf(p.Process), Reason: reason, Gateway: p.Gateway,
 		Version: p.Report.Version, CertificateEnds: p.CertificateEnds, GRPC: p.Address, Status: p.Status,
-		Joined: p.Joined, Revoked: p.Reach == trouble.Revoked && !p.Answers,
+		Joined: p.Joined, Revoked: p.Reach == trouble.Revoked && !p.Answers, Reach: p.Reach,
 	}
 	if n.State == trouble.Alive || n.State == trouble.Suspected {
 		n.Ready, n.Because, n.Alarms = p.Report.Ready, p.Report.Because, len(p.Report.Alarms)

@@ -26,6 +26,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 )
 
 // env is what all commands of one invocation share.
@@ -71,7 +72,7 @@ func Main(ctx context.Context, cfg Config) int {
 		return exit.Complete
 	}
 	if text := strings.TrimSpace(err.Error()); text != "" {
-		fmt.Fprintln(cfg.Err, "firebreak:", text)
+		fmt.Fprintln(cfg.Err, "firebreak:", token.Hide(text))
 	}
 	if !e.started { // unknown command, flag or argument
 		if meant := suggestion(c); meant != "" {
@@ -97,6 +98,8 @@ func commands(e *env) []*cobra.Command {
 		rosterCommand(e, "global", "global-3"),
 		// These decide who belongs to the fleet.
 		tokenCommand(e), revokeCommand(e), leaveCommand(e), authorityCommand(e),
+		// These set up this host.
+		initCommand(e), joinCommand(e),
 		// These ask no process.
 		tlscmd.Command(), configcmd.Command(), contextCommand(e), versionCommand(e), manualCommand(),
 	}

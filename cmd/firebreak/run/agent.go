@@ -2,10 +2,10 @@ package run
 
 import (
 	"cmp"
-	"net"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/host/network"
+	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 )
@@ -20,23 +20,13 @@ func openAgent(f config.File, s process) *member.Agent {
 	case *config.Region:
 		cfg.Globals, cfg.Seeds = f.Globals, f.Gossip.Seeds
 	case *config.Global:
-		cfg.Globals, cfg.Seeds = []string{fromThisHost(f.GRPC.Listen)}, f.Gossip.Seeds
+		cfg.Globals, cfg.Seeds = []string{host.OwnGRPC(f)}, f.Gossip.Seeds
 	case *config.Router:
 		cfg.Globals = f.Globals
 	case *config.Edge:
 		cfg.Routers = f.Routers
 	}
 	return member.Open(cfg)
-}
-
-// fromThisHost returns the address at which this host reaches one of its listeners. Behind a NAT,
-// the advertised address may not work from inside.
-func fromThisHost(listen string) string {
-	host, port, _ := net.SplitHostPort(listen) // the configuration was checked
-	if host == "" || net.ParseIP(host).IsUnspecified() {
-		host = "127.0.0.1"
-	}
-	return net.JoinHostPort(host, port)
 }
 
 // learned has the lists of addresses that may change. All are nil for a process without an agent.

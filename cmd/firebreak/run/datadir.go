@@ -13,11 +13,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/ops/host"
 )
-
-// lockFile is locked by the process that uses the data directory. It contains
-// that process's id for people.
-const lockFile = "process.lock"
 
 // lock creates the data directory if necessary and locks it for this process.
 // The kernel releases the lock when the process ends.
@@ -25,7 +22,7 @@ func lock(dir string) (unlock func(), err error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return nil, explainDirError(dir, err)
 	}
-	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o640)
+	f, err := os.OpenFile(filepath.Join(dir, host.LockFile), os.O_RDWR|os.O_CREATE, 0o640)
 	if err != nil {
 		return nil, explainDirError(dir, err)
 	}
@@ -62,37 +59,23 @@ func holder(f *os.File) string {
 	return ""
 }
 
-// ownerFile names the node to which the data directory belongs. It prevents
-// other roles, nodes, regions and fleets from using the directory.
-const ownerFile = "owner"
-
-// owner returns the content of the owner file. It does not distinguish nodes
-// from gateways, because a node may become a gateway.
-func owner(id identity.ID) string {
-	cluster := id.Role.String()
-	if id.Region != "" {
-		cluster = "region " + id.Region
-	}
-	return fmt.Sprintf("fleet %s, %s, node %s", id.Fleet, cluster, id.Name)
-}
-
 // checkOwner returns an error if the directory belongs to another node.
 func checkOwner(dir string, id identity.ID) error {
-	b, err := os.ReadFile(filepath.Join(dir, ownerFile))
+	b, err := os.ReadFile(filepath.Join(dir, host.OwnerFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
 		return explainDirError(dir, err)
 	}
-	if had := strings.TrimSpace(string(b)); had != owner(id) {
-		return exit.With(exit.Config, fmt.Errorf("data directory %s is of %s; this is %s: give each process a directory of its own", dir, had, owner(id)))
+	if had := strings.TrimSpace(string(b)); had != host.OwnerText(id) {
+		return exit.With(exit.Config, fmt.Errorf("data directory %s is of %s; this is %s: give each process a directory of its own", dir, had, host.OwnerText(id)))
 	}
 	return nil
 }
 
 // writeOwner writes the owner file after the role has opened the directory.
 func writeOwner(dir string, id identity.ID) error {
-	if err := renameio.WriteFile(filepath.Join(dir, ownerFile), []byte(owner(id)+"\n"), 0o640); err != nil {
+	if err := renameio.WriteFile(filepath.Join(dir, host.OwnerFile), []byte(host.OwnerText(id)+"\n"), 0o640); err != nil {
 		return explainDirError(dir, err)
 	}
 	return nil

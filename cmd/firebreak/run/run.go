@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -25,6 +26,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/mount"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
+	"github.com/firebreak-dev/firebreak/internal/ops/join"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/region"
@@ -39,8 +41,9 @@ func CommandWithClock(version string, now func() time.Time) *cobra.Command {
 	var role, file, bug string
 	var links int
 	var shortLived bool
+	var joining joinFlags
 	c := &cobra.Command{
-		Use:   "run --role ROLE -c FILE",
+		Use:   "run --role ROLE -c FILE | --join [TOKEN]",
 		Short: "Run a region node, a global node, a router or an edge",
 		Long: `Run a region node, a global node, a router or an edge until SIGTERM or SIGINT; then
 finish running requests and exit with 0. After SIGHUP, the process rereads its
@@ -51,37 +54,50 @@ need a restart.
 While the certificate, key, authorities, token or control file are missing or
 invalid, the process waits. Its log, systemd and /readyz say for what.
 
+With --join, the process first joins a fleet as 'firebreak join' does, and keeps all
+files below --dir. This is how a container starts. Its log says when it is ready, or
+which port is blocked. A restart with the same directory needs neither a token nor a
+global node, and follows a new IP address. After a reseed it starts again by itself.
+
 Exit codes: 78 the configuration is invalid, or the certificate or the data
 directory belongs to another node; a person must fix that first. After all other
 codes the supervisor should restart the process: 70 a loop made no progress, 74 the
 disk did not confirm a write or returned other bytes, 75 the region was reseeded, 2
 the program crashed, 1 anything else.`,
-		Example: "  firebreak run --role region -c /etc/firebreak/region.toml",
-		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
+		Example: `  firebreak run --role region -c /etc/firebreak/region.toml
+  firebreak run --join-file /run/secrets/firebreak-token`,
+		Args: joining.checkArgs,
+		RunE: func(c *cobra.Command, args []string) error {
 			r, err := config.ParseRole(role)
-			if err != nil {
+			if err != nil && (role != "" || !joining.isSet()) {
 				return exit.With(exit.Usage, err)
 			}
-			if shortLived && role != "edge" {
+			logs := newPipe(c.ErrOrStderr())
+			o := options{version: version, now: now, logs: logs, links: links, bug: bug}
+			if joining.isSet() {
+				cfg, err := joining.enroll(c, args, r, logger(config.Log{}, logs))
+				if c.Context().Err() != nil {
+					return nil // told to stop
+				} else if err != nil {
+					return logs.finalError(err)
+				}
+				r, file, o.joined = cfg.Token.Role, cfg.Layout.ConfigFile(cfg.Token.Role), &cfg
+			}
+			if shortLived && r != config.RoleEdge {
 				return exit.With(exit.Usage, errors.New("--short-lived is for --role edge"))
 			}
-			load := func() (config.File, error) {
+			o.reload = func() (config.File, error) {
 				f, err := config.Load(r, file)
 				if edge, ok := f.(*config.Edge); ok && err == nil && shortLived {
 					edge.ShortLived = true
 				}
 				return f, err
 			}
-			f, err := load()
-			if err != nil {
-				return exit.With(exit.Config, fmt.Errorf("configuration:\n%w", err))
-			}
-			logs := newPipe(c.ErrOrStderr())
-			return logs.finalError(run(c.Context(), f, options{version, now, logs, links, bug, load}))
+			return logs.finalError(loadAndRun(c.Context(), o))
 		},
 	}
-	cmdflag.Role(c, &role)
+	cmdflag.OptionalRole(c, &role)
+	joining.add(c)
 	c.Flags().StringVarP(&file, "config", "c", "", "the role's configuration file")
 	c.Flags().BoolVar(&shortLived, "short-lived", false, "for an edge: the same as short_lived = true in its file")
 	c.Flags().IntVar(&links, linksFlag, noLinks, "file descriptor of the socket on which dev sends simulated network faults")
@@ -91,8 +107,21 @@ the program crashed, 1 anything else.`,
 			panic(err) // only for a flag that was not registered above
 		}
 	}
-	cmdflag.Require(c, "config")
 	return c
+}
+
+// loadAndRun runs the role of the configuration file. With --join it starts again after a reseed,
+// because a container may have no supervisor.
+func loadAndRun(ctx context.Context, o options) error {
+	for {
+		f, err := o.reload()
+		if err != nil {
+			return exit.With(exit.Config, fmt.Errorf("configuration:\n%w", err))
+		}
+		if err := run(ctx, f, o); o.joined == nil || exit.Code(err) != exit.Restart {
+			return err
+		}
+	}
 }
 
 // role is an opened role.
@@ -138,6 +167,7 @@ type options struct {
 	links   int    // see linksFlag
 	bug     string // see bugFlag
 	reload  func() (config.File, error)
+	joined  *join.Config // nil without --join
 }
 
 // run runs the role of f until ctx ends.
@@ -177,6 +207,13 @@ func run(ctx context.Context, f config.File, o options) error {
 	}
 	if err := writeOwner(s.Data, s.identity.ID()); err != nil {
 		return err
+	}
+	if o.joined != nil {
+		var checks sync.WaitGroup
+		checking, cancel := context.WithCancel(ctx)
+		checks.Go(func() { logChecks(checking, *o.joined, f, s.log) })
+		defer checks.Wait()
+		defer cancel()
 	}
 	look := func() { s.checkConfig(n, f, o.reload) }
 	return serve(ctx, n, s, follow, func(ctx context.Context) error { return handleHangups(ctx, hangups, n, s, look) })

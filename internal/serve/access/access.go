@@ -81,6 +81,7 @@ func makeRules() []Rule {
 		{region, "Reseed", []identity.Role{identity.Operator}, "replaces the whole region by a copy"},
 		{region, "", readers, "reads"},
 		{global + "ReportService", "", []identity.Role{identity.Node, identity.Gateway}, "a gateway reports for its own region"},
+		{global + "DirectoryService", "Status", append(slices.Clone(directory), identity.Global), "a global node that joins checks itself"},
 		{global + "DirectoryService", "", directory, "the directory"},
 		{global + "OperatorService", "", []identity.Role{identity.Operator}, "the list of regions"},
 		{issuer, "Renew", processes, "a process renews its own certificate"},

@@ -71,7 +71,7 @@ var want = map[string]string{
 	"/firebreak.global.v1.DirectoryService/Watch":          "router operator client",
 	"/firebreak.global.v1.DirectoryService/Lookup":         "router operator client",
 	"/firebreak.global.v1.DirectoryService/ListRegions":    "router operator client",
-	"/firebreak.global.v1.DirectoryService/Status":         "router operator client",
+	"/firebreak.global.v1.DirectoryService/Status":         "global router operator client",
 	"/firebreak.global.v1.OperatorService/AddRegion":       "operator",
 	"/firebreak.global.v1.OperatorService/RemoveRegion":    "operator",
 	"/firebreak.global.v1.OperatorService/ReleaseRegion":   "operator",

@@ -152,7 +152,8 @@ func Install(f identity.Files, key *identity.Key, response *issuerv1.JoinRespons
 	} else if !key.Matches(leaf) {
 		return errors.New("the new certificate is for another key")
 	}
-	learned := Learned{TrustNumber: response.GetTrustNumber()}.withDirections(response.GetDirections(), "", nil)
+	before, _ := ReadLearned(f) // a process never forgets a revocation, unless the file is damaged
+	learned := Learned{TrustNumber: response.GetTrustNumber(), Revoked: before.Revoked}.withDirections(response.GetDirections(), "", nil)
 	err = identity.ReplaceFile(LearnedFile(f), learned.encode(), 0o600)
 	if err == nil {
 		err = identity.ReplaceFile(f.CA, identity.EncodeCerts(authorities...), 0o644)

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -114,6 +115,12 @@ func (t Token) Text() string {
 	b = append(b, strings.Join(append([]string{t.Fleet, string(t.Role), t.Region, t.Name}, t.Globals...), " ")...)
 	return Prefix + encoding.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)))
 }
+
+// written matches a token, or its beginning.
+var written = regexp.MustCompile("(?i)" + Prefix + "[a-z0-9]+")
+
+// Hide returns a text without the secrets of the tokens in it, such as an error that repeats an argument.
+func Hide(text string) string { return written.ReplaceAllLiteralString(text, Prefix+"...") }
 
 var errDamaged = errors.New("the token is cut short or mistyped: copy the whole line that 'firebreak token create' printed")
 

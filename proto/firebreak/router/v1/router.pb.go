@@ -2737,6 +2737,7 @@ type Process struct {
 	Joined        bool                   `protobuf:"varint,12,opt,name=joined,proto3" json:"joined,omitempty"`          // its certificate is from the fleet's issuer
 	Revoked       bool                   `protobuf:"varint,13,opt,name=revoked,proto3" json:"revoked,omitempty"`        // the router has found a revoked certificate at its address
 	Certificate   *v1.Certificate        `protobuf:"bytes,14,opt,name=certificate,proto3" json:"certificate,omitempty"` // on request: its expiry and fingerprints; absent if it tells none
+	Reach         string                 `protobuf:"bytes,15,opt,name=reach,proto3" json:"reach,omitempty"`             // of the last call to its own address: answered, closed, no-answer, denied or revoked; empty if there was none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2867,6 +2868,13 @@ func (x *Process) GetCertificate() *v1.Certificate {
 		return x.Certificate
 	}
 	return nil
+}
+
+func (x *Process) GetReach() string {
+	if x != nil {
+		return x.Reach
+	}
+	return ""
 }
 
 // Trouble is one thing that needs a person, told once however many processes say it.
@@ -3837,7 +3845,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"endsUnixMs\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\tR\aprocess\x12\x1f\n" +
 	"\vglobal_down\x18\x03 \x01(\bR\n" +
-	"globalDown\"\xc8\x04\n" +
+	"globalDown\"\xde\x04\n" +
 	"\aProcess\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x12\n" +
@@ -3856,7 +3864,8 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"edgeReport\x12\x16\n" +
 	"\x06joined\x18\f \x01(\bR\x06joined\x12\x18\n" +
 	"\arevoked\x18\r \x01(\bR\arevoked\x12C\n" +
-	"\vcertificate\x18\x0e \x01(\v2!.firebreak.cluster.v1.CertificateR\vcertificate\"\xc5\x04\n" +
+	"\vcertificate\x18\x0e \x01(\v2!.firebreak.cluster.v1.CertificateR\vcertificate\x12\x14\n" +
+	"\x05reach\x18\x0f \x01(\tR\x05reach\"\xc5\x04\n" +
 	"\aTrouble\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05where\x18\x02 \x03(\tR\x05where\x12\"\n" +

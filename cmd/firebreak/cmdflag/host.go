@@ -1,0 +1,18 @@
+package cmdflag
+
+import "github.com/spf13/cobra"
+
+// TokenVariable is the environment variable with the token of a host that joins.
+const TokenVariable = "FIREBREAK_TOKEN"
+
+// Host has the flags that describe a host that joins a fleet.
+type Host struct{ Name, Address, Locality, Dir string }
+
+// Add adds the flags to a command. dirUsage is the help of --dir.
+func (h *Host) Add(c *cobra.Command, dirUsage string) {
+	f := c.Flags()
+	f.StringVar(&h.Name, "name", "", "name of this host in the fleet (default its host name)")
+	f.StringVar(&h.Address, "address", "", "IP address or DNS name at which other hosts reach this one (default by its routes)")
+	f.StringVar(&h.Locality, "locality", "", "label that groups regions for nearness")
+	f.StringVar(&h.Dir, "dir", "", dirUsage)
+}

@@ -1,0 +1,131 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/host"
+	"github.com/firebreak-dev/firebreak/internal/ops/join"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
+)
+
+const (
+	fromVariable = "$" + cmdflag.TokenVariable // the value of --join if it has none
+	rejoinWithin = 10 * time.Second            // then a process that has joined before starts with the files that it has
+	checkWithin  = 2 * time.Minute
+)
+
+// joinFlags are the flags of a process that joins with a token.
+type joinFlags struct {
+	cmdflag.Host
+	token, file string
+}
+
+func (j *joinFlags) add(c *cobra.Command) {
+	c.Flags().StringVar(&j.token, "join", "", "join a fleet with this token, unless that is done; - reads standard input")
+	c.Flags().Lookup("join").NoOptDefVal = fromVariable
+	c.Flags().StringVar(&j.file, "join-file", "", "the same with the token in this file")
+	j.Add(c, "with --join: the directory for all files (default "+host.StateDir+")")
+}
+
+func (j *joinFlags) isSet() bool { return j.token != "" || j.file != "" }
+
+// checkArgs accepts arguments only as the token of --join, and the flags of only one way to run.
+func (j *joinFlags) checkArgs(c *cobra.Command, args []string) error {
+	f := c.Flags()
+	switch {
+	case j.isSet() && f.Changed("config"):
+		return errors.New("--join writes its own configuration file below --dir: leave out --config")
+	case j.isSet():
+		return nil
+	case j.Host != cmdflag.Host{}:
+		return errors.New("--name, --address, --locality and --dir are for --join")
+	case len(args) == 0:
+		cmdflag.Require(c, "role", "config")
+	}
+	return cobra.NoArgs(c, args)
+}
+
+// enroll gives the process its files, and returns how it joined. role may be empty.
+func (j *joinFlags) enroll(c *cobra.Command, args []string, role config.Role, log *slog.Logger) (cfg join.Config, err error) {
+	for i, arg := range os.Args { // the admin port shows them
+		os.Args[i] = token.Hide(arg)
+	}
+	if j.token != "" && j.token != fromVariable {
+		args = append([]string{j.token}, args...)
+	}
+	cfg = join.Config{Name: j.Name, Address: j.Address, Locality: j.Locality}
+	cfg.Note = func(text string) { log.Info("joining", "step", text) }
+	if cfg.Layout, err = host.Open(cmp.Or(j.Dir, host.StateDir)); err != nil {
+		return cfg, err
+	}
+	var unread error
+	cfg.Token, unread = join.TokenSource{Args: args, File: j.file, Variable: os.Getenv(cmdflag.TokenVariable), In: c.InOrStdin()}.Read()
+	if cfg.Token.Role, err = chooseRole(cfg, role, unread); err != nil {
+		return cfg, err
+	}
+	if unread != nil {
+		log.Warn("the token is not used", "err", unread)
+	}
+	ctx := c.Context()
+	if f, _ := cfg.Layout.Load(cfg.Token.Role); f != nil { // Enroll reports an invalid file
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, rejoinWithin)
+		defer cancel()
+	}
+	e, err := join.Enroll(ctx, cfg)
+	if err != nil && e.File != nil {
+		log.Error("not joined again: the process starts with the certificate that it has", "err", err)
+		return cfg, nil
+	}
+	return cfg, err
+}
+
+// chooseRole returns the role of the token, or without one the role that has joined before.
+func chooseRole(cfg join.Config, given config.Role, unread error) (config.Role, error) {
+	if role := cfg.Token.Role; role != "" && given != "" && role != given {
+		return "", exit.With(exit.Usage, fmt.Errorf("the token is for the role %s: leave out --role", role))
+	} else if role != "" {
+		return role, nil
+	}
+	joined := cfg.Layout.Roles()
+	for _, role := range joined {
+		if role == given || given == "" && len(joined) == 1 {
+			return role, nil
+		}
+	}
+	if given == "" && len(joined) > 1 {
+		return "", exit.With(exit.Usage, fmt.Errorf("%s has several roles: choose one with --role", cfg.Layout.Config))
+	}
+	return "", cmp.Or(unread, join.ErrNoToken)
+}
+
+// logChecks logs whether the process becomes ready, and which port is blocked if it does not.
+func logChecks(ctx context.Context, cfg join.Config, f config.File, log *slog.Logger) {
+	limited, cancel := context.WithTimeout(ctx, checkWithin)
+	defer cancel()
+	warnings, err := join.Wait(limited, join.WaitConfig{
+		Layout: cfg.Layout, Role: cfg.Token.Role, File: f, Note: func(text string) { log.Warn("not ready yet", "why", text) },
+	})
+	if ctx.Err() != nil {
+		return
+	}
+	for _, w := range warnings {
+		log.Warn("port check", "warning", w)
+	}
+	if err != nil {
+		log.Error("not ready: the process keeps trying", "err", err)
+		return
+	}
+	log.Info("joined and ready")
+}

@@ -1,0 +1,174 @@
+// Package bootstrap makes the first host of a fleet: the authority, an operator, a global node, a
+// router, and on request a region node. Each step looks at what is there, so Init may be repeated
+// after it was killed at any point. With the fleet's old authority, it makes a first global node again.
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/ops/host"
+	"github.com/firebreak-dev/firebreak/internal/ops/join"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
+)
+
+// Config describes the first host.
+type Config struct {
+	Layout host.Layout
+	Fleet  string
+	Region string // empty for no region node
+
+	Name, Address, Locality string // as in join.Config
+
+	Authority string        // directory of an existing authority; empty means that of the layout
+	TTL       time.Duration // of the certificates that the issuer makes; required
+	Program   string        // path of firebreak; without units it runs the global node while Init needs it
+	Note      func(string)  // gets progress; required
+}
+
+// Result describes the first host.
+type Result struct {
+	Fleet        string        `json:"fleet"`
+	Context      string        `json:"context"`
+	Operator     string        `json:"operator"`                // path of the operator's certificate
+	AuthorityKey string        `json:"authority_key,omitempty"` // its path, while it is in the host's own directory
+	Page         string        `json:"page,omitempty"`          // URL of the router's page
+	Roles        []join.Result `json:"roles"`
+}
+
+// The issuer accepts certificates with a life between these.
+const (
+	minTTL = time.Minute
+	maxTTL = 366 * 24 * time.Hour
+)
+
+func (cfg Config) validate() error {
+	errs := []error{fleet.CheckFleet(cfg.Fleet)}
+	if cfg.Region != "" {
+		errs = append(errs, fleet.Region(cfg.Region).Check())
+	}
+	if cfg.Fleet == client.DevContext {
+		errs = append(errs, errors.New("the context dev belongs to 'firebreak dev': choose another --fleet"))
+	}
+	if cfg.TTL < minTTL || cfg.TTL > maxTTL {
+		errs = append(errs, fmt.Errorf("--ttl %v: want a time from 1m to 366d", cfg.TTL))
+	}
+	return errors.Join(errs...)
+}
+
+// first is the first host while Init works on it.
+type first struct {
+	Config
+	authority *identity.Authority // nil if its key has left the host
+	issuer    *identity.Issuer    // nil until one is needed
+	operator  identity.Files
+	global    join.Enrolled
+}
+
+// Init makes the first host, and waits until its roles are ready or ctx ends. Without units, it
+// leaves no process running, and the result has the commands that start them.
+func Init(ctx context.Context, cfg Config) (Result, error) {
+	if err := cfg.validate(); err != nil {
+		return Result{}, exit.With(exit.Usage, err)
+	}
+	h := &first{Config: cfg}
+	if err := h.writeFiles(ctx); err != nil {
+		return Result{}, err
+	}
+	if err := cfg.Layout.Start(ctx, config.RoleGlobal); err != nil {
+		return Result{}, err
+	}
+	var roles []join.Config
+	var enrolled []join.Enrolled
+	enroll := func(ctx context.Context) (err error) {
+		roles, enrolled, err = h.enrollOthers(ctx)
+		return err
+	}
+	var err error
+	if cfg.Layout.Units || host.InUse(h.global.File.Shared().Data) {
+		err = enroll(ctx)
+	} else {
+		err = cfg.Layout.WithChild(ctx, cfg.Program, config.RoleGlobal, enroll)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	return h.startAll(ctx, roles, enrolled)
+}
+
+// enrollOthers stores the issuing key in the running global node, and enrolls the other roles. The
+// results begin with the global node.
+func (h *first) enrollOthers(ctx context.Context) ([]join.Config, []join.Enrolled, error) {
+	if err := h.storeIssuer(ctx); err != nil {
+		return nil, nil, err
+	}
+	roles := []join.Config{h.joining(config.RoleGlobal), h.joining(config.RoleRouter)}
+	if h.Region != "" {
+		roles = append(roles, h.joining(config.RoleRegion))
+	}
+	enrolled := []join.Enrolled{h.global}
+	for _, role := range roles[1:] {
+		e, err := join.Enroll(ctx, role)
+		if err != nil {
+			return nil, nil, err
+		}
+		enrolled = append(enrolled, e)
+	}
+	return roles, enrolled, h.saveContext(member.AddressesOf(enrolled[1].File).GetGrpc())
+}
+
+// joining returns how a role joins. A new one has the name, address and locality of the global node.
+func (h *first) joining(role config.Role) join.Config {
+	cfg := join.Config{
+		Layout: h.Layout, Token: token.Token{Fleet: h.Fleet, Role: role},
+		Name: h.Name, Address: h.Address, Locality: h.Locality, Note: h.Note,
+	}
+	g := h.global.File
+	if g == nil {
+		return cfg
+	}
+	cfg.Token.Globals = []string{member.AddressesOf(g).GetGrpc()}
+	if role == config.RoleRegion {
+		cfg.Token.Region = h.Region
+	}
+	if f, _ := h.Layout.Load(role); f == nil { // Enroll reports an invalid file
+		cfg.Name, cfg.Locality = g.Shared().Node, g.Shared().Locality
+		if !h.Layout.OriginOf(config.RoleGlobal).Detected {
+			cfg.Address = host.Advertised(g)
+		}
+	}
+	described := cfg.Token
+	cfg.NewToken = func(ctx context.Context) (token.Token, error) { return h.newToken(ctx, described) }
+	return cfg
+}
+
+// startAll starts the units, and then waits for each: the check of one role may need another.
+func (h *first) startAll(ctx context.Context, roles []join.Config, enrolled []join.Enrolled) (Result, error) {
+	r := Result{Fleet: h.Fleet, Context: h.Fleet, Operator: h.operator.Cert, AuthorityKey: h.keyOnHost()}
+	if page := enrolled[1].File.(*config.Router).HTTP; page.Listen != "" && page.TLS {
+		r.Page = "https://" + page.Listen
+	} else if page.Listen != "" {
+		r.Page = "http://" + page.Listen
+	}
+	for _, role := range roles[1:] {
+		if err := h.Layout.Start(ctx, role.Token.Role); err != nil {
+			return r, err
+		}
+	}
+	for i, role := range roles {
+		one, err := join.Start(ctx, role, enrolled[i])
+		if err != nil {
+			return r, err
+		}
+		r.Roles = append(r.Roles, one)
+	}
+	return r, nil
+}

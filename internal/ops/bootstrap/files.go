@@ -1,0 +1,189 @@
+package bootstrap
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/ops/host"
+	"github.com/firebreak-dev/firebreak/internal/ops/join"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+)
+
+// writeFiles makes what is missing of the authority, the operator and the global node's files.
+func (h *first) writeFiles(ctx context.Context) error {
+	unlock, err := h.Layout.Lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	f, text, err := h.globalFile(ctx)
+	if err != nil {
+		return err
+	}
+	h.global = join.Enrolled{File: f, Changed: text != nil}
+	if err := h.openAuthority(); err != nil {
+		return err
+	}
+	if err := h.openOperator(); err != nil {
+		return err
+	}
+	if source, err := identity.Load(f.Shared().TLS.Files()); text != nil || err != nil || time.Now().After(source.NotAfter()) {
+		if err := h.certifyGlobal(f); err != nil {
+			return err
+		}
+	}
+	if text == nil {
+		return nil
+	}
+	return h.Layout.Write(config.RoleGlobal, text)
+}
+
+// globalFile returns the configuration of the global node, and its text if the file is not there yet.
+func (h *first) globalFile(ctx context.Context) (f config.File, text []byte, err error) {
+	cfg, path := h.joining(config.RoleGlobal), h.Layout.ConfigFile(config.RoleGlobal)
+	if f, err = h.Layout.Load(config.RoleGlobal); err != nil {
+		return nil, nil, err
+	}
+	if f == nil {
+		var plan host.Plan
+		if plan, _, err = cfg.Plan(ctx); err == nil {
+			text, f, err = h.Layout.Draft(plan)
+		}
+		return f, text, err
+	}
+	if source, err := identity.Load(f.Shared().TLS.Files()); err == nil && !member.HasJoined(source) {
+		return nil, nil, usage("%s belongs to a fleet that was set up by hand, and init makes a new one: "+
+			"'firebreak authority use' lets that fleet issue certificates", path)
+	}
+	c := f.Shared()
+	for _, v := range [][3]string{
+		{"fleet", h.Fleet, c.Fleet}, {"name", h.Name, c.Node}, {"address", h.Address, host.Advertised(f)}, {"locality", h.Locality, c.Locality},
+	} {
+		if v[1] != "" && v[1] != v[2] {
+			return nil, nil, usage("--%s is %s, and %s says %q: repeat init with that value, or change the file", v[0], v[1], path, v[2])
+		}
+	}
+	return f, nil, nil
+}
+
+// openAuthority loads the authority. It makes one only on a host that belongs to no fleet.
+func (h *first) openAuthority() (err error) {
+	dir := cmp.Or(h.Authority, h.Layout.AuthorityDir())
+	switch {
+	case h.Authority != "" || h.keyOnHost() != "":
+		if h.authority, err = identity.LoadAuthority(dir); err != nil {
+			return exit.With(exit.Usage, err)
+		}
+		if h.authority.Fleet() != h.Fleet {
+			return usage("the authority in %s is of fleet %s: give that as --fleet", dir, h.authority.Fleet())
+		}
+	case len(h.Layout.Roles()) > 0 || exists(filepath.Join(dir, identity.AuthorityCert)):
+		return nil // its key has left the host
+	}
+	if err := h.checkContext(); err != nil || h.authority != nil {
+		return err
+	}
+	if h.authority, err = identity.NewAuthority(h.Fleet, time.Now()); err != nil {
+		return err
+	}
+	next := dir + ".new" // so that dir has both files or none
+	if err := os.RemoveAll(next); err != nil {
+		return err
+	}
+	if err := h.authority.Save(next); err != nil {
+		return err
+	}
+	_ = os.Remove(dir) // if it is there and empty; otherwise Rename says what is wrong
+	return os.Rename(next, dir)
+}
+
+// keyOnHost returns the path of the authority's key if it is in the host's own directory, and else "".
+func (h *first) keyOnHost() string {
+	if path := filepath.Join(h.Layout.AuthorityDir(), identity.AuthorityKey); exists(path) {
+		return path
+	}
+	return ""
+}
+
+// needAuthority returns an error if the authority's key is not there to make something.
+func (h *first) needAuthority(what string) error {
+	if h.authority != nil {
+		return nil
+	}
+	return usage("this host belongs to a fleet, and %s needs that fleet's authority, whose key is not in %s: "+
+		"give its directory with --authority", what, h.Layout.AuthorityDir())
+}
+
+// openIssuer makes the issuing key. It is saved only by the global node. If Init is killed before
+// that, the next one makes another, and the global node renews its certificate.
+func (h *first) openIssuer() (err error) {
+	if err := h.needAuthority("an issuing key"); err != nil || h.issuer != nil {
+		return err
+	}
+	if h.issuer, err = h.authority.NewIssuer(time.Now()); err != nil {
+		return exit.With(exit.Usage, err)
+	}
+	return nil
+}
+
+// certifyGlobal makes the certificate that the global node would get from itself.
+func (h *first) certifyGlobal(f config.File) error {
+	if err := h.openIssuer(); err != nil {
+		return err
+	}
+	files := f.Shared().TLS.Files()
+	hostKey, err := member.OpenHostKey(files)
+	if err != nil {
+		return err
+	}
+	key, err := identity.NewKey()
+	if err != nil {
+		return err
+	}
+	public, err := identity.ParsePublicKey(key.Public)
+	if err != nil {
+		return err
+	}
+	chain, err := h.issuer.Issue(identity.Order{
+		ID:   identity.ID{Fleet: h.Fleet, Role: identity.Global, Name: f.Shared().Node},
+		Host: identity.HostOf(hostKey.PublicKey()), Key: public, Hosts: []string{host.Advertised(f)}, TTL: h.TTL,
+	}, time.Now())
+	if err != nil {
+		return err
+	}
+	return member.Install(files, key, &issuerv1.JoinResponse{
+		Certificate: identity.EncodeCerts(chain...), Authorities: identity.EncodeCerts(h.authorities()...),
+	})
+}
+
+// authorities returns the authority, and those that the roles of this host trust beside it.
+func (h *first) authorities() []*x509.Certificate {
+	own := h.authority.Certificate()
+	for _, role := range h.Layout.Roles() {
+		if f, _ := h.Layout.Load(role); f != nil {
+			if trusted, _ := identity.ReadCerts(f.Shared().TLS.CA); slices.ContainsFunc(trusted, own.Equal) {
+				return trusted
+			}
+		}
+	}
+	return []*x509.Certificate{own}
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+func usage(format string, args ...any) error {
+	return exit.With(exit.Usage, fmt.Errorf(format, args...))
+}

@@ -1,0 +1,153 @@
+package bootstrap
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/ops/host"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+)
+
+const (
+	operatorLife = 365 * 24 * time.Hour
+	tokenLife    = 10 * time.Minute
+	askEvery     = 100 * time.Millisecond
+)
+
+func (h *first) operatorFiles() identity.Files {
+	dir := h.Layout.OperatorDir()
+	return identity.Files{
+		Cert: filepath.Join(dir, "operator.pem"), Key: filepath.Join(dir, "operator.key"), CA: filepath.Join(dir, identity.AuthorityCert),
+	}
+}
+
+// openOperator makes the operator's certificate, unless a valid one is there.
+func (h *first) openOperator() error {
+	h.operator = h.operatorFiles()
+	source, err := identity.Load(h.operator)
+	if err == nil && time.Now().Before(source.NotAfter()) && (h.authority == nil || h.trusts(source.Authorities())) {
+		return nil
+	}
+	if err := h.needAuthority("an operator's certificate"); err != nil {
+		return err
+	}
+	name := "admin-" + h.global.File.Shared().Node
+	name = strings.TrimRight(name[:min(len(name), fleet.MaxNodeName)], "-")
+	cert, key, err := h.authority.Issue(identity.ID{Fleet: h.Fleet, Role: identity.Operator, Name: name}, nil, operatorLife)
+	if err == nil {
+		err = os.MkdirAll(h.Layout.OperatorDir(), 0o700)
+	}
+	if err == nil {
+		_, err = h.authority.Install(h.Layout.OperatorDir(), "operator", cert, key)
+	}
+	return err
+}
+
+func (h *first) trusts(authorities []*x509.Certificate) bool {
+	return h.authority != nil && slices.ContainsFunc(authorities, h.authority.Certificate().Equal)
+}
+
+// checkContext returns an error if the context with the fleet's name is that of another fleet.
+func (h *first) checkContext() error {
+	all, err := client.ReadContexts()
+	if err != nil {
+		return err
+	}
+	old, ok := all.Contexts[h.Fleet]
+	authorities, err := identity.ReadCerts(old.CA)
+	if !ok || err != nil || old.Cert == h.operatorFiles().Cert || h.trusts(authorities) {
+		return nil
+	}
+	return usage("the context %s is of a fleet with another authority: choose another --fleet, "+
+		"give that fleet's --authority, or run: %s", h.Fleet, fleet.Command("context", "remove", h.Fleet))
+}
+
+// saveContext makes the context of the fleet, and makes it the current one. A context that works with
+// this router stays as it is. One that has other routers gets this one too.
+func (h *first) saveContext(router string) error {
+	all, err := client.ReadContexts()
+	if err != nil {
+		return err
+	}
+	s := all.Contexts[h.Fleet]
+	if _, err := identity.Load(identity.Files{Cert: s.Cert, Key: s.Key, CA: s.CA}); err != nil {
+		s = client.Settings{Cert: h.operator.Cert, Key: h.operator.Key, CA: h.operator.CA}
+	} else if slices.Contains(s.Router, router) {
+		return nil
+	}
+	s.Router = append([]string{router}, s.Router...)
+	if err := all.Set(h.Fleet, s); err != nil {
+		return err
+	}
+	all.Current = h.Fleet
+	return all.Write()
+}
+
+// askIssuer calls this host's global node as the operator, until it answers or ctx ends.
+func (h *first) askIssuer(ctx context.Context, call func(context.Context, issuerv1.IssuerServiceClient) error) error {
+	at, op := client.Endpoint{Address: host.OwnGRPC(h.global.File)}, h.operator
+	c := client.Exactly(client.Settings{Node: at.Address, Cert: op.Cert, Key: op.Key, CA: op.CA}, client.DefaultTimeout)
+	for {
+		err := c.Ask(ctx, client.Global, at, func(ctx context.Context, conn *client.Conn) error {
+			return call(ctx, issuerv1.NewIssuerServiceClient(conn))
+		})
+		if exit.Code(err) != exit.Unanswered {
+			return err
+		}
+		if backoff.Wait(ctx, askEvery) != nil {
+			return fmt.Errorf("the global node does not serve; %s says why: %w", h.Layout.LogOf(config.RoleGlobal), err)
+		}
+	}
+}
+
+// storeIssuer gives the global node an issuing key and the list of authorities, unless it has them.
+func (h *first) storeIssuer(ctx context.Context) error {
+	return h.askIssuer(ctx, func(ctx context.Context, issuer issuerv1.IssuerServiceClient) error {
+		has, err := issuer.GetAuthority(ctx, &issuerv1.GetAuthorityRequest{})
+		if err != nil || len(has.GetIssuerCertificate()) > 0 {
+			return err
+		}
+		if err := h.openIssuer(); err != nil {
+			return err
+		}
+		request := &issuerv1.SetAuthorityRequest{TtlMs: h.TTL.Milliseconds()}
+		if request.Issuer, err = h.issuer.Encode(); err != nil {
+			return err
+		}
+		// The lowest number, so that processes which have outlived their global nodes keep their lists.
+		if request.Trust, err = (signed.Trust{Number: 1, Authorities: h.authorities()}).Sign(h.authority); err != nil {
+			return err
+		}
+		_, err = issuer.SetAuthority(ctx, request)
+		return err
+	})
+}
+
+// newToken returns a token for one use on this host.
+func (h *first) newToken(ctx context.Context, like token.Token) (t token.Token, err error) {
+	err = h.askIssuer(ctx, func(ctx context.Context, issuer issuerv1.IssuerServiceClient) error {
+		made, err := issuer.CreateToken(ctx, &issuerv1.CreateTokenRequest{
+			Role: string(like.Role), Region: like.Region, TtlMs: tokenLife.Milliseconds(), MaxUses: 1,
+		})
+		if err == nil {
+			t, err = token.Parse(made.GetText())
+		}
+		return err
+	})
+	t.Globals = []string{host.OwnGRPC(h.global.File)}
+	return t, err
+}

@@ -1,0 +1,41 @@
+package host
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+)
+
+// WithChild runs a role as a child process while work runs. program is the path of firebreak. If
+// the child ends first, the context of work ends, and the error has the child's log.
+func (l Layout) WithChild(ctx context.Context, program string, role config.Role, work func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var log bytes.Buffer
+	c := exec.CommandContext(ctx, program, l.runArgs(role)...)
+	c.Stderr, c.WaitDelay, c.SysProcAttr = &log, 15*time.Second, endWithParent()
+	c.Cancel = func() error { return c.Process.Signal(syscall.SIGTERM) }
+	if l.Owner != nil {
+		c.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(l.Owner.UID), Gid: uint32(l.Owner.GID)}
+	}
+	if err := c.Start(); err != nil {
+		return fmt.Errorf("start the role %s: %w", role, err)
+	}
+	early := make(chan bool, 1)
+	go func() {
+		_ = c.Wait() // its log says more
+		early <- ctx.Err() == nil
+		cancel()
+	}()
+	err := work(ctx)
+	cancel()
+	if <-early {
+		return fmt.Errorf("the role %s has ended:\n%s", role, log.Bytes())
+	}
+	return err
+}

@@ -1,0 +1,222 @@
+package host
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+)
+
+// Plan has the values of a new configuration file.
+type Plan struct {
+	Role                          config.Role
+	Fleet, Region, Name, Locality string
+	Address                       Address
+
+	// From the issuer.
+	Generation              string
+	Gateway                 bool
+	Globals, Routers, Seeds []string
+}
+
+// firstPort is the first of the ports of each role: gossip, then gRPC, admin and HTTP.
+var firstPort = map[config.Role]int{
+	config.RoleRegion: 7400, config.RoleGlobal: 7500, config.RoleRouter: 7600, config.RoleEdge: 7700,
+}
+
+// heading begins every file that Draft has made.
+const heading = "# Written when this host joined its fleet."
+
+// Draft returns the text of a new configuration file and its values. The text has only keys that
+// the previous release knows too.
+func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
+	var t fileText
+	port, local := firstPort[p.Role], p.Address.loopback()
+	t.line("%s You may edit it: 'firebreak config example --role %s' has all keys.", heading, p.Role)
+	t.key("fleet", p.Fleet)
+	t.key("region", p.Region)
+	t.key("node", p.Name)
+	t.key("locality", p.Locality)
+	t.key("data", l.dataDir(p.Role))
+	t.key("admin", hostPort(local, port+2))
+	if p.Role != config.RoleEdge {
+		t.key("control", filepath.Join(l.Config, string(p.Role)+"-control.toml"))
+	}
+	switch p.Role {
+	case config.RoleRegion:
+		t.key("generation", p.Generation)
+		t.key("socket", filepath.Join(l.Run, "region.sock"))
+		t.list("globals", p.Globals)
+		if p.Gateway {
+			t.line("gateway = true")
+		} else {
+			t.line("# Without the key gateway, this node becomes one when its region has fewer than three.")
+		}
+		t.listener("gossip", p.Address, port)
+		t.list("seeds", p.Seeds)
+		t.listener("grpc", p.Address, port+1)
+		t.table("http", "listen", hostPort(local, port+3))
+		t.table("checkpoint", "dir", l.checkpointDir())
+	case config.RoleGlobal:
+		t.listener("gossip", p.Address, port)
+		t.list("seeds", p.Seeds)
+		t.listener("grpc", p.Address, port+1)
+	case config.RoleRouter:
+		t.list("globals", p.Globals)
+		t.listener("grpc", p.Address, port+1)
+		t.table("http", "listen", hostPort(local, port+3))
+	case config.RoleEdge:
+		t.list("routers", p.Routers)
+		t.line(`apps = ["*"]`)
+		t.table("dns", "listen", hostPort(local, port+53))
+		t.table("xds", "listen", hostPort(local, port+1))
+		t.line("\n# For a Prometheus on another host. The previous release does not start with this table.")
+		t.line("# [metrics]\n# listen = %q", hostPort(p.Address.bind(), port+3))
+		t.line("# advertise = %q", hostPort(p.Address.Host, port+3))
+	}
+	files := l.Files(p.Role)
+	t.line("\n# The process renews these files itself.\n[tls]")
+	t.key("cert", files.Cert)
+	t.key("key", files.Key)
+	t.key("ca", files.CA)
+	f, err := config.Parse(p.Role, l.ConfigFile(p.Role), t.text)
+	if err != nil {
+		return nil, nil, exit.With(exit.Usage, fmt.Errorf("the flags would give an invalid configuration:\n%w", err))
+	}
+	return t.text, f, nil
+}
+
+// Write writes the configuration file of a role.
+func (l Layout) Write(role config.Role, text []byte) error {
+	return identity.ReplaceFile(l.ConfigFile(role), text, 0o644)
+}
+
+// Origin says where a configuration file and its address come from.
+type Origin struct {
+	Drafted  bool // by Draft, though somebody may have edited it since
+	Detected bool // nobody has chosen its address
+}
+
+// OriginOf returns the origin of a role's configuration file.
+func (l Layout) OriginOf(role config.Role) Origin {
+	text, _ := os.ReadFile(l.ConfigFile(role)) // a file that cannot be read counts as hand-made
+	drafted := strings.HasPrefix(string(text), heading)
+	f, _ := config.Parse(role, "", text)
+	return Origin{drafted, drafted && strings.Contains(string(text), detectedLine(grpcOf(f).Advertise))}
+}
+
+// detectedLine repeats the host in its comment, so an address that somebody has edited does not match.
+func detectedLine(advertise string) string {
+	host, _, _ := net.SplitHostPort(advertise)
+	return fmt.Sprintf("advertise = %q # join detected %s, and replaces it if the host loses it", advertise, host)
+}
+
+// Readdress returns the text of a drafted configuration file with another address, and its values.
+// Ports and all other lines stay.
+func (l Layout) Readdress(role config.Role, to Address) ([]byte, config.File, error) {
+	old, err := os.ReadFile(l.ConfigFile(role))
+	if err != nil {
+		return nil, nil, err
+	}
+	var t fileText
+	public := false
+	for line := range strings.Lines(string(old)) {
+		if strings.HasPrefix(line, "[") {
+			public = strings.HasPrefix(line, "[gossip]") || strings.HasPrefix(line, "[grpc]")
+		}
+		var key, value string
+		_, _ = fmt.Sscanf(line, "%s = %q", &key, &value) // other lines leave value empty
+		_, digits, _ := net.SplitHostPort(value)
+		switch port, err := strconv.Atoi(digits); {
+		case public && err == nil && key == "listen":
+			t.key(key, hostPort(to.bind(), port))
+		case public && err == nil && key == "advertise":
+			t.advertise(to, port)
+		default:
+			t.text = append(t.text, line...)
+		}
+	}
+	f, err := config.Parse(role, l.ConfigFile(role), t.text)
+	return t.text, f, err
+}
+
+// fileText builds the text of a configuration file.
+type fileText struct{ text []byte }
+
+func (t *fileText) line(format string, args ...any) {
+	t.text = fmt.Appendf(t.text, format+"\n", args...)
+}
+
+// key writes a key unless its value is empty.
+func (t *fileText) key(name, value string) {
+	if value != "" {
+		t.line("%s = %q", name, value)
+	}
+}
+
+func (t *fileText) list(name string, values []string) {
+	quoted := make([]string, len(values))
+	for i, v := range values {
+		quoted[i] = strconv.Quote(v)
+	}
+	t.line("%s = [%s] # to begin with; the process learns the others", name, strings.Join(quoted, ", "))
+}
+
+func (t *fileText) table(name, key, value string) {
+	t.line("\n[%s]", name)
+	t.key(key, value)
+}
+
+func (t *fileText) listener(table string, a Address, port int) {
+	t.table(table, "listen", hostPort(a.bind(), port))
+	t.advertise(a, port)
+}
+
+func (t *fileText) advertise(a Address, port int) {
+	if a.Detected {
+		t.line("%s", detectedLine(hostPort(a.Host, port)))
+	} else {
+		t.key("advertise", hostPort(a.Host, port))
+	}
+}
+
+func hostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+
+// grpcOf returns the gRPC listener of a role. An edge has none.
+func grpcOf(f config.File) config.GRPC {
+	switch f := f.(type) {
+	case *config.Region:
+		return f.GRPC
+	case *config.Global:
+		return f.GRPC
+	case *config.Router:
+		return f.GRPC
+	}
+	return config.GRPC{}
+}
+
+// Advertised returns the host at which others dial a process; "" for an edge.
+func Advertised(f config.File) string {
+	host, _, _ := net.SplitHostPort(cmp.Or(grpcOf(f).Advertise, grpcOf(f).Listen))
+	return host
+}
+
+// OwnGRPC returns the host:port at which this host reaches the gRPC port of its process; "" for an
+// edge. Behind a NAT, the advertised address may not work from inside.
+func OwnGRPC(f config.File) string {
+	host, port, err := net.SplitHostPort(grpcOf(f).Listen)
+	if err != nil {
+		return ""
+	}
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	return net.JoinHostPort(host, port)
+}

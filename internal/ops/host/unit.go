@@ -1,0 +1,111 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+)
+
+// Unit returns the name of a role's systemd unit.
+func Unit(role config.Role) string { return "firebreak-" + string(role) }
+
+// Systemctl runs systemctl with the unit of a role as the last argument.
+func Systemctl(ctx context.Context, role config.Role, args ...string) error {
+	args = append(args, Unit(role))
+	c := exec.CommandContext(ctx, "systemctl", args...)
+	c.WaitDelay = time.Second
+	if out, err := c.CombinedOutput(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		return fmt.Errorf("systemctl %s: %w: %s\n'journalctl -u %s' has the log",
+			strings.Join(args, " "), err, strings.TrimSpace(string(out)), Unit(role))
+	}
+	return nil
+}
+
+// Runs reports whether the process of a role runs, or its unit is about to start it.
+func (l Layout) Runs(ctx context.Context, role config.Role, f config.File) bool {
+	return InUse(f.Shared().Data) || l.Units && Systemctl(ctx, role, "is-active") == nil
+}
+
+// Start enables and starts the unit of a role. Without units, it creates the directories that the
+// unit would.
+func (l Layout) Start(ctx context.Context, role config.Role) error {
+	if l.Units {
+		return Systemctl(ctx, role, "enable", "--now")
+	}
+	return errors.Join(l.Owner.makeDir(l.State), l.Owner.makeDir(l.Run))
+}
+
+// RunCommand returns the shell command that runs a role without a unit.
+func (l Layout) RunCommand(role config.Role) string {
+	command := fleet.Command(l.runArgs(role)...)
+	if l.Owner != nil {
+		return "runuser -u " + l.Owner.Name + " -- " + command
+	}
+	return command
+}
+
+func (l Layout) runArgs(role config.Role) []string {
+	return []string{"run", "--role", string(role), "-c", l.ConfigFile(role)}
+}
+
+// LogOf says where the log of a role is.
+func (l Layout) LogOf(role config.Role) string {
+	if l.Units {
+		return "'journalctl -u " + Unit(role) + "'"
+	}
+	return "its log"
+}
+
+// Disable stops and disables the unit of a role. A process without a unit gets SIGTERM. Disable
+// returns when the process has ended.
+func (l Layout) Disable(ctx context.Context, role config.Role, f config.File) error {
+	if l.Units {
+		if err := Systemctl(ctx, role, "disable", "--now"); err != nil {
+			return err
+		}
+	}
+	data := f.Shared().Data
+	if !InUse(data) {
+		return nil
+	}
+	pid := holderOf(filepath.Join(data, LockFile))
+	if pid <= 1 { // the end of a container's first process would end this one too
+		return fmt.Errorf("the process that uses %s cannot be stopped from here: stop it or its container, "+
+			"and run this command again with the same directory", data)
+	}
+	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
+		return fmt.Errorf("stop process %d: %w", pid, err)
+	}
+	for InUse(data) {
+		if backoff.Wait(ctx, 50*time.Millisecond) != nil {
+			return fmt.Errorf("a process still uses %s: stop it and its supervisor, and run this command again", data)
+		}
+	}
+	return nil
+}
+
+// holderOf returns the process that a lock file names, if that has the file open; else 0. The number
+// may be of another container.
+func holderOf(lock string) int {
+	text, _ := os.ReadFile(lock)
+	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
+	want, _ := os.Stat(lock)
+	open, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
+	for _, path := range open {
+		if got, err := os.Stat(path); err == nil && os.SameFile(got, want) {
+			return pid
+		}
+	}
+	return 0
+}

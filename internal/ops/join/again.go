@@ -1,0 +1,158 @@
+package join
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/ops/host"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+)
+
+// enrollAgain is Enroll for a role that has a configuration file.
+func (cfg Config) enrollAgain(ctx context.Context, f config.File) (e Enrolled, err error) {
+	if err := cfg.checkSame(f); err != nil {
+		return e, err
+	}
+	runs := cfg.Layout.Runs(ctx, cfg.Token.Role, f)
+	text, f, err := cfg.readdress(ctx, f)
+	if err == nil && !runs {
+		err = host.CheckPorts(f)
+	}
+	if err != nil {
+		return e, err
+	}
+	if e = (Enrolled{File: f, Changed: text != nil}); e.Changed {
+		cfg.Note("the address of this host is now " + host.Advertised(f))
+		if err := cfg.whileStopped(ctx, func() error { return cfg.Layout.Write(cfg.Token.Role, text) }); err != nil {
+			return e, err
+		}
+	}
+	if why := cfg.whyNewCertificate(ctx, f); why != "" {
+		if len(cfg.Token.Globals) == 0 {
+			return e, fmt.Errorf("%s; %w", why, ErrNoToken)
+		}
+		cfg.Note(why + ": joining with the token")
+		if e.undo, err = cfg.replaceCertificate(ctx, f); err != nil {
+			return e, err
+		}
+		e.Changed = true
+	}
+	return e, host.SetLeft(f.Shared().Data, false) // a leave that has failed is called off
+}
+
+// checkSame returns an error if the token or the flags contradict the configuration file.
+func (cfg Config) checkSame(f config.File) error {
+	t, c, path := cfg.Token, f.Shared(), cfg.Layout.ConfigFile(cfg.Token.Role)
+	remedy := "To move the host, first run: " + cfg.leaveCommand()
+	if isHandMade(f) {
+		remedy = "To move the host, first stop the process, and move that file and " + c.Data + " away"
+	}
+	for _, v := range []struct{ what, want, has, otherwise string }{
+		{"the token is for fleet", t.Fleet, c.Fleet, "use a token of that fleet"},
+		{"the token is for region", t.Region, regionOf(f), "use a token of that region"},
+		{"the token is for the name", t.Name, c.Node, "use another token"},
+		{"--name is", cfg.Name, c.Node, "leave out --name"},
+	} {
+		if v.want != "" && v.want != v.has {
+			return usage("%s %s, and %s says %s: %s. %s", v.what, v.want, path, v.has, v.otherwise, remedy)
+		}
+	}
+	if cfg.Locality != "" && cfg.Locality != c.Locality {
+		return usage("--locality is %s, and %s says %q: leave out the flag, or change the file and restart the process",
+			cfg.Locality, path, c.Locality)
+	}
+	return nil
+}
+
+// readdress returns a new text for the configuration file, and its values, if --address differs from
+// the file, or the host has lost the address that was detected. Otherwise it returns nil and f.
+func (cfg Config) readdress(ctx context.Context, f config.File) ([]byte, config.File, error) {
+	l, role, old := cfg.Layout, cfg.Token.Role, host.Advertised(f)
+	origin := l.OriginOf(role)
+	if old == "" || cfg.Address == "" && (!origin.Detected || host.HasIP(old)) {
+		return nil, f, nil
+	}
+	to, err := l.FindAddress(ctx, cfg.Address, distinct(cfg.Token.Globals, knownTo(f).globals))
+	switch {
+	case err != nil || to.Host == old:
+		return nil, f, err
+	case !origin.Drafted:
+		return nil, f, usage("--address is %s, and %s says %s: leave out the flag, or change the file", to.Host, l.ConfigFile(role), old)
+	}
+	return l.Readdress(role, to)
+}
+
+// whyNewCertificate returns why a role must join with the token, or "". If no global node answers,
+// a valid certificate stays.
+func (cfg Config) whyNewCertificate(ctx context.Context, f config.File) string {
+	source, err := identity.Load(f.Shared().TLS.Files())
+	switch {
+	case err != nil || config.Match(source.ID(), f) != nil:
+		return "this host has no usable certificate in " + f.Shared().TLS.Cert
+	case !member.HasJoined(source):
+		return "this host's certificate is not from the issuer"
+	case time.Now().After(source.NotAfter()):
+		return "this host's certificate expired at " + source.NotAfter().UTC().Format(time.RFC3339)
+	}
+	known := knownTo(f)
+	if h := source.Holder(); slices.Contains(known.revoked, member.Revoked{Identity: h.ID.String(), Host: h.Host}) {
+		return "this host was revoked"
+	}
+	switch err := askIssuer(ctx, f, distinct(known.globals, []string{ownGlobal(f)})); {
+	case err == nil:
+		return ""
+	case exit.Code(err) == exit.Denied:
+		return "the global nodes refuse this host's certificate"
+	}
+	if err := askIssuer(ctx, f, without(cfg.Token.Globals, known.globals...)); err == nil || exit.Code(err) == exit.Denied {
+		return "only global nodes answer that this host does not know"
+	}
+	return ""
+}
+
+// askIssuer returns nil if one of the global nodes accepts the certificate of a process. Otherwise
+// the error has the code exit.Denied if one refuses it.
+func askIssuer(ctx context.Context, f config.File, globals []string) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	_, errs := askAll(ctx, f.Shared().TLS.Files(), globals, func(ctx context.Context, conn *client.Conn) (any, error) {
+		stream, err := issuerv1.NewIssuerServiceClient(conn).Follow(ctx, &issuerv1.FollowRequest{Addresses: member.AddressesOf(f)})
+		if err == nil {
+			_, err = stream.Recv()
+		}
+		if err == nil {
+			cancel() // the others need not answer
+		}
+		return nil, err
+	})
+	if slices.Contains(errs, nil) {
+		return nil
+	}
+	if i := slices.IndexFunc(errs, isDenied); i >= 0 {
+		return errs[i]
+	}
+	return cmp.Or(errors.Join(errs...), errors.New("no global node is known"))
+}
+
+// ownGlobal returns where a global node reaches itself, and "" for other roles.
+func ownGlobal(f config.File) string {
+	if _, ok := f.(*config.Global); ok {
+		return host.OwnGRPC(f)
+	}
+	return ""
+}
+
+// isHandMade reports whether a role has a certificate that the issuer did not make.
+func isHandMade(f config.File) bool {
+	source, err := identity.Load(f.Shared().TLS.Files())
+	return err == nil && !member.HasJoined(source)
+}

@@ -1,0 +1,154 @@
+package join
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/ops/host"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// Enrolled is a role that has its files.
+type Enrolled struct {
+	File    config.File
+	Changed bool // it has a new certificate or a new address
+
+	undo func(context.Context) error // gives it back the certificate of its own authority; nil if it had none
+}
+
+// Enroll gives a role a configuration file and a certificate from the issuer, unless it has them.
+// It asks until ctx ends. If it replaces the files of a running unit, it restarts the unit.
+func Enroll(ctx context.Context, cfg Config) (Enrolled, error) {
+	unlock, err := cfg.Layout.Lock(ctx)
+	if err != nil {
+		return Enrolled{}, err
+	}
+	defer unlock()
+	f, err := cfg.Layout.Load(cfg.Token.Role)
+	if err != nil {
+		return Enrolled{}, err
+	}
+	if f != nil {
+		return cfg.enrollAgain(ctx, f)
+	}
+	f, err = cfg.enrollFirst(ctx)
+	return Enrolled{File: f, Changed: true}, err
+}
+
+// enrollFirst writes the configuration file last. Until then, a repetition begins anew.
+func (cfg Config) enrollFirst(ctx context.Context) (config.File, error) {
+	if len(cfg.Token.Globals) == 0 {
+		return nil, ErrNoToken
+	}
+	plan, f, err := cfg.Plan(ctx)
+	if err != nil {
+		return nil, err
+	}
+	files := f.Shared().TLS.Files()
+	answer, err := cfg.request(ctx, member.Request{Name: plan.Name, Addresses: member.AddressesOf(f), Files: files})
+	if err != nil {
+		return nil, err
+	}
+	told, err := member.ReadLearned(files) // the valid addresses of the answer
+	if err != nil {
+		return nil, err
+	}
+	plan.Generation, plan.Gateway = answer.GetGeneration(), answer.GetGateway()
+	plan.Routers, plan.Seeds = told.Routers, told.Seeds
+	if len(told.Globals) > 0 {
+		plan.Globals = told.Globals
+	}
+	if plan.Role == config.RoleRegion && len(plan.Seeds) == 0 {
+		plan.Seeds = without(seedsByHand(ctx, files, plan), member.AddressesOf(f).GetGossip())
+	}
+	text, f, err := cfg.Layout.Draft(plan)
+	if err != nil {
+		return nil, err
+	}
+	return f, cfg.Layout.Write(plan.Role, text)
+}
+
+// Plan checks all that can be checked before a token is used, and claims the data directory. It
+// returns the values of the configuration file, with stand-ins for those of the issuer.
+func (cfg Config) Plan(ctx context.Context) (p host.Plan, f config.File, err error) {
+	t := cfg.Token
+	p = host.Plan{
+		Role: t.Role, Fleet: t.Fleet, Region: t.Region, Name: cmp.Or(t.Name, cfg.Name), Locality: cfg.Locality,
+		Generation: "1-0000000000000001", Globals: t.Globals, Routers: t.Globals,
+	}
+	if cfg.Name != "" && cfg.Name != p.Name {
+		return p, nil, usage("the token is only for the name %s: leave out --name", t.Name)
+	}
+	if p.Name == "" {
+		if p.Name, err = host.Name(); err != nil {
+			return p, nil, err
+		}
+	}
+	if err := t.Identity(p.Name).Check(); err != nil {
+		return p, nil, exit.With(exit.Usage, err)
+	}
+	if p.Address, err = cfg.Layout.FindAddress(ctx, cfg.Address, t.Globals); err != nil {
+		return p, nil, err
+	}
+	if _, f, err = cfg.Layout.Draft(p); err != nil {
+		return p, nil, err
+	}
+	if err := cmp.Or(cfg.Layout.CheckWritable(t.Role, f.Shared().TLS.Files()), host.CheckPorts(f)); err != nil {
+		return p, nil, err
+	}
+	movedTo, err := host.ClaimData(f.Shared().Data, t.Identity(p.Name))
+	if movedTo != "" {
+		cfg.Note("the data from before this host left is now in " + movedTo)
+	}
+	return p, f, err
+}
+
+// request gets a certificate with the token.
+func (cfg Config) request(ctx context.Context, r member.Request) (_ *issuerv1.JoinResponse, err error) {
+	if r.Token = cfg.Token; cfg.NewToken != nil {
+		if r.Token, err = cfg.NewToken(ctx); err != nil {
+			return nil, err
+		}
+	}
+	said := ""
+	r.Waiting = func(why error) {
+		if text := "waiting: " + nameGlobalPort(why, r.Token.Globals).Error(); text != said {
+			said = text
+			cfg.Note(text)
+		}
+	}
+	answer, err := member.Join(ctx, r)
+	if exit.Code(err) == exit.Unanswered {
+		err = nameGlobalPort(err, r.Token.Globals)
+	}
+	return answer, err
+}
+
+// seedsByHand returns the gossip addresses of a region's gateways. The issuer knows only nodes that
+// have joined, and a node without seeds would begin a second cluster beside the others.
+func seedsByHand(ctx context.Context, files identity.Files, p host.Plan) []string {
+	seeds, _ := askAll(ctx, files, gatewaysOf(ctx, files, p.Routers, p.Region),
+		func(ctx context.Context, conn *client.Conn) (string, error) {
+			s, err := conn.Region().Status(ctx, &regionv1.StatusRequest{})
+			return s.GetFacts().GetGossip().GetAddress(), err
+		})
+	return slices.DeleteFunc(distinct(seeds), func(seed string) bool { return config.CheckDialable(seed) != nil })
+}
+
+func usage(format string, args ...any) error {
+	return exit.With(exit.Usage, fmt.Errorf(format, args...))
+}
+
+// leaveCommand returns the command that takes the role out.
+func (cfg Config) leaveCommand() string {
+	return fleet.Command(cfg.Layout.Words("leave", "--role", string(cfg.Token.Role))...)
+}

@@ -1,0 +1,140 @@
+// Package join puts the roles of this host into a fleet, and takes them out again.
+//
+// Enroll gets a certificate with a token and writes the configuration file. Wait waits until the
+// running process is ready, and names a blocked port. Join does both, and starts the unit between
+// them. Leave undoes it. Each may be repeated after it has failed or was killed, and changes nothing
+// if its work is done.
+package join
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/host"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
+)
+
+// Config describes a role that joins.
+type Config struct {
+	Layout host.Layout
+
+	// Token says which role joins. A host that has joined needs only Token.Role.
+	Token token.Token
+	// NewToken, if it is set, makes the token when a secret is needed. Token then only describes it.
+	NewToken func(context.Context) (token.Token, error)
+
+	Name     string // empty means that of the token, the configuration file or the host
+	Address  string // empty means that of the configuration file, or the detected one
+	Locality string
+
+	Note func(text string) // gets progress and warnings; required
+}
+
+// Result describes a role that has joined.
+type Result struct {
+	Role     config.Role `json:"role"`
+	Fleet    string      `json:"fleet"`
+	Region   string      `json:"region,omitempty"`
+	Name     string      `json:"name"`
+	Address  string      `json:"address,omitempty"` // host:port of its gRPC
+	Config   string      `json:"config"`
+	Changed  bool        `json:"changed"`       // it has a new certificate or a new address
+	Ready    bool        `json:"ready"`         // it runs and has passed the checks
+	Run      string      `json:"run,omitempty"` // the command that starts it, if somebody must start or restart it
+	Warnings []string    `json:"warnings"`
+}
+
+// Join enrolls a role, starts its unit, and waits until it is ready or ctx ends. Without units it
+// waits only for a process that runs already. If a process with a certificate of its own authority
+// does not become ready, it gets that certificate back.
+func Join(ctx context.Context, cfg Config) (Result, error) {
+	e, err := Enroll(ctx, cfg)
+	if err != nil {
+		return Result{}, err
+	}
+	result, err := Start(ctx, cfg, e)
+	if err != nil && e.undo != nil {
+		err = errors.Join(err, e.undo(ctx))
+	}
+	return result, err
+}
+
+// Start starts the unit of an enrolled role, and waits as Join does.
+func Start(ctx context.Context, cfg Config, e Enrolled) (Result, error) {
+	l, role, c := cfg.Layout, cfg.Token.Role, e.File.Shared()
+	r := Result{
+		Role: role, Fleet: c.Fleet, Region: regionOf(e.File), Name: c.Node, Address: member.AddressesOf(e.File).GetGrpc(),
+		Config: l.ConfigFile(role), Changed: e.Changed, Warnings: []string{},
+	}
+	if err := l.Start(ctx, role); err != nil {
+		return r, err
+	}
+	runs := host.InUse(c.Data)
+	if !l.Units && (!runs || e.Changed) {
+		if r.Run = l.RunCommand(role); runs {
+			r.Warnings = append(r.Warnings, "the process still runs with its old files: stop it first")
+		}
+		return r, nil
+	}
+	warnings, err := Wait(ctx, WaitConfig{Layout: l, Role: role, File: e.File, Note: cfg.Note})
+	r.Ready, r.Warnings = err == nil, append(r.Warnings, warnings...)
+	if err != nil && e.undo == nil {
+		err = fmt.Errorf("%s has joined, and is not ready: %w\nIt keeps trying. To check again, run: %s",
+			c.Node, err, fleet.Command(l.Words("join")...))
+	}
+	return r, err
+}
+
+// JoinAll is Join for the role of the token. Without one, it is for each role that has joined.
+func JoinAll(ctx context.Context, cfg Config) (results []Result, _ error) {
+	roles := []config.Role{cfg.Token.Role}
+	if cfg.Token.Role == "" {
+		roles = Joined(cfg.Layout)
+	}
+	if len(roles) == 0 {
+		return nil, ErrNoToken
+	}
+	for _, cfg.Token.Role = range roles {
+		r, err := Join(ctx, cfg)
+		if err != nil {
+			return results, err
+		}
+		results = append(results, r)
+	}
+	return results, nil
+}
+
+// ErrNoToken says that a host needs a token and has none.
+var ErrNoToken = exit.With(exit.Usage, errors.New(
+	"a token is needed: give it as an argument, in a file or in $FIREBREAK_TOKEN; 'firebreak token create' makes one"))
+
+// Joined returns the roles of a host that have a configuration file, except those whose certificate
+// is of another authority than the issuer.
+func Joined(l host.Layout) (out []config.Role) {
+	for _, role := range l.Roles() {
+		if f, _ := l.Load(role); f == nil || !isHandMade(f) {
+			out = append(out, role)
+		}
+	}
+	return out
+}
+
+func regionOf(f config.File) string {
+	if r, ok := f.(*config.Region); ok {
+		return r.Region
+	}
+	return ""
+}
+
+// restartWithin limits a step that must happen even if the command's time is over.
+const restartWithin = time.Minute
+
+func regardless(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), restartWithin)
+}
