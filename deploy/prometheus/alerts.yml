@@ -236,10 +236,11 @@ groups:
         annotations:
           summary: "One call ended {{ $value }} machines of worker {{ $labels.node }}."
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakmachinesended
+      # A certificate that its process renews in time may be as short as it likes.
       - alert: FirebreakCertificateEnds
         expr: |-
           (
-            firebreak_certificate_not_after_seconds
+            firebreak_certificate_not_after_seconds unless on (instance) firebreak_certificate_renews_seconds > time() - 3600
             or last_over_time(firebreak_certificate_not_after_seconds[15d:5m]) and on (instance) up{job="firebreak"} == 0
           ) - time() < 7 * 86400
           or on (region, node) count by (region, node, title) (firebreak:troubles{cause=~"certificate-expire[sd]"})
@@ -252,6 +253,13 @@ groups:
             {{- else if lt $value 0.0 }}The certificate of {{ $labels.node }} has expired.
             {{- else }}The certificate of {{ $labels.node }} expires in {{ $value | humanizeDuration }}.{{ end }}
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakcertificateends
+      - alert: FirebreakRenewalOverdue
+        expr: count by (region) (firebreak:troubles{cause="renewal-overdue", follows=~"|renewal"})
+        keep_firing_for: 5m
+        labels: {severity: warning, kind: renewal}
+        annotations:
+          summary: "Processes{{ with $labels.region }} in region {{ . }}{{ end }} cannot renew their certificates."
+          runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakrenewaloverdue
       - alert: FirebreakDiskFull
         expr: firebreak:full_disks or on (region, node) count by (region, node) (firebreak:troubles{cause=~"disk-low|disk-unwritable"})
         for: 2m

@@ -20,28 +20,17 @@ type Runway struct {
 	GlobalDown bool   `json:"global_down"`  // no global node answers
 }
 
-// runwayOf returns nil if no process has joined. It counts the processes that answer. While no global
-// node does, it also counts the one that can come back longest.
+// runwayOf counts the processes that answer and have joined; nil if there are none. A global node that
+// is down has no deadline, because it replaces an expired certificate itself.
 func runwayOf(v *health.View) *Runway {
-	var first, lastGlobal trouble.Process
+	var first trouble.Process
 	globalDown := true
-	count := func(p trouble.Process) {
-		if p.CertificateEnds > v.At.UnixMilli() && (first.Name == "" || p.CertificateEnds < first.CertificateEnds) {
-			first = p
-		}
-	}
 	for _, p := range v.Processes {
-		isGlobal := p.Role == trouble.RoleGlobal
-		globalDown = globalDown && !(isGlobal && p.Answers)
-		if p.Joined && p.Answers {
-			count(p.Process)
+		globalDown = globalDown && !(p.Role == trouble.RoleGlobal && p.Answers)
+		counts := p.Joined && p.Answers && p.CertificateEnds > v.At.UnixMilli()
+		if counts && (first.Name == "" || p.CertificateEnds < first.CertificateEnds) {
+			first = p.Process
 		}
-		if isGlobal && p.Reach != trouble.Revoked && p.CertificateEnds > lastGlobal.CertificateEnds {
-			lastGlobal = p.Process
-		}
-	}
-	if globalDown && lastGlobal.Joined {
-		count(lastGlobal)
 	}
 	if first.Name == "" {
 		return nil
@@ -54,7 +43,7 @@ func (r *Runway) Text(now time.Time) string {
 	ends := time.UnixMilli(r.EndsMS)
 	format := "With all global nodes down, the fleet would run on for %s: the certificate of %s expires first, at %s."
 	if r.GlobalDown {
-		format = "NO GLOBAL NODE RENEWS CERTIFICATES. The fleet runs on for %s: that of %s expires first, at %s."
+		format = "NO GLOBAL NODE ANSWERS. The fleet runs on for %s: the certificate of %s expires first, at %s."
 	}
 	return fmt.Sprintf(format, spanText(ends.Sub(now)), r.Process, ends.UTC().Format(time.RFC3339))
 }

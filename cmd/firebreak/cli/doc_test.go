@@ -13,6 +13,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
+	"github.com/firebreak-dev/firebreak/internal/ops/admission"
+	"github.com/firebreak-dev/firebreak/internal/ops/authority"
 	"github.com/firebreak-dev/firebreak/internal/ops/bundle"
 	"github.com/firebreak-dev/firebreak/internal/ops/canary"
 	"github.com/firebreak-dev/firebreak/internal/ops/explain"
@@ -24,6 +26,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	"github.com/firebreak-dev/firebreak/internal/ops/watch"
 	"github.com/firebreak-dev/firebreak/router/history"
+	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
 // documented returns the words between backquotes in the section on JSON, and in the
@@ -52,6 +55,7 @@ func TestEveryKeyOfTheJSONIsDocumented(t *testing.T) {
 		survey.Process{}, forgotten{}, trouble.Trouble{}, listedApp{}, listedContext{}, foundRegion{}, whereAnswer{}, explain.Answer{}, bundle.About{}, history.Change{}, query.Answer{}, coverage.Entry{}, machine.Machine{}, machine.Written{}, watch.Event{}, waitAnswer{}, withheldCells{}, verifyAnswer{}, canary.Answer{},
 		rollout.Plan{}, rollout.NodeStatus{}, rollout.Difference{}, rollout.Region{}, schemaChange{}, query.Executed{}, query.Event{}, shell.Result{}, load.Result{}, corrosion.Event{}, corrosion.Comparison{},
 		devfile.Dev{}, devfile.Node{},
+		admission.Created{}, admission.Left{}, authority.Status{}, authority.Result{}, overview.Runway{},
 	} {
 		for _, key := range jsonKeys(reflect.TypeOf(v)) {
 			if !words[key] {

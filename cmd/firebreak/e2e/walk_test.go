@@ -19,6 +19,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/router/edge"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -301,6 +302,7 @@ func (w *world) edge() *prometheus.Registry {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+	member.Open(member.Config{Identity: id, Metrics: registry}) // as if it had joined
 	e, err := edge.New(edge.Config{
 		Identity: id, Routers: w.Plan().Addresses(lab.Router), Registry: registry,
 		DNS: netip.MustParseAddrPort("127.0.0.1:0"), DNSDomain: "test", DNSRate: 1, XDS: "127.0.0.1:0",

@@ -49,7 +49,7 @@ func foldOverdue(all []Trouble) []Trouble {
 
 // addRejoinArgs completes the arguments of a certificate's expiry, if the remedy is to join again.
 func addRejoinArgs(args Args, p Process) {
-	for _, name := range []string{"group", "token_region", "token_role", "rescue"} {
+	for _, name := range []string{"group", "token_region", "token_role", "global"} {
 		delete(args, name) // only the observer says what a token is for
 	}
 	if !p.Joined || args["authority"] != "" {
@@ -61,7 +61,7 @@ func addRejoinArgs(args Args, p Process) {
 	case RoleRegion:
 		args["group"], args["token_region"] = regionPlace(p.Region), p.Region
 	case RoleGlobal:
-		args["group"], args["token_role"], args["rescue"] = "a global node", p.Role, "this one"
+		args["group"], args["token_role"], args["global"] = "a global node", p.Role, p.Name
 	default:
 		args["group"], args["token_role"] = "the role "+p.Role, p.Role
 	}

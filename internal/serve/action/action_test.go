@@ -17,6 +17,7 @@ import (
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -30,6 +31,8 @@ func TestCallsAreDescribed(t *testing.T) {
 		held    = &routerv1.DenyHoldResponse{Holds: []*routerv1.Hold{{Region: "ams", Worker: "w2", Machine: "m1"}}}
 		second  = &clusterv1.Generation{Number: 2, Bits: 7}
 	)
+	statement, _ := proto.Marshal(&issuerv1.Revocation{Identity: "spiffe://acme/region/ams/node/w2"})
+	revoked := []*issuerv1.Signed{{Statement: statement}}
 	for _, c := range []struct {
 		request, response any
 		want              string // verb, region and text; empty for no action
@@ -59,6 +62,14 @@ func TestCallsAreDescribed(t *testing.T) {
 		{&routerv1.DenyHoldRequest{}, held, "deny ams: denied the canary's hold of machine m1 on ams/w2"},
 		{&routerv1.DenyHoldRequest{}, &routerv1.DenyHoldResponse{}, ""},
 		{&routerv1.ForgetRequest{Role: "edge", Name: "e1"}, nil, "forget : forgot edge e1"},
+		{
+			&issuerv1.CreateTokenRequest{Role: "region", Region: "ams", Name: "w2"},
+			&issuerv1.CreateTokenResponse{Token: &issuerv1.Token{Id: "0a1b"}, Text: "fb1_secret"}, "token ams: created token 0a1b for w2 in region ams",
+		},
+		{&issuerv1.RevokeTokenRequest{Id: "0a1b"}, nil, "revoke : revoked token 0a1b"},
+		{&issuerv1.RevokeRequest{Revocations: revoked}, nil, "revoke ams: revoked ams/w2"},
+		{&issuerv1.RevokeRequest{Revocations: revoked, DryRun: true}, nil, ""},
+		{&issuerv1.SetAuthorityRequest{Issuer: []byte("secret"), TtlMs: 60_000}, nil, "authority : set a new issuing key, for certificates of 1m0s"},
 	} {
 		got := ""
 		if a := describe(call{alice, c.request, c.response}, Config{Region: "iad", Node: "w1"}); a != nil {

@@ -27,7 +27,7 @@ const maxText = 200
 // describe returns the action of a call without its time, or nil if the call is no action. A
 // call that changed nothing is no action, if its response shows that.
 func describe(c call, self Config) *clusterv1.Action {
-	a := cmp.Or(ofAdmin(c, self), ofRegion(c, self), ofGlobal(c), ofRouter(c))
+	a := cmp.Or(ofAdmin(c, self), ofRegion(c, self), ofGlobal(c), ofIssuer(c), ofRouter(c))
 	if a != nil {
 		a.Who = c.caller.Name
 	}

@@ -1,6 +1,7 @@
 // Package action records what operators do through a process: evictions, drains, releases,
-// reseeds and changes of the schema. The process offers its latest actions with its facts, and
-// routers copy them to their history. A small file keeps them over a restart.
+// reseeds, tokens, revocations, and changes of the schema or the authority. The process offers its
+// latest actions with its facts, and routers copy them to their history. A small file keeps them over
+// a restart.
 package action
 
 import (

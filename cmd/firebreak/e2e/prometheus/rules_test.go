@@ -63,14 +63,19 @@ var trips = map[string][]trip{
 	"FirebreakDiskFull without writes":     {{`firebreak_disk_writable{role="global"}`, 1, 0, 1, false}},
 	"FirebreakDiskSlow":                    {{`firebreak_disk_fsync_seconds{role="edge"}`, 0, 8, 0, false}},
 	"FirebreakCertificateEnds of a caller": {listed("certificate", "caller-expires")},
-	"FirebreakNodeUnreachable":             {listed("node-unreachable", "unreachable")},
-	"FirebreakNodeAlone":                   {listed("alone", "isolated")},
-	"FirebreakNodeFlapping":                {listed("flapping", "flaps")},
-	"FirebreakEdgeDown":                    {listed("edge-silent", "edge-gone")},
-	"FirebreakCheckpointsBehind":           {{`firebreak_checkpoint_alive_timestamp_seconds{role="region",region="fra"}`, 60, 1e9, 1e9, true}},
-	"FirebreakProxyNotUpdated":             {listed("template", "template-fails")},
-	"FirebreakChangesHeld":                 {{`firebreak_router_canary_holds{role="router"}`, 0, 1, 0, false}},
-	"FirebreakNeedsAttention":              {{`firebreak_router_troubles{role="router",kind="schema",region="fra"}`, none, 1, none, false}, listed("schema", "schema-not-loaded")},
+	"FirebreakRenewalOverdue":              {listed("renewal", "renewal-overdue")},
+	"FirebreakCertificateEnds of a process that renews it": { // it is short all the time
+		{`firebreak_certificate_not_after_seconds{role="global"}`, -86400, -86400, -86400, true},
+		{`firebreak_certificate_renews_seconds{role="global"}`, -600, 7200, 7200, true},
+	},
+	"FirebreakNodeUnreachable":   {listed("node-unreachable", "unreachable")},
+	"FirebreakNodeAlone":         {listed("alone", "isolated")},
+	"FirebreakNodeFlapping":      {listed("flapping", "flaps")},
+	"FirebreakEdgeDown":          {listed("edge-silent", "edge-gone")},
+	"FirebreakCheckpointsBehind": {{`firebreak_checkpoint_alive_timestamp_seconds{role="region",region="fra"}`, 60, 1e9, 1e9, true}},
+	"FirebreakProxyNotUpdated":   {listed("template", "template-fails")},
+	"FirebreakChangesHeld":       {{`firebreak_router_canary_holds{role="router"}`, 0, 1, 0, false}},
+	"FirebreakNeedsAttention":    {{`firebreak_router_troubles{role="router",kind="schema",region="fra"}`, none, 1, none, false}, listed("schema", "schema-not-loaded")},
 }
 
 // history writes the values of a trip, one a minute.

@@ -2,7 +2,7 @@
 import {appLink, count, h, inOrder, minute, moment, name, nodeLink, plural, regionLink, span} from './dom.js';
 import {follow} from './api.js';
 import {someEdges} from './edges.js';
-import {fleet, nodes, sum, watchFleet} from './fleet.js';
+import {fleet, nodes, placeLink, sum, watchFleet} from './fleet.js';
 import {History} from './history.js';
 import {card, tiles} from './region.js';
 import {Timeline} from './timeline.js';
@@ -16,7 +16,7 @@ export function overview(place) {
     const regions = [...fleet.regions.values()].sort((a, b) => a.covered - b.covered || b.nodes_down - a.nodes_down || inOrder(a.region, b.region));
     const up = sum(regions, 'nodes_up'), all = up + sum(regions, 'nodes_suspected') + sum(regions, 'nodes_down');
     const past = history.view();
-    place.show(fleet.alarms[0]?.title ?? '', troubles(fleet.alarms, 'h1') || calm(regions, past.events), timeline.draw(past),
+    place.show(fleet.alarms[0]?.title ?? '', troubles(fleet.alarms, 'h1') || calm(regions, past.events), fleet.head.runway?.global_down && runway(), timeline.draw(past),
       h('section', {'aria-labelledby': 'regions', 'data-key': 'regions'},
         h('h2', {id: 'regions'}, 'Regions ', h('span', {class: 'quiet'}, `${count(up)} of ${plural(all, 'node')} up`)),
         h('div', {class: 'plots'}, regions.map(card))),
@@ -57,7 +57,16 @@ function center() {
       h('h3', {}, 'Global nodes'), tiles(all.filter(n => n.role === 'global')),
       h('h3', {}, 'Routers'), tiles(all.filter(n => n.role === 'router')),
       h('p', {class: 'quiet'}, r.directory_age_ms < 0 ? 'No global node has answered this router since its start.' : `This router’s list of apps and regions is ${span(r.directory_age_ms)} old.`,
-        ` It has ${plural(r.watches, 'watch', 'watches')}.`)));
+        ` It has ${plural(r.watches, 'watch', 'watches')}.`),
+      fleet.head.runway && !fleet.head.runway.global_down && runway()));
+}
+
+// runway says how long the fleet runs on without a global node, which renews the certificates.
+function runway() {
+  const {ends_unix_ms: ends, process, global_down: down} = fleet.head.runway, left = span(ends - fleet.head.at_unix_ms);
+  return h('p', {class: down ? 'runway' : 'quiet', 'data-key': 'runway'},
+    down ? `No global node answers. The fleet runs on for ${left}` : `With all global nodes down, the fleet would run on for ${left}`,
+    ': the certificate of ', placeLink(process), ` expires first, at ${minute(ends)} UTC.`);
 }
 
 const roleOf = c => fleet.nodes.get('')?.find(n => n.name === c.name)?.role;

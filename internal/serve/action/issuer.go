@@ -1,0 +1,65 @@
+package action
+
+import (
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+)
+
+// ofIssuer describes a call of the issuer. These calls carry secrets, and no text has one.
+func ofIssuer(c call) *clusterv1.Action {
+	switch r := c.request.(type) {
+	case *issuerv1.CreateTokenRequest:
+		created, _ := c.response.(*issuerv1.CreateTokenResponse)
+		purpose := "the role " + r.GetRole()
+		if r.GetRegion() != "" {
+			purpose = "region " + r.GetRegion()
+		}
+		if r.GetName() != "" {
+			purpose = r.GetName() + " in " + purpose
+		}
+		return newAction("token", r.GetRegion(), "created token %s for %s", created.GetToken().GetId(), purpose)
+	case *issuerv1.RevokeTokenRequest: // it has succeeded, so this is an id
+		return newAction("revoke", "", "revoked token %s", r.GetId())
+	case *issuerv1.RevokeRequest:
+		return ofRevocation(r)
+	case *issuerv1.SetAuthorityRequest:
+		return ofAuthority(r)
+	}
+	return nil
+}
+
+// ofRevocation names the first holder. The commands revoke one identity with each call.
+func ofRevocation(r *issuerv1.RevokeRequest) *clusterv1.Action {
+	if r.GetDryRun() || len(r.GetRevocations()) == 0 {
+		return nil
+	}
+	h, err := signed.Subject(r.GetRevocations()[0])
+	if err != nil {
+		return nil
+	}
+	return newAction("revoke", h.ID.Region, "revoked %s", trouble.MemberPath(h.ID.Role.String(), h.ID.Region, h.ID.Name))
+}
+
+func ofAuthority(r *issuerv1.SetAuthorityRequest) *clusterv1.Action {
+	var did []string
+	if len(r.GetIssuer()) > 0 {
+		did = append(did, "set a new issuing key, for certificates of "+(time.Duration(r.GetTtlMs())*time.Millisecond).String())
+	}
+	if list, err := signed.ReadTrust(r.GetTrust()); err == nil {
+		var fingerprints []string
+		for _, a := range list.Authorities {
+			fingerprints = append(fingerprints, identity.Fingerprint(a))
+		}
+		did = append(did, "set the list of authorities to "+trouble.Abbreviate(fingerprints))
+	}
+	if len(did) == 0 {
+		return nil
+	}
+	return newAction("authority", "", "%s", strings.Join(did, ", and "))
+}
