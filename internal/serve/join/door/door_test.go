@@ -121,6 +121,22 @@ func TestOneSourceCannotUseUpTheDoor(t *testing.T) {
 	})
 }
 
+func TestABusyDoorTurnsCallersAwayWhileMembersAreServed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := issuertest.New(t, time.Hour)
+		good := f.Token(&issuerv1.CreateTokenRequest{Role: "router"})
+		var err error
+		for range 65 {
+			_, err = door.Call(t.Context(), &f.Network, issuertest.Address, good, &issuerv1.JoinRequest{})
+		}
+		if err == nil || !strings.Contains(err.Error(), "busy") {
+			t.Errorf("the 65th caller: %v", err)
+		}
+		must(f.As(f.Operator).ListTokens(t.Context(), &issuerv1.ListTokensRequest{}))
+		must(f.NewHost("r1").Join(good)) // it tries again
+	})
+}
+
 func FuzzServe(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x03\x12\x01a"))
 	f.Add([]byte("\xff\xff\xff\xff"))
