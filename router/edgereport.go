@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -136,6 +137,11 @@ func boundedFacts(f *clusterv1.Facts) *clusterv1.Facts {
 			File: oneLine(c.GetFile(), maxNameBytes), NotBeforeUnixMs: c.GetNotBeforeUnixMs(), NotAfterUnixMs: c.GetNotAfterUnixMs(), NoticeUnixMs: c.GetNoticeUnixMs(),
 			Issuer: oneLine(c.GetIssuer(), maxNameBytes), IssuerFile: oneLine(c.GetIssuerFile(), maxNameBytes),
 			Unusable: oneLine(c.GetUnusable(), maxAlarmBytes), LacksHost: oneLine(c.GetLacksHost(), maxNameBytes),
+			RenewsUnixMs: c.GetRenewsUnixMs(), RenewError: oneLine(c.GetRenewError(), maxAlarmBytes),
+			Authority: oneLine(c.GetAuthority(), maxNameBytes), IssuingKey: oneLine(c.GetIssuingKey(), maxNameBytes),
+		}
+		for _, a := range c.GetAuthorities()[:min(len(c.GetAuthorities()), identity.MaxAuthorities)] {
+			out.Certificate.Authorities = append(out.Certificate.Authorities, oneLine(a, 2*identity.FingerprintBytes))
 		}
 	}
 	return out
