@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -26,6 +27,11 @@ const (
 	operatorLife = 365 * 24 * time.Hour
 	tokenLife    = 10 * time.Minute
 	askEvery     = 100 * time.Millisecond
+
+	// A global node with an empty disk lists the regions that report to it, until an operator adds one.
+	// So with an authority that is not new, they get time to report first.
+	newFor       = time.Hour
+	reportWithin = 20 * time.Second
 )
 
 func (h *first) operatorFiles() identity.Files {
@@ -139,6 +145,12 @@ func (h *first) storeIssuer(ctx context.Context) error {
 
 // newToken returns a token for one use on this host.
 func (h *first) newToken(ctx context.Context, like token.Token) (t token.Token, err error) {
+	if like.Region != "" && time.Since(h.authorityMade()) > newFor {
+		h.Note("waiting for the regions that may have outlived this fleet's global nodes")
+		if err := backoff.Wait(ctx, reportWithin); err != nil {
+			return t, errors.New("the time was over before the region node joined: run init again")
+		}
+	}
 	err = h.askIssuer(ctx, func(ctx context.Context, issuer issuerv1.IssuerServiceClient) error {
 		made, err := issuer.CreateToken(ctx, &issuerv1.CreateTokenRequest{
 			Role: string(like.Role), Region: like.Region, TtlMs: tokenLife.Milliseconds(), MaxUses: 1,
@@ -150,4 +162,16 @@ func (h *first) newToken(ctx context.Context, like token.Token) (t token.Token, 
 	})
 	t.Globals = []string{host.OwnGRPC(h.global.File)}
 	return t, err
+}
+
+// authorityMade returns when the oldest authority that the operator trusts was made.
+func (h *first) authorityMade() time.Time {
+	made := time.Now()
+	authorities, _ := identity.ReadCerts(h.operator.CA) // openOperator has read it
+	for _, a := range authorities {
+		if a.NotBefore.Before(made) {
+			made = a.NotBefore
+		}
+	}
+	return made
 }

@@ -52,8 +52,11 @@ func knownTo(f config.File) known {
 func ask(ctx context.Context, f identity.Files, address string, call client.Call) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	c := client.Exactly(client.Settings{Node: address, Cert: f.Cert, Key: f.Key, CA: f.CA}, handshakeWithin)
-	return c.Ask(ctx, client.AnyRole, client.Endpoint{Address: address}, call)
+	return clientFor(f, address).Ask(ctx, client.AnyRole, client.Endpoint{Address: address}, call)
+}
+
+func clientFor(f identity.Files, address string) *client.Client {
+	return client.Exactly(client.Settings{Node: address, Cert: f.Cert, Key: f.Key, CA: f.CA}, handshakeWithin)
 }
 
 // askAll calls several processes at once. Results and errors are in the order of the addresses.

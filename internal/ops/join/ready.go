@@ -39,7 +39,11 @@ func (w WaitConfig) regionCaughtUp(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return checkPeers(ctx, w, s.GetMembers(), s.GetFit(), s.GetUnfitBecause())
+	warnings, err := checkPeers(ctx, w, s.GetMembers(), s.GetFit(), s.GetUnfitBecause())
+	if slices.Contains(s.GetDraining(), s.GetNode()) { // also after a leave that was called off
+		warnings = append(warnings, "the worker is draining: 'firebreak worker undrain' at this node ends that")
+	}
+	return warnings, err
 }
 
 func (w WaitConfig) globalCaughtUp(ctx context.Context) ([]string, error) {

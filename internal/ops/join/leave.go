@@ -1,0 +1,210 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/ops/host"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+)
+
+// LeaveConfig configures Leave.
+type LeaveConfig struct {
+	Layout host.Layout
+	Role   config.Role // empty means all that have joined
+
+	Force       bool          // also leave as the last gateway, router or global node, or if nobody answers
+	AllowShrink bool          // also leave with machines
+	Wait        time.Duration // for the machines of the drained worker to move; zero does not wait
+
+	Note func(text string) // gets progress; required
+}
+
+// Left describes a role that has left.
+type Left struct {
+	Role     config.Role `json:"role"`
+	Region   string      `json:"region,omitempty"`
+	Name     string      `json:"name"`
+	Machines uint64      `json:"machines"` // that went with it
+	Kept     []string    `json:"kept"`     // paths that stay on the host
+	Warnings []string    `json:"warnings"`
+}
+
+// leaver takes one role out.
+type leaver struct {
+	LeaveConfig
+	file    config.File
+	files   identity.Files
+	out     Left
+	peers   []string // gRPC addresses of other nodes of its region
+	refused bool     // the fleet does not accept its certificate, so it can tell nobody
+}
+
+// Leave takes the roles of this host out of the fleet, with their own certificates. It changes
+// nothing before the checks of all roles have passed. It returns the roles that have left, also with
+// an error.
+func Leave(ctx context.Context, cfg LeaveConfig) ([]Left, error) {
+	done := []Left{}
+	if len(cfg.Layout.Roles()) == 0 {
+		return done, nil
+	}
+	unlock, err := cfg.Layout.Lock(ctx)
+	if err != nil {
+		return done, err
+	}
+	defer unlock()
+	all, err := cfg.leavers()
+	if err != nil {
+		return done, err
+	}
+	for _, l := range all {
+		if err := l.check(ctx); err != nil {
+			return done, err
+		}
+	}
+	for _, l := range all {
+		if err := l.leave(ctx); err != nil {
+			return done, fmt.Errorf("%w\n%s has not left yet: run this command again to finish, or '%s' to stay",
+				err, l.path(), fleet.Command(cfg.Layout.Words("join")...))
+		}
+		done = append(done, l.out)
+	}
+	return done, nil
+}
+
+// leavers returns the roles that leave. Each comes before those that it needs to leave.
+func (cfg LeaveConfig) leavers() (all []*leaver, _ error) {
+	for _, role := range slices.Backward(cfg.Layout.Roles()) {
+		if cfg.Role != "" && role != cfg.Role {
+			continue
+		}
+		f, err := cfg.Layout.Load(role)
+		if err != nil {
+			return nil, err
+		} else if f == nil {
+			continue
+		}
+		l := &leaver{LeaveConfig: cfg, file: f, files: f.Shared().TLS.Files()}
+		l.Role = role
+		l.out = Left{Role: role, Region: regionOf(f), Name: f.Shared().Node, Kept: []string{}, Warnings: []string{}}
+		if isHandMade(f) {
+			return nil, usage("%s did not join with a token, and cannot revoke itself: an operator runs '%s'. "+
+				"--role chooses another role of this host", l.path(), l.byOperator())
+		}
+		all = append(all, l)
+	}
+	return all, nil
+}
+
+// path returns the name of the process as an operator's commands take it.
+func (l *leaver) path() string {
+	if l.Role == config.RoleRegion {
+		return l.out.Region + "/" + l.out.Name
+	}
+	return string(l.Role) + "/" + l.out.Name
+}
+
+func (l *leaver) byOperator() string { return fleet.Command("leave", l.path()) }
+
+// check returns an error if the role may not leave.
+func (l *leaver) check(ctx context.Context) error {
+	if _, err := identity.Load(l.files); err != nil { // an earlier call has begun to remove it
+		l.refused = true
+	} else if err := l.revoke(ctx, true); isDenied(err) {
+		l.refused = true
+	} else if err := l.unlessForced("no global node answers", err); err != nil {
+		return err
+	}
+	if l.Role != config.RoleRegion || host.HasLeft(l.file.Shared().Data) {
+		return nil
+	}
+	return l.checkMachines(ctx)
+}
+
+// leave revokes last, because the steps before it need the certificate.
+func (l *leaver) leave(ctx context.Context) error {
+	data := l.file.Shared().Data
+	if err := l.drain(ctx); err != nil {
+		return err
+	}
+	if err := l.Layout.Disable(ctx, l.Role, l.file); err != nil {
+		return err
+	}
+	if l.refused && !host.HasLeft(data) {
+		l.warn("the fleet does not accept its certificate, so it has told nobody")
+	}
+	if !l.refused {
+		if err := l.unlessForced("nobody answers who could take it out", l.takeOut(ctx)); err != nil {
+			return err
+		}
+	}
+	if err := host.SetLeft(data, true); err != nil {
+		return err
+	}
+	if !l.refused {
+		if err := l.unlessForced("no global node answers", l.resign(ctx)); err != nil {
+			return err
+		}
+	}
+	return l.removeFiles()
+}
+
+// unlessForced returns err. With Force, an error that says that nobody answered becomes a warning.
+func (l *leaver) unlessForced(what string, err error) error {
+	switch {
+	case exit.Code(err) != exit.Unanswered && !isDenied(err):
+		return err
+	case !l.Force:
+		return fmt.Errorf("%s: try again later, or leave without telling the fleet with --force\n%w", what, err)
+	}
+	l.warn(what)
+	return nil
+}
+
+func (l *leaver) warn(what string) {
+	text := fmt.Sprintf("%s: unless that is done, an operator finishes with '%s'", what, l.byOperator())
+	l.out.Warnings = distinct(l.out.Warnings, []string{text})
+}
+
+// removeFiles removes the configuration file last: while it is there, Leave finds the role.
+func (l *leaver) removeFiles() error {
+	errs := []error{member.Remove(l.files)}
+	for _, kind := range []string{staged, backup} {
+		errs = append(errs, member.Remove(copyOf(l.files, kind)))
+		removeAll(copyOf(l.files, kind).CA)
+	}
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	if l.files.CA == l.Layout.Files(l.Role).CA { // another may be shared
+		removeAll(l.files.CA)
+	}
+	kept := []string{l.file.Shared().Data}
+	if r, ok := l.file.(*config.Region); ok {
+		kept = append(kept, r.Checkpoint.Dir)
+	}
+	if l.Role == config.RoleGlobal {
+		kept = append(kept, l.Layout.AuthorityDir(), l.Layout.OperatorDir())
+	}
+	var err error
+	if path := l.Layout.ConfigFile(l.Role); l.Layout.OriginOf(l.Role).Drafted {
+		err = os.Remove(path)
+	} else {
+		kept, err = append(kept, path+".left"), os.Rename(path, path+".left")
+	}
+	for _, path := range kept {
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+			l.out.Kept = append(l.out.Kept, path)
+		}
+	}
+	return err
+}
