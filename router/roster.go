@@ -86,7 +86,8 @@ func (f *rosterFile) wake() { wakeup.Send(f.changed) }
 // that for itself after it has stopped.
 func (s *service) Forget(ctx context.Context, req *routerv1.ForgetRequest) (*routerv1.ForgetResponse, error) {
 	if caller, _ := rpc.PeerID(ctx); !mayForget(caller, req) {
-		return nil, status.Errorf(codes.PermissionDenied, "%v may forget only itself: use an operator's certificate", caller)
+		return nil, status.Errorf(codes.PermissionDenied,
+			"%v may forget only itself: use an operator's certificate", caller)
 	}
 	if _, err := s.monitor.snapshotSince(ctx, time.Now()); err != nil {
 		return nil, status.FromContextError(err).Err()

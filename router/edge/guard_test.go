@@ -17,7 +17,8 @@ func TestARevokedScraperLosesItsConnection(t *testing.T) {
 	cfg := config(t, r)
 	cfg.Metrics = "127.0.0.1:0"
 	e, _ := run(t, cfg)
-	conn, err := tls.Dial("tcp", e.Addresses().Metrics, r.Client.Client(identity.HasRole("test", identity.Client), "http/1.1"))
+	scraper := r.Client.Client(identity.HasRole("test", identity.Client), "http/1.1")
+	conn, err := tls.Dial("tcp", e.Addresses().Metrics, scraper)
 	if err != nil {
 		t.Fatal(err)
 	}

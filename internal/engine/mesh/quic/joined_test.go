@@ -83,7 +83,9 @@ func TestARenewalKeepsLinksAndANewIssuingKeyReopensThem(t *testing.T) {
 			}
 		}
 		s, dir := newSky(t), t.TempDir()
-		files := identity.Files{Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key"), CA: filepath.Join(dir, "ca")}
+		files := identity.Files{
+			Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key"), CA: filepath.Join(dir, "ca"),
+		}
 		must(os.WriteFile(files.CA, s.ca.CertPEM(), 0o600))
 		renew := func(issuer *identity.Issuer) {
 			key, err := identity.NewKey()
