@@ -95,7 +95,10 @@ func (c *Collector) answered(p *Process, s anyStatus, in span, ready bool, becau
 	} else {
 		p.Report.Alarms = trouble.ParseAlarms(s.GetAlarms(), s.GetAlarmKinds())
 	}
-	p.CertificateEnds, p.Joined = s.GetCertificateEndsUnixMs(), s.GetFacts().GetCertificate().GetIssuingKey() != ""
+	p.CertificateEnds = s.GetCertificateEndsUnixMs()
+	if c := s.GetFacts().GetCertificate(); c != nil { // a router with many edges passes on some without their facts
+		p.Joined = c.GetIssuingKey() != ""
+	}
 	p.Answers, p.Asked, p.known, p.answeredIn, p.answeredAt = true, true, true, c.round, in.to
 	if p.Role != trouble.RoleEdge {
 		p.see(in.to)

@@ -23,9 +23,11 @@ const (
 	Crashes             Cause = "crashes"
 )
 
-// renewSteps have the arguments of expiryArgs and addRejoinArgs.
+// renewSteps have the arguments of expiryArgs and addRejoinArgs. A command that finds the authority
+// of its own certificate has "own" and "dir".
 var renewSteps = []Step{
 	{Text: "Renew {file} on the host that has the authority, and copy it and its key back; the process needs no restart. To see how", Command: firebreak("tls", "renew", "--help")},
+	{Text: "Renew it", Command: firebreak("tls", "renew", "{own}", "--dir", "{dir}")},
 	{Text: "The certificate in question is that of its issuer {issuer}: put the issuer's new certificate into {issuer_file} on every host, and issue the certificates again if it has a new key."},
 	{Text: "The certificate in question is that of {authority}: replace the fleet's authority. To see how", Command: firebreak("authority", "--help")},
 	{Text: "Start {global}: a global node replaces its expired certificate itself. If its log says that it cannot, it must join again."},

@@ -10,6 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 )
 
 // roleOf returns the role that a word before a name stands for. An edge has a client's certificate.
@@ -75,7 +76,7 @@ func (p pattern) choose(known []identity.ID) (identity.ID, bool, error) {
 	}
 	var names []string
 	for _, id := range found {
-		name := Path(id)
+		name := survey.Path(id)
 		if len(p.ids) > 0 && id.Role != identity.Node { // the short form is what was typed
 			name = id.String()
 		}
@@ -86,8 +87,8 @@ func (p pattern) choose(known []identity.ID) (identity.ID, bool, error) {
 		fmt.Errorf("%s has several meanings: give one of %s", p.typed, strings.Join(names, ", ")))
 }
 
-// Path returns the name of an identity, as revoke and leave accept it.
-func Path(id identity.ID) string {
+// callerPath returns the name of an identity that may be no process, as revoke accepts it.
+func callerPath(id identity.ID) string {
 	return trouble.MemberPath(id.Role.String(), id.Region, id.Name)
 }
 

@@ -75,7 +75,7 @@ func (p pattern) resolve(members []Member, roster []survey.Entry, unlisted bool)
 	case !listed:
 		id = p.ids[0]
 	}
-	s := subject{ID: id, path: Path(id), listed: listed, roster: roster}
+	s := subject{ID: id, path: callerPath(id), listed: listed, roster: roster}
 	s.members = slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.ID != id })
 	joined := slices.ContainsFunc(s.members, Member.HasJoined)
 	if i := slices.IndexFunc(roster, func(e survey.Entry) bool { return e.ID == id }); i >= 0 {

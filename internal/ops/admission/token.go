@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
@@ -127,7 +128,7 @@ func revokeReplaced(ctx context.Context, conn *client.Conn, operator *identity.S
 	members = slices.DeleteFunc(members, func(m Member) bool { return m.ID != id })
 	if len(members) == 0 {
 		return 0, exit.With(exit.NotFound, fmt.Errorf("no host has joined as %s, so the name is free: leave out --replace. "+
-			"For a certificate that was made by hand, first run 'firebreak revoke %[1]s'", Path(id)))
+			"For a certificate that was made by hand, first run 'firebreak revoke %[1]s'", survey.Path(id)))
 	}
 	holders := unrevoked(members)
 	return len(holders), revoke(ctx, conn, operator, holders, &issuerpb.RevokeRequest{Force: force})

@@ -2,6 +2,7 @@ package survey
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -68,7 +69,22 @@ func observer(source *identity.Source) trouble.Process {
 		facts := &clusterpb.Facts{ClockUnixMs: time.Now().UnixMilli(), Certificate: source.Facts("")}
 		p.Report.Alarms = trouble.AlarmsOf(facts)
 	}
+	for i, a := range p.Report.Alarms {
+		if dir := authorityBeside(source); a.Kind == trouble.Certificate && a.Args["file"] != "" && a.Cause != trouble.CertificateEarly && dir != "" {
+			p.Report.Alarms[i] = trouble.NewAlarm(a.Cause, trouble.Args{"date": a.Args["date"], "own": a.Args["file"], "dir": dir})
+		}
+	}
 	return p
+}
+
+// authorityBeside returns the directory of the authority that has made a certificate, if that is where
+// 'firebreak init' puts it; otherwise "".
+func authorityBeside(source *identity.Source) string {
+	dir := filepath.Join(filepath.Dir(source.Files().Cert), "..", "authority")
+	if a, err := identity.LoadAuthority(dir); err != nil || identity.Fingerprint(a.Certificate()) != source.Facts("").GetAuthority() {
+		return ""
+	}
+	return dir
 }
 
 // switchesTime limits the request for the kill switches of one process. Routers do not know the

@@ -40,29 +40,64 @@ func Roster(ctx context.Context, c *client.Client) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	request := &routerpb.FleetRequest{Certificates: true}
 	var reply *routerpb.FleetResponse
-	err = c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) (err error) {
-		reply, err = conn.Router().Fleet(ctx, request, grpc.MaxCallRecvMsgSize(maxRosterBytes))
-		if status.Code(err) == codes.Unimplemented || err == nil && !reply.GetCertificates() {
-			return exit.With(exit.Unanswered, errNoFleet)
-		}
-		return err
-	})
-	if err != nil {
+	if err := c.AskRouter(ctx, askCertificates(&reply)); err != nil {
 		endpoints, err := c.Processes()
 		if err != nil {
 			return nil, err
 		}
 		ctx, cancel := context.WithTimeout(ctx, c.Timeout())
 		defer cancel()
-		reply = overview.Summarize(round(ctx, c, endpoints, false), "").Proto(request)
+		reply = overview.Summarize(round(ctx, c, endpoints, false), "").Proto(&routerpb.FleetRequest{Certificates: true})
 	}
+	completeEdges(ctx, c, reply.GetProcesses())
 	all := entriesOf(source.ID().Fleet, reply)
 	if !slices.ContainsFunc(all, func(e Entry) bool { return e.Answers }) {
 		return nil, exit.With(exit.Unanswered, errors.New("no process of the fleet answers: see 'firebreak status'"))
 	}
 	return all, nil
+}
+
+func askCertificates(reply **routerpb.FleetResponse) client.Call {
+	return func(ctx context.Context, conn *client.Conn) (err error) {
+		*reply, err = conn.Router().Fleet(ctx, &routerpb.FleetRequest{Certificates: true}, grpc.MaxCallRecvMsgSize(maxRosterBytes))
+		if status.Code(err) == codes.Unimplemented || err == nil && !(*reply).GetCertificates() {
+			return exit.With(exit.Unanswered, errNoFleet)
+		}
+		return err
+	}
+}
+
+// completeEdges asks all routers for the certificates of edges that have none. A router with hundreds
+// of edges passes on the facts of only some.
+func completeEdges(ctx context.Context, c *client.Client, processes []*routerpb.Process) {
+	var routers []client.Endpoint
+	lacking := map[string]*routerpb.Process{}
+	for _, p := range processes {
+		switch {
+		case p.GetState() != trouble.Alive:
+		case p.GetRole() == trouble.RoleRouter:
+			routers = append(routers, client.Endpoint{Address: p.GetAddress()})
+		case p.GetRole() == trouble.RoleEdge && p.GetCertificate() == nil:
+			lacking[p.GetName()] = p
+		}
+	}
+	if len(lacking) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout())
+	defer cancel()
+	replies, _ := client.All(routers, func(at client.Endpoint) (reply *routerpb.FleetResponse, err error) {
+		err = c.Ask(ctx, client.Router, at, askCertificates(&reply))
+		return reply, err
+	})
+	for _, reply := range replies { // without an answer, the edges stay unknown
+		for _, p := range reply.GetProcesses() {
+			if edge := lacking[p.GetName()]; edge != nil && p.GetRole() == trouble.RoleEdge && p.GetCertificate() != nil {
+				edge.Certificate, edge.Joined = p.GetCertificate(), p.GetJoined()
+			}
+		}
+	}
 }
 
 func entriesOf(fleet string, reply *routerpb.FleetResponse) (all []Entry) {

@@ -43,7 +43,11 @@ func ofRevocation(r *issuerv1.RevokeRequest) *clusterv1.Action {
 	if err != nil {
 		return nil
 	}
-	return newAction("revoke", h.ID.Region, "revoked %s", trouble.MemberPath(h.ID.Role.String(), h.ID.Region, h.ID.Name))
+	role := h.ID.Role.String()
+	if h.ID.Role == identity.Client && h.Host != "" {
+		role = trouble.RoleEdge
+	}
+	return newAction("revoke", h.ID.Region, "revoked %s", trouble.MemberPath(role, h.ID.Region, h.ID.Name))
 }
 
 func ofAuthority(r *issuerv1.SetAuthorityRequest) *clusterv1.Action {
