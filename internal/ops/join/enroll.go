@@ -70,6 +70,11 @@ func (cfg Config) enrollFirst(ctx context.Context) (config.File, error) {
 	if plan.Role == config.RoleRegion && len(plan.Seeds) == 0 {
 		plan.Seeds = without(seedsByHand(ctx, files, plan), member.AddressesOf(f).GetGossip())
 	}
+	// The first node of a region names itself. With no seeds in its file it would always begin alone,
+	// also on an empty disk beside peers that have its machines, and these would be dropped.
+	if plan.Role == config.RoleRegion && len(plan.Seeds) == 0 {
+		plan.Seeds = []string{member.AddressesOf(f).GetGossip()}
+	}
 	text, f, err := cfg.Layout.Draft(plan)
 	if err != nil {
 		return nil, err
