@@ -92,7 +92,7 @@ func CheckOnHost(f File) (notes []string, err error) {
 	} else {
 		errs = append(errs, Match(s.ID(), f))
 		notes = append(s.Alarms(), nameNotes(s, mutualTLSOf(f))...)
-		if r != nil && len(r.Globals) > 0 && !r.IsGateway(s.ID()) {
+		if r != nil && len(r.Globals) > 0 && !r.IsGateway(s.ID()) && s.Holder().Host == "" { // one that has joined uses them
 			notes = append(notes, "this node is no gateway, so it does not use globals; routers find a region through its gateways: set gateway = true on two to four of its nodes")
 		}
 	}
