@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,44 +28,8 @@ type page struct {
 	name  string
 	host  string   // runs on this host, if it is for the shell of one
 	means []string // old, new: what stands for the reader's own names
-}
 
-// A reader of these pages sets up a fleet on real hosts, and goes on with it.
-var hostPages = []page{
-	{name: "two-regions.md"},
-	{name: "alerts.md", means: []string{ // the package is not installed, and Prometheus perhaps neither
-		"cp /usr/share/doc/firebreak/prometheus", "mkdir -p /etc/prometheus && cp " + deployed("prometheus"),
-		"chown prometheus:", "chown firebreak:",
-		"ssh root@$global promtool", "! command -v promtool || promtool",
-		"systemctl restart prometheus", "true",
-	}},
-	{name: "route.md"},
-	{name: "edge.md", means: []string{ // deploy/package/test and e2e/proxies run these with the real proxies
-		"firebreak dev --edge", ":",
-		"ssh root@$proxy install", ":",
-		"systemctl daemon-reload && ", "",
-		"ssh root@$proxy dig", "! command -v dig || ssh root@$proxy dig",
-	}},
-	{name: "reading-the-file.md", host: "192.0.2.11"},
-	{name: "checkpoints.md", host: "192.0.2.11", means: []string{
-		"--node w1", "--node iad-1",
-		"--at 2026-11-25T13:00:00Z", `--at "$(date -u +%FT%TZ)"`,
-		"--to copy.db", "--to second.db",
-	}},
-	{name: "operate.md", means: []string{"sleep 8", "sleep 2"}},
-	{name: "../runbooks/region-gone.md"},
-	{name: "upgrade.md", means: []string{ // from this version: there is no copy of before
-		"firebreak checkpoint discard", "'touch /var/lib/firebreak/region/node.db.format5 && firebreak checkpoint discard'",
-	}},
-}
-
-// deployed is a directory of deploy, wherever a command runs.
-func deployed(name string) string {
-	dir, err := filepath.Abs("../../../../deploy/" + name)
-	if err != nil {
-		panic(err)
-	}
-	return dir
+	before, after string // what the test runs around the page
 }
 
 // A reader of these has one host, and a directory to try things in.
@@ -85,6 +50,7 @@ func script(t *testing.T, pages []page) string {
 		if len(blocks) == 0 {
 			t.Fatalf("%s has no shell block", p.name)
 		}
+		fmt.Fprintln(&out, p.before)
 		if p.host != "" {
 			fmt.Fprintf(&out, "ssh root@%s 'bash -euxo pipefail -s' <<'END OF PAGE'\n", p.host)
 		}
@@ -94,6 +60,7 @@ func script(t *testing.T, pages []page) string {
 		if p.host != "" {
 			out.WriteString("END OF PAGE\n")
 		}
+		fmt.Fprintln(&out, p.after)
 	}
 	return out.String()
 }
@@ -176,40 +143,16 @@ func need(t *testing.T, tools ...string) {
 func run(t *testing.T, cmd *exec.Cmd, want ...string) {
 	t.Helper()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Errorf("%v, output:\n%s", err, out)
+	var out strings.Builder
+	cmd.Stdout = io.MultiWriter(&out, t.Output()) // go test -v shows it at once
+	cmd.Stderr = cmd.Stdout
+	if err := cmd.Run(); err != nil {
+		t.Error(err)
 		return
 	}
 	for _, w := range want {
-		if !strings.Contains(string(out), w) {
-			t.Errorf("no %q in the output:\n%s", w, out)
-		}
-	}
-}
-
-func TestGuidesForRealHostsWorkAsPasted(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can make network namespaces")
-	}
-	need(t, "unshare", "ip", "setpriv", "useradd", "curl", "sqlite3", "python3")
-	dir := workplace(t)
-	text := script(t, hostPages)
-	if err := os.WriteFile(filepath.Join(dir, "script"), []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	hosts := regexp.MustCompile(`\b192\.0\.2\.\d+\b`).FindAllString(text, -1)
-	slices.Sort(hosts)
-	args := append([]string{
-		"--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
-		"testdata/hosts", dir, filepath.Join(dir, "script"),
-	}, slices.Compact(hosts)...)
-	run(t, exec.CommandContext(t.Context(), "unshare", args...), "\nhello from m-1\n")
-	if t.Failed() {
-		logs, _ := filepath.Glob(filepath.Join(dir, "192.*", "*.log"))
-		for _, log := range logs {
-			text, _ := os.ReadFile(log)
-			t.Logf("%s:\n%s", strings.TrimPrefix(log, dir), text)
+		if !strings.Contains(out.String(), w) {
+			t.Errorf("no %q in the output", w)
 		}
 	}
 }
@@ -300,7 +243,7 @@ func TestEveryGuideWithCommandsIsRun(t *testing.T) {
 		t.Fatalf("%d guides and %d runbooks, %v", len(files), len(runbooks), err)
 	}
 	run := map[string]bool{}
-	for _, p := range slices.Concat(hostPages, directoryPages, demoPages) {
+	for _, p := range slices.Concat(tokenPages, byHandPages, directoryPages, demoPages) {
 		run[filepath.Base(p.name)] = true
 	}
 	for _, file := range append(files, runbooks...) {
