@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/ops/admission"
 	"github.com/firebreak-dev/firebreak/internal/ops/authority"
+	"github.com/firebreak-dev/firebreak/internal/ops/bootstrap"
 	"github.com/firebreak-dev/firebreak/internal/ops/bundle"
 	"github.com/firebreak-dev/firebreak/internal/ops/canary"
 	"github.com/firebreak-dev/firebreak/internal/ops/explain"
@@ -54,7 +55,7 @@ func TestEveryKeyOfTheJSONIsDocumented(t *testing.T) {
 	for _, v := range []any{
 		survey.Process{}, forgotten{}, trouble.Trouble{}, listedApp{}, listedContext{}, foundRegion{}, whereAnswer{}, explain.Answer{}, bundle.About{}, history.Change{}, query.Answer{}, coverage.Entry{}, machine.Machine{}, machine.Written{}, watch.Event{}, waitAnswer{}, withheldCells{}, verifyAnswer{}, canary.Answer{},
 		rollout.Plan{}, rollout.NodeStatus{}, rollout.Difference{}, rollout.Region{}, schemaChange{}, query.Executed{}, query.Event{}, shell.Result{}, load.Result{}, corrosion.Event{}, corrosion.Comparison{},
-		devfile.Dev{}, devfile.Node{},
+		devfile.Dev{}, devfile.Node{}, bootstrap.Result{}, joinAnswer{}, hostLeft{},
 		admission.Created{}, admission.Left{}, authority.Status{}, authority.Result{}, overview.Runway{},
 	} {
 		for _, key := range jsonKeys(reflect.TypeOf(v)) {

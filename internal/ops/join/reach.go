@@ -78,7 +78,8 @@ func (w WaitConfig) reachedByRouter(ctx context.Context) (warnings []string, _ e
 			missing = append(missing, fmt.Errorf("the router at %s and this process do not accept each other's certificates: "+
 				"the router's log says why", routers[i]))
 		case trouble.NotTried:
-			missing = append(missing, fmt.Errorf("the router at %s has not reached this host at %s: open TCP port %s for the routers",
+			missing = append(missing, fmt.Errorf(
+				"the router at %s has not reached this host at %s yet; if that lasts, open TCP port %s for the routers",
 				routers[i], own, portOf(own)))
 		default:
 			missing = append(missing, fmt.Errorf("TCP port %s is blocked from the router at %s to this host (%s): "+

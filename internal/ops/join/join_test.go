@@ -1,0 +1,299 @@
+package join_test
+
+import (
+	"errors"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/ops/bootstrap"
+	"github.com/firebreak-dev/firebreak/internal/ops/join"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
+)
+
+func TestAllRolesJoinOneHostAndLeaveAgain(t *testing.T) {
+	newFleet(t)
+	h := newHost(t, "h2")
+	region := newToken(t, "--region", "iad", "--uses", "1")
+	busy, err := net.Listen("tcp", h.ip+":7401")
+	must(t, err)
+	_, err = join.Join(h.enter(), h.config(region))
+	wantError(t, err, "another program", "TCP port 7401")
+	busy.Close()
+	for _, made := range []token.Token{region, newToken(t, "--role", "global"), newToken(t, "--role", "router"), newToken(t, "--role", "edge")} {
+		if r := h.join(made); !r.Changed || len(r.Warnings) > 0 {
+			t.Errorf("%+v", r)
+		}
+	}
+
+	before := h.state()
+	operator(t, "token", "revoke", region.Secret.ID())
+	h.join(region)
+	if all, err := join.JoinAll(h.enter(), h.config(token.Token{})); len(all) != 4 || err != nil {
+		t.Errorf("without a token: %+v, %v", all, err)
+	}
+	other := region
+	other.Region = "ams"
+	_, err = join.Join(h.enter(), h.config(other))
+	wantError(t, err, "for region ams", "firebreak leave --role region")
+	operator(t, "machine", "publish", "m1", "--app", "web", "--address", "192.0.2.1", "--port", "80", "--socket", h.path("region.sock"))
+	_, err = h.leave(join.LeaveConfig{})
+	wantError(t, err, "1 machines", "--allow-shrink")
+	if diff := cmp.Diff(before, h.state()); diff != "" {
+		t.Fatalf("repeated and refused commands have changed the host:\n%s", diff)
+	}
+
+	left, err := h.leave(join.LeaveConfig{AllowShrink: true})
+	if err != nil || len(left) != 4 || left[1].Machines != 1 {
+		t.Fatalf("%+v, %v", left, err)
+	}
+	for name := range h.state() {
+		if !strings.HasSuffix(name, ".lock") {
+			t.Errorf("%s is left", name)
+		}
+	}
+	patiently.Until(t, "the fleet misses nobody", func() error {
+		if r := exectest.Run(t, command("status")); r.Code != 0 || strings.Contains(r.Out, "h2") {
+			return errors.New(r.String())
+		}
+		return nil
+	})
+	if r := h.join(newToken(t, "--region", "iad")); len(r.Warnings) > 0 { // its name is free, and it is not draining
+		t.Errorf("a later join: %+v", r)
+	}
+}
+
+func TestLeaveFinishesAfterAFailure(t *testing.T) {
+	first, h := newFleet(t), newHost(t, "h2")
+	_, err := first.leave(join.LeaveConfig{})
+	wantError(t, err, "is the last", "--force")
+	h.join(newToken(t, "--region", "iad"))
+	first.systemctl("stop", config.RoleGlobal)
+	_, err = h.leave(join.LeaveConfig{})
+	wantError(t, err, "no global node answers", "--force")
+	first.systemctl("start", config.RoleGlobal)
+	first.join(token.Token{Role: config.RoleGlobal})
+
+	blocker := h.path("tls/region.joining.key") // a directory with a file cannot be removed
+	must(t, os.MkdirAll(blocker+"/x", 0o700))
+	_, err = h.leave(join.LeaveConfig{})
+	wantError(t, err, "run this command again")
+	must(t, os.RemoveAll(blocker))
+	if left, err := h.leave(join.LeaveConfig{}); err != nil || len(left) != 1 || len(left[0].Warnings) > 0 {
+		t.Errorf("%+v, %v", left, err)
+	}
+	if left, err := h.leave(join.LeaveConfig{}); err != nil || len(left) != 0 {
+		t.Errorf("once more: %+v, %v", left, err)
+	}
+}
+
+func TestRevokedOrExpiredHostJoinsAgainAndKeepsFileAndData(t *testing.T) {
+	first, h := newFleet(t), newHost(t, "h2")
+	made := newToken(t, "--region", "iad", "--uses", "5")
+	h.join(made)
+	operator(t, "machine", "publish", "m1", "--app", "web", "--address", "192.0.2.1", "--port", "80", "--socket", h.path("region.sock"))
+	file := h.read("region.toml")
+	operator(t, "revoke", "iad/h2")
+	_, err := join.Join(h.enter(), h.config(token.Token{Role: config.RoleRegion}))
+	wantError(t, err, "a token is needed")
+	if !h.join(made).Changed {
+		t.Error("the revoked host has no new certificate")
+	}
+
+	h.systemctl("stop", config.RoleRegion)
+	expire(t, first, h.layout.Files(config.RoleRegion))
+	first.systemctl("stop", config.RoleRouter)
+	if r := h.join(made); !r.Changed || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "no router") {
+		t.Errorf("with an expired certificate, and the router down: %+v", r)
+	}
+	if h.read("region.toml") != file || !strings.Contains(operator(t, "machine", "list", "--socket", h.path("region.sock")), "m1") {
+		t.Error("the file has changed, or the machine is lost")
+	}
+}
+
+// expire replaces a certificate by one that has expired.
+func expire(t *testing.T, first *testHost, files identity.Files) {
+	then := time.Now().Add(-2 * time.Minute)
+	source, err := identity.Load(files)
+	must(t, err)
+	issuer, err := first.authority().NewIssuer(then)
+	must(t, err)
+	key, err := identity.NewKey()
+	must(t, err)
+	public, err := identity.ParsePublicKey(key.Public)
+	must(t, err)
+	chain, err := issuer.Issue(identity.Order{ID: source.ID(), Host: source.Holder().Host, Key: public, TTL: time.Minute}, then)
+	must(t, err)
+	must(t, files.Switch(key, chain))
+}
+
+func (h *testHost) authority() *identity.Authority {
+	a, err := identity.LoadAuthority(h.layout.AuthorityDir())
+	must(h.t, err)
+	return a
+}
+
+// byHand replaces the issued certificate of the host's region node by a gateway's from the authority,
+// and makes its file look hand-made.
+func (h *testHost) byHand(first *testHost) identity.Files {
+	h.systemctl("stop", config.RoleRegion)
+	must(h.t, member.Remove(h.layout.Files(config.RoleRegion)))
+	a := first.authority()
+	cert, key, err := a.Issue(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: h.name}, []string{h.ip}, time.Hour)
+	must(h.t, err)
+	files, err := a.Install(h.path("tls"), "own", cert, key)
+	must(h.t, err)
+	h.edit("region.toml", "# Written", "# Mine", "region.pem", "own.pem", "region.key", "own.key", "region-ca.pem", "ca.pem", "gateway = true", "")
+	h.systemctl("start", config.RoleRegion)
+	return files
+}
+
+func TestHandMadeNodeKeepsItsFileAndRoleOrGetsItsCertificateBack(t *testing.T) {
+	first, h := newFleet(t), newHost(t, "h2")
+	made := newToken(t, "--region", "iad", "--uses", "9")
+	h.join(made)
+	operator(t, "revoke", "iad/h2") // frees the name
+	files := h.byHand(first)
+	before := h.state()
+	_, err := h.leave(join.LeaveConfig{})
+	wantError(t, err, "firebreak leave iad/h2")
+
+	wrong := made
+	wrong.Secret = token.NewSecret()
+	_, err = join.Join(h.enter(), h.config(wrong))
+	wantError(t, err, "does not know this token")
+	after := h.state()
+	delete(after, "tls/own.joining.host.key")
+	if diff := cmp.Diff(before, after); diff != "" {
+		t.Fatalf("a refused join has changed the host:\n%s", diff)
+	}
+
+	first.systemctl("stop", config.RoleRegion)
+	wantError(t, h.joinUntil(made, "no peer answers"), "UDP port 7400", "has its old certificate again")
+	if h.read("tls/own.pem") != before["tls/own.pem"] || !h.layout.Runs(h.enter(), config.RoleRegion, mustLoad(h)) {
+		t.Fatal("after a failed join, the node does not run with its old certificate")
+	}
+	first.systemctl("start", config.RoleRegion)
+
+	h.join(made)
+	source, err := identity.Load(files)
+	must(t, err)
+	if !member.HasJoined(source) || source.ID().Role != identity.Gateway {
+		t.Errorf("its certificate is of %+v", source.Holder())
+	}
+	if h.read("region.toml") != before["region.toml"] || h.read("tls/own.before-join.key") != before["tls/own.key"] {
+		t.Error("the file has changed, or the old key is not kept")
+	}
+}
+
+func mustLoad(h *testHost) config.File {
+	f, err := h.layout.Load(config.RoleRegion)
+	must(h.t, err)
+	return f
+}
+
+func TestNewHostMeetsARegionOfHandMadeNodes(t *testing.T) {
+	first, h := newFleet(t), newHost(t, "h2")
+	operator(t, "revoke", "iad/h1", "--force")
+	first.byHand(first)
+	patiently.Until(t, "the region is back", func() error {
+		if r := exectest.Run(t, command("status")); r.Code != 0 {
+			return errors.New(r.String())
+		}
+		return nil
+	})
+	h.join(newToken(t, "--region", "iad"))
+	if seeds := mustLoad(h).(*config.Region).Gossip.Seeds; !cmp.Equal(seeds, []string{first.ip + ":7400"}) {
+		t.Errorf("seeds: %v", seeds)
+	}
+}
+
+// A port is blocked by moving its listener elsewhere, and holding it with a socket that never answers.
+func TestBlockedPortsAreNamed(t *testing.T) {
+	first, h := newFleet(t), newHost(t, "h2")
+	made := newToken(t, "--region", "iad")
+	h.join(made)
+	move := func(h *testHost, from, to string) {
+		h.systemctl("stop", config.RoleRegion)
+		h.edit("region.toml", `listen = "`+h.ip+from, `listen = "`+h.ip+to)
+	}
+	move(h, ":7401", ":7411")
+	hole, err := net.Listen("tcp", h.ip+":7401")
+	must(t, err)
+	first.systemctl("stop", config.RoleRouter) // it forgets that it has reached the node
+	first.systemctl("start", config.RoleRouter)
+	first.join(token.Token{Role: config.RoleRouter})
+	blocked := "TCP port 7401 is blocked from the router at " + first.ip + ":7601"
+	wantError(t, h.joinUntil(made, blocked), blocked)
+	hole.Close()
+
+	move(h, ":7411", ":7401")
+	move(h, ":7400", ":7410")
+	move(first, ":7400", ":7410")
+	first.systemctl("start", config.RoleRegion)
+	blocked = "UDP port 7400 is blocked between this host"
+	wantError(t, h.joinUntil(made, blocked), blocked, first.ip+":7400")
+}
+
+func TestContainerRestartsWithoutTokenOrGlobalNodeAtANewAddress(t *testing.T) {
+	first, h := newFleet(t), newHost(t, "h2")
+	text := newToken(t, "--region", "iad").Text()
+	logs := func(what string, times int) {
+		patiently.Until(t, what, func() error {
+			if strings.Count(h.read("region.log"), what) < times {
+				return errors.New(h.read("region.log"))
+			}
+			return nil
+		})
+	}
+	p := h.run(text, "--address", h.ip)
+	logs("joined and ready", 1)
+	if r := exectest.Run(t, command("run", "--join", "--name", text, "--dir", h.layout.Config)); r.Code != 2 || strings.Contains(r.Err, text[:20]) {
+		t.Errorf("a token as the name: %v", r)
+	}
+	must(t, p.Signal(syscall.SIGTERM))
+	p.Wait(time.Minute)
+
+	first.systemctl("stop", config.RoleGlobal)
+	moved := loopback.Host()
+	h.run("--address", moved)
+	logs("joined and ready", 2)
+	if got := member.AddressesOf(mustLoad(h)).GetGossip(); got != moved+":7400" {
+		t.Errorf("its address is %s", got)
+	}
+	if strings.Contains(h.read("region.log")+h.read("region.toml"), text[:20]) {
+		t.Error("the token is in the log or in the file")
+	}
+}
+
+func TestFleetOutlivesAllItsGlobalNodes(t *testing.T) {
+	first, next := newFleet(t), newHost(t, "g2")
+	generation := mustLoad(first).(*config.Region).Generation
+	first.systemctl("stop", config.RoleGlobal)
+	_, err := next.init(bootstrap.Config{})
+	wantError(t, err, "another authority")
+	_, err = next.init(bootstrap.Config{Authority: first.layout.AuthorityDir()})
+	must(t, err)
+	first.join(newToken(t, "--role", "router"))
+	// A token for a region that is not listed yet would add it in a new generation.
+	first.systemctl("stop", config.RoleRegion)
+	first.edit("region.toml", first.ip+":7501", next.ip+":7501")
+	first.systemctl("start", config.RoleRegion)
+	patiently.Until(t, "the new global node lists the region", func() error {
+		if out := operator(t, "region", "list", "--node", next.ip+":7501"); !strings.Contains(out, generation) {
+			return errors.New(out)
+		}
+		return nil
+	})
+	newHost(t, "h3").join(newToken(t, "--region", "iad"))
+}
