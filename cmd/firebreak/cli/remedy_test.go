@@ -73,7 +73,7 @@ func TestEveryPrintedCommandFindsWhomToAsk(t *testing.T) {
 		}
 	}
 	is := map[string]string{ // values for placeholders, by argument or flag
-		"REGION": "ams", "ID": "m1", "APP": "web", "WORKER": "nobody", "REGION/WORKER": "ams/nobody", "HASH": strings.Repeat("ab", 16), "DIR": "schema", "SQL": "SELECT 1",
+		"REGION": "ams", "NAME": "nobody", "APP": "web", "WORKER": "nobody", "REGION/WORKER": "ams/nobody", "HASH": strings.Repeat("ab", 16), "DIR": "schema", "SQL": "SELECT 1",
 		"--join": s.workers["ams"].grpc, "--socket": s.workers["iad"].socket, "--router": s.flags[1],
 		"--file": "machines", "--generation": "1-0000000000000007", "--from": "copies", "--of": "ams-1", "--at": "2026-01-02T03:04:05Z",
 		"--app": "web", "--above": "1", "--to": "ams/ams-1", "--region": "iad", "--regions": "iad,ams", "--soak": "1s", "--undo": "1-0000000000000007",
@@ -84,7 +84,15 @@ func TestEveryPrintedCommandFindsWhomToAsk(t *testing.T) {
 		if strings.HasPrefix(l.text, "region ") {
 			is["--node"] = s.global
 		}
+		is["ID"] = "m1"
+		if strings.HasPrefix(l.text, "token ") {
+			is["ID"] = "0123456789ab"
+		}
 		args := l.filled(is)
+		// The guide "Replace the authority" runs the first. The second only names the command.
+		if strings.HasPrefix(l.text, "authority ") || slices.Equal(args, []string{"token", "create"}) {
+			continue
+		}
 		if args == nil || ran[strings.Join(args, " ")] {
 			continue
 		}
