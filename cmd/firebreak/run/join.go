@@ -7,12 +7,15 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/ops/join"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -56,39 +59,81 @@ func (j *joinFlags) checkArgs(c *cobra.Command, args []string) error {
 	return cobra.NoArgs(c, args)
 }
 
-// enroll gives the process its files, and returns how it joined. role may be empty.
-func (j *joinFlags) enroll(c *cobra.Command, args []string, role config.Role, log *slog.Logger) (cfg join.Config, err error) {
+// joined describes a process that runs with --join.
+type joined struct {
+	join.Config
+	pending bool // it needs a new certificate, and no global node has answered yet
+}
+
+// enroll gives the process its files. role may be empty.
+func (j *joinFlags) enroll(c *cobra.Command, args []string, role config.Role, log *slog.Logger) (cfg joined, err error) {
 	for i, arg := range os.Args { // the admin port shows them
 		os.Args[i] = token.Hide(arg)
 	}
 	if j.token != "" && j.token != fromVariable {
 		args = append([]string{j.token}, args...)
 	}
-	cfg = join.Config{Name: j.Name, Address: j.Address, Locality: j.Locality}
+	cfg.Config = join.Config{Name: j.Name, Address: j.Address, Locality: j.Locality}
 	cfg.Note = func(text string) { log.Info("joining", "step", text) }
 	if cfg.Layout, err = host.Open(cmp.Or(j.Dir, host.StateDir)); err != nil {
 		return cfg, err
 	}
 	var unread error
 	cfg.Token, unread = join.TokenSource{Args: args, File: j.file, Variable: os.Getenv(cmdflag.TokenVariable), In: c.InOrStdin()}.Read()
-	if cfg.Token.Role, err = chooseRole(cfg, role, unread); err != nil {
+	if cfg.Token.Role, err = chooseRole(cfg.Config, role, unread); err != nil {
 		return cfg, err
 	}
 	if unread != nil {
 		log.Warn("the token is not used", "err", unread)
 	}
-	ctx := c.Context()
-	if f, _ := cfg.Layout.Load(cfg.Token.Role); f != nil { // Enroll reports an invalid file
+	err = cfg.enroll(c.Context(), log)
+	return cfg, err
+}
+
+// enroll waits for a global node only briefly if the process can start without: one whose certificate
+// has expired still serves its own host.
+func (j *joined) enroll(ctx context.Context, log *slog.Logger) error {
+	canStart := false
+	if f, _ := j.Layout.Load(j.Token.Role); f != nil { // Enroll reports an invalid file
+		_, err := identity.Load(f.Shared().TLS.Files())
+		canStart = err == nil
+	}
+	if canStart {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, rejoinWithin)
 		defer cancel()
 	}
-	e, err := join.Enroll(ctx, cfg)
-	if err != nil && e.File != nil {
-		log.Error("not joined again: the process starts with the certificate that it has", "err", err)
-		return cfg, nil
+	e, err := join.Enroll(ctx, j.Config)
+	if err == nil || !canStart || e.File == nil {
+		return err
 	}
-	return cfg, err
+	j.pending = exit.Code(err) == exit.Unanswered
+	log.Error("not joined again: the process starts with the certificate that it has", "err", err)
+	return nil
+}
+
+// run runs the role once. again reports whether it must start again: after a reseed, because a
+// container may have no supervisor, or because it has joined again meanwhile.
+func (j *joined) run(ctx context.Context, f config.File, o options) (again bool, _ error) {
+	running, stop := context.WithCancel(ctx)
+	var rejoin sync.WaitGroup
+	if j.pending {
+		rejoin.Go(func() {
+			if backoff.Wait(running, rejoinWithin) != nil { // until the role has its ports
+				return
+			}
+			if _, err := join.Enroll(running, j.Config); err == nil {
+				j.pending = false
+				stop()
+			} else if running.Err() == nil {
+				j.Note(err.Error())
+			}
+		})
+	}
+	err := run(running, f, o)
+	stop()
+	rejoin.Wait()
+	return ctx.Err() == nil && (err == nil || exit.Code(err) == exit.Restart), err
 }
 
 // chooseRole returns the role of the token, or without one the role that has joined before.

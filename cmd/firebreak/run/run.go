@@ -26,7 +26,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/mount"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
-	"github.com/firebreak-dev/firebreak/internal/ops/join"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/region"
@@ -110,15 +109,17 @@ the program crashed, 1 anything else.`,
 	return c
 }
 
-// loadAndRun runs the role of the configuration file. With --join it starts again after a reseed,
-// because a container may have no supervisor.
+// loadAndRun runs the role of the configuration file.
 func loadAndRun(ctx context.Context, o options) error {
 	for {
 		f, err := o.reload()
 		if err != nil {
 			return exit.With(exit.Config, fmt.Errorf("configuration:\n%w", err))
 		}
-		if err := run(ctx, f, o); o.joined == nil || exit.Code(err) != exit.Restart {
+		if o.joined == nil {
+			return run(ctx, f, o)
+		}
+		if again, err := o.joined.run(ctx, f, o); !again {
 			return err
 		}
 	}
@@ -167,7 +168,7 @@ type options struct {
 	links   int    // see linksFlag
 	bug     string // see bugFlag
 	reload  func() (config.File, error)
-	joined  *join.Config // nil without --join
+	joined  *joined // nil without --join
 }
 
 // run runs the role of f until ctx ends.
@@ -211,7 +212,7 @@ func run(ctx context.Context, f config.File, o options) error {
 	if o.joined != nil {
 		var checks sync.WaitGroup
 		checking, cancel := context.WithCancel(ctx)
-		checks.Go(func() { logChecks(checking, *o.joined, f, s.log) })
+		checks.Go(func() { logChecks(checking, o.joined.Config, f, s.log) })
 		defer checks.Wait()
 		defer cancel()
 	}

@@ -2,7 +2,6 @@ package host
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -59,8 +58,8 @@ func (a Address) loopback() string {
 }
 
 // FindAddress returns the given address, or else this host's end of the route to the first of the
-// global nodes that has one. Without global nodes it takes the default route. It sends no packet,
-// except to resolve a name.
+// global nodes that has one. Failing that, it takes the default route, or its only address. It
+// sends no packet, except to resolve a name.
 func (l Layout) FindAddress(ctx context.Context, given string, globals []string) (Address, error) {
 	a := Address{Host: strings.Trim(given, "[]"), Detected: given == ""}
 	if a.Detected {
@@ -116,38 +115,29 @@ func ownIPs() (out []netip.Addr) {
 var anywhere = []string{"203.0.113.254:9", "[2001:db8:ffff::1]:9"}
 
 func detect(ctx context.Context, globals []string) (netip.Addr, error) {
-	if len(globals) > 0 {
-		ip, err := sourceFor(ctx, globals)
-		if err != nil {
-			return ip, fmt.Errorf("no route leads to a global node: check this host's network\n%w", err)
-		}
-		return ip, nil
-	}
-	if ip, err := sourceFor(ctx, anywhere); err == nil {
+	if ip, ok := sourceFor(ctx, slices.Concat(globals, anywhere)); ok {
 		return ip, nil
 	}
 	own := ownIPs()
 	if len(own) != 1 {
-		return netip.Addr{}, fmt.Errorf("this host has no default route, and %d addresses: choose one with --address", len(own))
+		return netip.Addr{}, fmt.Errorf("this host has %d addresses, and no route shows which to use: give --address", len(own))
 	}
 	return own[0], nil
 }
 
-// sourceFor asks the kernel for a route: connecting a UDP socket sends nothing.
-func sourceFor(ctx context.Context, targets []string) (netip.Addr, error) {
-	var errs []error
+// sourceFor returns this host's end of the route to the first target that has one. Connecting a UDP
+// socket sends nothing.
+func sourceFor(ctx context.Context, targets []string) (netip.Addr, bool) {
 	for _, target := range targets {
 		conn, err := (&net.Dialer{}).DialContext(ctx, "udp", target)
 		if err != nil {
-			errs = append(errs, err)
 			continue
 		}
 		ip := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
 		conn.Close()
 		if !ip.IsLinkLocalUnicast() {
-			return ip, nil
+			return ip, true
 		}
-		errs = append(errs, fmt.Errorf("%s is reached from the link-local address %s: give --address", target, ip))
 	}
-	return netip.Addr{}, errors.Join(errs...)
+	return netip.Addr{}, false
 }

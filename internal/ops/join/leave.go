@@ -57,7 +57,9 @@ func Leave(ctx context.Context, cfg LeaveConfig) ([]Left, error) {
 	if len(cfg.Layout.Roles()) == 0 {
 		return done, nil
 	}
-	unlock, err := cfg.Layout.Lock(ctx)
+	locking, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	unlock, err := cfg.Layout.Lock(locking)
 	if err != nil {
 		return done, err
 	}
