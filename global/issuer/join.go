@@ -23,7 +23,19 @@ const (
 	maxLive        = 10_000 // members of one region, or of one other role
 )
 
-const newToken = "make another with 'firebreak token create'"
+// tokenCommand returns the command that makes a token for a role or a region.
+func tokenCommand(role, region string, more ...string) string {
+	where := []string{"--role", role}
+	if region != "" {
+		where = []string{"--region", region}
+	}
+	return fleet.Command(slices.Concat([]string{"token", "create"}, where, more)...)
+}
+
+// another returns the remedy for a token that admits no host any more.
+func another(t *issuerv1.Token) string {
+	return "make another with: " + tokenCommand(t.GetRole(), t.GetRegion())
+}
 
 func refuse(why issuerv1.Refusal, format string, args ...any) *issuerv1.JoinResponse {
 	return &issuerv1.JoinResponse{Refusal: why, Reason: strings.ToValidUTF8(fmt.Sprintf(format, args...), "?")}
@@ -49,7 +61,7 @@ func (s *Issuer) Join(ctx context.Context, in *issuerv1.JoinRequest) *issuerv1.J
 		hash = token.Secret(in.GetSecret()).Hash()
 	}
 	if s.registry.token(hash) == nil {
-		return refuse(issuerv1.Refusal_REFUSAL_UNKNOWN_TOKEN, "it does not know this token: %s", newToken)
+		return refuse(issuerv1.Refusal_REFUSAL_UNKNOWN_TOKEN, "it does not know this token: make another with 'firebreak token create'")
 	}
 	release, err := s.takeTurn(ctx)
 	if err != nil {
@@ -89,7 +101,7 @@ func (s *Issuer) admit(ctx context.Context, t *issuerv1.Token, in *issuerv1.Join
 	if id.Region != "" {
 		generation, gateways, ok := s.cfg.Directory.Region(id.Region)
 		if !ok {
-			return refuse(issuerv1.Refusal_REFUSAL_INVALID, "region %s was removed: to add it again, %s", id.Region, newToken)
+			return refuse(issuerv1.Refusal_REFUSAL_INVALID, "region %s was removed: to add it again, %s", id.Region, another(t))
 		}
 		response.Generation = generation.String()
 		response.Gateway = slices.Contains(gateways, id.Name) || max(len(others), len(gateways)) < gatewaysWanted
@@ -106,12 +118,12 @@ func (s *Issuer) admit(ctx context.Context, t *issuerv1.Token, in *issuerv1.Join
 func (s *Issuer) checkToken(t *issuerv1.Token, m member) *issuerv1.JoinResponse {
 	switch state := stateOf(t, s.cfg.Now()); {
 	case state == stateRevoked:
-		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_REVOKED, "the token was revoked: %s", newToken)
+		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_REVOKED, "the token was revoked: %s", another(t))
 	case state == stateExpired:
 		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED, "the token expired at %s: %s",
-			time.UnixMilli(t.GetExpiresUnixMs()).UTC().Format(time.RFC3339), newToken)
+			time.UnixMilli(t.GetExpiresUnixMs()).UTC().Format(time.RFC3339), another(t))
 	case state == stateUsed && !s.registry.has(useRow(t.GetId(), m.Holder)):
-		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_USED, "the token is used up (%d of %d uses): %s", t.GetUses(), t.GetMaxUses(), newToken)
+		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_USED, "the token is used up (%d of %d uses): %s", t.GetUses(), t.GetMaxUses(), another(t))
 	case t.GetName() != "" && t.GetName() != m.ID.Name:
 		return refuse(issuerv1.Refusal_REFUSAL_INVALID, "the token is only for the name %s: leave out --name", t.GetName())
 	case m.revocation != nil:
@@ -123,21 +135,17 @@ func (s *Issuer) checkToken(t *issuerv1.Token, m member) *issuerv1.JoinResponse 
 // checkName returns why a member cannot join beside the other live members of its group, or nil.
 func checkName(m member, others []member) *issuerv1.JoinResponse {
 	if i := slices.IndexFunc(others, func(o member) bool { return o.ID == m.ID }); i >= 0 {
-		where := []string{"--role", string(roleOf(m.ID))}
-		if m.ID.Region != "" {
-			where = []string{"--region", m.ID.Region}
-		}
 		holder := "another host"
 		if at := others[i].info.GetAddresses().GetGrpc(); at != "" {
 			holder = "the host at " + at
 		}
 		return refuse(issuerv1.Refusal_REFUSAL_NAME_IN_USE,
 			"%s has the name %s: choose another with --name. If this host replaces that one, join with a token from: %s",
-			holder, m.ID.Name, fleet.Command(slices.Concat([]string{"token", "create"}, where, []string{"--replace", m.ID.Name})...))
+			holder, m.ID.Name, tokenCommand(string(roleOf(m.ID)), m.ID.Region, "--replace", m.ID.Name))
 	}
 	if len(others) >= maxLive {
 		return refuse(issuerv1.Refusal_REFUSAL_INVALID,
-			"this region or role has %d members, which is the limit: take some out with 'firebreak leave'", len(others))
+			"this region or role has %d members, which is the limit: take some out with 'firebreak leave NAME'", len(others))
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ func (s *Issuer) CreateToken(ctx context.Context, in *issuerv1.CreateTokenReques
 	}
 	if active, _ := s.tokens(); len(active) >= maxActiveTokens {
 		return nil, status.Errorf(codes.ResourceExhausted,
-			"%d tokens are active, which is the limit: revoke some with 'firebreak token revoke'", len(active))
+			"%d tokens are active, which is the limit: revoke some with 'firebreak token revoke ID'", len(active))
 	}
 	if t.Region != "" {
 		if err := s.cfg.Directory.AddRegion(ctx, t.Region); err != nil {

@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"crypto/x509"
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -30,9 +31,8 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 	if got := f.ends(0, "token revoke "+first.out, "is revoked"); says(secret)(got) {
 		t.Errorf("token revoke repeats the token: %v", got)
 	}
-	if err := f.enroll(f.newHost("region", "late"), first.out); err == nil || !strings.Contains(err.Error(), "revoked") {
-		t.Errorf("join with a revoked token: %v", err)
-	}
+	late := f.enroll(f.newHost("region", "late"), first.out)
+	f.ends(0, commandAfter(t, fmt.Sprint(late), "revoked: make another with: "), "to region iad")
 	f.ends(0, "token list", "revoked", "1 of 1")
 
 	for _, name := range []string{"w1", "w2", "w3"} {

@@ -93,6 +93,9 @@ func TestEveryPrintedCommandFindsWhomToAsk(t *testing.T) {
 		if strings.HasPrefix(l.text, "authority ") || slices.Equal(args, []string{"token", "create"}) {
 			continue
 		}
+		if len(args) > 0 && args[0] == "leave" && (len(args) == 1 || strings.HasPrefix(args[1], "-")) {
+			continue // without a name, it would take this machine out of its fleet
+		}
 		if args == nil || ran[strings.Join(args, " ")] {
 			continue
 		}

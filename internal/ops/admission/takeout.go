@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -50,17 +51,38 @@ func (l leaver) takeOut(ctx context.Context) (machines uint64, err error) {
 	case identity.Router:
 		role = trouble.RoleRouter
 	}
-	_, err = l.insist(ctx, client.Router, l.routers(), func(ctx context.Context, conn *client.Conn) error {
-		_, err := conn.Router().Forget(ctx, &routerpb.ForgetRequest{Role: role, Name: l.Name})
-		return err
-	})
-	return 0, err
+	return 0, l.forget(ctx, role)
 }
 
-// routers returns the routers other than the subject: those of the client, and then those of the roster.
+// forget tells every router that answers. They also tell each other, but a later sign of life undoes
+// that, and one router may hear of the revocation a moment after another.
+func (l leaver) forget(ctx context.Context, role string) error {
+	routers := l.routers()
+	_, errs := client.All(routers, func(at client.Endpoint) (bool, error) {
+		quiet := l
+		if at != routers[0] {
+			quiet.cfg.Note = func(string, ...any) {}
+		}
+		return quiet.insist(ctx, client.Router, []client.Endpoint{at}, func(ctx context.Context, conn *client.Conn) error {
+			_, err := conn.Router().Forget(ctx, &routerpb.ForgetRequest{Role: role, Name: l.Name})
+			return err
+		})
+	})
+	if slices.Contains(errs, nil) {
+		errs = slices.DeleteFunc(errs, client.NoAnswer)
+	}
+	return errors.Join(errs...)
+}
+
+// routers returns the routers of the client and of the roster, without the subject.
 func (l leaver) routers() []client.Endpoint {
 	named, _ := l.client.Routers() // it has none if it names a node
-	all := append(named, subject{ID: identity.ID{Role: identity.Router}, roster: l.roster}.peers(client.Router)...)
+	all := subject{ID: identity.ID{Role: identity.Router}, roster: l.roster}.peers(client.Router)
+	for _, at := range named {
+		if !slices.ContainsFunc(all, func(e client.Endpoint) bool { return e.Address == at.Address }) {
+			all = append(all, at)
+		}
+	}
 	return slices.DeleteFunc(all, func(e client.Endpoint) bool {
 		return l.Role == identity.Router && (e.Name == l.Name || e.Address == l.process.Address)
 	})
