@@ -41,10 +41,14 @@ func Roster(ctx context.Context, c *client.Client) ([]Entry, error) {
 		return nil, err
 	}
 	var reply *routerpb.FleetResponse
-	if err := c.AskRouter(ctx, askCertificates(&reply)); err != nil {
+	if routerErr := c.AskRouter(ctx, askCertificates(&reply)); routerErr != nil {
 		endpoints, err := c.Processes()
 		if err != nil {
 			return nil, err
+		}
+		if c.HasRouter() && errors.Is(routerErr, errNoFleet) { // such a router may not name them in its status
+			globals, _ := c.Globals(ctx)
+			endpoints = append(endpoints, globals...)
 		}
 		ctx, cancel := context.WithTimeout(ctx, c.Timeout())
 		defer cancel()
