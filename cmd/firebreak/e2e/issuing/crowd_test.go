@@ -1,0 +1,43 @@
+package issuing
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// It uses all processors, so it does not run beside the test whose certificates last a minute.
+func TestFiftyHostsJoinAtOnceWithOneToken(t *testing.T) {
+	f := newFleet(t)
+	f.polite = true
+	token := f.token("--region", "iad", "--uses", "50")
+	var hosts []*process
+	for i := range 50 {
+		hosts = append(hosts, f.join(token, "region", fmt.Sprint("w", i)))
+	}
+	f.logs("joined and ready", hosts...)
+	f.settled(2 + len(hosts))
+
+	gateways := 0
+	for _, p := range hosts {
+		file, err := os.ReadFile(filepath.Join(p.dir, "region.toml"))
+		f.check(err)
+		gateways += strings.Count(string(file), "\ngateway = true")
+	}
+	if gateways != 3 {
+		t.Errorf("%d files make a gateway", gateways)
+	}
+	f.publish(hosts[49], "m-1", "web", "192.0.2.7")
+	f.must("where", "web")
+	if r := f.run("join", token, "--name", "late", "--address", f.global.ip, "--dir", filepath.Join(f.dir, "late")); !strings.Contains(r.Err, "50 of 50") {
+		t.Errorf("the 51st host: %v", r)
+	}
+	secret := strings.Fields(token)[2][:30]
+	for _, p := range append(hosts, f.global) {
+		if log, _ := os.ReadFile(p.Log); strings.Contains(string(log), secret) {
+			t.Errorf("the log of %s has the token", p.name)
+		}
+	}
+}
