@@ -1,0 +1,53 @@
+package join_test
+
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+)
+
+func TestContainerOutlivesAReseedAndRestartsAloneAtANewAddress(t *testing.T) {
+	first, h := newFleet(t), newHost(t, "h2")
+	text := newToken(t, "--region", "ams").Text()
+	logs := func(what string, times int) {
+		patiently.Until(t, what, func() error {
+			if strings.Count(h.read("region.log"), what) < times {
+				return errors.New(h.read("region.log"))
+			}
+			return nil
+		})
+	}
+	p := h.run(text, "--address", h.ip)
+	logs("joined and ready", 1)
+	reseed := []string{"region", "reseed", "ams", "--from", h.path("checkpoints"), "--of", "h2"}
+	var plan struct{ Generation string }
+	patiently.Until(t, "there is a checkpoint", func() error {
+		return json.Unmarshal([]byte(exectest.Run(t, command(append(reseed, "--json")...)).Out), &plan)
+	})
+	operator(t, append(reseed, "--generation", plan.Generation)...)
+	logs("msg=started", 2) // it has started again by itself
+	if r := exectest.Run(t, command("run", "--join", "--name", text, "--dir", h.layout.Config)); r.Code != 2 || strings.Contains(r.Err, text[:20]) {
+		t.Errorf("a token as the name: %v", r)
+	}
+	must(t, p.Signal(syscall.SIGTERM))
+	p.Wait(time.Minute)
+
+	first.systemctl("stop", config.RoleGlobal)
+	moved := loopback.Host()
+	h.run("--address", moved)
+	logs("msg=started", 3)
+	if got := member.AddressesOf(mustLoad(h)).GetGossip(); got != moved+":7400" {
+		t.Errorf("its address is %s", got)
+	}
+	if strings.Contains(h.read("region.log")+h.read("region.toml"), text[:20]) {
+		t.Error("the token is in the log or in the file")
+	}
+}

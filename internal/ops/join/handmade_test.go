@@ -1,0 +1,91 @@
+package join_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/ops/join"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
+)
+
+// byHand replaces the issued certificate of the host's region node by a gateway's from the authority,
+// and makes its file look hand-made.
+func (h *testHost) byHand(first *testHost) identity.Files {
+	h.systemctl("stop", config.RoleRegion)
+	must(h.t, member.Remove(h.layout.Files(config.RoleRegion)))
+	a := first.authority()
+	cert, key, err := a.Issue(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: h.name}, []string{h.ip}, time.Hour)
+	must(h.t, err)
+	files, err := a.Install(h.path("tls"), "own", cert, key)
+	must(h.t, err)
+	h.edit("region.toml", "# Written", "# Mine", "region.pem", "own.pem", "region.key", "own.key", "region-ca.pem", "ca.pem", "gateway = true", "")
+	h.systemctl("start", config.RoleRegion)
+	return files
+}
+
+func TestHandMadeNodeKeepsItsFileAndRoleOrGetsItsCertificateBack(t *testing.T) {
+	first, h := newFleet(t), newHost(t, "h2")
+	made := newToken(t, "--region", "iad", "--uses", "9")
+	h.join(made)
+	operator(t, "revoke", "iad/h2") // frees the name
+	files := h.byHand(first)
+	before := h.state()
+	_, err := h.leave(join.LeaveConfig{})
+	wantError(t, err, "firebreak leave iad/h2")
+
+	wrong := made
+	wrong.Secret = token.NewSecret()
+	_, err = join.Join(h.enter(), h.config(wrong))
+	wantError(t, err, "does not know this token")
+	after := h.state()
+	delete(after, "tls/own.joining.host.key")
+	if diff := cmp.Diff(before, after); diff != "" {
+		t.Fatalf("a refused join has changed the host:\n%s", diff)
+	}
+
+	first.systemctl("stop", config.RoleRegion)
+	wantError(t, h.joinUntil(made, "no peer answers"), "UDP port 7400", "has its old certificate again")
+	if h.read("tls/own.pem") != before["tls/own.pem"] || !h.layout.Runs(h.enter(), config.RoleRegion, mustLoad(h)) {
+		t.Fatal("after a failed join, the node does not run with its old certificate")
+	}
+	first.systemctl("start", config.RoleRegion)
+
+	h.join(made)
+	source, err := identity.Load(files)
+	must(t, err)
+	if !member.HasJoined(source) || source.ID().Role != identity.Gateway {
+		t.Errorf("its certificate is of %+v", source.Holder())
+	}
+	if h.read("region.toml") != before["region.toml"] || h.read("tls/own.before-join.key") != before["tls/own.key"] {
+		t.Error("the file has changed, or the old key is not kept")
+	}
+}
+
+func mustLoad(h *testHost) config.File {
+	f, err := h.layout.Load(config.RoleRegion)
+	must(h.t, err)
+	return f
+}
+
+func TestNewHostMeetsARegionOfHandMadeNodes(t *testing.T) {
+	first, h := newFleet(t), newHost(t, "h2")
+	operator(t, "revoke", "iad/h1", "--force")
+	first.byHand(first)
+	patiently.Until(t, "the region is back", func() error {
+		if r := exectest.Run(t, command("status")); r.Code != 0 {
+			return errors.New(r.String())
+		}
+		return nil
+	})
+	h.join(newToken(t, "--region", "iad"))
+	if seeds := mustLoad(h).(*config.Region).Gossip.Seeds; !cmp.Equal(seeds, []string{first.ip + ":7400"}) {
+		t.Errorf("seeds: %v", seeds)
+	}
+}
