@@ -85,7 +85,7 @@ var byHandPages = []page{{
 const previous = "/run/guide/previous/firebreak"
 
 func TestGuidesForRealHostsWorkAsPasted(t *testing.T) {
-	onHosts(t, "global-1", tokenPages, "\nhello from m-1\n", 
+	onHosts(t, "global-1", tokenPages, "\nhello from m-1\n",
 		"; 12 processes that have joined refuse it", "\nexit code 6\n", "\nno request failed\n")
 }
 
