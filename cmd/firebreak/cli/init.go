@@ -70,7 +70,8 @@ func printInit(p *printer, r bootstrap.Result) error {
 	}
 	if r.AuthorityKey != "" {
 		fmt.Fprintf(p.out, "Move the authority's key to a safe place off this host: %s\n"+
-			"The fleet runs without it. You need it for a new operator, and if all global hosts are lost.\n", r.AuthorityKey)
+			"The fleet runs without it. You need it for a new operator, and if all global hosts are lost.\n",
+			r.AuthorityKey)
 	}
 	region := "REGION"
 	for _, role := range r.Roles {

@@ -44,14 +44,17 @@ Exit code 1: it has machines, or --force is needed. 3: NAME is unknown.`,
 			case len(args) == 0:
 				return leaveThisHost(c, e, role, dir, cfg)
 			case role != "" || dir != "":
-				return exit.With(exit.Usage, errors.New("--role and --dir are for this host: leave out NAME, or the flag"))
+				return exit.With(exit.Usage,
+					errors.New("--role and --dir are for this host: leave out NAME, or the flag"))
 			}
 			return leaveByName(c.Context(), e, args[0], cfg)
 		},
 	}, aRouter|aNode)
 	f := c.Flags()
-	f.BoolVar(&cfg.Force, "force", false, "also take out the last gateway of a region, the last router or the last global node")
-	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false, "take the worker out even if it has machines; they get no traffic any more")
+	f.BoolVar(&cfg.Force, "force", false,
+		"also take out the last gateway of a region, the last router or the last global node")
+	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false,
+		"take the worker out even if it has machines; they get no traffic any more")
 	cmdflag.Positive(f, &cfg.Wait, "wait", 0, "drain the worker, and wait at most this long for its machines to move")
 	cmdflag.OptionalRole(c, &role)
 	f.StringVar(&dir, "dir", "", "without NAME: the directory with which this host has joined")
@@ -84,7 +87,8 @@ type hostLeft struct {
 func leaveThisHost(c *cobra.Command, e *env, role, dir string, flags admission.LeaveConfig) (err error) {
 	for _, flag := range []string{"router", "node", "socket", "cert", "context", "dev"} { // a script has lost its NAME
 		if c.Flags().Changed(flag) {
-			return exit.With(exit.Usage, fmt.Errorf("NAME is missing: without it this host leaves, and --%s has no use", flag))
+			return exit.With(exit.Usage,
+				fmt.Errorf("NAME is missing: without it this host leaves, and --%s has no use", flag))
 		}
 	}
 	cfg := join.LeaveConfig{Force: flags.Force, AllowShrink: flags.AllowShrink, Wait: flags.Wait, Note: e.noteText}
@@ -100,7 +104,8 @@ func leaveThisHost(c *cobra.Command, e *env, role, dir string, flags admission.L
 	if err != nil && len(left) == 0 {
 		return err
 	}
-	return errors.Join(err, e.print(hostLeft{left}, func() error { return printHostLeft(&e.printer, cfg.Layout, left) }))
+	return errors.Join(err,
+		e.print(hostLeft{left}, func() error { return printHostLeft(&e.printer, cfg.Layout, left) }))
 }
 
 func printHostLeft(p *printer, l host.Layout, all []join.Left) error {

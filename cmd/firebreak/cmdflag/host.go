@@ -12,7 +12,8 @@ type Host struct{ Name, Address, Locality, Dir string }
 func (h *Host) Add(c *cobra.Command, dirUsage string) {
 	f := c.Flags()
 	f.StringVar(&h.Name, "name", "", "name of this host in the fleet (default its host name)")
-	f.StringVar(&h.Address, "address", "", "IP address or DNS name at which other hosts reach this one (default by its routes)")
+	f.StringVar(&h.Address, "address", "",
+		"IP address or DNS name at which other hosts reach this one (default by its routes)")
 	f.StringVar(&h.Locality, "locality", "", "label that groups regions for nearness")
 	f.StringVar(&h.Dir, "dir", "", dirUsage)
 }

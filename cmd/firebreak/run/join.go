@@ -24,7 +24,7 @@ import (
 
 const (
 	fromVariable = "$" + cmdflag.TokenVariable // the value of --join if it has none
-	rejoinWithin = 10 * time.Second            // then a process that has joined before starts with the files that it has
+	rejoinWithin = 10 * time.Second            // then a process starts with the certificate that it has
 	checkWithin  = 2 * time.Minute
 )
 
@@ -35,7 +35,8 @@ type joinFlags struct {
 }
 
 func (j *joinFlags) add(c *cobra.Command) {
-	c.Flags().StringVar(&j.token, "join", "", "join a fleet with this token, unless that is done; - reads standard input")
+	c.Flags().StringVar(&j.token, "join", "",
+		"join a fleet with this token, unless that is done; - reads standard input")
 	c.Flags().Lookup("join").NoOptDefVal = fromVariable
 	c.Flags().StringVar(&j.file, "join-file", "", "the same with the token in this file")
 	j.Add(c, "with --join: the directory for all files (default "+host.StateDir+")")
@@ -66,7 +67,9 @@ type joined struct {
 }
 
 // enroll gives the process its files. role may be empty.
-func (j *joinFlags) enroll(c *cobra.Command, args []string, role config.Role, log *slog.Logger) (cfg joined, err error) {
+func (j *joinFlags) enroll(
+	c *cobra.Command, args []string, role config.Role, log *slog.Logger,
+) (cfg joined, err error) {
 	for i, arg := range os.Args { // the admin port shows them
 		os.Args[i] = token.Hide(arg)
 	}
@@ -79,7 +82,9 @@ func (j *joinFlags) enroll(c *cobra.Command, args []string, role config.Role, lo
 		return cfg, err
 	}
 	var unread error
-	cfg.Token, unread = join.TokenSource{Args: args, File: j.file, Variable: os.Getenv(cmdflag.TokenVariable), In: c.InOrStdin()}.Read()
+	cfg.Token, unread = join.TokenSource{
+		Args: args, File: j.file, Variable: os.Getenv(cmdflag.TokenVariable), In: c.InOrStdin(),
+	}.Read()
 	if cfg.Token.Role, err = chooseRole(cfg.Config, role, unread); err != nil {
 		return cfg, err
 	}
@@ -160,7 +165,8 @@ func logChecks(ctx context.Context, cfg join.Config, f config.File, log *slog.Lo
 	limited, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
 	warnings, err := join.Wait(limited, join.WaitConfig{
-		Layout: cfg.Layout, Role: cfg.Token.Role, File: f, Note: func(text string) { log.Warn("not ready yet", "why", text) },
+		Layout: cfg.Layout, Role: cfg.Token.Role, File: f,
+		Note: func(text string) { log.Warn("not ready yet", "why", text) },
 	})
 	if ctx.Err() != nil {
 		return

@@ -78,10 +78,12 @@ func TestInitFinishesWhatIsLeftAndThenChangesNothing(t *testing.T) {
 			must(t, os.RemoveAll(filepath.Join(l.Config, name)))
 		}
 		r, err := bootstrap.Init(t.Context(), cfg)
-		if err != nil || len(r.Roles) != 3 || r.Roles[2].Run != l.RunCommand(config.RoleRegion) || r.AuthorityKey == "" {
+		if err != nil || len(r.Roles) != 3 || r.Roles[2].Run != l.RunCommand(config.RoleRegion) ||
+			r.AuthorityKey == "" {
 			t.Fatalf("without %v: %+v, %v", missing, r, err)
 		}
-		if all, err := client.ReadContexts(); err != nil || all.Current != "acme" || all.Contexts["acme"].Router[0] != cfg.Address+":7601" {
+		if all, err := client.ReadContexts(); err != nil || all.Current != "acme" ||
+			all.Contexts["acme"].Router[0] != cfg.Address+":7601" {
 			t.Fatalf("without %v: %+v, %v", missing, all, err)
 		}
 	}
@@ -121,7 +123,8 @@ func TestWrongFlagsWriteNothing(t *testing.T) {
 		cfg := newConfig(t)
 		change(&cfg)
 		_, err := bootstrap.Init(t.Context(), cfg)
-		if exit.Code(err) != exit.Usage || !strings.Contains(err.Error(), want) || len(files(t, cfg.Layout.Config)) > 0 {
+		if exit.Code(err) != exit.Usage || !strings.Contains(err.Error(), want) ||
+			len(files(t, cfg.Layout.Config)) > 0 {
 			t.Errorf("%s: %v; files %v", want, err, files(t, cfg.Layout.Config))
 		}
 	}

@@ -37,7 +37,8 @@ func (h *first) writeFiles(ctx context.Context) error {
 	if err := h.openOperator(); err != nil {
 		return err
 	}
-	if source, err := identity.Load(f.Shared().TLS.Files()); text != nil || err != nil || time.Now().After(source.NotAfter()) {
+	source, err := identity.Load(f.Shared().TLS.Files())
+	if text != nil || err != nil || time.Now().After(source.NotAfter()) {
 		if err := h.certifyGlobal(f); err != nil {
 			return err
 		}
@@ -67,10 +68,12 @@ func (h *first) globalFile(ctx context.Context) (f config.File, text []byte, err
 	}
 	c := f.Shared()
 	for _, v := range [][3]string{
-		{"fleet", h.Fleet, c.Fleet}, {"name", h.Name, c.Node}, {"address", h.Address, host.Advertised(f)}, {"locality", h.Locality, c.Locality},
+		{"fleet", h.Fleet, c.Fleet}, {"name", h.Name, c.Node}, {"address", h.Address, host.Advertised(f)},
+		{"locality", h.Locality, c.Locality},
 	} {
 		if v[1] != "" && v[1] != v[2] {
-			return nil, nil, usage("--%s is %s, and %s says %q: repeat init with that value, or change the file", v[0], v[1], path, v[2])
+			return nil, nil, usage("--%s is %s, and %s says %q: repeat init with that value, or change the file",
+				v[0], v[1], path, v[2])
 		}
 	}
 	return f, nil, nil

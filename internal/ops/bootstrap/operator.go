@@ -37,7 +37,8 @@ const (
 func (h *first) operatorFiles() identity.Files {
 	dir := h.Layout.OperatorDir()
 	return identity.Files{
-		Cert: filepath.Join(dir, "operator.pem"), Key: filepath.Join(dir, "operator.key"), CA: filepath.Join(dir, identity.AuthorityCert),
+		Cert: filepath.Join(dir, "operator.pem"), Key: filepath.Join(dir, "operator.key"),
+		CA: filepath.Join(dir, identity.AuthorityCert),
 	}
 }
 
@@ -53,7 +54,8 @@ func (h *first) openOperator() error {
 	}
 	name := "admin-" + h.global.File.Shared().Node
 	name = strings.TrimRight(name[:min(len(name), fleet.MaxNodeName)], "-")
-	cert, key, err := h.authority.Issue(identity.ID{Fleet: h.Fleet, Role: identity.Operator, Name: name}, nil, operatorLife)
+	cert, key, err := h.authority.Issue(identity.ID{Fleet: h.Fleet, Role: identity.Operator, Name: name}, nil,
+		operatorLife)
 	if err == nil {
 		err = os.MkdirAll(h.Layout.OperatorDir(), 0o700)
 	}

@@ -77,7 +77,8 @@ func (l Layout) FindAddress(ctx context.Context, given string, globals []string)
 		return a, exit.With(exit.Usage, fmt.Errorf("--address %w", err))
 	}
 	if ip.IsUnspecified() || ip.IsMulticast() || a.Host[0] == '*' {
-		return a, exit.With(exit.Usage, fmt.Errorf("--address %s: nobody can dial it; give one address of this host", a.Host))
+		return a, exit.With(exit.Usage,
+			fmt.Errorf("--address %s: nobody can dial it; give one address of this host", a.Host))
 	}
 	if isLoopback(a.Host) && len(globals) > 0 && !slices.ContainsFunc(globals, isLoopback) {
 		return a, exit.With(exit.Usage, fmt.Errorf(
@@ -120,7 +121,8 @@ func detect(ctx context.Context, globals []string) (netip.Addr, error) {
 	}
 	own := ownIPs()
 	if len(own) != 1 {
-		return netip.Addr{}, fmt.Errorf("this host has %d addresses, and no route shows which to use: give --address", len(own))
+		return netip.Addr{}, fmt.Errorf("this host has %d addresses, and no route shows which to use: give --address",
+			len(own))
 	}
 	return own[0], nil
 }

@@ -13,7 +13,9 @@ import (
 
 // WithChild runs a role as a child process while work runs. program is the path of firebreak. If
 // the child ends first, the context of work ends, and the error has the child's log.
-func (l Layout) WithChild(ctx context.Context, program string, role config.Role, work func(context.Context) error) error {
+func (l Layout) WithChild(
+	ctx context.Context, program string, role config.Role, work func(context.Context) error,
+) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var log bytes.Buffer

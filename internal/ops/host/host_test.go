@@ -69,7 +69,8 @@ func TestAddressMustBeOneThatOthersCanDial(t *testing.T) {
 	l, far, near := open(t), []string{"192.0.2.1:7501"}, []string{"127.0.0.9:7501"}
 	for given, want := range map[string]string{
 		"127.0.0.2": "cannot reach", "localhost": "cannot reach", "::1": "cannot reach",
-		"0.0.0.0": "nobody can dial", "*.example": "nobody can dial", "h1:7401": "without scheme, port", "[]": "want a DNS name",
+		"0.0.0.0": "nobody can dial", "*.example": "nobody can dial", "h1:7401": "without scheme, port",
+		"[]": "want a DNS name",
 	} {
 		_, err := l.FindAddress(t.Context(), given, far)
 		wantError(t, err, want)

@@ -47,7 +47,7 @@ func Open(dir string) (Layout, error) {
 	_, err := os.Stat("/run/systemd/system")
 	if l.Units = err == nil; l.Units && l.Owner == nil {
 		return l, exit.With(exit.Usage, errors.New(
-			"there is no user firebreak, as which the units run: install the package, or work without units with --dir"))
+			"there is no user firebreak, as which the units run: install the package, or use --dir"))
 	}
 	return l, nil
 }
@@ -132,7 +132,8 @@ func (l Layout) CheckWritable(role config.Role, f identity.Files) error {
 		if !filepath.IsAbs(path) || l.Units && dir != tls {
 			return exit.With(exit.Usage, fmt.Errorf(
 				"the process could not renew %s: copy certificate, key and authorities to %s, "+
-					"name them by their whole paths under [tls] in %s, and join again", path, l.tlsDir(), l.ConfigFile(role)))
+					"name them by their whole paths under [tls] in %s, and join again",
+				path, l.tlsDir(), l.ConfigFile(role)))
 		}
 		if !l.Owner.owns(dir) {
 			return exit.With(exit.Usage, fmt.Errorf(

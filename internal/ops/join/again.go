@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -86,7 +85,8 @@ func (cfg Config) readdress(ctx context.Context, f config.File) ([]byte, config.
 	case err != nil || to.Host == old:
 		return nil, f, err
 	case !origin.Drafted:
-		return nil, f, usage("--address is %s, and %s says %s: leave out the flag, or change the file", to.Host, l.ConfigFile(role), old)
+		return nil, f, usage("--address is %s, and %s says %s: leave out the flag, or change the file", to.Host,
+			l.ConfigFile(role), old)
 	}
 	return l.Readdress(role, to)
 }
@@ -110,10 +110,10 @@ func (cfg Config) whyNewCertificate(ctx context.Context, f config.File) string {
 	switch err := askIssuer(ctx, f, distinct(known.globals, []string{ownGlobal(f)})); {
 	case err == nil:
 		return ""
-	case exit.Code(err) == exit.Denied:
+	case isDenied(err):
 		return "the global nodes refuse this host's certificate"
 	}
-	if err := askIssuer(ctx, f, without(cfg.Token.Globals, known.globals...)); err == nil || exit.Code(err) == exit.Denied {
+	if err := askIssuer(ctx, f, without(cfg.Token.Globals, known.globals...)); err == nil || isDenied(err) {
 		return "only global nodes answer that this host does not know"
 	}
 	return ""
@@ -125,7 +125,8 @@ func askIssuer(ctx context.Context, f config.File, globals []string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	_, errs := askAll(ctx, f.Shared().TLS.Files(), globals, func(ctx context.Context, conn *client.Conn) (any, error) {
-		stream, err := issuerv1.NewIssuerServiceClient(conn).Follow(ctx, &issuerv1.FollowRequest{Addresses: member.AddressesOf(f)})
+		stream, err := issuerv1.NewIssuerServiceClient(conn).Follow(ctx,
+			&issuerv1.FollowRequest{Addresses: member.AddressesOf(f)})
 		if err == nil {
 			_, err = stream.Recv()
 		}

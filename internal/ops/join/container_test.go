@@ -34,7 +34,8 @@ func TestContainerOutlivesAReseedAndRestartsAloneAtANewAddress(t *testing.T) {
 	})
 	operator(t, append(reseed, "--generation", plan.Generation)...)
 	logs("msg=started", 2) // it has started again by itself
-	if r := exectest.Run(t, command("run", "--join", "--name", text, "--dir", h.layout.Config)); r.Code != 2 || strings.Contains(r.Err, text[:20]) {
+	if r := exectest.Run(t, command("run", "--join", "--name", text, "--dir", h.layout.Config)); r.Code != 2 ||
+		strings.Contains(r.Err, text[:20]) {
 		t.Errorf("a token as the name: %v", r)
 	}
 	must(t, p.Signal(syscall.SIGTERM))

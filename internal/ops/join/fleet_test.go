@@ -157,7 +157,8 @@ func (h *testHost) read(name string) string {
 func (h *testHost) state() map[string]string {
 	out := map[string]string{}
 	must(h.t, fs.WalkDir(os.DirFS(h.layout.Config), ".", func(name string, _ fs.DirEntry, _ error) error {
-		if ext := filepath.Ext(name); ext == ".toml" || ext == ".pem" || ext == ".key" || filepath.Base(name) == host.LockFile {
+		if ext := filepath.Ext(name); ext == ".toml" || ext == ".pem" || ext == ".key" ||
+			filepath.Base(name) == host.LockFile {
 			out[name] = h.read(name)
 		}
 		return nil
@@ -169,7 +170,8 @@ func (h *testHost) state() map[string]string {
 func (h *testHost) run(args ...string) *exectest.Process {
 	h.layout.Units = false
 	p := &exectest.Process{Log: h.path("region.log")}
-	must(h.t, p.Start(command(append([]string{"run", "--dir", h.layout.Config, "--name", h.name, "--join"}, args...)...)))
+	must(h.t,
+		p.Start(command(append([]string{"run", "--dir", h.layout.Config, "--name", h.name, "--join"}, args...)...)))
 	h.t.Cleanup(p.Kill)
 	return p
 }

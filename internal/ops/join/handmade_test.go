@@ -21,11 +21,13 @@ func (h *testHost) byHand(first *testHost) identity.Files {
 	h.systemctl("stop", config.RoleRegion)
 	must(h.t, member.Remove(h.layout.Files(config.RoleRegion)))
 	a := first.authority()
-	cert, key, err := a.Issue(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: h.name}, []string{h.ip}, time.Hour)
+	cert, key, err := a.Issue(identity.ID{Fleet: "acme", Role: identity.Gateway, Region: "iad", Name: h.name},
+		[]string{h.ip}, time.Hour)
 	must(h.t, err)
 	files, err := a.Install(h.path("tls"), "own", cert, key)
 	must(h.t, err)
-	h.edit("region.toml", "# Written", "# Mine", "region.pem", "own.pem", "region.key", "own.key", "region-ca.pem", "ca.pem", "gateway = true", "")
+	h.edit("region.toml", "# Written", "# Mine", "region.pem", "own.pem", "region.key", "own.key", "region-ca.pem",
+		"ca.pem", "gateway = true", "")
 	h.systemctl("start", config.RoleRegion)
 	return files
 }

@@ -69,8 +69,9 @@ func Join(ctx context.Context, cfg Config) (Result, error) {
 func Start(ctx context.Context, cfg Config, e Enrolled) (Result, error) {
 	l, role, c := cfg.Layout, cfg.Token.Role, e.File.Shared()
 	r := Result{
-		Role: role, Fleet: c.Fleet, Region: regionOf(e.File), Name: c.Node, Address: member.AddressesOf(e.File).GetGrpc(),
-		Config: l.ConfigFile(role), Changed: e.Changed, Warnings: []string{},
+		Role: role, Fleet: c.Fleet, Region: regionOf(e.File), Name: c.Node,
+		Address: member.AddressesOf(e.File).GetGrpc(),
+		Config:  l.ConfigFile(role), Changed: e.Changed, Warnings: []string{},
 	}
 	if err := l.Start(ctx, role); err != nil {
 		return r, err

@@ -27,7 +27,9 @@ func TestAllRolesJoinOneHostAndLeaveAgain(t *testing.T) {
 	_, err = join.Join(h.enter(), h.config(region))
 	wantError(t, err, "another program", "TCP port 7401")
 	busy.Close()
-	for _, made := range []token.Token{region, newToken(t, "--role", "global"), newToken(t, "--role", "router"), newToken(t, "--role", "edge")} {
+	for _, made := range []token.Token{
+		region, newToken(t, "--role", "global"), newToken(t, "--role", "router"), newToken(t, "--role", "edge"),
+	} {
 		if r := h.join(made); !r.Changed || len(r.Warnings) > 0 {
 			t.Errorf("%+v", r)
 		}
@@ -43,7 +45,8 @@ func TestAllRolesJoinOneHostAndLeaveAgain(t *testing.T) {
 	other.Region = "ams"
 	_, err = join.Join(h.enter(), h.config(other))
 	wantError(t, err, "for region ams", "firebreak leave --role region")
-	operator(t, "machine", "publish", "m1", "--app", "web", "--address", "192.0.2.1", "--port", "80", "--socket", h.path("region.sock"))
+	operator(t, "machine", "publish", "m1", "--app", "web", "--address", "192.0.2.1", "--port", "80", "--socket",
+		h.path("region.sock"))
 	_, err = h.leave(join.LeaveConfig{})
 	wantError(t, err, "1 machines", "--allow-shrink")
 	if diff := cmp.Diff(before, h.state()); diff != "" {
@@ -98,7 +101,8 @@ func TestRevokedOrExpiredHostJoinsAgainAndKeepsFileAndData(t *testing.T) {
 	first, h := newFleet(t), newHost(t, "h2")
 	made := newToken(t, "--region", "iad", "--uses", "5")
 	h.join(made)
-	operator(t, "machine", "publish", "m1", "--app", "web", "--address", "192.0.2.1", "--port", "80", "--socket", h.path("region.sock"))
+	operator(t, "machine", "publish", "m1", "--app", "web", "--address", "192.0.2.1", "--port", "80", "--socket",
+		h.path("region.sock"))
 	file := h.read("region.toml")
 	operator(t, "revoke", "iad/h2")
 	_, err := join.Join(h.enter(), h.config(token.Token{Role: config.RoleRegion}))
@@ -113,7 +117,8 @@ func TestRevokedOrExpiredHostJoinsAgainAndKeepsFileAndData(t *testing.T) {
 	if r := h.join(made); !r.Changed || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "no router") {
 		t.Errorf("with an expired certificate, and the router down: %+v", r)
 	}
-	if h.read("region.toml") != file || !strings.Contains(operator(t, "machine", "list", "--socket", h.path("region.sock")), "m1") {
+	if h.read("region.toml") != file ||
+		!strings.Contains(operator(t, "machine", "list", "--socket", h.path("region.sock")), "m1") {
 		t.Error("the file has changed, or the machine is lost")
 	}
 }
@@ -129,7 +134,8 @@ func expire(t *testing.T, first *testHost, files identity.Files) {
 	must(t, err)
 	public, err := identity.ParsePublicKey(key.Public)
 	must(t, err)
-	chain, err := issuer.Issue(identity.Order{ID: source.ID(), Host: source.Holder().Host, Key: public, TTL: time.Minute}, then)
+	order := identity.Order{ID: source.ID(), Host: source.Holder().Host, Key: public, TTL: time.Minute}
+	chain, err := issuer.Issue(order, then)
 	must(t, err)
 	must(t, files.Switch(key, chain))
 }

@@ -98,7 +98,8 @@ func (cfg LeaveConfig) leavers() (all []*leaver, _ error) {
 		l := &leaver{LeaveConfig: cfg, file: f, files: f.Shared().TLS.Files()}
 		l.Role = role
 		l.out = Left{Role: role, Region: regionOf(f), Name: f.Shared().Node, Kept: []string{}, Warnings: []string{}}
-		if isHandMade(f) {
+		_, noHostKey := os.Stat(member.HostKeyFile(l.files)) // then even unusable files may be the host's own
+		if isHandMade(f) || noHostKey != nil && !cfg.Layout.OriginOf(role).Drafted && !host.HasLeft(f.Shared().Data) {
 			return nil, usage("%s did not join with a token, and cannot revoke itself: an operator runs '%s'. "+
 				"--role chooses another role of this host", l.path(), l.byOperator())
 		}

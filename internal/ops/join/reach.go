@@ -28,8 +28,9 @@ func unreached(what string, addresses []string, errs []error) (warnings []string
 		case isDenied(err):
 			warnings = append(warnings, fmt.Sprintf("%s %v", what, err))
 		default:
-			warnings = append(warnings, fmt.Sprintf("TCP port %s from this host to the %s at %s is blocked, or that host is down",
-				portOf(addresses[i]), what, addresses[i]))
+			warnings = append(warnings,
+				fmt.Sprintf("TCP port %s from this host to the %s at %s is blocked, or that host is down",
+					portOf(addresses[i]), what, addresses[i]))
 		}
 	}
 	return warnings
@@ -61,9 +62,10 @@ func (w WaitConfig) reachesRegions(ctx context.Context) ([]string, error) {
 func (w WaitConfig) reachedByRouter(ctx context.Context) (warnings []string, _ error) {
 	routers := knownTo(w.File).routers
 	routers = routers[:min(len(routers), maxRouters)]
-	fleets, errs := askAll(ctx, w.files(), routers, func(ctx context.Context, conn *client.Conn) (*routerv1.FleetResponse, error) {
-		return conn.Router().Fleet(ctx, &routerv1.FleetRequest{})
-	})
+	fleets, errs := askAll(ctx, w.files(), routers,
+		func(ctx context.Context, conn *client.Conn) (*routerv1.FleetResponse, error) {
+			return conn.Router().Fleet(ctx, &routerv1.FleetRequest{})
+		})
 	own := member.AddressesOf(w.File).GetGrpc()
 	var missing []error
 	reached := false
@@ -75,8 +77,9 @@ func (w WaitConfig) reachedByRouter(ctx context.Context) (warnings []string, _ e
 		case trouble.Answered:
 			reached = true
 		case trouble.Denied, trouble.Revoked:
-			missing = append(missing, fmt.Errorf("the router at %s and this process do not accept each other's certificates: "+
-				"the router's log says why", routers[i]))
+			missing = append(missing,
+				fmt.Errorf("the router at %s and this process do not accept each other's certificates: "+
+					"the router's log says why", routers[i]))
 		case trouble.NotTried:
 			missing = append(missing, fmt.Errorf(
 				"the router at %s has not reached this host at %s yet; if that lasts, open TCP port %s for the routers",

@@ -98,15 +98,15 @@ func (w WaitConfig) whyAlone(ctx context.Context) error {
 	errs := handshakes(ctx, w.files(), withPortOf(own.GetGrpc(), seeds))
 	port := portOf(own.GetGossip())
 	if i := slices.Index(errs, nil); i >= 0 {
-		return fmt.Errorf("UDP port %s is blocked between this host (%s) and its peer %s, which runs: open it both ways",
-			port, own.GetGossip(), seeds[i])
+		return fmt.Errorf("UDP port %s is blocked between this host (%s) and its peer %s, which runs: "+
+			"open it both ways", port, own.GetGossip(), seeds[i])
 	}
 	if i := slices.IndexFunc(errs, isDenied); i >= 0 {
 		return fmt.Errorf("this node and its peer do not accept each other (%v): "+
 			"each needs the other's authority in its tls.ca", errs[i])
 	}
-	return fmt.Errorf("no peer answers at %s: start one, or open UDP port %s between them and this host (%s), both ways",
-		strings.Join(seeds, ", "), port, own.GetGossip())
+	return fmt.Errorf("no peer answers at %s: start one, "+
+		"or open UDP port %s between them and this host (%s), both ways", strings.Join(seeds, ", "), port, own.GetGossip())
 }
 
 func (w WaitConfig) routerFollows(ctx context.Context) ([]string, error) {
@@ -129,9 +129,10 @@ func (w WaitConfig) edgeFollows(ctx context.Context) ([]string, error) {
 		return nil, w.silent(err)
 	}
 	routers := knownTo(w.File).routers
-	statuses, errs := askAll(ctx, w.files(), routers, func(ctx context.Context, conn *client.Conn) (*routerv1.StatusResponse, error) {
-		return conn.Router().Status(ctx, &routerv1.StatusRequest{})
-	})
+	statuses, errs := askAll(ctx, w.files(), routers,
+		func(ctx context.Context, conn *client.Conn) (*routerv1.StatusResponse, error) {
+			return conn.Router().Status(ctx, &routerv1.StatusRequest{})
+		})
 	warnings := unreached("router", routers, errs)
 	switch {
 	case !slices.Contains(errs, nil) && slices.ContainsFunc(errs, func(err error) bool { return !isDown(err) }):

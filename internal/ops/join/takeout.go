@@ -2,6 +2,7 @@ package join
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -122,6 +123,7 @@ func (l *leaver) checkMachines(ctx context.Context) error {
 	if c == nil {
 		_ = l.askFirst(ctx, append([]string{host.OwnGRPC(l.file)}, l.peers...), look) // the eviction checks again
 	}
+	l.out.Machines = uint64(machines)
 	if machines == 0 || l.AllowShrink || l.Wait > 0 && c != nil {
 		return nil
 	}
@@ -129,7 +131,8 @@ func (l *leaver) checkMachines(ctx context.Context) error {
 	if c == nil {
 		remedy = "take them over on other workers"
 	}
-	return fmt.Errorf("%s has %d machines, which would get no traffic any more: %s, or add --allow-shrink", l.path(), machines, remedy)
+	return fmt.Errorf("%s has %d machines, which would get no traffic any more: %s, or add --allow-shrink", l.path(),
+		machines, remedy)
 }
 
 // drain drains a worker that runs, and waits for its machines to move.
@@ -144,21 +147,19 @@ func (l *leaver) drain(ctx context.Context) error {
 		}
 		return nil
 	}})
-	switch {
-	case l.AllowShrink:
+	if l.AllowShrink || l.out.Machines == 0 { // a node that has never met a peer cannot be drained, and may leave
 		return ctx.Err()
-	case l.out.Machines > 0:
-		return fmt.Errorf("it is draining, and has %d machines: move them, add --allow-shrink, "+
-			"or end the draining with 'firebreak worker undrain'", l.out.Machines)
 	}
-	return err
+	return errors.Join(err, fmt.Errorf("it has %d machines: move them, add --allow-shrink, "+
+		"or end the draining with 'firebreak worker undrain'", l.out.Machines))
 }
 
 // takeOut makes the fleet stop expecting the process, which has ended: a peer evicts a node, and a
 // router forgets the others.
 func (l *leaver) takeOut(ctx context.Context) error {
 	evict := func(ctx context.Context, conn *client.Conn) error {
-		r, err := conn.Admin().EvictWorker(ctx, &adminv1.EvictWorkerRequest{Worker: l.out.Name, AllowShrink: l.AllowShrink})
+		r, err := conn.Admin().EvictWorker(ctx,
+			&adminv1.EvictWorkerRequest{Worker: l.out.Name, AllowShrink: l.AllowShrink})
 		l.out.Machines = max(l.out.Machines, r.GetMachines())
 		return err
 	}
@@ -183,7 +184,8 @@ func untilMissed(call client.Call) client.Call {
 			if status.Code(err) == codes.NotFound {
 				return nil
 			}
-			if status.Code(err) != codes.FailedPrecondition || time.Now().After(until) || backoff.Wait(ctx, askEvery) != nil {
+			if status.Code(err) != codes.FailedPrecondition || time.Now().After(until) ||
+				backoff.Wait(ctx, askEvery) != nil {
 				return err
 			}
 		}
