@@ -240,7 +240,7 @@ groups:
       - alert: FirebreakCertificateEnds
         expr: |-
           (
-            firebreak_certificate_not_after_seconds unless on (instance) firebreak_certificate_renews_seconds > time() - 3600
+            firebreak_certificate_not_after_seconds unless on (instance) firebreak_certificate_renews_seconds > time() - 600
             or last_over_time(firebreak_certificate_not_after_seconds[15d:5m]) and on (instance) up{job="firebreak"} == 0
           ) - time() < 7 * 86400
           or on (region, node) count by (region, node, title) (firebreak:troubles{cause=~"certificate-expire[sd]"})

@@ -14,7 +14,8 @@ import (
 )
 
 // ErrNoGlobal says that there is no global node to ask.
-var ErrNoGlobal = exit.With(exit.Unanswered, errors.New("the router knows no global node: try again, or name one with --node"))
+var ErrNoGlobal = exit.With(exit.Unanswered,
+	errors.New("the router knows no global node: try again, or name one with --node"))
 
 var errNoIssuer = errors.New("it runs an earlier release, which issues no certificates")
 

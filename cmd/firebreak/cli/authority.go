@@ -61,9 +61,12 @@ func printAuthorities(p *printer, s authority.Status) error {
 			notes = append(notes, "your certificate")
 		}
 		trusted := fmt.Sprintf("%d of %d", a.TrustedBy, len(s.Processes))
-		rows = append(rows, []string{a.Fingerprint, day(a.Created), day(a.Expires), trusted, strconv.Itoa(a.Certificates), strings.Join(notes, ", ")})
+		rows = append(rows, []string{
+			a.Fingerprint, day(a.Created), day(a.Expires), trusted, strconv.Itoa(a.Certificates), strings.Join(notes, ", "),
+		})
 	}
-	if err := p.table([]string{"AUTHORITY", "CREATED", "EXPIRES", "TRUSTED BY", "CERTIFICATES", "NOTE"}, rows); err != nil {
+	heading := []string{"AUTHORITY", "CREATED", "EXPIRES", "TRUSTED BY", "CERTIFICATES", "NOTE"}
+	if err := p.table(heading, rows); err != nil {
 		return err
 	}
 	head := "The fleet has no issuing key, so this is your own CA file. 'firebreak authority use' makes one."

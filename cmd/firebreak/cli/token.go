@@ -64,9 +64,11 @@ joined with the name to replace.`,
 	f.StringVar(&role, "role", "", "hosts join in this role: edge, router or global")
 	cmdflag.Offer(c, "role", "edge", "router", "global")
 	cmdflag.Positive(f, &order.TTL, "ttl", 0, "how long the token is valid (default 24h; 1h for a global node)")
-	f.Uint32Var(&uses, "uses", 0, "how many hosts may join; 0 for no limit (default: no limit; 1 for a router or global node)")
+	f.Uint32Var(&uses, "uses", 0,
+		"how many hosts may join; 0 for no limit (default: no limit; 1 for a router or global node)")
 	f.StringVar(&order.Replace, "replace", "", "revoke the host of this name, and admit one host under that name")
-	f.BoolVar(&order.Force, "force", false, "replace even the last gateway of a region, the last router or the last global node")
+	f.BoolVar(&order.Force, "force", false,
+		"replace even the last gateway of a region, the last router or the last global node")
 	return c
 }
 
@@ -91,7 +93,8 @@ func roleOfToken(flag string, o admission.Order) (config.Role, error) {
 // describeToken says on standard error what a new token is good for.
 func describeToken(p *printer, t admission.Created) {
 	if t.NewRegion {
-		p.note("region %s is new; if that is a typo, run 'firebreak token revoke %s' and 'firebreak region remove %[1]s'", t.Region, t.ID)
+		p.note("region %s is new; if that is a typo, run 'firebreak token revoke %s' and 'firebreak region remove %[1]s'",
+			t.Region, t.ID)
 	}
 	if t.Replaced > 0 {
 		p.note("the host that had the name %s is revoked", t.Name)
@@ -105,7 +108,8 @@ func describeToken(p *printer, t admission.Created) {
 	case t.MaxUses == 1:
 		hosts = "one host"
 	}
-	p.note("token %s admits %s to %s until %s; run this line there as root:", t.ID, hosts, placeOf(t.Token), utc(t.Expires))
+	p.note("token %s admits %s to %s until %s; run this line there as root:", t.ID, hosts, placeOf(t.Token),
+		utc(t.Expires))
 }
 
 func placeOf(t admission.Token) string {

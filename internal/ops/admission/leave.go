@@ -43,9 +43,11 @@ func Leave(ctx context.Context, c *client.Client, name string, cfg LeaveConfig) 
 	case err != nil:
 		return out, err
 	case s.Role == identity.Operator || !s.listed:
-		return out, exit.With(exit.NotFound, fmt.Errorf("%s is no process of the fleet: 'firebreak revoke %[1]s' ends its certificate", s.path))
+		return out, exit.With(exit.NotFound,
+			fmt.Errorf("%s is no process of the fleet: 'firebreak revoke %[1]s' ends its certificate", s.path))
 	case len(s.roster) == 0:
-		return out, exit.With(exit.Unanswered, errors.New("nobody has described the fleet in time: see 'firebreak status', and try again"))
+		return out, exit.With(exit.Unanswered,
+			errors.New("nobody has described the fleet in time: see 'firebreak status', and try again"))
 	}
 	if _, err := s.revoke(ctx, c, &issuerpb.RevokeRequest{Force: cfg.Force, DryRun: true}); err != nil {
 		return out, err
@@ -81,7 +83,8 @@ func (l leaver) drain(ctx context.Context) error {
 		return err
 	}
 	refusal := func(remedy string) error {
-		return fmt.Errorf("%s has %d machines, which would get no traffic any more: %s, or add --allow-shrink", l.path, machines, remedy)
+		return fmt.Errorf("%s has %d machines, which would get no traffic any more: %s, or add --allow-shrink", l.path,
+			machines, remedy)
 	}
 	switch {
 	case machines == 0 || l.cfg.AllowShrink:
@@ -114,7 +117,8 @@ func (l leaver) drain(ctx context.Context) error {
 // startDrain marks the worker as draining, and reports whether that worked. A firewall may keep the
 // operator from a node that is no gateway.
 func (l leaver) startDrain(ctx context.Context) bool {
-	err := l.ask(ctx, client.Region, []client.Endpoint{{Address: l.process.Address}}, func(ctx context.Context, conn *client.Conn) error {
+	at := []client.Endpoint{{Address: l.process.Address}}
+	err := l.ask(ctx, client.Region, at, func(ctx context.Context, conn *client.Conn) error {
 		if conn.At.Region != l.Region || conn.At.Name != l.Name {
 			return fmt.Errorf("%v answers at its address", conn.At)
 		}
@@ -141,7 +145,8 @@ func (l leaver) countMachines(ctx context.Context) (count int, _ error) {
 		return err
 	})
 	if err != nil {
-		return 0, fmt.Errorf("%w\nanother node of region %s must run to take %s out. 'firebreak revoke %[3]s' needs none", err, l.Region, l.path)
+		return 0, fmt.Errorf("%w\nanother node of region %s must run to take %s out. 'firebreak revoke %[3]s' needs none",
+			err, l.Region, l.path)
 	}
 	return count, nil
 }

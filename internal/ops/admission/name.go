@@ -94,5 +94,8 @@ func callerPath(id identity.ID) string {
 
 // isCaller reports whether the pattern names an operator, or a client that need not be an edge.
 func (p pattern) isCaller() bool {
-	return len(p.ids) > 0 && (p.ids[0].Role == identity.Operator || p.ids[0].Role == identity.Client && !strings.HasPrefix(p.typed, "edge/"))
+	if len(p.ids) == 0 || strings.HasPrefix(p.typed, "edge/") {
+		return false
+	}
+	return p.ids[0].Role == identity.Operator || p.ids[0].Role == identity.Client
 }

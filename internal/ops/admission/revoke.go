@@ -16,8 +16,8 @@ type Revoked struct {
 	Name     string   `json:"name"` // with its region or role
 	Identity string   `json:"identity"`
 	Already  bool     `json:"already"`       // nothing was left to revoke
-	HandMade bool     `json:"hand_made"`     // every certificate of this identity that the issuer did not make is refused, for good
-	Known    bool     `json:"known"`         // the issuer or a router knows the name; otherwise nobody could check its spelling
+	HandMade bool     `json:"hand_made"`     // it is revoked by its identity, for good
+	Known    bool     `json:"known"`         // if false, nobody could check the spelling
 	Expected bool     `json:"expected"`      // it is still in the roster
 	Tokens   []string `json:"active_tokens"` // ids of the active tokens that it has joined with
 	Unaware  []string `json:"unaware"`       // processes that have not joined, and so hear no revocations
@@ -85,7 +85,8 @@ const perCall = 64
 
 // revoke signs the revocations of holders, and sends them with the options of a request.
 func revoke(
-	ctx context.Context, conn *client.Conn, operator *identity.Source, holders []identity.Holder, options *issuerpb.RevokeRequest,
+	ctx context.Context, conn *client.Conn, operator *identity.Source,
+	holders []identity.Holder, options *issuerpb.RevokeRequest,
 ) error {
 	for some := range slices.Chunk(holders, perCall) {
 		request := &issuerpb.RevokeRequest{Force: options.GetForce(), DryRun: options.GetDryRun()}

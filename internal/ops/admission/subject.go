@@ -65,7 +65,8 @@ func (p pattern) resolve(members []Member, roster []survey.Entry, unlisted bool)
 	case err != nil:
 		return subject{}, err
 	case bare && listed && !hasMember:
-		return subject{}, notFound("no host has joined as %s. If you mean the process of that name, write %s", p.name, survey.Path(id))
+		return subject{}, notFound("no host has joined as %s. If you mean the process of that name, write %s", p.name,
+			survey.Path(id))
 	case bare && !listed:
 		return subject{}, notFound("no host has joined as %s: 'firebreak status' lists the processes. "+
 			"For a certificate that was made by hand, write operator/%[1]s, client/%[1]s or REGION/%[1]s", p.name)

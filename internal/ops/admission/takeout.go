@@ -30,7 +30,8 @@ const (
 // decide whether it is gone: this client knows no revocations, and would still get an answer from it.
 func (l leaver) takeOut(ctx context.Context) (machines uint64, err error) {
 	evict := func(ctx context.Context, conn *client.Conn) error {
-		reply, err := conn.Admin().EvictWorker(ctx, &adminpb.EvictWorkerRequest{Worker: l.Name, AllowShrink: l.cfg.AllowShrink})
+		request := &adminpb.EvictWorkerRequest{Worker: l.Name, AllowShrink: l.cfg.AllowShrink}
+		reply, err := conn.Admin().EvictWorker(ctx, request)
 		machines = reply.GetMachines()
 		return err
 	}
@@ -90,7 +91,9 @@ func (l leaver) routers() []client.Endpoint {
 
 // insist repeats a call while it is refused because the subject seems to run. found is false if there
 // is nobody to ask, or if the subject is unknown there.
-func (l leaver) insist(ctx context.Context, role string, peers []client.Endpoint, call client.Call) (found bool, _ error) {
+func (l leaver) insist(
+	ctx context.Context, role string, peers []client.Endpoint, call client.Call,
+) (found bool, _ error) {
 	if len(peers) == 0 {
 		return false, nil
 	}
@@ -110,7 +113,8 @@ func (l leaver) insist(ctx context.Context, role string, peers []client.Endpoint
 		case code != codes.FailedPrecondition:
 			return true, err
 		case attempt == maxRetries || time.Since(begun) > patience:
-			return true, fmt.Errorf("%w\na peer that has not joined, or hears no global node, still accepts %s: stop it on its host", err, l.path)
+			return true, fmt.Errorf("%w\na peer that has not joined, or hears no global node, still accepts %s: stop it on "+
+				"its host", err, l.path)
 		case attempt == 0:
 			l.cfg.Note("%s is revoked; waiting until its peers miss it", l.path)
 		}

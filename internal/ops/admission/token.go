@@ -120,7 +120,9 @@ func isPlainToken(text string) bool {
 }
 
 // revokeReplaced revokes the hosts that have joined with an identity, and returns their number.
-func revokeReplaced(ctx context.Context, conn *client.Conn, operator *identity.Source, id identity.ID, force bool) (int, error) {
+func revokeReplaced(
+	ctx context.Context, conn *client.Conn, operator *identity.Source, id identity.ID, force bool,
+) (int, error) {
 	members, err := Members(ctx, conn, id.Name)
 	if err != nil {
 		return 0, err
@@ -139,7 +141,8 @@ func isNewRegion(ctx context.Context, conn *client.Conn, region string) (bool, e
 		return false, nil
 	}
 	reply, err := conn.Directory().ListRegions(ctx, &globalpb.ListRegionsRequest{})
-	return !slices.ContainsFunc(reply.GetRegions(), func(r *globalpb.RegionInfo) bool { return r.GetRegion() == region }), err
+	isIt := func(r *globalpb.RegionInfo) bool { return r.GetRegion() == region }
+	return !slices.ContainsFunc(reply.GetRegions(), isIt), err
 }
 
 // ListTokens returns all active tokens and the newest others, the oldest first.
@@ -172,7 +175,8 @@ func RevokeToken(ctx context.Context, c *client.Client, text string) (id string,
 		id = t.Secret.ID()
 	}
 	if len(id) != len(token.Secret{}.ID()) {
-		return "", exit.With(exit.Usage, errors.New("this is neither a token nor an id: 'firebreak token list' shows the ids"))
+		return "", exit.With(exit.Usage,
+			errors.New("this is neither a token nor an id: 'firebreak token list' shows the ids"))
 	}
 	return id, c.AskIssuer(ctx, func(ctx context.Context, conn *client.Conn) error {
 		_, err := conn.Issuer().RevokeToken(ctx, &issuerpb.RevokeTokenRequest{Id: id})

@@ -68,7 +68,8 @@ func begin(ctx context.Context, cl *client.Client, cfg Config, also ...*x509.Cer
 		return c, exit.With(exit.Usage, err)
 	}
 	if got, want := c.signer.Fleet(), c.caller.ID().Fleet; got != want {
-		return c, exit.With(exit.Usage, fmt.Errorf("the authority in %s is of fleet %q, and your certificate of %q", cfg.Dir, got, want))
+		return c, exit.With(exit.Usage,
+			fmt.Errorf("the authority in %s is of fleet %q, and your certificate of %q", cfg.Dir, got, want))
 	}
 	c.trusted = slices.Concat(c.caller.Authorities(), also, []*x509.Certificate{c.signer.Certificate()})
 	c.issuer, err = readIssuer(ctx, cl, c.trusted)
@@ -82,7 +83,8 @@ func (c change) checkSignerIsListed() error {
 		return errors.New("the fleet has no issuing key, so no process follows a list of authorities: " +
 			"change the ca.pem of each host by hand. 'firebreak authority use' turns issuing on")
 	case !c.issuer.lists(c.signer.Certificate()):
-		return fmt.Errorf("the fleet does not trust the authority in %s: give --dir one that 'firebreak authority status' lists", c.Dir)
+		return fmt.Errorf("the fleet does not trust the authority in %s: give --dir one that 'firebreak authority status' "+
+			"lists", c.Dir)
 	}
 	return nil
 }
@@ -127,8 +129,9 @@ func checkAdded(a *x509.Certificate, path, fleetName string) error {
 	of, isOurs := strings.CutPrefix(a.Subject.CommonName, "Firebreak authority of ")
 	switch {
 	case isOurs && of != fleetName:
-		return exit.With(exit.Usage, fmt.Errorf("the authority in %s is of fleet %q: make one with 'firebreak tls init --fleet %s --dir DIR'",
-			path, of, fleetName))
+		return exit.With(exit.Usage,
+			fmt.Errorf("the authority in %s is of fleet %q: make one with 'firebreak tls init --fleet %s --dir DIR'",
+				path, of, fleetName))
 	case time.Now().After(a.NotAfter):
 		return exit.With(exit.Usage, fmt.Errorf("the authority in %s has expired", path))
 	}

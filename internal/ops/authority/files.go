@@ -20,7 +20,8 @@ func readAuthority(path string) (*x509.Certificate, error) {
 	switch {
 	case err != nil:
 	case len(certs) > 1 && !isOwnFile(path):
-		err = fmt.Errorf("%s has %d certificates: name the directory of one authority, or a file with only its certificate", path, len(certs))
+		err = fmt.Errorf("%s has %d certificates: name the directory of one authority, or a file with only its certificate",
+			path, len(certs))
 	case !certs[0].IsCA:
 		err = fmt.Errorf("%s is no authority's certificate: 'firebreak tls init' makes one", path)
 	default:

@@ -71,7 +71,8 @@ func readIssuer(ctx context.Context, c *client.Client, trusted []*x509.Certifica
 
 func (a *answer) read(ctx context.Context, conn *client.Conn) (err error) {
 	var server peer.Peer
-	if a.GetAuthorityResponse, err = conn.Issuer().GetAuthority(ctx, &issuerpb.GetAuthorityRequest{}, grpc.Peer(&server)); err != nil {
+	a.GetAuthorityResponse, err = conn.Issuer().GetAuthority(ctx, &issuerpb.GetAuthorityRequest{}, grpc.Peer(&server))
+	if err != nil {
 		return err
 	}
 	info, _ := server.AuthInfo.(credentials.TLSInfo)
@@ -94,8 +95,9 @@ func combine(answers []answer, trusted []*x509.Certificate) (out issuer, _ error
 	}
 	answers = slices.DeleteFunc(answers, func(a answer) bool { return revoked[a.holder] })
 	if len(answers) == 0 {
-		return out, exit.With(exit.Unanswered, errors.New("every global node that answers is revoked, or another one says so: "+
-			"start one that is not, and name it with --node"))
+		return out, exit.With(exit.Unanswered,
+			errors.New("every global node that answers is revoked, or another one says so: "+
+				"start one that is not, and name it with --node"))
 	}
 	var unsigned error
 	for _, a := range answers {
@@ -103,7 +105,8 @@ func combine(answers []answer, trusted []*x509.Certificate) (out issuer, _ error
 		if a.GetTrust() != nil {
 			var err error
 			if trust, err = signed.CheckTrust(a.GetTrust(), trusted); err != nil {
-				unsigned = fmt.Errorf("%v: %w: if you trust its signer, add that authority's ca.pem to your own CA file", a.from, err)
+				unsigned = fmt.Errorf("%v: %w: if you trust its signer, add that authority's ca.pem to your own CA file", a.from,
+					err)
 				continue
 			}
 		}

@@ -54,7 +54,8 @@ func processesOf(roster []survey.Entry, members []admission.Member, now time.Tim
 	all, listed := []Process{}, map[identity.ID]bool{}
 	for _, e := range roster {
 		listed[e.ID] = true
-		isOut := e.Revoked || revoked[e.ID] && (e.Joined || !e.Answers) || ended[e.ID] && !e.Answers || banned[e.ID] && !e.Joined
+		isOut := e.Revoked || revoked[e.ID] && (e.Joined || !e.Answers) ||
+			ended[e.ID] && !e.Answers || banned[e.ID] && !e.Joined
 		if c := e.Certificate; live[e.ID] || !isOut {
 			all = append(all, Process{
 				Name: survey.Path(e.ID), Answers: e.Answers, Joined: e.Joined || live[e.ID] && !e.Answers,

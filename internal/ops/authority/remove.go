@@ -55,7 +55,8 @@ func (c change) checkUnused(ctx context.Context, old *x509.Certificate) error {
 	fingerprint := identity.Fingerprint(old)
 	switch {
 	case c.issuer.issuesFrom(old):
-		return fmt.Errorf("the fleet still issues certificates from this authority: first run: %s", fleet.Command("authority", "use", c.Dir))
+		return fmt.Errorf("the fleet still issues certificates from this authority: first run: %s",
+			fleet.Command("authority", "use", c.Dir))
 	case c.caller.Facts("").GetAuthority() == fingerprint:
 		return fmt.Errorf("your own certificate is from this authority, and would be refused: first run: %s",
 			fleet.Command("tls", "renew", c.caller.Files().Cert, "--dir", c.Dir))
@@ -70,7 +71,8 @@ func (c change) checkUnused(ctx context.Context, old *x509.Certificate) error {
 	o.add(all, silentText, func(p Process) bool { return !p.Answers && (!p.isKnown() || p.Authority == fingerprint) })
 	o.add(all, "a certificate from it is still in use at %s: wait for the renewal",
 		func(p Process) bool { return p.Answers && p.Joined && p.Authority == fingerprint })
-	o.add(all, "a certificate that was made by hand from it is in use at %s: run 'firebreak join' there, or 'firebreak tls renew' with the new authority",
+	o.add(all, "a certificate that was made by hand from it is in use at %s: run 'firebreak join' there, or "+
+		"'firebreak tls renew' with the new authority",
 		func(p Process) bool { return p.Answers && !p.Joined && p.Authority == fingerprint })
 	o.add(all, "the authority of %s is unknown (an earlier release, or a proxy's catalog): check it by hand",
 		func(p Process) bool { return p.Answers && !p.isKnown() })

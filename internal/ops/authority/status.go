@@ -72,7 +72,9 @@ func (s Status) Remarks() []string {
 	})
 	o.add(s.Processes, "certificate from another issuing key: %s",
 		func(p Process) bool { return p.IssuingKey != "" && p.IssuingKey != s.IssuingKey })
-	o.add(s.Processes, "not joined, so certificate and ca.pem are changed by hand: %s", func(p Process) bool { return p.Answers && !p.Joined })
-	o.add(s.Processes, "tells nothing about its authorities: %s", func(p Process) bool { return p.Answers && !p.isKnown() })
+	o.add(s.Processes, "not joined, so certificate and ca.pem are changed by hand: %s",
+		func(p Process) bool { return p.Answers && !p.Joined })
+	o.add(s.Processes, "tells nothing about its authorities: %s",
+		func(p Process) bool { return p.Answers && !p.isKnown() })
 	return o
 }

@@ -60,7 +60,8 @@ func (c change) newKey(ttl time.Duration) (_ *issuerpb.SetAuthorityRequest, fing
 			return nil, "", err
 		}
 	} else if !c.issuer.lists(root) {
-		return nil, "", fmt.Errorf("the fleet does not trust the authority in %s yet: with the current authority's directory as OLD, first run: %s",
+		return nil, "", fmt.Errorf("the fleet does not trust the authority in %s yet: with the current authority's "+
+			"directory as OLD, first run: %s",
 			c.Dir, fleet.Command("authority", "add", c.Dir, "--dir", "OLD"))
 	}
 	key, err := c.signer.NewIssuer(time.Now())

@@ -70,8 +70,10 @@ func observer(source *identity.Source) trouble.Process {
 		p.Report.Alarms = trouble.AlarmsOf(facts)
 	}
 	for i, a := range p.Report.Alarms {
-		if dir := authorityBeside(source); a.Kind == trouble.Certificate && a.Args["file"] != "" && a.Cause != trouble.CertificateEarly && dir != "" {
-			p.Report.Alarms[i] = trouble.NewAlarm(a.Cause, trouble.Args{"date": a.Args["date"], "own": a.Args["file"], "dir": dir})
+		expires := a.Cause == trouble.CertificateExpires || a.Cause == trouble.CertificateExpired
+		if dir := authorityBeside(source); expires && a.Args["file"] != "" && dir != "" {
+			args := trouble.Args{"date": a.Args["date"], "own": a.Args["file"], "dir": dir}
+			p.Report.Alarms[i] = trouble.NewAlarm(a.Cause, args)
 		}
 	}
 	return p
@@ -81,7 +83,8 @@ func observer(source *identity.Source) trouble.Process {
 // 'firebreak init' puts it; otherwise "".
 func authorityBeside(source *identity.Source) string {
 	dir := filepath.Join(filepath.Dir(source.Files().Cert), "..", "authority")
-	if a, err := identity.LoadAuthority(dir); err != nil || identity.Fingerprint(a.Certificate()) != source.Facts("").GetAuthority() {
+	a, err := identity.LoadAuthority(dir)
+	if err != nil || identity.Fingerprint(a.Certificate()) != source.Facts("").GetAuthority() {
 		return ""
 	}
 	return dir

@@ -64,7 +64,8 @@ func Roster(ctx context.Context, c *client.Client) ([]Entry, error) {
 
 func askCertificates(reply **routerpb.FleetResponse) client.Call {
 	return func(ctx context.Context, conn *client.Conn) (err error) {
-		*reply, err = conn.Router().Fleet(ctx, &routerpb.FleetRequest{Certificates: true}, grpc.MaxCallRecvMsgSize(maxRosterBytes))
+		*reply, err = conn.Router().Fleet(ctx, &routerpb.FleetRequest{Certificates: true},
+			grpc.MaxCallRecvMsgSize(maxRosterBytes))
 		if status.Code(err) == codes.Unimplemented || err == nil && !(*reply).GetCertificates() {
 			return exit.With(exit.Unanswered, errNoFleet)
 		}

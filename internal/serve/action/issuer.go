@@ -53,7 +53,8 @@ func ofRevocation(r *issuerv1.RevokeRequest) *clusterv1.Action {
 func ofAuthority(r *issuerv1.SetAuthorityRequest) *clusterv1.Action {
 	var did []string
 	if len(r.GetIssuer()) > 0 {
-		did = append(did, "set a new issuing key, for certificates of "+(time.Duration(r.GetTtlMs())*time.Millisecond).String())
+		ttl := time.Duration(r.GetTtlMs()) * time.Millisecond
+		did = append(did, "set a new issuing key, for certificates of "+ttl.String())
 	}
 	if list, err := signed.ReadTrust(r.GetTrust()); err == nil {
 		var fingerprints []string
