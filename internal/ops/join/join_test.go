@@ -181,7 +181,9 @@ func TestFleetOutlivesAllItsGlobalNodes(t *testing.T) {
 	wantError(t, err, "another authority")
 	_, err = next.init(bootstrap.Config{Authority: first.layout.AuthorityDir()})
 	must(t, err)
-	first.join(newToken(t, "--role", "router"))
+	if !first.join(newToken(t, "--role", "router")).Changed {
+		t.Error("the token has not led the old router to the new global node")
+	}
 	// A token for a region that is not listed yet would add it in a new generation.
 	first.systemctl("stop", config.RoleRegion)
 	first.edit("region.toml", first.ip+":7501", next.ip+":7501")
