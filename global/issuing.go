@@ -18,7 +18,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
-	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
 // The rows of the issuer have a lane of their own. No region can have its name. It has the issuing
@@ -136,7 +135,9 @@ func (d issuerDirectory) Region(name string) (g presence.Generation, gateways []
 	return g, gateways, ok
 }
 
+// AddRegion does not end the adoption of regions, as the command region add does: after the loss of
+// all global disks, a token for one region must not keep the others out.
 func (d issuerDirectory) AddRegion(ctx context.Context, name string) error {
-	_, err := d.operator.AddRegion(ctx, &globalv1.AddRegionRequest{Region: name})
+	_, err := d.operator.list(ctx, fleet.Region(name), presence.Generation{Number: 1, Bits: randomToken()})
 	return err
 }

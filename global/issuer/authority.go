@@ -65,15 +65,20 @@ func (s *Issuer) authorityRows(in *issuerv1.SetAuthorityRequest) (rows []Row, er
 		a.trust, rows = trust, append(rows, newRow(kindTrust, "", in.GetTrust()))
 	}
 	if len(in.GetIssuer()) > 0 {
-		if a.key, err = s.checkKey(in); err != nil {
+		key, err := s.checkKey(in)
+		if err != nil {
 			return nil, err
 		}
+		if a.key != nil && key.Certificate().NotBefore.Before(a.key.Certificate().NotBefore) { // processes would refuse it
+			return nil, errors.New("the new issuing key is dated before the one in use: check the clock of the host that made it")
+		}
+		a.key = key
 		rows = append(rows, newRow(kindKey, "", &issuerv1.SetAuthorityRequest{Issuer: in.GetIssuer(), TtlMs: in.GetTtlMs()}))
 	}
 	if a.key == nil {
 		return nil, errors.New(status.Convert(errNoKey).Message())
 	}
-	if a.trust.Certifies([]*x509.Certificate{a.key.Certificate()}) != nil {
+	if a.findIssuing(); a.issuing == "" {
 		return nil, errors.New("the list of authorities would lack that of the issuing key")
 	}
 	return rows, nil

@@ -14,15 +14,15 @@ const (
 	maxGone  = 256
 )
 
-// isOut reports whether a name was revoked and has no live member, if the holders in also were
-// revoked too.
-func isOut(members []member, name string, also []identity.Holder, now time.Time) bool {
-	revoked := slices.ContainsFunc(also, func(h identity.Holder) bool { return h.ID.Name == name })
+// isOut reports whether a name was revoked and has no live member. The holders in pending count as
+// revoked.
+func isOut(members []member, name string, pending []identity.Holder, now time.Time) bool {
+	revoked := slices.ContainsFunc(pending, func(h identity.Holder) bool { return h.ID.Name == name })
 	for _, m := range members {
 		if m.ID.Name != name {
 			continue
 		}
-		if m.isLive(now) && !slices.Contains(also, m.Holder) {
+		if m.isLive(now) && !slices.Contains(pending, m.Holder) {
 			return false
 		}
 		revoked = revoked || m.revocation != nil
@@ -33,7 +33,8 @@ func isOut(members []member, name string, also []identity.Holder, now time.Time)
 // processes returns the live members of a group, followed by the processes in seen that are neither
 // among them nor revoked. gone has the revoked and the evicted.
 func (v *views) processes(g group, seen []Process, evicted []string) (present, gone []Process) {
-	members, now := v.registry.group(g), v.cfg.Now()
+	now := v.cfg.Now()
+	members := v.registry.group(g, now.Add(-clockSlack))
 	for _, m := range members {
 		p := Process{m.ID.Name, m.info.GetAddresses().GetGrpc(), m.info.GetAddresses().GetGossip()}
 		switch {
@@ -79,15 +80,15 @@ func (v *views) directions(g group) *issuerv1.Directions {
 	gone := slices.Concat(addresses(gonePeers, gossip), addresses(goneRouters, grpc), addresses(goneGlobals, grpc))
 	gone = slices.DeleteFunc(gone, func(address string) bool { return slices.Contains(present, address) })
 	return &issuerv1.Directions{
-		Globals: first(addresses(globals, grpc), process.MaxAddresses),
-		Routers: first(addresses(routers, grpc), process.MaxAddresses),
+		Globals: last(addresses(globals, grpc), process.MaxAddresses),
+		Routers: v.choose(addresses(routers, grpc)),
 		Seeds:   seedsOf(addresses(peers, gossip)),
-		Gone:    gone[max(0, len(gone)-maxGone):],
+		Gone:    last(gone, maxGone),
 	}
 }
 
 // seedsOf returns the oldest addresses, which rarely change, and the two newest: the hosts of the
-// oldest may be gone without a word.
+// oldest may have vanished without leaving.
 func seedsOf(all []string) []string {
 	if len(all) <= maxSeeds {
 		return all
@@ -104,4 +105,22 @@ func addresses(all []Process, of func(Process) string) (out []string) {
 	return out
 }
 
-func first(list []string, n int) []string { return list[:min(len(list), n)] }
+// choose returns as many routers as a process takes. Those that follow this node go before the
+// others, and new ones before old ones: containers may have vanished without leaving.
+func (v *views) choose(routers []string) []string {
+	if len(routers) <= process.MaxAddresses {
+		return routers
+	}
+	following := addresses(v.cfg.Directory.Routers(), func(p Process) string { return p.GRPC })
+	var others, running []string
+	for _, address := range routers {
+		if slices.Contains(following, address) {
+			running = append(running, address)
+		} else {
+			others = append(others, address)
+		}
+	}
+	return last(append(others, running...), process.MaxAddresses)
+}
+
+func last(list []string, n int) []string { return list[max(0, len(list)-n):] }

@@ -1,13 +1,16 @@
 package issuer
 
 import (
+	"context"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
@@ -17,6 +20,8 @@ const (
 	revocationsPerMessage = 256
 	maxRevocationBytes    = 8 << 10
 )
+
+const readyEvery = 3 * time.Second
 
 // Follow implements issuerv1.IssuerServiceServer. It also records the caller as a member, so the list
 // of members comes back after all global nodes have lost their disks.
@@ -44,10 +49,25 @@ func (s *Issuer) Follow(in *issuerv1.FollowRequest, stream grpc.ServerStreamingS
 		if s.registry.member(m.Holder).revocation != nil {
 			return errRevoked
 		}
+		if err := s.waitReplaced(ctx, v); err != nil {
+			return err
+		}
+	}
+}
+
+// waitReplaced waits for the next view. It returns an error if this node stops serving, so that
+// the caller goes to one that still gets revocations.
+func (s *Issuer) waitReplaced(ctx context.Context, v *view) error {
+	for {
 		select {
 		case <-v.replaced:
+			return nil
 		case <-ctx.Done():
 			return status.FromContextError(ctx.Err()).Err()
+		case <-beat.Next(readyEvery):
+			if err := s.cfg.Ready(); err != nil {
+				return err
+			}
 		}
 	}
 }

@@ -11,6 +11,7 @@ package issuer
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -71,6 +72,11 @@ func New(cfg Config) *Issuer {
 
 // Apply takes a stored row. rank orders the versions of one row.
 func (s *Issuer) Apply(row Row, rank string) error {
+	if row.Kind == kindRevocation {
+		if err := s.checkRevocationRow(row); err != nil {
+			return fmt.Errorf("revocation of %.200s: %w", row.Key, err)
+		}
+	}
 	err := s.registry.apply(row, rank)
 	s.views.invalidate()
 	return err
@@ -86,7 +92,7 @@ func (s *Issuer) Run(ctx context.Context) error {
 	return nil
 }
 
-// takeTurn waits until this node is the only writer that has checked rows. Its error is a gRPC status.
+// takeTurn locks out the other calls of this node that check rows and then write. Its error is a gRPC status.
 func (s *Issuer) takeTurn(ctx context.Context) (release func(), err error) {
 	if err := s.cfg.Ready(); err != nil {
 		return nil, err

@@ -54,14 +54,14 @@ func refusalOf(err error) *issuerv1.JoinResponse {
 // makes nobody wait.
 func (s *Issuer) Join(ctx context.Context, in *issuerv1.JoinRequest) *issuerv1.JoinResponse {
 	if s.cfg.Ready() != nil {
-		return refuse(issuerv1.Refusal_REFUSAL_UNAVAILABLE, "it is not ready")
+		return refuse(issuerv1.Refusal_REFUSAL_UNAVAILABLE, "this global node is not ready")
 	}
 	var hash string
 	if len(in.GetSecret()) == len(token.Secret{}) {
 		hash = token.Secret(in.GetSecret()).Hash()
 	}
 	if s.registry.token(hash) == nil {
-		return refuse(issuerv1.Refusal_REFUSAL_UNKNOWN_TOKEN, "it does not know this token: make another with 'firebreak token create'")
+		return refuse(issuerv1.Refusal_REFUSAL_UNKNOWN_TOKEN, "the token is unknown here: make another with 'firebreak token create'")
 	}
 	release, err := s.takeTurn(ctx)
 	if err != nil {
@@ -90,7 +90,7 @@ func (s *Issuer) admit(ctx context.Context, t *issuerv1.Token, in *issuerv1.Join
 	}
 	m := s.registry.member(identity.NewHolder(id, identity.HostOf(in.GetHostKey())))
 	now := s.cfg.Now()
-	others := slices.DeleteFunc(s.registry.group(groupOf(id)), func(o member) bool { return o.Holder == m.Holder || !o.isLive(now) })
+	others := slices.DeleteFunc(s.registry.group(groupOf(id), now), func(o member) bool { return o.Holder == m.Holder || !o.isLive(now) })
 	if refusal := s.checkToken(t, m); refusal != nil {
 		return refusal
 	}
@@ -116,9 +116,12 @@ func (s *Issuer) admit(ctx context.Context, t *issuerv1.Token, in *issuerv1.Join
 // checkToken returns why a member cannot join with a token, or nil. A host that has used the token
 // before does not use it again.
 func (s *Issuer) checkToken(t *issuerv1.Token, m member) *issuerv1.JoinResponse {
-	switch state := stateOf(t, s.cfg.Now()); {
+	a := s.registry.currentAuthority()
+	switch state := stateOf(t, a, s.cfg.Now()); {
 	case state == stateRevoked:
 		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_REVOKED, "the token was revoked: %s", another(t))
+	case t.GetAuthority() != a.issuing:
+		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED, "the token expired when the authority was replaced: %s", newToken)
 	case state == stateExpired:
 		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED, "the token expired at %s: %s",
 			time.UnixMilli(t.GetExpiresUnixMs()).UTC().Format(time.RFC3339), another(t))
@@ -168,7 +171,7 @@ func (s *Issuer) enroll(
 ) error {
 	response.Directions = s.views.directions(groupOf(id))
 	if id.Role == identity.Client && len(response.GetDirections().GetRouters()) == 0 {
-		return status.Error(codes.Unavailable, "it knows no router, and an edge needs one: let a router join first")
+		return status.Error(codes.Unavailable, "this global node knows no router, and an edge needs one: let a router join first")
 	}
 	pem, expires, err := s.issue(id, m.Host, in.GetPublicKey(), in.GetAddresses())
 	if err != nil {

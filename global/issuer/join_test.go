@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 	"github.com/firebreak-dev/firebreak/internal/lab/issuertest"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
@@ -99,6 +100,22 @@ func TestATokenSaysWhyItDoesNotWork(t *testing.T) {
 		}
 		if slices.Sort(states); strings.Join(states, " ") != "active active expired revoked used" {
 			t.Errorf("states: %v", states)
+		}
+	})
+}
+
+func TestATokenOutlastsAnIssuingKeyAndNotAnAuthority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := issuertest.New(t, time.Hour)
+		old, next, early := f.Authority.Authority, certtest.New(t, "acme").Authority, iad(f, 0)
+		must(f.As(f.Operator).SetAuthority(t.Context(), &issuerv1.SetAuthorityRequest{Trust: f.Trust(2, old, old, next)}))
+		time.Sleep(time.Second)
+		for from, want := range []issuerv1.Refusal{issuerv1.Refusal_REFUSAL_UNSPECIFIED, issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED} {
+			key := must([]*identity.Authority{old, next}[from].NewIssuer(time.Now()))
+			must(f.As(f.Operator).SetAuthority(t.Context(), &issuerv1.SetAuthorityRequest{Issuer: must(key.Encode()), TtlMs: 60_000}))
+			if got := f.Issuer.Join(t.Context(), request(t, early.Secret)); got.GetRefusal() != want {
+				t.Errorf("got %v, want %v", got.GetReason(), want)
+			}
 		}
 	})
 }

@@ -18,10 +18,21 @@ import (
 
 // authority is the issuing key and the list of authorities. Its zero value has neither.
 type authority struct {
-	key    *identity.Issuer
-	ttl    time.Duration
-	trust  signed.Trust
-	signed *issuerv1.Signed // of trust
+	key     *identity.Issuer
+	ttl     time.Duration
+	trust   signed.Trust
+	signed  *issuerv1.Signed // of trust
+	issuing string           // fingerprint of the authority in trust that key is below; empty if there is none
+}
+
+func (a *authority) findIssuing() {
+	a.issuing = ""
+	for _, c := range a.trust.Authorities {
+		if a.key != nil && a.key.Certificate().CheckSignatureFrom(c) == nil {
+			a.issuing = identity.Fingerprint(c)
+			return
+		}
+	}
 }
 
 // member is a holder that has joined or was revoked.
@@ -92,6 +103,7 @@ func (r *registry) decode(row Row, known bool) error {
 			return err
 		}
 		r.authority.trust, r.authority.signed = trust, &s
+		r.authority.findIssuing()
 	case kindKey:
 		var m issuerv1.SetAuthorityRequest
 		if err := proto.Unmarshal(row.Data, &m); err != nil {
@@ -102,6 +114,7 @@ func (r *registry) decode(row Row, known bool) error {
 			return err
 		}
 		r.authority.key, r.authority.ttl = key, time.Duration(m.GetTtlMs())*time.Millisecond
+		r.authority.findIssuing()
 	case kindToken:
 		var t issuerv1.Token
 		if err := proto.Unmarshal(row.Data, &t); err != nil {
@@ -160,10 +173,15 @@ func (r *registry) member(h identity.Holder) member {
 	return m
 }
 
-// group returns the members of a group, those that joined first at the front.
-func (r *registry) group(g group) []member {
+// group returns the members of a group, those that joined first at the front. It leaves out hosts
+// whose certificates expired before a time: with an autoscaler, those are nearly all.
+func (r *registry) group(g group, since time.Time) (all []member) {
 	r.mu.Lock()
-	all := slices.Collect(maps.Values(r.members[g]))
+	for _, m := range r.members[g] {
+		if m.info == nil || m.info.GetExpiresUnixMs() >= since.UnixMilli() {
+			all = append(all, m)
+		}
+	}
 	r.mu.Unlock()
 	slices.SortFunc(all, byAge)
 	return all

@@ -2,7 +2,9 @@ package issuer
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -76,6 +78,19 @@ func (s *Issuer) revocationRows(caller identity.Holder, all []*issuerv1.Signed) 
 	return holders, rows, nil
 }
 
+// checkRevocationRow checks the signature in a stored row, which a broken peer may have written.
+func (s *Issuer) checkRevocationRow(row Row) error {
+	var one issuerv1.Signed
+	if err := proto.Unmarshal(row.Data, &one); err != nil {
+		return err
+	}
+	h, err := signed.CheckRevocation(&one, s.cfg.Identity)
+	if err == nil && (keyOf(h) != row.Key || len(row.Data) > maxRevocationBytes) {
+		return errors.New("it is for another holder, or too large")
+	}
+	return err
+}
+
 // checkOthersRemain returns an error if the revocation of holders would leave a region without a
 // gateway, or the fleet without a router or a global node, or would lock the calling operator out.
 func (s *Issuer) checkOthersRemain(caller identity.Holder, holders []identity.Holder) error {
@@ -88,7 +103,7 @@ func (s *Issuer) checkOthersRemain(caller identity.Holder, holders []identity.Ho
 			continue
 		}
 		needed, what := s.neededOf(h.ID)
-		members := s.registry.group(groupOf(h.ID))
+		members := s.registry.group(groupOf(h.ID), time.Time{})
 		remains := func(name string) bool { return !isOut(members, name, holders, s.cfg.Now()) }
 		if slices.Contains(needed, h.ID.Name) && !slices.ContainsFunc(needed, remains) {
 			return status.Errorf(codes.FailedPrecondition, "%s is the last %s: let another host join first, or %s", h.ID.Name, what, force)
@@ -124,7 +139,7 @@ func (s *Issuer) ListMembers(in *issuerv1.ListMembersRequest, stream grpc.Server
 	}
 	var all []member
 	for _, g := range s.registry.groups() {
-		all = append(all, s.registry.group(g)...)
+		all = append(all, s.registry.group(g, time.Time{})...)
 	}
 	all = slices.DeleteFunc(all, func(m member) bool { return in.GetName() != "" && m.ID.Name != in.GetName() })
 	slices.SortStableFunc(all, byAge)

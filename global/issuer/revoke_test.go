@@ -2,6 +2,7 @@ package issuer_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -10,7 +11,9 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/global/issuer"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 	"github.com/firebreak-dev/firebreak/internal/lab/issuertest"
@@ -165,5 +168,46 @@ func TestTheAuthorityChangesOnlyInWaysThatKeepTheFleetWorking(t *testing.T) {
 	}
 	if _, err := f.As(f.Add("iad", "a").Source).GetAuthority(t.Context(), &issuerv1.GetAuthorityRequest{}); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("a node asks for the authority: %v", err)
+	}
+}
+
+func TestARevocationThatAPeerHasForgedDoesNotCount(t *testing.T) {
+	f := issuertest.New(t, time.Hour)
+	a, b := f.Add("iad", "a"), f.Add("iad", "b")
+	key := a.Source.ID().String() + " " + a.Source.Holder().Host
+	for _, data := range [][]byte{nil, must(proto.Marshal(must(signed.Revoke(b.Source.Holder(), f.Operator))))} {
+		if f.Issuer.Apply(issuer.Row{Kind: "revocation", Key: key, Data: data}, "z") == nil {
+			t.Error("the row is taken")
+		}
+	}
+	must(f.As(a.Source).Renew(t.Context(), &issuerv1.RenewRequest{PublicKey: must(identity.NewKey()).Public, Addresses: a.Addresses}))
+}
+
+func TestAGlobalNodeThatStopsServingSendsItsFollowersAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := issuertest.New(t, time.Hour)
+		a := f.Add("iad", "a")
+		time.Sleep(time.Second)
+		stream := must(f.As(a.Source).Follow(t.Context(), &issuerv1.FollowRequest{Addresses: a.Addresses}))
+		must(stream.Recv())
+		f.Unready.Store(true)
+		begun := time.Now()
+		if _, err := stream.Recv(); status.Code(err) != codes.Unavailable || time.Since(begun) > 5*time.Second {
+			t.Errorf("after %v: %v", time.Since(begun), err)
+		}
+	})
+}
+
+func TestRoutersThatHaveVanishedHideNoNewOne(t *testing.T) {
+	f := issuertest.New(t, time.Hour)
+	shared := f.Token(&issuerv1.CreateTokenRequest{Role: "router"})
+	var newest *issuertest.Host
+	for i := range member.MaxAddresses + 1 {
+		newest = f.NewHost(fmt.Sprintf("r%02d", i))
+		must(newest.Join(shared))
+	}
+	got := must(f.NewHost("e1").Join(f.Token(&issuerv1.CreateTokenRequest{Role: "edge"}))).GetDirections().GetRouters()
+	if len(got) != member.MaxAddresses || !slices.Contains(got, newest.Addresses.GetGrpc()) {
+		t.Errorf("an edge is told %v", got)
 	}
 }

@@ -3,14 +3,12 @@ package issuer
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
@@ -21,7 +19,7 @@ const (
 	stateActive  = "active"
 	stateExpired = "expired"
 	stateUsed    = "used"
-	stateRevoked = "revoked" // the only one that is stored
+	stateRevoked = "revoked" // it is stored; the others are computed
 )
 
 const (
@@ -30,11 +28,13 @@ const (
 	listedInactive  = 100
 )
 
-func stateOf(t *issuerv1.Token, now time.Time) string {
+// stateOf returns the state of a token. No token outlasts its authority, because the thief of a global
+// node may have stored one.
+func stateOf(t *issuerv1.Token, a authority, now time.Time) string {
 	switch {
 	case t.GetState() == stateRevoked:
 		return stateRevoked
-	case now.UnixMilli() >= t.GetExpiresUnixMs():
+	case now.UnixMilli() >= t.GetExpiresUnixMs(), t.GetAuthority() != a.issuing:
 		return stateExpired
 	case t.GetMaxUses() > 0 && t.GetUses() >= t.GetMaxUses():
 		return stateUsed
@@ -75,7 +75,7 @@ func (s *Issuer) CreateToken(ctx context.Context, in *issuerv1.CreateTokenReques
 	now := s.cfg.Now().UnixMilli()
 	info := &issuerv1.Token{
 		Id: t.Secret.ID(), Role: in.GetRole(), Region: t.Region, Name: t.Name, MaxUses: in.GetMaxUses(),
-		CreatedUnixMs: now, ExpiresUnixMs: now + in.GetTtlMs(), CreatedBy: operator.ID.Name,
+		CreatedUnixMs: now, ExpiresUnixMs: now + in.GetTtlMs(), CreatedBy: operator.ID.Name, Authority: a.issuing,
 	}
 	if err := s.put(ctx, newRow(kindToken, t.Secret.Hash(), info)); err != nil {
 		return nil, err
@@ -95,23 +95,17 @@ func (s *Issuer) ownFirst(globals []string) []string {
 
 // pins returns the fingerprints of the authorities that a joining host may meet: that of the issuing
 // key, and that of this node's certificate, which may not be renewed yet.
-func (s *Issuer) pins(a authority) (pins []string) {
-	signedKey := func(c *x509.Certificate) bool { return a.key.Certificate().CheckSignatureFrom(c) == nil }
-	if i := slices.IndexFunc(a.trust.Authorities, signedKey); i >= 0 {
-		pins = append(pins, identity.Fingerprint(a.trust.Authorities[i]))
-	}
-	if own := s.cfg.Identity.Facts("").GetAuthority(); own != "" {
-		pins = append(pins, own)
-	}
-	return slices.Compact(pins)
+func (s *Issuer) pins(a authority) []string {
+	pins := []string{a.issuing, s.cfg.Identity.Facts("").GetAuthority()}
+	return slices.Compact(slices.DeleteFunc(pins, func(pin string) bool { return pin == "" }))
 }
 
 // tokens returns all tokens with their states, the oldest first.
 func (s *Issuer) tokens() (active, others []*issuerv1.Token) {
-	now := s.cfg.Now()
+	a, now := s.registry.currentAuthority(), s.cfg.Now()
 	for _, hash := range s.registry.tokenHashes() {
 		t := s.registry.token(hash)
-		if t.State = stateOf(t, now); t.GetState() == stateActive {
+		if t.State = stateOf(t, a, now); t.GetState() == stateActive {
 			active = append(active, t)
 		} else {
 			others = append(others, t)

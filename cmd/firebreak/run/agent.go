@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -39,10 +40,11 @@ func (s process) learned() learned {
 	return learned{s.agent.Globals, s.agent.Routers, s.agent.Seeds}
 }
 
-// seeds returns the nodes that this one expects at its start. A node without seeds in its file may
-// begin alone, and so may one whose seeds were all taken out.
+// seeds returns the nodes that this one expects at its start. A region node without seeds in its
+// file may begin alone, and so may one whose seeds were all taken out. A global node needs no such
+// way out, because it serves alone after a while.
 func (s process) seeds(g config.Gossip) []string {
-	if s.agent == nil || len(g.Seeds) == 0 {
+	if s.agent == nil || len(g.Seeds) == 0 && s.identity.ID().Role != identity.Global {
 		return g.Seeds
 	}
 	list, _ := s.agent.Seeds()

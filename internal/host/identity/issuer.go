@@ -89,7 +89,7 @@ type Order struct {
 }
 
 // Issue returns a certificate that is valid from a little before now, followed by the issuer's own.
-// It may outlast the issuer's: the alarm about the expiry then names the issuer.
+// The new certificate may expire after the issuer's. The alarm then names the issuer as the cause.
 func (i *Issuer) Issue(o Order, now time.Time) ([]*x509.Certificate, error) {
 	if err := o.ID.Check(); err != nil {
 		return nil, fmt.Errorf("issue: %w", err)

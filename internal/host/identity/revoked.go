@@ -108,7 +108,8 @@ func (c guardedConn) Close() error {
 }
 
 // closeDistrusted closes the connections of peers whose authority is no longer trusted. Only a
-// process that has joined does so: other authorities drop their old roots as a routine.
+// process that has joined does so. SPIRE drops an old root every day, and no connection should end
+// for that.
 func (s *Source) closeDistrusted() {
 	m := s.current.Load()
 	if !isIssued(m.leaf) {

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/global/issuer"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
@@ -38,6 +40,7 @@ type Fleet struct {
 	Global    *Host
 	Issuer    *issuer.Issuer
 	Skew      atomic.Int64 // of the issuer's clock, as a time.Duration
+	Unready   atomic.Bool  // the global node does not serve
 	Gateways  sync.Map     // []string by region: what the region has reported
 
 	// StopGlobal stops the global node's listener, its issuer and its agent.
@@ -143,12 +146,19 @@ func (f *Fleet) StartGlobal() {
 		f.Global.Source, err = identity.Load(f.Global.Files)
 		f.check(err)
 		f.Issuer = issuer.New(issuer.Config{
-			Identity: f.Global.Source, Directory: directory{f}, Put: f.put, Ready: func() error { return nil },
+			Identity: f.Global.Source, Directory: directory{f}, Put: f.put, Ready: f.ready,
 			Now: func() time.Time { return time.Now().Add(time.Duration(f.Skew.Load())) },
 		})
 	}
 	agent := member.Open(member.Config{Identity: f.Global.Source, Addresses: f.Global.Addresses, Globals: []string{Address}, Network: &f.Network})
 	f.StopGlobal = f.Go(f.Global.Source.Run, agent.Run, f.Issuer.Run, f.server(Address, f.Global.Source, door.NewServer(f.Issuer.Join, nil), f.Issuer))
+}
+
+func (f *Fleet) ready() error {
+	if f.Unready.Load() {
+		return status.Error(codes.Unavailable, "not serving")
+	}
+	return nil
 }
 
 func (f *Fleet) put(_ context.Context, rows ...issuer.Row) error {

@@ -9,8 +9,25 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
-// MaxRevoked is the number of revocations that a process keeps. Beyond it, the oldest are dropped.
-const MaxRevoked = 50_000
+// maxRevoked is the number of revocations that a process keeps.
+const maxRevoked = 50_000
+
+// trim drops the oldest revocations beyond a limit. Those of processes that have left go first:
+// anybody can sign them for invented hosts, and must not push out what an operator has signed.
+func trim(all []Revoked, limit int) []Revoked {
+	excess := len(all) - limit
+	if excess <= 0 {
+		return all
+	}
+	kept := slices.DeleteFunc(slices.Clone(all), func(r Revoked) bool {
+		drop := r.Left && excess > 0
+		if drop {
+			excess--
+		}
+		return drop
+	})
+	return kept[excess:]
+}
 
 // book has what a process has learned, and passes it on to the rest of the process. Only the
 // follower uses learned, revoked and set.
@@ -44,7 +61,7 @@ func (b *book) configured() []string { return slices.Concat(b.cfg.Globals, b.cfg
 
 // set makes the process use l, and has it saved.
 func (b *book) set(l Learned) {
-	l.Revoked = l.Revoked[max(0, len(l.Revoked)-MaxRevoked):]
+	l.Revoked = trim(l.Revoked, maxRevoked)
 	encoded := l.encode()
 	if bytes.Equal(encoded, b.encoded) {
 		return

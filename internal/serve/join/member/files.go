@@ -19,6 +19,9 @@ func HostKeyFile(f identity.Files) string { return beside(f, ".host.key") }
 // certificate. It outlasts the data directory, which operators remove to repair a node.
 func LearnedFile(f identity.Files) string { return beside(f, ".learned.json") }
 
+// previousFile returns the path of the certificate from before the last renewal.
+func previousFile(f identity.Files) string { return beside(f, ".previous.pem") }
+
 func beside(f identity.Files, suffix string) string {
 	return strings.TrimSuffix(f.Cert, filepath.Ext(f.Cert)) + suffix
 }
@@ -37,6 +40,7 @@ type Learned struct {
 type Revoked struct {
 	Identity string `json:"identity"`
 	Host     string `json:"host"`
+	Left     bool   `json:"left,omitempty"` // the process has signed it, not an operator
 }
 
 // ReadLearned reads the file. If there is none, the process has learned nothing.
@@ -64,7 +68,7 @@ func (l Learned) encode() []byte {
 // of authorities stays, because other processes may share it.
 func Remove(f identity.Files) error {
 	var errs []error
-	for _, path := range []string{f.Key, HostKeyFile(f), f.Cert, LearnedFile(f)} {
+	for _, path := range []string{f.Key, HostKeyFile(f), f.Cert, previousFile(f), LearnedFile(f)} {
 		if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, err)
 		}

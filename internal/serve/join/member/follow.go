@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -18,6 +17,8 @@ import (
 const (
 	followAtMost   = time.Hour        // one global node; so one that is cut off from its peers holds nobody for long
 	firstWithin    = 10 * time.Second // for the first message of a stream
+	searchAfter    = time.Minute      // without any global node; then the routers are asked for addresses
+	searchEvery    = 20 * time.Minute // at most, after that
 	stableAfter    = 10 * time.Second
 	messagesPerSec = 10 // a global node that sends more waits, and costs this process no more
 	messageBurst   = 50
@@ -33,6 +34,7 @@ type follower struct {
 	metrics  *metrics
 
 	// Owned by run.
+	last      string         // address of the global node that was followed last
 	lost      bool           // the loss of all global nodes was logged
 	complaint rate.Sometimes // about statements that cannot be accepted
 }
@@ -40,20 +42,21 @@ type follower struct {
 func (f *follower) run(ctx context.Context) {
 	f.complaint.Interval = time.Hour
 	wait := backoff.New(backoff.Config{Base: 200 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
+	search := time.Now() // for global nodes, at the routers
+	if len(f.candidates()) > 0 {
+		search = search.Add(searchAfter)
+	}
 	for {
-		err := errors.New("no global node is known")
-		for _, address := range f.issuer.addresses() {
-			begun := time.Now()
-			var heard bool
-			if heard, err = f.follow(ctx, address); heard && time.Since(begun) > stableAfter {
-				wait.Reset()
-				err = nil
-				break
-			}
-		}
-		if err != nil && ctx.Err() == nil && !f.lost {
+		if err := f.followOne(ctx); err == nil {
+			wait.Reset()
+			search = time.Now().Add(searchAfter)
+		} else if ctx.Err() == nil && !f.lost {
 			f.lost = true
-			f.cfg.Logger.Warn("no global node is heard: addresses and revocations stay as they are", "err", err)
+			f.cfg.Logger.Warn("cannot reach any global node: using the saved addresses and revocations", "err", err)
+		}
+		if !time.Now().Before(search) {
+			search = time.Now().Add(searchAfter + rand.N(searchEvery))
+			f.issuer.askRouters(ctx)
 		}
 		if backoff.Wait(ctx, wait.Next()) != nil {
 			return
@@ -61,9 +64,36 @@ func (f *follower) run(ctx context.Context) {
 	}
 }
 
+// candidates returns the global nodes in the order to try. The one that was followed before comes last.
+func (f *follower) candidates() []string {
+	if f.cfg.Identity.ID().Role == identity.Global {
+		return f.cfg.Globals
+	}
+	all := f.issuer.addresses()
+	if slices.Contains(all, f.last) {
+		all = append(without(all, []string{f.last}), f.last)
+	}
+	return all
+}
+
+// followOne tries the global nodes until one has served a stream for a while. Otherwise it returns
+// the last error.
+func (f *follower) followOne(ctx context.Context) error {
+	err := errNoGlobal
+	for _, address := range f.candidates() {
+		begun := time.Now()
+		var heard bool
+		if heard, err = f.follow(ctx, address); heard && time.Since(begun) > stableAfter {
+			f.last = address
+			return nil
+		}
+	}
+	return err
+}
+
 // follow runs one stream. heard reports whether it brought a message.
 func (f *follower) follow(ctx context.Context, address string) (heard bool, err error) {
-	conn, err := f.issuer.dial(address)
+	conn, err := f.issuer.dial(address, identity.Global)
 	if err != nil {
 		return false, err
 	}
@@ -118,7 +148,7 @@ func (f *follower) apply(ctx context.Context, m *issuerv1.FollowResponse, from s
 		if h == f.cfg.Identity.Holder() {
 			f.cfg.Logger.Error("this process was revoked: the fleet refuses it until it joins again with a token")
 		}
-		added[h], l.Revoked = true, append(l.Revoked, Revoked{h.ID.String(), h.Host})
+		added[h], l.Revoked = true, append(l.Revoked, Revoked{h.ID.String(), h.Host, len(s.GetHostKey()) > 0})
 	}
 	f.book.set(l)
 	f.announce(m.GetIssuer())

@@ -1,6 +1,7 @@
 package member_test
 
 import (
+	"context"
 	"crypto/x509"
 	"fmt"
 	"os"
@@ -17,7 +18,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/issuertest"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 func isClosed(c <-chan struct{}) bool {
@@ -223,6 +226,35 @@ func TestAProcessWithADamagedFileLearnsItAgain(t *testing.T) {
 		time.Sleep(time.Second)
 		if learned, err := member.ReadLearned(a.Files); err != nil || len(learned.Revoked) != 1 {
 			t.Errorf("%v, %v", learned, err)
+		}
+	})
+}
+
+// knowingRouter lists the global node.
+type knowingRouter struct {
+	routerv1.UnimplementedRouterServiceServer
+}
+
+func (knowingRouter) Fleet(context.Context, *routerv1.FleetRequest) (*routerv1.FleetResponse, error) {
+	return &routerv1.FleetResponse{Processes: []*routerv1.Process{{Role: "global", Address: issuertest.Address}}}, nil
+}
+
+func TestAnEdgeThatHasLostItsFileFindsTheGlobalNodesThroughARouter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := issuertest.New(t, time.Hour)
+		router, edge := f.Add("router", "r1"), f.Add("edge", "e1")
+		router.Stop()
+		edge.Stop()
+		if err := os.Remove(member.LearnedFile(edge.Files)); err != nil {
+			t.Fatal(err)
+		}
+		server, listener := rpc.NewServer(rpc.ServerConfig{Identity: router.Source}), must(f.Network.Listen(router.Addresses.Grpc))
+		routerv1.RegisterRouterServiceServer(server, knowingRouter{})
+		agent := member.Open(member.Config{Identity: edge.Source, Addresses: edge.Addresses, Routers: []string{router.Addresses.Grpc}, Network: &f.Network})
+		f.Go(edge.Source.Run, agent.Run, func(ctx context.Context) error { return rpc.Serve(ctx, server, listener) })
+		time.Sleep(time.Second)
+		if got := must(member.ReadLearned(edge.Files)).Globals; !slices.Equal(got, []string{issuertest.Address}) {
+			t.Errorf("it has learned %v", got)
 		}
 	})
 }

@@ -14,18 +14,15 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/host/statefile"
-	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
@@ -34,7 +31,8 @@ type Config struct {
 	Identity  *identity.Source    // required; somebody else runs it
 	Addresses *issuerv1.Addresses // where others dial this process
 
-	// The addresses of the configuration file. For a global node, Globals is its own address.
+	// The addresses of the configuration file. For a global node, Globals is its own address: it
+	// follows only itself, so it refuses a peer as soon as it has the revocation.
 	Globals, Routers, Seeds []string
 
 	Network network.Network       // nil means the host's network
@@ -59,7 +57,7 @@ func Open(cfg Config) *Agent {
 	cfg.Logger, cfg.Network = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), network.OrHost(cfg.Network)
 	m := newMetrics(cfg.Metrics)
 	b := openBook(cfg, m)
-	client := &issuerClient{identity: cfg.Identity, network: cfg.Network, configured: cfg.Globals, learned: b.globals.get}
+	client := &issuerClient{cfg: cfg, globals: b.globals.get, routers: b.routers.get}
 	r := newRenewer(cfg, client, m)
 	return &Agent{
 		book: b, renewer: r,
@@ -99,24 +97,3 @@ func (a *Agent) Routers() ([]string, <-chan struct{}) { return a.book.routers.ge
 
 // Seeds implements network.Addresses for the gossip ports of some nodes of this process's cluster.
 func (a *Agent) Seeds() ([]string, <-chan struct{}) { return a.book.seeds.get() }
-
-// issuerClient connects to global nodes. Safe for concurrent use.
-type issuerClient struct {
-	identity   *identity.Source
-	network    network.Network
-	configured []string
-	learned    network.Addresses
-}
-
-// addresses returns the global nodes in a random order. Those of the configuration are always among
-// them, so that an operator can point a process to new ones.
-func (c *issuerClient) addresses() []string {
-	learned, _ := c.learned()
-	all := union(learned, c.configured)
-	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	return all
-}
-
-func (c *issuerClient) dial(address string) (*grpc.ClientConn, error) {
-	return rpc.DialVia(c.network, address, c.identity, identity.HasRole(c.identity.ID().Fleet, identity.Global))
-}

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"bytes"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -13,16 +14,17 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
 const (
-	lookEvery   = time.Minute     // at the wall clock, which timers do not follow
-	renewWithin = 5 * time.Second // for one global node to answer
-	spread      = 3 * time.Second // of the renewals after a new issuing key; also the least pause between two
-	maxRetry    = time.Minute     // between two attempts
+	lookEvery   = 10 * time.Second // at the wall clock, which timers do not follow
+	renewWithin = 5 * time.Second  // for one global node to answer
+	spread      = 3 * time.Second  // of the renewals after a new issuing key; also the least pause between two
+	maxRetry    = time.Minute      // between two attempts
 )
 
 // Due returns when a certificate is renewed: after a third of its life, and up to a fifteenth more.
@@ -71,8 +73,9 @@ func (r *renewer) run(ctx context.Context) {
 // waitUntilWanted returns nil once the certificate should be renewed.
 func (r *renewer) waitUntilWanted(ctx context.Context) error {
 	for !r.isWanted() {
+		goBackIfEarly(ctx, r.cfg.Identity, r.cfg.Logger)
 		r.report("")
-		pause := lookEvery
+		pause := beat.Until(lookEvery)
 		if HasJoined(r.cfg.Identity) {
 			pause = min(pause, time.Until(Due(r.leaf())))
 		}
@@ -110,6 +113,7 @@ func (r *renewer) renewUntilDone(ctx context.Context) {
 	life := r.leaf().NotAfter.Sub(r.leaf().NotBefore)
 	wait := backoff.New(backoff.Config{Base: time.Second, Max: max(time.Second, min(maxRetry, life/30))}, rand.Uint64())
 	for failed := false; r.isWanted(); failed = true {
+		goBackIfEarly(ctx, r.cfg.Identity, r.cfg.Logger)
 		err := r.renew(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -166,20 +170,16 @@ func (r *renewer) renew(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("global node %s: %w", address, err))
 			continue
 		}
-		if err := r.cfg.Identity.Files().Switch(key, chain); err != nil {
-			return fmt.Errorf("write the new certificate: %w", err)
-		}
-		_, err = r.cfg.Identity.Reload(ctx)
-		return err
+		return replace(ctx, r.cfg.Identity, key, chain)
 	}
 	if len(errs) == 0 {
-		return errors.New("no global node is known")
+		return errNoGlobal
 	}
 	return errors.Join(errs...)
 }
 
 func (r *renewer) ask(ctx context.Context, address string, key *identity.Key) ([]*x509.Certificate, error) {
-	conn, err := r.issuer.dial(address)
+	conn, err := r.issuer.dial(address, identity.Global)
 	if err != nil {
 		return nil, err
 	}
@@ -223,9 +223,13 @@ func checkRenewed(source *identity.Source, chain []*x509.Certificate, key *ident
 		return fmt.Errorf("the new certificate is not from an authority that this process trusts: %w", err)
 	}
 	// Only an authority can make a new issuing key, and only that may shorten the life of certificates.
+	// The keys are compared, because anybody can change the bytes of a certificate's signature.
 	oldKey, newKey := old[len(old)-1], chain[1]
-	replaced := !newKey.Equal(oldKey) && !newKey.NotBefore.Before(oldKey.NotBefore)
-	if leaf.NotAfter.Before(old[0].NotAfter) && !replaced {
+	sameKey := bytes.Equal(newKey.RawSubjectPublicKeyInfo, oldKey.RawSubjectPublicKeyInfo)
+	switch {
+	case newKey.NotBefore.Before(oldKey.NotBefore):
+		return errors.New("the new certificate is from an earlier issuing key than the one in use")
+	case sameKey && leaf.NotAfter.Before(old[0].NotAfter):
 		return fmt.Errorf("the new certificate would expire at %v, before the one in use", leaf.NotAfter.UTC())
 	}
 	return nil

@@ -1,9 +1,13 @@
 package member_test
 
 import (
+	"cmp"
 	"context"
+	"crypto/elliptic"
 	"crypto/x509"
+	"encoding/asn1"
 	"fmt"
+	"math/big"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -126,10 +130,27 @@ func TestAWrongClockAtTheIssuerCostsNoCertificateThatWorks(t *testing.T) {
 	}
 }
 
+func TestAfterAClockWasAheadHereAndAtTheIssuerThePreviousCertificateComesBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := issuertest.New(t, 90*24*time.Hour)
+		a := f.Add("iad", "a")
+		first, key := leafOf(a), must(identity.NewKey())
+		order := identity.Order{ID: a.Source.ID(), Host: a.Source.Holder().Host, Key: must(identity.ParsePublicKey(key.Public)), TTL: 90 * 24 * time.Hour}
+		if err := member.Replace(t.Context(), a.Source, key, must(f.Key.Issue(order, time.Now().Add(40*24*time.Hour)))); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(11 * time.Second)
+		if err := a.Accepts(f.Operator); err != nil || !leafOf(a).Equal(first) {
+			t.Errorf("its certificate begins at %v: %v", leafOf(a).NotBefore, err)
+		}
+	})
+}
+
 // badIssuer has the issuing key, and spoils each order.
 type badIssuer struct {
 	issuerv1.UnimplementedIssuerServiceServer
 	key   *identity.Issuer
+	shown *x509.Certificate // in place of the key's; nil for none
 	spoil func(*identity.Order)
 	calls atomic.Int32
 }
@@ -139,12 +160,30 @@ func (b *badIssuer) Renew(ctx context.Context, in *issuerv1.RenewRequest) (*issu
 	h := must(identity.HolderOf(rpc.PeerCertificate(ctx)))
 	order := identity.Order{ID: h.ID, Host: h.Host, Key: must(identity.ParsePublicKey(in.GetPublicKey())), TTL: time.Hour}
 	b.spoil(&order)
-	return &issuerv1.RenewResponse{Certificate: identity.EncodeCerts(must(b.key.Issue(order, time.Now()))...)}, nil
+	chain := must(b.key.Issue(order, time.Now()))
+	return &issuerv1.RenewResponse{Certificate: identity.EncodeCerts(chain[0], cmp.Or(b.shown, chain[1]))}, nil
+}
+
+// twin returns a valid certificate with other bytes, made without any key: (r, n-s) is a signature too.
+func twin(c *x509.Certificate) *x509.Certificate {
+	var parts struct {
+		Content, Algorithm asn1.RawValue
+		Signature          asn1.BitString
+	}
+	var signature struct{ R, S *big.Int }
+	must(asn1.Unmarshal(c.Raw, &parts))
+	must(asn1.Unmarshal(parts.Signature.Bytes, &signature))
+	signature.S.Sub(elliptic.P256().Params().N, signature.S)
+	other := must(asn1.Marshal(signature))
+	parts.Signature = asn1.BitString{Bytes: other, BitLength: 8 * len(other)}
+	return must(x509.ParseCertificate(must(asn1.Marshal(parts))))
 }
 
 func TestACertificateThatIsWorseIsNotTakenAndRetriesAreBounded(t *testing.T) {
 	for name, spoil := range map[string]func(*identity.Order){
 		"shorter":           func(o *identity.Order) { o.TTL = time.Minute },
+		"a twin key":        func(o *identity.Order) { o.TTL = time.Minute },
+		"an earlier key":    func(*identity.Order) {},
 		"another name":      func(o *identity.Order) { o.ID.Name = "b" },
 		"another role":      func(o *identity.Order) { o.ID.Role = identity.Gateway },
 		"another host":      func(o *identity.Order) { o.Host = strings.Repeat("0", 32) },
@@ -156,16 +195,21 @@ func TestACertificateThatIsWorseIsNotTakenAndRetriesAreBounded(t *testing.T) {
 				f := issuertest.New(t, 10*time.Minute)
 				a := f.Add("iad", "a")
 				first, bad := leafOf(a), &badIssuer{key: f.Key, spoil: spoil}
-				if name == "another authority" {
+				switch name {
+				case "another authority":
 					bad.key = must(certtest.New(t, "acme").NewIssuer(time.Now()))
+				case "an earlier key":
+					bad.key = must(f.Authority.NewIssuer(time.Now().Add(-time.Second)))
+				case "a twin key":
+					bad.shown = twin(f.Key.Certificate())
 				}
 				f.Impersonate(bad)
-				time.Sleep(time.Until(member.Due(first)) + 2*time.Minute)
+				time.Sleep(time.Until(member.Due(first)) + time.Minute)
 				if !leafOf(a).Equal(first) || must(identity.Load(a.Files)).NotAfter() != first.NotAfter {
 					t.Error("it took the certificate")
 				}
-				if n := bad.calls.Load(); n < 3 || n > 50 { // the waits grow to between 2.7 and 22 s
-					t.Errorf("%d attempts in two minutes", n)
+				if n := bad.calls.Load(); n < 3 || n > 30 { // the waits grow to between 2.7 and 22 s
+					t.Errorf("%d attempts in a minute", n)
 				}
 			})
 		})

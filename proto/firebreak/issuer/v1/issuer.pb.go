@@ -900,6 +900,7 @@ type Token struct {
 	Uses          uint32                 `protobuf:"varint,8,opt,name=uses,proto3" json:"uses,omitempty"`
 	State         string                 `protobuf:"bytes,9,opt,name=state,proto3" json:"state,omitempty"` // active, expired, used or revoked
 	CreatedBy     string                 `protobuf:"bytes,10,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
+	Authority     string                 `protobuf:"bytes,11,opt,name=authority,proto3" json:"authority,omitempty"` // fingerprint; the token expires when the fleet issues from another authority
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1000,6 +1001,13 @@ func (x *Token) GetState() string {
 func (x *Token) GetCreatedBy() string {
 	if x != nil {
 		return x.CreatedBy
+	}
+	return ""
+}
+
+func (x *Token) GetAuthority() string {
+	if x != nil {
+		return x.Authority
 	}
 	return ""
 }
@@ -1732,7 +1740,7 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\vrevocations\x18\x01 \x03(\v2\x1b.firebreak.issuer.v1.SignedR\vrevocations\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x10\n" +
-	"\x0eRevokeResponse\"\x8b\x02\n" +
+	"\x0eRevokeResponse\"\xa9\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
@@ -1745,7 +1753,8 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\x05state\x18\t \x01(\tR\x05state\x12\x1d\n" +
 	"\n" +
 	"created_by\x18\n" +
-	" \x01(\tR\tcreatedBy\"\x86\x01\n" +
+	" \x01(\tR\tcreatedBy\x12\x1c\n" +
+	"\tauthority\x18\v \x01(\tR\tauthority\"\x86\x01\n" +
 	"\x12CreateTokenRequest\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x12\n" +

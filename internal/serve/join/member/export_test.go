@@ -1,0 +1,3 @@
+package member
+
+var Replace = replace
