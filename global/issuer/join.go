@@ -121,7 +121,7 @@ func (s *Issuer) checkToken(t *issuerv1.Token, m member) *issuerv1.JoinResponse 
 	case state == stateRevoked:
 		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_REVOKED, "the token was revoked: %s", another(t))
 	case t.GetAuthority() != a.issuing:
-		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED, "the token expired when the authority was replaced: %s", newToken)
+		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED, "the token expired when the authority was replaced: %s", another(t))
 	case state == stateExpired:
 		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED, "the token expired at %s: %s",
 			time.UnixMilli(t.GetExpiresUnixMs()).UTC().Format(time.RFC3339), another(t))
