@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 )
 
 // Certificates last one minute in these tests, and status must be calm all the same.
@@ -103,6 +104,9 @@ func TestTheAuthorityIsReplacedAfterAGlobalNodeWasStolen(t *testing.T) {
 		t.Errorf("revoke: %v", got)
 	}
 
+	f.ends(0, "revoke g1 --hand-made", "made by hand for spiffe://acme/global/node/g1")
+	f.ends(0, "revoke operator/gone", "is revoked")
+
 	old, next := f.authority, filepath.Join(f.Dir, "next")
 	f.does("tls init --fleet acme --dir " + next)
 	f.ends(exit.Failed, "authority use "+next, "firebreak authority add")
@@ -128,6 +132,11 @@ func TestTheAuthorityIsReplacedAfterAGlobalNodeWasStolen(t *testing.T) {
 	}
 	f.ends(0, "leave g1", "global/g1 has left")
 	f.isCalmWith(4)
+	late := f.join("--role edge", "e2")
+	fleettest.Eventually(t, "a new host knows a revocation that was signed under the old authority", func() bool {
+		learned, _ := member.ReadLearned(late.files())
+		return slices.Contains(learned.Revoked, member.Revoked{Identity: "spiffe://acme/operator/gone"})
+	})
 
 	f.hosts["g2"].stop()
 	if got := f.sees(says("NO GLOBAL NODE ANSWERS. The fleet runs on for"), "status"); !strings.HasPrefix(got.out, "NO GLOBAL") {

@@ -8,7 +8,7 @@ import (
 )
 
 func revokeCommand(e *env) *cobra.Command {
-	var force bool
+	var cfg admission.RevokeConfig
 	c := e.withTargetFlags(&cobra.Command{
 		Use: "revoke NAME", Short: "Make the fleet refuse a certificate",
 		Long: `Make the fleet refuse a certificate. Within seconds, every process that has joined and
@@ -27,7 +27,7 @@ Exit code 1: --force is needed. 2: NAME has several meanings. 3: it is unknown.`
   firebreak revoke operator/alice`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			r, err := admission.Revoke(c.Context(), e.client, args[0], force)
+			r, err := admission.Revoke(c.Context(), e.client, args[0], cfg)
 			if err != nil {
 				return err
 			}
@@ -39,7 +39,9 @@ Exit code 1: --force is needed. 2: NAME has several meanings. 3: it is unknown.`
 			return e.print(r, e.line("%s %s", r.Name, state))
 		},
 	}, aRouter|aNode)
-	c.Flags().BoolVar(&force, "force", false,
+	c.Flags().BoolVar(&cfg.HandMade, "hand-made", false,
+		"for a host that has joined: also revoke the certificate that it had before, for good")
+	c.Flags().BoolVar(&cfg.Force, "force", false,
 		"also revoke the last gateway of a region, the last router or global node, yourself, or a process that nobody knows")
 	return c
 }

@@ -3,8 +3,10 @@ package admission
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
@@ -24,14 +26,47 @@ type Revoked struct {
 	OnlySelf bool     `json:"only_itself"`   // no global node but the revoked one has stored the revocation
 }
 
-// Revoke revokes all certificates of a name. force also revokes the last of a kind, the caller itself,
-// and a process that nobody knows.
-func Revoke(ctx context.Context, c *client.Client, name string, force bool) (Revoked, error) {
-	s, err := findSubject(ctx, c, name, force)
+// RevokeConfig describes a revocation.
+type RevokeConfig struct {
+	Force    bool // also revoke the last of a kind, the caller itself, and a process that nobody knows
+	HandMade bool // for a host that has joined: also revoke its certificates that the issuer did not make
+}
+
+// Revoke revokes all certificates of a name.
+func Revoke(ctx context.Context, c *client.Client, name string, cfg RevokeConfig) (Revoked, error) {
+	s, err := findSubject(ctx, c, name, cfg.Force)
 	if err != nil {
 		return Revoked{}, err
 	}
-	return s.revoke(ctx, c, &issuerpb.RevokeRequest{Force: force})
+	s.handMade = s.handMade || cfg.HandMade
+	out, err := s.revoke(ctx, c, &issuerpb.RevokeRequest{Force: cfg.Force})
+	if err == nil && s.Role == identity.Global && !out.OnlySelf {
+		s.awaitShunned(ctx, c)
+	}
+	return out, err
+}
+
+// awaitShunned waits a while until the router no longer reaches a revoked global node. The next
+// command gets its global nodes from the router, and must not store anything at that one.
+func (s subject) awaitShunned(ctx context.Context, c *client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout())
+	defer cancel()
+	answers := func(e survey.Entry) bool { return e.ID == s.ID && e.Answers && !e.Revoked }
+	for roster := s.roster; slices.ContainsFunc(roster, answers) && backoff.Wait(ctx, 200*time.Millisecond) == nil; {
+		roster, _ = survey.Roster(ctx, c) // without a router, commands name their global node
+	}
+}
+
+// RevokeAgain signs the revocations among members that still matter once more. Processes accept a
+// revocation only while they trust the authority of its signer.
+func RevokeAgain(ctx context.Context, conn *client.Conn, operator *identity.Source, members []Member) error {
+	var holders []identity.Holder
+	for _, m := range members {
+		if m.Revoked && (!m.HasJoined() || m.Expires.After(time.Now())) {
+			holders = append(holders, m.Holder)
+		}
+	}
+	return revoke(ctx, conn, operator, holders, &issuerpb.RevokeRequest{Force: true})
 }
 
 func (s subject) revoke(ctx context.Context, c *client.Client, options *issuerpb.RevokeRequest) (Revoked, error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/ops/admission"
 )
 
 // Remove ends the trust of the fleet and the caller in an authority. old is its path or its fingerprint.
@@ -37,6 +38,8 @@ func Remove(ctx context.Context, cl *client.Client, old string, cfg Config) (Res
 		c.Note("the fleet's list does not have authority %s any more, or never had it", fingerprint)
 	} else if err := c.checkUnused(ctx, c.issuer.trust.Authorities[i]); err != nil {
 		return Result{}, err
+	} else if err := c.keepRevocations(ctx); err != nil {
+		return Result{}, err
 	} else if err := c.storeList(ctx, slices.Delete(slices.Clone(c.issuer.trust.Authorities), i, i+1)); err != nil {
 		return Result{}, err
 	}
@@ -48,6 +51,13 @@ func Remove(ctx context.Context, cl *client.Client, old string, cfg Config) (Res
 		err = c.distrust(fingerprint)
 	}
 	return resultOf(fingerprint, all, lags), err
+}
+
+// keepRevocations makes the caller the signer of all revocations, so that they outlast the old authority.
+func (c change) keepRevocations(ctx context.Context) error {
+	return c.client.AskIssuerAmong(ctx, c.issuer.nodes, func(ctx context.Context, conn *client.Conn) error {
+		return admission.RevokeAgain(ctx, conn, c.caller, c.issuer.members)
+	})
 }
 
 // checkUnused returns an error while the issuer, the caller or a process depends on an authority.
