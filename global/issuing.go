@@ -120,19 +120,21 @@ func (d issuerDirectory) Routers() (out []issuer.Process) {
 	return out
 }
 
-func (d issuerDirectory) Region(name string) (g presence.Generation, gateways []string, ok bool) {
-	l := d.operator.lanes.listed(fleet.Region(name))
+func (d issuerDirectory) Region(name string) (out issuer.Region) {
+	l := d.operator.lanes.get(fleet.Region(name))
 	if l == nil {
-		return g, nil, false
+		return out
 	}
 	l.withDirectory(func(c *directory.Core) {
-		g, ok = c.Generation()
-		reported, _ := c.Region()
-		for _, gateway := range reported.Gateways {
-			gateways = append(gateways, string(gateway.Node))
+		out.Generation, _ = c.Generation()
+		if out.Listed = !c.Removed(); out.Listed {
+			reported, _ := c.Region()
+			for _, g := range reported.Gateways {
+				out.Gateways = append(out.Gateways, issuer.Process{Name: string(g.Node), GRPC: g.Address})
+			}
 		}
 	})
-	return g, gateways, ok
+	return out
 }
 
 // AddRegion does not end the adoption of regions, as the command region add does: after the loss of

@@ -75,14 +75,13 @@ func (v *views) directions(g group) *issuerv1.Directions {
 	case identity.Global:
 		peers, gonePeers = globals, goneGlobals
 	}
-	grpc, gossip := func(p Process) string { return p.GRPC }, func(p Process) string { return p.Gossip }
-	present := slices.Concat(addresses(globals, grpc), addresses(routers, grpc), addresses(peers, gossip))
-	gone := slices.Concat(addresses(gonePeers, gossip), addresses(goneRouters, grpc), addresses(goneGlobals, grpc))
+	present := slices.Concat(addresses(globals, grpcOf), addresses(routers, grpcOf), addresses(peers, gossipOf))
+	gone := slices.Concat(addresses(gonePeers, gossipOf), addresses(goneRouters, grpcOf), addresses(goneGlobals, grpcOf))
 	gone = slices.DeleteFunc(gone, func(address string) bool { return slices.Contains(present, address) })
 	return &issuerv1.Directions{
-		Globals: last(addresses(globals, grpc), process.MaxAddresses),
-		Routers: v.choose(addresses(routers, grpc)),
-		Seeds:   seedsOf(addresses(peers, gossip)),
+		Globals: last(addresses(globals, grpcOf), process.MaxAddresses),
+		Routers: v.choose(addresses(routers, grpcOf)),
+		Seeds:   seedsOf(addresses(peers, gossipOf)),
 		Gone:    last(gone, maxGone),
 	}
 }
@@ -96,6 +95,11 @@ func seedsOf(all []string) []string {
 	return slices.Concat(all[:maxSeeds-2], all[len(all)-2:])
 }
 
+func nameOf(p Process) string   { return p.Name }
+func grpcOf(p Process) string   { return p.GRPC }
+func gossipOf(p Process) string { return p.Gossip }
+
+// addresses returns one field of each process, unless it is empty.
 func addresses(all []Process, of func(Process) string) (out []string) {
 	for _, p := range all {
 		if address := of(p); address != "" {
@@ -111,7 +115,7 @@ func (v *views) choose(routers []string) []string {
 	if len(routers) <= process.MaxAddresses {
 		return routers
 	}
-	following := addresses(v.cfg.Directory.Routers(), func(p Process) string { return p.GRPC })
+	following := addresses(v.cfg.Directory.Routers(), grpcOf)
 	var others, running []string
 	for _, address := range routers {
 		if slices.Contains(following, address) {

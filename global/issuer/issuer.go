@@ -41,13 +41,20 @@ type Directory interface {
 	Globals() (met []Process, evicted []string)
 	// Routers returns the routers that follow this node.
 	Routers() []Process
-	// Region returns a region's generation and the names of its gateways; false if it is not in the list.
-	Region(name string) (g presence.Generation, gateways []string, ok bool)
+	// Region describes a region. The result is zero for one that has never been in the list.
+	Region(name string) Region
 	// AddRegion adds a region to the list, unless it is there.
 	AddRegion(ctx context.Context, name string) error
 }
 
-// Process is a global node or a router.
+// Region is a region of the directory.
+type Region struct {
+	Generation presence.Generation
+	Listed     bool      // false once it was removed
+	Gateways   []Process // as it has reported them
+}
+
+// Process is a global node, a router or a gateway.
 type Process struct{ Name, GRPC, Gossip string }
 
 // Issuer implements issuerv1.IssuerServiceServer, and answers the door. Safe for concurrent use.

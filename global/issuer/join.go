@@ -99,12 +99,13 @@ func (s *Issuer) admit(ctx context.Context, t *issuerv1.Token, in *issuerv1.Join
 	}
 	response := &issuerv1.JoinResponse{}
 	if id.Region != "" {
-		generation, gateways, ok := s.cfg.Directory.Region(id.Region)
-		if !ok {
+		region := s.cfg.Directory.Region(id.Region)
+		if !region.Listed {
 			return refuse(issuerv1.Refusal_REFUSAL_INVALID, "region %s was removed: to add it again, %s", id.Region, another(t))
 		}
-		response.Generation = generation.String()
-		response.Gateway = slices.Contains(gateways, id.Name) || max(len(others), len(gateways)) < gatewaysWanted
+		response.Generation, response.Gateways = region.Generation.String(), addresses(region.Gateways, grpcOf)
+		response.Gateway = slices.Contains(addresses(region.Gateways, nameOf), id.Name) ||
+			max(len(others), len(region.Gateways)) < gatewaysWanted
 	}
 	if err := s.enroll(ctx, t, m, id, in, response); err != nil {
 		return refusalOf(err)

@@ -169,6 +169,18 @@ func TestARegionThatHasGatewaysGetsNoMore(t *testing.T) {
 	})
 }
 
+func TestARegionThatRunsGetsNoNewGenerationAfterGlobalHasLostItsList(t *testing.T) {
+	f := issuertest.New(t, time.Hour)
+	f.Add("iad", "a")
+	f.Forgetful.Store(true)
+	for region, refused := range map[string]bool{"iad": true, "fra": false} {
+		_, err := f.As(f.Operator).CreateToken(t.Context(), &issuerv1.CreateTokenRequest{Role: "region", Region: region, TtlMs: 1000})
+		if (err != nil) != refused {
+			t.Errorf("%s: %v", region, err)
+		}
+	}
+}
+
 // request returns a valid request of a new host.
 func request(t testing.TB, secret token.Secret) *issuerv1.JoinRequest {
 	host, key := must(identity.NewHostKey(t.TempDir()+"/host")), must(identity.NewKey())

@@ -117,8 +117,8 @@ func (s *Issuer) neededOf(id identity.ID) (names []string, what string) {
 	var all []Process
 	switch id.Role {
 	case identity.Node:
-		_, names, _ = s.cfg.Directory.Region(id.Region)
-		return names, "gateway of region " + id.Region + ", and routers could not reach the region"
+		all = s.cfg.Directory.Region(id.Region).Gateways
+		what = "gateway of region " + id.Region + ", and routers could not reach the region"
 	case identity.Router:
 		all, _ = s.views.routers()
 		what = "router, and edges would get no more changes"
@@ -126,10 +126,7 @@ func (s *Issuer) neededOf(id identity.ID) (names []string, what string) {
 		all, _ = s.views.globals()
 		what = "global node, and no certificate would be renewed"
 	}
-	for _, p := range all {
-		names = append(names, p.Name)
-	}
-	return names, what
+	return addresses(all, nameOf), what
 }
 
 // ListMembers implements issuerv1.IssuerServiceServer.

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
@@ -68,7 +69,7 @@ func (s *Issuer) CreateToken(ctx context.Context, in *issuerv1.CreateTokenReques
 			"%d tokens are active, which is the limit: revoke some with 'firebreak token revoke ID'", len(active))
 	}
 	if t.Region != "" {
-		if err := s.cfg.Directory.AddRegion(ctx, t.Region); err != nil {
+		if err := s.addRegion(ctx, t.Region); err != nil {
 			return nil, err
 		}
 	}
@@ -82,6 +83,17 @@ func (s *Issuer) CreateToken(ctx context.Context, in *issuerv1.CreateTokenReques
 	}
 	info.State = stateActive
 	return &issuerv1.CreateTokenResponse{Token: info, Text: t.Text()}, nil
+}
+
+// addRegion adds a region to the list, unless it runs and has yet to report. That is so after the loss of
+// all global disks, and a new generation would then shut its nodes out.
+func (s *Issuer) addRegion(ctx context.Context, name string) error {
+	now := s.cfg.Now()
+	runs := slices.ContainsFunc(s.registry.group(group{identity.Node, name}, now), func(m member) bool { return m.isLive(now) })
+	if runs && s.cfg.Directory.Region(name).Generation.Number == 0 {
+		return status.Errorf(codes.Unavailable, "region %s has nodes, and has not reported here yet: start its gateways, and try again", name)
+	}
+	return s.cfg.Directory.AddRegion(ctx, name)
 }
 
 // ownFirst moves this node's address to the front: it knows a new token before the others do.

@@ -195,6 +195,9 @@ func (c *Collector) hearRouter(p *Process, s *routerv1.StatusResponse, in span) 
 	c.answered(p, s, in, s.GetReady(), "")
 	if p.Report.NoGlobal = s.GetReady() && !IsCurrent(s); !s.GetReady() {
 		p.Report.Because = "it has no list of regions yet, because no global node has given it one"
+		if IsCurrent(s) {
+			p.Report.Because = "the fleet has no region yet; 'firebreak token create --region NAME' adds one"
+		}
 	}
 	p.Report.Alarms = slices.DeleteFunc(p.Report.Alarms, func(a trouble.Alarm) bool { return a.Kind == trouble.NodeUnready })
 	c.merge(s.GetRoster())

@@ -41,6 +41,7 @@ type Fleet struct {
 	Issuer    *issuer.Issuer
 	Skew      atomic.Int64 // of the issuer's clock, as a time.Duration
 	Unready   atomic.Bool  // the global node does not serve
+	Forgetful atomic.Bool  // the global node knows no region
 	Gateways  sync.Map     // []string by region: what the region has reported
 
 	// StopGlobal stops the global node's listener, its issuer and its agent.
@@ -227,7 +228,7 @@ func (f *Fleet) Revoke(force bool, holders ...identity.Holder) error {
 	return err
 }
 
-// directory implements issuer.Directory. It has every region.
+// directory implements issuer.Directory.
 type directory struct{ f *Fleet }
 
 func (directory) Globals() ([]issuer.Process, []string) {
@@ -238,8 +239,15 @@ func (directory) Routers() []issuer.Process { return nil }
 
 func (directory) AddRegion(context.Context, string) error { return nil }
 
-func (d directory) Region(name string) (presence.Generation, []string, bool) {
+func (d directory) Region(name string) issuer.Region {
+	if d.f.Forgetful.Load() {
+		return issuer.Region{}
+	}
+	out := issuer.Region{Generation: presence.Generation{Number: 1, Bits: 7}, Listed: true}
 	stored, _ := d.f.Gateways.Load(name)
-	gateways, _ := stored.([]string)
-	return presence.Generation{Number: 1, Bits: 7}, gateways, true
+	names, _ := stored.([]string)
+	for _, name := range names {
+		out.Gateways = append(out.Gateways, issuer.Process{Name: name})
+	}
+	return out
 }

@@ -28,8 +28,8 @@ const (
 	tokenLife    = 10 * time.Minute
 	askEvery     = 100 * time.Millisecond
 
-	// A global node with an empty disk lists the regions that report to it, until an operator adds one.
-	// So with an authority that is not new, they get time to report first.
+	// A global node with an empty disk lists a region that reports to it with its old generation. So with
+	// an authority that is not new, the region gets time to report before a token adds it.
 	newFor       = time.Hour
 	reportWithin = 20 * time.Second
 )

@@ -68,7 +68,7 @@ func (cfg Config) enrollFirst(ctx context.Context) (config.File, error) {
 		plan.Globals = told.Globals
 	}
 	if plan.Role == config.RoleRegion && len(plan.Seeds) == 0 {
-		plan.Seeds = without(seedsByHand(ctx, files, plan), member.AddressesOf(f).GetGossip())
+		plan.Seeds = without(seedsByHand(ctx, files, answer.GetGateways()), member.AddressesOf(f).GetGossip())
 	}
 	// The first node of a region names itself. With no seeds in its file it would always begin alone,
 	// also on an empty disk beside peers that have its machines, and these would be dropped.
@@ -140,8 +140,8 @@ func (cfg Config) request(ctx context.Context, r member.Request) (_ *issuerv1.Jo
 
 // seedsByHand returns the gossip addresses of a region's gateways. The issuer knows only nodes that
 // have joined, and a node without seeds would begin a second cluster beside the others.
-func seedsByHand(ctx context.Context, files identity.Files, p host.Plan) []string {
-	seeds, _ := askAll(ctx, files, gatewaysOf(ctx, files, p.Routers, p.Region),
+func seedsByHand(ctx context.Context, files identity.Files, gateways []string) []string {
+	seeds, _ := askAll(ctx, files, gateways,
 		func(ctx context.Context, conn *client.Conn) (string, error) {
 			s, err := conn.Region().Status(ctx, &regionv1.StatusRequest{})
 			return s.GetFacts().GetGossip().GetAddress(), err

@@ -249,6 +249,7 @@ type JoinResponse struct {
 	Gateway       bool                   `protobuf:"varint,6,opt,name=gateway,proto3" json:"gateway,omitempty"`        // the node is one of the first three of its region
 	Directions    *Directions            `protobuf:"bytes,7,opt,name=directions,proto3" json:"directions,omitempty"`
 	TrustNumber   uint64                 `protobuf:"varint,8,opt,name=trust_number,json=trustNumber,proto3" json:"trust_number,omitempty"` // of the list that authorities comes from
+	Gateways      []string               `protobuf:"bytes,9,rep,name=gateways,proto3" json:"gateways,omitempty"`                           // gRPC addresses that the region has reported; they lead to nodes that have not joined
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -337,6 +338,13 @@ func (x *JoinResponse) GetTrustNumber() uint64 {
 		return x.TrustNumber
 	}
 	return 0
+}
+
+func (x *JoinResponse) GetGateways() []string {
+	if x != nil {
+		return x.Gateways
+	}
+	return nil
 }
 
 // Directions are the addresses that a process needs, as host:port.
@@ -1689,7 +1697,7 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"public_key\x18\x04 \x01(\fR\tpublicKey\x12\x19\n" +
 	"\bhost_key\x18\x05 \x01(\fR\ahostKey\x12\x1c\n" +
 	"\tsignature\x18\x06 \x01(\fR\tsignature\x12!\n" +
-	"\fgateway_role\x18\a \x01(\bR\vgatewayRole\"\xc0\x02\n" +
+	"\fgateway_role\x18\a \x01(\bR\vgatewayRole\"\xdc\x02\n" +
 	"\fJoinResponse\x126\n" +
 	"\arefusal\x18\x01 \x01(\x0e2\x1c.firebreak.issuer.v1.RefusalR\arefusal\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12 \n" +
@@ -1702,7 +1710,8 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\n" +
 	"directions\x18\a \x01(\v2\x1f.firebreak.issuer.v1.DirectionsR\n" +
 	"directions\x12!\n" +
-	"\ftrust_number\x18\b \x01(\x04R\vtrustNumber\"j\n" +
+	"\ftrust_number\x18\b \x01(\x04R\vtrustNumber\x12\x1a\n" +
+	"\bgateways\x18\t \x03(\tR\bgateways\"j\n" +
 	"\n" +
 	"Directions\x12\x18\n" +
 	"\aglobals\x18\x01 \x03(\tR\aglobals\x12\x18\n" +
