@@ -18,7 +18,7 @@ import (
 
 const (
 	maxRevocations = 64 // in one call
-	membersPerPage = 1000
+	membersPerPage = revocationsPerMessage
 )
 
 // Revoke implements issuerv1.IssuerServiceServer. An operator may revoke anybody, a process only itself.
@@ -143,7 +143,7 @@ func (s *Issuer) ListMembers(in *issuerv1.ListMembersRequest, stream grpc.Server
 	for page := range slices.Chunk(all, membersPerPage) {
 		out := &issuerv1.ListMembersResponse{}
 		for _, m := range page {
-			info := &issuerv1.Member{Identity: m.ID.String(), Host: m.Host, Revoked: m.revocation != nil}
+			info := &issuerv1.Member{Identity: m.ID.String(), Host: m.Host, Revoked: m.revocation != nil, Revocation: m.revocation}
 			if m.info != nil {
 				proto.Merge(info, m.info)
 			}

@@ -20,6 +20,8 @@ type Member struct {
 	Token   string    // id of the token that it joined with; may be empty
 	Expires time.Time // of its newest certificate
 	Revoked bool
+
+	proof *issuerpb.Signed // of Revoked, unchecked
 }
 
 // HasJoined reports whether the issuer made the member's certificate.
@@ -44,7 +46,7 @@ func Members(ctx context.Context, conn *client.Conn, name string) (all []Member,
 				continue // a role of a later release
 			}
 			expires := time.UnixMilli(m.GetExpiresUnixMs())
-			all = append(all, Member{h, m.GetAddresses().GetGrpc(), m.GetToken(), expires, m.GetRevoked()})
+			all = append(all, Member{h, m.GetAddresses().GetGrpc(), m.GetToken(), expires, m.GetRevoked(), m.GetRevocation()})
 		}
 	}
 }

@@ -57,16 +57,24 @@ func (s subject) awaitShunned(ctx context.Context, c *client.Client) {
 	}
 }
 
-// RevokeAgain signs the revocations among members that still matter once more. Processes accept a
-// revocation only while they trust the authority of its signer.
+// RevokeAgain signs the revocations of members once more. Processes accept a revocation only while
+// they trust the authority of its signer.
 func RevokeAgain(ctx context.Context, conn *client.Conn, operator *identity.Source, members []Member) error {
-	var holders []identity.Holder
+	return revoke(ctx, conn, operator, revokedByOperators(operator, members), &issuerpb.RevokeRequest{Force: true})
+}
+
+// revokedByOperators returns the holders whose revocation an operator has signed, unless their
+// certificates have expired. The word of a global node counts for nothing here.
+func revokedByOperators(self *identity.Source, members []Member) (holders []identity.Holder) {
 	for _, m := range members {
-		if m.Revoked && (!m.HasJoined() || m.Expires.After(time.Now())) {
-			holders = append(holders, m.Holder)
+		if len(m.proof.GetCertificates()) == 0 || m.HasJoined() && m.Expires.Before(time.Now()) {
+			continue
+		}
+		if h, err := signed.CheckRevocation(m.proof, self); err == nil && h == m.Holder && len(m.proof.GetHostKey()) == 0 {
+			holders = append(holders, h)
 		}
 	}
-	return revoke(ctx, conn, operator, holders, &issuerpb.RevokeRequest{Force: true})
+	return holders
 }
 
 func (s subject) revoke(ctx context.Context, c *client.Client, options *issuerpb.RevokeRequest) (Revoked, error) {

@@ -137,10 +137,10 @@ func membersOf(answers []answer) (all []admission.Member) {
 	index := map[identity.Holder]int{}
 	for _, a := range answers {
 		for _, m := range a.members {
-			if i, ok := index[m.Holder]; ok {
-				all[i].Revoked = all[i].Revoked || m.Revoked
-			} else {
+			if i, ok := index[m.Holder]; !ok {
 				index[m.Holder], all = len(all), append(all, m)
+			} else if m.Revoked && !all[i].Revoked {
+				all[i] = m
 			}
 		}
 	}

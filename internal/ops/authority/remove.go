@@ -55,6 +55,8 @@ func Remove(ctx context.Context, cl *client.Client, old string, cfg Config) (Res
 
 // keepRevocations makes the caller the signer of all revocations, so that they outlast the old authority.
 func (c change) keepRevocations(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, max(c.client.Timeout(), c.Wait))
+	defer cancel()
 	return c.client.AskIssuerAmong(ctx, c.issuer.nodes, func(ctx context.Context, conn *client.Conn) error {
 		return admission.RevokeAgain(ctx, conn, c.caller, c.issuer.members)
 	})

@@ -1318,6 +1318,7 @@ type Member struct {
 	ExpiresUnixMs int64                  `protobuf:"varint,5,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"` // of its newest certificate
 	Token         string                 `protobuf:"bytes,6,opt,name=token,proto3" json:"token,omitempty"`                                         // id of the token that it joined with last; may be empty
 	Revoked       bool                   `protobuf:"varint,7,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	Revocation    *Signed                `protobuf:"bytes,8,opt,name=revocation,proto3" json:"revocation,omitempty"` // the proof of that
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1399,6 +1400,13 @@ func (x *Member) GetRevoked() bool {
 		return x.Revoked
 	}
 	return false
+}
+
+func (x *Member) GetRevocation() *Signed {
+	if x != nil {
+		return x.Revocation
+	}
+	return nil
 }
 
 type ListMembersRequest struct {
@@ -1778,7 +1786,7 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\x06tokens\x18\x01 \x03(\v2\x1a.firebreak.issuer.v1.TokenR\x06tokens\"$\n" +
 	"\x12RevokeTokenRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x15\n" +
-	"\x13RevokeTokenResponse\"\xf4\x01\n" +
+	"\x13RevokeTokenResponse\"\xb1\x02\n" +
 	"\x06Member\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12<\n" +
@@ -1786,7 +1794,10 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\x0ejoined_unix_ms\x18\x04 \x01(\x03R\fjoinedUnixMs\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x05 \x01(\x03R\rexpiresUnixMs\x12\x14\n" +
 	"\x05token\x18\x06 \x01(\tR\x05token\x12\x18\n" +
-	"\arevoked\x18\a \x01(\bR\arevoked\"(\n" +
+	"\arevoked\x18\a \x01(\bR\arevoked\x12;\n" +
+	"\n" +
+	"revocation\x18\b \x01(\v2\x1b.firebreak.issuer.v1.SignedR\n" +
+	"revocation\"(\n" +
 	"\x12ListMembersRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"L\n" +
 	"\x13ListMembersResponse\x125\n" +
@@ -1881,32 +1892,33 @@ var file_firebreak_issuer_v1_issuer_proto_depIdxs = []int32{
 	14, // 9: firebreak.issuer.v1.CreateTokenResponse.token:type_name -> firebreak.issuer.v1.Token
 	14, // 10: firebreak.issuer.v1.ListTokensResponse.tokens:type_name -> firebreak.issuer.v1.Token
 	1,  // 11: firebreak.issuer.v1.Member.addresses:type_name -> firebreak.issuer.v1.Addresses
-	21, // 12: firebreak.issuer.v1.ListMembersResponse.members:type_name -> firebreak.issuer.v1.Member
-	5,  // 13: firebreak.issuer.v1.GetAuthorityResponse.trust:type_name -> firebreak.issuer.v1.Signed
-	5,  // 14: firebreak.issuer.v1.SetAuthorityRequest.trust:type_name -> firebreak.issuer.v1.Signed
-	8,  // 15: firebreak.issuer.v1.IssuerService.Renew:input_type -> firebreak.issuer.v1.RenewRequest
-	10, // 16: firebreak.issuer.v1.IssuerService.Follow:input_type -> firebreak.issuer.v1.FollowRequest
-	12, // 17: firebreak.issuer.v1.IssuerService.Revoke:input_type -> firebreak.issuer.v1.RevokeRequest
-	15, // 18: firebreak.issuer.v1.IssuerService.CreateToken:input_type -> firebreak.issuer.v1.CreateTokenRequest
-	17, // 19: firebreak.issuer.v1.IssuerService.ListTokens:input_type -> firebreak.issuer.v1.ListTokensRequest
-	19, // 20: firebreak.issuer.v1.IssuerService.RevokeToken:input_type -> firebreak.issuer.v1.RevokeTokenRequest
-	22, // 21: firebreak.issuer.v1.IssuerService.ListMembers:input_type -> firebreak.issuer.v1.ListMembersRequest
-	24, // 22: firebreak.issuer.v1.IssuerService.GetAuthority:input_type -> firebreak.issuer.v1.GetAuthorityRequest
-	26, // 23: firebreak.issuer.v1.IssuerService.SetAuthority:input_type -> firebreak.issuer.v1.SetAuthorityRequest
-	9,  // 24: firebreak.issuer.v1.IssuerService.Renew:output_type -> firebreak.issuer.v1.RenewResponse
-	11, // 25: firebreak.issuer.v1.IssuerService.Follow:output_type -> firebreak.issuer.v1.FollowResponse
-	13, // 26: firebreak.issuer.v1.IssuerService.Revoke:output_type -> firebreak.issuer.v1.RevokeResponse
-	16, // 27: firebreak.issuer.v1.IssuerService.CreateToken:output_type -> firebreak.issuer.v1.CreateTokenResponse
-	18, // 28: firebreak.issuer.v1.IssuerService.ListTokens:output_type -> firebreak.issuer.v1.ListTokensResponse
-	20, // 29: firebreak.issuer.v1.IssuerService.RevokeToken:output_type -> firebreak.issuer.v1.RevokeTokenResponse
-	23, // 30: firebreak.issuer.v1.IssuerService.ListMembers:output_type -> firebreak.issuer.v1.ListMembersResponse
-	25, // 31: firebreak.issuer.v1.IssuerService.GetAuthority:output_type -> firebreak.issuer.v1.GetAuthorityResponse
-	27, // 32: firebreak.issuer.v1.IssuerService.SetAuthority:output_type -> firebreak.issuer.v1.SetAuthorityResponse
-	24, // [24:33] is the sub-list for method output_type
-	15, // [15:24] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	5,  // 12: firebreak.issuer.v1.Member.revocation:type_name -> firebreak.issuer.v1.Signed
+	21, // 13: firebreak.issuer.v1.ListMembersResponse.members:type_name -> firebreak.issuer.v1.Member
+	5,  // 14: firebreak.issuer.v1.GetAuthorityResponse.trust:type_name -> firebreak.issuer.v1.Signed
+	5,  // 15: firebreak.issuer.v1.SetAuthorityRequest.trust:type_name -> firebreak.issuer.v1.Signed
+	8,  // 16: firebreak.issuer.v1.IssuerService.Renew:input_type -> firebreak.issuer.v1.RenewRequest
+	10, // 17: firebreak.issuer.v1.IssuerService.Follow:input_type -> firebreak.issuer.v1.FollowRequest
+	12, // 18: firebreak.issuer.v1.IssuerService.Revoke:input_type -> firebreak.issuer.v1.RevokeRequest
+	15, // 19: firebreak.issuer.v1.IssuerService.CreateToken:input_type -> firebreak.issuer.v1.CreateTokenRequest
+	17, // 20: firebreak.issuer.v1.IssuerService.ListTokens:input_type -> firebreak.issuer.v1.ListTokensRequest
+	19, // 21: firebreak.issuer.v1.IssuerService.RevokeToken:input_type -> firebreak.issuer.v1.RevokeTokenRequest
+	22, // 22: firebreak.issuer.v1.IssuerService.ListMembers:input_type -> firebreak.issuer.v1.ListMembersRequest
+	24, // 23: firebreak.issuer.v1.IssuerService.GetAuthority:input_type -> firebreak.issuer.v1.GetAuthorityRequest
+	26, // 24: firebreak.issuer.v1.IssuerService.SetAuthority:input_type -> firebreak.issuer.v1.SetAuthorityRequest
+	9,  // 25: firebreak.issuer.v1.IssuerService.Renew:output_type -> firebreak.issuer.v1.RenewResponse
+	11, // 26: firebreak.issuer.v1.IssuerService.Follow:output_type -> firebreak.issuer.v1.FollowResponse
+	13, // 27: firebreak.issuer.v1.IssuerService.Revoke:output_type -> firebreak.issuer.v1.RevokeResponse
+	16, // 28: firebreak.issuer.v1.IssuerService.CreateToken:output_type -> firebreak.issuer.v1.CreateTokenResponse
+	18, // 29: firebreak.issuer.v1.IssuerService.ListTokens:output_type -> firebreak.issuer.v1.ListTokensResponse
+	20, // 30: firebreak.issuer.v1.IssuerService.RevokeToken:output_type -> firebreak.issuer.v1.RevokeTokenResponse
+	23, // 31: firebreak.issuer.v1.IssuerService.ListMembers:output_type -> firebreak.issuer.v1.ListMembersResponse
+	25, // 32: firebreak.issuer.v1.IssuerService.GetAuthority:output_type -> firebreak.issuer.v1.GetAuthorityResponse
+	27, // 33: firebreak.issuer.v1.IssuerService.SetAuthority:output_type -> firebreak.issuer.v1.SetAuthorityResponse
+	25, // [25:34] is the sub-list for method output_type
+	16, // [16:25] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_issuer_v1_issuer_proto_init() }
