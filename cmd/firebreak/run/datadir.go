@@ -1,16 +1,19 @@
 package run
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/google/renameio/v2"
 	"golang.org/x/sys/unix"
 
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
@@ -26,7 +29,7 @@ func lock(dir string) (unlock func(), err error) {
 	if err != nil {
 		return nil, explainDirError(dir, err)
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	if err := lockExclusively(f); err != nil {
 		defer f.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {
 			return nil, fmt.Errorf("data directory %s: another process uses it%s", dir, holder(f))
@@ -38,6 +41,18 @@ func lock(dir string) (unlock func(), err error) {
 		return nil, explainDirError(dir, err)
 	}
 	return func() { f.Close() }, nil
+}
+
+// lockExclusively tries for half a second, because 'firebreak join' holds the lock for a moment
+// whenever it looks whether the process runs.
+func lockExclusively(f *os.File) error {
+	for tries := 20; ; tries-- {
+		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		if !errors.Is(err, unix.EWOULDBLOCK) || tries == 0 {
+			return err
+		}
+		_ = backoff.Wait(context.Background(), 25*time.Millisecond) // this context never ends
+	}
 }
 
 // writePID writes the id of this process into the lock file.

@@ -74,7 +74,8 @@ func (r remedy) isFor(s trouble.Step) bool {
 	return strings.HasPrefix(strings.Join(s.Command, " "), "firebreak "+r.command)
 }
 
-// The rows of alarms have their own tests, beside the code that raises them.
+// The rows of alarms have their own tests, beside the code that raises them. Package issuing has the
+// cases of processes that have joined.
 func TestEveryCommandOfTheTableHasACase(t *testing.T) {
 	var all []remedy
 	for _, some := range remedies {
@@ -84,6 +85,9 @@ func TestEveryCommandOfTheTableHasACase(t *testing.T) {
 		isAlarm := slices.ContainsFunc(trouble.AlarmRows(), func(a trouble.Row) bool { return a.Cause == row.Cause })
 		hasCase := slices.ContainsFunc(all, func(r remedy) bool { return r.cause == row.Cause })
 		for _, step := range row.Steps {
+			if row.Cause == trouble.NodeRevoked || len(step.Command) > 1 && slices.Contains([]string{"leave", "token", "authority"}, step.Command[1]) {
+				continue
+			}
 			if len(step.Command) > 0 && !isAlarm && !(hasCase && slices.ContainsFunc(all, func(r remedy) bool { return r.isFor(step) })) {
 				t.Errorf("no case runs %q for the cause %s", step.Command, row.Cause)
 			}

@@ -8,7 +8,6 @@ import (
 	"testing"
 )
 
-// It uses all processors, so it does not run beside the test whose certificates last a minute.
 func TestFiftyHostsJoinAtOnceWithOneToken(t *testing.T) {
 	f := newFleet(t)
 	f.polite = true

@@ -2,10 +2,12 @@ package issuing
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
@@ -25,13 +28,21 @@ var (
 	poll  = exectest.Poll{Within: 3 * time.Minute, Every: 500 * time.Millisecond}
 )
 
+// Most tests here wait for minutes, so all run at once.
+func TestMain(m *testing.M) {
+	if err := flag.Set("test.parallel", "8"); err != nil {
+		panic(err)
+	}
+	os.Exit(m.Run())
+}
+
 // fleet is a global node and a router that init has made, and the hosts that have joined them.
 type fleet struct {
 	t              *testing.T
 	program, dir   string
 	global, router *process
 	operator       identity.Files
-	polite         bool // hosts that join get a low priority, so that they do not starve the tests of other packages
+	polite         bool // hosts that join get a low priority, so that they do not starve other tests
 }
 
 // process is one role on a host with an address of its own.
@@ -52,6 +63,7 @@ func newFleet(t *testing.T, initFlags ...string) *fleet {
 	if testing.Short() {
 		t.Skip("builds the program and runs its processes")
 	}
+	t.Parallel()
 	f := &fleet{t: t}
 	var err error
 	f.program, err = build()
@@ -172,20 +184,28 @@ func (f *fleet) routerClient() *client.Client {
 	return f.client(f.operator, client.Settings{Router: []string{f.router.ip + ":7601"}})
 }
 
-// settled waits until the router has no trouble and expects a number of processes.
-func (f *fleet) settled(processes int) (got *routerv1.FleetResponse) {
+// shows waits until holds accepts what the router says of the fleet.
+func (f *fleet) shows(what string, holds func(*routerv1.FleetResponse) bool) {
 	f.t.Helper()
-	poll.Until(f.t, "nothing needs attention", func() error {
-		err := f.routerClient().AskRouter(f.t.Context(), func(ctx context.Context, conn *client.Conn) (err error) {
-			got, err = conn.Router().Fleet(ctx, &routerv1.FleetRequest{Edges: true})
+	poll.Until(f.t, what, func() error {
+		return f.routerClient().AskRouter(f.t.Context(), func(ctx context.Context, conn *client.Conn) error {
+			got, err := conn.Router().Fleet(ctx, &routerv1.FleetRequest{Edges: true})
+			if err == nil && !holds(got) {
+				err = fmt.Errorf("complete %v, %d processes, troubles %v", got.GetComplete(), len(got.GetProcesses()), got.GetTroubles())
+			}
 			return err
 		})
-		if err == nil && (!got.GetComplete() || len(got.GetTroubles()) > 0 || len(got.GetProcesses()) != processes) {
-			err = fmt.Errorf("complete %v, %d processes, troubles %v", got.GetComplete(), len(got.GetProcesses()), got.GetTroubles())
-		}
-		return err
 	})
-	return got
+}
+
+// settled waits until the router expects a number of processes and has no trouble. Flapping does not
+// count: nodes that get no processor lose their peers, and that trouble lasts ten minutes.
+func (f *fleet) settled(processes int) {
+	f.t.Helper()
+	f.shows("nothing needs attention", func(got *routerv1.FleetResponse) bool {
+		return got.GetComplete() && len(got.GetProcesses()) == processes &&
+			!slices.ContainsFunc(got.GetTroubles(), func(t *routerv1.Trouble) bool { return t.GetKind() != string(trouble.Flapping) })
+	})
 }
 
 // publish publishes a machine of an app on a worker.

@@ -7,7 +7,6 @@ import (
 )
 
 func TestJoinedHostsGoBackToThePreviousReleaseAndForwardAgain(t *testing.T) {
-	t.Parallel()
 	f := newFleet(t)
 	dir, err := filepath.Abs("../../../../.tools/previous")
 	f.check(err)

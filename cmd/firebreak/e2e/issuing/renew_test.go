@@ -57,7 +57,6 @@ func (p *process) count(text string) int {
 }
 
 func TestTenRenewalsUnderTrafficWithGlobalDownDuringOne(t *testing.T) {
-	t.Parallel()
 	f := newFleet(t, "--ttl", "1m")
 	token := f.token("--region", "iad")
 	a, b := f.join(token, "region", "a"), f.join(token, "region", "b")

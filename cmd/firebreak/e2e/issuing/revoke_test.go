@@ -12,7 +12,6 @@ import (
 )
 
 func TestARevokedNodeIsCutOffAlsoAfterARestartWithGlobalDown(t *testing.T) {
-	t.Parallel()
 	f := newFleet(t)
 	token := f.token("--region", "iad")
 	a := f.join(token, "region", "a")
