@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -13,12 +14,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
-)
-
-// The life of the certificates that the issuer makes is between these.
-const (
-	minTTL = time.Minute
-	maxTTL = 366 * 24 * time.Hour
 )
 
 // GetAuthority implements issuerv1.IssuerServiceServer.
@@ -87,13 +82,15 @@ func (s *Issuer) authorityRows(in *issuerv1.SetAuthorityRequest) (rows []Row, er
 // checkKey returns the issuing key of a request.
 func (s *Issuer) checkKey(in *issuerv1.SetAuthorityRequest) (*identity.Issuer, error) {
 	key, err := identity.ParseIssuer(in.GetIssuer())
-	switch ms := in.GetTtlMs(); {
+	switch {
 	case err != nil:
 		return nil, err
 	case key.Fleet() != s.fleet():
 		return nil, fmt.Errorf("the authority is of fleet %q, want %q", key.Fleet(), s.fleet())
-	case ms < minTTL.Milliseconds() || ms > maxTTL.Milliseconds():
-		return nil, fmt.Errorf("certificates must be valid for a time from %v to %v", minTTL, maxTTL)
+	}
+	ms := min(max(in.GetTtlMs(), 0), math.MaxInt64/int64(time.Millisecond)) // so that it cannot overflow
+	if err := identity.CheckTTL(time.Duration(ms) * time.Millisecond); err != nil {
+		return nil, fmt.Errorf("life of certificates: %w", err)
 	}
 	if err := s.cfg.Identity.Verify([]*x509.Certificate{key.Certificate()}, s.cfg.Now()); err != nil {
 		return nil, fmt.Errorf("this global node does not accept the issuing key by the authorities in %s: %w", s.cfg.Identity.Files().CA, err)

@@ -29,7 +29,7 @@ func (s *Issuer) caller(ctx context.Context) (member, error) {
 	return m, nil
 }
 
-var errRevoked = status.Error(codes.PermissionDenied, "this certificate was revoked")
+var errRevoked = status.Error(codes.PermissionDenied, identity.ErrRevoked.Error())
 
 // joinedCaller is caller for a process that has joined. It counts the call against the caller's quota.
 func (s *Issuer) joinedCaller(ctx context.Context) (member, error) {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -85,9 +86,15 @@ type Contexts struct {
 	unread error // why the file cannot be read; nil if it can
 }
 
-// contextsPath returns $XDG_CONFIG_HOME/firebreak/contexts.toml.
-func contextsPath() (string, error) {
+// ContextsPath returns $XDG_CONFIG_HOME/firebreak/contexts.toml. Without that variable and $HOME, as
+// under cloud-init, it uses the home directory of the user's account.
+func ContextsPath() (string, error) {
 	dir, err := os.UserConfigDir()
+	if err != nil && os.Getenv("XDG_CONFIG_HOME") == "" {
+		if u, _ := user.Current(); u != nil && filepath.IsAbs(u.HomeDir) {
+			dir, err = filepath.Join(u.HomeDir, ".config"), nil
+		}
+	}
 	if err != nil {
 		return "", fmt.Errorf("file of contexts: %w", err)
 	}
@@ -97,7 +104,7 @@ func contextsPath() (string, error) {
 // ReadContexts reads the file. If it does not exist, there are no contexts.
 func ReadContexts() (Contexts, error) {
 	all := Contexts{Contexts: map[string]Settings{}}
-	path, err := contextsPath()
+	path, err := ContextsPath()
 	if err != nil {
 		return all, nil // without a home directory there are no contexts
 	}
@@ -117,7 +124,7 @@ func (c Contexts) Write() error {
 	if c.unread != nil {
 		return c.unread // writing would delete the existing contexts
 	}
-	path, err := contextsPath()
+	path, err := ContextsPath()
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/user"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -96,5 +97,17 @@ func TestFlagsComeBeforeVariablesContextDevAndHost(t *testing.T) {
 				t.Errorf("node: %s, want %s", got, c.node)
 			}
 		})
+	}
+}
+
+func TestWithoutHomeTheContextsAreInTheAccountsHome(t *testing.T) {
+	u, err := user.Current()
+	if err != nil {
+		t.Skip(err)
+	}
+	t.Setenv("HOME", "")
+	t.Setenv("XDG_CONFIG_HOME", "")
+	if got, err := client.ContextsPath(); got != filepath.Join(u.HomeDir, ".config/firebreak/contexts.toml") {
+		t.Errorf("got %q, %v", got, err)
 	}
 }

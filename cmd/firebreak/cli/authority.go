@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/ops/authority"
 )
@@ -153,8 +153,8 @@ An earlier issuing key stays valid as long as its authority is trusted.
 Exit code 1: it is refused. 4: the key is stored, and some process has not renewed yet.`,
 		Example: "  firebreak authority use new-authority",
 		RunE: func(c *cobra.Command, args []string) error {
-			if ttl != 0 && (ttl < time.Minute || ttl > 366*24*time.Hour) {
-				return exit.With(exit.Usage, errors.New("--ttl: want a time from 1m to 366d"))
+			if err := identity.CheckTTL(ttl); ttl != 0 && err != nil {
+				return exit.Usagef("--ttl: %w", err)
 			}
 			cfg.Dir = args[0]
 			r, err := authority.Use(c.Context(), e.client, ttl, cfg)

@@ -5,6 +5,7 @@ package exit
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -48,6 +49,9 @@ func (e *Error) Unwrap() error { return e.Err }
 // With attaches an exit code to err. If err is nil, the process exits without a
 // message.
 func With(code int, err error) error { return &Error{code, err} }
+
+// Usagef is fmt.Errorf for an error with the code Usage.
+func Usagef(format string, args ...any) error { return With(Usage, fmt.Errorf(format, args...)) }
 
 // Code returns the exit code for err: that of an Error, else the one for its
 // gRPC status, else Failed.

@@ -1,8 +1,10 @@
 package identity
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -122,4 +124,21 @@ func ReplaceFile(path string, data []byte, mode fs.FileMode) error {
 		return err
 	}
 	return f.CloseAtomicallyReplace()
+}
+
+// ReadRegular reads a regular file, and refuses a symbolic link. Root reads with it what it copies in a
+// directory of another user, who could otherwise get a copy of any file.
+func ReadRegular(path string) ([]byte, error) {
+	irregular := fmt.Errorf("%s is a symbolic link or a special file: put a regular file in its place", path)
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0) // a pipe would block
+	if errors.Is(err, syscall.ELOOP) {
+		return nil, irregular
+	} else if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return nil, cmp.Or(err, irregular)
+	}
+	return io.ReadAll(f)
 }

@@ -14,6 +14,20 @@ import (
 // Issuer cannot make one without this mark.
 const issuerUnit = "Firebreak issuing key"
 
+// The certificates of an Issuer are valid for a time between these.
+const (
+	minTTL = time.Minute
+	maxTTL = 366 * 24 * time.Hour
+)
+
+// CheckTTL returns an error if a fleet's certificates may not be valid for that long.
+func CheckTTL(ttl time.Duration) error {
+	if ttl < minTTL || ttl > maxTTL {
+		return errors.New("want a time from 1m to 366d")
+	}
+	return nil
+}
+
 // isIssued reports whether a certificate is from an Issuer.
 func isIssued(c *x509.Certificate) bool {
 	return slices.Contains(c.Issuer.OrganizationalUnit, issuerUnit)

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/host/textfile"
 )
 
 // Key is a new private key that has no certificate yet.
@@ -63,7 +65,8 @@ func (f Files) currentKey() []byte {
 	if err != nil {
 		return nil
 	}
-	text, _ := readText(f.Key) // without a text there are no keys
+	data, _ := ReadRegular(f.Key) // without a text there are no keys
+	text, _ := textfile.Text(data)
 	keys, _ := parseKeys(f.Key, text)
 	for _, key := range keys {
 		if belongsTo(key, certs[0]) {
