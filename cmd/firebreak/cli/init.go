@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/ops/authority"
 	"github.com/firebreak-dev/firebreak/internal/ops/bootstrap"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 )
@@ -54,7 +55,7 @@ After the loss of all global hosts, run it with the fleet's --authority and with
 	f.StringVar(&cfg.Region, "region", "", "also make this host a worker of this region")
 	f.StringVar(&cfg.Authority, "authority", "", "directory of an existing authority to use")
 	flags.Add(c, "keep all files below this directory, and use no unit")
-	cmdflag.Positive(f, &cfg.TTL, "ttl", 90*24*time.Hour, "how long the certificates of processes are valid")
+	cmdflag.Positive(f, &cfg.TTL, "ttl", authority.DefaultTTL, "how long the certificates of processes are valid")
 	cmdflag.Positive(f, &timeout, "timeout", hostTimeout, "how long to wait until the processes are ready")
 	cmdflag.Require(c, "fleet")
 	return c
@@ -65,6 +66,8 @@ func printInit(p *printer, r bootstrap.Result) error {
 		return err
 	}
 	fmt.Fprintf(p.out, "\nThe context %s has your operator's certificate, %s.\n", r.Context, r.Operator)
+	fmt.Fprintf(p.out, "It is in %s, so run further commands as the same user; if you used sudo, with sudo.\n",
+		r.ContextFile)
 	if r.Page != "" {
 		fmt.Fprintf(p.out, "The fleet's page is at %s on this host.\n", r.Page)
 	}

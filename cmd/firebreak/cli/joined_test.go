@@ -100,7 +100,8 @@ func TestTheAuthorityIsReplacedAfterAGlobalNodeWasStolen(t *testing.T) {
 	f.sees(ok, "machine reconcile -f - --socket "+filepath.Join(w1.dir, "s"))
 	edge := f.join("--role edge", "e1")
 	f.isCalmWith(5)
-	if got := f.ends(0, "revoke g1", "global/g1 is revoked"); says("only global/g1 itself")(got) || says("have not joined")(got) {
+	got := f.ends(0, "revoke g1", "global/g1 is revoked")
+	if says("only global/g1 itself")(got) || says("get no revocations")(got) || !says("has the fleet's issuing key")(got) {
 		t.Errorf("revoke: %v", got)
 	}
 

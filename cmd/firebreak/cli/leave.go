@@ -31,8 +31,9 @@ A worker with machines is refused. --wait drains it and waits while you move the
 
 Without NAME, this host leaves with each role that has joined, or with --role. That
 needs no operator's certificate. It also stops and disables the unit, and removes the
-keys and the configuration file. The data stays; a later join renames its directory
-and begins anew. With --force it leaves even if the fleet does not answer.
+keys, a global node's issuing key too, and the configuration file. The data stays; a
+later join renames its directory and begins anew. With --force it leaves even if the
+fleet does not answer, or refuses its certificate.
 
 Exit code 1: it has machines, or --force is needed. 3: NAME is unknown.`,
 		Example: `  firebreak leave iad/iad-3 --allow-shrink

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"strings"
+
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
@@ -61,7 +63,12 @@ func noteRemains(p *printer, r admission.Revoked) {
 		p.note("the token that it joined with still admits hosts; to end that: firebreak token revoke %s", id)
 	}
 	if len(r.Unaware) > 0 {
-		p.note("these have not joined, so they hear no revocations and still accept it: %s", trouble.JoinNames(r.Unaware))
+		p.note("these processes have hand-made certificates, so they get no revocations and still accept it: %s",
+			trouble.JoinNames(r.Unaware))
+	}
+	if strings.HasPrefix(r.Name, "global/") {
+		p.note("its host still has the fleet's issuing key. If the host was stolen, or its disk is not erased, " +
+			"replace the authority: see 'firebreak authority --help'")
 	}
 	if r.Expected {
 		p.note("the fleet still expects it; to take it out: firebreak leave %s", r.Name)

@@ -23,9 +23,10 @@ import (
 )
 
 const (
-	fromVariable = "$" + cmdflag.TokenVariable // the value of --join if it has none
-	rejoinWithin = 10 * time.Second            // then a process starts with the certificate that it has
-	checkWithin  = 2 * time.Minute
+	fromVariable  = "$" + cmdflag.TokenVariable // the value of --join if it has none
+	rejoinWithin  = 10 * time.Second            // then a process starts with the certificate that it has
+	attemptWithin = 12 * time.Second            // for a later attempt; a global node that drops packets costs 3 s
+	checkWithin   = 2 * time.Minute
 )
 
 // joinFlags are the flags of a process that joins with a token.
@@ -85,6 +86,7 @@ func (j *joinFlags) enroll(
 	cfg.Token, unread = join.TokenSource{
 		Args: args, File: j.file, Variable: os.Getenv(cmdflag.TokenVariable), In: c.InOrStdin(),
 	}.Read()
+	os.Unsetenv(cmdflag.TokenVariable) // or the commands that an edge runs would get it
 	if cfg.Token.Role, err = chooseRole(cfg.Config, role, unread); err != nil {
 		return cfg, err
 	}
@@ -109,10 +111,11 @@ func (j *joined) enroll(ctx context.Context, log *slog.Logger) error {
 		defer cancel()
 	}
 	e, err := join.Enroll(ctx, j.Config)
-	if err == nil || !canStart || e.File == nil {
+	late := ctx.Err() != nil // perhaps another role has held the directory's lock
+	if err == nil || !canStart || e.File == nil && !late {
 		return err
 	}
-	j.pending = exit.Code(err) == exit.Unanswered
+	j.pending = late || exit.Code(err) == exit.Unanswered
 	log.Error("not joined again: the process starts with the certificate that it has", "err", err)
 	return nil
 }
@@ -124,14 +127,9 @@ func (j *joined) run(ctx context.Context, f config.File, o options) (again bool,
 	var rejoin sync.WaitGroup
 	if j.pending {
 		rejoin.Go(func() {
-			if backoff.Wait(running, rejoinWithin) != nil { // until the role has its ports
-				return
-			}
-			if _, err := join.Enroll(running, j.Config); err == nil {
+			if j.enrollLater(running) {
 				j.pending = false
 				stop()
-			} else if running.Err() == nil {
-				j.Note(err.Error())
 			}
 		})
 	}
@@ -139,6 +137,32 @@ func (j *joined) run(ctx context.Context, f config.File, o options) (again bool,
 	stop()
 	rejoin.Wait()
 	return ctx.Err() == nil && (err == nil || exit.Code(err) == exit.Restart), err
+}
+
+// enrollLater tries to join until that works, a global node refuses, or ctx ends. Each attempt locks the
+// directory, so it pauses for the other roles there. In the first pause this role opens its ports.
+func (j *joined) enrollLater(ctx context.Context) (done bool) {
+	for backoff.Wait(ctx, rejoinWithin) == nil {
+		attempt, cancel := context.WithTimeout(ctx, attemptWithin)
+		_, err := join.Enroll(attempt, j.Config)
+		late := attempt.Err() != nil
+		cancel()
+		if err == nil {
+			return true
+		} else if !late {
+			j.Note(err.Error())
+			return false
+		}
+	}
+	return false
+}
+
+// forSupervisor gives the exit code Config to an error of joining that a restart does not fix.
+func forSupervisor(err error) error {
+	if code := exit.Code(err); code == exit.Usage || code == exit.Denied {
+		return exit.With(exit.Config, err)
+	}
+	return err
 }
 
 // chooseRole returns the role of the token, or without one the role that has joined before.

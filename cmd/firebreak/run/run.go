@@ -58,11 +58,11 @@ files below --dir. This is how a container starts. Its log says when it is ready
 which port is blocked. A restart with the same directory needs neither a token nor a
 global node, and follows a new IP address. After a reseed it starts again by itself.
 
-Exit codes: 78 the configuration is invalid, or the certificate or the data
-directory belongs to another node; a person must fix that first. After all other
-codes the supervisor should restart the process: 70 a loop made no progress, 74 the
-disk did not confirm a write or returned other bytes, 75 the region was reseeded, 2
-the program crashed, 1 anything else.`,
+Exit codes: 78 the configuration is invalid, the token is missing or refused, or the
+certificate or the data directory belongs to another node; a person must fix that
+first. After all other codes the supervisor should restart the process: 70 a loop made
+no progress, 74 the disk did not confirm a write or returned other bytes, 75 the region
+was reseeded, 2 the program crashed, 1 anything else.`,
 		Example: `  firebreak run --role region -c /etc/firebreak/region.toml
   firebreak run --join-file /run/secrets/firebreak-token`,
 		Args: joining.checkArgs,
@@ -78,7 +78,7 @@ the program crashed, 1 anything else.`,
 				if c.Context().Err() != nil {
 					return nil // told to stop
 				} else if err != nil {
-					return logs.finalError(err)
+					return logs.finalError(forSupervisor(err))
 				}
 				r, file, o.joined = cfg.Token.Role, cfg.Layout.ConfigFile(cfg.Token.Role), &cfg
 			}

@@ -47,7 +47,7 @@ func Leave(ctx context.Context, c *client.Client, name string, cfg LeaveConfig) 
 			fmt.Errorf("%s is no process of the fleet: 'firebreak revoke %[1]s' ends its certificate", s.path))
 	case len(s.roster) == 0:
 		return out, exit.With(exit.Unanswered,
-			errors.New("nobody has described the fleet in time: see 'firebreak status', and try again"))
+			errors.New("no router returned the list of processes in time: see 'firebreak status', and try again"))
 	}
 	if _, err := s.revoke(ctx, c, &issuerpb.RevokeRequest{Force: cfg.Force, DryRun: true}); err != nil {
 		return out, err

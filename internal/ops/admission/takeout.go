@@ -18,8 +18,8 @@ import (
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// The peers of a revoked process take it for alive until they have heard of the revocation, and have
-// missed it for some seconds.
+// The peers of a revoked process see it as alive until they have heard of the revocation, and have
+// had no contact with it for some seconds.
 const (
 	retryEvery = time.Second
 	maxRetries = 45
@@ -116,7 +116,7 @@ func (l leaver) insist(
 			return true, fmt.Errorf("%w\na peer that has not joined, or hears no global node, still accepts %s: stop it on "+
 				"its host", err, l.path)
 		case attempt == 0:
-			l.cfg.Note("%s is revoked; waiting until its peers miss it", l.path)
+			l.cfg.Note("%s is revoked; waiting until its peers see it as down", l.path)
 		}
 		if err := l.cfg.Pause(ctx, retryEvery); err != nil {
 			return true, err

@@ -74,7 +74,7 @@ func (s Status) Remarks() []string {
 		func(p Process) bool { return p.IssuingKey != "" && p.IssuingKey != s.IssuingKey })
 	o.add(s.Processes, "not joined, so certificate and ca.pem are changed by hand: %s",
 		func(p Process) bool { return p.Answers && !p.Joined })
-	o.add(s.Processes, "tells nothing about its authorities: %s",
+	o.add(s.Processes, "does not report which authorities it trusts (an earlier release, or a Go proxy): %s",
 		func(p Process) bool { return p.Answers && !p.isKnown() })
 	return o
 }

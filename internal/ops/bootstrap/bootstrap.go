@@ -38,17 +38,12 @@ type Config struct {
 type Result struct {
 	Fleet        string        `json:"fleet"`
 	Context      string        `json:"context"`
+	ContextFile  string        `json:"context_file"`            // of the user who ran Init
 	Operator     string        `json:"operator"`                // path of the operator's certificate
 	AuthorityKey string        `json:"authority_key,omitempty"` // its path, while it is in the host's own directory
 	Page         string        `json:"page,omitempty"`          // URL of the router's page
 	Roles        []join.Result `json:"roles"`
 }
-
-// The issuer accepts certificates with a life between these.
-const (
-	minTTL = time.Minute
-	maxTTL = 366 * 24 * time.Hour
-)
 
 func (cfg Config) validate() error {
 	errs := []error{fleet.CheckFleet(cfg.Fleet)}
@@ -58,8 +53,8 @@ func (cfg Config) validate() error {
 	if cfg.Fleet == client.DevContext {
 		errs = append(errs, errors.New("the context dev belongs to 'firebreak dev': choose another --fleet"))
 	}
-	if cfg.TTL < minTTL || cfg.TTL > maxTTL {
-		errs = append(errs, fmt.Errorf("--ttl %v: want a time from 1m to 366d", cfg.TTL))
+	if err := identity.CheckTTL(cfg.TTL); err != nil {
+		errs = append(errs, fmt.Errorf("--ttl %v: %w", cfg.TTL, err))
 	}
 	return errors.Join(errs...)
 }
@@ -70,6 +65,7 @@ type first struct {
 	authority *identity.Authority // nil if its key has left the host
 	issuer    *identity.Issuer    // nil until one is needed
 	operator  identity.Files
+	contexts  string // path of the file of contexts
 	global    join.Enrolled
 }
 
@@ -79,7 +75,11 @@ func Init(ctx context.Context, cfg Config) (Result, error) {
 	if err := cfg.validate(); err != nil {
 		return Result{}, exit.With(exit.Usage, err)
 	}
-	h := &first{Config: cfg}
+	contexts, err := client.ContextsPath()
+	if err != nil {
+		return Result{}, exit.With(exit.Usage, err)
+	}
+	h := &first{Config: cfg, contexts: contexts}
 	if err := h.writeFiles(ctx); err != nil {
 		return Result{}, err
 	}
@@ -92,7 +92,6 @@ func Init(ctx context.Context, cfg Config) (Result, error) {
 		roles, enrolled, err = h.enrollOthers(ctx)
 		return err
 	}
-	var err error
 	if cfg.Layout.Units || host.InUse(h.global.File.Shared().Data) {
 		err = enroll(ctx)
 	} else {
@@ -152,7 +151,10 @@ func (h *first) joining(role config.Role) join.Config {
 
 // startAll starts the units, and then waits for each: the check of one role may need another.
 func (h *first) startAll(ctx context.Context, roles []join.Config, enrolled []join.Enrolled) (Result, error) {
-	r := Result{Fleet: h.Fleet, Context: h.Fleet, Operator: h.operator.Cert, AuthorityKey: h.keyOnHost()}
+	r := Result{
+		Fleet: h.Fleet, Context: h.Fleet, ContextFile: h.contexts,
+		Operator: h.operator.Cert, AuthorityKey: h.keyOnHost(),
+	}
 	if page := enrolled[1].File.(*config.Router).HTTP; page.Listen != "" && page.TLS {
 		r.Page = "https://" + page.Listen
 	} else if page.Listen != "" {

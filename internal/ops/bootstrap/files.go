@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,8 +36,8 @@ func (h *first) writeFiles(ctx context.Context) error {
 	if err := h.openOperator(); err != nil {
 		return err
 	}
-	source, err := identity.Load(f.Shared().TLS.Files())
-	if text != nil || err != nil || time.Now().After(source.NotAfter()) {
+	// The global node replaces an expired certificate by itself.
+	if _, err := identity.Load(f.Shared().TLS.Files()); text != nil || err != nil {
 		if err := h.certifyGlobal(f); err != nil {
 			return err
 		}
@@ -63,7 +62,7 @@ func (h *first) globalFile(ctx context.Context) (f config.File, text []byte, err
 		return f, text, err
 	}
 	if source, err := identity.Load(f.Shared().TLS.Files()); err == nil && !member.HasJoined(source) {
-		return nil, nil, usage("%s belongs to a fleet that was set up by hand, and init makes a new one: "+
+		return nil, nil, exit.Usagef("%s belongs to a fleet that was set up by hand, and init makes a new one: "+
 			"'firebreak authority use' lets that fleet issue certificates", path)
 	}
 	c := f.Shared()
@@ -72,7 +71,7 @@ func (h *first) globalFile(ctx context.Context) (f config.File, text []byte, err
 		{"locality", h.Locality, c.Locality},
 	} {
 		if v[1] != "" && v[1] != v[2] {
-			return nil, nil, usage("--%s is %s, and %s says %q: repeat init with that value, or change the file",
+			return nil, nil, exit.Usagef("--%s is %s, and %s says %q: repeat init with that value, or change the file",
 				v[0], v[1], path, v[2])
 		}
 	}
@@ -88,7 +87,7 @@ func (h *first) openAuthority() (err error) {
 			return exit.With(exit.Usage, err)
 		}
 		if h.authority.Fleet() != h.Fleet {
-			return usage("the authority in %s is of fleet %s: give that as --fleet", dir, h.authority.Fleet())
+			return exit.Usagef("the authority in %s is of fleet %s: give that as --fleet", dir, h.authority.Fleet())
 		}
 	case len(h.Layout.Roles()) > 0 || exists(filepath.Join(dir, identity.AuthorityCert)):
 		return nil // its key has left the host
@@ -99,10 +98,11 @@ func (h *first) openAuthority() (err error) {
 	if h.authority, err = identity.NewAuthority(h.Fleet, time.Now()); err != nil {
 		return err
 	}
-	next := dir + ".new" // so that dir has both files or none
-	if err := os.RemoveAll(next); err != nil {
+	next, err := os.MkdirTemp(filepath.Dir(dir), ".authority-") // so that dir has both files or none
+	if err != nil {
 		return err
 	}
+	defer os.RemoveAll(next)
 	if err := h.authority.Save(next); err != nil {
 		return err
 	}
@@ -123,12 +123,12 @@ func (h *first) needAuthority(what string) error {
 	if h.authority != nil {
 		return nil
 	}
-	return usage("this host belongs to a fleet, and %s needs that fleet's authority, whose key is not in %s: "+
+	return exit.Usagef("this host belongs to a fleet, and %s needs that fleet's authority, whose key is not in %s: "+
 		"give its directory with --authority", what, h.Layout.AuthorityDir())
 }
 
-// openIssuer makes the issuing key. It is saved only by the global node. If Init is killed before
-// that, the next one makes another, and the global node renews its certificate.
+// openIssuer makes an issuing key, which only the global node stores. If the first Init is killed before
+// that, the next one makes another key, and the global node renews its certificate.
 func (h *first) openIssuer() (err error) {
 	if err := h.needAuthority("an issuing key"); err != nil || h.issuer != nil {
 		return err
@@ -185,8 +185,4 @@ func (h *first) authorities() []*x509.Certificate {
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
-}
-
-func usage(format string, args ...any) error {
-	return exit.With(exit.Usage, fmt.Errorf(format, args...))
 }

@@ -80,7 +80,7 @@ func (h *first) checkContext() error {
 	if !ok || err != nil || old.Cert == h.operatorFiles().Cert || h.trusts(authorities) {
 		return nil
 	}
-	return usage("the context %s is of a fleet with another authority: choose another --fleet, "+
+	return exit.Usagef("the context %s is of a fleet with another authority: choose another --fleet, "+
 		"give that fleet's --authority, or run: %s", h.Fleet, fleet.Command("context", "remove", h.Fleet))
 }
 
@@ -113,20 +113,35 @@ func (h *first) askIssuer(ctx context.Context, call func(context.Context, issuer
 		err := c.Ask(ctx, client.Global, at, func(ctx context.Context, conn *client.Conn) error {
 			return call(ctx, issuerv1.NewIssuerServiceClient(conn))
 		})
-		if exit.Code(err) != exit.Unanswered {
+		refused, _ := errors.AsType[*identity.RefusedError](err)
+		expired := refused != nil && refused.Expired != nil // the node is about to replace its certificate
+		if exit.Code(err) != exit.Unanswered && !expired {
 			return err
 		}
-		if backoff.Wait(ctx, askEvery) != nil {
-			return fmt.Errorf("the global node does not serve; %s says why: %w", h.Layout.LogOf(config.RoleGlobal), err)
+		if backoff.Wait(ctx, askEvery) == nil {
+			continue
 		}
+		err = fmt.Errorf("the global node does not serve; %s says why: %w", h.Layout.LogOf(config.RoleGlobal), err)
+		if cert := h.global.File.Shared().TLS.Cert; hasExpired(cert) {
+			err = fmt.Errorf("%w\nWithout its data it cannot replace its expired certificate: "+
+				"remove %s, and run init again", err, cert)
+		}
+		return err
 	}
 }
 
-// storeIssuer gives the global node an issuing key and the list of authorities, unless it has them.
+func hasExpired(cert string) bool {
+	chain, err := identity.ReadCerts(cert)
+	return err == nil && time.Now().After(chain[0].NotAfter)
+}
+
+// storeIssuer gives the global node an issuing key and the list of authorities, unless it has them. A key
+// that this run has made replaces the stored one, because the node accepts no renewal from an earlier key.
 func (h *first) storeIssuer(ctx context.Context) error {
 	return h.askIssuer(ctx, func(ctx context.Context, issuer issuerv1.IssuerServiceClient) error {
 		has, err := issuer.GetAuthority(ctx, &issuerv1.GetAuthorityRequest{})
-		if err != nil || len(has.GetIssuerCertificate()) > 0 {
+		hasKey := len(has.GetIssuerCertificate()) > 0
+		if err != nil || hasKey && h.issuer == nil {
 			return err
 		}
 		if err := h.openIssuer(); err != nil {
@@ -137,7 +152,10 @@ func (h *first) storeIssuer(ctx context.Context) error {
 			return err
 		}
 		// The lowest number, so that processes which have outlived their global nodes keep their lists.
-		if request.Trust, err = (signed.Trust{Number: 1, Authorities: h.authorities()}).Sign(h.authority); err != nil {
+		trust := signed.Trust{Number: 1, Authorities: h.authorities()}
+		if hasKey {
+			request.TtlMs = has.GetTtlMs()
+		} else if request.Trust, err = trust.Sign(h.authority); err != nil {
 			return err
 		}
 		_, err = issuer.SetAuthority(ctx, request)

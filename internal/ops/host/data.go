@@ -1,6 +1,7 @@
 package host
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -23,6 +24,9 @@ const (
 	// may use it.
 	OwnerFile = "owner"
 
+	// IssuerDir is the directory in which a global node keeps the issuing key.
+	IssuerDir = "_issuer"
+
 	leftFile = "left" // the process has been taken out of its fleet
 )
 
@@ -44,6 +48,17 @@ func InUse(data string) bool {
 	}
 	defer f.Close()
 	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
+}
+
+// ReseededTo returns the generation of a region node's scheduled or last reseed, or "".
+func ReseededTo(data string) string {
+	for _, name := range []string{"reseed.json", "life.json"} { // package region/reseed writes them
+		var state struct{ Generation string }
+		if text, err := os.ReadFile(filepath.Join(data, name)); err == nil && json.Unmarshal(text, &state) == nil {
+			return state.Generation
+		}
+	}
+	return ""
 }
 
 // HasLeft reports whether the process of a data directory has been taken out of its fleet.

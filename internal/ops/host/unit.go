@@ -32,16 +32,20 @@ func Systemctl(ctx context.Context, role config.Role, args ...string) error {
 	return nil
 }
 
-// Runs reports whether the process of a role runs, or its unit is about to start it.
+// Runs reports whether the process of a role runs or waits for its files, or its unit is about to start it.
 func (l Layout) Runs(ctx context.Context, role config.Role, f config.File) bool {
-	return InUse(f.Shared().Data) || l.Units && Systemctl(ctx, role, "is-active") == nil
+	if inUse := InUse(f.Shared().Data); inUse || !l.Units {
+		return inUse
+	}
+	out, err := exec.CommandContext(ctx, "systemctl", "is-active", Unit(role)).Output()
+	return err == nil || strings.TrimSpace(string(out)) == "activating" // for which it exits with 3
 }
 
-// Start enables and starts the unit of a role. Without units, it creates the directories that the
-// unit would.
+// Start enables and starts the unit of a role. It does not wait for the process, which may itself wait
+// for a file. Without units, it creates the directories that the unit would.
 func (l Layout) Start(ctx context.Context, role config.Role) error {
 	if l.Units {
-		return Systemctl(ctx, role, "enable", "--now")
+		return Systemctl(ctx, role, "enable", "--now", "--no-block")
 	}
 	return errors.Join(l.Owner.makeDir(l.State), l.Owner.makeDir(l.Run))
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -62,12 +63,12 @@ func (cfg Config) checkSame(f config.File) error {
 		{"--name is", cfg.Name, c.Node, "leave out --name"},
 	} {
 		if v.want != "" && v.want != v.has {
-			return usage("%s %s, and %s says %s: %s. %s", v.what, v.want, path, v.has, v.otherwise, remedy)
+			return exit.Usagef("%s %s, and %s says %s: %s. %s", v.what, v.want, path, v.has, v.otherwise, remedy)
 		}
 	}
 	if cfg.Locality != "" && cfg.Locality != c.Locality {
-		return usage("--locality is %s, and %s says %q: leave out the flag, or change the file and restart the process",
-			cfg.Locality, path, c.Locality)
+		return exit.Usagef("--locality is %s, and %s says %q: leave out the flag, "+
+			"or change the file and restart the process", cfg.Locality, path, c.Locality)
 	}
 	return nil
 }
@@ -85,7 +86,7 @@ func (cfg Config) readdress(ctx context.Context, f config.File) ([]byte, config.
 	case err != nil || to.Host == old:
 		return nil, f, err
 	case !origin.Drafted:
-		return nil, f, usage("--address is %s, and %s says %s: leave out the flag, or change the file", to.Host,
+		return nil, f, exit.Usagef("--address is %s, and %s says %s: leave out the flag, or change the file", to.Host,
 			l.ConfigFile(role), old)
 	}
 	return l.Readdress(role, to)
@@ -104,7 +105,7 @@ func (cfg Config) whyNewCertificate(ctx context.Context, f config.File) string {
 		return "this host's certificate expired at " + source.NotAfter().UTC().Format(time.RFC3339)
 	}
 	known := knownTo(f)
-	if h := source.Holder(); slices.Contains(known.revoked, member.Revoked{Identity: h.ID.String(), Host: h.Host}) {
+	if known.isRevoked(source.Holder()) {
 		return "this host was revoked"
 	}
 	switch err := askIssuer(ctx, f, distinct(known.globals, []string{ownGlobal(f)})); {
@@ -114,7 +115,7 @@ func (cfg Config) whyNewCertificate(ctx context.Context, f config.File) string {
 		return "the global nodes refuse this host's certificate"
 	}
 	if err := askIssuer(ctx, f, without(cfg.Token.Globals, known.globals...)); err == nil || isDenied(err) {
-		return "only global nodes answer that this host does not know"
+		return "none of this host's saved global nodes answers, but one in the token does"
 	}
 	return ""
 }

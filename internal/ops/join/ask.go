@@ -29,6 +29,11 @@ type known struct {
 	revoked                 []member.Revoked
 }
 
+func (k known) isRevoked(h identity.Holder) bool {
+	same := func(r member.Revoked) bool { return r.Identity == h.ID.String() && r.Host == h.Host }
+	return slices.ContainsFunc(k.revoked, same)
+}
+
 func knownTo(f config.File) known {
 	var k known
 	switch f := f.(type) {

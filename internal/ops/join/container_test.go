@@ -10,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/ops/join"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 )
@@ -34,12 +35,18 @@ func TestContainerOutlivesAReseedAndRestartsAloneAtANewAddress(t *testing.T) {
 	})
 	operator(t, append(reseed, "--generation", plan.Generation)...)
 	logs("msg=started", 2) // it has started again by itself
-	if r := exectest.Run(t, command("run", "--join", "--name", text, "--dir", h.layout.Config)); r.Code != 2 ||
+	if r := exectest.Run(t, command("run", "--join", "--name", text, "--dir", h.layout.Config)); r.Code != 78 ||
 		strings.Contains(r.Err, text[:20]) {
 		t.Errorf("a token as the name: %v", r)
 	}
 	must(t, p.Signal(syscall.SIGTERM))
 	p.Wait(time.Minute)
+
+	// Only its data directory has the new generation.
+	operator(t, "revoke", "ams/h2", "--force")
+	if e, err := join.Enroll(h.enter(), h.config(newToken(t, "--region", "ams"))); err != nil || !e.Changed {
+		t.Fatalf("a join after the reseed: %+v, %v", e, err)
+	}
 
 	first.systemctl("stop", config.RoleGlobal)
 	moved := loopback.Host()

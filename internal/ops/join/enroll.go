@@ -3,18 +3,13 @@ package join
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"slices"
 
-	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // Enrolled is a role that has its files.
@@ -22,7 +17,7 @@ type Enrolled struct {
 	File    config.File
 	Changed bool // it has a new certificate or a new address
 
-	undo func(context.Context) error // gives it back the certificate of its own authority; nil if it had none
+	undo func(context.Context) error // restores its hand-made certificate; nil if it had none
 }
 
 // Enroll gives a role a configuration file and a certificate from the issuer, unless it has them.
@@ -67,11 +62,13 @@ func (cfg Config) enrollFirst(ctx context.Context) (config.File, error) {
 	if len(told.Globals) > 0 {
 		plan.Globals = told.Globals
 	}
-	if plan.Role == config.RoleRegion && len(plan.Seeds) == 0 {
-		plan.Seeds = without(seedsByHand(ctx, files, answer.GetGateways()), member.AddressesOf(f).GetGossip())
+	byHand, err := seedsByHand(ctx, f, answer)
+	if err != nil {
+		return nil, err
 	}
-	// The first node of a region names itself. With no seeds in its file it would always begin alone,
-	// also on an empty disk beside peers that have its machines, and these would be dropped.
+	plan.Seeds = distinct(byHand, plan.Seeds)
+	// The first node of a region gets its own address as a seed. A node without seeds never waits for
+	// peers. After the loss of its disk it would start empty, and its peers would drop its machines.
 	if plan.Role == config.RoleRegion && len(plan.Seeds) == 0 {
 		plan.Seeds = []string{member.AddressesOf(f).GetGossip()}
 	}
@@ -91,7 +88,7 @@ func (cfg Config) Plan(ctx context.Context) (p host.Plan, f config.File, err err
 		Generation: "1-0000000000000001", Globals: t.Globals, Routers: t.Globals,
 	}
 	if cfg.Name != "" && cfg.Name != p.Name {
-		return p, nil, usage("the token is only for the name %s: leave out --name", t.Name)
+		return p, nil, exit.Usagef("the token is only for the name %s: leave out --name", t.Name)
 	}
 	if p.Name == "" {
 		if p.Name, err = host.Name(); err != nil {
@@ -136,21 +133,6 @@ func (cfg Config) request(ctx context.Context, r member.Request) (_ *issuerv1.Jo
 		err = nameGlobalPort(err, r.Token.Globals)
 	}
 	return answer, err
-}
-
-// seedsByHand returns the gossip addresses of a region's gateways. The issuer knows only nodes that
-// have joined, and a node without seeds would begin a second cluster beside the others.
-func seedsByHand(ctx context.Context, files identity.Files, gateways []string) []string {
-	seeds, _ := askAll(ctx, files, gateways,
-		func(ctx context.Context, conn *client.Conn) (string, error) {
-			s, err := conn.Region().Status(ctx, &regionv1.StatusRequest{})
-			return s.GetFacts().GetGossip().GetAddress(), err
-		})
-	return slices.DeleteFunc(distinct(seeds), func(seed string) bool { return config.CheckDialable(seed) != nil })
-}
-
-func usage(format string, args ...any) error {
-	return exit.With(exit.Usage, fmt.Errorf(format, args...))
 }
 
 // leaveCommand returns the command that takes the role out.

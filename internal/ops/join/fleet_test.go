@@ -26,13 +26,17 @@ const systemctl = `#!/bin/sh
 for unit; do :; done
 role=${unit#firebreak-} && cd "$TEST_HOST" && echo "$*" >>calls
 runs() { [ -e "$role/process.lock" ] && ! flock -n -s "$role/process.lock" true; }
+started() { ! flock -n -s "$role.unit" true; }
 case $1 in
-is-active) runs ;;
-stop | disable) ! runs || { kill "$(cat "$role/process.lock")" && flock "$role/process.lock" true; } ;;
+is-active) runs && echo active && exit; if started; then echo activating; else echo inactive; fi; exit 3 ;;
+stop | disable) ! started || { kill "$(cat "$role.pid")" && flock "$role.unit" true; } ;;
 start | enable)
-  runs && exit
-  timeout 10m "$TEST_PROGRAM" run --role "$role" -c "$role.toml" >>"$role.log" 2>&1 &
-  until runs; do kill -0 $! || exit; sleep 0.05; done ;;
+  if ! started; then
+    { flock 9; timeout 10m "$TEST_PROGRAM" run --role "$role" -c "$role.toml" >>"$role.log" 2>&1 & } 9>"$role.unit"
+    echo $! >"$role.pid"
+  fi
+  case $* in *--no-block*) exit 0 ;; esac
+  until runs; do started || exit; sleep 0.05; done ;;
 esac
 `
 

@@ -2,6 +2,8 @@ package join_test
 
 import (
 	"errors"
+	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -52,6 +54,12 @@ func TestHandMadeNodeKeepsItsFileAndRoleOrGetsItsCertificateBack(t *testing.T) {
 		t.Fatalf("a refused join has changed the host:\n%s", diff)
 	}
 
+	must(t, os.Rename(files.Key, h.path("elsewhere")))
+	must(t, os.Symlink(h.path("elsewhere"), files.Key))
+	_, err = join.Join(h.enter(), h.config(made))
+	wantError(t, err, files.Key+" is a symbolic link")
+	must(t, os.Rename(h.path("elsewhere"), files.Key))
+
 	first.systemctl("stop", config.RoleRegion)
 	wantError(t, h.joinUntil(made, "no peer answers"), "UDP port 7400", "has its old certificate again")
 	if h.read("tls/own.pem") != before["tls/own.pem"] || !h.layout.Runs(h.enter(), config.RoleRegion, mustLoad(h)) {
@@ -90,4 +98,30 @@ func TestNewHostMeetsARegionOfHandMadeNodes(t *testing.T) {
 	if seeds := mustLoad(h).(*config.Region).Gossip.Seeds; !cmp.Equal(seeds, []string{first.ip + ":7400"}) {
 		t.Errorf("seeds: %v", seeds)
 	}
+}
+
+func TestNewHostStartsARegionAgainOnlyIfItsGatewaysAreRevoked(t *testing.T) {
+	first, h := newFleet(t), newHost(t, "h2")
+	first.name = "own" // a node that the issuer has never seen
+	operator(t, "revoke", "iad/h1", "--force")
+	first.systemctl("stop", config.RoleRegion)
+	must(t, os.RemoveAll(first.path("region")))
+	first.edit("region.toml", `node = "h1"`, `node = "own"`, `seeds = ["`+first.ip+`:7400"]`, "seeds = []",
+		":7401", ":7411")
+	first.byHand(first)
+	patiently.Until(t, "the region has reported its new gateway", func() error {
+		if out := operator(t, "region", "list", "--json"); !strings.Contains(out, ":7411") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	first.systemctl("stop", config.RoleRegion)
+	made := newToken(t, "--region", "iad", "--uses", "2")
+	for _, h := range []*testHost{h, newHost(t, "h3")} { // the second must not take the first for the region
+		_, err := join.Join(h.enter(), h.config(made))
+		wantError(t, err, "second cluster", first.ip+":7411", "firebreak revoke iad/NAME --force")
+	}
+	operator(t, "revoke", "iad/own", "--force")
+	operator(t, "revoke", "iad/h3")
+	h.join(made)
 }

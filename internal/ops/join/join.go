@@ -86,8 +86,8 @@ func Start(ctx context.Context, cfg Config, e Enrolled) (Result, error) {
 	warnings, err := Wait(ctx, WaitConfig{Layout: l, Role: role, File: e.File, Note: cfg.Note})
 	r.Ready, r.Warnings = err == nil, append(r.Warnings, warnings...)
 	if err != nil && e.undo == nil {
-		err = fmt.Errorf("%s has joined, and is not ready: %w\nIt keeps trying. To check again, run: %s",
-			c.Node, err, fleet.Command(l.Words("join")...))
+		err = fmt.Errorf("%s has its certificate, but its process is not ready: %w\n"+
+			"It keeps trying. To check again, run: %s", c.Node, err, fleet.Command(l.Words("join")...))
 	}
 	return r, err
 }

@@ -1,8 +1,14 @@
 package join_test
 
 import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
 	"errors"
+	"io"
+	"log"
 	"net"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -11,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/ops/bootstrap"
 	"github.com/firebreak-dev/firebreak/internal/ops/join"
@@ -53,9 +60,14 @@ func TestAllRolesJoinOneHostAndLeaveAgain(t *testing.T) {
 		t.Fatalf("repeated and refused commands have changed the host:\n%s", diff)
 	}
 
+	_, err = os.Stat(h.path("global/_issuer/issuer.db"))
+	must(t, err)
 	left, err := h.leave(join.LeaveConfig{AllowShrink: true})
 	if err != nil || len(left) != 4 || left[1].Machines != 1 {
 		t.Fatalf("%+v, %v", left, err)
+	}
+	if _, err := os.Stat(h.path("global/_issuer")); err == nil {
+		t.Error("the issuing key is left")
 	}
 	for name := range h.state() {
 		if !strings.HasSuffix(name, ".lock") {
@@ -84,6 +96,31 @@ func TestLeaveFinishesAfterAFailure(t *testing.T) {
 	first.systemctl("start", config.RoleGlobal)
 	first.join(token.Token{Role: config.RoleGlobal})
 
+	before := h.state()
+	first.systemctl("stop", config.RoleRegion)
+	hole, err := net.Listen("tcp", first.ip+":7401") // it never answers
+	must(t, err)
+	_, err = h.leave(join.LeaveConfig{})
+	wantError(t, err, "cannot be evicted", "TCP port 7401 from this host to the peer")
+	hole.Close()
+	first.systemctl("start", config.RoleRegion)
+
+	// A host that refuses the global node, or lacks a file, is not revoked.
+	ca := h.layout.Files(config.RoleRegion).CA
+	must(t, os.Rename(ca, ca+".away"))
+	_, err = h.leave(join.LeaveConfig{})
+	wantError(t, err, "cannot use its certificate", "--force")
+	must(t, os.Rename(ca+".away", ca))
+	first.systemctl("stop", config.RoleGlobal)
+	stop := serveAsStranger(t, first.ip+":7501")
+	_, err = h.leave(join.LeaveConfig{})
+	wantError(t, err, "no global node accepts this host", "--force")
+	stop()
+	first.join(token.Token{Role: config.RoleGlobal})
+	if diff := cmp.Diff(before, h.state()); diff != "" {
+		t.Fatalf("a refused leave has changed the host:\n%s", diff)
+	}
+
 	blocker := h.path("tls/region.joining.key") // a directory with a file cannot be removed
 	must(t, os.MkdirAll(blocker+"/x", 0o700))
 	_, err = h.leave(join.LeaveConfig{})
@@ -95,6 +132,17 @@ func TestLeaveFinishesAfterAFailure(t *testing.T) {
 	if left, err := h.leave(join.LeaveConfig{}); err != nil || len(left) != 0 {
 		t.Errorf("once more: %+v, %v", left, err)
 	}
+}
+
+// serveAsStranger answers handshakes at an address with a certificate of another authority.
+func serveAsStranger(t *testing.T, address string) (stop func()) {
+	source, err := identity.Load(certtest.New(t, "acme").Files(identity.ID{Role: identity.Global, Name: "h1"}))
+	must(t, err)
+	l, err := tls.Listen("tcp", address, source.Public())
+	must(t, err)
+	server := &http.Server{ErrorLog: log.New(io.Discard, "", 0)}
+	go server.Serve(l)
+	return func() { server.Close() }
 }
 
 func TestRevokedOrExpiredHostJoinsAgainAndKeepsFileAndData(t *testing.T) {
@@ -111,8 +159,31 @@ func TestRevokedOrExpiredHostJoinsAgainAndKeepsFileAndData(t *testing.T) {
 		t.Error("the revoked host has no new certificate")
 	}
 
+	// Without a certificate the unit waits, and holds its admin port.
+	h.systemctl("stop", config.RoleRegion)
+	must(t, os.Remove(h.layout.Files(config.RoleRegion).Cert))
+	must(t, h.layout.Start(h.enter(), config.RoleRegion))
+	ctx, cancel := context.WithCancel(h.enter())
+	defer cancel()
+	_, err = join.Wait(ctx, join.WaitConfig{
+		Layout: h.layout, Role: config.RoleRegion, File: mustLoad(h), Note: func(text string) {
+			if strings.Contains(text, "region.pem") && !strings.Contains(text, "does not answer") {
+				cancel()
+			}
+		},
+	})
+	if wantError(t, err, "region.pem"); strings.Contains(err.Error(), "does not answer") {
+		t.Errorf("the process was not asked what it waits for: %v", err)
+	}
+	h.join(made)
+
 	h.systemctl("stop", config.RoleRegion)
 	expire(t, first, h.layout.Files(config.RoleRegion))
+	generation, other := mustLoad(h).(*config.Region).Generation, "1-0000000000000009"
+	h.edit("region.toml", generation, other)
+	_, err = join.Join(h.enter(), h.config(made))
+	wantError(t, err, "has generation "+generation+", and this node has "+other)
+	h.edit("region.toml", other, generation)
 	first.systemctl("stop", config.RoleRouter)
 	if r := h.join(made); !r.Changed || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "no router") {
 		t.Errorf("with an expired certificate, and the router down: %+v", r)
@@ -195,4 +266,28 @@ func TestFleetOutlivesAllItsGlobalNodes(t *testing.T) {
 		return nil
 	})
 	newHost(t, "h3").join(newToken(t, "--region", "iad"))
+}
+
+func TestInitRepairsTheCertificateOfItsGlobalNode(t *testing.T) {
+	first := newFleet(t)
+	files := first.layout.Files(config.RoleGlobal)
+	for name, damage := range map[string]func(){
+		"expired": func() { expire(t, first, files) },
+		"lost":    func() { must(t, os.Remove(files.Cert)) },
+	} {
+		first.systemctl("stop", config.RoleGlobal)
+		damage()
+		_, err := first.init(bootstrap.Config{})
+		must(t, err)
+		chain, err := identity.ReadCerts(files.Cert)
+		must(t, err)
+		var stored struct {
+			Key string `json:"issuing_key"`
+		}
+		out := exectest.Run(t, command("authority", "status", "--json")).Out
+		must(t, json.Unmarshal([]byte(out), &stored))
+		if own := identity.Fingerprint(chain[1]); own != stored.Key {
+			t.Errorf("%s: its certificate is from key %s, and it has stored %s", name, own, stored.Key)
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -46,7 +47,9 @@ type leaver struct {
 	files   identity.Files
 	out     Left
 	peers   []string // gRPC addresses of other nodes of its region
-	refused bool     // the fleet does not accept its certificate, so it can tell nobody
+	refused bool     // its certificate is revoked, expired or unusable, so it calls nobody
+	revoked bool     // a global node has said that it is revoked
+	unsure  bool     // a global node got its revocation, and did not answer
 }
 
 // Leave takes the roles of this host out of the fleet, with their own certificates. It changes
@@ -83,7 +86,7 @@ func Leave(ctx context.Context, cfg LeaveConfig) ([]Left, error) {
 	return done, nil
 }
 
-// leavers returns the roles that leave. Each comes before those that it needs to leave.
+// leavers returns the roles that leave. Each comes before the roles that it calls while it leaves.
 func (cfg LeaveConfig) leavers() (all []*leaver, _ error) {
 	for _, role := range slices.Backward(cfg.Layout.Roles()) {
 		if cfg.Role != "" && role != cfg.Role {
@@ -98,9 +101,9 @@ func (cfg LeaveConfig) leavers() (all []*leaver, _ error) {
 		l := &leaver{LeaveConfig: cfg, file: f, files: f.Shared().TLS.Files()}
 		l.Role = role
 		l.out = Left{Role: role, Region: regionOf(f), Name: f.Shared().Node, Kept: []string{}, Warnings: []string{}}
-		_, noHostKey := os.Stat(member.HostKeyFile(l.files)) // then even unusable files may be the host's own
+		_, noHostKey := os.Stat(member.HostKeyFile(l.files)) // without one, unusable files may be hand-made
 		if isHandMade(f) || noHostKey != nil && !cfg.Layout.OriginOf(role).Drafted && !host.HasLeft(f.Shared().Data) {
-			return nil, usage("%s did not join with a token, and cannot revoke itself: an operator runs '%s'. "+
+			return nil, exit.Usagef("%s did not join with a token, and cannot revoke itself: an operator runs '%s'. "+
 				"--role chooses another role of this host", l.path(), l.byOperator())
 		}
 		all = append(all, l)
@@ -118,21 +121,6 @@ func (l *leaver) path() string {
 
 func (l *leaver) byOperator() string { return fleet.Command("leave", l.path()) }
 
-// check returns an error if the role may not leave.
-func (l *leaver) check(ctx context.Context) error {
-	if _, err := identity.Load(l.files); err != nil { // an earlier call has begun to remove it
-		l.refused = true
-	} else if err := l.revoke(ctx, true); isDenied(err) {
-		l.refused = true
-	} else if err := l.unlessForced("no global node answers", err); err != nil {
-		return err
-	}
-	if l.Role != config.RoleRegion || host.HasLeft(l.file.Shared().Data) {
-		return nil
-	}
-	return l.checkMachines(ctx)
-}
-
 // leave revokes last, because the steps before it need the certificate.
 func (l *leaver) leave(ctx context.Context) error {
 	data := l.file.Shared().Data
@@ -143,10 +131,10 @@ func (l *leaver) leave(ctx context.Context) error {
 		return err
 	}
 	if l.refused && !host.HasLeft(data) {
-		l.warn("the fleet does not accept its certificate, so it has told nobody")
+		l.warn("its certificate is revoked, expired or unusable, so it has not told the fleet")
 	}
 	if !l.refused {
-		if err := l.unlessForced("nobody answers who could take it out", l.takeOut(ctx)); err != nil {
+		if err := l.unlessForced(notEvicted, l.takeOut(ctx)); err != nil {
 			return err
 		}
 	}
@@ -154,7 +142,8 @@ func (l *leaver) leave(ctx context.Context) error {
 		return err
 	}
 	if !l.refused {
-		if err := l.unlessForced("no global node answers", l.resign(ctx)); err != nil {
+		err := l.resign(ctx)
+		if err := l.unlessForced(notRevoked(err), err); err != nil {
 			return err
 		}
 	}
@@ -174,7 +163,7 @@ func (l *leaver) unlessForced(what string, err error) error {
 }
 
 func (l *leaver) warn(what string) {
-	text := fmt.Sprintf("%s: unless that is done, an operator finishes with '%s'", what, l.byOperator())
+	text := fmt.Sprintf("%s. If 'firebreak status' still lists it, an operator must run '%s'", what, l.byOperator())
 	l.out.Warnings = distinct(l.out.Warnings, []string{text})
 }
 
@@ -184,6 +173,9 @@ func (l *leaver) removeFiles() error {
 	for _, kind := range []string{staged, backup} {
 		errs = append(errs, member.Remove(copyOf(l.files, kind)))
 		removeAll(copyOf(l.files, kind).CA)
+	}
+	if l.Role == config.RoleGlobal {
+		errs = append(errs, os.RemoveAll(filepath.Join(l.file.Shared().Data, host.IssuerDir)))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return err

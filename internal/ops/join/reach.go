@@ -53,7 +53,7 @@ func (w WaitConfig) reachesRegions(ctx context.Context) ([]string, error) {
 		return err
 	})
 	if err != nil {
-		return nil, w.silent(err)
+		return nil, w.silent(ctx, err)
 	}
 	return unreached("gateway", gateways, handshakes(ctx, w.files(), gateways)), nil
 }
@@ -103,8 +103,8 @@ func (w WaitConfig) reachedByRouter(ctx context.Context) (warnings []string, _ e
 	return nil, nil
 }
 
-// tellsReach reports whether a router says whom it reaches, and hears of new processes. One of the
-// previous release does not, nor does one without a global node.
+// tellsReach reports whether a router's answer shows if it reaches a new process. A router of the previous
+// release does not report that, and one without a global node does not learn of new processes.
 func tellsReach(f *routerv1.FleetResponse) bool {
 	return slices.ContainsFunc(f.GetProcesses(), func(p *routerv1.Process) bool {
 		return p.GetRole() == trouble.RoleGlobal && trouble.Reach(p.GetReach()) == trouble.Answered

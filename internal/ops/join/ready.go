@@ -21,12 +21,16 @@ import (
 // askSelf calls the process with its own certificate.
 func (w WaitConfig) askSelf(ctx context.Context, call client.Call) error {
 	if err := ask(ctx, w.files(), host.OwnGRPC(w.File), call); err != nil {
-		return w.silent(err)
+		return w.silent(ctx, err)
 	}
 	return nil
 }
 
-func (w WaitConfig) silent(err error) error {
+// silent explains why the process has not answered. One that waits for a file says so at its admin port.
+func (w WaitConfig) silent(ctx context.Context, err error) error {
+	if ready, why, errAdmin := w.readyz(ctx); errAdmin == nil && !ready {
+		return errors.New(why)
+	}
 	return fmt.Errorf("the process does not answer on this host (%v): %s says why", err, w.Layout.LogOf(w.Role))
 }
 
@@ -86,8 +90,8 @@ func checkPeers[P peer](ctx context.Context, w WaitConfig, peers []P, caughtUp b
 		return nil, errors.New("it has not caught up with its peers: " + because)
 	}
 	if len(unmet) > 0 {
-		return nil, doubt{fmt.Errorf("others hear %s, and this node does not: open UDP port %s between them, both ways",
-			trouble.Abbreviate(unmet), port)}
+		return nil, doubt{fmt.Errorf("this node cannot reach %s, which its peers see as alive: "+
+			"open UDP port %s between them, both ways", trouble.Abbreviate(unmet), port)}
 	}
 	return nil, nil
 }
@@ -126,7 +130,10 @@ func (w WaitConfig) routerFollows(ctx context.Context) ([]string, error) {
 func (w WaitConfig) edgeFollows(ctx context.Context) ([]string, error) {
 	ready, why, err := w.readyz(ctx)
 	if err != nil {
-		return nil, w.silent(err)
+		return nil, w.silent(ctx, err)
+	}
+	if !ready && !host.InUse(w.File.Shared().Data) { // it waits for a file
+		return nil, errors.New(why)
 	}
 	routers := knownTo(w.File).routers
 	statuses, errs := askAll(ctx, w.files(), routers,

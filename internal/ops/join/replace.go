@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -53,6 +54,7 @@ func (cfg Config) replaceCertificate(ctx context.Context, f config.File) (undo f
 			return nil, err
 		}
 		cfg.Note("the old certificate and its key stay in " + old.Cert + " and " + old.Key)
+		cfg.noteStandby(f)
 		undo = func(ctx context.Context) error {
 			ctx, cancel := regardless(ctx)
 			defer cancel()
@@ -72,7 +74,7 @@ func (cfg Config) replaceCertificate(ctx context.Context, f config.File) (undo f
 	return undo, err
 }
 
-// stage gets a certificate into next. That begins as a copy, so the new key file also has the old
+// stage gets a certificate into next. These files begin as copies, so the new key file also has the old
 // key. A host key that an earlier attempt has left there stays, because the issuer may know it.
 func (cfg Config) stage(ctx context.Context, f config.File, next identity.Files) error {
 	files := f.Shared().TLS.Files()
@@ -89,8 +91,11 @@ func (cfg Config) stage(ctx context.Context, f config.File, next identity.Files)
 		id, _ := identity.FromCertificate(chain[0]) // an invalid one has no role
 		r.GatewayRole = id.Role == identity.Gateway
 	}
-	_, err := cfg.request(ctx, r)
-	return err
+	answer, err := cfg.request(ctx, r)
+	if err != nil {
+		return err
+	}
+	return cfg.checkGeneration(f, answer.GetGeneration())
 }
 
 // checkSharedAuthorities returns an error if another role of this host uses the file ca, and would not
@@ -107,7 +112,8 @@ func (cfg Config) checkSharedAuthorities(ca, next string) error {
 		}
 		chain, err := identity.ReadCerts(f.Shared().TLS.Cert)
 		if err == nil && (signed.Trust{Authorities: authorities}).Certifies(chain) != nil {
-			return usage("the role %s uses %s too, and the fleet's list of authorities lacks that of its certificate: "+
+			return exit.Usagef("the role %s uses %s too, "+
+				"and the fleet's list of authorities lacks that of its certificate: "+
 				"copy the file, name the copy as tls.ca in %s, and join again", role, ca, cfg.Layout.ConfigFile(role))
 		}
 	}
@@ -125,7 +131,7 @@ func (cfg Config) whileStopped(ctx context.Context, change func() error) error {
 	if err := host.Systemctl(ctx, role, "stop"); err != nil {
 		return err
 	}
-	return errors.Join(change(), host.Systemctl(ctx, role, "start"))
+	return errors.Join(change(), host.Systemctl(ctx, role, "start", "--no-block"))
 }
 
 // copyFiles copies those files of a certificate that exist, the certificate last.
@@ -142,14 +148,14 @@ func copyFiles(from, to identity.Files) error {
 
 // copyFile replaces a file by a copy of another, if that exists.
 func copyFile(from, to string) error {
-	data, err := os.ReadFile(from)
+	data, err := identity.ReadRegular(from)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err == nil {
 		err = identity.ReplaceFile(to, data, 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("copy %s: %w", from, err)
+		return fmt.Errorf("copy the certificate's files: %w", err)
 	}
 	return nil
 }

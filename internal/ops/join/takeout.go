@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	missedWithin = 45 * time.Second // the others notice that a process has ended
+	missedWithin = 45 * time.Second // until the peers of a stopped process see it as down
 	askEvery     = 250 * time.Millisecond
 )
 
@@ -66,6 +66,9 @@ func (l *leaver) revoke(ctx context.Context, dryRun bool) error {
 		_, err := issuerv1.NewIssuerServiceClient(conn).Revoke(ctx, &issuerv1.RevokeRequest{
 			Revocations: []*issuerv1.Signed{statement}, DryRun: dryRun, Force: l.Force || !dryRun, // it has stopped
 		})
+		s := status.Convert(err)
+		l.revoked = l.revoked || s.Code() == codes.PermissionDenied && s.Message() == identity.ErrRevoked.Error()
+		l.unsure = l.unsure || !dryRun && exit.Code(err) == exit.Unanswered
 		return err
 	})
 }
@@ -77,7 +80,7 @@ func (l *leaver) resign(ctx context.Context) error {
 	if exit.Code(err) == exit.Unanswered {
 		err = l.revoke(ctx, false)
 	}
-	if isDenied(err) {
+	if l.revoked || l.unsure && isDenied(err) {
 		return nil
 	}
 	return err
@@ -154,8 +157,19 @@ func (l *leaver) drain(ctx context.Context) error {
 		"or end the draining with 'firebreak worker undrain'", l.out.Machines))
 }
 
-// takeOut makes the fleet stop expecting the process, which has ended: a peer evicts a node, and a
-// router forgets the others.
+// evictors returns the processes that can take the role out, and what they are.
+func (l *leaver) evictors() (what string, addresses []string) {
+	switch l.Role {
+	case config.RoleRegion:
+		return "peer", l.peers
+	case config.RoleGlobal:
+		return "global node", knownTo(l.file).globals
+	}
+	return "router", knownTo(l.file).routers
+}
+
+// takeOut makes the fleet stop expecting the process: a peer evicts a node, and a router forgets the other
+// roles. One router is enough. It tells the others, and the process has ended, so it cannot undo that.
 func (l *leaver) takeOut(ctx context.Context) error {
 	evict := func(ctx context.Context, conn *client.Conn) error {
 		r, err := conn.Admin().EvictWorker(ctx,
@@ -163,19 +177,17 @@ func (l *leaver) takeOut(ctx context.Context) error {
 		l.out.Machines = max(l.out.Machines, r.GetMachines())
 		return err
 	}
-	switch l.Role {
-	case config.RoleRegion:
-		return l.askFirst(ctx, l.peers, untilMissed(evict))
-	case config.RoleGlobal:
-		return l.askFirst(ctx, knownTo(l.file).globals, untilMissed(evict))
+	_, addresses := l.evictors()
+	if l.Role == config.RoleRegion || l.Role == config.RoleGlobal {
+		return l.askFirst(ctx, addresses, untilMissed(evict))
 	}
-	return l.askFirst(ctx, knownTo(l.file).routers, untilMissed(func(ctx context.Context, conn *client.Conn) error {
+	return l.askFirst(ctx, addresses, untilMissed(func(ctx context.Context, conn *client.Conn) error {
 		_, err := conn.Router().Forget(ctx, &routerv1.ForgetRequest{Role: string(l.Role), Name: l.out.Name})
 		return err
 	}))
 }
 
-// untilMissed repeats a call while the server takes the process for alive. A server that does not
+// untilMissed repeats a call while the server sees the process as alive. A server that does not
 // know the process has nothing to do.
 func untilMissed(call client.Call) client.Call {
 	return func(ctx context.Context, conn *client.Conn) error {
