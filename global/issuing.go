@@ -30,8 +30,9 @@ const (
 func issuerTables() []schema.Table {
 	return []schema.Table{schema.Table{
 		Name: tableIssuer, Kind: record.Ranked, Key: []schema.Column{text("kind"), text("name")},
-		Columns: []schema.Column{integer("written"), {Name: "data", Type: "BLOB", NotNull: true}}, RankBy: []string{"written"},
-		Checks: schema.Checks(fmt.Sprintf("length(data) <= %d", issuer.MaxRow)),
+		Columns: []schema.Column{integer("written"), {Name: "data", Type: "BLOB", NotNull: true}},
+		RankBy:  []string{"written"},
+		Checks:  schema.Checks(fmt.Sprintf("length(data) <= %d", issuer.MaxRow)),
 	}.WithIDs()}
 }
 
@@ -60,7 +61,8 @@ func (n *Node) openIssuer(ctx context.Context) error {
 		if err := rowWidth(row, 4); err != nil {
 			return err
 		}
-		return n.issuer.Apply(issuer.Row{Kind: row[0].Data, Key: row[1].Data, Written: row[2].Int, Data: []byte(row[3].Data)}, string(rank))
+		return n.issuer.Apply(issuer.Row{Kind: row[0].Data, Key: row[1].Data, Written: row[2].Int,
+			Data: []byte(row[3].Data)}, string(rank))
 	}
 	n.lanes.issuer = lane
 	return nil
@@ -79,7 +81,8 @@ func putIssuerRows(ctx context.Context, lane *laneStore, rows []issuer.Row) erro
 			if ok {
 				written = max(written, had[2].Int+1)
 			}
-			stored[i] = store.Row{record.Of(r.Kind), record.Of(r.Key), record.Of(written), record.Of(append([]byte{}, r.Data...))}
+			stored[i] = store.Row{record.Of(r.Kind), record.Of(r.Key), record.Of(written),
+				record.Of(append([]byte{}, r.Data...))}
 			if err := tx.Put(tableIssuer, stored[i]); err != nil {
 				return err
 			}

@@ -46,7 +46,8 @@ func TestANewGlobalNodeIssuesWithAllThatItsPeerKnew(t *testing.T) {
 		defer cancel()
 		_, err := member.Join(ctx, member.Request{
 			Token: with, Name: name, Addresses: &issuerv1.Addresses{Grpc: "127.0.0.1:1", Gossip: "127.0.0.1:1"},
-			Files: identity.Files{Cert: filepath.Join(dir, "x.pem"), Key: filepath.Join(dir, "x.key"), CA: filepath.Join(dir, "ca.pem")},
+			Files: identity.Files{Cert: filepath.Join(dir, "x.pem"), Key: filepath.Join(dir, "x.key"),
+				CA: filepath.Join(dir, "ca.pem")},
 		})
 		return err
 	}
@@ -61,7 +62,8 @@ func TestANewGlobalNodeIssuesWithAllThatItsPeerKnew(t *testing.T) {
 	check(err)
 	_, err = first.SetAuthority(t.Context(), &issuerv1.SetAuthorityRequest{Trust: trust, Issuer: pem, TtlMs: 3_600_000})
 	check(err)
-	made, err := first.CreateToken(t.Context(), &issuerv1.CreateTokenRequest{Role: "region", Region: "iad", TtlMs: 3_600_000, MaxUses: 2})
+	made, err := first.CreateToken(t.Context(),
+		&issuerv1.CreateTokenRequest{Role: "region", Region: "iad", TtlMs: 3_600_000, MaxUses: 2})
 	check(err)
 	twice, err := token.Parse(made.GetText())
 	check(err)
@@ -74,9 +76,11 @@ func TestANewGlobalNodeIssuesWithAllThatItsPeerKnew(t *testing.T) {
 	for _, step := range []struct {
 		name string
 		want issuerv1.Refusal
-	}{{"a", issuerv1.Refusal_REFUSAL_NAME_IN_USE}, {"b", issuerv1.Refusal_REFUSAL_UNSPECIFIED}, {"c", issuerv1.Refusal_REFUSAL_TOKEN_USED}} {
+	}{{"a", issuerv1.Refusal_REFUSAL_NAME_IN_USE}, {"b", issuerv1.Refusal_REFUSAL_UNSPECIFIED},
+		{"c", issuerv1.Refusal_REFUSAL_TOKEN_USED}} {
 		err := join(twice, step.name)
-		if refused, ok := errors.AsType[*member.RefusedError](err); ok != (err != nil) || ok != (step.want != 0) || ok && refused.Refusal != step.want {
+		if refused, ok := errors.AsType[*member.RefusedError](err); ok != (err != nil) || ok != (step.want != 0) ||
+			ok && refused.Refusal != step.want {
 			t.Errorf("%s: %v, want %v", step.name, err, step.want)
 		}
 	}

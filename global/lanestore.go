@@ -29,7 +29,7 @@ type laneStore struct {
 	tables  map[string]schema.Table
 	onRow   func(table string, row store.Row, rank record.Rank) error // called for each row that was loaded or has changed
 	onBatch func()                                                    // called after each batch of rows
-	speaks  func(mesh.Peer) bool                                      // reports whether a peer has this lane; nil means that all have
+	speaks  func(mesh.Peer) bool                                      // does a peer have this lane? nil: all do
 	log     *slog.Logger
 
 	once   sync.Once

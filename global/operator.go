@@ -56,7 +56,9 @@ func (s *operatorService) AddRegion(
 }
 
 // list puts a region into the list, with generation g unless it has one.
-func (s *operatorService) list(ctx context.Context, region fleet.Region, g presence.Generation) (*globalv1.AddRegionResponse, error) {
+func (s *operatorService) list(
+	ctx context.Context, region fleet.Region, g presence.Generation,
+) (*globalv1.AddRegionResponse, error) {
 	g, existed, err := s.lanes.addRegion(ctx, region, g)
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "write the list of regions: %v", err)

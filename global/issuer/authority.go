@@ -17,7 +17,9 @@ import (
 )
 
 // GetAuthority implements issuerv1.IssuerServiceServer.
-func (s *Issuer) GetAuthority(ctx context.Context, _ *issuerv1.GetAuthorityRequest) (*issuerv1.GetAuthorityResponse, error) {
+func (s *Issuer) GetAuthority(
+	ctx context.Context, _ *issuerv1.GetAuthorityRequest,
+) (*issuerv1.GetAuthorityResponse, error) {
 	if _, err := s.caller(ctx); err != nil {
 		return nil, err
 	}
@@ -31,7 +33,9 @@ func (s *Issuer) GetAuthority(ctx context.Context, _ *issuerv1.GetAuthorityReque
 
 // SetAuthority implements issuerv1.IssuerServiceServer. Afterwards the issuing key is always below
 // an authority of the list, and this node trusts that authority.
-func (s *Issuer) SetAuthority(ctx context.Context, in *issuerv1.SetAuthorityRequest) (*issuerv1.SetAuthorityResponse, error) {
+func (s *Issuer) SetAuthority(
+	ctx context.Context, in *issuerv1.SetAuthorityRequest,
+) (*issuerv1.SetAuthorityResponse, error) {
 	if _, err := s.caller(ctx); err != nil {
 		return nil, err
 	}
@@ -68,7 +72,8 @@ func (s *Issuer) authorityRows(in *issuerv1.SetAuthorityRequest) (rows []Row, er
 			return nil, errors.New("the new issuing key is dated before the one in use: check the clock of the host that made it")
 		}
 		a.key = key
-		rows = append(rows, newRow(kindKey, "", &issuerv1.SetAuthorityRequest{Issuer: in.GetIssuer(), TtlMs: in.GetTtlMs()}))
+		rows = append(rows, newRow(kindKey,
+			"", &issuerv1.SetAuthorityRequest{Issuer: in.GetIssuer(), TtlMs: in.GetTtlMs()}))
 	}
 	if a.key == nil {
 		return nil, errors.New(status.Convert(errNoKey).Message())
@@ -93,7 +98,8 @@ func (s *Issuer) checkKey(in *issuerv1.SetAuthorityRequest) (*identity.Issuer, e
 		return nil, fmt.Errorf("life of certificates: %w", err)
 	}
 	if err := s.cfg.Identity.Verify([]*x509.Certificate{key.Certificate()}, s.cfg.Now()); err != nil {
-		return nil, fmt.Errorf("this global node does not accept the issuing key by the authorities in %s: %w", s.cfg.Identity.Files().CA, err)
+		return nil, fmt.Errorf("this global node does not accept the issuing key by the authorities in %s: %w",
+			s.cfg.Identity.Files().CA, err)
 	}
 	return key, nil
 }

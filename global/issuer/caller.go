@@ -38,7 +38,8 @@ func (s *Issuer) joinedCaller(ctx context.Context) (member, error) {
 	case err != nil:
 		return m, err
 	case m.Host == "":
-		return m, status.Error(codes.FailedPrecondition, "this certificate is not from the issuer: run 'firebreak join' on its host")
+		return m, status.Error(codes.FailedPrecondition,
+			"this certificate is not from the issuer: run 'firebreak join' on its host")
 	case !s.quotas.allow(m.Holder):
 		return m, status.Error(codes.ResourceExhausted, "this process calls the issuer too often")
 	}

@@ -37,7 +37,8 @@ func iad(f *issuertest.Fleet, uses uint32) token.Token {
 func wantRefusal(t *testing.T, h *issuertest.Host, with token.Token, why issuerv1.Refusal, words string) {
 	t.Helper()
 	_, err := h.Join(with)
-	if refused, ok := errors.AsType[*member.RefusedError](err); !ok || refused.Refusal != why || !strings.Contains(err.Error(), words) {
+	if refused, ok := errors.AsType[*member.RefusedError](err); !ok || refused.Refusal != why ||
+		!strings.Contains(err.Error(), words) {
 		t.Errorf("got %v, want %v with %q", err, why, words)
 	}
 	if _, err := os.Stat(h.Files.Cert); err == nil {
@@ -110,9 +111,11 @@ func TestATokenOutlastsAnIssuingKeyAndNotAnAuthority(t *testing.T) {
 		old, next, early := f.Authority.Authority, certtest.New(t, "acme").Authority, iad(f, 0)
 		must(f.As(f.Operator).SetAuthority(t.Context(), &issuerv1.SetAuthorityRequest{Trust: f.Trust(2, old, old, next)}))
 		time.Sleep(time.Second)
-		for from, want := range []issuerv1.Refusal{issuerv1.Refusal_REFUSAL_UNSPECIFIED, issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED} {
+		for from, want := range []issuerv1.Refusal{issuerv1.Refusal_REFUSAL_UNSPECIFIED,
+			issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED} {
 			key := must([]*identity.Authority{old, next}[from].NewIssuer(time.Now()))
-			must(f.As(f.Operator).SetAuthority(t.Context(), &issuerv1.SetAuthorityRequest{Issuer: must(key.Encode()), TtlMs: 60_000}))
+			must(f.As(f.Operator).SetAuthority(t.Context(),
+				&issuerv1.SetAuthorityRequest{Issuer: must(key.Encode()), TtlMs: 60_000}))
 			if got := f.Issuer.Join(t.Context(), request(t, early.Secret)); got.GetRefusal() != want {
 				t.Errorf("got %v, want %v", got.GetReason(), want)
 			}
@@ -138,7 +141,8 @@ func TestANameIsInUseUntilItsHostIsRevokedOrItsCertificateExpires(t *testing.T) 
 		f := issuertest.New(t, time.Minute)
 		a, b := f.Add("iad", "a"), f.Add("iad", "b")
 		shared := iad(f, 0)
-		wantRefusal(t, f.NewHost("a"), shared, issuerv1.Refusal_REFUSAL_NAME_IN_USE, "firebreak token create --region iad --replace a")
+		wantRefusal(t, f.NewHost("a"), shared, issuerv1.Refusal_REFUSAL_NAME_IN_USE,
+			"firebreak token create --region iad --replace a")
 		f.Add("fra", "a")
 		b.Stop()
 		time.Sleep(2 * time.Minute)
@@ -174,7 +178,8 @@ func TestARegionThatRunsGetsNoNewGenerationAfterGlobalHasLostItsList(t *testing.
 	f.Add("iad", "a")
 	f.Forgetful.Store(true)
 	for region, refused := range map[string]bool{"iad": true, "fra": false} {
-		_, err := f.As(f.Operator).CreateToken(t.Context(), &issuerv1.CreateTokenRequest{Role: "region", Region: region, TtlMs: 1000})
+		_, err := f.As(f.Operator).CreateToken(t.Context(),
+			&issuerv1.CreateTokenRequest{Role: "region", Region: region, TtlMs: 1000})
 		if (err != nil) != refused {
 			t.Errorf("%s: %v", region, err)
 		}
@@ -235,7 +240,8 @@ func FuzzJoin(f *testing.F) {
 			t.Errorf("a stranger is told %v", got)
 		}
 		if got.GetRefusal() == issuerv1.Refusal_REFUSAL_UNSPECIFIED {
-			if id := must(identity.FromCertificate(must(identity.ParseCerts("", string(got.GetCertificate())))[0])); id.Region != "iad" {
+			if id := must(identity.FromCertificate(must(identity.ParseCerts("",
+				string(got.GetCertificate())))[0])); id.Region != "iad" {
 				t.Errorf("it got %v", id)
 			}
 		}

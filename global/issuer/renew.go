@@ -20,7 +20,8 @@ import (
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
-var errNoKey = status.Error(codes.FailedPrecondition, "the fleet has no issuing key: 'firebreak authority use DIR' makes one, from the authority in DIR")
+var errNoKey = status.Error(codes.FailedPrecondition,
+	"the fleet has no issuing key: 'firebreak authority use DIR' makes one, from the authority in DIR")
 
 // Renew implements issuerv1.IssuerServiceServer. The certificate of the caller says all that is
 // needed, so renewal goes on if this node cannot write, or has lost its list of members.

@@ -55,7 +55,9 @@ func (s *Issuer) Revoke(ctx context.Context, in *issuerv1.RevokeRequest) (*issue
 
 // revocationRows checks the revocations of a call, and returns their rows. A second revocation of a
 // holder replaces the first, whose signer may be of an authority that is being retired.
-func (s *Issuer) revocationRows(caller identity.Holder, all []*issuerv1.Signed) (holders []identity.Holder, rows []Row, _ error) {
+func (s *Issuer) revocationRows(
+	caller identity.Holder, all []*issuerv1.Signed,
+) (holders []identity.Holder, rows []Row, _ error) {
 	if len(all) == 0 || len(all) > maxRevocations {
 		return nil, nil, status.Errorf(codes.InvalidArgument, "%d revocations, want 1 to %d", len(all), maxRevocations)
 	}
@@ -71,7 +73,8 @@ func (s *Issuer) revocationRows(caller identity.Holder, all []*issuerv1.Signed) 
 			one = &issuerv1.Signed{Statement: one.GetStatement(), Signature: one.GetSignature(), HostKey: one.GetHostKey()}
 		}
 		if size := proto.Size(one); size > maxRevocationBytes {
-			return nil, nil, status.Errorf(codes.InvalidArgument, "a revocation of %d bytes is over the limit of %d", size, maxRevocationBytes)
+			return nil, nil, status.Errorf(codes.InvalidArgument,
+				"a revocation of %d bytes is over the limit of %d", size, maxRevocationBytes)
 		}
 		holders, rows = append(holders, h), append(rows, newRow(kindRevocation, keyOf(h), one))
 	}
@@ -97,7 +100,8 @@ func (s *Issuer) checkOthersRemain(caller identity.Holder, holders []identity.Ho
 	const force = "add --force to do it anyway"
 	for _, h := range holders {
 		if h == caller && h.ID.Role == identity.Operator {
-			return status.Errorf(codes.FailedPrecondition, "%s is your own name, and would be refused for good: %s", h.ID.Name, force)
+			return status.Errorf(codes.FailedPrecondition,
+				"%s is your own name, and would be refused for good: %s", h.ID.Name, force)
 		}
 		if s.registry.member(h).revocation != nil {
 			continue
@@ -106,7 +110,8 @@ func (s *Issuer) checkOthersRemain(caller identity.Holder, holders []identity.Ho
 		members := s.registry.group(groupOf(h.ID), time.Time{})
 		remains := func(name string) bool { return !isOut(members, name, holders, s.cfg.Now()) }
 		if slices.Contains(needed, h.ID.Name) && !slices.ContainsFunc(needed, remains) {
-			return status.Errorf(codes.FailedPrecondition, "%s is the last %s: let another host join first, or %s", h.ID.Name, what, force)
+			return status.Errorf(codes.FailedPrecondition,
+				"%s is the last %s: let another host join first, or %s", h.ID.Name, what, force)
 		}
 	}
 	return nil
@@ -130,7 +135,9 @@ func (s *Issuer) neededOf(id identity.ID) (names []string, what string) {
 }
 
 // ListMembers implements issuerv1.IssuerServiceServer.
-func (s *Issuer) ListMembers(in *issuerv1.ListMembersRequest, stream grpc.ServerStreamingServer[issuerv1.ListMembersResponse]) error {
+func (s *Issuer) ListMembers(
+	in *issuerv1.ListMembersRequest, stream grpc.ServerStreamingServer[issuerv1.ListMembersResponse],
+) error {
 	if _, err := s.caller(stream.Context()); err != nil {
 		return err
 	}
@@ -143,7 +150,9 @@ func (s *Issuer) ListMembers(in *issuerv1.ListMembersRequest, stream grpc.Server
 	for page := range slices.Chunk(all, membersPerPage) {
 		out := &issuerv1.ListMembersResponse{}
 		for _, m := range page {
-			info := &issuerv1.Member{Identity: m.ID.String(), Host: m.Host, Revoked: m.revocation != nil, Revocation: m.revocation}
+			info := &issuerv1.Member{
+				Identity: m.ID.String(), Host: m.Host, Revoked: m.revocation != nil, Revocation: m.revocation,
+			}
 			if m.info != nil {
 				proto.Merge(info, m.info)
 			}

@@ -26,7 +26,8 @@ func TestRevokingTheLastOfAKindNeedsForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := issuertest.New(t, time.Hour)
 		holder := func(place, name string) identity.Holder { return f.Add(place, name).Source.Holder() }
-		a, b, c, r1, r2 := holder("iad", "a"), holder("iad", "b"), holder("iad", "c"), holder("router", "r1"), holder("router", "r2")
+		a, b, c, r1, r2 := holder("iad", "a"), holder("iad", "b"), holder("iad", "c"), holder("router", "r1"),
+			holder("router", "r2")
 		byHand := identity.Holder{ID: identity.ID{Fleet: "acme", Role: identity.Node, Region: "fra", Name: "x"}}
 		f.Gateways.Store("iad", []string{"a", "b"})
 		f.Gateways.Store("fra", []string{"x"})
@@ -62,7 +63,8 @@ func TestAProcessRevokesOnlyItselfAndIsThenNotRenewed(t *testing.T) {
 		f.StopGlobal()
 		f.StartGlobal()
 		revoke := func(s *issuerv1.Signed, dry bool) codes.Code {
-			_, err := f.As(a.Source).Revoke(t.Context(), &issuerv1.RevokeRequest{Revocations: []*issuerv1.Signed{s}, DryRun: dry})
+			_, err := f.As(a.Source).Revoke(t.Context(),
+				&issuerv1.RevokeRequest{Revocations: []*issuerv1.Signed{s}, DryRun: dry})
 			return status.Code(err)
 		}
 		own := must(signed.Resign(a.Source.ID(), must(member.OpenHostKey(a.Files))))
@@ -77,7 +79,8 @@ func TestAProcessRevokesOnlyItselfAndIsThenNotRenewed(t *testing.T) {
 		if err := b.Accepts(a.Source); err != nil {
 			t.Errorf("after a dry run: %v", err)
 		}
-		client, renewal := f.As(a.Source), &issuerv1.RenewRequest{PublicKey: must(identity.NewKey()).Public, Addresses: a.Addresses}
+		client, renewal := f.As(a.Source),
+			&issuerv1.RenewRequest{PublicKey: must(identity.NewKey()).Public, Addresses: a.Addresses}
 		must(client.Renew(t.Context(), renewal))
 		if got := revoke(own, false); got != codes.OK {
 			t.Errorf("a revokes itself: %v", got)
@@ -118,7 +121,8 @@ func TestARegionHearsNothingOfAnotherRegion(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		if messages.Load() != 1 || atEdge.Load() != 5 {
-			t.Errorf("fra got %d messages, want only the first; the edge got %d revocations, want 5", messages.Load(), atEdge.Load())
+			t.Errorf("fra got %d messages, want only the first; the edge got %d revocations, want 5", messages.Load(),
+				atEdge.Load())
 		}
 		if err := f.Revoke(false, r2.Source.Holder()); err != nil {
 			t.Fatal(err)
@@ -162,11 +166,13 @@ func TestTheAuthorityChangesOnlyInWaysThatKeepTheFleetWorking(t *testing.T) {
 		"from 1m to":            {Issuer: keyOf(own), TtlMs: 1},
 		"holds no private key": {Issuer: own.CertPEM(), TtlMs: hour},
 	} {
-		if _, err := f.As(f.Operator).SetAuthority(t.Context(), request); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := f.As(f.Operator).SetAuthority(t.Context(), request); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
-	if _, err := f.As(f.Add("iad", "a").Source).GetAuthority(t.Context(), &issuerv1.GetAuthorityRequest{}); status.Code(err) != codes.PermissionDenied {
+	if _, err := f.As(f.Add("iad", "a").Source).GetAuthority(t.Context(),
+		&issuerv1.GetAuthorityRequest{}); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("a node asks for the authority: %v", err)
 	}
 }
@@ -180,7 +186,8 @@ func TestARevocationThatAPeerHasForgedDoesNotCount(t *testing.T) {
 			t.Error("the row is taken")
 		}
 	}
-	must(f.As(a.Source).Renew(t.Context(), &issuerv1.RenewRequest{PublicKey: must(identity.NewKey()).Public, Addresses: a.Addresses}))
+	must(f.As(a.Source).Renew(t.Context(),
+		&issuerv1.RenewRequest{PublicKey: must(identity.NewKey()).Public, Addresses: a.Addresses}))
 }
 
 func TestAGlobalNodeThatStopsServingSendsItsFollowersAway(t *testing.T) {

@@ -89,9 +89,12 @@ func (s *Issuer) CreateToken(ctx context.Context, in *issuerv1.CreateTokenReques
 // all global disks, and a new generation would then shut its nodes out.
 func (s *Issuer) addRegion(ctx context.Context, name string) error {
 	now := s.cfg.Now()
-	runs := slices.ContainsFunc(s.registry.group(group{identity.Node, name}, now), func(m member) bool { return m.isLive(now) })
+	runs := slices.ContainsFunc(s.registry.group(group{identity.Node, name}, now), func(m member) bool {
+		return m.isLive(now)
+	})
 	if runs && s.cfg.Directory.Region(name).Generation.Number == 0 {
-		return status.Errorf(codes.Unavailable, "region %s has nodes, and has not reported here yet: start its gateways, and try again", name)
+		return status.Errorf(codes.Unavailable,
+			"region %s has nodes, and has not reported here yet: start its gateways, and try again", name)
 	}
 	return s.cfg.Directory.AddRegion(ctx, name)
 }

@@ -79,7 +79,8 @@ func (v *views) run(ctx context.Context) {
 		case <-beat.Next(time.Second):
 		}
 		met, evicted := v.cfg.Directory.Globals()
-		if now := fmt.Sprint(met, evicted, v.cfg.Directory.Routers()); changed || now != seen || time.Since(builtAt) > rebuildEvery {
+		if now := fmt.Sprint(met, evicted, v.cfg.Directory.Routers()); changed || now != seen ||
+			time.Since(builtAt) > rebuildEvery {
 			seen, builtAt = now, time.Now()
 			v.rebuild()
 			_ = backoff.Wait(ctx, max(rebuildPause, 4*time.Since(builtAt))) // the next round sees the end of ctx
@@ -110,7 +111,8 @@ func (v *views) rebuild() {
 
 func (v *views) build(g group, revoked []member) *view {
 	a := v.registry.currentAuthority()
-	out := &view{head: &issuerv1.FollowResponse{Directions: v.directions(g), Trust: a.signed}, replaced: make(chan struct{})}
+	out := &view{head: &issuerv1.FollowResponse{Directions: v.directions(g), Trust: a.signed},
+		replaced: make(chan struct{})}
 	if a.key != nil {
 		out.head.Issuer = identity.Fingerprint(a.key.Certificate())
 	}

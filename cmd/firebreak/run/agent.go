@@ -16,7 +16,9 @@ func openAgent(f config.File, s process) *member.Agent {
 	if !member.HasJoined(s.identity) {
 		return nil
 	}
-	cfg := member.Config{Identity: s.identity, Addresses: member.AddressesOf(f), Network: s.network, Logger: s.log, Metrics: s.registry}
+	cfg := member.Config{
+		Identity: s.identity, Addresses: member.AddressesOf(f), Network: s.network, Logger: s.log, Metrics: s.registry,
+	}
 	switch f := f.(type) {
 	case *config.Region:
 		cfg.Globals, cfg.Seeds = f.Globals, f.Gossip.Seeds

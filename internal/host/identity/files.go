@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// Files names the PEM files of one identity. Cert may hold intermediate
-// certificates after the leaf. Key may hold several keys; the certificate's is used. CA may hold several authorities, so that one can
-// replace another without an interruption.
+// Files names the PEM files of one identity. Cert may hold intermediate certificates after the leaf.
+// Key may hold several keys; the certificate's is used. CA may hold several authorities, so that one
+// can replace another without an interruption.
 type Files struct {
 	Cert, Key, CA string
 }

@@ -48,7 +48,8 @@ func (a *Authority) NewIssuer(now time.Time) (*Issuer, error) {
 	}
 	cert, err := a.certify(&x509.Certificate{
 		Subject: pkix.Name{
-			CommonName: "Firebreak issuer of " + a.fleet, Organization: []string{a.fleet}, OrganizationalUnit: []string{issuerUnit},
+			CommonName: "Firebreak issuer of " + a.fleet, Organization: []string{a.fleet},
+			OrganizationalUnit: []string{issuerUnit},
 		},
 		NotBefore: now.Add(-backdate), NotAfter: a.cert.NotAfter,
 		KeyUsage: x509.KeyUsageCertSign, IsCA: true, MaxPathLenZero: true,

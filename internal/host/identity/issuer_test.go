@@ -34,7 +34,9 @@ func newIssuing(t *testing.T) issuing {
 
 func (s issuing) issue(role Role, host string) (*Key, []*x509.Certificate) {
 	key := value(NewKey())
-	order := Order{ID: ID{Fleet: "acme", Role: role, Name: "x"}, Host: host, Key: value(ParsePublicKey(key.Public)), TTL: time.Hour}
+	order := Order{
+		ID: ID{Fleet: "acme", Role: role, Name: "x"}, Host: host, Key: value(ParsePublicKey(key.Public)), TTL: time.Hour,
+	}
 	return key, value(s.issuer.Issue(order, time.Now()))
 }
 

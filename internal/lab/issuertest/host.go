@@ -30,7 +30,8 @@ type Host struct {
 // NewHost returns a host with an address of its own that has not joined.
 func (f *Fleet) NewHost(name string) *Host {
 	ip := fmt.Sprintf("198.51.100.%d", f.hosts.Add(1))
-	return &Host{fleet: f, Name: name, Files: f.files(), Addresses: &issuerv1.Addresses{Grpc: ip + ":7401", Gossip: ip + ":7400"}}
+	return &Host{fleet: f, Name: name, Files: f.files(),
+		Addresses: &issuerv1.Addresses{Grpc: ip + ":7401", Gossip: ip + ":7400"}}
 }
 
 // Join joins with a token, and gives up after a minute.
@@ -40,7 +41,9 @@ func (h *Host) Join(t token.Token) (*issuerv1.JoinResponse, error) {
 	}
 	ctx, cancel := context.WithTimeout(h.fleet.t.Context(), time.Minute)
 	defer cancel()
-	return member.Join(ctx, member.Request{Token: t, Name: h.Name, Addresses: h.Addresses, Files: h.Files, Network: &h.fleet.Network})
+	return member.Join(ctx, member.Request{
+		Token: t, Name: h.Name, Addresses: h.Addresses, Files: h.Files, Network: &h.fleet.Network,
+	})
 }
 
 // Start reads the host's files and runs it.
@@ -50,7 +53,9 @@ func (h *Host) Start() {
 	var err error
 	h.Source, err = identity.Load(h.Files)
 	f.check(err)
-	h.Agent = member.Open(member.Config{Identity: h.Source, Addresses: h.Addresses, Globals: []string{Address}, Network: &f.Network})
+	h.Agent = member.Open(member.Config{
+		Identity: h.Source, Addresses: h.Addresses, Globals: []string{Address}, Network: &f.Network,
+	})
 	h.Stop = f.Go(h.Source.Run, h.Agent.Run, f.server(h.Addresses.GetGrpc(), h.Source, nil, nil))
 }
 

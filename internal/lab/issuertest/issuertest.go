@@ -81,7 +81,9 @@ func (f *Fleet) check(err error) {
 
 func (f *Fleet) files() identity.Files {
 	dir := f.t.TempDir()
-	return identity.Files{Cert: filepath.Join(dir, "x.pem"), Key: filepath.Join(dir, "x.key"), CA: filepath.Join(dir, "ca.pem")}
+	return identity.Files{
+		Cert: filepath.Join(dir, "x.pem"), Key: filepath.Join(dir, "x.key"), CA: filepath.Join(dir, "ca.pem"),
+	}
 }
 
 // certify gives a host its first certificate without a token.
@@ -92,10 +94,13 @@ func (f *Fleet) certify(h *Host, id identity.ID, ttl time.Duration) {
 	f.check(err)
 	public, err := identity.ParsePublicKey(key.Public)
 	f.check(err)
-	order := identity.Order{ID: id, Host: identity.HostOf(host.PublicKey()), Key: public, Hosts: []string{"192.0.2.1"}, TTL: ttl}
+	order := identity.Order{
+		ID: id, Host: identity.HostOf(host.PublicKey()), Key: public, Hosts: []string{"192.0.2.1"}, TTL: ttl,
+	}
 	chain, err := f.Key.Issue(order, time.Now())
 	f.check(err)
-	f.check(member.Install(h.Files, key, &issuerv1.JoinResponse{Certificate: identity.EncodeCerts(chain...), Authorities: f.Authority.CertPEM()}))
+	f.check(member.Install(h.Files, key,
+		&issuerv1.JoinResponse{Certificate: identity.EncodeCerts(chain...), Authorities: f.Authority.CertPEM()}))
 }
 
 // NewOperator returns an operator with a certificate from an authority, who also trusts the fleet's first.
@@ -151,8 +156,11 @@ func (f *Fleet) StartGlobal() {
 			Now: func() time.Time { return time.Now().Add(time.Duration(f.Skew.Load())) },
 		})
 	}
-	agent := member.Open(member.Config{Identity: f.Global.Source, Addresses: f.Global.Addresses, Globals: []string{Address}, Network: &f.Network})
-	f.StopGlobal = f.Go(f.Global.Source.Run, agent.Run, f.Issuer.Run, f.server(Address, f.Global.Source, door.NewServer(f.Issuer.Join, nil), f.Issuer))
+	agent := member.Open(member.Config{
+		Identity: f.Global.Source, Addresses: f.Global.Addresses, Globals: []string{Address}, Network: &f.Network,
+	})
+	f.StopGlobal = f.Go(f.Global.Source.Run, agent.Run, f.Issuer.Run,
+		f.server(Address, f.Global.Source, door.NewServer(f.Issuer.Join, nil), f.Issuer))
 }
 
 func (f *Fleet) ready() error {
@@ -179,7 +187,9 @@ func (f *Fleet) Impersonate(service issuerv1.IssuerServiceServer) {
 }
 
 // server listens, and returns the function that serves. door and service may be nil.
-func (f *Fleet) server(address string, self *identity.Source, door rpc.Door, service issuerv1.IssuerServiceServer) func(context.Context) error {
+func (f *Fleet) server(
+	address string, self *identity.Source, door rpc.Door, service issuerv1.IssuerServiceServer) func(context.Context,
+) error {
 	server := rpc.NewServer(rpc.ServerConfig{Identity: self, Door: door})
 	if service != nil {
 		issuerv1.RegisterIssuerServiceServer(server, service)

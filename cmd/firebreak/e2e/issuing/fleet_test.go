@@ -73,7 +73,8 @@ func newFleet(t *testing.T, initFlags ...string) *fleet {
 	t.Cleanup(func() { _ = os.RemoveAll(f.dir) })
 	ip := loopback.Host()
 	f.global, f.router = f.newProcess("global", "first", ip), f.newProcess("router", "first", ip)
-	f.must(append([]string{"init", "--fleet", "acme", "--name", "first", "--dir", f.global.dir, "--address", ip}, initFlags...)...)
+	f.must(append([]string{"init", "--fleet", "acme", "--name", "first", "--dir", f.global.dir, "--address", ip},
+		initFlags...)...)
 	dir := filepath.Join(f.global.dir, "operator")
 	f.operator = identity.Files{Cert: dir + "/operator.pem", Key: dir + "/operator.key", CA: dir + "/ca.pem"}
 	f.start(f.global, f.program)
@@ -191,7 +192,8 @@ func (f *fleet) shows(what string, holds func(*routerv1.FleetResponse) bool) {
 		return f.routerClient().AskRouter(f.t.Context(), func(ctx context.Context, conn *client.Conn) error {
 			got, err := conn.Router().Fleet(ctx, &routerv1.FleetRequest{Edges: true})
 			if err == nil && !holds(got) {
-				err = fmt.Errorf("complete %v, %d processes, troubles %v", got.GetComplete(), len(got.GetProcesses()), got.GetTroubles())
+				err = fmt.Errorf("complete %v, %d processes, troubles %v", got.GetComplete(), len(got.GetProcesses()),
+					got.GetTroubles())
 			}
 			return err
 		})
@@ -204,7 +206,9 @@ func (f *fleet) settled(processes int) {
 	f.t.Helper()
 	f.shows("nothing needs attention", func(got *routerv1.FleetResponse) bool {
 		return got.GetComplete() && len(got.GetProcesses()) == processes &&
-			!slices.ContainsFunc(got.GetTroubles(), func(t *routerv1.Trouble) bool { return t.GetKind() != string(trouble.Flapping) })
+			!slices.ContainsFunc(got.GetTroubles(), func(t *routerv1.Trouble) bool {
+				return t.GetKind() != string(trouble.Flapping)
+			})
 	})
 }
 

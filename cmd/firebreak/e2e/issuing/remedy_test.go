@@ -41,7 +41,8 @@ func TestCommandsForHostsThatAreGoneOrRevokedWorkAsPrinted(t *testing.T) {
 		return all[len(all)-1]
 	}
 	add(nodes, "region", "stays")
-	stopped, killed, stolen := add(nodes, "region", "stopped"), add(nodes, "region", "killed"), add(nodes, "region", "stolen")
+	stopped, killed, stolen := add(nodes, "region", "stopped"), add(nodes, "region", "killed"),
+		add(nodes, "region", "stolen")
 	paused, edge := add(routers, "router", "paused"), add(f.token("--role", "edge"), "edge", "gone")
 	f.settled(2 + len(all))
 

@@ -115,14 +115,15 @@ func TestTenRenewalsUnderTrafficWithGlobalDownDuringOne(t *testing.T) {
 
 	others := []*process{f.router, a, b, x, edge}
 	renewed := func(times int) {
-		exectest.Poll{Within: 5 * time.Minute, Every: 500 * time.Millisecond}.Until(t, fmt.Sprint(times, " renewals"), func() error {
-			for _, p := range append(others, f.global) {
-				if n := p.count("certificate renewed"); n < times {
-					return fmt.Errorf("%s %s has renewed %d times", p.role, p.name, n)
+		exectest.Poll{Within: 5 * time.Minute, Every: 500 * time.Millisecond}.Until(t, fmt.Sprint(times, " renewals"),
+			func() error {
+				for _, p := range append(others, f.global) {
+					if n := p.count("certificate renewed"); n < times {
+						return fmt.Errorf("%s %s has renewed %d times", p.role, p.name, n)
+					}
 				}
-			}
-			return nil
-		})
+				return nil
+			})
 	}
 	renewed(4)
 	f.global.Kill()

@@ -58,7 +58,8 @@ func TestTheSecretGoesOnlyToAGlobalNodeOfThePinnedAuthority(t *testing.T) {
 			{f.Authority.Source(global), 61 * time.Minute, "set the clock"},
 		} {
 			var requests atomic.Int32
-			server, listener := rpc.NewServer(rpc.ServerConfig{Identity: c.server, Door: counting(&requests)}), must(f.Network.Listen("door:1"))
+			server, listener := rpc.NewServer(rpc.ServerConfig{Identity: c.server, Door: counting(&requests)}),
+				must(f.Network.Listen("door:1"))
 			stop := f.Go(func(ctx context.Context) error { return rpc.Serve(ctx, server, listener) })
 			if c.later > 0 {
 				f.StopGlobal()
@@ -67,7 +68,8 @@ func TestTheSecretGoesOnlyToAGlobalNodeOfThePinnedAuthority(t *testing.T) {
 			_, err := door.Call(t.Context(), &f.Network, "door:1", pinned, &issuerv1.JoinRequest{})
 			stop()
 			_, untrusted := errors.AsType[*door.UntrustedError](err)
-			if c.want == "" && (err != nil || requests.Load() != 1) || c.want != "" && (!untrusted || requests.Load() != 0 || !strings.Contains(err.Error(), c.want)) {
+			if c.want == "" && (err != nil || requests.Load() != 1) || c.want != "" &&
+				(!untrusted || requests.Load() != 0 || !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("%v: %d requests, %v, want %q", c.server.ID(), requests.Load(), err, c.want)
 			}
 		}
@@ -83,7 +85,8 @@ func TestACallerWithoutACertificateReachesOnlyTheDoorAndNotForLong(t *testing.T)
 			return tls.Client(raw, &tls.Config{InsecureSkipVerify: true, NextProtos: protocols})
 		}
 		for _, protocols := range [][]string{{"h2"}, {"h2", rpc.DoorProtocol}, {rpc.DoorProtocol}, nil} {
-			_, err := grpc_health_v1.NewHealthClient(closing(t, must(rpc.Over(open(protocols...))))).Check(t.Context(), &grpc_health_v1.HealthCheckRequest{})
+			_, err := grpc_health_v1.NewHealthClient(closing(t, must(rpc.Over(open(protocols...))))).Check(t.Context(),
+				&grpc_health_v1.HealthCheckRequest{})
 			if err == nil {
 				t.Errorf("%v: a gRPC call was answered", protocols)
 			}
@@ -116,7 +119,8 @@ func TestOneSourceCannotUseUpTheDoor(t *testing.T) {
 		other := admitted(50, func(int) net.IP { return net.IPv4(192, 0, 2, 2) })
 		many := admitted(10_000, func(i int) net.IP { return net.IPv4(10, 0, byte(i>>8), byte(i)) })
 		if one != 64 || network != 64 || other != 50 || one+network+other+many != 512 {
-			t.Errorf("admitted: %d of one address, %d of one /64, %d of 50 behind one NAT, %d of many", one, network, other, many)
+			t.Errorf("admitted: %d of one address, %d of one /64, %d of 50 behind one NAT, %d of many", one, network,
+				other, many)
 		}
 	})
 }

@@ -36,7 +36,9 @@ type Server struct {
 }
 
 // NewServer returns a door that passes requests to join. reg may be nil.
-func NewServer(join func(context.Context, *issuerv1.JoinRequest) *issuerv1.JoinResponse, reg prometheus.Registerer) *Server {
+func NewServer(
+	join func(context.Context, *issuerv1.JoinRequest) *issuerv1.JoinResponse, reg prometheus.Registerer,
+) *Server {
 	return &Server{
 		join: join, total: rate.NewLimiter(totalRate, totalBurst), sources: map[netip.Prefix]*rate.Limiter{},
 		calls: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{

@@ -50,7 +50,8 @@ func (l Learned) withDirections(d *issuerv1.Directions, from string, configured 
 		return without(old, d.GetGone())
 	}
 	wasLearned := slices.Contains(l.Globals, from)
-	l.Globals, l.Routers, l.Seeds = next(l.Globals, d.GetGlobals()), next(l.Routers, d.GetRouters()), next(l.Seeds, d.GetSeeds())
+	l.Globals, l.Routers, l.Seeds = next(l.Globals, d.GetGlobals()), next(l.Routers, d.GetRouters()),
+		next(l.Seeds, d.GetSeeds())
 	if wasLearned {
 		l.Globals = union(l.Globals, []string{from})
 	}

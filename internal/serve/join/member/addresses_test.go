@@ -19,7 +19,8 @@ func TestAddressesInUseAreThoseOfTheFileLessTheGonePlusTheLearned(t *testing.T) 
 		{"the one that answers stays", "c:1", "d:1", "a:1 c:1", "d:1 c:1"},
 		{"one of the file is back", "d:1", "b:1 d:1", "", "b:1 d:1"},
 	} {
-		l = l.withDirections(&issuerv1.Directions{Globals: strings.Fields(step.told), Gone: strings.Fields(step.gone)}, step.from, configured)
+		l = l.withDirections(&issuerv1.Directions{Globals: strings.Fields(step.told), Gone: strings.Fields(step.gone)},
+			step.from, configured)
 		if got := strings.Join(l.inUse(configured, l.Globals), " "); got != step.want {
 			t.Errorf("%s: %s, want %s", step.what, got, step.want)
 		}

@@ -47,13 +47,15 @@ func TestARevocationClosesConnectionsInBothDirectionsAndOutlastsARestartWithGlob
 		}
 		time.Sleep(time.Second)
 		if !isClosed(in) || !isClosed(out) || isClosed(other) {
-			t.Errorf("closed: from the revoked %v, to the revoked %v, of another %v", isClosed(in), isClosed(out), isClosed(other))
+			t.Errorf("closed: from the revoked %v, to the revoked %v, of another %v", isClosed(in), isClosed(out),
+				isClosed(other))
 		}
 		f.StopGlobal()
 		a.Stop()
 		a.Start()
 		if a.Accepts(thief.Source) == nil || a.Accepts(router.Source) == nil || a.Accepts(b.Source) != nil {
-			t.Errorf("after the restart: the revoked get %v and %v, another %v", a.Accepts(thief.Source), a.Accepts(router.Source), a.Accepts(b.Source))
+			t.Errorf("after the restart: the revoked get %v and %v, another %v", a.Accepts(thief.Source),
+				a.Accepts(router.Source), a.Accepts(b.Source))
 		}
 	})
 }
@@ -73,7 +75,8 @@ func TestARevocationCoversEarlierCertificatesAndNotTheHostThatReplaces(t *testin
 		successor := f.Add("iad", "b")
 		time.Sleep(time.Second)
 		if a.Accepts(stolen) == nil || a.Accepts(b.Source) == nil || a.Accepts(successor.Source) != nil {
-			t.Errorf("first %v, second %v, successor %v", a.Accepts(stolen), a.Accepts(b.Source), a.Accepts(successor.Source))
+			t.Errorf("first %v, second %v, successor %v", a.Accepts(stolen), a.Accepts(b.Source),
+				a.Accepts(successor.Source))
 		}
 	})
 }
@@ -86,7 +89,8 @@ func TestAnOperatorIsRevokedByName(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		if _, err := f.As(gone).ListTokens(t.Context(), &issuerv1.ListTokensRequest{}); err == nil || a.Accepts(gone) == nil || a.Accepts(f.Operator) != nil {
+		if _, err := f.As(gone).ListTokens(t.Context(), &issuerv1.ListTokensRequest{}); err == nil ||
+			a.Accepts(gone) == nil || a.Accepts(f.Operator) != nil {
 			t.Errorf("at global %v, at a node %v, another operator %v", err, a.Accepts(gone), a.Accepts(f.Operator))
 		}
 	})
@@ -103,7 +107,8 @@ func TestAddressesAreLearnedSavedAndDropped(t *testing.T) {
 		f.StopGlobal()
 		a.Stop()
 		a.Start()
-		want := [][]string{{issuertest.Address, g2.Addresses.Grpc}, {r1.Addresses.Grpc}, {a.Addresses.Gossip, b.Addresses.Gossip}}
+		want := [][]string{{issuertest.Address, g2.Addresses.Grpc}, {r1.Addresses.Grpc},
+			{a.Addresses.Gossip, b.Addresses.Gossip}}
 		got := [][]string{list(a.Agent.Globals()), list(a.Agent.Routers()), list(a.Agent.Seeds())}
 		if diff := cmp.Diff(want, got); diff != "" || !isClosed(changed) {
 			t.Errorf("changed %v; after a restart with global down (-want +got):\n%s", isClosed(changed), diff)
@@ -113,7 +118,8 @@ func TestAddressesAreLearnedSavedAndDropped(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
-		if got := slices.Concat(list(a.Agent.Globals()), list(a.Agent.Routers())); !slices.Equal(got, []string{issuertest.Address}) {
+		if got := slices.Concat(list(a.Agent.Globals()), list(a.Agent.Routers())); !slices.Equal(got,
+			[]string{issuertest.Address}) {
 			t.Errorf("after the revocations: %v", got)
 		}
 	})
@@ -139,7 +145,8 @@ func (l liar) Follow(_ *issuerv1.FollowRequest, stream grpc.ServerStreamingServe
 func stolenOperator(f *issuertest.Fleet) []*x509.Certificate {
 	key := must(identity.ParsePublicKey(must(identity.NewKey()).Public))
 	id := identity.ID{Fleet: "acme", Role: identity.Operator, Name: "thief"}
-	return must(f.Key.Issue(identity.Order{ID: id, Host: f.Global.Source.Holder().Host, Key: key, TTL: time.Hour}, time.Now()))
+	return must(f.Key.Issue(identity.Order{ID: id, Host: f.Global.Source.Holder().Host, Key: key, TTL: time.Hour},
+		time.Now()))
 }
 
 // The liar has all that a stolen global node has: its certificate and the issuing key.
@@ -159,8 +166,10 @@ func TestAHostileGlobalNodeCannotShutARegionDown(t *testing.T) {
 			byHostKey := must(signed.Resign(victim.ID, must(member.OpenHostKey(f.Global.Files))))
 			byHostKey.Statement = byGlobal.GetStatement()
 			forged = append(forged, byGlobal, byHostKey, must(signed.Revoke(victim, f.NewOperator(foreign, "thief"))),
-				&issuerv1.Signed{Statement: byGlobal.GetStatement(), Signature: genuine.GetSignature(), Certificates: genuine.GetCertificates()},
-				&issuerv1.Signed{Statement: byGlobal.GetStatement(), Certificates: [][]byte{stolenOperator(f)[0].Raw, f.Key.Certificate().Raw}},
+				&issuerv1.Signed{Statement: byGlobal.GetStatement(), Signature: genuine.GetSignature(),
+					Certificates: genuine.GetCertificates()},
+				&issuerv1.Signed{Statement: byGlobal.GetStatement(),
+					Certificates: [][]byte{stolenOperator(f)[0].Raw, f.Key.Certificate().Raw}},
 				&issuerv1.Signed{Statement: byGlobal.GetStatement()}, &issuerv1.Signed{Statement: []byte("\xff")}, nil)
 		}
 		var many []string
@@ -173,7 +182,8 @@ func TestAHostileGlobalNodeCannotShutARegionDown(t *testing.T) {
 			{Trust: f.Trust(9, foreign, foreign, f.Authority.Authority)},
 			{Trust: f.Trust(9, f.Authority.Authority, foreign)}, // genuine, and too early for these hosts
 			{Trust: &issuerv1.Signed{Statement: []byte("\xff")}, Issuer: "another"},
-			{Directions: &issuerv1.Directions{Globals: many, Seeds: []string{"", "no address", "0.0.0.0:1"}, Gone: []string{issuertest.Address}}},
+			{Directions: &issuerv1.Directions{Globals: many, Seeds: []string{"", "no address", "0.0.0.0:1"},
+				Gone: []string{issuertest.Address}}},
 			{},
 		}})
 		time.Sleep(time.Minute)
@@ -188,7 +198,8 @@ func TestAHostileGlobalNodeCannotShutARegionDown(t *testing.T) {
 			t.Error("a revoked node or a foreign operator is let in")
 		}
 		learned := must(member.ReadLearned(a.Files))
-		if globals := list(a.Agent.Globals()); !slices.Contains(globals, issuertest.Address) || len(globals) > member.MaxAddresses+1 || len(learned.Revoked) != 1 {
+		if globals := list(a.Agent.Globals()); !slices.Contains(globals, issuertest.Address) ||
+			len(globals) > member.MaxAddresses+1 || len(learned.Revoked) != 1 {
 			t.Errorf("global nodes %v, revoked %v", globals, learned.Revoked)
 		}
 	})
@@ -248,9 +259,12 @@ func TestAnEdgeThatHasLostItsFileFindsTheGlobalNodesThroughARouter(t *testing.T)
 		if err := os.Remove(member.LearnedFile(edge.Files)); err != nil {
 			t.Fatal(err)
 		}
-		server, listener := rpc.NewServer(rpc.ServerConfig{Identity: router.Source}), must(f.Network.Listen(router.Addresses.Grpc))
+		server, listener := rpc.NewServer(rpc.ServerConfig{Identity: router.Source}),
+			must(f.Network.Listen(router.Addresses.Grpc))
 		routerv1.RegisterRouterServiceServer(server, knowingRouter{})
-		agent := member.Open(member.Config{Identity: edge.Source, Addresses: edge.Addresses, Routers: []string{router.Addresses.Grpc}, Network: &f.Network})
+		agent := member.Open(member.Config{
+			Identity: edge.Source, Addresses: edge.Addresses, Routers: []string{router.Addresses.Grpc}, Network: &f.Network,
+		})
 		f.Go(edge.Source.Run, agent.Run, func(ctx context.Context) error { return rpc.Serve(ctx, server, listener) })
 		time.Sleep(time.Second)
 		if got := must(member.ReadLearned(edge.Files)).Globals; !slices.Equal(got, []string{issuertest.Address}) {

@@ -78,7 +78,9 @@ func OpenHostKey(f identity.Files) (identity.HostKey, error) {
 	return identity.NewHostKey(HostKeyFile(f))
 }
 
-func (r Request) askUntilAnswered(ctx context.Context, host identity.HostKey, key *identity.Key) (*issuerv1.JoinResponse, error) {
+func (r Request) askUntilAnswered(
+	ctx context.Context, host identity.HostKey, key *identity.Key,
+) (*issuerv1.JoinResponse, error) {
 	request := &issuerv1.JoinRequest{
 		Secret: r.Token.Secret[:], Name: r.Name, Addresses: r.Addresses, GatewayRole: r.GatewayRole,
 		PublicKey: key.Public, HostKey: host.PublicKey(), Signature: signed.Claim(host.PrivateKey, key.Public),
@@ -148,12 +150,14 @@ func Install(f identity.Files, key *identity.Key, response *issuerv1.JoinRespons
 	}
 	if leaf, now := chain[0], time.Now(); now.Before(leaf.NotBefore) || now.After(leaf.NotAfter) {
 		return fmt.Errorf("the new certificate is valid from %v to %v, and this host's clock shows %v: "+
-			"set the clock here or on the global node", leaf.NotBefore.UTC(), leaf.NotAfter.UTC(), now.UTC().Truncate(time.Second))
+			"set the clock here or on the global node", leaf.NotBefore.UTC(), leaf.NotAfter.UTC(),
+			now.UTC().Truncate(time.Second))
 	} else if !key.Matches(leaf) {
 		return errors.New("the new certificate is for another key")
 	}
 	before, _ := ReadLearned(f) // a process never forgets a revocation, unless the file is damaged
-	learned := Learned{TrustNumber: response.GetTrustNumber(), Revoked: before.Revoked}.withDirections(response.GetDirections(), "", nil)
+	learned := Learned{TrustNumber: response.GetTrustNumber(),
+		Revoked: before.Revoked}.withDirections(response.GetDirections(), "", nil)
 	err = identity.ReplaceFile(LearnedFile(f), learned.encode(), 0o600)
 	if err == nil {
 		err = identity.ReplaceFile(f.CA, identity.EncodeCerts(authorities...), 0o644)

@@ -17,19 +17,23 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	f := promauto.With(reg)
 	return &metrics{
 		renewals: f.NewCounterVec(prometheus.CounterOpts{
-			Name: "firebreak_certificate_renewals_total", Help: "Attempts of this process to renew its certificate, by result: ok or failed.",
+			Name: "firebreak_certificate_renewals_total",
+			Help: "Attempts of this process to renew its certificate, by result: ok or failed.",
 		}, []string{"result"}),
 		due: f.NewGauge(prometheus.GaugeOpts{
-			Name: "firebreak_certificate_renews_seconds", Help: "When this process's certificate is due for renewal, in Unix seconds.",
+			Name: "firebreak_certificate_renews_seconds",
+			Help: "When this process's certificate is due for renewal, in Unix seconds.",
 		}),
 		following: f.NewGauge(prometheus.GaugeOpts{
-			Name: "firebreak_issuer_followed", Help: "1 while this process hears addresses and revocations from a global node.",
+			Name: "firebreak_issuer_followed",
+			Help: "1 while this process hears addresses and revocations from a global node.",
 		}),
 		revoked: f.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_issuer_revocations", Help: "Revocations that this process knows.",
 		}),
 		ignored: f.NewCounter(prometheus.CounterOpts{
-			Name: "firebreak_issuer_statements_ignored_total", Help: "Revocations and lists of authorities that this process could not accept.",
+			Name: "firebreak_issuer_statements_ignored_total",
+			Help: "Revocations and lists of authorities that this process could not accept.",
 		}),
 	}
 }

@@ -44,5 +44,6 @@ func goBackIfEarly(ctx context.Context, source *identity.Source, log *slog.Logge
 	if err = identity.ReplaceFile(source.Files().Cert, identity.EncodeCerts(chain...), 0o644); err == nil {
 		_, err = source.Reload(ctx)
 	}
-	log.Warn("the certificate is not valid yet: going back to the previous one", "not_before", current[0].NotBefore, "err", err)
+	log.Warn("the certificate is not valid yet: going back to the previous one",
+		"not_before", current[0].NotBefore, "err", err)
 }

@@ -124,7 +124,8 @@ func (r *renewer) renewUntilDone(ctx context.Context) {
 		default:
 			r.metrics.renewals.WithLabelValues("failed").Inc()
 			if !failed {
-				r.cfg.Logger.Warn("certificate not renewed: trying again", "not_after", r.cfg.Identity.NotAfter(), "err", err)
+				r.cfg.Logger.Warn("certificate not renewed: trying again",
+					"not_after", r.cfg.Identity.NotAfter(), "err", err)
 			}
 		}
 		r.report(textOf(err))

@@ -55,7 +55,8 @@ func TestCertificatesAreRenewedAtAThirdOfTheirLifeWithANewKeyAndNotTogether(t *t
 			if string(leafOf(h).RawSubjectPublicKeyInfo) == string(first[i].RawSubjectPublicKeyInfo) {
 				t.Errorf("%s has its first key still", h.Name)
 			}
-			if got := must(identity.Load(h.Files)); got.Holder() != h.Source.Holder() || got.NotAfter() != leafOf(h).NotAfter {
+			if got := must(identity.Load(h.Files)); got.Holder() != h.Source.Holder() ||
+				got.NotAfter() != leafOf(h).NotAfter {
 				t.Errorf("the files of %s have another certificate than the one in use", h.Name)
 			}
 			moments[leafOf(h).NotBefore] = true
@@ -76,7 +77,8 @@ func TestAFleetRunsOnWithGlobalDownAndRenewsWhenItIsBack(t *testing.T) {
 			t.Error(err)
 		}
 		facts := a.Source.Facts("")
-		if !strings.Contains(facts.GetRenewError(), issuertest.Address) || facts.GetRenewsUnixMs() > time.Now().UnixMilli() {
+		if !strings.Contains(facts.GetRenewError(), issuertest.Address) ||
+			facts.GetRenewsUnixMs() > time.Now().UnixMilli() {
 			t.Errorf("the facts do not say that the renewal is overdue, and why: %v", facts)
 		}
 		f.StartGlobal()
@@ -135,8 +137,10 @@ func TestAfterAClockWasAheadHereAndAtTheIssuerThePreviousCertificateComesBack(t 
 		f := issuertest.New(t, 90*24*time.Hour)
 		a := f.Add("iad", "a")
 		key := must(identity.NewKey())
-		order := identity.Order{ID: a.Source.ID(), Host: a.Source.Holder().Host, Key: must(identity.ParsePublicKey(key.Public)), TTL: 90 * 24 * time.Hour}
-		if err := member.Replace(t.Context(), a.Source, key, must(f.Key.Issue(order, time.Now().Add(40*24*time.Hour)))); err != nil {
+		order := identity.Order{ID: a.Source.ID(), Host: a.Source.Holder().Host,
+			Key: must(identity.ParsePublicKey(key.Public)), TTL: 90 * 24 * time.Hour}
+		if err := member.Replace(t.Context(), a.Source, key,
+			must(f.Key.Issue(order, time.Now().Add(40*24*time.Hour)))); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(11 * time.Second)
@@ -233,16 +237,19 @@ func TestTheAuthorityIsReplacedWithoutARefusedCall(t *testing.T) {
 			}
 		}
 		step(f.Operator, &issuerv1.SetAuthorityRequest{Trust: f.Trust(2, old, old, next)})
-		step(f.Operator, &issuerv1.SetAuthorityRequest{Issuer: must(must(next.NewIssuer(time.Now())).Encode()), TtlMs: time.Hour.Milliseconds()})
+		step(f.Operator, &issuerv1.SetAuthorityRequest{Issuer: must(must(next.NewIssuer(time.Now())).Encode()),
+			TtlMs: time.Hour.Milliseconds()})
 		if isClosed(held) {
 			t.Error("a connection under the old authority ended too soon")
 		}
 		step(operator, &issuerv1.SetAuthorityRequest{Trust: f.Trust(3, next, next)})
-		if facts := a.Source.Facts(""); facts.GetAuthority() != identity.Fingerprint(next.Certificate()) || len(facts.GetAuthorities()) != 1 {
+		if facts := a.Source.Facts(""); facts.GetAuthority() != identity.Fingerprint(next.Certificate()) ||
+			len(facts.GetAuthorities()) != 1 {
 			t.Errorf("afterwards: %v", facts)
 		}
 		if !isClosed(held) || a.Accepts(operator) != nil {
-			t.Errorf("the old operator's connection is closed: %v; the new operator: %v", isClosed(held), a.Accepts(operator))
+			t.Errorf("the old operator's connection is closed: %v; the new operator: %v", isClosed(held),
+				a.Accepts(operator))
 		}
 	})
 }

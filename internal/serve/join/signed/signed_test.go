@@ -32,7 +32,8 @@ var (
 
 func TestOperatorsOfOtherAuthoritiesSignWithTheirKindsOfKey(t *testing.T) {
 	_, edwards, _ := ed25519.GenerateKey(rand.Reader)
-	for _, key := range []crypto.Signer{edwards, must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader)), must(rsa.GenerateKey(rand.Reader, 2048))} {
+	for _, key := range []crypto.Signer{edwards, must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader)),
+		must(rsa.GenerateKey(rand.Reader, 2048))} {
 		signature := must(sign(key, forRevocation, []byte("a")))
 		if verify(key.Public(), forRevocation, []byte("a"), signature) != nil ||
 			verify(key.Public(), forRevocation, []byte("b"), signature) == nil ||

@@ -141,7 +141,8 @@ func Parse(text string) (Token, error) {
 	for part := range strings.FieldsSeq(rest) { // the checksum shows where the token ends
 		joined += part
 		b, err := encoding.DecodeString(joined)
-		if end := len(b) - crc32.Size; err == nil && end > 0 && binary.BigEndian.Uint32(b[end:]) == crc32.ChecksumIEEE(b[:end]) {
+		if end := len(b) - crc32.Size; err == nil && end > 0 &&
+			binary.BigEndian.Uint32(b[end:]) == crc32.ChecksumIEEE(b[:end]) {
 			return decode(b[:end])
 		}
 	}
