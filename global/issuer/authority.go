@@ -72,8 +72,8 @@ func (s *Issuer) authorityRows(in *issuerv1.SetAuthorityRequest) (rows []Row, er
 			return nil, errors.New("the new issuing key is dated before the one in use: check the clock of the host that made it")
 		}
 		a.key = key
-		rows = append(rows, newRow(kindKey,
-			"", &issuerv1.SetAuthorityRequest{Issuer: in.GetIssuer(), TtlMs: in.GetTtlMs()}))
+		stored := &issuerv1.SetAuthorityRequest{Issuer: in.GetIssuer(), TtlMs: in.GetTtlMs()}
+		rows = append(rows, newRow(kindKey, "", stored))
 	}
 	if a.key == nil {
 		return nil, errors.New(status.Convert(errNoKey).Message())

@@ -240,8 +240,8 @@ func FuzzJoin(f *testing.F) {
 			t.Errorf("a stranger is told %v", got)
 		}
 		if got.GetRefusal() == issuerv1.Refusal_REFUSAL_UNSPECIFIED {
-			if id := must(identity.FromCertificate(must(identity.ParseCerts("",
-				string(got.GetCertificate())))[0])); id.Region != "iad" {
+			chain := must(identity.ParseCerts("", string(got.GetCertificate())))
+			if id := must(identity.FromCertificate(chain[0])); id.Region != "iad" {
 				t.Errorf("it got %v", id)
 			}
 		}

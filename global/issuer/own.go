@@ -48,8 +48,8 @@ func (s *Issuer) replaceInvalidOwn(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	chain, err := a.key.Issue(identity.Order{ID: self.ID(), Host: m.Host, Key: public, Hosts: identity.HostsOf(own[0]),
-		TTL: a.ttl}, now)
+	order := identity.Order{ID: self.ID(), Host: m.Host, Key: public, Hosts: identity.HostsOf(own[0]), TTL: a.ttl}
+	chain, err := a.key.Issue(order, now)
 	if err != nil {
 		return err
 	}

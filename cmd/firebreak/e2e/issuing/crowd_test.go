@@ -30,8 +30,8 @@ func TestFiftyHostsJoinAtOnceWithOneToken(t *testing.T) {
 	}
 	f.publish(hosts[49], "m-1", "web", "192.0.2.7")
 	f.must("where", "web")
-	if r := f.run("join", token, "--name",
-		"late", "--address", f.global.ip, "--dir", filepath.Join(f.dir, "late")); !strings.Contains(r.Err, "50 of 50") {
+	r := f.run("join", token, "--name", "late", "--address", f.global.ip, "--dir", filepath.Join(f.dir, "late"))
+	if !strings.Contains(r.Err, "50 of 50") {
 		t.Errorf("the 51st host: %v", r)
 	}
 	secret := strings.Fields(token)[2][:30]
