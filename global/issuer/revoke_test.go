@@ -163,7 +163,7 @@ func TestTheAuthorityChangesOnlyInWaysThatKeepTheFleetWorking(t *testing.T) {
 		"would lack":           {Trust: f.Trust(2, own, other)},
 		"does not accept":      {Trust: f.Trust(2, own, own, other), Issuer: keyOf(other), TtlMs: hour},
 		"of fleet":             {Issuer: keyOf(certtest.New(t, "other").Authority), TtlMs: hour},
-		"from 1m to":            {Issuer: keyOf(own), TtlMs: 1},
+		"from 1m to":           {Issuer: keyOf(own), TtlMs: 1},
 		"holds no private key": {Issuer: own.CertPEM(), TtlMs: hour},
 	} {
 		if _, err := f.As(f.Operator).SetAuthority(t.Context(), request); err == nil ||
