@@ -61,7 +61,8 @@ func (s *Issuer) Join(ctx context.Context, in *issuerv1.JoinRequest) *issuerv1.J
 		hash = token.Secret(in.GetSecret()).Hash()
 	}
 	if s.registry.token(hash) == nil {
-		return refuse(issuerv1.Refusal_REFUSAL_UNKNOWN_TOKEN, "the token is unknown here: make another with 'firebreak token create'")
+		return refuse(issuerv1.Refusal_REFUSAL_UNKNOWN_TOKEN,
+			"the token is unknown here: make another with 'firebreak token create'")
 	}
 	release, err := s.takeTurn(ctx)
 	if err != nil {
@@ -90,7 +91,9 @@ func (s *Issuer) admit(ctx context.Context, t *issuerv1.Token, in *issuerv1.Join
 	}
 	m := s.registry.member(identity.NewHolder(id, identity.HostOf(in.GetHostKey())))
 	now := s.cfg.Now()
-	others := slices.DeleteFunc(s.registry.group(groupOf(id), now), func(o member) bool { return o.Holder == m.Holder || !o.isLive(now) })
+	others := slices.DeleteFunc(s.registry.group(groupOf(id), now), func(o member) bool {
+		return o.Holder == m.Holder || !o.isLive(now)
+	})
 	if refusal := s.checkToken(t, m); refusal != nil {
 		return refusal
 	}
@@ -102,7 +105,8 @@ func (s *Issuer) admit(ctx context.Context, t *issuerv1.Token, in *issuerv1.Join
 	if id.Region != "" {
 		region := s.cfg.Directory.Region(id.Region)
 		if !region.Listed {
-			return refuse(issuerv1.Refusal_REFUSAL_INVALID, "region %s was removed: to add it again, %s", id.Region, another(t))
+			return refuse(issuerv1.Refusal_REFUSAL_INVALID,
+				"region %s was removed: to add it again, %s", id.Region, another(t))
 		}
 		response.Generation = region.Generation.String()
 		response.Gateways, gone = s.gatewaysToAsk(id, region.Gateways, others)
@@ -141,12 +145,14 @@ func (s *Issuer) checkToken(t *issuerv1.Token, m member) *issuerv1.JoinResponse 
 	case state == stateRevoked:
 		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_REVOKED, "the token was revoked: %s", another(t))
 	case t.GetAuthority() != a.issuing:
-		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED, "the token expired when the authority was replaced: %s", another(t))
+		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED,
+			"the token expired when the authority was replaced: %s", another(t))
 	case state == stateExpired:
 		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED, "the token expired at %s: %s",
 			time.UnixMilli(t.GetExpiresUnixMs()).UTC().Format(time.RFC3339), another(t))
 	case state == stateUsed && !s.registry.has(useRow(t.GetId(), m.Holder)):
-		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_USED, "the token is used up (%d of %d uses): %s", t.GetUses(), t.GetMaxUses(), another(t))
+		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_USED,
+			"the token is used up (%d of %d uses): %s", t.GetUses(), t.GetMaxUses(), another(t))
 	case t.GetName() != "" && t.GetName() != m.ID.Name:
 		return refuse(issuerv1.Refusal_REFUSAL_INVALID, "the token is only for the name %s: leave out --name", t.GetName())
 	case m.revocation != nil:
@@ -168,7 +174,8 @@ func checkName(m member, others []member) *issuerv1.JoinResponse {
 	}
 	if len(others) >= maxLive {
 		return refuse(issuerv1.Refusal_REFUSAL_INVALID,
-			"this region or role has %d members, which is the limit: take some out with 'firebreak leave NAME'", len(others))
+			"this region or role has %d members, which is the limit: take some out with 'firebreak leave NAME'",
+			len(others))
 	}
 	return nil
 }
@@ -187,11 +194,13 @@ func roleOf(id identity.ID) config.Role {
 
 // enroll issues the certificate of a member, stores the member, and completes the response.
 func (s *Issuer) enroll(
-	ctx context.Context, t *issuerv1.Token, m member, id identity.ID, in *issuerv1.JoinRequest, response *issuerv1.JoinResponse,
+	ctx context.Context, t *issuerv1.Token, m member, id identity.ID, in *issuerv1.JoinRequest,
+	response *issuerv1.JoinResponse,
 ) error {
 	response.Directions = s.views.directions(groupOf(id))
 	if id.Role == identity.Client && len(response.GetDirections().GetRouters()) == 0 {
-		return status.Error(codes.Unavailable, "this global node knows no router, and an edge needs one: let a router join first")
+		return status.Error(codes.Unavailable,
+			"this global node knows no router, and an edge needs one: let a router join first")
 	}
 	pem, expires, err := s.issue(id, m.Host, in.GetPublicKey(), in.GetAddresses())
 	if err != nil {
@@ -204,7 +213,8 @@ func (s *Issuer) enroll(
 		rows = append(rows, use)
 	}
 	trust := s.registry.currentAuthority().trust
-	response.Certificate, response.Authorities, response.TrustNumber = pem, identity.EncodeCerts(trust.Authorities...), trust.Number
+	response.Certificate, response.Authorities, response.TrustNumber = pem, identity.EncodeCerts(trust.Authorities...),
+		trust.Number
 	own := in.GetAddresses().GetGossip()
 	response.Directions.Seeds = slices.DeleteFunc(response.Directions.Seeds, func(seed string) bool { return seed == own })
 	return s.put(ctx, rows...)

@@ -79,9 +79,9 @@ func (v *views) run(ctx context.Context) {
 		case <-beat.Next(time.Second):
 		}
 		met, evicted := v.cfg.Directory.Globals()
-		if now := fmt.Sprint(met, evicted, v.cfg.Directory.Routers()); changed || now != seen ||
-			time.Since(builtAt) > rebuildEvery {
-			seen, builtAt = now, time.Now()
+		directory := fmt.Sprint(met, evicted, v.cfg.Directory.Routers())
+		if changed || directory != seen || time.Since(builtAt) > rebuildEvery {
+			seen, builtAt = directory, time.Now()
 			v.rebuild()
 			_ = backoff.Wait(ctx, max(rebuildPause, 4*time.Since(builtAt))) // the next round sees the end of ctx
 		}
@@ -111,8 +111,8 @@ func (v *views) rebuild() {
 
 func (v *views) build(g group, revoked []member) *view {
 	a := v.registry.currentAuthority()
-	out := &view{head: &issuerv1.FollowResponse{Directions: v.directions(g), Trust: a.signed},
-		replaced: make(chan struct{})}
+	head := &issuerv1.FollowResponse{Directions: v.directions(g), Trust: a.signed}
+	out := &view{head: head, replaced: make(chan struct{})}
 	if a.key != nil {
 		out.head.Issuer = identity.Fingerprint(a.key.Certificate())
 	}

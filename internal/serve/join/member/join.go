@@ -156,8 +156,8 @@ func Install(f identity.Files, key *identity.Key, response *issuerv1.JoinRespons
 		return errors.New("the new certificate is for another key")
 	}
 	before, _ := ReadLearned(f) // a process never forgets a revocation, unless the file is damaged
-	learned := Learned{TrustNumber: response.GetTrustNumber(),
-		Revoked: before.Revoked}.withDirections(response.GetDirections(), "", nil)
+	learned := Learned{TrustNumber: response.GetTrustNumber(), Revoked: before.Revoked}
+	learned = learned.withDirections(response.GetDirections(), "", nil)
 	err = identity.ReplaceFile(LearnedFile(f), learned.encode(), 0o600)
 	if err == nil {
 		err = identity.ReplaceFile(f.CA, identity.EncodeCerts(authorities...), 0o644)

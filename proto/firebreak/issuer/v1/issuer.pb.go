@@ -249,7 +249,7 @@ type JoinResponse struct {
 	Gateway       bool                   `protobuf:"varint,6,opt,name=gateway,proto3" json:"gateway,omitempty"`        // the node is one of the first three of its region
 	Directions    *Directions            `protobuf:"bytes,7,opt,name=directions,proto3" json:"directions,omitempty"`
 	TrustNumber   uint64                 `protobuf:"varint,8,opt,name=trust_number,json=trustNumber,proto3" json:"trust_number,omitempty"` // of the list that authorities comes from
-	Gateways      []string               `protobuf:"bytes,9,rep,name=gateways,proto3" json:"gateways,omitempty"`                           // gRPC addresses that the region has reported; they lead to nodes that have not joined
+	Gateways      []string               `protobuf:"bytes,9,rep,name=gateways,proto3" json:"gateways,omitempty"`                           // gRPC addresses of the region's gateways, if none of them has joined
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
