@@ -116,11 +116,11 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 	if r.lis, err = cfg.Network.Listen(cfg.GRPC); err != nil {
 		return nil, fmt.Errorf("listen for gRPC: %w", err)
 	}
-	defer func() {
+	defer func(lis net.Listener) { // r is nil after an error
 		if err != nil {
-			_ = r.lis.Close()
+			_ = lis.Close()
 		}
-	}()
+	}(r.lis)
 	r.monitor.address = cmp.Or(cfg.GRPCAdvertise, r.lis.Addr().String())
 	r.follower.address = cmp.Or(cfg.GRPCAdvertise, r.lis.Addr().String())
 	if cfg.Admin != "" {
