@@ -1,0 +1,114 @@
+// Package trait reads and writes the part of a machine's metadata that Firebreak itself uses:
+// the object under the key "firebreak".
+//
+//	{"team": "shop", "firebreak": {"weight": 5, "tags": ["blue"], "source": "docker"}}
+//
+// Traits are metadata so that a node of any release stores them and passes them on.
+package trait
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Key is the key of the traits in a machine's metadata.
+const Key = "firebreak"
+
+// The limits of traits.
+const (
+	DefaultWeight = 1
+	MaxWeight     = 65535 // the largest weight of an SRV record
+	MaxTags       = 128
+	MaxTag        = 1024 // bytes
+)
+
+// Traits are the properties of a machine that have no column.
+type Traits struct {
+	Weight *int     `json:"weight,omitempty"` // share of traffic within a rank; nil means DefaultWeight, 0 no new traffic
+	Tags   []string `json:"tags,omitempty"`
+	Source string   `json:"source,omitempty"` // name of the source that lists the machine
+	Name   string   `json:"name,omitempty"`   // the app's name in that source, if it had to be mapped
+	Result string   `json:"result,omitempty"` // of the check, in a few words, such as "HTTP 503"
+	Output string   `json:"output,omitempty"` // what the check printed when it first gave that result
+}
+
+// Validate returns an error if the weight or a tag is out of its limits.
+func (t Traits) Validate() error {
+	if w := t.Weight; w != nil && (*w < 0 || *w > MaxWeight) {
+		return fmt.Errorf("weight %d: want a whole number from 0 to %d", *w, MaxWeight)
+	}
+	if len(t.Tags) > MaxTags {
+		return fmt.Errorf("%d tags are over the limit of %d", len(t.Tags), MaxTags)
+	}
+	for _, tag := range t.Tags {
+		if tag == "" || len(tag) > MaxTag || !utf8.ValidString(tag) || strings.ContainsFunc(tag, unicode.IsControl) {
+			return fmt.Errorf("tag %.80q: want 1 to %d bytes of text without control characters", tag, MaxTag)
+		}
+	}
+	return nil
+}
+
+// Parse returns the traits in metadata, which is a JSON object or empty. A value under Key that
+// is no object belongs to the user, and is ignored.
+func Parse(metadata string) (Traits, error) {
+	if !strings.Contains(metadata, `"`+Key+`"`) {
+		return Traits{}, nil
+	}
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal([]byte(metadata), &fields); err != nil {
+		return Traits{}, errNoObject
+	}
+	if !bytes.HasPrefix(fields[Key], []byte("{")) {
+		return Traits{}, nil
+	}
+	var t Traits
+	if err := json.Unmarshal(fields[Key], &t); err != nil {
+		return Traits{}, fmt.Errorf(`metadata %q: want an object such as {"weight": 5, "tags": ["blue"]}`, Key)
+	}
+	if err := t.Validate(); err != nil {
+		return Traits{}, err
+	}
+	return t, nil
+}
+
+var errNoObject = errors.New("metadata is no JSON object")
+
+// Of is Parse for a reader: invalid traits count as none.
+func Of(metadata string) Traits {
+	t, _ := Parse(metadata)
+	return t
+}
+
+// Set returns metadata with t in place of the value under Key. The zero Traits leave the
+// metadata unchanged. Equal arguments give equal text.
+func Set(metadata string, t Traits) (string, error) {
+	if err := t.Validate(); err != nil {
+		return "", err
+	}
+	value := encode(t)
+	if value == "{}" {
+		return metadata, nil
+	}
+	fields := map[string]json.RawMessage{}
+	if metadata != "" {
+		if err := json.Unmarshal([]byte(metadata), &fields); err != nil || fields == nil {
+			return "", errNoObject
+		}
+	}
+	fields[Key] = json.RawMessage(value)
+	return encode(fields), nil
+}
+
+// encode returns v as JSON, and leaves <, > and & in users' text as they are.
+func encode(v any) string {
+	var out strings.Builder
+	e := json.NewEncoder(&out)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(v) // cannot fail for traits, or for JSON that was just parsed
+	return strings.TrimSuffix(out.String(), "\n")
+}

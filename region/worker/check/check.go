@@ -1,0 +1,47 @@
+// Package check runs the health check of a machine: HTTP, TCP, gRPC or a command. A check has
+// no address of its own. It names a service of its machine, and follows no redirect.
+package check
+
+import "time"
+
+// Kind is the way in which a check asks a machine.
+type Kind string
+
+// The kinds of checks.
+const (
+	HTTP    Kind = "http"    // GET Path: 2xx and 3xx pass, 429 warns
+	HTTPS   Kind = "https"   // the same over TLS; the certificate is not verified
+	TCP     Kind = "tcp"     // the port accepts a connection
+	GRPC    Kind = "grpc"    // grpc.health.v1 without TLS: SERVING passes
+	Command Kind = "command" // exit code 0 passes, 1 warns
+)
+
+// Check describes a health check. The zero value means no check. Checks can be compared with ==.
+type Check struct {
+	Kind     Kind
+	Service  string        // name of the machine's service to ask; empty means its first
+	Path     string        // HTTP: path and query, empty means "/"; gRPC: name of the service to ask about
+	Host     string        // HTTP: the Host header; empty means the address and port
+	Command  string        // for /bin/sh -c
+	Interval time.Duration // zero means 5s
+	Timeout  time.Duration // zero means 2s
+	Passes   int           // results in a row that make a failing or new machine pass; zero means 1
+	Failures int           // results in a row that make a machine fail or warn; zero means 2
+}
+
+// Status is the verdict of a check.
+type Status int
+
+// The verdicts. The zero value means that there is none yet.
+const (
+	Passing Status = iota + 1
+	Warning
+	Failing
+)
+
+// Result is the outcome of a check.
+type Result struct {
+	Status  Status
+	Summary string // a few words that stay the same while the cause does: "HTTP 503", "connection refused"
+	Output  string // what a command printed; it may differ each time
+}

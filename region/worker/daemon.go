@@ -1,0 +1,2 @@
+// Package worker is the daemon of a worker.
+package worker

@@ -1,0 +1,82 @@
+package worker
+
+import (
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/region/worker/check"
+)
+
+// Machine is something that runs on this host, as its source describes it. The daemon keeps its
+// slices, so the source must not change them afterwards.
+type Machine struct {
+	ID        string   // unique in the fleet, or only on this host if its source is Local
+	App       string   // any name: see AppName
+	Addresses []string // IP addresses; if its source is Local, none means the host's
+	Services  []Service
+	Image     string
+	Metadata  string // a JSON object, or empty
+	Resources string // a JSON object, or empty
+	Weight    *int   // share of the app's traffic, up to 65535; nil means 1, and 0 no new traffic
+	Tags      []string
+	State     State
+
+	// Boot is any text that changes when the machine is restarted under the same id. The machine
+	// is then starting again until it is healthy. May be empty.
+	Boot string
+
+	// Check is run by the daemon. Without one, the source gives the three fields below.
+	Check  check.Check
+	Health Health
+	Result string // why, in a few words that stay the same while the cause does
+	Output string // details; a change of these alone is not written
+
+	// Err says why the source cannot describe this machine; only ID is needed then. The machine
+	// is left out, and a trouble shows the error, which should name the remedy.
+	Err error
+	// Keep, with Err, leaves a machine that is already published as it is.
+	Keep bool
+}
+
+// Service is a port of a machine.
+type Service struct {
+	Name     string // proxies use "http" unless they are told another; empty means "http"
+	Port     int
+	Protocol string // "tcp", "udp", "http", …; empty means tcp
+}
+
+// State says whether a machine is meant to serve.
+type State int
+
+// The states. Only a started machine gets traffic.
+const (
+	Running  State = iota // starting until it is healthy for the first time, then started
+	Starting              // whatever its health
+	Started               // whatever its health
+	Stopping              // it was told to stop
+)
+
+// Health is the verdict of the checks that a source runs itself.
+type Health int
+
+// The verdicts.
+const (
+	Unchecked Health = iota // it has no checks, and counts as healthy
+	Passing
+	Warning
+	Failing
+	Pending // its checks have no result yet: a machine that has started keeps the health that it had
+)
+
+// sameSockets reports whether two machines have the same addresses and services.
+func (m *Machine) sameSockets(o *Machine) bool {
+	return slices.Equal(m.Addresses, o.Addresses) && slices.Equal(m.Services, o.Services)
+}
+
+// equal reports whether two descriptions are the same, apart from Output, Err and Keep.
+func (m *Machine) equal(o *Machine) bool {
+	sameWeight := m.Weight == o.Weight || m.Weight != nil && o.Weight != nil && *m.Weight == *o.Weight
+	return m.ID == o.ID && m.App == o.App && m.sameSockets(o) &&
+		m.Image == o.Image && m.Metadata == o.Metadata && m.Resources == o.Resources &&
+		sameWeight && slices.Equal(m.Tags, o.Tags) && m.State == o.State && m.Boot == o.Boot &&
+		m.Check == o.Check && m.Health == o.Health && m.Result == o.Result
+}
