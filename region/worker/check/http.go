@@ -1,0 +1,110 @@
+package check
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"sync"
+	"time"
+)
+
+const (
+	maxResponse = 64 << 10 // bytes that a check reads of one response
+	userAgent   = "firebreak-check"
+
+	errNotHTTP failure = "the answer is not HTTP"
+	errNotTLS  failure = "the answer is not TLS"
+)
+
+var readers = sync.Pool{New: func() any { return bufio.NewReader(nil) }}
+
+// askHTTP writes the request itself. An http.Client would start two goroutines for each
+// connection, and a check needs only the status line.
+func askHTTP(c Check, target netip.AddrPort) attempt {
+	host := cmp.Or(c.Host, netip.AddrPortFrom(target.Addr().WithZone(""), target.Port()).String())
+	request := []byte("GET " + cmp.Or(c.Path, "/") + " HTTP/1.1\r\nHost: " + host +
+		"\r\nUser-Agent: " + userAgent + "\r\nAccept: */*\r\nConnection: close\r\n\r\n")
+	return func(ctx context.Context, deadline time.Time) (Result, error) {
+		conn, err := dial(ctx, target, deadline)
+		if err != nil {
+			return Result{}, err
+		}
+		defer conn.Close()
+		defer context.AfterFunc(ctx, func() { conn.Close() })()
+		if err := conn.SetDeadline(deadline); err != nil {
+			return Result{}, err
+		}
+		if c.Kind == HTTP {
+			return exchange(conn, request)
+		}
+		// A certificate rarely names the machine's address, and the check sends no secret.
+		config := &tls.Config{InsecureSkipVerify: true, ServerName: (&url.URL{Host: c.Host}).Hostname()}
+		r, err := exchange(tls.Client(conn, config), request)
+		if errors.As(err, new(tls.RecordHeaderError)) {
+			err = errNotTLS
+		}
+		return r, err
+	}
+}
+
+func exchange(conn io.ReadWriter, request []byte) (Result, error) {
+	if _, err := conn.Write(request); err != nil {
+		return Result{}, err
+	}
+	in := readers.Get().(*bufio.Reader)
+	defer readers.Put(in)
+	in.Reset(io.LimitReader(conn, maxResponse))
+	code, err := readStatus(in)
+	if err != nil {
+		return Result{}, err
+	}
+	r := Result{Status: Failing, Summary: "HTTP " + strconv.Itoa(code)}
+	switch {
+	case code >= 200 && code < 400:
+		r.Status = Passing
+	case code == 429:
+		r.Status = Warning
+	}
+	return r, nil
+}
+
+// readStatus returns the status code of the first response that is not informational.
+func readStatus(in *bufio.Reader) (int, error) {
+	for {
+		const length = len("HTTP/1.1 200")
+		line, err := in.Peek(length)
+		if n := min(len(line), len("HTTP/1.")); string(line[:n]) != "HTTP/1."[:n] {
+			return 0, errNotHTTP
+		}
+		if err != nil {
+			return 0, err
+		}
+		code, err := strconv.Atoi(string(line[length-3:]))
+		if err != nil || code < 100 || line[length-4] != ' ' {
+			return 0, errNotHTTP
+		}
+		if code >= 200 || code == 101 {
+			return code, nil
+		}
+		if err := skipHeader(in); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// skipHeader reads up to the first empty line.
+func skipHeader(in *bufio.Reader) error {
+	for {
+		line, err := in.ReadBytes('\n')
+		if err != nil || len(bytes.TrimSpace(line)) == 0 {
+			return err
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+	"unicode"
+)
+
+const (
+	maxOutput = 512 // bytes of output that a result keeps
+
+	// late is how long after its deadline a timeout shows that this process was not running, for
+	// example on a frozen virtual machine. The answer may have come in time.
+	late = time.Second
+)
+
+// A probe asks a machine once. ours means that the result is a fault of this process or host.
+type probe func(ctx context.Context) (r Result, ours bool)
+
+// An attempt asks a machine once, and returns an error if it gets no answer by the deadline.
+type attempt func(ctx context.Context, deadline time.Time) (Result, error)
+
+func newProbe(c Check, target netip.AddrPort) probe {
+	switch c.Kind {
+	case HTTP, HTTPS:
+		return timed(c.Timeout, askHTTP(c, target))
+	case GRPC:
+		return timed(c.Timeout, askGRPC(c, target))
+	case Command:
+		return queued(timed(c.Timeout, runCommand(c, target)))
+	default:
+		return timed(c.Timeout, askTCP(target))
+	}
+}
+
+// timed gives each attempt its deadline, and turns its error into a result.
+func timed(timeout time.Duration, try attempt) probe {
+	return func(ctx context.Context) (Result, bool) {
+		deadline := time.Now().Add(timeout)
+		r, err := try(ctx, deadline)
+		if err == nil {
+			return r, false
+		}
+		r.Status = Failing
+		var errno syscall.Errno
+		var own failure
+		switch {
+		case errors.As(err, &errno) && slices.Contains(shortages, errno):
+			r.Summary = "the worker cannot run the check: " + errno.Error()
+			return r, true
+		case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded):
+			r.Summary = "no answer in " + timeout.String()
+			return r, time.Since(deadline) > late
+		case errors.As(err, &own):
+			r.Summary = string(own)
+		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
+			errno == syscall.ECONNRESET, errno == syscall.EPIPE:
+			r.Summary = "connection closed without an answer"
+		case errno != 0:
+			r.Summary = errno.Error()
+		default:
+			r.Summary, r.Output = "no valid answer", printable(err.Error())
+		}
+		return r, false
+	}
+}
+
+// shortages are the errors of a host that lacks file descriptors, memory, processes or ports.
+var shortages = []syscall.Errno{
+	syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.ENOBUFS, syscall.EAGAIN, syscall.EADDRNOTAVAIL,
+}
+
+// failure is an error whose text is fit for a summary.
+type failure string
+
+func (f failure) Error() string { return string(f) }
+
+func askTCP(target netip.AddrPort) attempt {
+	return func(ctx context.Context, deadline time.Time) (Result, error) {
+		conn, err := dial(ctx, target, deadline)
+		if err != nil {
+			return Result{}, err
+		}
+		conn.Close()
+		return Result{Status: Passing, Summary: "connected"}, nil
+	}
+}
+
+// dial opens a new connection. A check never reuses one, because an old connection still works
+// when the machine no longer accepts new ones.
+func dial(ctx context.Context, target netip.AddrPort, deadline time.Time) (net.Conn, error) {
+	d := net.Dialer{Deadline: deadline, KeepAlive: -1}
+	conn, err := d.DialTCP(ctx, "tcp", netip.AddrPort{}, target)
+	if err != nil {
+		return nil, err
+	}
+	return conn, nil
+}
+
+// printable returns the start of text as valid UTF-8, without control characters other than line
+// breaks. The result is shown in terminals.
+func printable(text string) string {
+	text = strings.ToValidUTF8(text[:min(len(text), maxOutput)], "")
+	return strings.TrimSpace(strings.Map(func(r rune) rune {
+		if r != '\n' && !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, text))
+}
