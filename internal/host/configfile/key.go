@@ -75,7 +75,7 @@ func kindOf(t reflect.Type) string {
 		return "string"
 	case reflect.Float32, reflect.Float64:
 		return "number"
-	case reflect.Struct:
+	case reflect.Struct, reflect.Map:
 		return "table"
 	case reflect.Slice:
 		return "list of " + kindOf(t.Elem()) + "s"

@@ -1,0 +1,183 @@
+// Package files is the source that reads a directory of service files. Each file NAME.toml
+// describes one machine, and the shortest one is "port = 8080". These are all keys:
+//
+//	id = "web-1"           # default: NAME
+//	app = "web"            # default: NAME
+//	address = "10.0.0.7"   # default: the host's
+//	port = 8080            # of the service "http"
+//	protocol = "http"      # of that service; default: tcp
+//	image = "web:1.4"
+//	weight = 5
+//	tags = ["blue"]
+//	state = "stopping"     # default: "running"
+//
+//	[[service]]            # more ports
+//	name = "admin"
+//	port = 9090
+//	protocol = "http"
+//
+//	[metadata]
+//	team = "shop"
+//
+//	[check]                # or, above the first table: check = "http:/healthz"
+//	kind = "http"          # default: command if there is a command, http if there is a path, else tcp
+//	path = "/healthz"
+//	host = "shop.example.com"
+//	service = "admin"
+//	# command = "pg_isready -p $MACHINE_PORT"
+//	interval = "5s"
+//	timeout = "2s"
+//	passes = 1
+//	failures = 2
+//
+// Only the removal of a file ends its machine. A file that cannot be read leaves it as it is.
+package files
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/region/worker"
+)
+
+// maxEntries limits the entries of the directory.
+const maxEntries = 20_000
+
+// Config of the source.
+type Config struct {
+	Dir string // has the service files; required
+}
+
+// New returns the source. The directory need not exist yet.
+func New(cfg Config) (worker.Source, error) {
+	if cfg.Dir == "" {
+		return worker.Source{}, errors.New("files: name the directory of the service files")
+	}
+	dir, err := filepath.Abs(cfg.Dir)
+	if err != nil {
+		return worker.Source{}, fmt.Errorf("files: %w", err)
+	}
+	d := &directory{path: dir}
+	watch := func(ctx context.Context, changed func()) error { return watch(ctx, dir, &d.saving, changed) }
+	return worker.Source{Name: "files", Local: true, List: d.list, Watch: watch}, nil
+}
+
+// directory lists the machines of the service files.
+type directory struct {
+	path   string
+	saving saving
+	last   map[string]worker.Machine // by name of the file, from the previous list
+}
+
+func (d *directory) list(ctx context.Context) ([]worker.Machine, error) {
+	entries, err := readDir(d.path)
+	if err != nil {
+		return nil, err
+	}
+	found := map[string]worker.Machine{}
+	for _, e := range entries {
+		if err := ctx.Err(); err != nil {
+			return nil, fmt.Errorf("read the service files in %s: %w", d.path, err)
+		}
+		switch name := e.Name(); {
+		case isServiceFile(name):
+			found[name] = d.read(name)
+		case isMisnamed(name):
+			found[name] = worker.Machine{ID: name, Err: fmt.Errorf("%s is not read: write it in TOML and end its "+
+				"name with .toml, or move it out of the directory", filepath.Join(d.path, name))}
+		}
+	}
+	d.keepReplaced(found)
+	d.last = found
+	return d.unique(found), nil
+}
+
+// readDir returns the entries of a directory in any order.
+func readDir(path string) ([]os.DirEntry, error) {
+	dir, err := os.Open(path + "/.") // fails at once for a named pipe
+	if err != nil {
+		return nil, fmt.Errorf("directory %s: %w: create it, and let the role worker read it", path, errors.Unwrap(err))
+	}
+	defer dir.Close()
+	entries, err := dir.ReadDir(maxEntries + 1)
+	if err != nil && err != io.EOF {
+		return nil, err
+	}
+	if len(entries) > maxEntries {
+		return nil, fmt.Errorf("directory %s has more than %d entries: move the other files out of it", path, maxEntries)
+	}
+	return entries, nil
+}
+
+// read returns the machine of a file, or the reason why there is none.
+func (d *directory) read(name string) worker.Machine {
+	path := filepath.Join(d.path, name)
+	m, err := readFile(path)
+	last, known := d.last[name]
+	if d.saving.has(name) { // the first lines of a file are often valid on their own
+		if known {
+			return last
+		}
+		err = fmt.Errorf("%s is still being written: close it", path)
+	}
+	if err != nil {
+		return worker.Machine{ID: cmp.Or(last.ID, m.ID, stem(name)), Err: err, Keep: true}
+	}
+	return m
+}
+
+// keepReplaced adds the machines whose files have only just gone: many editors move a file away
+// before they write the new one.
+func (d *directory) keepReplaced(found map[string]worker.Machine) {
+	ids := map[string]bool{}
+	for _, m := range found {
+		ids[m.ID] = true
+	}
+	for name, m := range d.last {
+		if _, there := found[name]; !there && !ids[m.ID] && d.saving.has(name) {
+			found[name] = m
+		}
+	}
+}
+
+// unique returns the machines in the order of their files' names. Files with the same id give one
+// error.
+func (d *directory) unique(found map[string]worker.Machine) []worker.Machine {
+	var machines []worker.Machine
+	var names []string
+	index := map[string]int{}
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		m := found[name]
+		if i, taken := index[m.ID]; taken {
+			machines[i] = worker.Machine{ID: m.ID, Keep: true, Err: fmt.Errorf("%s and %s both have the id %q: "+
+				"give one of them another id", filepath.Join(d.path, names[i]), name, m.ID)}
+			continue
+		}
+		index[m.ID] = len(machines)
+		machines, names = append(machines, m), append(names, name)
+	}
+	return machines
+}
+
+func isServiceFile(name string) bool {
+	return !strings.HasPrefix(name, ".") && strings.EqualFold(filepath.Ext(name), ".toml")
+}
+
+// isMisnamed reports whether a file was probably meant as a service file. Editors' swap and backup
+// files are not.
+func isMisnamed(name string) bool {
+	endings := []string{".toml.txt", ".toml.rtf", ".toml ", ".tml", ".json", ".yaml", ".yml", ".hcl", ".conf", ".ini"}
+	return !strings.HasPrefix(name, ".") &&
+		slices.ContainsFunc(endings, func(end string) bool { return strings.HasSuffix(strings.ToLower(name), end) })
+}
+
+// stem returns the name of a file without its directory and extension.
+func stem(path string) string { return strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)) }

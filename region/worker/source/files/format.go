@@ -1,0 +1,215 @@
+package files
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pelletier/go-toml/v2"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	"github.com/firebreak-dev/firebreak/internal/host/configfile"
+	"github.com/firebreak-dev/firebreak/region/worker"
+	"github.com/firebreak-dev/firebreak/region/worker/check"
+)
+
+// maxProblems is how many problems of one file an error names.
+const maxProblems = 3
+
+// keys are the keys of a service file, apart from its check. The tag aka has the names in other programs.
+type keys struct {
+	ID       string         `toml:"id"`
+	App      string         `toml:"app" aka:"name"`
+	Address  string         `toml:"address" aka:"ip,host,addresses"`
+	Port     *int           `toml:"port"`
+	Protocol string         `toml:"protocol"`
+	Image    string         `toml:"image"`
+	Weight   *int           `toml:"weight"`
+	Tags     []string       `toml:"tags"`
+	State    string         `toml:"state" aka:"status"`
+	Services []service      `toml:"service"`
+	Metadata map[string]any `toml:"metadata" aka:"meta,labels"`
+}
+
+type service struct {
+	Name     string `toml:"name"`
+	Port     int    `toml:"port"`
+	Protocol string `toml:"protocol"`
+}
+
+type checkTable struct {
+	Kind     string `toml:"kind" aka:"type,tcp,grpc"`
+	Path     string `toml:"path" aka:"http,url"`
+	Host     string `toml:"host"`
+	Service  string `toml:"service"`
+	Command  string `toml:"command" aka:"args,script,cmd"`
+	Interval string `toml:"interval"`
+	Timeout  string `toml:"timeout"`
+	Passes   int    `toml:"passes" aka:"rise,success_before_passing"`
+	Failures int    `toml:"failures" aka:"fall,retries,failures_before_critical"`
+}
+
+// parser collects the problems of one file.
+type parser struct {
+	path     string
+	text     []byte
+	problems []configfile.Problem
+}
+
+// add records err, unless it is nil, as a problem of a key.
+func (p *parser) add(key string, err error) {
+	if err != nil {
+		p.problems = append(p.problems, configfile.Problem{Key: key, Text: strings.TrimPrefix(err.Error(), key+": ")})
+	}
+}
+
+// parse returns the machine that text describes. With an error, only its id is of use.
+func parse(path string, text []byte) (worker.Machine, error) {
+	p := &parser{path: path, text: text}
+	k, c, err := p.decode()
+	m := worker.Machine{ID: cmp.Or(k.ID, stem(path)), App: cmp.Or(k.App, stem(path)), Check: c}
+	if problems, ok := errors.AsType[configfile.Problems](err); ok {
+		return m, oneLine(problems)
+	}
+	m.Image, m.Weight, m.Tags = k.Image, k.Weight, k.Tags
+	p.add("weight", trait.Traits{Weight: k.Weight}.Validate())
+	p.add("tags", trait.Traits{Tags: k.Tags}.Validate())
+	m.Addresses, m.Services = p.addresses(k.Address), p.services(k)
+	m.State, m.Metadata = p.state(k.State), p.metadata(k.Metadata)
+	if c.Service != "" && !hasService(m.Services, c.Service) {
+		p.add("check.service", fmt.Errorf("the file has no service %q: add it, or remove this line", c.Service))
+	}
+	if p.problems != nil {
+		return m, oneLine(configfile.Locate(path, text, p.problems))
+	}
+	return m, nil
+}
+
+func oneLine(problems configfile.Problems) error {
+	return errors.New(strings.ReplaceAll(problems[:min(len(problems), maxProblems)].Error(), "\n", "; "))
+}
+
+// decode reads the keys. The check is either a text or a table.
+func (p *parser) decode() (keys, check.Check, error) {
+	var shape struct{ Check any }
+	_ = toml.Unmarshal(p.text, &shape) // Decode reports the errors
+	if text, ok := shape.Check.(string); ok {
+		var f struct {
+			keys
+			Check string `toml:"check"`
+		}
+		decodeErr := configfile.Decode(p.path, p.text, &f)
+		c, err := check.Parse(text)
+		p.add("check", err)
+		return f.keys, c, decodeErr
+	}
+	var f struct {
+		keys
+		Check checkTable `toml:"check"`
+	}
+	if err := configfile.Decode(p.path, p.text, &f); err != nil || shape.Check == nil {
+		return f.keys, check.Check{}, err
+	}
+	return f.keys, p.check(f.Check), nil
+}
+
+func (p *parser) check(t checkTable) check.Check {
+	c := check.Check{
+		Kind: check.Kind(strings.ToLower(t.Kind)), Service: t.Service, Path: t.Path, Host: t.Host, Command: t.Command,
+		Interval: p.duration("check.interval", t.Interval), Timeout: p.duration("check.timeout", t.Timeout),
+		Passes: t.Passes, Failures: t.Failures,
+	}
+	switch {
+	case c.Kind != "":
+	case c.Command != "":
+		c.Kind = check.Command
+	case c.Path != "" || c.Host != "":
+		c.Kind = check.HTTP
+	default:
+		c.Kind = check.TCP
+	}
+	p.add("check", c.Validate())
+	return c
+}
+
+func (p *parser) duration(key, text string) time.Duration {
+	d, err := time.ParseDuration(strings.ReplaceAll(text, " ", ""))
+	if text != "" && (err != nil || d == 0) {
+		p.add(key, fmt.Errorf(`%q: want a time with its unit, such as "5s" or "500ms"`, text))
+	}
+	return d
+}
+
+func (p *parser) addresses(text string) []string {
+	if text == "" {
+		return nil
+	}
+	address, err := fleet.CheckAddress(strings.TrimSpace(text))
+	if err != nil {
+		p.add("address", fmt.Errorf("%w: write an IP address without a port, or remove the line to use the host's", err))
+	}
+	return []string{address}
+}
+
+func (p *parser) services(k keys) (out []worker.Service) {
+	switch {
+	case k.Port != nil:
+		p.add("port", fleet.CheckPort(int64(*k.Port)))
+		out = append(out, worker.Service{Name: "http", Port: *k.Port, Protocol: k.Protocol})
+	case len(k.Services) == 0:
+		p.add("port", errors.New("missing: write a line such as port = 8080 at the top, or remove the file"))
+	case k.Protocol != "":
+		p.add("protocol", errors.New("it belongs to the key port, which is missing: move it into a [[service]]"))
+	}
+	for i, s := range k.Services {
+		key := fmt.Sprintf("service[%d]", i+1)
+		s.Name = cmp.Or(s.Name, "http")
+		if hasService(out, s.Name) {
+			p.add(key, fmt.Errorf("a second service with the name %q: give it another name", s.Name))
+		}
+		p.add(key, fleet.CheckPort(int64(s.Port)))
+		out = append(out, worker.Service(s))
+	}
+	return out
+}
+
+func hasService(services []worker.Service, name string) bool {
+	return slices.ContainsFunc(services, func(s worker.Service) bool { return s.Name == name })
+}
+
+func (p *parser) state(text string) worker.State {
+	switch strings.ToLower(text) {
+	case "stopping":
+		return worker.Stopping
+	case "", "running":
+	default:
+		p.add("state", fmt.Errorf(`%q: want "running" or "stopping"; remove the file to end the machine`, text))
+	}
+	return worker.Running
+}
+
+func (p *parser) metadata(fields map[string]any) string {
+	if len(fields) == 0 {
+		return ""
+	}
+	if fields[trait.Key] != nil {
+		p.add("metadata", fmt.Errorf("the key %q is reserved: write weight and tags at the top of the file", trait.Key))
+	}
+	// A line that is appended to a file lands in its last table, and would have no effect there.
+	for _, name := range []string{"address", "check", "state", "tags", "weight"} {
+		key := "metadata." + name
+		if fields[name] != nil && configfile.Locate(p.path, p.text, []configfile.Problem{{Key: key}})[0].Line > 0 {
+			p.add(key, fmt.Errorf("move it above the first table; if it is metadata, write metadata = {%s = …}", name))
+		}
+	}
+	text, err := json.Marshal(fields)
+	if err != nil {
+		p.add("metadata", errors.New("JSON has neither nan nor inf: put the value in quotes"))
+	}
+	return string(text)
+}
