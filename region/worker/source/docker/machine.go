@@ -1,0 +1,116 @@
+package docker
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/region/worker"
+	"github.com/firebreak-dev/firebreak/region/worker/check"
+)
+
+// The labels that Compose sets.
+const (
+	composeProject = "com.docker.compose.project"
+	composeService = "com.docker.compose.service"
+	composeNumber  = "com.docker.compose.container-number"
+	composeOneOff  = "com.docker.compose.oneoff"
+)
+
+// considers reports whether a container with these labels can be a machine. A container of
+// "compose run" cannot: it has the labels of its service, but runs some other command.
+func (cfg Config) considers(labels map[string]string) bool {
+	if on, err := parseSwitch(labels[prefix+"enable"]); err == nil && !on {
+		return false
+	}
+	if strings.EqualFold(labels[composeOneOff], "true") {
+		return false
+	}
+	return labelled(labels) || cfg.Compose && composeApp(labels) != ""
+}
+
+// composeApp returns PROJECT-SERVICE for a container that Compose has started. An image that
+// Compose has built has those two labels too, but no number.
+func composeApp(labels map[string]string) string {
+	if labels[composeProject] == "" || labels[composeService] == "" || labels[composeNumber] == "" {
+		return ""
+	}
+	return labels[composeProject] + "-" + labels[composeService]
+}
+
+// machine describes a container that is considered. It returns the zero Machine if that is none.
+func (cfg Config) machine(c *container) worker.Machine {
+	if !labelled(c.Config.Labels) && !slices.ContainsFunc(c.bindings(), binding.public) {
+		return worker.Machine{} // such as the database of a Compose project
+	}
+	m, err := cfg.describe(c)
+	m.ID, m.Err = strings.TrimPrefix(c.Name, "/"), err
+	return m
+}
+
+func (cfg Config) describe(c *container) (worker.Machine, error) {
+	l, err := parseLabels(c.Config.Labels)
+	if err != nil {
+		return worker.Machine{}, err
+	}
+	m := worker.Machine{
+		App: l.app, Image: c.Config.Image, Metadata: l.metadata(), Weight: l.weight, Tags: l.tags, Check: l.check,
+		Boot: c.State.StartedAt.UTC().Format(time.RFC3339Nano),
+	}
+	if m.App == "" {
+		return worker.Machine{}, errors.New("it has no app: add the label firebreak.app=NAME")
+	}
+	if m.Addresses, m.Services, err = c.sockets(cfg.Network, l.ports); err != nil {
+		return worker.Machine{}, err
+	}
+	if err := validateTarget(m.Check, m.Services); err != nil {
+		return worker.Machine{}, err
+	}
+	switch {
+	case c.State.Status == "paused":
+		m.Check, m.Health, m.Result = check.Check{}, worker.Failing, "the container is paused"
+	case m.Check == check.Check{}:
+		m.Health, m.Result, m.Output = c.health()
+	}
+	return m, nil
+}
+
+// validateTarget returns an error unless the check asks a TCP port among the services.
+func validateTarget(c check.Check, services []worker.Service) error {
+	if c == (check.Check{}) {
+		return nil
+	}
+	var names []string
+	for _, s := range services {
+		if s.Protocol == "tcp" {
+			names = append(names, s.Name)
+		}
+	}
+	switch {
+	case names == nil:
+		return errors.New("label firebreak.check: a check needs a TCP port: remove the label, and use HEALTHCHECK")
+	case c.Service != "" && !slices.Contains(names, c.Service):
+		return fmt.Errorf("label firebreak.check.service=%.80q: want one of the container's TCP services: %s",
+			c.Service, strings.Join(names, ", "))
+	}
+	return nil
+}
+
+// health returns the verdict of the container's HEALTHCHECK.
+func (c *container) health() (health worker.Health, result, output string) {
+	h := c.State.Health
+	if len(h.Log) > 0 {
+		output = strings.TrimSpace(h.Log[len(h.Log)-1].Output)
+	}
+	switch h.Status {
+	case "starting":
+		return worker.Pending, "HEALTHCHECK has not passed yet", output
+	case "healthy":
+		return worker.Passing, "HEALTHCHECK passes", output
+	case "unhealthy":
+		return worker.Failing, "HEALTHCHECK fails", output
+	}
+	return worker.Unchecked, "", ""
+}

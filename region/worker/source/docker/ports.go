@@ -1,0 +1,204 @@
+package docker
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/region/worker"
+)
+
+// port is a port inside a container.
+type port struct {
+	number   int
+	protocol string // "tcp" or "udp"
+}
+
+// parsePort reads "8080", "8080/tcp" or "53/udp".
+func parsePort(text string) (port, bool) {
+	digits, protocol, _ := strings.Cut(strings.ToLower(text), "/")
+	number, err := strconv.ParseUint(digits, 10, 16)
+	p := port{int(number), cmp.Or(protocol, "tcp")}
+	return p, err == nil && number > 0 && (p.protocol == "tcp" || p.protocol == "udp")
+}
+
+func (p port) String() string {
+	return strings.TrimSuffix(fmt.Sprintf("%d/%s", p.number, p.protocol), "/tcp")
+}
+
+func (p port) compare(o port) int {
+	return cmp.Or(cmp.Compare(p.protocol, o.protocol), cmp.Compare(p.number, o.number))
+}
+
+// binding is a port of the host that leads to a port of a container.
+type binding struct {
+	inside port
+	host   netip.AddrPort // an unspecified address means all of the host's
+}
+
+func (b binding) public() bool { return !b.host.Addr().IsLoopback() }
+
+// rank is lowest for the binding to prefer. Docker publishes a port once for IPv4 and once for IPv6,
+// and not always under the same number.
+func (b binding) rank() int {
+	switch ip := b.host.Addr(); {
+	case ip == netip.IPv4Unspecified():
+		return 0
+	case ip == netip.IPv6Unspecified():
+		return 1
+	case b.public():
+		return 2
+	}
+	return 3
+}
+
+// bindings returns the best binding of each published port.
+func (c *container) bindings() []binding {
+	var all []binding
+	for key, published := range c.NetworkSettings.Ports {
+		inside, ok := parsePort(key)
+		for _, p := range published {
+			ip, err := netip.ParseAddr(cmp.Or(p.HostIP, "0.0.0.0"))
+			if outside, valid := parsePort(p.HostPort); ok && valid && err == nil {
+				all = append(all, binding{inside, netip.AddrPortFrom(ip.Unmap(), uint16(outside.number))})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b binding) int {
+		return cmp.Or(a.inside.compare(b.inside), cmp.Compare(a.rank(), b.rank()), a.host.Compare(b.host))
+	})
+	return slices.CompactFunc(all, func(a, b binding) bool { return a.inside == b.inside })
+}
+
+// sockets returns where other hosts reach the container. No address means the host's. named has the
+// ports that its labels name, by service.
+func (c *container) sockets(network string, named map[string]port) ([]string, []worker.Service, error) {
+	own := c.NetworkSettings.Networks[network]
+	addresses := slices.DeleteFunc([]string{own.IPAddress, own.GlobalIPv6Address}, func(a string) bool { return a == "" })
+	switch {
+	case c.HostConfig.NetworkMode == "host":
+		addresses = nil
+	case len(addresses) == 0:
+		return c.published(network, named)
+	}
+	if len(named) == 0 {
+		named = nameAll(c.ownPorts())
+	}
+	if len(named) == 0 {
+		return nil, nil, errors.New("its port is unknown: add the label firebreak.port=PORT")
+	}
+	var services []worker.Service
+	for _, name := range inOrder(named) {
+		services = append(services, worker.Service{Name: name, Port: named[name].number, Protocol: named[name].protocol})
+	}
+	return addresses, services, nil
+}
+
+// published is sockets for a container that is reached through ports of the host.
+func (c *container) published(network string, named map[string]port) ([]string, []worker.Service, error) {
+	bindings := c.bindings()
+	if len(bindings) == 0 {
+		remedy := "run it with -p PORT"
+		if network != "" {
+			remedy += " or --network " + network
+		}
+		return nil, nil, errors.New("no other host can reach it, because it publishes no port: " + remedy)
+	}
+	if len(named) == 0 {
+		named = nameAll(onOneAddress(bindings))
+	}
+	var address netip.Addr
+	var services []worker.Service
+	for _, name := range inOrder(named) {
+		p := named[name]
+		i := slices.IndexFunc(bindings, func(b binding) bool { return b.inside == p })
+		if i < 0 {
+			return nil, nil, fmt.Errorf("label %s: the container does not publish its port %v: run it with -p %v, "+
+				"or name a port inside the container, such as %v", portLabel(name), p, p, bindings[0].inside)
+		}
+		host := bindings[i].host
+		if ip := host.Addr(); !ip.IsUnspecified() {
+			if address.IsValid() && ip != address {
+				return nil, nil, fmt.Errorf("label %s: port %v is published on %v, and another on %v: "+
+					"publish them on one address", portLabel(name), p, ip, address)
+			}
+			address = ip
+		}
+		services = append(services, worker.Service{Name: name, Port: int(host.Port()), Protocol: p.protocol})
+	}
+	if !address.IsValid() {
+		return nil, services, nil
+	}
+	return []string{address.String()}, services, nil
+}
+
+func portLabel(service string) string { return strings.TrimSuffix(prefix+"port."+service, ".http") }
+
+// onOneAddress returns the ports that one address of the host leads to. That is a loopback address
+// only if there is no other.
+func onOneAddress(bindings []binding) (ports []port) {
+	anyPublic := slices.ContainsFunc(bindings, binding.public)
+	var address netip.Addr
+	for _, b := range bindings {
+		ip := b.host.Addr()
+		if !address.IsValid() && !ip.IsUnspecified() && b.public() == anyPublic {
+			address = ip
+		}
+		if ip.IsUnspecified() || ip == address {
+			ports = append(ports, b.inside)
+		}
+	}
+	return ports
+}
+
+// ownPorts returns the ports that the container publishes for other hosts, or else those it exposes.
+func (c *container) ownPorts() (ports []port) {
+	for _, b := range c.bindings() {
+		if b.public() {
+			ports = append(ports, b.inside)
+		}
+	}
+	if ports != nil {
+		return ports
+	}
+	for key := range c.Config.ExposedPorts {
+		if p, ok := parsePort(key); ok {
+			ports = append(ports, p)
+		}
+	}
+	slices.SortFunc(ports, port.compare)
+	return ports
+}
+
+// mostUnnamed keeps a published range of ports from exceeding the limits of a machine.
+const mostUnnamed = 16
+
+// nameAll names sorted ports: the lowest TCP port is "http", and the others like "tcp-9090".
+func nameAll(ports []port) map[string]port {
+	named := map[string]port{}
+	for i, p := range ports[:min(len(ports), mostUnnamed)] {
+		name := fmt.Sprintf("%s-%d", p.protocol, p.number)
+		if i == 0 && p.protocol == "tcp" {
+			name = "http"
+		}
+		named[name] = p
+	}
+	return named
+}
+
+// inOrder returns the names of services: TCP before UDP, and "http" before others. A check asks the
+// first.
+func inOrder(named map[string]port) []string {
+	key := func(name string) string {
+		if name == "http" {
+			return named[name].protocol
+		}
+		return named[name].protocol + name
+	}
+	return slices.SortedFunc(maps.Keys(named), func(a, b string) int { return cmp.Compare(key(a), key(b)) })
+}
