@@ -1,0 +1,90 @@
+// Package consul is the source whose machines are the services of the local Consul agent. Their
+// health is the worst of their checks and of the node's checks.
+//
+// List asks only the agent, so it works while the agent has no servers. Watch learns of changes
+// from blocking queries of the catalog, and from a poll of the agent.
+package consul
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/firebreak-dev/firebreak/region/worker"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/registration"
+)
+
+// Config says how to reach the agent. The files are read again when they are used.
+type Config struct {
+	Address   string // HOST, HOST:PORT, http://…, https://… or unix:///PATH; required
+	TokenFile string // file with the secret of an ACL token; empty sends none
+	CA        string // PEM file with the authority of the agent's certificate; empty means the system's
+	Cert, Key string // PEM files of a client certificate; empty sends none
+}
+
+var program = agent.Program{
+	Name: "Consul", HTTPPort: "8500", HTTPSPort: "8501",
+	Policy: `agent_prefix "", node_prefix "" and service_prefix "", each with policy = "read"`,
+}
+
+type source struct {
+	agent  *agent.Client
+	failed atomic.Bool // the agent could not be asked since the last list, so it may have restarted
+
+	// Owned by list.
+	last      snapshot
+	judge     judge
+	converter registration.Converter
+}
+
+// New returns the source. It does not ask the agent yet.
+func New(cfg Config) (worker.Source, error) {
+	client, err := agent.New(program, agent.Config(cfg))
+	if err != nil {
+		return worker.Source{}, err
+	}
+	s := &source{agent: client}
+	return worker.Source{Name: "consul", List: s.list, Watch: s.watch, Local: true}, nil
+}
+
+func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
+	self, err := s.self(ctx)
+	var now snapshot
+	if err == nil {
+		now, err = s.readSettled(ctx)
+	}
+	if err != nil {
+		s.failed.Store(true)
+		return nil, err
+	}
+	s.last = now
+	s.judge.observe(now.checks, s.failed.Swap(false), self.DebugConfig.DiscardCheckOutput)
+	return s.converter.Machines(ctx, s.registrations(now)), nil
+}
+
+// registrations returns the services that can be machines, each with its checks and the node's.
+func (s *source) registrations(now snapshot) []registration.Registration {
+	checksOf := map[string][]check{} // by service id; the node's have none
+	for _, c := range now.checks {
+		checksOf[c.ServiceID] = append(checksOf[c.ServiceID], c)
+	}
+	var all []registration.Registration
+	for id, service := range now.services {
+		if service.belongsToConsul() {
+			continue
+		}
+		r := registration.Registration{
+			ID: id, Name: service.Service, Address: service.Address, Port: service.Port,
+			Tags: service.Tags, Meta: service.Meta, Weights: service.Weights,
+		}
+		for _, c := range append(checksOf[id], checksOf[""]...) {
+			if c.isMaintenance() {
+				r.State = worker.Stopping
+				continue
+			}
+			r.Checks = append(r.Checks, registration.Check{Name: c.Name, Health: s.judge.health(c), Output: c.Output})
+		}
+		all = append(all, r)
+	}
+	return all
+}

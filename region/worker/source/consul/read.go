@@ -1,0 +1,110 @@
+package consul
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/registration"
+)
+
+const (
+	servicesPath = "/v1/agent/services"
+	checksPath   = "/v1/agent/checks"
+
+	// probePath asks for a service that does not exist. The answer is 403 unless the token may
+	// read services of any name.
+	probePath = "/v1/agent/health/service/name/firebreak-acl-probe"
+)
+
+// self is what the agent says about itself.
+type self struct {
+	Config      struct{ NodeName string }
+	DebugConfig struct{ DiscardCheckOutput bool }
+}
+
+type service struct {
+	Kind, Service string
+	Address       string
+	Port          int
+	Tags          []string
+	Meta          map[string]string
+	Weights       *registration.Weights
+}
+
+// belongsToConsul reports whether a service is Consul itself, or a proxy that only its mesh can use.
+func (s service) belongsToConsul() bool {
+	return s.Service == "consul" || s.Kind == "connect-proxy" || s.Kind == "mesh-gateway" || s.Kind == "terminating-gateway"
+}
+
+// snapshot has the agent's services and checks, by their ids.
+type snapshot struct {
+	services map[string]service
+	checks   map[string]check
+}
+
+// has reports whether s has every service and check of o.
+func (s snapshot) has(o snapshot) bool {
+	return hasKeys(s.services, o.services) && hasKeys(s.checks, o.checks)
+}
+
+func hasKeys[V any](m, of map[string]V) bool {
+	for key := range of {
+		if _, ok := m[key]; !ok {
+			return false
+		}
+	}
+	return true
+}
+
+// self fails with 403 if ACLs are on and the token is missing. The lists would just be empty.
+func (s *source) self(ctx context.Context) (self, error) {
+	var answer self
+	err := s.agent.Get(ctx, "/v1/agent/self", &answer)
+	return answer, err
+}
+
+// readSettled is read, but it confirms removals: `consul reload` removes all services and checks
+// from the agent, and then adds them again one by one.
+func (s *source) readSettled(ctx context.Context) (snapshot, error) {
+	const pause, most = 40 * time.Millisecond, 10
+	now, err := s.read(ctx)
+	for i := 0; i < most && err == nil && !now.has(s.last); i++ {
+		if err := backoff.Wait(ctx, pause); err != nil {
+			return now, err
+		}
+		before := now
+		if now, err = s.read(ctx); now.has(before) && before.has(now) {
+			break
+		}
+	}
+	return now, err
+}
+
+// read returns the services that the agent had both before and after it listed its checks. Any
+// other service would seem to have no checks, and count as healthy. Watch reports it afterwards.
+func (s *source) read(ctx context.Context) (snapshot, error) {
+	var before map[string]service
+	var now snapshot
+	if err := s.agent.Get(ctx, servicesPath, &before); err != nil {
+		return now, err
+	}
+	if err := s.agent.Get(ctx, checksPath, &now.checks); err != nil {
+		return now, err
+	}
+	if err := s.agent.Get(ctx, servicesPath, &now.services); err != nil {
+		return now, err
+	}
+	maps.DeleteFunc(now.services, func(id string, _ service) bool {
+		_, ok := before[id]
+		return !ok
+	})
+	// Before Consul 1.11, no header says that ACLs have filtered a list.
+	if _, err := s.agent.Read(ctx, probePath); agent.Status(err) == http.StatusForbidden || agent.Status(err) == 0 {
+		return now, err
+	}
+	return now, nil
+}

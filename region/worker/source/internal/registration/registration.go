@@ -1,0 +1,184 @@
+// Package registration turns the service registrations of Consul and Nomad into machines. Both have
+// the same parts: a name, an address and a port, tags, metadata, two weights and checks.
+package registration
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	"github.com/firebreak-dev/firebreak/region/worker"
+)
+
+// Registration is one instance of a service.
+type Registration struct {
+	ID, Name string
+	Address  string // an IP address or a host name; empty means the host's
+	Port     int    // zero means none
+	Tags     []string
+	Meta     map[string]string
+	Weights  *Weights // nil means 1 and 1
+	Checks   []Check
+	State    worker.State
+	Boot     string
+	Image    string
+}
+
+// Weights are the weights of an instance while its checks pass, and while one warns.
+type Weights struct{ Passing, Warning int }
+
+// Check is the last result of a check.
+type Check struct {
+	Name   string
+	Health worker.Health
+	Output string
+}
+
+// Converter turns registrations into machines. The zero value is ready. It is not safe for
+// concurrent use.
+type Converter struct {
+	hosts  hosts
+	warned map[string]bool // ids of the registrations whose last verdict was a warning
+}
+
+// Machines returns the machines of all registrations, sorted by id.
+func (c *Converter) Machines(ctx context.Context, all []Registration) []worker.Machine {
+	c.hosts.resolve(ctx, all)
+	var machines []worker.Machine
+	warned := map[string]bool{}
+	for _, r := range all {
+		m := worker.Machine{ID: shorten(r.ID), App: r.Name, State: r.State, Boot: r.Boot, Image: r.Image}
+		m.Tags = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(r.Tags))), func(s string) bool { return s == "" })
+		m.Health, m.Result, m.Output = worst(r.Checks)
+		// A pending machine keeps its health, so it keeps its weight too.
+		warned[r.ID] = m.Health == worker.Warning || m.Health == worker.Pending && c.warned[r.ID]
+		m.Weight = r.Weights.pick(warned[r.ID])
+		if r.Port != 0 {
+			m.Services = []worker.Service{{Name: "http", Port: r.Port}}
+		}
+		enable, err := applyMeta(&m, r.Meta)
+		if !enable {
+			continue
+		}
+		if m.Err = err; err == nil {
+			m.Addresses, m.Err = c.hosts.addresses(r.Address)
+			m.Keep = m.Err != nil
+		}
+		machines = append(machines, m)
+	}
+	c.warned = warned
+	slices.SortFunc(machines, func(a, b worker.Machine) int { return cmp.Compare(a.ID, b.ID) })
+	return machines
+}
+
+// shorten leaves room in an id for the names of the worker and its region. The ids that Nomad
+// registers in Consul are often longer than 100 bytes.
+func shorten(id string) string {
+	const longest, digits = 64, 12
+	if len(id) <= longest {
+		return id
+	}
+	sum := sha256.Sum256([]byte(id))
+	return fmt.Sprintf("%s-%x", strings.ToValidUTF8(id[:longest-digits-1], ""), sum[:digits/2])
+}
+
+// pick returns the weight that applies, or nil if that is the default.
+func (w *Weights) pick(warning bool) *int {
+	if w == nil {
+		return nil
+	}
+	weight := max(w.Passing, 1) // in Consul and Nomad, only the weight for a warning can be 0
+	if warning {
+		weight = w.Warning
+	}
+	if weight == trait.DefaultWeight {
+		return nil
+	}
+	return &weight
+}
+
+// severity lists the verdicts from the best to the worst.
+var severity = []worker.Health{worker.Passing, worker.Warning, worker.Pending, worker.Failing}
+
+// worst returns the verdict of the worst check. Among equals, that is the first by name.
+func worst(checks []Check) (_ worker.Health, result, output string) {
+	if len(checks) == 0 {
+		return worker.Unchecked, "", ""
+	}
+	c := slices.MinFunc(checks, func(a, b Check) int {
+		return cmp.Or(slices.Index(severity, b.Health)-slices.Index(severity, a.Health),
+			cmp.Compare(a.Name, b.Name), cmp.Compare(a.Output, b.Output))
+	})
+	switch c.Health {
+	case worker.Passing:
+		return c.Health, "all checks pass", ""
+	case worker.Warning:
+		return c.Health, c.Name + " warns", c.Output
+	case worker.Pending:
+		return c.Health, c.Name + " has no result yet", ""
+	}
+	return worker.Failing, c.Name + " fails", c.Output
+}
+
+// prefix starts the keys of metadata that are settings. Consul allows no dot in a key.
+const prefix = "firebreak-"
+
+// applyMeta applies the settings in meta to m, and makes the other keys its metadata.
+func applyMeta(m *worker.Machine, meta map[string]string) (enable bool, err error) {
+	enable = true
+	rest := map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(meta)) {
+		setting, ok := strings.CutPrefix(strings.ReplaceAll(strings.ToLower(key), "_", "-"), prefix)
+		if !ok {
+			rest[key] = meta[key]
+			continue
+		}
+		value := strings.TrimSpace(meta[key])
+		if want := apply(m, &enable, setting, value); want != "" && err == nil {
+			err = fmt.Errorf("meta %.80s = %.80q: want %s", key, value, want)
+		}
+	}
+	if len(rest) > 0 {
+		text, _ := json.Marshal(rest) // cannot fail for strings
+		m.Metadata = string(text)
+	}
+	return enable, err
+}
+
+// apply applies one setting. If that is invalid, it returns what it wants instead.
+func apply(m *worker.Machine, enable *bool, setting, value string) (want string) {
+	switch {
+	case value == "" || strings.Contains(value, "${"):
+		return "a value that is not empty and has no ${…}"
+	case setting == "enable":
+		on, err := strconv.ParseBool(value)
+		if err != nil {
+			return `"true" or "false"`
+		}
+		*enable = on
+	case setting == "weight":
+		weight, err := strconv.ParseUint(value, 10, 16)
+		if err != nil {
+			return fmt.Sprintf("a whole number from 0 to %d", trait.MaxWeight)
+		}
+		m.Weight = new(int(weight))
+	case setting == "app":
+		m.App = value
+	case setting != "service" && setting != "protocol":
+		return "one of the keys " + prefix + "app, -service, -protocol, -weight and -enable"
+	case len(m.Services) == 0:
+		return "a port in the registration too"
+	case setting == "service":
+		m.Services[0].Name = value
+	default:
+		m.Services[0].Protocol = value
+	}
+	return ""
+}
