@@ -19,6 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/region/barrier"
 	"github.com/firebreak-dev/firebreak/region/clock"
+	"github.com/firebreak-dev/firebreak/region/daemon"
 	"github.com/firebreak-dev/firebreak/region/evict"
 	"github.com/firebreak-dev/firebreak/region/fitness"
 	"github.com/firebreak-dev/firebreak/region/handover/driver"
@@ -193,6 +194,7 @@ func (n *Node) assembleLedger() (*ledger.Ledger, error) {
 		Index: n.hub, Ledger: rows, Lists: n.unconfirmed,
 		Mesh: n.mesh, Survey: n.peers.Survey, Received: n.db.At, Changed: &n.instructionsChanged,
 	})
+	n.daemons = daemon.New(daemon.Config{Self: cfg.self(), AlarmsEarlier: cfg.AlarmsEarlier, Sourced: rows.CountSourced})
 	return rows, nil
 }
 

@@ -48,6 +48,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 	"github.com/firebreak-dev/firebreak/region/clock"
+	"github.com/firebreak-dev/firebreak/region/daemon"
 	"github.com/firebreak-dev/firebreak/region/fitness"
 	"github.com/firebreak-dev/firebreak/region/handover/driver"
 	"github.com/firebreak-dev/firebreak/region/ledger"
@@ -115,6 +116,7 @@ type Node struct {
 	sweeper     *ledger.Sweeper
 	workerRow   *workerRow
 	handovers   *driver.Driver
+	daemons     *daemon.Registry
 	massEnds    *massend.Recorder
 	outages     *outage.Monitor
 	status      *status.Service

@@ -71,6 +71,7 @@ func (n *Node) serve(ctx context.Context) error {
 	start("unconfirmed machines", n.unconfirmed.Run)
 	start("apps without traffic", n.afterLoad(n.outages.Run))
 	start("hand-overs", n.afterLoad(n.handovers.Run))
+	start("daemon", n.afterLoad(n.daemons.Run))
 	start("clock", n.clock.Run)
 	start("removal of ended machines", n.sweeper.Run)
 	start("worker row", n.afterLoad(n.maintainWorkerRow))

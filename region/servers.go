@@ -47,7 +47,8 @@ func (n *Node) newAPI(rows *ledger.Ledger, reader *read.Reader, waits *barrier.B
 		Worker: n.cfg.Node, Ledger: rows, Reader: reader, Hub: n.hub, ListEvents: n.massEnds,
 		SQL: n.db, Write: n.db, Live: n.liveQueries, Schemas: n.schemaFiles.Database(),
 		Barrier: waits, Reseeds: n.reseeder,
-		Coverage: n.fitness.Coverage, Describe: n.status.Status, Instruct: n.handovers.Instruct,
+		Coverage: n.fitness.Coverage, Describe: n.status.Status,
+		Daemons: n.daemons, Instruct: n.handovers.Instruct, AskForList: n.handovers.AskForList,
 	}
 	service.Watches = &watch.Server{
 		Hub: n.hub, Reader: reader, WaitAfter: service.WaitAfter,

@@ -64,7 +64,7 @@ func (n *Node) alarms(stats sqlite.Stats) trouble.Alarms {
 	return slices.Concat(
 		out, n.clock.Alarms(), alarm.OfMesh(n.mesh), n.control.Alarms(), n.schemaFiles.Alarms(),
 		n.reseeder.Alarms(), n.regionAlarms(),
-		n.unconfirmed.Alarms(), n.outages.Alarms(), n.massEnds.Alarms(), n.handovers.Alarms(),
+		n.unconfirmed.Alarms(), n.outages.Alarms(), n.massEnds.Alarms(), n.handovers.Alarms(), n.daemons.Alarms(),
 	)
 }
 

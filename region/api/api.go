@@ -20,6 +20,7 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/actor"
+	"github.com/firebreak-dev/firebreak/region/daemon"
 	"github.com/firebreak-dev/firebreak/region/ledger"
 	"github.com/firebreak-dev/firebreak/region/read"
 	"github.com/firebreak-dev/firebreak/region/watch"
@@ -66,6 +67,7 @@ type Server struct {
 	Hub        *watch.Hub
 	Watches    *watch.Server
 	ListEvents ListEvents
+	Daemons    *daemon.Registry
 	SQL        Querier
 	Write      Execer
 	Live       *live.Engine
@@ -79,6 +81,8 @@ type Server struct {
 	Describe func(ctx context.Context, req *regionv1.StatusRequest) (*regionv1.StatusResponse, error)
 	// Instruct sends instructions to this worker's daemon until ctx ends.
 	Instruct func(ctx context.Context, send func(*regionv1.InstructionsResponse) error) error
+	// AskForList makes Instruct ask the daemon for its list.
+	AskForList func()
 }
 
 // barrierTimeout limits how long a read waits for its points if the request sets no

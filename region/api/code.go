@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/region/actor"
+	"github.com/firebreak-dev/firebreak/region/daemon"
 	"github.com/firebreak-dev/firebreak/region/ledger"
 	"github.com/firebreak-dev/firebreak/region/machine"
 )
@@ -67,6 +68,7 @@ func grpcCode(err error) codes.Code {
 		unknown   *ledger.UnknownError
 		nobody    *actor.UnknownError
 		costly    *sqlite.LimitError
+		taken     *daemon.TakenError
 	)
 	switch {
 	case errors.As(err, &owner), errors.As(err, &foreign):
@@ -77,6 +79,8 @@ func grpcCode(err error) codes.Code {
 		return codes.FailedPrecondition
 	case errors.As(err, &unknown), errors.As(err, &nobody):
 		return codes.NotFound
+	case errors.As(err, &taken):
+		return codes.AlreadyExists
 	case errors.As(err, &costly):
 		return codes.ResourceExhausted
 	case errors.Is(err, context.Canceled):

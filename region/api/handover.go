@@ -128,11 +128,3 @@ func (s *Server) Destroy(ctx context.Context, req *regionv1.DestroyRequest) (*re
 	}
 	return out, nil
 }
-
-// Instructions implements the service.
-func (s *Server) Instructions(_ *regionv1.InstructionsRequest, stream regionv1.RegionService_InstructionsServer) error {
-	if err := s.waitLoaded(stream.Context()); err != nil {
-		return grpcError(err)
-	}
-	return grpcError(s.Instruct(stream.Context(), stream.Send))
-}

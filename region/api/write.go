@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -104,9 +105,10 @@ func (s *Server) reportMassEnd(ctx context.Context, what string, loss ledger.Mas
 	s.ListEvents.MassEnded(what+" "+from, loss)
 }
 
-func (s *Server) reconcile(stream regionv1.RegionService_ReconcileServer) (out ledger.Reconciled, confirm bool, err error) {
+// reconcile handles a full list, and reports whether a person confirmed the rows in place of one.
+func (s *Server) reconcile(stream regionv1.RegionService_ReconcileServer) (out ledger.Reconciled, byPerson bool, err error) {
 	list := newMachineList(s.Worker, ledger.MaxList, ledger.MaxListBytes)
-	shrink, keep := false, false
+	var shrink, keep, confirm bool
 	for first := true; ; first = false {
 		req, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -120,6 +122,7 @@ func (s *Server) reconcile(stream regionv1.RegionService_ReconcileServer) (out l
 				return out, false, invalid("options come first in the stream, or not at all")
 			}
 			shrink, keep, confirm = o.GetAllowShrink(), o.GetKeepAddresses(), o.GetConfirm()
+			byPerson = confirm && !o.GetCompared()
 			continue
 		}
 		if confirm {
@@ -139,10 +142,10 @@ func (s *Server) reconcile(stream regionv1.RegionService_ReconcileServer) (out l
 	}
 	if confirm {
 		out, err = s.Ledger.Confirm(stream.Context())
-	} else {
+	} else if err = s.Daemons.CheckFullList(); err == nil {
 		out, err = s.Ledger.Reconcile(stream.Context(), list.items, shrink)
 	}
-	return out, confirm, err
+	return out, byPerson, err
 }
 
 // Withdraw implements the service.
@@ -151,11 +154,16 @@ func (s *Server) Withdraw(ctx context.Context, req *regionv1.WithdrawRequest) (*
 	if err != nil {
 		return nil, grpcError(&invalidError{err})
 	}
-	if n := len(req.GetIds()); n > maxIDs {
+	names := req.GetIds()
+	if req.GetMissing() {
+		names = slices.Concat(names, s.Daemons.Missing())
+		defer s.AskForList() // so that the daemon sees that they have ended
+	}
+	if n := len(names); n > maxIDs {
 		return nil, grpcError(invalid("%d ids are over the limit of %d", n, maxIDs))
 	}
-	ids := make([]fleet.MachineID, len(req.GetIds()))
-	for i, id := range req.GetIds() {
+	ids := make([]fleet.MachineID, len(names))
+	for i, id := range names {
 		ids[i] = fleet.MachineID(id)
 		if err := ids[i].Check(); err != nil {
 			return nil, grpcError(invalid("id %d: %w", i+1, err))
@@ -168,7 +176,9 @@ func (s *Server) Withdraw(ctx context.Context, req *regionv1.WithdrawRequest) (*
 	if err != nil {
 		return nil, grpcError(err)
 	}
-	s.reportMassEnd(ctx, "one withdrawal", w.MassEnd)
+	if !req.GetMissing() { // then an operator has answered an alarm about these machines
+		s.reportMassEnd(ctx, "one withdrawal", w.MassEnd)
+	}
 	return &regionv1.WithdrawResponse{Written: writtenProto(w), Unknown: idStrings(unknown)}, nil
 }
 

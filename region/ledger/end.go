@@ -10,6 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -28,7 +29,7 @@ func (l *Ledger) Withdraw(ctx context.Context, ids []fleet.MachineID, why claim.
 	}
 	defer unlock()
 	had := map[fleet.MachineID]table.Machine{}
-	if len(ids) > uncheckedEnds {
+	if len(ids) > fleet.UncheckedEnds {
 		if had, err = l.ownClaims(ctx); err != nil {
 			return out, nil, err
 		}
@@ -103,7 +104,7 @@ func (l *Ledger) endMachine(tx store.Tx, id fleet.MachineID, why claim.EndReason
 type ShrinkError struct{ Ends, Claims int }
 
 func (e *ShrinkError) Error() string {
-	return fmt.Sprintf("the list would end %d of the %d machines of this worker: an empty list, or one that ends more than half and more than %d, needs allow_shrink (--allow-shrink)", e.Ends, e.Claims, uncheckedEnds)
+	return fmt.Sprintf("the list would end %d of the %d machines of this worker: an empty list, or one that ends more than half and more than %d, needs allow_shrink (--allow-shrink)", e.Ends, e.Claims, fleet.UncheckedEnds)
 }
 
 // LostAddressError refuses a list that has no addresses for running machines that have
@@ -114,13 +115,6 @@ func (e *LostAddressError) Error() string {
 	return fmt.Sprintf("machine %q runs with an address, and the list has none for it (so for %d machines in all): it would get no traffic. Give its addresses, or allow this with allow_shrink (--allow-shrink). "+
 		"If every machine that this node lists for the worker still runs, confirm that: %s", e.IDs[0], len(e.IDs), fleet.Command("machine", "confirm"))
 }
-
-// Every list may end up to uncheckedEnds machines.
-const uncheckedEnds = 10
-
-// IsMassEnd reports whether `ends` of `of` machines are more than usually end at the
-// same time.
-func IsMassEnd(ends, of int) bool { return ends > uncheckedEnds && 2*ends > of }
 
 // MassEnd describes a call that ended most machines of a worker. Machines that were
 // stopping do not count.
@@ -136,7 +130,7 @@ func massEndOf(had map[fleet.MachineID]table.Machine, ids []fleet.MachineID) Mas
 			ended = append(ended, m)
 		}
 	}
-	if !IsMassEnd(len(ended), len(had)) {
+	if !fleet.IsMassEnd(len(ended), len(had)) {
 		return MassEnd{}
 	}
 	return MassEnd{ended, len(had)}
@@ -177,7 +171,7 @@ func (l *Ledger) Reconcile(ctx context.Context, list []machine.Input, allowShrin
 	for _, in := range list {
 		delete(ends, in.Machine.ID)
 	}
-	if n := len(ends); !allowShrink && n > 0 && (len(list) == 0 || IsMassEnd(n, len(had))) {
+	if n := len(ends); !allowShrink && n > 0 && (len(list) == 0 || fleet.IsMassEnd(n, len(had))) {
 		return out, &ShrinkError{Ends: n, Claims: len(had)}
 	}
 	if err = l.publishParts(ctx, list, &out.Written); err != nil {
@@ -233,6 +227,17 @@ func (l *Ledger) CheckAddressesKept(ctx context.Context, list []machine.Input) e
 		return &LostAddressError{silenced}
 	}
 	return nil
+}
+
+// CountSourced returns how many of this worker's machines name a source in their traits.
+func (l *Ledger) CountSourced(ctx context.Context) (n int, err error) {
+	had, err := l.ownClaims(ctx)
+	for _, m := range had {
+		if trait.Of(m.Metadata).Source != "" {
+			n++
+		}
+	}
+	return n, err
 }
 
 // ownClaims returns the machines that this worker claims, and waits until the index

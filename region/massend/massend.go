@@ -217,7 +217,7 @@ func (r *Recorder) current() massEnd {
 	mass := r.last
 	r.mu.Unlock()
 	if mass.Ended == 0 || r.cfg.Now().Sub(mass.At) > massEndShownFor ||
-		!ledger.IsMassEnd(mass.Total-r.cfg.Index.ClaimsOf(r.cfg.Self.Worker), mass.Total) {
+		!fleet.IsMassEnd(mass.Total-r.cfg.Index.ClaimsOf(r.cfg.Self.Worker), mass.Total) {
 		return massEnd{}
 	}
 	return mass

@@ -1,2 +1,173 @@
-// Package worker is the daemon of a worker.
+// Package worker is the daemon of a worker: it keeps the node's rows equal to what runs on this
+// host. Its user gives it a [Source], which is a list of machines and a signal that the list has
+// changed. The package needs neither SQLite nor cgo.
+//
+// The daemon connects to the node and reconnects, follows its instructions, runs health checks,
+// and writes only what differs from the node's rows. It keeps no file: after a restart it reads
+// those rows, and writes nothing if they are right. It promises:
+//
+//   - A source that cannot be asked changes nothing, and no source ends another's machines.
+//   - A machine that cannot be published is left out and named. The others go on.
+//   - A machine that keeps changing costs a bounded number of writes. A write that takes traffic
+//     away is never delayed.
+//   - If a source comes back without its machines, they stay while they run.
+//   - A worker has one daemon.
+//
+// Whatever needs a person is a [Problem], which the node shows as a trouble.
+// docs/reference/sources.md has the rules in full.
 package worker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// DefaultSocket is where a packaged region node listens.
+const DefaultSocket = "/run/firebreak/region.sock"
+
+// Config configures a Daemon.
+type Config struct {
+	Socket  string                       // of the node; empty means DefaultSocket
+	Node    regionv1.RegionServiceClient // if set, it is used instead of Socket
+	Sources []Source                     // at least one, with different names
+	Address string                       // this host's IP address, for Local sources; empty means the node's
+
+	// Compare is the time between two full comparisons of the sources with the node's rows. They
+	// find lost events, and undo changes made by hand. Zero means 30s; negative means never.
+	Compare time.Duration
+
+	Logger  *slog.Logger          // nil discards
+	Metrics prometheus.Registerer // nil leaves metrics unregistered
+}
+
+func (c Config) validate() error {
+	var problems []error
+	if len(c.Sources) == 0 {
+		problems = append(problems, errors.New("there is no source"))
+	}
+	for i, s := range c.Sources {
+		if s.List == nil {
+			problems = append(problems, fmt.Errorf("source %q has no List", s.Name))
+		}
+		if slices.ContainsFunc(c.Sources[:i], func(o Source) bool { return o.Name == s.Name }) {
+			problems = append(problems, fmt.Errorf("two sources are named %q", s.Name))
+		}
+	}
+	if c.Address != "" {
+		_, err := fleet.CheckAddress(c.Address)
+		problems = append(problems, err)
+	}
+	return errors.Join(problems...)
+}
+
+// Daemon is the daemon of one worker. Safe for concurrent use.
+type Daemon struct {
+	// Set by New, then constant.
+	cfg    Config
+	feeds  []*feed
+	events chan event // to the loop; senders wait while it calls the node
+	loop   *loop      // its fields belong to Run
+
+	syncs atomic.Uint64 // calls of Sync so far
+}
+
+// New returns a daemon. Run starts it.
+func New(cfg Config) (*Daemon, error) {
+	if err := cfg.validate(); err != nil {
+		return nil, fmt.Errorf("worker config: %w", err)
+	}
+	cfg.Socket = cmp.Or(cfg.Socket, DefaultSocket)
+	cfg.Compare = cmp.Or(cfg.Compare, 30*time.Second)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	d := &Daemon{cfg: cfg, events: make(chan event)}
+	d.loop = newLoop(cfg, d.events)
+	for _, s := range cfg.Sources {
+		d.feeds = append(d.feeds, &feed{
+			source: s, compare: cfg.Compare, bell: make(chan struct{}, 1), syncs: &d.syncs, events: d.events,
+		})
+	}
+	return d, nil
+}
+
+// Run runs the daemon until ctx ends, and then leaves the machines as they are. It waits for a
+// node that is down. It returns an *OtherDaemonError if the worker already has a daemon. Call it
+// once.
+func (d *Daemon) Run(ctx context.Context) error {
+	n, closeNode, err := dial(d.cfg)
+	if err != nil {
+		return err
+	}
+	defer closeNode()
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return n.listen(ctx, d.events) })
+	g.Go(func() error { return d.loop.run(ctx, n) })
+	for _, f := range d.feeds {
+		g.Go(func() error { return f.run(ctx) })
+	}
+	return g.Wait()
+}
+
+// Changed makes the daemon list its sources again. It never blocks.
+func (d *Daemon) Changed() {
+	for _, f := range d.feeds {
+		wakeup.Send(f.bell)
+	}
+}
+
+// Sync lists the sources again, and waits until the node has written the result. It does not wait
+// for health checks, or for the machines that Problems names. If ctx ends first, the error says
+// what is in the way.
+func (d *Daemon) Sync(ctx context.Context) error {
+	w := waiter{sync: d.syncs.Add(1), done: make(chan struct{}), gone: ctx.Done()}
+	d.Changed()
+	if send(ctx, d.events, func(_ context.Context, l *loop) { l.waiters = append(l.waiters, w) }) {
+		select {
+		case <-w.done:
+			return nil
+		case <-ctx.Done():
+		}
+	}
+	causes := []error{ctx.Err(), d.Ready()}
+	for _, p := range d.Problems() {
+		if p.Kind == SourceFails {
+			causes = append(causes, errors.New(p.String()))
+		}
+	}
+	return errors.Join(causes...)
+}
+
+// TakeOver publishes a copy of a machine that another worker runs, as a starting machine of the
+// first source, and returns the copy's epoch. Above is zero, or the epoch that Move returned in
+// another region. List the machine within a minute, or it ends. The old copy serves until this
+// one is started.
+func (d *Daemon) TakeOver(ctx context.Context, m Machine, above uint64) (epoch uint64, err error) {
+	done := make(chan struct{})
+	takeOver := func(_ context.Context, l *loop) {
+		defer close(done)
+		epoch, err = l.takeOver(ctx, m, above)
+	}
+	if !send(ctx, d.events, takeOver) {
+		return 0, ctx.Err()
+	}
+	<-done
+	return epoch, err
+}
+
+// Ready returns nil if the node accepts this daemon and its writes, and else the reason.
+func (d *Daemon) Ready() error { return d.loop.status.Load().unready }
+
+// Problems returns what needs a person now.
+func (d *Daemon) Problems() []Problem { return slices.Clone(d.loop.status.Load().problems) }

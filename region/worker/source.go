@@ -28,4 +28,8 @@ type Source struct {
 	// to its ids, gives the host's address to machines that have none, and leaves out machines on
 	// a loopback address, unless the host has one too.
 	Local bool
+
+	// Trusted means that the list is the caller's own record. It is written as it is: the guard
+	// against mass removal and the limit on writes do not apply.
+	Trusted bool
 }

@@ -129,10 +129,17 @@ var withdrawReasons = map[string]regionpb.EndWhy{
 
 func withdrawCommand(e *env) *cobra.Command {
 	var why string
+	var missing bool
 	c := e.withNodeFlags(&cobra.Command{
-		Use: "withdraw ID...", Short: "Remove machines from a worker",
+		Use: "withdraw ID... | --missing", Short: "Remove machines from a worker",
 		Example: `  firebreak machine withdraw m-7 --node iad/iad-1`,
-		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		Args: func(c *cobra.Command, ids []string) error {
+			if missing {
+				return nil
+			}
+			return cobra.MinimumNArgs(1)(c, ids)
+		},
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, ids []string) error {
 			reason, ok := withdrawReasons[why]
 			if !ok {
@@ -144,13 +151,13 @@ func withdrawCommand(e *env) *cobra.Command {
 				}
 			}
 			return e.client.AskNode(c.Context(), client.Region, func(ctx context.Context, conn *client.Conn) error {
-				r, err := conn.Region().Withdraw(ctx, &regionpb.WithdrawRequest{Ids: ids, Why: reason})
+				r, err := conn.Region().Withdraw(ctx, &regionpb.WithdrawRequest{Ids: ids, Why: reason, Missing: missing})
 				if err != nil {
 					return err
 				}
 				w := machine.WrittenOf(r.GetWritten())
 				w.Unknown = r.GetUnknown()
-				if err := printWritten(&e.printer, w); err != nil || len(w.Unknown) != len(ids) {
+				if err := printWritten(&e.printer, w); err != nil || missing || len(w.Unknown) != len(ids) {
 					return err
 				}
 				return exit.With(exit.NotFound, errors.New("this worker runs none of them"))
@@ -159,6 +166,7 @@ func withdrawCommand(e *env) *cobra.Command {
 	})
 	c.Flags().StringVar(&why, "why", "withdrawn", "withdrawn, destroyed (the id does not start again for 24 hours, "+
 		"and longer while a worker claims it) or failed (never started)")
+	c.Flags().BoolVar(&missing, "missing", false, "the machines that stay although their source no longer lists them")
 	cmdflag.Offer(c, "why", "withdrawn", "destroyed", "failed")
 	return c
 }

@@ -86,7 +86,7 @@ func TestEveryCommandOfATroubleWorksAsPrinted(t *testing.T) {
 }
 
 func TestNoCommandOfATroubleSkipsAGuard(t *testing.T) {
-	harmless := []string{"--help", "--generation", "--join", "--region", "--role", "--dir", "--service", "--node", "--socket", "-f"}
+	harmless := []string{"--help", "--generation", "--join", "--region", "--role", "--dir", "--service", "--node", "--socket", "-f", "--missing"}
 	for _, r := range trouble.Table() {
 		for _, s := range r.Steps {
 			for _, word := range s.Command {

@@ -6,7 +6,7 @@ import "slices"
 //
 // Processes that raise an alarm about the same thing give it the same arguments, so that the
 // fleet shows it once. No command has a flag that skips a guard: the guard's error names it.
-var alarmRows = slices.Concat(nodeRows, reseedRows, machineRows, reportRows, proxyRows, appRows)
+var alarmRows = slices.Concat(nodeRows, reseedRows, machineRows, sourceRows, reportRows, proxyRows, appRows)
 
 // AlarmRows returns the rows of the causes that a process finds in its own work.
 func AlarmRows() []Row { return slices.Clone(alarmRows) }

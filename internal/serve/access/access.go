@@ -71,6 +71,7 @@ func makeRules() []Rule {
 		{region, "Move", writers, write},
 		{region, "Destroy", writers, "ends a machine on every worker of its region"},
 		{region, "Instructions", writers, "what the worker's daemon must do"},
+		{region, "ReportProblems", writers, "raises troubles in the name of the worker's daemon"},
 		{region, "SetHealth", writers, write},
 		{region, "SetWorker", writers, write},
 		{region, "Exec", writers, write},

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -76,6 +77,8 @@ type Driver struct {
 	mu      sync.Mutex // taken after the ledger's write lock, and before the index's lock
 	core    *handover.Core
 	daemons int // number of open instruction streams
+
+	asks atomic.Uint64 // calls of AskForList
 }
 
 // New returns a driver. Call Run to start it.
@@ -87,6 +90,12 @@ func New(cfg Config) *Driver {
 func (d *Driver) DaemonChanged() {
 	d.cfg.Changed.Fire()
 	wakeup.Send(d.wake)
+}
+
+// AskForList has the daemon asked for its list once more.
+func (d *Driver) AskForList() {
+	d.asks.Add(1)
+	d.cfg.Changed.Fire()
 }
 
 // withCore updates the core's view of the daemon and calls fn with the core, holding
@@ -252,7 +261,7 @@ func (d *Driver) Instruct(ctx context.Context, send func(*regionv1.InstructionsR
 	said := map[fleet.MachineID]time.Time{}
 	for {
 		changed := d.cfg.Changed.Wait()
-		if n := d.cfg.Lists.ListsRequested(); n != asked {
+		if n := d.cfg.Lists.ListsRequested() + d.asks.Load(); n != asked {
 			asked = n
 			list := &regionv1.InstructionsResponse_List{List: &regionv1.ListInstruction{}}
 			if err := send(&regionv1.InstructionsResponse{Instruction: list}); err != nil {

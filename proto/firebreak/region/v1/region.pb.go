@@ -196,6 +196,61 @@ func (EndWhy) EnumDescriptor() ([]byte, []int) {
 	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{2}
 }
 
+type ProblemKind int32
+
+const (
+	ProblemKind_PROBLEM_KIND_UNSPECIFIED  ProblemKind = 0
+	ProblemKind_PROBLEM_KIND_SOURCE_FAILS ProblemKind = 1 // the source cannot be asked
+	ProblemKind_PROBLEM_KIND_LEFT_OUT     ProblemKind = 2 // a machine is not published as its source lists it
+	ProblemKind_PROBLEM_KIND_MISSING      ProblemKind = 3 // machines stay, although their source no longer lists them
+	ProblemKind_PROBLEM_KIND_UNSTEADY     ProblemKind = 4 // machines change so often that their writes are delayed
+)
+
+// Enum value maps for ProblemKind.
+var (
+	ProblemKind_name = map[int32]string{
+		0: "PROBLEM_KIND_UNSPECIFIED",
+		1: "PROBLEM_KIND_SOURCE_FAILS",
+		2: "PROBLEM_KIND_LEFT_OUT",
+		3: "PROBLEM_KIND_MISSING",
+		4: "PROBLEM_KIND_UNSTEADY",
+	}
+	ProblemKind_value = map[string]int32{
+		"PROBLEM_KIND_UNSPECIFIED":  0,
+		"PROBLEM_KIND_SOURCE_FAILS": 1,
+		"PROBLEM_KIND_LEFT_OUT":     2,
+		"PROBLEM_KIND_MISSING":      3,
+		"PROBLEM_KIND_UNSTEADY":     4,
+	}
+)
+
+func (x ProblemKind) Enum() *ProblemKind {
+	p := new(ProblemKind)
+	*p = x
+	return p
+}
+
+func (x ProblemKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ProblemKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_firebreak_region_v1_region_proto_enumTypes[3].Descriptor()
+}
+
+func (ProblemKind) Type() protoreflect.EnumType {
+	return &file_firebreak_region_v1_region_proto_enumTypes[3]
+}
+
+func (x ProblemKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ProblemKind.Descriptor instead.
+func (ProblemKind) EnumDescriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{3}
+}
+
 type WaitScope int32
 
 const (
@@ -229,11 +284,11 @@ func (x WaitScope) String() string {
 }
 
 func (WaitScope) Descriptor() protoreflect.EnumDescriptor {
-	return file_firebreak_region_v1_region_proto_enumTypes[3].Descriptor()
+	return file_firebreak_region_v1_region_proto_enumTypes[4].Descriptor()
 }
 
 func (WaitScope) Type() protoreflect.EnumType {
-	return &file_firebreak_region_v1_region_proto_enumTypes[3]
+	return &file_firebreak_region_v1_region_proto_enumTypes[4]
 }
 
 func (x WaitScope) Number() protoreflect.EnumNumber {
@@ -242,7 +297,7 @@ func (x WaitScope) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WaitScope.Descriptor instead.
 func (WaitScope) EnumDescriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{3}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{4}
 }
 
 type QueryChangeKind int32
@@ -281,11 +336,11 @@ func (x QueryChangeKind) String() string {
 }
 
 func (QueryChangeKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_firebreak_region_v1_region_proto_enumTypes[4].Descriptor()
+	return file_firebreak_region_v1_region_proto_enumTypes[5].Descriptor()
 }
 
 func (QueryChangeKind) Type() protoreflect.EnumType {
-	return &file_firebreak_region_v1_region_proto_enumTypes[4]
+	return &file_firebreak_region_v1_region_proto_enumTypes[5]
 }
 
 func (x QueryChangeKind) Number() protoreflect.EnumNumber {
@@ -294,7 +349,7 @@ func (x QueryChangeKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use QueryChangeKind.Descriptor instead.
 func (QueryChangeKind) EnumDescriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{4}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{5}
 }
 
 // Service is one port that a machine serves.
@@ -1928,8 +1983,11 @@ func (x *DestroyResponse) GetStops() []string {
 }
 
 type InstructionsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Client        string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"` // for logs
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Client string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"` // for logs
+	// Be this worker's only daemon. Refused while another stream is open. While this one is
+	// open, other streams and full lists are refused.
+	Exclusive     bool `protobuf:"varint,2,opt,name=exclusive,proto3" json:"exclusive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1971,6 +2029,162 @@ func (x *InstructionsRequest) GetClient() string {
 	return ""
 }
 
+func (x *InstructionsRequest) GetExclusive() bool {
+	if x != nil {
+		return x.Exclusive
+	}
+	return false
+}
+
+type ReportProblemsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Problems      []*Problem             `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"` // at most 1,000
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportProblemsRequest) Reset() {
+	*x = ReportProblemsRequest{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportProblemsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportProblemsRequest) ProtoMessage() {}
+
+func (x *ReportProblemsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportProblemsRequest.ProtoReflect.Descriptor instead.
+func (*ReportProblemsRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *ReportProblemsRequest) GetProblems() []*Problem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+type ReportProblemsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportProblemsResponse) Reset() {
+	*x = ReportProblemsResponse{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportProblemsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportProblemsResponse) ProtoMessage() {}
+
+func (x *ReportProblemsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportProblemsResponse.ProtoReflect.Descriptor instead.
+func (*ReportProblemsResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{27}
+}
+
+// Problem is something that a daemon cannot put right by itself.
+type Problem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          ProblemKind            `protobuf:"varint,1,opt,name=kind,proto3,enum=firebreak.region.v1.ProblemKind" json:"kind,omitempty"`
+	Source        string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	Machines      []string               `protobuf:"bytes,3,rep,name=machines,proto3" json:"machines,omitempty"` // ids; of a machine that is left out, its name in the source
+	Detail        string                 `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`     // the cause, for people
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Problem) Reset() {
+	*x = Problem{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Problem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Problem) ProtoMessage() {}
+
+func (x *Problem) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Problem.ProtoReflect.Descriptor instead.
+func (*Problem) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Problem) GetKind() ProblemKind {
+	if x != nil {
+		return x.Kind
+	}
+	return ProblemKind_PROBLEM_KIND_UNSPECIFIED
+}
+
+func (x *Problem) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *Problem) GetMachines() []string {
+	if x != nil {
+		return x.Machines
+	}
+	return nil
+}
+
+func (x *Problem) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
 type InstructionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Instruction:
@@ -1984,7 +2198,7 @@ type InstructionsResponse struct {
 
 func (x *InstructionsResponse) Reset() {
 	*x = InstructionsResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[26]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1996,7 +2210,7 @@ func (x *InstructionsResponse) String() string {
 func (*InstructionsResponse) ProtoMessage() {}
 
 func (x *InstructionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[26]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2009,7 +2223,7 @@ func (x *InstructionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstructionsResponse.ProtoReflect.Descriptor instead.
 func (*InstructionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{26}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *InstructionsResponse) GetInstruction() isInstructionsResponse_Instruction {
@@ -2061,7 +2275,7 @@ type ListInstruction struct {
 
 func (x *ListInstruction) Reset() {
 	*x = ListInstruction{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[27]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +2287,7 @@ func (x *ListInstruction) String() string {
 func (*ListInstruction) ProtoMessage() {}
 
 func (x *ListInstruction) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[27]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +2300,7 @@ func (x *ListInstruction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInstruction.ProtoReflect.Descriptor instead.
 func (*ListInstruction) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{30}
 }
 
 // SupersededInstruction says that a copy lost: publish the machine as stopping, stop
@@ -2102,7 +2316,7 @@ type SupersededInstruction struct {
 
 func (x *SupersededInstruction) Reset() {
 	*x = SupersededInstruction{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[28]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2114,7 +2328,7 @@ func (x *SupersededInstruction) String() string {
 func (*SupersededInstruction) ProtoMessage() {}
 
 func (x *SupersededInstruction) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[28]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2127,7 +2341,7 @@ func (x *SupersededInstruction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SupersededInstruction.ProtoReflect.Descriptor instead.
 func (*SupersededInstruction) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{28}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SupersededInstruction) GetId() string {
@@ -2167,7 +2381,7 @@ type Written struct {
 
 func (x *Written) Reset() {
 	*x = Written{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[29]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2179,7 +2393,7 @@ func (x *Written) String() string {
 func (*Written) ProtoMessage() {}
 
 func (x *Written) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[29]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2192,7 +2406,7 @@ func (x *Written) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Written.ProtoReflect.Descriptor instead.
 func (*Written) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{29}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Written) GetPoints() []*v1.Point {
@@ -2253,7 +2467,7 @@ type PublishStreamRequest struct {
 
 func (x *PublishStreamRequest) Reset() {
 	*x = PublishStreamRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[30]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2265,7 +2479,7 @@ func (x *PublishStreamRequest) String() string {
 func (*PublishStreamRequest) ProtoMessage() {}
 
 func (x *PublishStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[30]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2278,7 +2492,7 @@ func (x *PublishStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishStreamRequest.ProtoReflect.Descriptor instead.
 func (*PublishStreamRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PublishStreamRequest) GetMachine() *Machine {
@@ -2297,7 +2511,7 @@ type PublishStreamResponse struct {
 
 func (x *PublishStreamResponse) Reset() {
 	*x = PublishStreamResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[31]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2309,7 +2523,7 @@ func (x *PublishStreamResponse) String() string {
 func (*PublishStreamResponse) ProtoMessage() {}
 
 func (x *PublishStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[31]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2322,7 +2536,7 @@ func (x *PublishStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishStreamResponse.ProtoReflect.Descriptor instead.
 func (*PublishStreamResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PublishStreamResponse) GetWritten() *Written {
@@ -2336,13 +2550,14 @@ type WithdrawRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ids           []string               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
 	Why           EndWhy                 `protobuf:"varint,2,opt,name=why,proto3,enum=firebreak.region.v1.EndWhy" json:"why,omitempty"` // WITHDRAWN (also if unset), DESTROYED or FAILED
+	Missing       bool                   `protobuf:"varint,3,opt,name=missing,proto3" json:"missing,omitempty"`                         // also the machines that the daemon has reported as missing
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[32]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2354,7 +2569,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[32]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2367,7 +2582,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *WithdrawRequest) GetIds() []string {
@@ -2384,6 +2599,13 @@ func (x *WithdrawRequest) GetWhy() EndWhy {
 	return EndWhy_END_WHY_UNSPECIFIED
 }
 
+func (x *WithdrawRequest) GetMissing() bool {
+	if x != nil {
+		return x.Missing
+	}
+	return false
+}
+
 type WithdrawResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Written       *Written               `protobuf:"bytes,1,opt,name=written,proto3" json:"written,omitempty"`
@@ -2394,7 +2616,7 @@ type WithdrawResponse struct {
 
 func (x *WithdrawResponse) Reset() {
 	*x = WithdrawResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[33]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2406,7 +2628,7 @@ func (x *WithdrawResponse) String() string {
 func (*WithdrawResponse) ProtoMessage() {}
 
 func (x *WithdrawResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[33]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2419,7 +2641,7 @@ func (x *WithdrawResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WithdrawResponse) GetWritten() *Written {
@@ -2449,7 +2671,7 @@ type ReconcileRequest struct {
 
 func (x *ReconcileRequest) Reset() {
 	*x = ReconcileRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[34]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2461,7 +2683,7 @@ func (x *ReconcileRequest) String() string {
 func (*ReconcileRequest) ProtoMessage() {}
 
 func (x *ReconcileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[34]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2474,7 +2696,7 @@ func (x *ReconcileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileRequest.ProtoReflect.Descriptor instead.
 func (*ReconcileRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReconcileRequest) GetPart() isReconcileRequest_Part {
@@ -2523,13 +2745,14 @@ type ReconcileOptions struct {
 	AllowShrink   bool                   `protobuf:"varint,1,opt,name=allow_shrink,json=allowShrink,proto3" json:"allow_shrink,omitempty"`       // allow an empty list, and one that ends more than half and more than 10
 	Confirm       bool                   `protobuf:"varint,2,opt,name=confirm,proto3" json:"confirm,omitempty"`                                  // the list is what this node has of its worker, as ListMachines gives it: no machine follows
 	KeepAddresses bool                   `protobuf:"varint,3,opt,name=keep_addresses,json=keepAddresses,proto3" json:"keep_addresses,omitempty"` // refuse a list that takes the addresses of machines that run
+	Compared      bool                   `protobuf:"varint,4,opt,name=compared,proto3" json:"compared,omitempty"`                                // with confirm: the caller is a daemon and no person, so the alarm of a mass end stays
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReconcileOptions) Reset() {
 	*x = ReconcileOptions{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[35]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +2764,7 @@ func (x *ReconcileOptions) String() string {
 func (*ReconcileOptions) ProtoMessage() {}
 
 func (x *ReconcileOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[35]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2554,7 +2777,7 @@ func (x *ReconcileOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileOptions.ProtoReflect.Descriptor instead.
 func (*ReconcileOptions) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReconcileOptions) GetAllowShrink() bool {
@@ -2578,6 +2801,13 @@ func (x *ReconcileOptions) GetKeepAddresses() bool {
 	return false
 }
 
+func (x *ReconcileOptions) GetCompared() bool {
+	if x != nil {
+		return x.Compared
+	}
+	return false
+}
+
 type ReconcileResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Written       *Written               `protobuf:"bytes,1,opt,name=written,proto3" json:"written,omitempty"`
@@ -2590,7 +2820,7 @@ type ReconcileResponse struct {
 
 func (x *ReconcileResponse) Reset() {
 	*x = ReconcileResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[36]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2602,7 +2832,7 @@ func (x *ReconcileResponse) String() string {
 func (*ReconcileResponse) ProtoMessage() {}
 
 func (x *ReconcileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[36]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2615,7 +2845,7 @@ func (x *ReconcileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileResponse.ProtoReflect.Descriptor instead.
 func (*ReconcileResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReconcileResponse) GetWritten() *Written {
@@ -2655,7 +2885,7 @@ type SetHealthRequest struct {
 
 func (x *SetHealthRequest) Reset() {
 	*x = SetHealthRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[37]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2667,7 +2897,7 @@ func (x *SetHealthRequest) String() string {
 func (*SetHealthRequest) ProtoMessage() {}
 
 func (x *SetHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[37]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2680,7 +2910,7 @@ func (x *SetHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetHealthRequest.ProtoReflect.Descriptor instead.
 func (*SetHealthRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SetHealthRequest) GetHealth() []*Health {
@@ -2701,7 +2931,7 @@ type Health struct {
 
 func (x *Health) Reset() {
 	*x = Health{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[38]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2713,7 +2943,7 @@ func (x *Health) String() string {
 func (*Health) ProtoMessage() {}
 
 func (x *Health) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[38]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2726,7 +2956,7 @@ func (x *Health) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Health.ProtoReflect.Descriptor instead.
 func (*Health) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Health) GetId() string {
@@ -2752,7 +2982,7 @@ type SetHealthResponse struct {
 
 func (x *SetHealthResponse) Reset() {
 	*x = SetHealthResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[39]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2764,7 +2994,7 @@ func (x *SetHealthResponse) String() string {
 func (*SetHealthResponse) ProtoMessage() {}
 
 func (x *SetHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[39]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2777,7 +3007,7 @@ func (x *SetHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetHealthResponse.ProtoReflect.Descriptor instead.
 func (*SetHealthResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SetHealthResponse) GetWritten() *Written {
@@ -2799,7 +3029,7 @@ type SetWorkerRequest struct {
 
 func (x *SetWorkerRequest) Reset() {
 	*x = SetWorkerRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[40]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2811,7 +3041,7 @@ func (x *SetWorkerRequest) String() string {
 func (*SetWorkerRequest) ProtoMessage() {}
 
 func (x *SetWorkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[40]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2824,7 +3054,7 @@ func (x *SetWorkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWorkerRequest.ProtoReflect.Descriptor instead.
 func (*SetWorkerRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SetWorkerRequest) GetAddresses() []string {
@@ -2864,7 +3094,7 @@ type SetWorkerResponse struct {
 
 func (x *SetWorkerResponse) Reset() {
 	*x = SetWorkerResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[41]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2876,7 +3106,7 @@ func (x *SetWorkerResponse) String() string {
 func (*SetWorkerResponse) ProtoMessage() {}
 
 func (x *SetWorkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[41]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2889,7 +3119,7 @@ func (x *SetWorkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWorkerResponse.ProtoReflect.Descriptor instead.
 func (*SetWorkerResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetWorkerResponse) GetWritten() *Written {
@@ -2909,7 +3139,7 @@ type GetMachineRequest struct {
 
 func (x *GetMachineRequest) Reset() {
 	*x = GetMachineRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[42]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2921,7 +3151,7 @@ func (x *GetMachineRequest) String() string {
 func (*GetMachineRequest) ProtoMessage() {}
 
 func (x *GetMachineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[42]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2934,7 +3164,7 @@ func (x *GetMachineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMachineRequest.ProtoReflect.Descriptor instead.
 func (*GetMachineRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{42}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *GetMachineRequest) GetId() string {
@@ -2960,7 +3190,7 @@ type GetMachineResponse struct {
 
 func (x *GetMachineResponse) Reset() {
 	*x = GetMachineResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[43]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2972,7 +3202,7 @@ func (x *GetMachineResponse) String() string {
 func (*GetMachineResponse) ProtoMessage() {}
 
 func (x *GetMachineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[43]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2985,7 +3215,7 @@ func (x *GetMachineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMachineResponse.ProtoReflect.Descriptor instead.
 func (*GetMachineResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{43}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GetMachineResponse) GetClaims() []*Machine {
@@ -3009,7 +3239,7 @@ type ListMachinesRequest struct {
 
 func (x *ListMachinesRequest) Reset() {
 	*x = ListMachinesRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[44]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3021,7 +3251,7 @@ func (x *ListMachinesRequest) String() string {
 func (*ListMachinesRequest) ProtoMessage() {}
 
 func (x *ListMachinesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[44]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3034,7 +3264,7 @@ func (x *ListMachinesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachinesRequest.ProtoReflect.Descriptor instead.
 func (*ListMachinesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{44}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListMachinesRequest) GetApp() string {
@@ -3089,7 +3319,7 @@ type ListMachinesResponse struct {
 
 func (x *ListMachinesResponse) Reset() {
 	*x = ListMachinesResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[45]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3101,7 +3331,7 @@ func (x *ListMachinesResponse) String() string {
 func (*ListMachinesResponse) ProtoMessage() {}
 
 func (x *ListMachinesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[45]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3114,7 +3344,7 @@ func (x *ListMachinesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachinesResponse.ProtoReflect.Descriptor instead.
 func (*ListMachinesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{45}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListMachinesResponse) GetMachines() []*Machine {
@@ -3145,7 +3375,7 @@ type QueryRequest struct {
 
 func (x *QueryRequest) Reset() {
 	*x = QueryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[46]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3157,7 +3387,7 @@ func (x *QueryRequest) String() string {
 func (*QueryRequest) ProtoMessage() {}
 
 func (x *QueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[46]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3170,7 +3400,7 @@ func (x *QueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRequest.ProtoReflect.Descriptor instead.
 func (*QueryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{46}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *QueryRequest) GetSql() string {
@@ -3226,7 +3456,7 @@ type QueryResponse struct {
 
 func (x *QueryResponse) Reset() {
 	*x = QueryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[47]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3238,7 +3468,7 @@ func (x *QueryResponse) String() string {
 func (*QueryResponse) ProtoMessage() {}
 
 func (x *QueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[47]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3251,7 +3481,7 @@ func (x *QueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResponse.ProtoReflect.Descriptor instead.
 func (*QueryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{47}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *QueryResponse) GetColumns() []string {
@@ -3287,7 +3517,7 @@ type QueryEnd struct {
 
 func (x *QueryEnd) Reset() {
 	*x = QueryEnd{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[48]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3299,7 +3529,7 @@ func (x *QueryEnd) String() string {
 func (*QueryEnd) ProtoMessage() {}
 
 func (x *QueryEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[48]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3312,7 +3542,7 @@ func (x *QueryEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEnd.ProtoReflect.Descriptor instead.
 func (*QueryEnd) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{48}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *QueryEnd) GetRows() uint64 {
@@ -3348,7 +3578,7 @@ type WaitRequest struct {
 
 func (x *WaitRequest) Reset() {
 	*x = WaitRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[49]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3360,7 +3590,7 @@ func (x *WaitRequest) String() string {
 func (*WaitRequest) ProtoMessage() {}
 
 func (x *WaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[49]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3373,7 +3603,7 @@ func (x *WaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitRequest.ProtoReflect.Descriptor instead.
 func (*WaitRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{49}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WaitRequest) GetPoints() []*v1.Point {
@@ -3414,7 +3644,7 @@ type WaitResponse struct {
 
 func (x *WaitResponse) Reset() {
 	*x = WaitResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[50]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3426,7 +3656,7 @@ func (x *WaitResponse) String() string {
 func (*WaitResponse) ProtoMessage() {}
 
 func (x *WaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[50]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3439,7 +3669,7 @@ func (x *WaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitResponse.ProtoReflect.Descriptor instead.
 func (*WaitResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{50}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *WaitResponse) GetReached() bool {
@@ -3468,7 +3698,7 @@ type Lack struct {
 
 func (x *Lack) Reset() {
 	*x = Lack{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3480,7 +3710,7 @@ func (x *Lack) String() string {
 func (*Lack) ProtoMessage() {}
 
 func (x *Lack) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3493,7 +3723,7 @@ func (x *Lack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lack.ProtoReflect.Descriptor instead.
 func (*Lack) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{51}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Lack) GetNode() string {
@@ -3532,7 +3762,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3544,7 +3774,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3557,7 +3787,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{52}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *WatchRequest) GetPart() isWatchRequest_Part {
@@ -3642,7 +3872,7 @@ type WatchHello struct {
 
 func (x *WatchHello) Reset() {
 	*x = WatchHello{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3654,7 +3884,7 @@ func (x *WatchHello) String() string {
 func (*WatchHello) ProtoMessage() {}
 
 func (x *WatchHello) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3667,7 +3897,7 @@ func (x *WatchHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchHello.ProtoReflect.Descriptor instead.
 func (*WatchHello) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{53}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WatchHello) GetClient() string {
@@ -3703,7 +3933,7 @@ type WatchInterest struct {
 
 func (x *WatchInterest) Reset() {
 	*x = WatchInterest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3715,7 +3945,7 @@ func (x *WatchInterest) String() string {
 func (*WatchInterest) ProtoMessage() {}
 
 func (x *WatchInterest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3728,7 +3958,7 @@ func (x *WatchInterest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchInterest.ProtoReflect.Descriptor instead.
 func (*WatchInterest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{54}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *WatchInterest) GetId() uint64 {
@@ -3819,7 +4049,7 @@ type WatchKey struct {
 
 func (x *WatchKey) Reset() {
 	*x = WatchKey{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3831,7 +4061,7 @@ func (x *WatchKey) String() string {
 func (*WatchKey) ProtoMessage() {}
 
 func (x *WatchKey) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3844,7 +4074,7 @@ func (x *WatchKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchKey.ProtoReflect.Descriptor instead.
 func (*WatchKey) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{55}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *WatchKey) GetTable() string {
@@ -3873,7 +4103,7 @@ type WatchAck struct {
 
 func (x *WatchAck) Reset() {
 	*x = WatchAck{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3885,7 +4115,7 @@ func (x *WatchAck) String() string {
 func (*WatchAck) ProtoMessage() {}
 
 func (x *WatchAck) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3898,7 +4128,7 @@ func (x *WatchAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAck.ProtoReflect.Descriptor instead.
 func (*WatchAck) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{56}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *WatchAck) GetInterest() uint64 {
@@ -3939,7 +4169,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3951,7 +4181,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3964,7 +4194,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{57}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *WatchResponse) GetInterest() uint64 {
@@ -4160,7 +4390,7 @@ type ChangeTimes struct {
 
 func (x *ChangeTimes) Reset() {
 	*x = ChangeTimes{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4172,7 +4402,7 @@ func (x *ChangeTimes) String() string {
 func (*ChangeTimes) ProtoMessage() {}
 
 func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4185,7 +4415,7 @@ func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTimes.ProtoReflect.Descriptor instead.
 func (*ChangeTimes) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{58}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ChangeTimes) GetCommittedUnixUs() int64 {
@@ -4210,7 +4440,7 @@ type WatchSnapshot struct {
 
 func (x *WatchSnapshot) Reset() {
 	*x = WatchSnapshot{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4222,7 +4452,7 @@ func (x *WatchSnapshot) String() string {
 func (*WatchSnapshot) ProtoMessage() {}
 
 func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4235,7 +4465,7 @@ func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSnapshot.ProtoReflect.Descriptor instead.
 func (*WatchSnapshot) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{59}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{62}
 }
 
 type WatchSynced struct {
@@ -4246,7 +4476,7 @@ type WatchSynced struct {
 
 func (x *WatchSynced) Reset() {
 	*x = WatchSynced{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4258,7 +4488,7 @@ func (x *WatchSynced) String() string {
 func (*WatchSynced) ProtoMessage() {}
 
 func (x *WatchSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4271,7 +4501,7 @@ func (x *WatchSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSynced.ProtoReflect.Descriptor instead.
 func (*WatchSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{60}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{63}
 }
 
 type WatchBookmark struct {
@@ -4282,7 +4512,7 @@ type WatchBookmark struct {
 
 func (x *WatchBookmark) Reset() {
 	*x = WatchBookmark{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4294,7 +4524,7 @@ func (x *WatchBookmark) String() string {
 func (*WatchBookmark) ProtoMessage() {}
 
 func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4307,7 +4537,7 @@ func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBookmark.ProtoReflect.Descriptor instead.
 func (*WatchBookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{61}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{64}
 }
 
 type MachineGone struct {
@@ -4321,7 +4551,7 @@ type MachineGone struct {
 
 func (x *MachineGone) Reset() {
 	*x = MachineGone{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4333,7 +4563,7 @@ func (x *MachineGone) String() string {
 func (*MachineGone) ProtoMessage() {}
 
 func (x *MachineGone) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4346,7 +4576,7 @@ func (x *MachineGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineGone.ProtoReflect.Descriptor instead.
 func (*MachineGone) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{62}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *MachineGone) GetWorker() string {
@@ -4381,7 +4611,7 @@ type WatchRow struct {
 
 func (x *WatchRow) Reset() {
 	*x = WatchRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4393,7 +4623,7 @@ func (x *WatchRow) String() string {
 func (*WatchRow) ProtoMessage() {}
 
 func (x *WatchRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4406,7 +4636,7 @@ func (x *WatchRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRow.ProtoReflect.Descriptor instead.
 func (*WatchRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{63}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *WatchRow) GetTable() string {
@@ -4439,7 +4669,7 @@ type WatchResync struct {
 
 func (x *WatchResync) Reset() {
 	*x = WatchResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4451,7 +4681,7 @@ func (x *WatchResync) String() string {
 func (*WatchResync) ProtoMessage() {}
 
 func (x *WatchResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4464,7 +4694,7 @@ func (x *WatchResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResync.ProtoReflect.Descriptor instead.
 func (*WatchResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{64}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *WatchResync) GetReason() string {
@@ -4487,7 +4717,7 @@ type WatchStatus struct {
 
 func (x *WatchStatus) Reset() {
 	*x = WatchStatus{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4499,7 +4729,7 @@ func (x *WatchStatus) String() string {
 func (*WatchStatus) ProtoMessage() {}
 
 func (x *WatchStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4512,7 +4742,7 @@ func (x *WatchStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchStatus.ProtoReflect.Descriptor instead.
 func (*WatchStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{65}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *WatchStatus) GetCoverage() *v1.Coverage {
@@ -4545,7 +4775,7 @@ type WatchRefused struct {
 
 func (x *WatchRefused) Reset() {
 	*x = WatchRefused{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4557,7 +4787,7 @@ func (x *WatchRefused) String() string {
 func (*WatchRefused) ProtoMessage() {}
 
 func (x *WatchRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4570,7 +4800,7 @@ func (x *WatchRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRefused.ProtoReflect.Descriptor instead.
 func (*WatchRefused) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{66}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *WatchRefused) GetReason() string {
@@ -4591,7 +4821,7 @@ type PrepareReseedRequest struct {
 
 func (x *PrepareReseedRequest) Reset() {
 	*x = PrepareReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4603,7 +4833,7 @@ func (x *PrepareReseedRequest) String() string {
 func (*PrepareReseedRequest) ProtoMessage() {}
 
 func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4616,7 +4846,7 @@ func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedRequest.ProtoReflect.Descriptor instead.
 func (*PrepareReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{67}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *PrepareReseedRequest) GetFrom() string {
@@ -4652,7 +4882,7 @@ type PrepareReseedResponse struct {
 
 func (x *PrepareReseedResponse) Reset() {
 	*x = PrepareReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4664,7 +4894,7 @@ func (x *PrepareReseedResponse) String() string {
 func (*PrepareReseedResponse) ProtoMessage() {}
 
 func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4677,7 +4907,7 @@ func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedResponse.ProtoReflect.Descriptor instead.
 func (*PrepareReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{68}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *PrepareReseedResponse) GetMomentUnixMs() int64 {
@@ -4721,7 +4951,7 @@ type TableChange struct {
 
 func (x *TableChange) Reset() {
 	*x = TableChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4733,7 +4963,7 @@ func (x *TableChange) String() string {
 func (*TableChange) ProtoMessage() {}
 
 func (x *TableChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4746,7 +4976,7 @@ func (x *TableChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableChange.ProtoReflect.Descriptor instead.
 func (*TableChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{69}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *TableChange) GetTable() string {
@@ -4789,7 +5019,7 @@ type ReseedRequest struct {
 
 func (x *ReseedRequest) Reset() {
 	*x = ReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4801,7 +5031,7 @@ func (x *ReseedRequest) String() string {
 func (*ReseedRequest) ProtoMessage() {}
 
 func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4814,7 +5044,7 @@ func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedRequest.ProtoReflect.Descriptor instead.
 func (*ReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{70}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ReseedRequest) GetGeneration() *v1.Generation {
@@ -4839,7 +5069,7 @@ type ReseedResponse struct {
 
 func (x *ReseedResponse) Reset() {
 	*x = ReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4851,7 +5081,7 @@ func (x *ReseedResponse) String() string {
 func (*ReseedResponse) ProtoMessage() {}
 
 func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4864,7 +5094,7 @@ func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedResponse.ProtoReflect.Descriptor instead.
 func (*ReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{71}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{74}
 }
 
 type StatusRequest struct {
@@ -4877,7 +5107,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4889,7 +5119,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4902,7 +5132,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{72}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *StatusRequest) GetNode() string {
@@ -4965,7 +5195,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4977,7 +5207,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4990,7 +5220,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{73}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -5278,7 +5508,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5290,7 +5520,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5303,7 +5533,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{74}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Member) GetNode() string {
@@ -5396,7 +5626,7 @@ type WatchQueryRequest struct {
 
 func (x *WatchQueryRequest) Reset() {
 	*x = WatchQueryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5408,7 +5638,7 @@ func (x *WatchQueryRequest) String() string {
 func (*WatchQueryRequest) ProtoMessage() {}
 
 func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5421,7 +5651,7 @@ func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryRequest.ProtoReflect.Descriptor instead.
 func (*WatchQueryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{75}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *WatchQueryRequest) GetSql() string {
@@ -5475,7 +5705,7 @@ type WatchQueryResponse struct {
 
 func (x *WatchQueryResponse) Reset() {
 	*x = WatchQueryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5487,7 +5717,7 @@ func (x *WatchQueryResponse) String() string {
 func (*WatchQueryResponse) ProtoMessage() {}
 
 func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5500,7 +5730,7 @@ func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryResponse.ProtoReflect.Descriptor instead.
 func (*WatchQueryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{76}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *WatchQueryResponse) GetEvent() isWatchQueryResponse_Event {
@@ -5600,7 +5830,7 @@ type QueryWatch struct {
 
 func (x *QueryWatch) Reset() {
 	*x = QueryWatch{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5612,7 +5842,7 @@ func (x *QueryWatch) String() string {
 func (*QueryWatch) ProtoMessage() {}
 
 func (x *QueryWatch) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5625,7 +5855,7 @@ func (x *QueryWatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryWatch.ProtoReflect.Descriptor instead.
 func (*QueryWatch) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{77}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *QueryWatch) GetId() string {
@@ -5653,7 +5883,7 @@ type QueryRow struct {
 
 func (x *QueryRow) Reset() {
 	*x = QueryRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5665,7 +5895,7 @@ func (x *QueryRow) String() string {
 func (*QueryRow) ProtoMessage() {}
 
 func (x *QueryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5678,7 +5908,7 @@ func (x *QueryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRow.ProtoReflect.Descriptor instead.
 func (*QueryRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{78}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *QueryRow) GetId() uint64 {
@@ -5704,7 +5934,7 @@ type QueryResync struct {
 
 func (x *QueryResync) Reset() {
 	*x = QueryResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5716,7 +5946,7 @@ func (x *QueryResync) String() string {
 func (*QueryResync) ProtoMessage() {}
 
 func (x *QueryResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5729,7 +5959,7 @@ func (x *QueryResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResync.ProtoReflect.Descriptor instead.
 func (*QueryResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{79}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *QueryResync) GetReason() string {
@@ -5752,7 +5982,7 @@ type QueryChange struct {
 
 func (x *QueryChange) Reset() {
 	*x = QueryChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5764,7 +5994,7 @@ func (x *QueryChange) String() string {
 func (*QueryChange) ProtoMessage() {}
 
 func (x *QueryChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5777,7 +6007,7 @@ func (x *QueryChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryChange.ProtoReflect.Descriptor instead.
 func (*QueryChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{80}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *QueryChange) GetNumber() uint64 {
@@ -5811,7 +6041,7 @@ type Statement struct {
 
 func (x *Statement) Reset() {
 	*x = Statement{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5823,7 +6053,7 @@ func (x *Statement) String() string {
 func (*Statement) ProtoMessage() {}
 
 func (x *Statement) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5836,7 +6066,7 @@ func (x *Statement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statement.ProtoReflect.Descriptor instead.
 func (*Statement) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{81}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Statement) GetSql() string {
@@ -5864,7 +6094,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5876,7 +6106,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5889,7 +6119,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{82}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ExecRequest) GetStatements() []*Statement {
@@ -5923,7 +6153,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5935,7 +6165,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5948,7 +6178,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{83}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ExecResponse) GetResults() []*StatementResult {
@@ -5976,7 +6206,7 @@ type StatementResult struct {
 
 func (x *StatementResult) Reset() {
 	*x = StatementResult{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5988,7 +6218,7 @@ func (x *StatementResult) String() string {
 func (*StatementResult) ProtoMessage() {}
 
 func (x *StatementResult) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6001,7 +6231,7 @@ func (x *StatementResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatementResult.ProtoReflect.Descriptor instead.
 func (*StatementResult) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{84}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *StatementResult) GetRowsAffected() int64 {
@@ -6151,9 +6381,18 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x03all\x18\x02 \x01(\bR\x03all\"_\n" +
 	"\x0fDestroyResponse\x126\n" +
 	"\awritten\x18\x01 \x01(\v2\x1c.firebreak.region.v1.WrittenR\awritten\x12\x14\n" +
-	"\x05stops\x18\x02 \x03(\tR\x05stops\"-\n" +
+	"\x05stops\x18\x02 \x03(\tR\x05stops\"K\n" +
 	"\x13InstructionsRequest\x12\x16\n" +
-	"\x06client\x18\x01 \x01(\tR\x06client\"\xaf\x01\n" +
+	"\x06client\x18\x01 \x01(\tR\x06client\x12\x1c\n" +
+	"\texclusive\x18\x02 \x01(\bR\texclusive\"Q\n" +
+	"\x15ReportProblemsRequest\x128\n" +
+	"\bproblems\x18\x01 \x03(\v2\x1c.firebreak.region.v1.ProblemR\bproblems\"\x18\n" +
+	"\x16ReportProblemsResponse\"\x8b\x01\n" +
+	"\aProblem\x124\n" +
+	"\x04kind\x18\x01 \x01(\x0e2 .firebreak.region.v1.ProblemKindR\x04kind\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\x12\x1a\n" +
+	"\bmachines\x18\x03 \x03(\tR\bmachines\x12\x16\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detail\"\xaf\x01\n" +
 	"\x14InstructionsResponse\x12:\n" +
 	"\x04list\x18\x01 \x01(\v2$.firebreak.region.v1.ListInstructionH\x00R\x04list\x12L\n" +
 	"\n" +
@@ -6177,21 +6416,23 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x14PublishStreamRequest\x126\n" +
 	"\amachine\x18\x01 \x01(\v2\x1c.firebreak.region.v1.MachineR\amachine\"O\n" +
 	"\x15PublishStreamResponse\x126\n" +
-	"\awritten\x18\x01 \x01(\v2\x1c.firebreak.region.v1.WrittenR\awritten\"R\n" +
+	"\awritten\x18\x01 \x01(\v2\x1c.firebreak.region.v1.WrittenR\awritten\"l\n" +
 	"\x0fWithdrawRequest\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\x12-\n" +
-	"\x03why\x18\x02 \x01(\x0e2\x1b.firebreak.region.v1.EndWhyR\x03why\"d\n" +
+	"\x03why\x18\x02 \x01(\x0e2\x1b.firebreak.region.v1.EndWhyR\x03why\x12\x18\n" +
+	"\amissing\x18\x03 \x01(\bR\amissing\"d\n" +
 	"\x10WithdrawResponse\x126\n" +
 	"\awritten\x18\x01 \x01(\v2\x1c.firebreak.region.v1.WrittenR\awritten\x12\x18\n" +
 	"\aunknown\x18\x02 \x03(\tR\aunknown\"\x97\x01\n" +
 	"\x10ReconcileRequest\x12A\n" +
 	"\aoptions\x18\x01 \x01(\v2%.firebreak.region.v1.ReconcileOptionsH\x00R\aoptions\x128\n" +
 	"\amachine\x18\x02 \x01(\v2\x1c.firebreak.region.v1.MachineH\x00R\amachineB\x06\n" +
-	"\x04part\"v\n" +
+	"\x04part\"\x92\x01\n" +
 	"\x10ReconcileOptions\x12!\n" +
 	"\fallow_shrink\x18\x01 \x01(\bR\vallowShrink\x12\x18\n" +
 	"\aconfirm\x18\x02 \x01(\bR\aconfirm\x12%\n" +
-	"\x0ekeep_addresses\x18\x03 \x01(\bR\rkeepAddresses\"\x99\x01\n" +
+	"\x0ekeep_addresses\x18\x03 \x01(\bR\rkeepAddresses\x12\x1a\n" +
+	"\bcompared\x18\x04 \x01(\bR\bcompared\"\x99\x01\n" +
 	"\x11ReconcileResponse\x126\n" +
 	"\awritten\x18\x01 \x01(\v2\x1c.firebreak.region.v1.WrittenR\awritten\x12\x14\n" +
 	"\x05ended\x18\x02 \x03(\tR\x05ended\x12\x18\n" +
@@ -6463,7 +6704,13 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x11END_WHY_DESTROYED\x10\x02\x12\x12\n" +
 	"\x0eEND_WHY_FAILED\x10\x03\x12\x11\n" +
 	"\rEND_WHY_MOVED\x10\x04\x12\x13\n" +
-	"\x0fEND_WHY_YIELDED\x10\x05*S\n" +
+	"\x0fEND_WHY_YIELDED\x10\x05*\x9a\x01\n" +
+	"\vProblemKind\x12\x1c\n" +
+	"\x18PROBLEM_KIND_UNSPECIFIED\x10\x00\x12\x1d\n" +
+	"\x19PROBLEM_KIND_SOURCE_FAILS\x10\x01\x12\x19\n" +
+	"\x15PROBLEM_KIND_LEFT_OUT\x10\x02\x12\x18\n" +
+	"\x14PROBLEM_KIND_MISSING\x10\x03\x12\x19\n" +
+	"\x15PROBLEM_KIND_UNSTEADY\x10\x04*S\n" +
 	"\tWaitScope\x12\x1a\n" +
 	"\x16WAIT_SCOPE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fWAIT_SCOPE_NODE\x10\x01\x12\x15\n" +
@@ -6472,7 +6719,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x1dQUERY_CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18QUERY_CHANGE_KIND_INSERT\x10\x01\x12\x1c\n" +
 	"\x18QUERY_CHANGE_KIND_UPDATE\x10\x02\x12\x1c\n" +
-	"\x18QUERY_CHANGE_KIND_DELETE\x10\x032\xa7\x11\n" +
+	"\x18QUERY_CHANGE_KIND_DELETE\x10\x032\x92\x12\n" +
 	"\rRegionService\x12T\n" +
 	"\aPublish\x12#.firebreak.region.v1.PublishRequest\x1a$.firebreak.region.v1.PublishResponse\x12h\n" +
 	"\rPublishStream\x12).firebreak.region.v1.PublishStreamRequest\x1a*.firebreak.region.v1.PublishStreamResponse(\x01\x12W\n" +
@@ -6482,7 +6729,8 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\tSetWorker\x12%.firebreak.region.v1.SetWorkerRequest\x1a&.firebreak.region.v1.SetWorkerResponse\x12K\n" +
 	"\x04Move\x12 .firebreak.region.v1.MoveRequest\x1a!.firebreak.region.v1.MoveResponse\x12T\n" +
 	"\aDestroy\x12#.firebreak.region.v1.DestroyRequest\x1a$.firebreak.region.v1.DestroyResponse\x12e\n" +
-	"\fInstructions\x12(.firebreak.region.v1.InstructionsRequest\x1a).firebreak.region.v1.InstructionsResponse0\x01\x12]\n" +
+	"\fInstructions\x12(.firebreak.region.v1.InstructionsRequest\x1a).firebreak.region.v1.InstructionsResponse0\x01\x12i\n" +
+	"\x0eReportProblems\x12*.firebreak.region.v1.ReportProblemsRequest\x1a+.firebreak.region.v1.ReportProblemsResponse\x12]\n" +
 	"\n" +
 	"GetMachine\x12&.firebreak.region.v1.GetMachineRequest\x1a'.firebreak.region.v1.GetMachineResponse\x12e\n" +
 	"\fListMachines\x12(.firebreak.region.v1.ListMachinesRequest\x1a).firebreak.region.v1.ListMachinesResponse0\x01\x12P\n" +
@@ -6515,251 +6763,259 @@ func file_firebreak_region_v1_region_proto_rawDescGZIP() []byte {
 	return file_firebreak_region_v1_region_proto_rawDescData
 }
 
-var file_firebreak_region_v1_region_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
+var file_firebreak_region_v1_region_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
 var file_firebreak_region_v1_region_proto_goTypes = []any{
-	(MachineState)(0),             // 0: firebreak.region.v1.MachineState
-	(HealthStatus)(0),             // 1: firebreak.region.v1.HealthStatus
-	(EndWhy)(0),                   // 2: firebreak.region.v1.EndWhy
-	(WaitScope)(0),                // 3: firebreak.region.v1.WaitScope
-	(QueryChangeKind)(0),          // 4: firebreak.region.v1.QueryChangeKind
-	(*Service)(nil),               // 5: firebreak.region.v1.Service
-	(*Machine)(nil),               // 6: firebreak.region.v1.Machine
-	(*SchemaFile)(nil),            // 7: firebreak.region.v1.SchemaFile
-	(*PlanSchemaRequest)(nil),     // 8: firebreak.region.v1.PlanSchemaRequest
-	(*PlanSchemaResponse)(nil),    // 9: firebreak.region.v1.PlanSchemaResponse
-	(*SchemaPlan)(nil),            // 10: firebreak.region.v1.SchemaPlan
-	(*SchemaStep)(nil),            // 11: firebreak.region.v1.SchemaStep
-	(*ApplySchemaRequest)(nil),    // 12: firebreak.region.v1.ApplySchemaRequest
-	(*ApplySchemaResponse)(nil),   // 13: firebreak.region.v1.ApplySchemaResponse
-	(*AddSchemaRequest)(nil),      // 14: firebreak.region.v1.AddSchemaRequest
-	(*AddSchemaResponse)(nil),     // 15: firebreak.region.v1.AddSchemaResponse
-	(*SchemaStatusRequest)(nil),   // 16: firebreak.region.v1.SchemaStatusRequest
-	(*SchemaStatusResponse)(nil),  // 17: firebreak.region.v1.SchemaStatusResponse
-	(*SchemaIdle)(nil),            // 18: firebreak.region.v1.SchemaIdle
-	(*SchemaHistoryRequest)(nil),  // 19: firebreak.region.v1.SchemaHistoryRequest
-	(*SchemaHistoryResponse)(nil), // 20: firebreak.region.v1.SchemaHistoryResponse
-	(*SchemaChange)(nil),          // 21: firebreak.region.v1.SchemaChange
-	(*After)(nil),                 // 22: firebreak.region.v1.After
-	(*PublishRequest)(nil),        // 23: firebreak.region.v1.PublishRequest
-	(*PublishResponse)(nil),       // 24: firebreak.region.v1.PublishResponse
-	(*Taken)(nil),                 // 25: firebreak.region.v1.Taken
-	(*MoveRequest)(nil),           // 26: firebreak.region.v1.MoveRequest
-	(*MoveResponse)(nil),          // 27: firebreak.region.v1.MoveResponse
-	(*DestroyRequest)(nil),        // 28: firebreak.region.v1.DestroyRequest
-	(*DestroyResponse)(nil),       // 29: firebreak.region.v1.DestroyResponse
-	(*InstructionsRequest)(nil),   // 30: firebreak.region.v1.InstructionsRequest
-	(*InstructionsResponse)(nil),  // 31: firebreak.region.v1.InstructionsResponse
-	(*ListInstruction)(nil),       // 32: firebreak.region.v1.ListInstruction
-	(*SupersededInstruction)(nil), // 33: firebreak.region.v1.SupersededInstruction
-	(*Written)(nil),               // 34: firebreak.region.v1.Written
-	(*PublishStreamRequest)(nil),  // 35: firebreak.region.v1.PublishStreamRequest
-	(*PublishStreamResponse)(nil), // 36: firebreak.region.v1.PublishStreamResponse
-	(*WithdrawRequest)(nil),       // 37: firebreak.region.v1.WithdrawRequest
-	(*WithdrawResponse)(nil),      // 38: firebreak.region.v1.WithdrawResponse
-	(*ReconcileRequest)(nil),      // 39: firebreak.region.v1.ReconcileRequest
-	(*ReconcileOptions)(nil),      // 40: firebreak.region.v1.ReconcileOptions
-	(*ReconcileResponse)(nil),     // 41: firebreak.region.v1.ReconcileResponse
-	(*SetHealthRequest)(nil),      // 42: firebreak.region.v1.SetHealthRequest
-	(*Health)(nil),                // 43: firebreak.region.v1.Health
-	(*SetHealthResponse)(nil),     // 44: firebreak.region.v1.SetHealthResponse
-	(*SetWorkerRequest)(nil),      // 45: firebreak.region.v1.SetWorkerRequest
-	(*SetWorkerResponse)(nil),     // 46: firebreak.region.v1.SetWorkerResponse
-	(*GetMachineRequest)(nil),     // 47: firebreak.region.v1.GetMachineRequest
-	(*GetMachineResponse)(nil),    // 48: firebreak.region.v1.GetMachineResponse
-	(*ListMachinesRequest)(nil),   // 49: firebreak.region.v1.ListMachinesRequest
-	(*ListMachinesResponse)(nil),  // 50: firebreak.region.v1.ListMachinesResponse
-	(*QueryRequest)(nil),          // 51: firebreak.region.v1.QueryRequest
-	(*QueryResponse)(nil),         // 52: firebreak.region.v1.QueryResponse
-	(*QueryEnd)(nil),              // 53: firebreak.region.v1.QueryEnd
-	(*WaitRequest)(nil),           // 54: firebreak.region.v1.WaitRequest
-	(*WaitResponse)(nil),          // 55: firebreak.region.v1.WaitResponse
-	(*Lack)(nil),                  // 56: firebreak.region.v1.Lack
-	(*WatchRequest)(nil),          // 57: firebreak.region.v1.WatchRequest
-	(*WatchHello)(nil),            // 58: firebreak.region.v1.WatchHello
-	(*WatchInterest)(nil),         // 59: firebreak.region.v1.WatchInterest
-	(*WatchKey)(nil),              // 60: firebreak.region.v1.WatchKey
-	(*WatchAck)(nil),              // 61: firebreak.region.v1.WatchAck
-	(*WatchResponse)(nil),         // 62: firebreak.region.v1.WatchResponse
-	(*ChangeTimes)(nil),           // 63: firebreak.region.v1.ChangeTimes
-	(*WatchSnapshot)(nil),         // 64: firebreak.region.v1.WatchSnapshot
-	(*WatchSynced)(nil),           // 65: firebreak.region.v1.WatchSynced
-	(*WatchBookmark)(nil),         // 66: firebreak.region.v1.WatchBookmark
-	(*MachineGone)(nil),           // 67: firebreak.region.v1.MachineGone
-	(*WatchRow)(nil),              // 68: firebreak.region.v1.WatchRow
-	(*WatchResync)(nil),           // 69: firebreak.region.v1.WatchResync
-	(*WatchStatus)(nil),           // 70: firebreak.region.v1.WatchStatus
-	(*WatchRefused)(nil),          // 71: firebreak.region.v1.WatchRefused
-	(*PrepareReseedRequest)(nil),  // 72: firebreak.region.v1.PrepareReseedRequest
-	(*PrepareReseedResponse)(nil), // 73: firebreak.region.v1.PrepareReseedResponse
-	(*TableChange)(nil),           // 74: firebreak.region.v1.TableChange
-	(*ReseedRequest)(nil),         // 75: firebreak.region.v1.ReseedRequest
-	(*ReseedResponse)(nil),        // 76: firebreak.region.v1.ReseedResponse
-	(*StatusRequest)(nil),         // 77: firebreak.region.v1.StatusRequest
-	(*StatusResponse)(nil),        // 78: firebreak.region.v1.StatusResponse
-	(*Member)(nil),                // 79: firebreak.region.v1.Member
-	(*WatchQueryRequest)(nil),     // 80: firebreak.region.v1.WatchQueryRequest
-	(*WatchQueryResponse)(nil),    // 81: firebreak.region.v1.WatchQueryResponse
-	(*QueryWatch)(nil),            // 82: firebreak.region.v1.QueryWatch
-	(*QueryRow)(nil),              // 83: firebreak.region.v1.QueryRow
-	(*QueryResync)(nil),           // 84: firebreak.region.v1.QueryResync
-	(*QueryChange)(nil),           // 85: firebreak.region.v1.QueryChange
-	(*Statement)(nil),             // 86: firebreak.region.v1.Statement
-	(*ExecRequest)(nil),           // 87: firebreak.region.v1.ExecRequest
-	(*ExecResponse)(nil),          // 88: firebreak.region.v1.ExecResponse
-	(*StatementResult)(nil),       // 89: firebreak.region.v1.StatementResult
-	(*v1.Point)(nil),              // 90: firebreak.cluster.v1.Point
-	(*v1.Value)(nil),              // 91: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                // 92: firebreak.cluster.v1.Row
-	(*v1.Coverage)(nil),           // 93: firebreak.cluster.v1.Coverage
-	(*v1.Generation)(nil),         // 94: firebreak.cluster.v1.Generation
-	(*v1.Checkpoints)(nil),        // 95: firebreak.cluster.v1.Checkpoints
-	(*v1.Facts)(nil),              // 96: firebreak.cluster.v1.Facts
+	(MachineState)(0),              // 0: firebreak.region.v1.MachineState
+	(HealthStatus)(0),              // 1: firebreak.region.v1.HealthStatus
+	(EndWhy)(0),                    // 2: firebreak.region.v1.EndWhy
+	(ProblemKind)(0),               // 3: firebreak.region.v1.ProblemKind
+	(WaitScope)(0),                 // 4: firebreak.region.v1.WaitScope
+	(QueryChangeKind)(0),           // 5: firebreak.region.v1.QueryChangeKind
+	(*Service)(nil),                // 6: firebreak.region.v1.Service
+	(*Machine)(nil),                // 7: firebreak.region.v1.Machine
+	(*SchemaFile)(nil),             // 8: firebreak.region.v1.SchemaFile
+	(*PlanSchemaRequest)(nil),      // 9: firebreak.region.v1.PlanSchemaRequest
+	(*PlanSchemaResponse)(nil),     // 10: firebreak.region.v1.PlanSchemaResponse
+	(*SchemaPlan)(nil),             // 11: firebreak.region.v1.SchemaPlan
+	(*SchemaStep)(nil),             // 12: firebreak.region.v1.SchemaStep
+	(*ApplySchemaRequest)(nil),     // 13: firebreak.region.v1.ApplySchemaRequest
+	(*ApplySchemaResponse)(nil),    // 14: firebreak.region.v1.ApplySchemaResponse
+	(*AddSchemaRequest)(nil),       // 15: firebreak.region.v1.AddSchemaRequest
+	(*AddSchemaResponse)(nil),      // 16: firebreak.region.v1.AddSchemaResponse
+	(*SchemaStatusRequest)(nil),    // 17: firebreak.region.v1.SchemaStatusRequest
+	(*SchemaStatusResponse)(nil),   // 18: firebreak.region.v1.SchemaStatusResponse
+	(*SchemaIdle)(nil),             // 19: firebreak.region.v1.SchemaIdle
+	(*SchemaHistoryRequest)(nil),   // 20: firebreak.region.v1.SchemaHistoryRequest
+	(*SchemaHistoryResponse)(nil),  // 21: firebreak.region.v1.SchemaHistoryResponse
+	(*SchemaChange)(nil),           // 22: firebreak.region.v1.SchemaChange
+	(*After)(nil),                  // 23: firebreak.region.v1.After
+	(*PublishRequest)(nil),         // 24: firebreak.region.v1.PublishRequest
+	(*PublishResponse)(nil),        // 25: firebreak.region.v1.PublishResponse
+	(*Taken)(nil),                  // 26: firebreak.region.v1.Taken
+	(*MoveRequest)(nil),            // 27: firebreak.region.v1.MoveRequest
+	(*MoveResponse)(nil),           // 28: firebreak.region.v1.MoveResponse
+	(*DestroyRequest)(nil),         // 29: firebreak.region.v1.DestroyRequest
+	(*DestroyResponse)(nil),        // 30: firebreak.region.v1.DestroyResponse
+	(*InstructionsRequest)(nil),    // 31: firebreak.region.v1.InstructionsRequest
+	(*ReportProblemsRequest)(nil),  // 32: firebreak.region.v1.ReportProblemsRequest
+	(*ReportProblemsResponse)(nil), // 33: firebreak.region.v1.ReportProblemsResponse
+	(*Problem)(nil),                // 34: firebreak.region.v1.Problem
+	(*InstructionsResponse)(nil),   // 35: firebreak.region.v1.InstructionsResponse
+	(*ListInstruction)(nil),        // 36: firebreak.region.v1.ListInstruction
+	(*SupersededInstruction)(nil),  // 37: firebreak.region.v1.SupersededInstruction
+	(*Written)(nil),                // 38: firebreak.region.v1.Written
+	(*PublishStreamRequest)(nil),   // 39: firebreak.region.v1.PublishStreamRequest
+	(*PublishStreamResponse)(nil),  // 40: firebreak.region.v1.PublishStreamResponse
+	(*WithdrawRequest)(nil),        // 41: firebreak.region.v1.WithdrawRequest
+	(*WithdrawResponse)(nil),       // 42: firebreak.region.v1.WithdrawResponse
+	(*ReconcileRequest)(nil),       // 43: firebreak.region.v1.ReconcileRequest
+	(*ReconcileOptions)(nil),       // 44: firebreak.region.v1.ReconcileOptions
+	(*ReconcileResponse)(nil),      // 45: firebreak.region.v1.ReconcileResponse
+	(*SetHealthRequest)(nil),       // 46: firebreak.region.v1.SetHealthRequest
+	(*Health)(nil),                 // 47: firebreak.region.v1.Health
+	(*SetHealthResponse)(nil),      // 48: firebreak.region.v1.SetHealthResponse
+	(*SetWorkerRequest)(nil),       // 49: firebreak.region.v1.SetWorkerRequest
+	(*SetWorkerResponse)(nil),      // 50: firebreak.region.v1.SetWorkerResponse
+	(*GetMachineRequest)(nil),      // 51: firebreak.region.v1.GetMachineRequest
+	(*GetMachineResponse)(nil),     // 52: firebreak.region.v1.GetMachineResponse
+	(*ListMachinesRequest)(nil),    // 53: firebreak.region.v1.ListMachinesRequest
+	(*ListMachinesResponse)(nil),   // 54: firebreak.region.v1.ListMachinesResponse
+	(*QueryRequest)(nil),           // 55: firebreak.region.v1.QueryRequest
+	(*QueryResponse)(nil),          // 56: firebreak.region.v1.QueryResponse
+	(*QueryEnd)(nil),               // 57: firebreak.region.v1.QueryEnd
+	(*WaitRequest)(nil),            // 58: firebreak.region.v1.WaitRequest
+	(*WaitResponse)(nil),           // 59: firebreak.region.v1.WaitResponse
+	(*Lack)(nil),                   // 60: firebreak.region.v1.Lack
+	(*WatchRequest)(nil),           // 61: firebreak.region.v1.WatchRequest
+	(*WatchHello)(nil),             // 62: firebreak.region.v1.WatchHello
+	(*WatchInterest)(nil),          // 63: firebreak.region.v1.WatchInterest
+	(*WatchKey)(nil),               // 64: firebreak.region.v1.WatchKey
+	(*WatchAck)(nil),               // 65: firebreak.region.v1.WatchAck
+	(*WatchResponse)(nil),          // 66: firebreak.region.v1.WatchResponse
+	(*ChangeTimes)(nil),            // 67: firebreak.region.v1.ChangeTimes
+	(*WatchSnapshot)(nil),          // 68: firebreak.region.v1.WatchSnapshot
+	(*WatchSynced)(nil),            // 69: firebreak.region.v1.WatchSynced
+	(*WatchBookmark)(nil),          // 70: firebreak.region.v1.WatchBookmark
+	(*MachineGone)(nil),            // 71: firebreak.region.v1.MachineGone
+	(*WatchRow)(nil),               // 72: firebreak.region.v1.WatchRow
+	(*WatchResync)(nil),            // 73: firebreak.region.v1.WatchResync
+	(*WatchStatus)(nil),            // 74: firebreak.region.v1.WatchStatus
+	(*WatchRefused)(nil),           // 75: firebreak.region.v1.WatchRefused
+	(*PrepareReseedRequest)(nil),   // 76: firebreak.region.v1.PrepareReseedRequest
+	(*PrepareReseedResponse)(nil),  // 77: firebreak.region.v1.PrepareReseedResponse
+	(*TableChange)(nil),            // 78: firebreak.region.v1.TableChange
+	(*ReseedRequest)(nil),          // 79: firebreak.region.v1.ReseedRequest
+	(*ReseedResponse)(nil),         // 80: firebreak.region.v1.ReseedResponse
+	(*StatusRequest)(nil),          // 81: firebreak.region.v1.StatusRequest
+	(*StatusResponse)(nil),         // 82: firebreak.region.v1.StatusResponse
+	(*Member)(nil),                 // 83: firebreak.region.v1.Member
+	(*WatchQueryRequest)(nil),      // 84: firebreak.region.v1.WatchQueryRequest
+	(*WatchQueryResponse)(nil),     // 85: firebreak.region.v1.WatchQueryResponse
+	(*QueryWatch)(nil),             // 86: firebreak.region.v1.QueryWatch
+	(*QueryRow)(nil),               // 87: firebreak.region.v1.QueryRow
+	(*QueryResync)(nil),            // 88: firebreak.region.v1.QueryResync
+	(*QueryChange)(nil),            // 89: firebreak.region.v1.QueryChange
+	(*Statement)(nil),              // 90: firebreak.region.v1.Statement
+	(*ExecRequest)(nil),            // 91: firebreak.region.v1.ExecRequest
+	(*ExecResponse)(nil),           // 92: firebreak.region.v1.ExecResponse
+	(*StatementResult)(nil),        // 93: firebreak.region.v1.StatementResult
+	(*v1.Point)(nil),               // 94: firebreak.cluster.v1.Point
+	(*v1.Value)(nil),               // 95: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                 // 96: firebreak.cluster.v1.Row
+	(*v1.Coverage)(nil),            // 97: firebreak.cluster.v1.Coverage
+	(*v1.Generation)(nil),          // 98: firebreak.cluster.v1.Generation
+	(*v1.Checkpoints)(nil),         // 99: firebreak.cluster.v1.Checkpoints
+	(*v1.Facts)(nil),               // 100: firebreak.cluster.v1.Facts
 }
 var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	0,   // 0: firebreak.region.v1.Machine.state:type_name -> firebreak.region.v1.MachineState
 	2,   // 1: firebreak.region.v1.Machine.why:type_name -> firebreak.region.v1.EndWhy
-	5,   // 2: firebreak.region.v1.Machine.services:type_name -> firebreak.region.v1.Service
+	6,   // 2: firebreak.region.v1.Machine.services:type_name -> firebreak.region.v1.Service
 	1,   // 3: firebreak.region.v1.Machine.health:type_name -> firebreak.region.v1.HealthStatus
-	7,   // 4: firebreak.region.v1.PlanSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
-	10,  // 5: firebreak.region.v1.PlanSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
-	11,  // 6: firebreak.region.v1.SchemaPlan.steps:type_name -> firebreak.region.v1.SchemaStep
-	7,   // 7: firebreak.region.v1.ApplySchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
-	10,  // 8: firebreak.region.v1.ApplySchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
-	7,   // 9: firebreak.region.v1.AddSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
-	10,  // 10: firebreak.region.v1.AddSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
-	11,  // 11: firebreak.region.v1.SchemaStatusResponse.pending:type_name -> firebreak.region.v1.SchemaStep
-	18,  // 12: firebreak.region.v1.SchemaStatusResponse.idle:type_name -> firebreak.region.v1.SchemaIdle
-	21,  // 13: firebreak.region.v1.SchemaHistoryResponse.changes:type_name -> firebreak.region.v1.SchemaChange
-	90,  // 14: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
-	6,   // 15: firebreak.region.v1.PublishRequest.machines:type_name -> firebreak.region.v1.Machine
-	34,  // 16: firebreak.region.v1.PublishResponse.written:type_name -> firebreak.region.v1.Written
-	25,  // 17: firebreak.region.v1.PublishResponse.taken:type_name -> firebreak.region.v1.Taken
-	34,  // 18: firebreak.region.v1.MoveResponse.written:type_name -> firebreak.region.v1.Written
-	34,  // 19: firebreak.region.v1.DestroyResponse.written:type_name -> firebreak.region.v1.Written
-	32,  // 20: firebreak.region.v1.InstructionsResponse.list:type_name -> firebreak.region.v1.ListInstruction
-	33,  // 21: firebreak.region.v1.InstructionsResponse.superseded:type_name -> firebreak.region.v1.SupersededInstruction
-	90,  // 22: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
-	90,  // 23: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
-	6,   // 24: firebreak.region.v1.PublishStreamRequest.machine:type_name -> firebreak.region.v1.Machine
-	34,  // 25: firebreak.region.v1.PublishStreamResponse.written:type_name -> firebreak.region.v1.Written
-	2,   // 26: firebreak.region.v1.WithdrawRequest.why:type_name -> firebreak.region.v1.EndWhy
-	34,  // 27: firebreak.region.v1.WithdrawResponse.written:type_name -> firebreak.region.v1.Written
-	40,  // 28: firebreak.region.v1.ReconcileRequest.options:type_name -> firebreak.region.v1.ReconcileOptions
-	6,   // 29: firebreak.region.v1.ReconcileRequest.machine:type_name -> firebreak.region.v1.Machine
-	34,  // 30: firebreak.region.v1.ReconcileResponse.written:type_name -> firebreak.region.v1.Written
-	43,  // 31: firebreak.region.v1.SetHealthRequest.health:type_name -> firebreak.region.v1.Health
-	1,   // 32: firebreak.region.v1.Health.status:type_name -> firebreak.region.v1.HealthStatus
-	34,  // 33: firebreak.region.v1.SetHealthResponse.written:type_name -> firebreak.region.v1.Written
-	34,  // 34: firebreak.region.v1.SetWorkerResponse.written:type_name -> firebreak.region.v1.Written
-	22,  // 35: firebreak.region.v1.GetMachineRequest.after:type_name -> firebreak.region.v1.After
-	6,   // 36: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
-	22,  // 37: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
-	6,   // 38: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
-	91,  // 39: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	22,  // 40: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
-	92,  // 41: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
-	53,  // 42: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
-	93,  // 43: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
-	90,  // 44: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
-	3,   // 45: firebreak.region.v1.WaitRequest.scope:type_name -> firebreak.region.v1.WaitScope
-	56,  // 46: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
-	90,  // 47: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
-	58,  // 48: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
-	59,  // 49: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
-	61,  // 50: firebreak.region.v1.WatchRequest.ack:type_name -> firebreak.region.v1.WatchAck
-	60,  // 51: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
-	22,  // 52: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
-	91,  // 53: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
-	64,  // 54: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
-	65,  // 55: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
-	6,   // 56: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	67,  // 57: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	68,  // 58: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
-	68,  // 59: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
-	69,  // 60: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
-	70,  // 61: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
-	71,  // 62: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
-	66,  // 63: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
-	63,  // 64: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
-	92,  // 65: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
-	93,  // 66: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	74,  // 67: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
-	94,  // 68: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	94,  // 69: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
-	94,  // 70: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	79,  // 71: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
-	78,  // 72: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
-	95,  // 73: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	94,  // 74: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
-	96,  // 75: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	91,  // 76: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	22,  // 77: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
-	82,  // 78: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
-	83,  // 79: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
-	85,  // 80: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
-	84,  // 81: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
-	92,  // 82: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
-	4,   // 83: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
-	83,  // 84: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
-	91,  // 85: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
-	86,  // 86: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
-	89,  // 87: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
-	34,  // 88: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
-	92,  // 89: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
-	23,  // 90: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
-	35,  // 91: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
-	37,  // 92: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
-	39,  // 93: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
-	42,  // 94: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
-	45,  // 95: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
-	26,  // 96: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
-	28,  // 97: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
-	30,  // 98: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
-	47,  // 99: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
-	49,  // 100: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
-	51,  // 101: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
-	54,  // 102: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
-	57,  // 103: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
-	80,  // 104: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
-	87,  // 105: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
-	77,  // 106: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
-	72,  // 107: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
-	75,  // 108: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
-	8,   // 109: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
-	12,  // 110: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
-	14,  // 111: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
-	16,  // 112: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
-	19,  // 113: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
-	24,  // 114: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
-	36,  // 115: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
-	38,  // 116: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
-	41,  // 117: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
-	44,  // 118: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
-	46,  // 119: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
-	27,  // 120: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
-	29,  // 121: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
-	31,  // 122: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
-	48,  // 123: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
-	50,  // 124: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
-	52,  // 125: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
-	55,  // 126: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
-	62,  // 127: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
-	81,  // 128: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
-	88,  // 129: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
-	78,  // 130: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
-	73,  // 131: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
-	76,  // 132: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
-	9,   // 133: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
-	13,  // 134: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
-	15,  // 135: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
-	17,  // 136: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
-	20,  // 137: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
-	114, // [114:138] is the sub-list for method output_type
-	90,  // [90:114] is the sub-list for method input_type
-	90,  // [90:90] is the sub-list for extension type_name
-	90,  // [90:90] is the sub-list for extension extendee
-	0,   // [0:90] is the sub-list for field type_name
+	8,   // 4: firebreak.region.v1.PlanSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
+	11,  // 5: firebreak.region.v1.PlanSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
+	12,  // 6: firebreak.region.v1.SchemaPlan.steps:type_name -> firebreak.region.v1.SchemaStep
+	8,   // 7: firebreak.region.v1.ApplySchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
+	11,  // 8: firebreak.region.v1.ApplySchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
+	8,   // 9: firebreak.region.v1.AddSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
+	11,  // 10: firebreak.region.v1.AddSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
+	12,  // 11: firebreak.region.v1.SchemaStatusResponse.pending:type_name -> firebreak.region.v1.SchemaStep
+	19,  // 12: firebreak.region.v1.SchemaStatusResponse.idle:type_name -> firebreak.region.v1.SchemaIdle
+	22,  // 13: firebreak.region.v1.SchemaHistoryResponse.changes:type_name -> firebreak.region.v1.SchemaChange
+	94,  // 14: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
+	7,   // 15: firebreak.region.v1.PublishRequest.machines:type_name -> firebreak.region.v1.Machine
+	38,  // 16: firebreak.region.v1.PublishResponse.written:type_name -> firebreak.region.v1.Written
+	26,  // 17: firebreak.region.v1.PublishResponse.taken:type_name -> firebreak.region.v1.Taken
+	38,  // 18: firebreak.region.v1.MoveResponse.written:type_name -> firebreak.region.v1.Written
+	38,  // 19: firebreak.region.v1.DestroyResponse.written:type_name -> firebreak.region.v1.Written
+	34,  // 20: firebreak.region.v1.ReportProblemsRequest.problems:type_name -> firebreak.region.v1.Problem
+	3,   // 21: firebreak.region.v1.Problem.kind:type_name -> firebreak.region.v1.ProblemKind
+	36,  // 22: firebreak.region.v1.InstructionsResponse.list:type_name -> firebreak.region.v1.ListInstruction
+	37,  // 23: firebreak.region.v1.InstructionsResponse.superseded:type_name -> firebreak.region.v1.SupersededInstruction
+	94,  // 24: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
+	94,  // 25: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
+	7,   // 26: firebreak.region.v1.PublishStreamRequest.machine:type_name -> firebreak.region.v1.Machine
+	38,  // 27: firebreak.region.v1.PublishStreamResponse.written:type_name -> firebreak.region.v1.Written
+	2,   // 28: firebreak.region.v1.WithdrawRequest.why:type_name -> firebreak.region.v1.EndWhy
+	38,  // 29: firebreak.region.v1.WithdrawResponse.written:type_name -> firebreak.region.v1.Written
+	44,  // 30: firebreak.region.v1.ReconcileRequest.options:type_name -> firebreak.region.v1.ReconcileOptions
+	7,   // 31: firebreak.region.v1.ReconcileRequest.machine:type_name -> firebreak.region.v1.Machine
+	38,  // 32: firebreak.region.v1.ReconcileResponse.written:type_name -> firebreak.region.v1.Written
+	47,  // 33: firebreak.region.v1.SetHealthRequest.health:type_name -> firebreak.region.v1.Health
+	1,   // 34: firebreak.region.v1.Health.status:type_name -> firebreak.region.v1.HealthStatus
+	38,  // 35: firebreak.region.v1.SetHealthResponse.written:type_name -> firebreak.region.v1.Written
+	38,  // 36: firebreak.region.v1.SetWorkerResponse.written:type_name -> firebreak.region.v1.Written
+	23,  // 37: firebreak.region.v1.GetMachineRequest.after:type_name -> firebreak.region.v1.After
+	7,   // 38: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
+	23,  // 39: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
+	7,   // 40: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
+	95,  // 41: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	23,  // 42: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
+	96,  // 43: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	57,  // 44: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
+	97,  // 45: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	94,  // 46: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
+	4,   // 47: firebreak.region.v1.WaitRequest.scope:type_name -> firebreak.region.v1.WaitScope
+	60,  // 48: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
+	94,  // 49: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
+	62,  // 50: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
+	63,  // 51: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
+	65,  // 52: firebreak.region.v1.WatchRequest.ack:type_name -> firebreak.region.v1.WatchAck
+	64,  // 53: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
+	23,  // 54: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
+	95,  // 55: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
+	68,  // 56: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
+	69,  // 57: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
+	7,   // 58: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	71,  // 59: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	72,  // 60: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
+	72,  // 61: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
+	73,  // 62: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
+	74,  // 63: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
+	75,  // 64: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
+	70,  // 65: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
+	67,  // 66: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
+	96,  // 67: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
+	97,  // 68: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	78,  // 69: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
+	98,  // 70: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	98,  // 71: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
+	98,  // 72: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	83,  // 73: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
+	82,  // 74: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
+	99,  // 75: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	98,  // 76: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
+	100, // 77: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	95,  // 78: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	23,  // 79: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
+	86,  // 80: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
+	87,  // 81: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
+	89,  // 82: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
+	88,  // 83: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
+	96,  // 84: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
+	5,   // 85: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
+	87,  // 86: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
+	95,  // 87: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
+	90,  // 88: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
+	93,  // 89: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
+	38,  // 90: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
+	96,  // 91: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
+	24,  // 92: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
+	39,  // 93: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
+	41,  // 94: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
+	43,  // 95: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
+	46,  // 96: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
+	49,  // 97: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
+	27,  // 98: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
+	29,  // 99: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
+	31,  // 100: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
+	32,  // 101: firebreak.region.v1.RegionService.ReportProblems:input_type -> firebreak.region.v1.ReportProblemsRequest
+	51,  // 102: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
+	53,  // 103: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
+	55,  // 104: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
+	58,  // 105: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
+	61,  // 106: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
+	84,  // 107: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
+	91,  // 108: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
+	81,  // 109: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
+	76,  // 110: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
+	79,  // 111: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
+	9,   // 112: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
+	13,  // 113: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
+	15,  // 114: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
+	17,  // 115: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
+	20,  // 116: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
+	25,  // 117: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
+	40,  // 118: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
+	42,  // 119: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
+	45,  // 120: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
+	48,  // 121: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
+	50,  // 122: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
+	28,  // 123: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
+	30,  // 124: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
+	35,  // 125: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
+	33,  // 126: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
+	52,  // 127: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
+	54,  // 128: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
+	56,  // 129: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
+	59,  // 130: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
+	66,  // 131: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
+	85,  // 132: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
+	92,  // 133: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
+	82,  // 134: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
+	77,  // 135: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
+	80,  // 136: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
+	10,  // 137: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
+	14,  // 138: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
+	16,  // 139: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
+	18,  // 140: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
+	21,  // 141: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
+	117, // [117:142] is the sub-list for method output_type
+	92,  // [92:117] is the sub-list for method input_type
+	92,  // [92:92] is the sub-list for extension type_name
+	92,  // [92:92] is the sub-list for extension extendee
+	0,   // [0:92] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_region_v1_region_proto_init() }
@@ -6767,26 +7023,26 @@ func file_firebreak_region_v1_region_proto_init() {
 	if File_firebreak_region_v1_region_proto != nil {
 		return
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[26].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[29].OneofWrappers = []any{
 		(*InstructionsResponse_List)(nil),
 		(*InstructionsResponse_Superseded)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[34].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[37].OneofWrappers = []any{
 		(*ReconcileRequest_Options)(nil),
 		(*ReconcileRequest_Machine)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[52].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[55].OneofWrappers = []any{
 		(*WatchRequest_Hello)(nil),
 		(*WatchRequest_Add)(nil),
 		(*WatchRequest_Remove)(nil),
 		(*WatchRequest_Ack)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[54].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[57].OneofWrappers = []any{
 		(*WatchInterest_App)(nil),
 		(*WatchInterest_Table)(nil),
 		(*WatchInterest_Key)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[57].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[60].OneofWrappers = []any{
 		(*WatchResponse_Snapshot)(nil),
 		(*WatchResponse_Synced)(nil),
 		(*WatchResponse_Machine)(nil),
@@ -6798,9 +7054,9 @@ func file_firebreak_region_v1_region_proto_init() {
 		(*WatchResponse_Refused)(nil),
 		(*WatchResponse_Bookmark)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[73].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[75].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[76].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[76].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[78].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[79].OneofWrappers = []any{
 		(*WatchQueryResponse_Opened)(nil),
 		(*WatchQueryResponse_Row)(nil),
 		(*WatchQueryResponse_Synced)(nil),
@@ -6812,8 +7068,8 @@ func file_firebreak_region_v1_region_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_region_v1_region_proto_rawDesc), len(file_firebreak_region_v1_region_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   85,
+			NumEnums:      6,
+			NumMessages:   88,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,30 +22,31 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	RegionService_Publish_FullMethodName       = "/firebreak.region.v1.RegionService/Publish"
-	RegionService_PublishStream_FullMethodName = "/firebreak.region.v1.RegionService/PublishStream"
-	RegionService_Withdraw_FullMethodName      = "/firebreak.region.v1.RegionService/Withdraw"
-	RegionService_Reconcile_FullMethodName     = "/firebreak.region.v1.RegionService/Reconcile"
-	RegionService_SetHealth_FullMethodName     = "/firebreak.region.v1.RegionService/SetHealth"
-	RegionService_SetWorker_FullMethodName     = "/firebreak.region.v1.RegionService/SetWorker"
-	RegionService_Move_FullMethodName          = "/firebreak.region.v1.RegionService/Move"
-	RegionService_Destroy_FullMethodName       = "/firebreak.region.v1.RegionService/Destroy"
-	RegionService_Instructions_FullMethodName  = "/firebreak.region.v1.RegionService/Instructions"
-	RegionService_GetMachine_FullMethodName    = "/firebreak.region.v1.RegionService/GetMachine"
-	RegionService_ListMachines_FullMethodName  = "/firebreak.region.v1.RegionService/ListMachines"
-	RegionService_Query_FullMethodName         = "/firebreak.region.v1.RegionService/Query"
-	RegionService_Wait_FullMethodName          = "/firebreak.region.v1.RegionService/Wait"
-	RegionService_Watch_FullMethodName         = "/firebreak.region.v1.RegionService/Watch"
-	RegionService_WatchQuery_FullMethodName    = "/firebreak.region.v1.RegionService/WatchQuery"
-	RegionService_Exec_FullMethodName          = "/firebreak.region.v1.RegionService/Exec"
-	RegionService_Status_FullMethodName        = "/firebreak.region.v1.RegionService/Status"
-	RegionService_PrepareReseed_FullMethodName = "/firebreak.region.v1.RegionService/PrepareReseed"
-	RegionService_Reseed_FullMethodName        = "/firebreak.region.v1.RegionService/Reseed"
-	RegionService_PlanSchema_FullMethodName    = "/firebreak.region.v1.RegionService/PlanSchema"
-	RegionService_ApplySchema_FullMethodName   = "/firebreak.region.v1.RegionService/ApplySchema"
-	RegionService_AddSchema_FullMethodName     = "/firebreak.region.v1.RegionService/AddSchema"
-	RegionService_SchemaStatus_FullMethodName  = "/firebreak.region.v1.RegionService/SchemaStatus"
-	RegionService_SchemaHistory_FullMethodName = "/firebreak.region.v1.RegionService/SchemaHistory"
+	RegionService_Publish_FullMethodName        = "/firebreak.region.v1.RegionService/Publish"
+	RegionService_PublishStream_FullMethodName  = "/firebreak.region.v1.RegionService/PublishStream"
+	RegionService_Withdraw_FullMethodName       = "/firebreak.region.v1.RegionService/Withdraw"
+	RegionService_Reconcile_FullMethodName      = "/firebreak.region.v1.RegionService/Reconcile"
+	RegionService_SetHealth_FullMethodName      = "/firebreak.region.v1.RegionService/SetHealth"
+	RegionService_SetWorker_FullMethodName      = "/firebreak.region.v1.RegionService/SetWorker"
+	RegionService_Move_FullMethodName           = "/firebreak.region.v1.RegionService/Move"
+	RegionService_Destroy_FullMethodName        = "/firebreak.region.v1.RegionService/Destroy"
+	RegionService_Instructions_FullMethodName   = "/firebreak.region.v1.RegionService/Instructions"
+	RegionService_ReportProblems_FullMethodName = "/firebreak.region.v1.RegionService/ReportProblems"
+	RegionService_GetMachine_FullMethodName     = "/firebreak.region.v1.RegionService/GetMachine"
+	RegionService_ListMachines_FullMethodName   = "/firebreak.region.v1.RegionService/ListMachines"
+	RegionService_Query_FullMethodName          = "/firebreak.region.v1.RegionService/Query"
+	RegionService_Wait_FullMethodName           = "/firebreak.region.v1.RegionService/Wait"
+	RegionService_Watch_FullMethodName          = "/firebreak.region.v1.RegionService/Watch"
+	RegionService_WatchQuery_FullMethodName     = "/firebreak.region.v1.RegionService/WatchQuery"
+	RegionService_Exec_FullMethodName           = "/firebreak.region.v1.RegionService/Exec"
+	RegionService_Status_FullMethodName         = "/firebreak.region.v1.RegionService/Status"
+	RegionService_PrepareReseed_FullMethodName  = "/firebreak.region.v1.RegionService/PrepareReseed"
+	RegionService_Reseed_FullMethodName         = "/firebreak.region.v1.RegionService/Reseed"
+	RegionService_PlanSchema_FullMethodName     = "/firebreak.region.v1.RegionService/PlanSchema"
+	RegionService_ApplySchema_FullMethodName    = "/firebreak.region.v1.RegionService/ApplySchema"
+	RegionService_AddSchema_FullMethodName      = "/firebreak.region.v1.RegionService/AddSchema"
+	RegionService_SchemaStatus_FullMethodName   = "/firebreak.region.v1.RegionService/SchemaStatus"
+	RegionService_SchemaHistory_FullMethodName  = "/firebreak.region.v1.RegionService/SchemaHistory"
 )
 
 // RegionServiceClient is the client API for RegionService service.
@@ -76,8 +77,11 @@ type RegionServiceClient interface {
 	// Its id does not start again for 24 hours, and longer while a worker claims it.
 	Destroy(ctx context.Context, in *DestroyRequest, opts ...grpc.CallOption) (*DestroyResponse, error)
 	// Instructions tells this worker's daemon what to do, for as long as the daemon
-	// keeps the stream open.
+	// keeps the stream open. ALREADY_EXISTS: see `exclusive`.
 	Instructions(ctx context.Context, in *InstructionsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[InstructionsResponse], error)
+	// ReportProblems replaces the problems of this worker's exclusive daemon. The node
+	// shows them as troubles while that daemon is connected. It writes no row.
+	ReportProblems(ctx context.Context, in *ReportProblemsRequest, opts ...grpc.CallOption) (*ReportProblemsResponse, error)
 	// GetMachine returns every claim of one id.
 	GetMachine(ctx context.Context, in *GetMachineRequest, opts ...grpc.CallOption) (*GetMachineResponse, error)
 	// ListMachines returns machines by app or worker.
@@ -230,6 +234,16 @@ func (c *regionServiceClient) Instructions(ctx context.Context, in *Instructions
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type RegionService_InstructionsClient = grpc.ServerStreamingClient[InstructionsResponse]
+
+func (c *regionServiceClient) ReportProblems(ctx context.Context, in *ReportProblemsRequest, opts ...grpc.CallOption) (*ReportProblemsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportProblemsResponse)
+	err := c.cc.Invoke(ctx, RegionService_ReportProblems_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
 
 func (c *regionServiceClient) GetMachine(ctx context.Context, in *GetMachineRequest, opts ...grpc.CallOption) (*GetMachineResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -439,8 +453,11 @@ type RegionServiceServer interface {
 	// Its id does not start again for 24 hours, and longer while a worker claims it.
 	Destroy(context.Context, *DestroyRequest) (*DestroyResponse, error)
 	// Instructions tells this worker's daemon what to do, for as long as the daemon
-	// keeps the stream open.
+	// keeps the stream open. ALREADY_EXISTS: see `exclusive`.
 	Instructions(*InstructionsRequest, grpc.ServerStreamingServer[InstructionsResponse]) error
+	// ReportProblems replaces the problems of this worker's exclusive daemon. The node
+	// shows them as troubles while that daemon is connected. It writes no row.
+	ReportProblems(context.Context, *ReportProblemsRequest) (*ReportProblemsResponse, error)
 	// GetMachine returns every claim of one id.
 	GetMachine(context.Context, *GetMachineRequest) (*GetMachineResponse, error)
 	// ListMachines returns machines by app or worker.
@@ -515,6 +532,9 @@ func (UnimplementedRegionServiceServer) Destroy(context.Context, *DestroyRequest
 }
 func (UnimplementedRegionServiceServer) Instructions(*InstructionsRequest, grpc.ServerStreamingServer[InstructionsResponse]) error {
 	return status.Error(codes.Unimplemented, "method Instructions not implemented")
+}
+func (UnimplementedRegionServiceServer) ReportProblems(context.Context, *ReportProblemsRequest) (*ReportProblemsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportProblems not implemented")
 }
 func (UnimplementedRegionServiceServer) GetMachine(context.Context, *GetMachineRequest) (*GetMachineResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetMachine not implemented")
@@ -714,6 +734,24 @@ func _RegionService_Instructions_Handler(srv interface{}, stream grpc.ServerStre
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type RegionService_InstructionsServer = grpc.ServerStreamingServer[InstructionsResponse]
+
+func _RegionService_ReportProblems_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportProblemsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RegionServiceServer).ReportProblems(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RegionService_ReportProblems_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RegionServiceServer).ReportProblems(ctx, req.(*ReportProblemsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
 
 func _RegionService_GetMachine_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetMachineRequest)
@@ -983,6 +1021,10 @@ var RegionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Destroy",
 			Handler:    _RegionService_Destroy_Handler,
+		},
+		{
+			MethodName: "ReportProblems",
+			Handler:    _RegionService_ReportProblems_Handler,
 		},
 		{
 			MethodName: "GetMachine",

@@ -1,0 +1,28 @@
+package api
+
+import (
+	"context"
+
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// Instructions implements the service.
+func (s *Server) Instructions(req *regionv1.InstructionsRequest, stream regionv1.RegionService_InstructionsServer) error {
+	if err := s.waitLoaded(stream.Context()); err != nil {
+		return grpcError(err)
+	}
+	disconnect, err := s.Daemons.Connect(req)
+	if err != nil {
+		return grpcError(err)
+	}
+	defer disconnect()
+	return grpcError(s.Instruct(stream.Context(), stream.Send))
+}
+
+// ReportProblems implements the service.
+func (s *Server) ReportProblems(_ context.Context, req *regionv1.ReportProblemsRequest) (*regionv1.ReportProblemsResponse, error) {
+	if err := s.Daemons.Report(req.GetProblems()); err != nil {
+		return nil, grpcError(&invalidError{err})
+	}
+	return &regionv1.ReportProblemsResponse{}, nil
+}

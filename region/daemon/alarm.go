@@ -1,0 +1,51 @@
+package daemon
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// maxShown limits the alarms of each kind of problem, so that they leave room for the node's others.
+const maxShown = 5
+
+// Alarms returns the problems of the daemon, or the alarm that it is gone.
+func (r *Registry) Alarms() (out trouble.Alarms) {
+	r.mu.Lock()
+	problems, orphans := r.problems, r.orphans
+	r.mu.Unlock()
+	raise := func(cause trouble.Cause, args trouble.Args) {
+		args["region"], args["worker"] = string(r.cfg.Self.Region), string(r.cfg.Self.Worker)
+		out.Raise(cause, args)
+	}
+	if orphans > 0 {
+		raise(trouble.DaemonGone, trouble.Args{"count": strconv.Itoa(orphans)})
+	}
+	count := map[trouble.Cause]int{}
+	for _, p := range problems {
+		cause, known := causes[p.GetKind()]
+		if count[cause]++; !known || count[cause] > maxShown {
+			continue
+		}
+		raise(cause, trouble.Args{
+			"source":   fmt.Sprintf("%.60s", cmp.Or(p.GetSource(), "daemon")),
+			"machines": fmt.Sprintf("%.600s", trouble.NameFew("machine", slices.Values(p.GetMachines()))),
+			"detail":   fmt.Sprintf("%.600s", cmp.Or(p.GetDetail(), "no reason was given")),
+		})
+	}
+	if more := count[trouble.MachineLeftOut] - maxShown; more > 0 {
+		raise(trouble.MoreLeftOut, trouble.Args{"count": strconv.Itoa(more)})
+	}
+	return out
+}
+
+var causes = map[regionv1.ProblemKind]trouble.Cause{
+	regionv1.ProblemKind_PROBLEM_KIND_SOURCE_FAILS: trouble.SourceUnasked,
+	regionv1.ProblemKind_PROBLEM_KIND_LEFT_OUT:     trouble.MachineLeftOut,
+	regionv1.ProblemKind_PROBLEM_KIND_MISSING:      trouble.MachinesMissing,
+	regionv1.ProblemKind_PROBLEM_KIND_UNSTEADY:     trouble.MachinesUnsteady,
+}

@@ -1,0 +1,147 @@
+// Package daemon is what a node knows of its worker's daemon: who is connected, and which problems
+// it has reported. It keeps a second daemon away from a worker whose daemon asked to be the only
+// one, and raises the alarms about sources. It holds all of this in memory, and writes no row.
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// maxProblems limits one report.
+const maxProblems = 1000
+
+// goneAfter is how long a worker may be without its daemon, as during a restart.
+const goneAfter = 30 * time.Second
+
+// Config configures a Registry. All fields except AlarmsEarlier are required.
+type Config struct {
+	Self          claim.Location
+	AlarmsEarlier time.Duration // shortens the time before alarms, for tests
+	// Sourced returns how many machines of this worker a source has listed.
+	Sourced func(context.Context) (int, error)
+}
+
+// Registry tracks the daemons of one worker. Safe for concurrent use.
+type Registry struct {
+	cfg Config // constant
+
+	mu       sync.Mutex
+	streams  []*regionv1.InstructionsRequest // open ones; an exclusive one is alone
+	problems []*regionv1.Problem             // of the exclusive daemon
+	seen     time.Time                       // when an exclusive daemon was last connected, or the node started
+	orphans  int                             // machines of sources, counted once that is goneAfter ago
+}
+
+// New returns a registry. Run raises the alarm about a daemon that is gone.
+func New(cfg Config) *Registry { return &Registry{cfg: cfg, seen: time.Now()} }
+
+// TakenError refuses a call because the worker has another daemon.
+type TakenError struct {
+	Worker claim.Location
+	Client string // as the other daemon calls itself
+}
+
+func (e *TakenError) Error() string {
+	return fmt.Sprintf("worker %v already has a daemon (%.100q), and two would end each other's machines: stop one of them",
+		e.Worker, e.Client)
+}
+
+// Connect registers a stream of instructions. Call disconnect when it ends.
+func (r *Registry) Connect(req *regionv1.InstructionsRequest) (disconnect func(), err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.hasExclusive() || req.GetExclusive() && len(r.streams) > 0 {
+		return nil, &TakenError{r.cfg.Self, r.streams[0].GetClient()}
+	}
+	r.streams = append(r.streams, req)
+	if req.GetExclusive() {
+		r.orphans = 0
+	}
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.streams = slices.DeleteFunc(r.streams, func(open *regionv1.InstructionsRequest) bool { return open == req })
+		if req.GetExclusive() {
+			r.problems, r.seen = nil, time.Now()
+		}
+	}, nil
+}
+
+// hasExclusive is called with r.mu held.
+func (r *Registry) hasExclusive() bool { return len(r.streams) > 0 && r.streams[0].GetExclusive() }
+
+// CheckFullList returns a *TakenError if a full list would end the machines of an exclusive daemon,
+// which sends none itself.
+func (r *Registry) CheckFullList() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.hasExclusive() {
+		return &TakenError{r.cfg.Self, r.streams[0].GetClient()}
+	}
+	return nil
+}
+
+// Report replaces the problems of the exclusive daemon.
+func (r *Registry) Report(problems []*regionv1.Problem) error {
+	if len(problems) > maxProblems {
+		return fmt.Errorf("%d problems are over the limit of %d", len(problems), maxProblems)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.hasExclusive() {
+		return fmt.Errorf("worker %v has no exclusive daemon: call Instructions with exclusive first", r.cfg.Self)
+	}
+	r.problems = problems
+	return nil
+}
+
+// Missing returns the ids of the machines that the daemon has reported as missing.
+func (r *Registry) Missing() (ids []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, p := range r.problems {
+		if p.GetKind() == regionv1.ProblemKind_PROBLEM_KIND_MISSING {
+			ids = append(ids, p.GetMachines()...)
+		}
+	}
+	return ids
+}
+
+// Run counts the machines of sources while their daemon is gone, until ctx ends.
+func (r *Registry) Run(ctx context.Context) error {
+	wait := max(goneAfter-r.cfg.AlarmsEarlier, time.Second)
+	for look := time.Tick(wait / 3); ; {
+		select {
+		case <-look:
+		case <-ctx.Done():
+			return nil
+		}
+		if !r.goneFor(wait) {
+			continue
+		}
+		if n, err := r.cfg.Sourced(ctx); err == nil { // other alarms report a store that fails
+			r.setOrphans(n)
+		}
+	}
+}
+
+func (r *Registry) goneFor(d time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !r.hasExclusive() && time.Since(r.seen) >= d
+}
+
+func (r *Registry) setOrphans(n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.hasExclusive() {
+		r.orphans = n
+	}
+}

@@ -1,0 +1,102 @@
+package worker
+
+import (
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/worker/check"
+)
+
+// missingFor is how long the port of a missing machine must be closed before the machine ends.
+const missingFor = 5 * time.Minute
+
+// absence is the state of a machine that stays although its source no longer lists it.
+type absence struct {
+	row    *regionv1.Machine // as it was
+	closed time.Time         // since when its port has refused connections; zero if it accepts them
+}
+
+// endOrHold ends the machines that the list of s lacks; s had `own` machines. If the source has
+// just come back, and lacks all or most, it may have forgotten them. Then those that get traffic
+// stay, and their ports are checked.
+func (h *host) endOrHold(s *sourceState, gone []*entry, own int, now time.Time) {
+	suspicious := s.interrupted && !s.Trusted && (len(s.list) == 0 || fleet.IsMassEnd(len(gone), own))
+	for _, e := range gone {
+		row := h.rows[e.id]
+		if !suspicious || row.GetState() != started || e.lost != nil {
+			h.drop(e, now)
+			continue
+		}
+		e.missing, e.want, e.probe = &absence{row: row}, row, probe{}
+		if target, ok := socketOf(row, ""); ok {
+			e.probe = probe{check: check.Check{Kind: check.TCP}, target: target, boot: -1}
+		}
+	}
+}
+
+// checked takes a result of the port's check, and returns the row that the machine should have.
+func (a *absence) checked(r check.Result, now time.Time) *regionv1.Machine {
+	if r.Status != check.Failing {
+		a.closed = time.Time{}
+		return a.row
+	}
+	if a.closed.IsZero() {
+		a.closed = now
+	}
+	row, traits := writable(a.row), trait.Of(a.row.Metadata)
+	traits.Result, traits.Output = shorten("its source does not list it; "+r.Summary), ""
+	if metadata, err := trait.Set(row.Metadata, traits); err == nil {
+		row.Metadata = metadata
+	}
+	row.Health = failing
+	return row
+}
+
+// expireMissing ends each missing machine whose port has been closed for long, or belongs to a
+// listed machine now. It also ends a copy that was taken over and never listed.
+func (h *host) expireMissing(now time.Time) {
+	var missing []*entry
+	for _, e := range h.entries {
+		if e.missing != nil {
+			missing = append(missing, e)
+		} else if !e.reserved.IsZero() && now.After(e.reserved) {
+			h.drop(e, now)
+		}
+	}
+	if len(missing) == 0 {
+		return
+	}
+	taken := map[socket]bool{}
+	for _, e := range h.entries {
+		if e.missing == nil && e.described {
+			for _, s := range sockets(e.want) {
+				taken[s] = true
+			}
+		}
+	}
+	for _, e := range missing {
+		closed := e.missing.closed
+		if !closed.IsZero() && now.Sub(closed) >= missingFor ||
+			slices.ContainsFunc(sockets(e.want), func(s socket) bool { return taken[s] }) {
+			h.drop(e, now)
+		}
+	}
+}
+
+type socket struct {
+	address string
+	port    uint32
+	udp     bool
+}
+
+func sockets(row *regionv1.Machine) (out []socket) {
+	for _, a := range row.Addresses {
+		for _, s := range row.Services {
+			out = append(out, socket{a, s.Port, isUDP(s)})
+		}
+	}
+	return out
+}

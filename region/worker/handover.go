@@ -1,0 +1,74 @@
+package worker
+
+import (
+	"fmt"
+	"time"
+
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// reservedFor is how long a copy that was taken over stays without being listed.
+const reservedFor = time.Minute
+
+// loss is the state of a machine that must stop, because another worker has taken it over or it
+// was destroyed.
+type loss struct {
+	by        string // region/worker
+	destroyed bool
+	due       bool // Source.Stop has yet to be called
+	stopping  bool // Source.Stop runs
+	stopped   bool // Source.Stop has succeeded
+}
+
+func (l *loss) Error() string {
+	if l.destroyed {
+		return fmt.Sprintf("it was destroyed on %s: stop it, and give its successor another id", l.by)
+	}
+	return fmt.Sprintf("worker %s has taken it over: stop it here", l.by)
+}
+
+// supersede notes that a machine must stop. The node repeats this until the machine's row has ended.
+func (h *host) supersede(s *regionv1.SupersededInstruction, now time.Time) {
+	e := h.entries[s.GetId()]
+	switch {
+	case e == nil || !e.described && e.missing == nil: // no source has listed it, so far
+	case e.missing != nil:
+		h.drop(e, now)
+	default:
+		if e.lost == nil {
+			e.lost = &loss{by: s.GetBy(), destroyed: s.GetDestroyed()}
+		}
+		e.lost.due, e.probe = !e.lost.stopping && !e.lost.stopped, probe{}
+		e.rebuild()
+	}
+}
+
+// toStop returns the machines that their sources should stop now.
+func (h *host) toStop() (out []*entry) {
+	for _, e := range h.entries {
+		if e.lost != nil && e.lost.due && e.source.Stop != nil {
+			e.lost.due, e.lost.stopping = false, true
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// stopEnded takes the result of Source.Stop.
+func (e *entry) stopEnded(err error) {
+	if e.lost != nil && e.lost.stopping {
+		e.lost.stopping, e.lost.stopped = false, err == nil
+	}
+}
+
+// newCopy returns the entry of a machine that the first source takes over.
+func (h *host) newCopy(m Machine, now time.Time) (*entry, error) {
+	s := h.sources[0]
+	e := &entry{id: h.place.machineID(s, m.ID), source: s, born: now}
+	m.State = Starting
+	if err := e.describe(&m, h.place); err != nil {
+		return nil, err
+	}
+	e.reserved = now.Add(reservedFor)
+	return e, nil
+}

@@ -1,0 +1,200 @@
+package worker
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// place says where the daemon runs.
+type place struct {
+	region, worker string
+	address        string // of the host; empty if unknown
+}
+
+// host decides which rows the worker should have. It does no I/O, and is given the time.
+type host struct {
+	place   place
+	sources []*sourceState               // those of the Config first
+	entries map[string]*entry            // by id: the machines that the daemon manages
+	rows    map[string]*regionv1.Machine // by id: what the node has, of these and of others
+	ending  map[string]bool              // ids of rows that have lost their entry, and must be withdrawn
+	limits  limits
+}
+
+// sourceState is what the daemon knows of a source.
+type sourceState struct {
+	Source
+	list        []Machine // the last one
+	listed      bool      // there has been a list
+	sync        uint64    // calls of Sync before the list began
+	changed     bool      // the list has yet to be merged into the entries
+	interrupted bool      // the source has failed, or the daemon has started, since the last merge
+	err         error     // why it cannot be asked; nil if it can
+	leftOut     []Problem // of the last merge
+}
+
+func newHost(sources []Source) *host {
+	h := &host{entries: map[string]*entry{}, ending: map[string]bool{}, limits: newLimits()}
+	for _, s := range sources {
+		h.sources = append(h.sources, &sourceState{Source: s, interrupted: true})
+	}
+	return h
+}
+
+// source returns the source of a name, or nil.
+func (h *host) source(name string) *sourceState {
+	if i := slices.IndexFunc(h.sources, func(s *sourceState) bool { return s.Name == name }); i >= 0 {
+		return h.sources[i]
+	}
+	return nil
+}
+
+func (h *host) sourceListed(name string, list []Machine, sync uint64) {
+	s := h.source(name)
+	s.list, s.sync, s.listed, s.changed, s.err = list, sync, true, true, nil
+}
+
+func (h *host) sourceFailed(name string, err error) {
+	s := h.source(name)
+	s.err, s.interrupted = err, true
+}
+
+// listedUpTo returns the last call of Sync that all sources have answered, and whether each has
+// ever given a list.
+func (h *host) listedUpTo() (sync uint64, complete bool) {
+	sync, complete = math.MaxUint64, true
+	for _, s := range h.sources {
+		sync, complete = min(sync, s.sync), complete && s.listed
+	}
+	return sync, complete
+}
+
+// setPlace has all machines described again if the host's address has changed.
+func (h *host) setPlace(at place) {
+	h.place = at
+	for _, s := range h.sources {
+		s.changed = s.listed
+	}
+}
+
+// setRows takes the rows that the node has. Those of a source become entries, and stay as they are
+// until that source lists its machines. Rows without a source do so only if the node has asked
+// for a full list.
+func (h *host) setRows(rows []*regionv1.Machine, asked bool) {
+	h.rows = make(map[string]*regionv1.Machine, len(rows))
+	for _, m := range rows {
+		row := writable(m)
+		h.rows[row.Id] = row
+		if e := h.entries[row.Id]; e == nil && !h.ending[row.Id] {
+			h.adopt(row, asked)
+		} else if e != nil && proto.Equal(e.want, row) {
+			e.want = row
+		}
+	}
+	for id, e := range h.entries {
+		e.refusal = nil
+		if h.rows[id] == nil && (e.missing != nil || !e.described) {
+			delete(h.entries, id) // an operator has withdrawn it
+		}
+	}
+}
+
+func (h *host) adopt(row *regionv1.Machine, asked bool) {
+	traits := trait.Of(row.Metadata)
+	s := h.source(traits.Source)
+	if traits.Source == "" && (s == nil || !asked) {
+		return
+	}
+	if s == nil { // a source that was turned off counts as one that lists nothing
+		s = &sourceState{Source: Source{Name: traits.Source}, listed: true, sync: math.MaxUint64, interrupted: true}
+		h.sources = append(h.sources, s)
+	}
+	h.entries[row.Id] = adoptedEntry(s, row, traits)
+	s.changed = s.listed
+}
+
+// advance merges new lists, and ends the missing machines that are gone.
+func (h *host) advance(now time.Time) {
+	for _, s := range h.sources {
+		if s.changed {
+			h.merge(s, now)
+			s.changed, s.interrupted = false, s.err != nil
+		}
+	}
+	h.expireMissing(now)
+	h.limits.forget(now)
+}
+
+// waits reports whether time alone may change what the host wants.
+func (h *host) waits() bool {
+	for _, e := range h.entries {
+		if e.missing != nil || !e.reserved.IsZero() {
+			return true
+		}
+	}
+	return h.limits.delays()
+}
+
+// drop ends a machine.
+func (h *host) drop(e *entry, now time.Time) {
+	delete(h.entries, e.id)
+	if h.rows[e.id] != nil {
+		h.ending[e.id] = true
+		h.limits.ended(e, now)
+	}
+}
+
+// toPublish returns the machines whose rows differ and may be written now, sorted by id.
+func (h *host) toPublish(now time.Time) (out []*entry) {
+	for id, e := range h.entries {
+		row := h.rows[id]
+		delete(h.ending, id)
+		switch {
+		case e.barred() != nil:
+			h.endRow(id)
+		case row == e.want:
+		case proto.Equal(row, e.want):
+			e.want = row
+		case h.limits.allow(e, row, now):
+			out = append(out, e)
+		case row != nil && !sameSockets(row, e.want):
+			h.endRow(id) // its port may belong to another app by now
+		}
+	}
+	slices.SortFunc(out, func(a, b *entry) int { return strings.Compare(a.id, b.id) })
+	return out
+}
+
+func (h *host) endRow(id string) {
+	if h.rows[id] != nil {
+		h.ending[id] = true
+	}
+}
+
+func (h *host) published(e *entry, now time.Time) {
+	h.limits.wrote(e, h.rows[e.id], now)
+	h.rows[e.id] = e.want
+}
+
+// refused leaves a machine out until it changes, or until the next full comparison.
+func (h *host) refused(e *entry, err error) {
+	e.refusal = err
+	h.endRow(e.id)
+}
+
+func (h *host) toWithdraw() []string { return slices.Sorted(maps.Keys(h.ending)) }
+
+func (h *host) withdrawn(ids []string) {
+	for _, id := range ids {
+		delete(h.rows, id)
+		delete(h.ending, id)
+	}
+}

@@ -1,0 +1,223 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+const (
+	callTimeout = 20 * time.Second // of the calls that read rows, and of each write
+	maxEvents   = 1000             // handled before the next write
+)
+
+// event is something that the loop does in its own goroutine.
+type event func(context.Context, *loop)
+
+// send hands an event to the loop. It returns false if ctx ends first.
+func send(ctx context.Context, events chan<- event, e event) bool {
+	select {
+	case events <- e:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// waiter is a call of Sync.
+type waiter struct {
+	sync uint64 // its number
+	done chan struct{}
+	gone <-chan struct{} // closed if the caller no longer waits
+}
+
+// loopStatus is what other goroutines may know of the loop.
+type loopStatus struct {
+	unready  error
+	problems []Problem
+}
+
+// loop owns the daemon's state. After each batch of events it brings the node up to date.
+type loop struct {
+	cfg     Config
+	events  chan event
+	metrics *metrics
+	status  atomic.Pointer[loopStatus]
+
+	// Owned by run.
+	node    node
+	host    *host
+	checks  checks
+	tasks   sync.WaitGroup // checks, and calls of Source.Stop
+	waiters []waiter
+
+	offline  error // why the node has not accepted this daemon; nil if it has
+	failure  error // of the last attempt to write
+	stale    bool  // the node's rows must be read before the next write
+	asked    bool  // the node waits for a full list
+	reported bool  // the node has the present problems
+}
+
+func newLoop(cfg Config, events chan event) *loop {
+	l := &loop{
+		cfg: cfg, events: events, metrics: newMetrics(cfg.Metrics), host: newHost(cfg.Sources), checks: checks{},
+		offline: errors.New("the node has not answered yet"),
+	}
+	l.status.Store(&loopStatus{unready: l.offline})
+	return l
+}
+
+func (l *loop) run(ctx context.Context, n node) error {
+	defer l.tasks.Wait()
+	l.node = n
+	pauses := backoff.New(backoff.Config{Max: 3 * time.Second}, rand.Uint64())
+	compare := time.Tick(l.cfg.Compare)
+	var retry, due <-chan time.Time // retry is nil unless the loop pauses after a failure
+	for {
+		select {
+		case e := <-l.events:
+			e(ctx, l)
+			l.drain(ctx)
+		case <-compare:
+			l.stale = true
+		case <-retry:
+			retry = nil
+		case <-due:
+		case <-ctx.Done():
+			return nil
+		}
+		if l.offline == nil && retry == nil {
+			if l.failure = l.update(ctx); l.failure == nil {
+				pauses.Reset()
+			} else {
+				l.stale, retry = true, time.After(pauses.Next())
+			}
+		}
+		if ctx.Err() != nil {
+			return nil
+		}
+		l.checks.follow(ctx, l)
+		l.publishStatus()
+		if due = nil; l.host.waits() {
+			due = time.After(time.Second)
+		}
+	}
+}
+
+// drain handles the events that are waiting, so that they share one write.
+func (l *loop) drain(ctx context.Context) {
+	for range maxEvents {
+		select {
+		case e := <-l.events:
+			e(ctx, l)
+		default:
+			return
+		}
+	}
+}
+
+// instructed follows an instruction. The first one of a stream always asks for the list.
+func (l *loop) instructed(in *regionv1.InstructionsResponse) {
+	if s := in.GetSuperseded(); s != nil {
+		l.host.supersede(s, time.Now())
+	} else if in.GetList() != nil {
+		l.offline, l.stale, l.asked, l.reported = nil, true, true, false
+	}
+}
+
+func (l *loop) disconnected(why error) { l.offline = why }
+
+// update makes the node's rows equal to the machines, as far as the limit on writes allows.
+func (l *loop) update(ctx context.Context) error {
+	if err := l.refresh(ctx); err != nil {
+		return err
+	}
+	l.host.advance(time.Now())
+	if err := l.write(ctx); err != nil {
+		return err
+	}
+	l.stopSuperseded(ctx)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	sync, complete := l.host.listedUpTo()
+	if l.asked && complete {
+		if err := l.node.confirm(ctx); err != nil {
+			return err
+		}
+		l.asked = false
+	}
+	l.failure = nil
+	if problems := l.publishStatus(); !l.reported {
+		if err := l.node.report(ctx, problems); err != nil {
+			return err
+		}
+		l.reported = true
+	}
+	l.waiters = slices.DeleteFunc(l.waiters, func(w waiter) bool {
+		if w.sync <= sync {
+			close(w.done)
+		}
+		return w.sync <= sync
+	})
+	return nil
+}
+
+// refresh reads the node's rows if they may differ from what the daemon knows.
+func (l *loop) refresh(ctx context.Context) error {
+	if !l.stale {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if l.asked { // the node may have restarted, with another address
+		at, err := l.node.place(ctx)
+		if err != nil {
+			return err
+		}
+		at.address = cmp.Or(l.cfg.Address, at.address)
+		l.host.setPlace(at)
+	}
+	rows, err := l.node.rows(ctx, l.host.place.worker)
+	if err != nil {
+		return err
+	}
+	l.host.setRows(rows, l.asked)
+	l.stale = false
+	return nil
+}
+
+// publishStatus updates what Ready, Problems and the metrics show, and logs what is new.
+func (l *loop) publishStatus() []Problem {
+	now := &loopStatus{unready: cmp.Or(l.offline, l.failure), problems: l.host.problems()}
+	was := l.status.Swap(now)
+	switch {
+	case now.unready == nil && was.unready != nil:
+		l.cfg.Logger.Info("connected to the node", "region", l.host.place.region, "node", l.host.place.worker)
+	case now.unready != nil && (was.unready == nil || was.unready.Error() != now.unready.Error()):
+		l.cfg.Logger.Warn("cannot write to the node; trying again", "err", now.unready)
+	}
+	if !slices.EqualFunc(was.problems, now.problems, Problem.equal) {
+		l.reported = false
+		logProblems(l.cfg.Logger, was.problems, now.problems)
+	}
+	l.metrics.show(l.host)
+	l.waiters = slices.DeleteFunc(l.waiters, waiter.hasLeft)
+	return now.problems
+}
+
+func (w waiter) hasLeft() bool {
+	select {
+	case <-w.gone:
+		return true
+	default:
+		return false
+	}
+}

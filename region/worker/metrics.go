@@ -1,0 +1,44 @@
+package worker
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
+
+type metrics struct {
+	up, machines *prometheus.GaugeVec
+	writes       prometheus.Counter
+}
+
+func newMetrics(reg prometheus.Registerer) *metrics {
+	with := promauto.With(reg)
+	return &metrics{
+		up: with.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "firebreak_worker_source_up", Help: "1 if the source answers.",
+		}, []string{"source"}),
+		machines: with.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "firebreak_worker_machines", Help: "Machines of the source that the daemon manages.",
+		}, []string{"source"}),
+		writes: with.NewCounter(prometheus.CounterOpts{
+			Name: "firebreak_worker_writes_total", Help: "Machines that the daemon has published or withdrawn.",
+		}),
+	}
+}
+
+func (m *metrics) show(h *host) {
+	count := map[*sourceState]float64{}
+	for _, e := range h.entries {
+		count[e.source]++
+	}
+	for _, s := range h.sources {
+		if s.List == nil {
+			continue // a name from a row, which is no bounded set
+		}
+		up := 0.0
+		if s.listed && s.err == nil {
+			up = 1
+		}
+		m.up.WithLabelValues(s.Name).Set(up)
+		m.machines.WithLabelValues(s.Name).Set(count[s])
+	}
+}

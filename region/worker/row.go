@@ -1,0 +1,164 @@
+package worker
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/worker/check"
+)
+
+const (
+	starting = regionv1.MachineState_MACHINE_STATE_STARTING
+	started  = regionv1.MachineState_MACHINE_STATE_STARTED
+	stopping = regionv1.MachineState_MACHINE_STATE_STOPPING
+	failing  = regionv1.HealthStatus_HEALTH_STATUS_FAILING
+)
+
+// A check's result and its output are each cut to maxResult bytes. Together they take at most
+// resultRoom bytes of metadata, even if each character must be escaped.
+const (
+	maxResult  = 200
+	resultRoom = 4*maxResult + 64
+)
+
+// The numbers of check.Status are those of regionv1.HealthStatus.
+func healthOf(s check.Status) regionv1.HealthStatus { return regionv1.HealthStatus(s) }
+func statusOf(h regionv1.HealthStatus) check.Status { return check.Status(h) }
+
+// writable returns a copy of a row with only the fields that a daemon writes.
+func writable(m *regionv1.Machine) *regionv1.Machine {
+	return &regionv1.Machine{
+		Id: m.Id, App: m.App, State: m.State, Health: m.Health, Services: m.Services, Addresses: m.Addresses,
+		Image: m.Image, Resources: m.Resources, Metadata: m.Metadata,
+	}
+}
+
+func sameSockets(a, b *regionv1.Machine) bool {
+	return slices.Equal(a.Addresses, b.Addresses) && slices.EqualFunc(a.Services, b.Services,
+		func(x, y *regionv1.Service) bool { return x.Port == y.Port && x.Protocol == y.Protocol })
+}
+
+// plainRow validates a machine. It returns its row without state, health and traits, and the
+// target of its check.
+func (at place) plainRow(s *sourceState, id string, m *Machine) (*regionv1.Machine, netip.AddrPort, error) {
+	row := &regionv1.Machine{
+		Id: id, App: AppName(m.App), Image: m.Image, Resources: m.Resources, Metadata: m.Metadata,
+	}
+	var err, appErr error
+	if row.App == "" {
+		appErr = fmt.Errorf("app name %q: want a letter from a to z or a digit in it", m.App)
+	}
+	row.Addresses, err = at.addresses(s, m)
+	errs := []error{fleet.MachineID(cmp.Or(m.ID, id)).Check(), fleet.MachineID(id).Check(), appErr, err, checkText(s, m)}
+	for _, service := range m.Services {
+		errs = append(errs, fleet.CheckPort(int64(service.Port)))
+		row.Services = append(row.Services,
+			&regionv1.Service{Name: service.Name, Port: uint32(service.Port), Protocol: service.Protocol})
+	}
+	if err := cmp.Or(errs...); err != nil || m.Check == (check.Check{}) {
+		return row, netip.AddrPort{}, err
+	}
+	target, ok := socketOf(row, m.Check.Service)
+	if !ok && m.Check.Kind != check.Command {
+		service := strings.TrimSpace("TCP service " + m.Check.Service)
+		return nil, target, fmt.Errorf("its check needs an address and a %s, which the machine lacks", service)
+	}
+	return row, target, m.Check.Validate()
+}
+
+// addresses returns the addresses of a machine as the node stores them.
+func (at place) addresses(s *sourceState, m *Machine) (out []string, err error) {
+	given := m.Addresses
+	if s.Local && len(given) == 0 {
+		if at.address == "" {
+			return nil, errors.New("this host's IP address is unknown, because its node advertises a name: " +
+				"set address in worker.toml")
+		}
+		given = []string{at.address}
+	}
+	for _, text := range given {
+		a, err := fleet.CheckAddress(text)
+		if err != nil {
+			return nil, err
+		}
+		if !s.Local || !isLoopback(a) || isLoopback(at.address) {
+			out = append(out, a)
+		}
+	}
+	if len(out) == 0 && len(given) > 0 {
+		return nil, fmt.Errorf("other hosts cannot reach its address %s: let it listen on %s",
+			given[0], cmp.Or(at.address, "an address of this host"))
+	}
+	return out, nil
+}
+
+func isLoopback(address string) bool {
+	a, _ := netip.ParseAddr(address)
+	return a.IsLoopback()
+}
+
+// checkText validates the traits and the free text of a machine. One invalid string would keep
+// gRPC from sending a whole batch.
+func checkText(s *sourceState, m *Machine) error {
+	texts := []string{m.App, m.Image, m.Resources, m.Metadata}
+	for _, service := range m.Services {
+		texts = append(texts, service.Name, service.Protocol)
+	}
+	if i := slices.IndexFunc(texts, func(t string) bool { return !utf8.ValidString(t) }); i >= 0 {
+		return fmt.Errorf("the text %.80q is not valid UTF-8", texts[i])
+	}
+	if m.Metadata != "" && (!json.Valid([]byte(m.Metadata)) || strings.TrimSpace(m.Metadata)[0] != '{') {
+		return errors.New("metadata is no JSON object")
+	}
+	metadata, err := trait.Set(m.Metadata, givenTraits(s, m))
+	if limit := fleet.MaxMetadata - resultRoom; len(metadata) > limit {
+		return fmt.Errorf("metadata and tags of %d bytes are over the limit of %d", len(metadata), limit)
+	}
+	return err
+}
+
+func givenTraits(s *sourceState, m *Machine) trait.Traits {
+	t := trait.Traits{Weight: m.Weight, Tags: m.Tags, Source: s.Name}
+	if AppName(m.App) != m.App {
+		t.Name = m.App
+	}
+	return t
+}
+
+// socketOf returns the first address of a row, with the port of a TCP service. An empty name means
+// the first one. If there is no such service, the port is 0.
+func socketOf(row *regionv1.Machine, service string) (_ netip.AddrPort, ok bool) {
+	if len(row.Addresses) == 0 {
+		return netip.AddrPort{}, false
+	}
+	address, _ := netip.ParseAddr(row.Addresses[0])
+	for _, s := range row.Services {
+		if !isUDP(s) && (service == "" || strings.EqualFold(service, cmp.Or(s.Name, "http"))) {
+			return netip.AddrPortFrom(address, uint16(s.Port)), true
+		}
+	}
+	return netip.AddrPortFrom(address, 0), false
+}
+
+func isUDP(s *regionv1.Service) bool { return strings.EqualFold(s.Protocol, "udp") }
+
+// shorten returns text as one line of at most maxResult bytes.
+func shorten(text string) string { return oneLine(text, maxResult) }
+
+// oneLine returns text as valid UTF-8 of at most limit bytes, with single spaces for all that does
+// not print.
+func oneLine(text string, limit int) string {
+	words := strings.FieldsFunc(text[:min(len(text), 4*limit)], func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
+	text = strings.ToValidUTF8(strings.Join(words, " "), "?")
+	return strings.TrimSpace(strings.ToValidUTF8(text[:min(len(text), limit)], ""))
+}

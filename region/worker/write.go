@@ -1,0 +1,133 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// The size of one Publish, below the node's limits. A machine has two rows.
+const (
+	batchMachines = 500
+	batchBytes    = 512 << 10
+)
+
+// write sends the node what differs. New machines come first, so that an app which replaces its
+// machines always has one.
+func (l *loop) write(ctx context.Context) error {
+	for changed := l.host.toPublish(time.Now()); len(changed) > 0; {
+		n, size := 0, 0
+		for ; n < min(len(changed), batchMachines) && size < batchBytes; n++ {
+			size += proto.Size(changed[n].want)
+		}
+		if err := l.publish(ctx, changed[:n]); err != nil {
+			return err
+		}
+		changed = changed[n:]
+	}
+	for ids := range slices.Chunk(l.host.toWithdraw(), 10*batchMachines) {
+		limited, cancel := context.WithTimeout(ctx, callTimeout)
+		_, err := l.node.Withdraw(limited, &regionv1.WithdrawRequest{Ids: ids})
+		cancel()
+		if err != nil {
+			return fmt.Errorf("withdraw machines: %w", err)
+		}
+		l.host.withdrawn(ids)
+		l.metrics.writes.Add(float64(len(ids)))
+	}
+	return nil
+}
+
+// publish writes machines. The node refuses a call whole, so after a refusal it tries each half,
+// until it has found the machines that are the cause.
+func (l *loop) publish(ctx context.Context, entries []*entry) error {
+	err := l.put(ctx, entries)
+	switch code := status.Code(err); {
+	case err == nil:
+		for _, e := range entries {
+			l.host.published(e, time.Now())
+		}
+		l.metrics.writes.Add(float64(len(entries)))
+		return nil
+	case code != codes.InvalidArgument && code != codes.FailedPrecondition:
+		return fmt.Errorf("publish machines: %w", err)
+	case len(entries) == 1:
+		l.host.refused(entries[0], fmt.Errorf("the node refused it: %s", status.Convert(err).Message()))
+		return nil
+	}
+	half := len(entries) / 2
+	if err := l.publish(ctx, entries[:half]); err != nil {
+		return err
+	}
+	return l.publish(ctx, entries[half:])
+}
+
+// put makes the calls that write machines. Publish cannot remove a machine's health.
+func (l *loop) put(ctx context.Context, entries []*entry) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	var machines []*regionv1.Machine
+	var unchecked []*regionv1.Health
+	for _, e := range entries {
+		machines = append(machines, e.want)
+		if e.want.GetHealth() == 0 && l.host.rows[e.id].GetHealth() != 0 {
+			unchecked = append(unchecked, &regionv1.Health{Id: e.id})
+		}
+	}
+	_, err := l.node.Publish(ctx, &regionv1.PublishRequest{Machines: machines})
+	if err == nil && len(unchecked) > 0 {
+		_, err = l.node.SetHealth(ctx, &regionv1.SetHealthRequest{Health: unchecked})
+	}
+	return err
+}
+
+// takeOver implements [Daemon.TakeOver].
+func (l *loop) takeOver(ctx context.Context, m Machine, above uint64) (epoch uint64, err error) {
+	if l.offline != nil {
+		return 0, l.offline
+	}
+	if err := l.update(ctx); err != nil { // the node refuses a take-over until it has the list
+		return 0, err
+	}
+	e, err := l.host.newCopy(m, time.Now())
+	if err != nil {
+		return 0, fmt.Errorf("take over machine %q: %w", m.ID, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	request := &regionv1.PublishRequest{Machines: []*regionv1.Machine{e.want}, TakeOver: true, Above: above}
+	answer, err := l.node.Publish(ctx, request)
+	if err == nil && len(answer.GetTaken()) != 1 {
+		err = errors.New("the node did not answer with an epoch")
+	}
+	if err != nil {
+		l.stale = true // the row may have been written
+		return 0, fmt.Errorf("take over machine %q: %w", m.ID, err)
+	}
+	l.host.entries[e.id] = e
+	l.host.published(e, time.Now())
+	return answer.GetTaken()[0].GetEpoch(), nil
+}
+
+// stopSuperseded has the sources stop the machines that lost a hand-over. Their rows say by now
+// that they are stopping.
+func (l *loop) stopSuperseded(ctx context.Context) {
+	for _, e := range l.host.toStop() {
+		stop, id := e.source.Stop, e.given.ID
+		l.tasks.Go(func() {
+			err := stop(ctx, id)
+			if err != nil && ctx.Err() == nil {
+				l.cfg.Logger.Warn("could not stop a machine; the node will ask again", "machine", id, "err", err)
+			}
+			send(ctx, l.events, func(context.Context, *loop) { e.stopEnded(err) })
+		})
+	}
+}
