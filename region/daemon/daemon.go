@@ -49,7 +49,7 @@ type TakenError struct {
 }
 
 func (e *TakenError) Error() string {
-	return fmt.Sprintf("worker %v already has a daemon (%.100q), and two would end each other's machines: stop one of them",
+	return fmt.Sprintf("worker %v already has a daemon (%.100q), which is its only one: stop that first",
 		e.Worker, e.Client)
 }
 
