@@ -1,0 +1,171 @@
+package docker
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/region/worker"
+)
+
+// object is a JSON object.
+type object = map[string]any
+
+// inspected returns testdata/inspect.json, which has the form of Docker's API reference, with
+// changes. Each is a path and a value in JSON, such as `State.Status="paused"`.
+func inspected(t testing.TB, changes ...string) object {
+	t.Helper()
+	text, err := os.ReadFile("testdata/inspect.json")
+	must(t, err)
+	var c object
+	must(t, json.Unmarshal(text, &c))
+	for _, change := range changes {
+		path, text, _ := strings.Cut(change, "=")
+		var value any
+		must(t, json.Unmarshal([]byte(text), &value))
+		keys, at := strings.Split(path, "."), c
+		for _, key := range keys[:len(keys)-1] {
+			at = at[key].(object)
+		}
+		at[keys[len(keys)-1]] = value
+	}
+	return c
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// fake answers like Docker 29, in a bubble. The id of a container is "id-" and its name.
+type fake struct {
+	t *testing.T
+
+	mu         sync.Mutex
+	containers map[string]object
+	answers    map[string]int // a status for the inspection of a container; 0 means that it hangs
+	past       []object       // events
+	stream     *io.PipeWriter
+	actions    []string // that the stream has asked for
+	requests   int
+}
+
+func newFake(t *testing.T) *fake {
+	return &fake{t: t, containers: map[string]object{}, answers: map[string]int{}}
+}
+
+func (f *fake) source() worker.Source {
+	s := newSource(Config{}, &client{host: "unix:///docker.sock", transport: f})
+	return worker.Source{List: s.list, Watch: s.watch}
+}
+
+// start starts a container, without an event.
+func (f *fake) start(name string, changes ...string) {
+	time.Sleep(time.Second)
+	c := inspected(f.t, append([]string{`Name="/` + name + `"`,
+		`State.StartedAt="` + time.Now().Format(time.RFC3339Nano) + `"`}, changes...)...)
+	f.change(func() { f.containers["id-"+name] = c })
+}
+
+func (f *fake) change(do func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	do()
+}
+
+// send sends an event about a container, and waits until the source has read it.
+func (f *fake) send(name, action, signal string) {
+	time.Sleep(time.Millisecond)
+	ev := object{"Type": "container", "Action": action, "timeNano": time.Now().UnixNano(),
+		"Actor": object{"ID": "id-" + name, "Attributes": object{"name": name, "signal": signal}}}
+	if action == "connect" {
+		ev["Type"], ev["Actor"] = "network", object{"ID": "7dc8", "Attributes": object{"container": "id-" + name}}
+	}
+	var stream *io.PipeWriter
+	f.change(func() {
+		f.past = append(f.past, ev)
+		if slices.ContainsFunc(f.actions, func(a string) bool { return strings.HasPrefix(action, a) }) {
+			stream = f.stream
+		}
+	})
+	if stream != nil {
+		must(f.t, json.NewEncoder(stream).Encode(ev))
+	}
+	synctest.Wait()
+}
+
+func (f *fake) RoundTrip(r *http.Request) (*http.Response, error) {
+	var status int
+	var body any
+	f.change(func() { status, body = f.answer(r) })
+	if status == 0 {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	reader, ok := body.(io.ReadCloser)
+	if !ok {
+		text, _ := json.Marshal(body)
+		reader = io.NopCloser(strings.NewReader(string(text)))
+	}
+	return &http.Response{StatusCode: status, Header: http.Header{"Api-Version": {"1.52"}}, Body: reader}, nil
+}
+
+func (f *fake) answer(r *http.Request) (int, any) {
+	f.requests++
+	path, current := strings.CutPrefix(r.URL.Path, "/v1.52")
+	id := strings.TrimSuffix(strings.TrimPrefix(path, "/containers/"), "/json")
+	status, special := f.answers[id]
+	switch {
+	case path == "/_ping":
+		return http.StatusOK, nil
+	case !current:
+		return http.StatusBadRequest, object{"message": "client version is too old"}
+	case path == "/events":
+		return http.StatusOK, f.events(r)
+	case path == "/containers/json":
+		return http.StatusOK, f.list()
+	case special:
+		return status, object{"message": "it is broken"}
+	case f.containers[id] == nil:
+		return http.StatusNotFound, object{"message": "No such container: " + id}
+	}
+	return http.StatusOK, f.containers[id]
+}
+
+func (f *fake) list() (all []object) {
+	for id, c := range f.containers {
+		name := c["Name"].(string)
+		all = append(all, object{"Id": id, "Names": []string{"/other/link", name}, "State": c["State"].(object)["Status"],
+			"Status": fmt.Sprintf("Up %d seconds", time.Now().Unix()), "Labels": c["Config"].(object)["Labels"]})
+	}
+	return all
+}
+
+func (f *fake) events(r *http.Request) io.ReadCloser {
+	if r.URL.Query().Has("until") {
+		var past strings.Builder
+		for _, ev := range f.past {
+			_ = json.NewEncoder(&past).Encode(ev)
+		}
+		return io.NopCloser(strings.NewReader(past.String()))
+	}
+	var filters struct{ Event []string }
+	_ = json.Unmarshal([]byte(r.URL.Query().Get("filters")), &filters)
+	reader, writer := io.Pipe()
+	f.stream, f.actions = writer, filters.Event
+	go func() {
+		<-r.Context().Done()
+		writer.Close()
+	}()
+	return reader
+}
