@@ -16,12 +16,12 @@ const maxCommands = 32
 
 var commands = make(chan struct{}, maxCommands)
 
-// queued makes a probe wait until fewer than maxCommands run.
-func queued(ask probe) probe {
+// queued makes a probe wait until running has room.
+func queued(running chan struct{}, ask probe) probe {
 	return func(ctx context.Context) (Result, bool) {
 		select {
-		case commands <- struct{}{}:
-			defer func() { <-commands }()
+		case running <- struct{}{}:
+			defer func() { <-running }()
 			return ask(ctx)
 		case <-ctx.Done():
 			return Result{}, true

@@ -55,7 +55,6 @@ func clientOn(conn net.Conn, target netip.AddrPort) (*grpc.ClientConn, error) {
 		grpc.WithAuthority(target.String()),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithUserAgent(userAgent),
-		grpc.WithSharedWriteBuffer(true),
 		grpc.WithReadBufferSize(1024),
 		grpc.WithMaxHeaderListSize(maxResponse),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse)))

@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"net"
 	"net/netip"
 	"net/url"
 	"strconv"
@@ -16,7 +17,8 @@ import (
 )
 
 const (
-	maxResponse = 64 << 10 // bytes that a check reads of one response
+	maxResponse = 64 << 10              // bytes that a check reads of one response
+	restWithin  = 50 * time.Millisecond // for the rest of a response, after its status
 	userAgent   = "firebreak-check"
 
 	errNotHTTP failure = "the answer is not HTTP"
@@ -28,9 +30,7 @@ var readers = sync.Pool{New: func() any { return bufio.NewReader(nil) }}
 // askHTTP writes the request itself. An http.Client would start two goroutines for each
 // connection, and a check needs only the status line.
 func askHTTP(c Check, target netip.AddrPort) attempt {
-	host := cmp.Or(c.Host, netip.AddrPortFrom(target.Addr().WithZone(""), target.Port()).String())
-	request := []byte("GET " + cmp.Or(c.Path, "/") + " HTTP/1.1\r\nHost: " + host +
-		"\r\nUser-Agent: " + userAgent + "\r\nAccept: */*\r\nConnection: close\r\n\r\n")
+	request := request(c, target)
 	return func(ctx context.Context, deadline time.Time) (Result, error) {
 		conn, err := dial(ctx, target, deadline)
 		if err != nil {
@@ -54,16 +54,30 @@ func askHTTP(c Check, target netip.AddrPort) attempt {
 	}
 }
 
-func exchange(conn io.ReadWriter, request []byte) (Result, error) {
+func request(c Check, target netip.AddrPort) []byte {
+	host := cmp.Or(c.Host, netip.AddrPortFrom(target.Addr().WithZone(""), target.Port()).String())
+	return []byte("GET " + cmp.Or(c.Path, "/") + " HTTP/1.1\r\nHost: " + host +
+		"\r\nUser-Agent: " + userAgent + "\r\nAccept: */*\r\nConnection: close\r\n\r\n")
+}
+
+func exchange(conn net.Conn, request []byte) (Result, error) {
 	if _, err := conn.Write(request); err != nil {
 		return Result{}, err
 	}
 	in := readers.Get().(*bufio.Reader)
 	defer readers.Put(in)
-	in.Reset(io.LimitReader(conn, maxResponse))
+	limited := &io.LimitedReader{R: conn, N: maxResponse}
+	in.Reset(limited)
 	code, err := readStatus(in)
+	if err != nil && limited.N == 0 {
+		err = errNotHTTP
+	}
 	if err != nil {
 		return Result{}, err
+	}
+	// Many servers log an error if the client closes before they have written all.
+	if conn.SetReadDeadline(time.Now().Add(restWithin)) == nil {
+		_, _ = in.Discard(maxResponse) // ends with an error, and only the status counts
 	}
 	r := Result{Status: Failing, Summary: "HTTP " + strconv.Itoa(code)}
 	switch {

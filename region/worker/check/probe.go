@@ -35,7 +35,7 @@ func newProbe(c Check, target netip.AddrPort) probe {
 	case GRPC:
 		return timed(c.Timeout, askGRPC(c, target))
 	case Command:
-		return queued(timed(c.Timeout, runCommand(c, target)))
+		return queued(commands, timed(c.Timeout, runCommand(c, target)))
 	default:
 		return timed(c.Timeout, askTCP(target))
 	}

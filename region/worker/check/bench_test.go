@@ -1,0 +1,77 @@
+package check
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+)
+
+const serverVariable = "FIREBREAK_TEST_CHECKED_SERVER"
+
+// TestMain also is the server of the benchmark, whose time must not count.
+func TestMain(m *testing.M) {
+	if os.Getenv(serverVariable) == "" {
+		os.Exit(m.Run())
+	}
+	lis, err := net.FileListener(os.NewFile(3, "listener"))
+	if err != nil {
+		panic(err)
+	}
+	go func() { panic(http.Serve(lis, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))) }()
+	_, _ = os.Stdin.Read(make([]byte, 1)) // until the benchmark ends
+}
+
+// BenchmarkThousandMachines reports the processor time of this process while it checks 1,000
+// machines every 5 s. One iteration is one interval: run it with -benchtime 4x.
+func BenchmarkThousandMachines(b *testing.B) {
+	lis, target := listen(b)
+	file, err := lis.(*net.TCPListener).File()
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer file.Close()
+	server := exec.CommandContext(b.Context(), os.Args[0])
+	server.Env, server.ExtraFiles = append(os.Environ(), serverVariable+"=1"), []*os.File{file}
+	if _, err := server.StdinPipe(); err != nil {
+		b.Fatal(err)
+	}
+	if err := server.Start(); err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = server.Wait() })
+	for _, kind := range []Kind{HTTP, TCP} {
+		b.Run("kind="+string(kind), func(b *testing.B) {
+			c := Check{Kind: kind}.withDefaults()
+			var checks atomic.Int64
+			var all sync.WaitGroup
+			b.Cleanup(all.Wait)
+			for range 1000 {
+				ask := newProbe(c, target)
+				counted := func(ctx context.Context) (Result, bool) { checks.Add(1); return ask(ctx) }
+				was, _ := ask(b.Context())
+				all.Go(func() { follow(b.Context(), c, counted, was, func(r Result) { b.Error(r) }) })
+			}
+			b.ReportAllocs()
+			before := processorTime()
+			for b.Loop() {
+				<-time.After(c.Interval)
+			}
+			used := processorTime() - before
+			b.ReportMetric(float64(used.Microseconds())/float64(checks.Load()), "µs/check")
+			b.ReportMetric(100*used.Seconds()/b.Elapsed().Seconds(), "%core")
+		})
+	}
+}
+
+func processorTime() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only for a wrong argument
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
