@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/pelletier/go-toml/v2"
 
@@ -40,18 +39,6 @@ type service struct {
 	Name     string `toml:"name"`
 	Port     int    `toml:"port"`
 	Protocol string `toml:"protocol"`
-}
-
-type checkTable struct {
-	Kind     string `toml:"kind" aka:"type,tcp,grpc"`
-	Path     string `toml:"path" aka:"http,url"`
-	Host     string `toml:"host"`
-	Service  string `toml:"service"`
-	Command  string `toml:"command" aka:"args,script,cmd"`
-	Interval string `toml:"interval"`
-	Timeout  string `toml:"timeout"`
-	Passes   int    `toml:"passes" aka:"rise,success_before_passing"`
-	Failures int    `toml:"failures" aka:"fall,retries,failures_before_critical"`
 }
 
 // parser collects the problems of one file.
@@ -98,15 +85,13 @@ func oneLine(problems configfile.Problems) error {
 func (p *parser) decode() (keys, check.Check, error) {
 	var shape struct{ Check any }
 	_ = toml.Unmarshal(p.text, &shape) // Decode reports the errors
-	if text, ok := shape.Check.(string); ok {
+	if _, isTable := shape.Check.(map[string]any); !isTable && shape.Check != nil {
 		var f struct {
 			keys
-			Check string `toml:"check"`
+			Check any `toml:"check"`
 		}
-		decodeErr := configfile.Decode(p.path, p.text, &f)
-		c, err := check.Parse(text)
-		p.add("check", err)
-		return f.keys, c, decodeErr
+		err := configfile.Decode(p.path, p.text, &f)
+		return f.keys, p.shortCheck(shape.Check), err
 	}
 	var f struct {
 		keys
@@ -116,33 +101,6 @@ func (p *parser) decode() (keys, check.Check, error) {
 		return f.keys, check.Check{}, err
 	}
 	return f.keys, p.check(f.Check), nil
-}
-
-func (p *parser) check(t checkTable) check.Check {
-	c := check.Check{
-		Kind: check.Kind(strings.ToLower(t.Kind)), Service: t.Service, Path: t.Path, Host: t.Host, Command: t.Command,
-		Interval: p.duration("check.interval", t.Interval), Timeout: p.duration("check.timeout", t.Timeout),
-		Passes: t.Passes, Failures: t.Failures,
-	}
-	switch {
-	case c.Kind != "":
-	case c.Command != "":
-		c.Kind = check.Command
-	case c.Path != "" || c.Host != "":
-		c.Kind = check.HTTP
-	default:
-		c.Kind = check.TCP
-	}
-	p.add("check", c.Validate())
-	return c
-}
-
-func (p *parser) duration(key, text string) time.Duration {
-	d, err := time.ParseDuration(strings.ReplaceAll(text, " ", ""))
-	if text != "" && (err != nil || d == 0) {
-		p.add(key, fmt.Errorf(`%q: want a time with its unit, such as "5s" or "500ms"`, text))
-	}
-	return d
 }
 
 func (p *parser) addresses(text string) []string {

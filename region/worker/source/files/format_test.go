@@ -1,0 +1,106 @@
+package files
+
+import (
+	"encoding/json"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/firebreak-dev/firebreak/region/worker"
+	"github.com/firebreak-dev/firebreak/region/worker/check"
+)
+
+// example returns the file with all keys from the reference page.
+func example(t testing.TB) string {
+	page, err := os.ReadFile("../../../../docs/reference/service-files.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(regexp.MustCompile("(?s)```toml\n(id = .*?)```").FindSubmatch(page)[1])
+}
+
+func TestEveryKeyReachesTheMachine(t *testing.T) {
+	want := worker.Machine{
+		ID: "web-1", App: "web", Addresses: []string{"10.0.0.7"}, Image: "web:1.4", Weight: new(5), Tags: []string{"blue"},
+		Services: []worker.Service{{Name: "http", Port: 8080, Protocol: "http"}, {Name: "admin", Port: 9090}},
+		Metadata: `{"team":"shop"}`,
+		Check: check.Check{
+			Kind: check.HTTP, Path: "/healthz", Host: "shop.example.com", Service: "admin",
+			Interval: 10 * time.Second, Timeout: 500 * time.Millisecond, Passes: 2, Failures: 3,
+		},
+	}
+	got, err := parse("a.toml", []byte(example(t)))
+	if diff := cmp.Diff(want, got); diff != "" || err != nil {
+		t.Errorf("%v (-want +got):\n%s", err, diff)
+	}
+}
+
+func TestShortFilesGetDefaults(t *testing.T) {
+	for text, want := range map[string]worker.Machine{
+		"":                             {},
+		"state = 'Stopping'":           {State: worker.Stopping},
+		"weight = 0":                   {Weight: new(0)},
+		"metadata = {weight = 3}":      {Metadata: `{"weight":3}`},
+		"check = 'grpc:shop.Cart'":     {Check: check.Check{Kind: check.GRPC, Path: "shop.Cart"}},
+		"check = {path = '/up'}":       {Check: check.Check{Kind: check.HTTP, Path: "/up"}},
+		"[check]":                      {Check: check.Check{Kind: check.TCP}},
+		"[check]\ncommand = 'test -d'": {Check: check.Check{Kind: check.Command, Command: "test -d"}},
+	} {
+		want.ID, want.App, want.Services = "web", "web", []worker.Service{{Name: "http", Port: 8080}}
+		got, err := parse("/dir/web.TOML", []byte("port = 8080\n"+text))
+		if diff := cmp.Diff(want, got); diff != "" || err != nil {
+			t.Errorf("%q: %v (-want +got):\n%s", text, err, diff)
+		}
+	}
+}
+
+func TestErrorsNameTheLineAndTheRemedy(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                                       "a.toml: port: missing: write a line such as port = 8080",
+		"port = '80'":                            "a.toml:1:8: port: want an integer",
+		"port = 0":                               "a.toml:1:1: port: port 0 is not in",
+		"prot = 80":                              `did you mean "port"`,
+		"port = 80\nname = 'web'":                `a.toml:2:1: name: unknown key; did you mean "app"`,
+		"port = 80\napp = web":                   `needs quotes: "web"`,
+		"port = 80\ntags = 'blue'":               "tags: want a list of strings",
+		"port = 80\ntags = ['']":                 "a.toml:2:1: tags: tag",
+		"port = 80\nweight = -1":                 "a.toml:2:1: weight: weight -1",
+		"port = 80\nstate = 'down'":              `want "running" or "stopping"`,
+		"port = 80\naddress = 'localhost'":       "write an IP address",
+		"port = 80\ncheck = 'http://a:80/up'":    "write http:/up",
+		"port = 80\ncheck = true":                "check: want",
+		"port = 80\n[[check]]\npath = '/'":       "check: want",
+		"port = 80\n[check]\nhttp = '/up'":       `did you mean "check.path"`,
+		"port = 80\n[check]\ninterval = '5'":     `a.toml:3:1: check.interval: "5": want a time with its unit`,
+		"port = 80\n[check]\ninterval = 5":       `want a time with its unit`,
+		"port = 80\n[check]\ntimeout = '1ms'":    "a.toml:2:2: check: timeout 1ms: want",
+		"port = 80\n[check]\nservice = 'db'":     `no service "db"`,
+		"port = 80\n[check]\nstate = 'stopping'": "Move it above the first table",
+		"port = 80\n[metadata]\nweight = 0":      "a.toml:3:1: metadata.weight: move it above the first table",
+		"port = 80\nmetadata = 'a'":              "metadata: want a table",
+		"port = 80\nmetadata.a = nan":            "put the value in quotes",
+		"port = 80\nmetadata.firebreak = 1":      "is reserved",
+		"port = 80\n[[service]]\nport = 81":      `a.toml:2:3: service[1]: a second service with the name "http"`,
+		"[[service]]\nname = 'db'":               "service[1]: port 0",
+	} {
+		if _, err := parse("a.toml", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add(example(f))
+	f.Add("port = 1\ncheck = 'tcp'\nmetadata = {a = [1979-05-27]}")
+	f.Fuzz(func(t *testing.T, text string) {
+		m, err := parse("a.toml", []byte(text))
+		usable := len(m.Services) > 0 && m.Check.Validate() == nil && (m.Metadata == "" || json.Valid([]byte(m.Metadata)))
+		if m.ID == "" || err == nil && !usable {
+			t.Errorf("%+v, %v", m, err)
+		}
+	})
+}
