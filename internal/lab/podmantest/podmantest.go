@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,6 +25,9 @@ import (
 
 //go:embed engine
 var engine string
+
+// started gives each Podman a bridge of its own, so that several can share a network namespace.
+var started atomic.Int32
 
 // Address is the address of the host in the network namespace that [Start] makes.
 const Address = "192.0.2.1"
@@ -48,7 +52,7 @@ func Start(t testing.TB) *Podman {
 }
 
 // StartHere starts Podman in the network namespace of the test, which must be the test's own:
-// Podman adds a bridge for 10.88.0.0/16 and firewall rules to it.
+// Podman adds a bridge in 10.88.0.0/16 and firewall rules to it.
 func StartHere(t testing.TB) *Podman {
 	t.Helper()
 	return start(t)
@@ -64,7 +68,8 @@ func start(t testing.TB, before ...string) *Podman {
 	p.Host = "unix://" + p.socket()
 
 	args := append(before, "sh", "-ec", `echo $$ > "$0/cgroup.procs"; exec "$@"`, newCgroup(t),
-		"unshare", "--mount", "--pid", "--fork", "--mount-proc", "--cgroup", "bash", "-c", engine, "engine", p.socket())
+		"unshare", "--mount", "--pid", "--fork", "--mount-proc", "--cgroup",
+		"bash", "-c", engine, "engine", p.socket(), fmt.Sprint(uint8(started.Add(1))))
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
 	var log strings.Builder

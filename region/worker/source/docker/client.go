@@ -52,6 +52,14 @@ type statusError struct {
 
 func (e *statusError) Error() string { return e.text }
 
+// statusOf returns the status of the answer that caused err, or 0.
+func statusOf(err error) int {
+	if refused, ok := errors.AsType[*statusError](err); ok {
+		return refused.code
+	}
+	return 0
+}
+
 // get follows no redirect. The caller closes the body.
 func (c *client) get(ctx context.Context, path string, query url.Values) (*http.Response, error) {
 	u := url.URL{Scheme: "http", Host: "docker", Path: path, RawQuery: query.Encode()}
@@ -70,7 +78,8 @@ func (c *client) get(ctx context.Context, path string, query url.Values) (*http.
 	var body struct{ Message string }
 	_ = json.NewDecoder(io.LimitReader(resp.Body, maxMessage)).Decode(&body) // the status says enough
 	why := cmp.Or(body.Message, http.StatusText(resp.StatusCode))
-	return nil, &statusError{resp.StatusCode, fmt.Sprintf("%s answers GET %s with %d: %s", c.host, path, resp.StatusCode, why)}
+	text := fmt.Sprintf("%s answers GET %s with %d: %s", c.host, path, resp.StatusCode, why)
+	return nil, &statusError{resp.StatusCode, text}
 }
 
 func (c *client) explain(err error) error {
@@ -94,7 +103,7 @@ type engine struct {
 var apiVersion = regexp.MustCompile(`^\d{1,3}\.\d{1,3}$`)
 
 // connect asks the engine for its own version of the API, and uses that. No fixed version would
-// do: Podman 4 has 1.41, and Docker 29 refuses versions before 1.44.
+// do: Podman 4 has 1.41, and Docker 29.0 refuses versions before 1.44.
 func (c *client) connect(ctx context.Context) (engine, error) {
 	resp, err := c.get(ctx, "/_ping", nil)
 	if err != nil {
@@ -137,6 +146,10 @@ func (e engine) containers(ctx context.Context) (all []summary, err error) {
 func (e engine) inspect(ctx context.Context, id string) (c container, err error) {
 	c.asked = time.Now()
 	err = e.decode(ctx, "/containers/"+id+"/json", nil, &c)
+	if statusOf(err) == http.StatusInternalServerError {
+		// Podman answers so for a container that is removed during the request. Now it is 404.
+		err = e.decode(ctx, "/containers/"+id+"/json", nil, &c)
+	}
 	return c, err
 }
 

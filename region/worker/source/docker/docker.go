@@ -8,7 +8,6 @@ package docker
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -150,14 +149,13 @@ func (s *source) inspect(ctx context.Context, id string) error {
 	defer cancel()
 	c, err := s.engine.inspect(limited, id)
 	known := s.entry(id)
-	refused, _ := errors.AsType[*statusError](err)
 	switch {
 	case err == nil && alive(c.State.Status) && s.cfg.considers(c.Config.Labels):
 		known.machine = s.cfg.machine(&c)
 		known.stop.update(&c)
-	case err == nil, refused != nil && refused.code == http.StatusNotFound:
+	case err == nil, statusOf(err) == http.StatusNotFound:
 		delete(s.known, id)
-	case refused != nil, limited.Err() != nil && ctx.Err() == nil:
+	case statusOf(err) != 0, limited.Err() != nil && ctx.Err() == nil:
 		name := known.machine.ID
 		err = fmt.Errorf("%w: if \"docker inspect %s\" fails too, restart or remove the container", err, name)
 		known.machine = worker.Machine{ID: name, Err: err, Keep: true}

@@ -157,17 +157,17 @@ func TestARestartWhileNobodyWatchedIsNoticed(t *testing.T) {
 func TestAContainerThatCannotBeInspectedHarmsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t)
-		for _, name := range []string{"fails", "good", "hangs", "vanishes"} {
+		for _, name := range []string{"fails", "good", "hangs", "removed", "vanishes"} {
 			f.start(name)
 		}
-		f.answers = map[string]int{"id-fails": 500, "id-hangs": 0, "id-vanishes": 404}
+		f.answers = map[string]int{"id-fails": 500, "id-hangs": 0, "id-removed": 500, "id-vanishes": 404}
 		source := watched(t, f)
 		kept := func(m worker.Machine) string { return fmt.Sprint(m.ID, " ", m.Err != nil && m.Keep) }
 		got := expect(t, source, kept, "fails true", "good false", "hangs true")
 		if text := got[0].Err.Error(); !strings.Contains(text, `it is broken: if "docker inspect fails" fails too`) {
 			t.Errorf("the error is %q", text)
 		}
-		f.change(func() { f.answers = map[string]int{"id-vanishes": 404} })
+		f.change(func() { f.answers = map[string]int{"id-removed": 404, "id-vanishes": 404} })
 		time.Sleep(30 * time.Second)
 		expect(t, source, kept, "fails false", "good false", "hangs false")
 	})

@@ -135,6 +135,9 @@ func (f *fake) answer(r *http.Request) (int, any) {
 	case path == "/containers/json":
 		return http.StatusOK, f.list()
 	case special:
+		if id == "id-removed" { // as Podman does
+			f.answers[id] = http.StatusNotFound
+		}
 		return status, object{"message": "it is broken"}
 	case f.containers[id] == nil:
 		return http.StatusNotFound, object{"message": "No such container: " + id}
