@@ -6,7 +6,6 @@ package podmantest
 import (
 	"bufio"
 	"context"
-	_ "embed"
 	"fmt"
 	"io"
 	"net"
@@ -15,7 +14,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,11 +21,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 )
 
-//go:embed engine
-var engine string
-
-// started gives each Podman a bridge of its own, so that several can share a network namespace.
-var started atomic.Int32
+// Image is BusyBox with a web server on port 8080, which answers /healthz while the file
+// /www/healthz exists. It ignores SIGTERM, so it serves until it is killed.
+const Image = "localhost/web"
 
 // Address is the address of the host in the network namespace that [Start] makes.
 const Address = "192.0.2.1"
@@ -67,9 +63,7 @@ func start(t testing.TB, before ...string) *Podman {
 	t.Cleanup(func() { _ = os.RemoveAll(p.dir) })
 	p.Host = "unix://" + p.socket()
 
-	args := append(before, "sh", "-ec", `echo $$ > "$0/cgroup.procs"; exec "$@"`, newCgroup(t),
-		"unshare", "--mount", "--pid", "--fork", "--mount-proc", "--cgroup",
-		"bash", "-c", engine, "engine", p.socket(), fmt.Sprint(uint8(started.Add(1))))
+	args := append(before, engineCommand(newCgroup(t), p.socket())...)
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
 	var log strings.Builder
@@ -87,7 +81,6 @@ func start(t testing.TB, before ...string) *Podman {
 	})
 	p.commands, p.answers = commands, bufio.NewReader(answers)
 	p.Resume()
-	p.importImage()
 	return p
 }
 

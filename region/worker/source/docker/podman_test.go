@@ -158,7 +158,7 @@ func TestPodmanContainerGoesThroughItsLife(t *testing.T) {
 	f.until(condition, "a running passing")
 
 	p.Docker("kill", "--signal", "HUP", "a")
-	p.Docker("exec", "a", "sh", "-c", "rm /www/healthz; touch /hold")
+	p.Docker("exec", "a", "rm", "/www/healthz")
 	p.Healthcheck("a")
 	f.until(condition, "a running failing")
 	if m := f.last[0]; m.Result != "HEALTHCHECK fails" || !strings.Contains(m.Output, "can't open") {
