@@ -51,7 +51,8 @@ type parser struct {
 // add records err, unless it is nil, as a problem of a key.
 func (p *parser) add(key string, err error) {
 	if err != nil {
-		p.problems = append(p.problems, configfile.Problem{Key: key, Text: strings.TrimPrefix(err.Error(), key+": ")})
+		text := strings.TrimPrefix(strings.TrimPrefix(err.Error(), key+": "), key+" ") // the problem names the key
+		p.problems = append(p.problems, configfile.Problem{Key: key, Text: text})
 	}
 }
 
