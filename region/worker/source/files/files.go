@@ -120,9 +120,10 @@ func readDir(path string) ([]os.DirEntry, error) {
 // read returns the machine of a file, or the reason why there is none.
 func (d *directory) read(name string) worker.Machine {
 	path := filepath.Join(d.path, name)
+	unfinished := d.saving.has(name)
 	m, err := readFile(path)
 	last, known := d.last[name]
-	if d.saving.has(name) { // the first lines of a file are often valid on their own
+	if unfinished || d.saving.has(name) { // the first lines of a file are often valid on their own
 		if known {
 			return last
 		}
@@ -135,17 +136,22 @@ func (d *directory) read(name string) worker.Machine {
 }
 
 // keepReplaced adds the machines whose files have only just gone: many editors move a file away
-// before they write the new one.
+// before they write the new one. Such a file may also be back since the directory was read.
 func (d *directory) keepReplaced(found map[string]worker.Machine) {
 	ids := map[string]bool{}
 	for _, m := range found {
 		ids[m.ID] = true
 	}
 	for name, m := range d.last {
-		if _, there := found[name]; !there && !ids[m.ID] && d.saving.has(name) {
+		if _, listed := found[name]; !listed && !ids[m.ID] && (d.saving.has(name) || d.exists(name)) {
 			found[name] = m
 		}
 	}
+}
+
+func (d *directory) exists(name string) bool {
+	_, err := os.Lstat(filepath.Join(d.path, name))
+	return err == nil
 }
 
 // unique returns the machines in the order of their files' names. Files with the same id give one

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/firebreak-dev/firebreak/region/worker"
 )
 
 // fixture is a directory of service files, which has no watcher.
@@ -111,6 +113,16 @@ func TestBrokenFileKeepsTheIDThatItHad(t *testing.T) {
 	f.expect("inner:kept")
 	f.must(os.Remove(f.file("a.toml")))
 	f.expect("")
+}
+
+func TestFileThatReturnsDuringAListKeepsItsMachine(t *testing.T) {
+	f := newFixture(t)
+	f.write("a.toml", "port = 80")
+	f.expect("a:80")
+	found := map[string]worker.Machine{} // it was away while the directory was read
+	if f.keepReplaced(found); len(found) != 1 {
+		t.Errorf("machines %v", found)
+	}
 }
 
 func TestTwoFilesWithOneIDAreBothNamed(t *testing.T) {
