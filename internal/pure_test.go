@@ -31,6 +31,7 @@ var pure = []string{
 	"internal/fleet/instant",
 	"internal/fleet/presence",
 	"internal/fleet/coverage",
+	"internal/fleet/trait",
 	"internal/fleet/trouble",
 	"internal/engine/replica",
 	"region/handover",

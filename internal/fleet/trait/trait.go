@@ -19,6 +19,9 @@ import (
 // Key is the key of the traits in a machine's metadata.
 const Key = "firebreak"
 
+// Two keys of the traits, as JSON has them.
+const weightKey, tagsKey = `"weight"`, `"tags"`
+
 // The limits of traits.
 const (
 	DefaultWeight = 1
@@ -67,7 +70,11 @@ func Parse(metadata string) (Traits, error) {
 		return Traits{}, nil
 	}
 	var t Traits
-	if err := json.Unmarshal(fields[Key], &t); err != nil {
+	err := json.Unmarshal(fields[Key], &t)
+	// Package json also accepts a key such as "Weight", which Traffic would not find.
+	misspelled := t.Weight != nil && !bytes.Contains(fields[Key], []byte(weightKey)) ||
+		t.Tags != nil && !bytes.Contains(fields[Key], []byte(tagsKey))
+	if err != nil || misspelled {
 		return Traits{}, fmt.Errorf(`metadata %q: want an object such as {"weight": 5, "tags": ["blue"]}`, Key)
 	}
 	if err := t.Validate(); err != nil {
@@ -82,6 +89,19 @@ var errNoObject = errors.New("metadata is no JSON object")
 func Of(metadata string) Traits {
 	t, _ := Parse(metadata)
 	return t
+}
+
+// Traffic returns the weight and the tags in metadata, as Of finds them. It is cheap if there are
+// none, because it parses nothing then.
+func Traffic(metadata string) (weight int, tags []string) {
+	if !strings.Contains(metadata, weightKey) && !strings.Contains(metadata, tagsKey) {
+		return DefaultWeight, nil
+	}
+	t := Of(metadata)
+	if t.Weight == nil {
+		return DefaultWeight, t.Tags
+	}
+	return *t.Weight, t.Tags
 }
 
 // Set returns metadata with t in place of the value under Key. The zero Traits leave the

@@ -1,0 +1,93 @@
+package trait_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+)
+
+var parseCases = []struct {
+	metadata string
+	want     trait.Traits
+	err      string
+}{
+	{metadata: ``},
+	{metadata: `{"weight": 5, "tags": ["a"]}`},
+	{metadata: `{"team": "firebreak", "weight": 5}`},
+	{metadata: `{"firebreak": "the user's"}`},
+	{metadata: `{"team": {"firebreak": {"weight": 5}}}`},
+	{metadata: `{"firebreak": {"weight": null, "of a later release": 1}}`},
+	{metadata: `{"firebreak": {"weight": 0}}`, want: trait.Traits{Weight: new(0)}},
+	{
+		metadata: "{ \"firebreak\" :\n {\"weight\": 65535, \"tags\": [\"Host(`a`)\"], \"source\": \"consul\"}}",
+		want:     trait.Traits{Weight: new(65535), Tags: []string{"Host(`a`)"}, Source: "consul"},
+	},
+	{metadata: `{"firebreak": {"weight": -1}}`, err: "from 0 to 65535"},
+	{metadata: `{"firebreak": {"weight": 65536}}`, err: "from 0 to 65535"},
+	{metadata: `{"firebreak": {"weight": 0.5}}`, err: "want an object such as"},
+	{metadata: `{"firebreak": {"weight": "5"}}`, err: "want an object such as"},
+	{metadata: `{"firebreak": {"Weight": 5}}`, err: "want an object such as"},
+	{metadata: `{"firebreak": {"TAGS": ["a"]}}`, err: "want an object such as"},
+	{metadata: `{"firebreak": {"tags": "a"}}`, err: "want an object such as"},
+	{metadata: `{"firebreak": {"tags": [""]}}`, err: "want 1 to 1024 bytes"},
+	{metadata: `{"firebreak": {"tags": ["a\nb"]}}`, err: "without control characters"},
+	{metadata: `{"firebreak": {"tags": ["` + strings.Repeat("a", 1025) + `"]}}`, err: "want 1 to 1024 bytes"},
+	{metadata: `{"firebreak": {"tags": [` + strings.Repeat(`"a",`, 128) + `"a"]}}`, err: "129 tags"},
+	{metadata: `["firebreak"]`, err: "no JSON object"},
+}
+
+func TestParseReadsOnlyValidTraitsUnderTheKey(t *testing.T) {
+	for _, c := range parseCases {
+		got, err := trait.Parse(c.metadata)
+		if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
+			t.Errorf("%.80s: error %v, want %q", c.metadata, err, c.err)
+		}
+		if diff := cmp.Diff(c.want, got); diff != "" {
+			t.Errorf("%.80s (-want +got):\n%s", c.metadata, diff)
+		}
+	}
+}
+
+func TestSetKeepsTheUsersMetadata(t *testing.T) {
+	const users = `{"z": "<&>", "id": 12345678901234567890, "firebreak": {"source": "old"}}`
+	got, err := trait.Set(users, trait.Traits{Weight: new(0), Tags: []string{"a&b"}})
+	if want := `{"firebreak":{"weight":0,"tags":["a&b"]},"id":12345678901234567890,"z":"<&>"}`; got != want || err != nil {
+		t.Errorf("got  %s, %v\nwant %s", got, err, want)
+	}
+	if got, _ := trait.Set(users, trait.Traits{}); got != users {
+		t.Errorf("no traits have changed the metadata: %s", got)
+	}
+	for metadata, weight := range map[string]int{"null": 1, "[]": 1, "{": 1, "{}": -1} {
+		if got, err := trait.Set(metadata, trait.Traits{Weight: &weight}); err == nil {
+			t.Errorf("weight %d in %s: %s", weight, metadata, got)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	for _, c := range parseCases {
+		f.Add(c.metadata)
+	}
+	f.Fuzz(func(t *testing.T, metadata string) {
+		traits := trait.Of(metadata)
+		wantWeight := trait.DefaultWeight
+		if traits.Weight != nil {
+			wantWeight = *traits.Weight
+		}
+		if weight, tags := trait.Traffic(metadata); weight != wantWeight || !cmp.Equal(tags, traits.Tags) {
+			t.Fatalf("Traffic gives %d and %q, Of %+v", weight, tags, traits)
+		}
+		again, err := trait.Set(metadata, traits)
+		if err != nil || again != metadata && !json.Valid([]byte(again)) {
+			t.Fatalf("Set gives %q, %v", again, err)
+		}
+		if diff := cmp.Diff(traits, trait.Of(again), cmpopts.EquateEmpty()); diff != "" {
+			t.Fatalf("after Set (-want +got):\n%s", diff)
+		}
+	})
+}
