@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -80,6 +81,9 @@ func (in *Input) checkFields(p *regionv1.Machine) error {
 		return fmt.Errorf("metadata of %d bytes is over the limit of %d", n, fleet.MaxMetadata)
 	}
 	if err := CheckObject("metadata", m.Metadata); err != nil {
+		return err
+	}
+	if _, err := trait.Parse(m.Metadata); err != nil {
 		return err
 	}
 	if err := CheckObject("resources", m.Resources); err != nil {

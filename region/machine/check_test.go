@@ -69,6 +69,7 @@ func TestBadMachinesAreRefusedWithTheLimitOrRule(t *testing.T) {
 		{"forged grant", func(m *regionv1.Machine) { m.Grant = 1 }, "set by the node"},
 		{"forged moved_to", func(m *regionv1.Machine) { m.MovedTo = "ams/w1" }, "set by the node"},
 		{"why without an end", func(m *regionv1.Machine) { m.Why = regionv1.EndWhy_END_WHY_DESTROYED }, "set by the node"},
+		{"bad weight", func(m *regionv1.Machine) { m.Metadata = `{"firebreak": {"weight": -1}}` }, "from 0 to 65535"},
 		{"host name", func(m *regionv1.Machine) { m.Addresses = []string{"db.example.com"} }, "no IP literal"},
 		{"address and port", func(m *regionv1.Machine) { m.Addresses = []string{"10.0.0.1:80"} }, "no IP literal"},
 		{"half an address", func(m *regionv1.Machine) { m.Addresses = []string{"10.0.0"} }, "no IP literal"},
