@@ -121,7 +121,8 @@ type whereabouts struct {
 }
 
 func (h *handler) where(w http.ResponseWriter, r *http.Request) {
-	all, err := h.list(r, &regionv1.ListMachinesRequest{App: r.PathValue("app")})
+	app, tag := endpoint.SplitTag(r.PathValue("app"))
+	all, err := h.list(r, &regionv1.ListMachinesRequest{App: app})
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
@@ -130,7 +131,7 @@ func (h *handler) where(w http.ResponseWriter, r *http.Request) {
 	for _, m := range all.GetMachines() {
 		machines = append(machines, endpoint.Machine{Machine: m})
 	}
-	chosen, idle := endpoint.Choose(machines, "", r.URL.Query().Get("service"))
+	chosen, idle := endpoint.Choose(machines, "", r.URL.Query().Get("service"), tag)
 	list := &regionv1.ListMachinesResponse{}
 	for _, m := range chosen {
 		list.Machines = append(list.Machines, m.Machine)

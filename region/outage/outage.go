@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -100,7 +101,7 @@ func (m *Monitor) record(app fleet.App, now outage) {
 }
 
 // checkApp reads the machines of an app until it finds one that gets traffic. It
-// ignores machines that stop: they are meant to get none.
+// ignores machines that stop or have weight 0: they are meant to get none.
 func (m *Monitor) checkApp(ctx context.Context, app fleet.App) (outage, error) {
 	reasons, starts := map[string]int{}, false
 	for part := range slices.Chunk(m.cfg.Index.ClaimsFor(app), outageMachinesPerRead) {
@@ -109,7 +110,9 @@ func (m *Monitor) checkApp(ctx context.Context, app fleet.App) (outage, error) {
 			return outage{}, err
 		}
 		for _, machine := range machines {
-			switch {
+			switch weight, _ := trait.Traffic(machine.GetMetadata()); {
+			case weight == 0:
+				continue
 			case machine.GetRoutable():
 				return outage{}, nil
 			case !machine.GetCurrent() || machine.GetState() == regionv1.MachineState_MACHINE_STATE_STOPPING:

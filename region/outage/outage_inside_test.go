@@ -1,6 +1,7 @@
 package outage
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,6 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/roster"
 )
 
 func TestAppsWithoutTrafficAreAlarmsByReason(t *testing.T) {
@@ -35,5 +38,26 @@ func TestAppsWithoutTrafficAreAlarmsByReason(t *testing.T) {
 	}
 	if got := outageAlarms("iad", all, now); len(got) != maxOutageAlarms+1 || !strings.Contains(got[3].Text, `"app0", "app100", "app120" and 47 more`) {
 		t.Errorf("%d alarms: %q", len(got), got)
+	}
+}
+
+// oneRead is an index whose apps have their machines in one read.
+type oneRead struct{ Index }
+
+func (oneRead) ClaimsFor(fleet.App) []roster.Key { return make([]roster.Key, 1) }
+
+func TestAMachineOfWeight0NeitherCausesNorHidesAnOutage(t *testing.T) {
+	const weightless = `{"firebreak": {"weight": 0}}`
+	failing := func(metadata string) *regionv1.Machine {
+		return &regionv1.Machine{Current: true, WhyNot: []string{"fails"}, Metadata: metadata}
+	}
+	for want, machines := range map[string][]*regionv1.Machine{
+		"":      {failing(weightless)},
+		"fails": {{Current: true, Routable: true, Metadata: weightless}, failing("")},
+	} {
+		read := func(context.Context, []roster.Key) ([]*regionv1.Machine, error) { return machines, nil }
+		if got, _ := New(Config{Index: oneRead{}, Machines: read}).checkApp(t.Context(), "web"); got.reason != want {
+			t.Errorf("got %q, want %q", got.reason, want)
+		}
 	}
 }

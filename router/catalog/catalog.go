@@ -24,7 +24,8 @@
 //
 // Machines whose health checks fail are among the endpoints only while one of their services
 // has no healthy machine that is sure to answer. Machines may share an IP address. A machine
-// that only repeats the addresses and ports of a better one is left out.
+// that only repeats the addresses and ports of a better one is left out. So is a machine of
+// weight 0, which is idle.
 //
 // An app must be watched before it can be looked up. Its regions answer one after the
 // other; Wait returns once all have. If no router answers, Err returns the reason. Get does
@@ -153,7 +154,9 @@ func (c Config) withDefaults() Config {
 //		Moving                       bool   // it is being handed over, so it may run in two places
 //		Failing                      bool   // its health checks fail; listed last, and only while no healthy endpoint is sure to answer
 //		Silent                       bool   // its region does not answer; it keeps its rank, but is not sure to answer
+//		Weight                       uint16 // its share of the load of its rank; zero counts as 1, because a machine of weight 0 is no endpoint
 //		Metadata                     string // a JSON object or empty; always empty unless the catalog keeps metadata
+//		Tags                         []string
 //	}
 type Endpoint = core.Endpoint
 
@@ -171,7 +174,7 @@ type View struct {
 	Age       time.Duration // age of the oldest part of the answer; zero if everything is current
 	Complete  bool          // every region is accounted for; if there are no endpoints, the app has no machine
 	Whole     bool          // every region has answered once, or did not answer in time: see Wait
-	Idle      uint32        // number of current machines that get no traffic: they are starting or stopping, fail their checks, have no address and port of their own, or the router holds them
+	Idle      uint32        // number of current machines that get no traffic: they are starting or stopping, fail their checks, have weight 0 or no address and port of their own, or the router holds them
 
 	Covered    bool       // every region is accounted for; unlike Complete, also if all machines are idle
 	WasCovered bool       // Covered was true once, or the answer is from the last-good file

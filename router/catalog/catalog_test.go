@@ -382,7 +382,7 @@ func many(apps, machines int) (*core.Core, []string) {
 	return co, names
 }
 
-func TestAMachineTakesAtMost300Bytes(t *testing.T) {
+func TestAMachineTakesAtMost310Bytes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("measures 40,000 machines, in one goroutine")
 	}
@@ -396,7 +396,7 @@ func TestAMachineTakesAtMost300Bytes(t *testing.T) {
 	before := heap()
 	co, _ := many(apps, machines)
 	c := catalog.Holding(co.Ready())
-	if each := (heap() - before) / (apps * machines); each > 300 {
+	if each := (heap() - before) / (apps * machines); each > 310 {
 		t.Errorf("a machine takes %d bytes", each)
 	}
 	runtime.KeepAlive(co)
@@ -438,12 +438,23 @@ func BenchmarkPublish(b *testing.B) {
 	const apps, machines = 50_000, 20
 	co, names := many(apps, machines)
 	c := catalog.Holding(co.Ready())
-	b.ReportAllocs()
-	for i := 0; b.Loop(); i++ {
-		m := machine(fmt.Sprint(i % machines))
-		m.App = names[i%apps]
-		co.Step(m, time.Now())
-		c.Show(co.Ready())
+	port := uint32(0) // makes each message a change
+	for _, traits := range []struct{ name, metadata string }{
+		{"none", ""},
+		{"source", `{"firebreak":{"source":"docker","result":"HTTP 200"}}`},
+		{"tags", `{"firebreak":{"weight":5,"tags":["blue","v2"],"source":"docker","result":"HTTP 200"}}`},
+	} {
+		b.Run("traits="+traits.name, func(b *testing.B) {
+			b.ReportAllocs()
+			for i := 0; b.Loop(); i++ {
+				m := machine(fmt.Sprint(i % machines))
+				port++
+				m.App, m.GetMachine().Metadata = names[i%apps], traits.metadata
+				m.GetMachine().Services = []*regionv1.Service{{Port: port}}
+				co.Step(m, time.Now())
+				c.Show(co.Ready())
+			}
+		})
 	}
 }
 

@@ -34,8 +34,10 @@ var ErrNoMachine = errors.New("no machine runs this app")
 var ErrUnavailable = errors.New("no machine of this app can take the request now")
 
 // Transport is an http.RoundTripper that sends a request to a machine of its app. Equally
-// good machines share the load. If a machine refuses the connection or cannot be reached,
-// the next one is tried.
+// good machines share the load by their weights. If a machine refuses the connection or cannot
+// be reached, the next one is tried.
+//
+// If App returns APP@TAG, such as web@blue, only the machines with that tag count.
 //
 // A request that may have reached a machine is sent again only if it has no effect: a GET,
 // HEAD, OPTIONS or TRACE request without a body. It is sent again once, on a new connection.
@@ -100,7 +102,8 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	body := newSharedBody(req.Body)
 	defer body.release()
 	app := t.App(req)
-	machines, err := t.machines(req.Context(), app, t.selector(req))
+	name, tag := endpoint.SplitTag(app)
+	machines, err := t.machines(req.Context(), name, t.selector(req).Tagged(tag))
 	if err != nil {
 		return nil, fmt.Errorf("app %q: %w", app, err)
 	}
@@ -192,20 +195,22 @@ func (t *Transport) machines(ctx context.Context, app string, service endpoint.S
 		return nil, fmt.Errorf("%w: the app is not watched", ErrUnavailable)
 	case !known:
 		return nil, fmt.Errorf("%w: nothing was heard of the app yet: %v", ErrUnavailable, t.catalog.Err())
+	case len(view.Endpoints) > 0 && service.Tag != "":
+		return nil, fmt.Errorf("%w: none has the tag %q and the service %q", ErrUnavailable, service.Tag, t.Service)
 	case len(view.Endpoints) > 0:
 		return nil, fmt.Errorf("%w: none has an address and the service %q; they have %q", ErrUnavailable, t.Service, endpoint.Services(view.Candidates))
 	case view.Idle > 0:
-		return nil, fmt.Errorf("%w: all %d start, stop or lack an address", ErrUnavailable, view.Idle)
+		return nil, fmt.Errorf("%w: all %d start, stop or lack an address, or have weight 0", ErrUnavailable, view.Idle)
 	case !view.Complete:
 		return nil, fmt.Errorf("%w: none is known, and a region is silent that may have one", ErrUnavailable)
 	}
 	return nil, ErrNoMachine
 }
 
-// order shuffles equally good machines, and puts those that could not be reached recently
-// last.
+// order shuffles equally good machines by their weights, and puts those that could not be reached
+// recently last.
 func (t *Transport) order(list []endpoint.Target) {
-	endpoint.Shuffle(list, t.catalog.cfg.Locality, rand.Shuffle)
+	endpoint.Shuffle(list, t.catalog.cfg.Locality, rand.Float64)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()

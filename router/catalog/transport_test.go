@@ -97,6 +97,27 @@ func TestEqualsShareTheLoadAndOthersWait(t *testing.T) {
 }
 
 // This test uses real servers, because only net/http shows what was sent.
+func TestTransportSharesByWeightAmongTheMachinesWithATag(t *testing.T) {
+	list := endpoints("10.0.0.1", "10.0.0.2", "10.0.0.3")
+	list[0].Tags, list[1].Tags, list[1].Weight, list[2].Weight = []string{"blue"}, []string{"Blue"}, 9, 1000
+	n := &network{answer: map[string]func(*http.Request) (*http.Response, error){}, asked: map[string]int{}}
+	for _, e := range list {
+		n.answer[e.Addresses[0]] = answers
+	}
+	tr := holding(&core.App{Endpoints: list}).Transport()
+	tr.Base, tr.App = n, func(*http.Request) string { return "web@blue" }
+	for range 1000 {
+		resp, err := tr.RoundTrip(request(t, "GET", ""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp.Body.Close()
+	}
+	if light := n.asked["10.0.0.1"]; light < 30 || light > 200 || n.asked["10.0.0.3"] != 0 {
+		t.Errorf("%v", n.asked)
+	}
+}
+
 func TestTheNextMachineIsTriedUnlessTheRequestMayHaveArrived(t *testing.T) {
 	var got atomic.Int32
 	good := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -1,7 +1,9 @@
 package resolver
 
 import (
+	"math/bits"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 
 	"google.golang.org/grpc/balancer"
@@ -11,14 +13,17 @@ import (
 	"google.golang.org/grpc/connectivity"
 )
 
-// Policy is the name of the load-balancing policy. It is round_robin among the connected
-// machines of the best rank, so worse machines get calls only while no better one answers.
+// Policy is the name of the load-balancing policy. It is a weighted round robin among the
+// connected machines of the best rank, so worse machines get calls only while no better one answers.
 const Policy = "firebreak_ranked"
 
 func init() { balancer.Register(policy{}) } // grpc-go finds policies only in its registry
 
-// rankKey is the key of an endpoint's rank in its attributes.
-type rankKey struct{}
+// share decides how many calls an endpoint gets.
+type share struct{ rank, weight int }
+
+// shareKey is the key of an endpoint's share in its attributes.
+type shareKey struct{}
 
 type policy struct{}
 
@@ -56,13 +61,14 @@ type rankedConn struct{ balancer.ClientConn }
 func (c rankedConn) UpdateState(s balancer.State) {
 	p, best := &roundRobin{}, 0
 	for _, child := range endpointsharding.ChildStatesFromPicker(s.Picker) {
-		rank, _ := child.Endpoint.Attributes.Value(rankKey{}).(int)
+		share, _ := child.Endpoint.Attributes.Value(shareKey{}).(share)
 		switch {
 		case child.State.ConnectivityState != connectivity.Ready:
-		case len(p.pickers) == 0 || rank < best:
-			p.pickers, best = []balancer.Picker{child.State.Picker}, rank
-		case rank == best:
-			p.pickers = append(p.pickers, child.State.Picker)
+		case len(p.pickers) == 0 || share.rank < best:
+			p, best = &roundRobin{}, share.rank
+			fallthrough
+		case share.rank == best:
+			p.add(child.State.Picker, uint64(max(1, share.weight))) // another resolver gives no weight
 		}
 	}
 	if len(p.pickers) > 0 {
@@ -72,11 +78,31 @@ func (c rankedConn) UpdateState(s balancer.State) {
 	c.ClientConn.UpdateState(s)
 }
 
+// roundRobin picks endpoints in turn, each as often as its weight says. Pick is safe for concurrent use.
 type roundRobin struct {
 	pickers []balancer.Picker
+	sums    []uint64 // for each picker, the sum of the weights up to and including its own
+	total   uint64
+	unequal bool // the weights differ
 	next    atomic.Uint64
 }
 
+func (p *roundRobin) add(picker balancer.Picker, weight uint64) {
+	p.total += weight
+	p.pickers, p.sums = append(p.pickers, picker), append(p.sums, p.total)
+	p.unequal = p.unequal || weight != p.sums[0]
+}
+
+// goldenRatio is the fraction of that number, times 2^64. Any run of its multiples is spread evenly
+// over all uint64, so the shares hold for few calls too, and no endpoint gets its calls in a burst.
+const goldenRatio = 0x9e3779b97f4a7c15
+
 func (p *roundRobin) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
-	return p.pickers[p.next.Add(1)%uint64(len(p.pickers))].Pick(info)
+	turn := p.next.Add(1)
+	if !p.unequal {
+		return p.pickers[turn%uint64(len(p.pickers))].Pick(info)
+	}
+	point, _ := bits.Mul64(turn*goldenRatio, p.total) // below total
+	i, _ := slices.BinarySearch(p.sums, point+1)
+	return p.pickers[i].Pick(info)
 }

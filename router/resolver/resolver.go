@@ -7,12 +7,14 @@
 //
 // The target firebreak:///APP uses each machine's service "grpc", else its port without a
 // name, else its service "http". firebreak:///APP/SERVICE names another one. A port, as in
-// firebreak:///APP:8080, is ignored: each machine has its own.
+// firebreak:///APP:8080, is ignored: each machine has its own. firebreak:///APP@TAG and
+// firebreak:///APP@TAG/SERVICE use only the machines with a tag.
 //
 // Calls are spread over the best machines to which a connection is open: healthy ones before
-// suspect ones, near ones before far ones. The resolver selects this policy by a service
-// config. To use another one, or a service config of your own, add
-// grpc.WithDisableServiceConfig; a service config can name the policy as Policy.
+// suspect ones, near ones before far ones. Equally good machines share the calls by their
+// weights. The resolver selects this policy by a service config. To use another one, or a
+// service config of your own, add grpc.WithDisableServiceConfig; a service config can name the
+// policy as Policy.
 package resolver
 
 import (
@@ -45,9 +47,9 @@ type builder struct{ catalog *catalog.Client }
 
 func (builder) Scheme() string { return Scheme }
 
-// OverrideAuthority makes the app the authority of calls, without the service.
+// OverrideAuthority makes the app the authority of calls, without the tag and the service.
 func (builder) OverrideAuthority(t resolver.Target) string {
-	app, _ := backend.SplitName(t.Endpoint())
+	app, _, _ := backend.SplitName(t.Endpoint())
 	return app
 }
 
@@ -55,13 +57,16 @@ func (b builder) Build(t resolver.Target, conn resolver.ClientConn, _ resolver.B
 	if t.URL.Host != "" {
 		return nil, fmt.Errorf("target %s: want three slashes, as in %s:///%s", t.URL.String(), Scheme, t.URL.Host)
 	}
-	app, service := backend.SplitName(t.Endpoint())
+	app, tag, service := backend.SplitName(t.Endpoint())
 	release, err := b.catalog.Hold(app)
 	if err != nil {
 		return nil, fmt.Errorf("target %s: %w", t.URL.String(), err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	r := &appResolver{catalog: b.catalog, conn: conn, app: app, service: endpoint.Named(service, endpoint.GRPC), stop: cancel, ended: make(chan struct{})}
+	r := &appResolver{
+		catalog: b.catalog, conn: conn, app: app, service: endpoint.Named(service, endpoint.GRPC).Tagged(tag),
+		stop: cancel, ended: make(chan struct{}),
+	}
 	go func() {
 		defer close(r.ended)
 		defer release()
@@ -118,7 +123,9 @@ func (r *appResolver) run(ctx context.Context) {
 func (r *appResolver) tell(view catalog.View) {
 	state := resolver.State{ServiceConfig: r.conn.ParseServiceConfig(`{"loadBalancingConfig": [{"` + Policy + `": {}}]}`)}
 	for _, b := range endpoint.Select(view.Candidates, r.service) {
-		e := resolver.Endpoint{Attributes: attributes.New(rankKey{}, endpoint.Rank(b.Endpoint, r.catalog.Locality()))}
+		e := resolver.Endpoint{Attributes: attributes.New(shareKey{}, share{
+			rank: endpoint.Rank(b.Endpoint, r.catalog.Locality()), weight: endpoint.Weight(b.Endpoint),
+		})}
 		for addr := range endpoint.Addresses(b.Endpoint) {
 			e.Addresses = append(e.Addresses, resolver.Address{Addr: netip.AddrPortFrom(addr, b.Addr.Port()).String()})
 		}
@@ -132,10 +139,12 @@ func (r *appResolver) tell(view catalog.View) {
 
 func (r *appResolver) whyNone(view catalog.View) string {
 	switch {
+	case len(view.Endpoints) > 0 && r.service.Tag != "":
+		return fmt.Sprintf("no machine has the tag %q and the service %q", r.service.Tag, r.service.Names[0])
 	case len(view.Endpoints) > 0:
 		return fmt.Sprintf("no machine has an address and the service %q", r.service.Names[0])
 	case view.Idle > 0:
-		return fmt.Sprintf("all %d machines start, stop or lack an address", view.Idle)
+		return fmt.Sprintf("all %d machines start, stop or lack an address, or have weight 0", view.Idle)
 	case !view.Complete:
 		return "no machine is known, and a region that may have one is silent"
 	}

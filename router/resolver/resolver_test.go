@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/peer"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
@@ -92,6 +93,39 @@ func TestCallsGoToTheBestMachinesThatAnswer(t *testing.T) {
 	routertest.Eventually(t, "suspect", calls)
 }
 
+func TestAPlainClientSharesCallsByWeightAndFollowsAChange(t *testing.T) {
+	f := start(t)
+	a, _ := f.serve("iad", "a", "grpc")
+	b, _ := f.serve("iad", "b", "grpc")
+	other, _ := f.serve("iad", "other", "grpc", routertest.Weighing(100, "green"))
+	conn, err := grpc.NewClient("firebreak:///orders@blue", grpc.WithResolvers(resolver.New(f.catalog)),
+		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	tenths := func() (shares [2]int) { // of the calls that a and b get
+		calls := map[string]int{}
+		for range 100 {
+			var by peer.Peer
+			_, err := healthpb.NewHealthClient(conn).Check(t.Context(), &healthpb.HealthCheckRequest{}, grpc.Peer(&by))
+			if err == nil {
+				calls[f.ids[by.Addr.String()]]++
+			}
+		}
+		return [2]int{(calls["a"] + 5) / 10, (calls["b"] + 5) / 10}
+	}
+	weigh := func(m routertest.Machine, weight int) routertest.Machine {
+		m.Machine = proto.CloneOf(m.Machine)
+		routertest.Weighing(weight, "blue")(m.Machine)
+		return m
+	}
+	for _, want := range [][2]int{{2, 8}, {7, 3}, {0, 10}} {
+		f.Set("orders", weigh(a, 1000*want[0]), weigh(b, 1000*want[1]), other)
+		routertest.Eventually(t, want, tenths)
+	}
+}
+
 func TestACallThatCannotBeRoutedSaysWhy(t *testing.T) {
 	f := start(t)
 	admin, _ := f.serve("iad", "a", "admin")
@@ -100,11 +134,12 @@ func TestACallThatCannotBeRoutedSaysWhy(t *testing.T) {
 	routertest.Eventually(t, "a", f.dial("firebreak:///orders/admin"))
 	routertest.Eventually(t, "a", f.dial("firebreak:///orders:8080/admin"))
 	for target, want := range map[string]string{
-		"firebreak:///orders": `no machine has an address and the service "grpc"`,
-		"firebreak:///absent": "no machine runs this app",
-		"firebreak:///starts": "all 1 machines start",
-		"firebreak:///Orders": "lower-case",
-		"firebreak://orders":  "firebreak:///orders",
+		"firebreak:///orders":            `no machine has an address and the service "grpc"`,
+		"firebreak:///absent":            "no machine runs this app",
+		"firebreak:///starts":            "all 1 machines start",
+		"firebreak:///orders@blue/admin": `no machine has the tag "blue"`,
+		"firebreak:///Orders":            "lower-case",
+		"firebreak://orders":             "firebreak:///orders",
 	} {
 		calls := f.dial(target)
 		routertest.Eventually(t, want, func() string {

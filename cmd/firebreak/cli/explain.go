@@ -11,9 +11,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/explain"
+	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 )
 
 func explainCommand(e *env) *cobra.Command {
@@ -27,16 +29,19 @@ are, and the next command for each problem. It also names the holds by which the
 router that answers keeps changes of the app from its proxies.
 
 Machines are listed in the order in which a proxy near that router tries them for
-the service http, or for the one that --service names.
+the service http, or for the one that --service names. APP@TAG explains the traffic
+for the machines with a tag. Weights, tags, sources and the last result of each check
+are shown if machines have them.
 
 Exit codes are those of where.`,
 		Example: `  firebreak explain web`,
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := fleet.App(args[0]).Check(); err != nil {
+			app, tag := endpoint.SplitTag(args[0])
+			if err := fleet.App(app).Check(); err != nil {
 				return exit.With(exit.Usage, err)
 			}
-			a, err := explain.App(c.Context(), e.client, args[0], service)
+			a, err := explain.App(c.Context(), e.client, app, tag, service)
 			if err != nil {
 				return err
 			}
@@ -57,6 +62,7 @@ Exit codes are those of where.`,
 
 func printExplanation(p *printer, a explain.Answer) error {
 	var regions, machines [][]string
+	var listed []machine.Machine
 	for _, r := range a.Regions {
 		age := ""
 		if r.AgeMS >= 0 {
@@ -74,6 +80,7 @@ func printExplanation(p *printer, a explain.Answer) error {
 			since = coverage.AgeText(m.AgeMS)
 		}
 		machines = append(machines, []string{m.ID, trouble.NodePath(m.Region, m.Worker), m.Because, since})
+		listed = append(listed, m.Machine)
 	}
 	directory := "no global node has answered it since its start"
 	if a.DirectoryAgeMS >= 0 {
@@ -86,9 +93,11 @@ func printExplanation(p *printer, a explain.Answer) error {
 	}
 	if len(machines) > 0 {
 		fmt.Fprintln(p.out)
-		if err := p.table([]string{"MACHINE", "WORKER", "TRAFFIC", "FOR"}, machines); err != nil {
+		heading := []string{"MACHINE", "WORKER", "TRAFFIC", "FOR"}
+		if err := p.table(withTraitColumns(heading, machines, listed)); err != nil {
 			return err
 		}
+		printChecks(p, listed)
 	}
 	return printAttention(p, a.Attention)
 }

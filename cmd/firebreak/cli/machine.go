@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/ops/machine"
@@ -27,13 +28,14 @@ func machineCommand(e *env) *cobra.Command {
 
 // machineFlags holds the flags of publish and takeover that describe machines.
 type machineFlags struct {
-	file  string
-	one   machine.Machine
-	ports []string
+	file   string
+	one    machine.Machine
+	ports  []string
+	weight int
 }
 
 // oneFlags are the flags that describe a single machine.
-var oneFlags = []string{"app", "state", "address", "port", "image"}
+var oneFlags = []string{"app", "state", "address", "port", "image", "weight", "tag"}
 
 func (m *machineFlags) register(c *cobra.Command) {
 	f := c.Flags()
@@ -43,6 +45,8 @@ func (m *machineFlags) register(c *cobra.Command) {
 	f.StringSliceVar(&m.one.Addresses, "address", nil, "IP address of the machine")
 	f.StringSliceVar(&m.ports, "port", nil, "port on which it serves, such as 80, 53/udp or http=80/tcp")
 	f.StringVar(&m.one.Image, "image", "", "image that the machine runs")
+	f.IntVar(&m.weight, "weight", trait.DefaultWeight, "its share of the traffic, up to 65535; 0 means no new traffic")
+	f.StringArrayVar(&m.one.Tags, "tag", nil, "tag by which proxies can select it; repeat the flag for several")
 	cmdflag.Offer(c, "state", "starting", "started", "stopping")
 }
 
@@ -71,6 +75,9 @@ func (m *machineFlags) list(c *cobra.Command, args []string) (machine.List, erro
 	}
 	one := m.one
 	one.ID = args[0]
+	if c.Flags().Changed("weight") {
+		one.Weight = &m.weight
+	}
 	for _, port := range m.ports {
 		service, err := machine.ParseService(port)
 		if err != nil {

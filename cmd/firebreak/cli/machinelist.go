@@ -91,6 +91,7 @@ func printFound(p *printer, found machine.Found) error {
 		for _, line := range found.Story {
 			fmt.Fprintln(p.out, printable.Text(line))
 		}
+		printChecks(p, found.Machines)
 		return nil
 	})
 }
@@ -101,5 +102,6 @@ func printMachineTable(p *printer, machines []machine.Machine) error {
 		place := trouble.NodePath(m.Region, m.Worker)
 		rows = append(rows, []string{place, m.ID, m.App, m.State, m.Health, m.Serves(), m.Marks()})
 	}
-	return p.table([]string{"WORKER", "ID", "APP", "STATE", "HEALTH", "SERVES", "MARKS"}, rows)
+	heading := []string{"WORKER", "ID", "APP", "STATE", "HEALTH", "SERVES", "MARKS"}
+	return p.table(withTraitColumns(heading, rows, machines))
 }

@@ -14,11 +14,12 @@ import (
 // trafficCase is one app, and the machines that must get its traffic.
 type trafficCase struct {
 	app string
-	// Each machine is "REGION ID ADDRESSES PORTS [HEALTH or STATE]", with ports as for --port,
+	// Each machine is "REGION ID ADDRESSES PORTS [HEALTH or STATE] [*WEIGHT] [@TAG]", with ports as for --port,
 	// or "-" for none. The region ams is far, and the others are near. The worker of ewr is
 	// being drained, and so is the region ord.
 	machines []string
 	service  string // empty means http
+	tag      string // asked of every interface but Lookup and the A records of the app
 	want     string // addresses with ports, the best first; "|" comes before a worse rank
 	offered  string // ids of the machines for a client that names no service, the best first
 	hosts    string // A and AAAA records of the app, sorted
@@ -90,6 +91,22 @@ var trafficCases = []trafficCase{{
 }, {
 	app: "none-has-it", machines: []string{"iad a 10.0.0.1 db=5432", "iad b 10.0.0.2 -", "iad c 10.0.0.2 -"},
 	offered: "a b c", hosts: "10.0.0.1 10.0.0.2", explains: "firebreak explain none-has-it --service db",
+}, {
+	app:      "weightless", // a has no claim to its port, and does not keep b out
+	machines: []string{"iad a 10.0.0.1 80 *0", "iad b 10.0.0.1 80 failing *5", "iad c 10.0.0.3 80 failing *0"},
+	want:     "10.0.0.1:80", offered: "b", hosts: "10.0.0.1", explains: "its weight is 0",
+}, {
+	app: "all-weightless", machines: []string{"iad a 10.0.0.1 80 *0"}, explains: "Machine a: its weight is 0",
+}, {
+	app: "weight-within-rank", machines: []string{"iad a 10.0.0.1 80", "ams b 10.0.0.2 80 *65535"},
+	want: "10.0.0.1:80 | 10.0.0.2:80", offered: "a b", hosts: "10.0.0.1", explains: "65535",
+}, {
+	app: "tagged", tag: "Blue",
+	machines: []string{"iad a 10.0.0.1 80 @green", "ams b 10.0.0.2 80 @blue", "ewr c 10.0.0.3 80 @BLUE", "iad d 10.0.0.4 80"},
+	want:     "10.0.0.2:80 | 10.0.0.3:80", offered: "a d b c", hosts: "10.0.0.1 10.0.0.4", explains: `it lacks the tag "Blue"`,
+}, {
+	app: "tagged-fail", tag: "green", machines: []string{"iad a 10.0.0.1 80 @blue", "iad b 10.0.0.2 80 failing @green"},
+	want: "10.0.0.2:80", offered: "a", hosts: "10.0.0.1", explains: "edges try those whose checks fail",
 }}
 
 // TestEveryInterfaceGivesTheSameMachines runs one table of cases against everything that says
@@ -133,6 +150,9 @@ func TestEveryInterfaceGivesTheSameMachines(t *testing.T) {
 
 func (c trafficCase) name() string { return cmp.Or(c.service, "http") }
 
+// target returns APP or APP@TAG.
+func (c trafficCase) target() string { return strings.TrimSuffix(c.app+"@"+c.tag, "@") }
+
 // ranked formats an order in which equally good machines are shuffled as want is formatted.
 func (c trafficCase) ranked(got []string) string {
 	var ranks []string
@@ -151,6 +171,8 @@ type shownMachine struct {
 	Health    string         `json:"health,omitempty"`
 	Addresses []string       `json:"addresses"`
 	Services  []shownService `json:"services"`
+	Weight    *int           `json:"weight,omitempty"`
+	Tags      []string       `json:"tags,omitempty"`
 	Traffic   bool           `json:"traffic,omitempty"`
 }
 
@@ -163,10 +185,20 @@ type shownService struct {
 // rows returns the case's machines in a region, as a file for publish.
 func (c trafficCase) rows(region string) (out string) {
 	for _, line := range c.machines {
-		f := append(strings.Fields(line), "")
-		m := shownMachine{ID: c.app + "." + f[1], App: c.app, State: "started", Addresses: strings.Split(f[2], ","), Health: f[4]}
-		if f[4] == "starting" {
-			m.State, m.Health = f[4], ""
+		f := strings.Fields(line)
+		m := shownMachine{ID: c.app + "." + f[1], App: c.app, State: "started", Addresses: strings.Split(f[2], ",")}
+		for _, word := range f[4:] {
+			switch {
+			case word[0] == '*':
+				weight, _ := strconv.Atoi(word[1:])
+				m.Weight = &weight
+			case word[0] == '@':
+				m.Tags = append(m.Tags, word[1:])
+			case word == "starting":
+				m.State = word
+			default:
+				m.Health = word
+			}
 		}
 		for port := range strings.SplitSeq(f[3], ",") {
 			var s shownService

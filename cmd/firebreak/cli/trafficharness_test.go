@@ -126,7 +126,10 @@ func (f *trafficFleet) lookup(c trafficCase) string {
 
 // where returns the sockets of a service, or the ids of the machines if it is empty.
 func (f *trafficFleet) where(t *testing.T, host string, c trafficCase, service string) string {
-	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + host + "/api/v1/where/" + c.app + "?service=" + url.QueryEscape(service))
+	if service == "" {
+		c.tag = ""
+	}
+	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + host + "/api/v1/where/" + c.target() + "?service=" + url.QueryEscape(service))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +152,7 @@ func (f *trafficFleet) where(t *testing.T, host string, c trafficCase, service s
 }
 
 func (f *trafficFleet) explain(t *testing.T, c trafficCase) string {
-	ask := words("explain "+c.app, f.flags...)
+	ask := words("explain "+c.target(), f.flags...)
 	if c.service != "" {
 		ask = append(ask, "--service", c.service)
 	}
@@ -165,7 +168,7 @@ func (f *trafficFleet) explain(t *testing.T, c trafficCase) string {
 
 // render returns the addresses in a template, with "|" before the first backup.
 func (f *trafficFleet) render(t *testing.T, c trafficCase) string {
-	from := f.write(c.app+".tmpl", fmt.Appendf(nil, "{{range endpoints %q %q}}{{.Name}} {{.Address}} {{.Backup}}\n{{end}}", c.app, c.name()))
+	from := f.write(c.app+".tmpl", fmt.Appendf(nil, "{{range endpoints %q %q}}{{.Name}} {{.Address}} {{.Backup}}\n{{end}}", c.target(), c.name()))
 	var text strings.Builder
 	r, err := template.New(template.Config{Templates: []template.Spec{{From: from, To: template.Stdout}}, Catalog: f.catalog, Stdout: &text})
 	if err == nil {
@@ -216,7 +219,11 @@ func (f *trafficFleet) hosts(t *testing.T, name string) string {
 // srv returns the sockets of the SRV records, by priority and then sorted.
 func (f *trafficFleet) srv(t *testing.T, c trafficCase) (out []string) {
 	service, protocol, _ := strings.Cut(c.name()+"/tcp", "/")
-	reply := f.ask(t, "_"+service+"._"+protocol[:3]+"."+c.app+".fleet.test.", dns.TypeSRV)
+	name := c.app
+	if c.tag != "" {
+		name = c.tag + "._tag." + name
+	}
+	reply := f.ask(t, "_"+service+"._"+protocol[:3]+"."+name+".fleet.test.", dns.TypeSRV)
 	for _, rr := range reply.Answer {
 		srv := rr.(*dns.SRV)
 		addresses := addressesOf(reply.Extra, srv.Target)
@@ -245,6 +252,7 @@ func (f *trafficFleet) attempts(t *testing.T, c trafficCase) []string {
 	var tried refusing
 	tr := f.catalog.Transport()
 	tr.Base, tr.Service = &tried, c.name()
+	tr.App = func(*http.Request) string { return c.target() }
 	if resp, err := (&http.Client{Transport: tr}).Get("http://" + c.app + ".example.com/"); err == nil {
 		resp.Body.Close()
 		t.Error("a machine has answered")
@@ -272,7 +280,7 @@ func (resolved) ParseServiceConfig(string) *serviceconfig.ParseResult { return n
 
 func (f *trafficFleet) resolve(t *testing.T, c trafficCase) string {
 	conn := resolved{states: make(chan grpcresolver.State, 1)}
-	r, err := resolver.New(f.catalog).Build(grpcresolver.Target{URL: url.URL{Path: "/" + c.app + "/" + c.name()}}, conn, grpcresolver.BuildOptions{})
+	r, err := resolver.New(f.catalog).Build(grpcresolver.Target{URL: url.URL{Path: "/" + c.target() + "/" + c.name()}}, conn, grpcresolver.BuildOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -299,7 +307,7 @@ func (f *trafficFleet) priorities(t *testing.T, c trafficCase, agent string) str
 	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).StreamAggregatedResources(ctx)
 	must(err)
 	must(stream.Send(&discoveryv3.DiscoveryRequest{
-		Node: &corev3.Node{UserAgentName: agent}, TypeUrl: "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment", ResourceNames: []string{c.app + "/" + c.name()},
+		Node: &corev3.Node{UserAgentName: agent}, TypeUrl: "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment", ResourceNames: []string{c.target() + "/" + c.name()},
 	}))
 	resp, err := stream.Recv()
 	must(err)

@@ -23,13 +23,13 @@ func (m Machine) Endpoint() (_ Endpoint, candidate bool) {
 
 // Choose applies the whole rule to the machines of an app. It returns those that get the
 // traffic of a service from a proxy in locality, the best first, and counts the other current
-// ones. The service is written as for Parse; empty means any.
-func Choose(machines []Machine, locality, service string) (chosen []Machine, idle int) {
+// ones. The service is written as for Parse; empty means any. So does an empty tag.
+func Choose(machines []Machine, locality, service, tag string) (chosen []Machine, idle int) {
 	var candidates []Endpoint
 	byKey := map[[3]string]Machine{}
 	for _, m := range machines {
 		e, candidate := m.Endpoint()
-		if candidate {
+		if candidate && (tag == "" || HasTag(&e, tag)) {
 			candidates, byKey[[3]string{e.Region, e.Worker, e.Machine}] = append(candidates, e), m
 		}
 		if candidate || m.GetCurrent() {

@@ -2,11 +2,13 @@
 // catalog, its Transport, the gRPC resolver, templates, DNS, xDS, /api/v1/where and explain
 // all call it, so they agree.
 //
-//  1. The candidates are the current machines that have started and have an address: see Of.
+//  1. The candidates are the current machines that have started, and have an address and a
+//     weight above 0: see Of.
 //  2. They are ordered by Rank, then by region, worker and id: see Sort.
-//  3. For a service, only the candidates that have it count.
+//  3. For a service or a tag, only the candidates that have it count.
 //  4. An address, port and protocol belong to the first of these machines that has them.
 //  5. Machines whose checks fail get traffic only while none of these is sure to answer.
+//  6. The machines of one rank share the load by their weights: see Shuffle and Scale.
 //
 // Select applies steps 3 to 5 for one service, and Offered for a client that chooses the
 // service itself. Choose applies all steps to a list of machines. All functions are pure. A
@@ -18,6 +20,7 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -34,27 +37,30 @@ type Endpoint struct {
 	Moving                       bool   // it is being handed over, so it may run in two places
 	Failing                      bool   // its health checks fail; listed last, and only while no healthy endpoint is sure to answer
 	Silent                       bool   // its region does not answer; it keeps its rank, but is not sure to answer
+	Weight                       uint16 // its share of the load of its rank; zero counts as 1, because a machine of weight 0 is no endpoint
 	Metadata                     string // a JSON object or empty; always empty unless the catalog keeps metadata
+	Tags                         []string
 }
 
 // Of returns a machine as an endpoint, and whether it is a candidate. The caller sets
 // Region, Locality and Silent.
 func Of(m *regionv1.Machine) (_ Endpoint, candidate bool) {
+	weight, tags := trait.Traffic(m.GetMetadata())
 	e := Endpoint{
 		Worker: m.GetWorker(), Machine: m.GetId(), App: m.GetApp(), Addresses: m.GetAddresses(), Metadata: m.GetMetadata(),
 		Warning: m.GetHealth() == regionv1.HealthStatus_HEALTH_STATUS_WARNING, Failing: claim.OnlyChecksFail(m),
-		Suspect: m.GetSuspect(), Contested: m.GetContested(),
+		Suspect: m.GetSuspect(), Contested: m.GetContested(), Weight: uint16(weight), Tags: tags,
 		Moving: m.GetMovedTo() != "" || m.GetState() == regionv1.MachineState_MACHINE_STATE_MOVED, // older regions send that state
 	}
 	for _, s := range m.GetServices() {
 		e.Services = append(e.Services, Service{Name: s.GetName(), Protocol: s.GetProtocol(), Port: s.GetPort()})
 	}
-	return e, m.GetRoutable() || e.Failing
+	return e, weight > 0 && (m.GetRoutable() || e.Failing)
 }
 
 // Rank returns how early a proxy in locality tries an endpoint: from 0, the best, to 15.
 // Healthy checks count most, then a living node, then checks without a warning, then the
-// same locality. Endpoints of one rank share the load.
+// same locality. Endpoints of one rank share the load by their weights.
 func Rank(e *Endpoint, locality string) (rank int) {
 	for _, worse := range [...]bool{e.Failing, e.Suspect, e.Warning, locality != "" && e.Locality != locality} {
 		if rank *= 2; worse {

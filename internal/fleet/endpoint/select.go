@@ -11,6 +11,9 @@ type Target struct {
 	*Endpoint // with only those addresses at which the port is this machine's
 	Service   Service
 	Addr      netip.AddrPort // with the first of them
+	Share     uint16         // its weight in the range of a client; zero until Scale sets it
+
+	draw float32 // used by Shuffle
 }
 
 // Select returns the targets of a service, the best first. The candidates must be sorted.
@@ -55,16 +58,6 @@ func AppendSelected(out []Target, candidates []Endpoint, s Selector) []Target {
 		}
 	}
 	return out
-}
-
-// Shuffle mixes the targets of each rank, so that they share the load. shuffle is
-// rand.Shuffle or its like.
-func Shuffle(targets []Target, locality string, shuffle func(n int, swap func(i, j int))) {
-	for len(targets) > 1 {
-		equal := targets[:ofRank(targets, 0, locality)]
-		shuffle(len(equal), func(i, j int) { equal[i], equal[j] = equal[j], equal[i] })
-		targets = targets[len(equal):]
-	}
 }
 
 // ofRank returns the index after the last target that has the rank of target i.

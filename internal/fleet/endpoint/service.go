@@ -27,6 +27,7 @@ type Selector struct {
 	Names  []string // the first one that the machine has counts; "" is a port without a name; nil selects every machine, with port 0
 	UDP    bool     // UDP services, else all others
 	Region string   // only machines of this region; empty for all
+	Tag    string   // only machines with this tag; empty for all
 }
 
 // The services of requests that name none.
@@ -65,7 +66,7 @@ func Format(s Service) string {
 
 // Of returns the selected service of a machine. Letter case does not matter, as in DNS.
 func (s Selector) Of(e *Endpoint) (Service, bool) {
-	if s.Region != "" && e.Region != s.Region {
+	if s.Region != "" && e.Region != s.Region || s.Tag != "" && !HasTag(e, s.Tag) {
 		return Service{}, false
 	}
 	for _, name := range s.Names {

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -60,6 +61,17 @@ func Starting(m *regionv1.Machine) {
 // Serving returns a change that replaces the services of a machine.
 func Serving(services ...*regionv1.Service) func(*regionv1.Machine) {
 	return func(m *regionv1.Machine) { m.Services = services }
+}
+
+// Weighing returns a change that gives a machine a weight and tags.
+func Weighing(weight int, tags ...string) func(*regionv1.Machine) {
+	return func(m *regionv1.Machine) {
+		metadata, err := trait.Set(m.Metadata, trait.Traits{Weight: &weight, Tags: tags})
+		if err != nil {
+			panic(err)
+		}
+		m.Metadata = metadata
+	}
 }
 
 // Router is the router. Safe for concurrent use.

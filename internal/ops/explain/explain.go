@@ -28,8 +28,9 @@ import (
 // Answer says which machines of an app get traffic, and why.
 type Answer struct {
 	App     string `json:"app"`
-	Service string `json:"service"` // whose traffic is explained; empty if no machine has a port
-	Router  string `json:"router"`  // name of the router that was asked
+	Tag     string `json:"tag,omitempty"` // only the machines with this tag count; empty for all
+	Service string `json:"service"`       // whose traffic is explained; empty if no machine has a port
+	Router  string `json:"router"`        // name of the router that was asked
 
 	// Age of the router's list of apps and regions; negative if it never had one.
 	DirectoryAgeMS int64 `json:"directory_age_ms"`
@@ -74,6 +75,9 @@ func (a *Answer) trafficSummary() string {
 		failing = failing || m.Traffic && !m.Routable
 	}
 	text := fmt.Sprintf("%d of %d machines of %s get traffic", routable, len(a.Machines), a.App)
+	if a.Tag != "" {
+		text += fmt.Sprintf(" for the tag %q", a.Tag)
+	}
 	if routable == 0 && failing {
 		text += "; as there is no better one, edges try those whose checks fail"
 	}
@@ -81,14 +85,14 @@ func (a *Answer) trafficSummary() string {
 }
 
 // App explains the traffic of one service of an app, as the first router to answer sees it. An
-// empty service means http.
-func App(ctx context.Context, c *client.Client, app, service string) (a Answer, err error) {
+// empty service means http, and an empty tag all machines.
+func App(ctx context.Context, c *client.Client, app, tag, service string) (a Answer, err error) {
 	err = c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error {
 		v, err := fetch(ctx, conn, app)
 		if err != nil {
 			return err
 		}
-		a = Answer{App: app, Router: conn.At.Name}
+		a = Answer{App: app, Tag: tag, Router: conn.At.Name}
 		if err := a.explain(v, service); err != nil {
 			return fmt.Errorf("%v: %w", conn.At, err)
 		}

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/history"
+	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
 func TestExplainNamesOnlyTheHoldsThatConcernTheApp(t *testing.T) {
@@ -51,6 +53,25 @@ func TestAnAppIsRememberedThatMovedTogetherWithOthers(t *testing.T) {
 	}
 	if want := "app web left iad; app web came to iad"; strings.Join(got, "; ") != want {
 		t.Errorf("got %q, want %q", strings.Join(got, "; "), want)
+	}
+}
+
+func TestAMachineOfWeight0NeedsAttentionOnlyIfNoOtherGetsTraffic(t *testing.T) {
+	one := func(id, metadata string) Machine {
+		m, err := parseMachine(fmt.Appendf(nil, `{"id": %q, "state": "MACHINE_STATE_STARTED", "current": true, "routable": true,
+			"addresses": ["10.0.0.1"], "services": [{"port": 80}], "metadata": %q}`, id, metadata))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return m
+	}
+	weightless := one("a", `{"firebreak": {"weight": 0}}`)
+	for want, machines := range [][]Machine{{weightless, one("b", "")}, {weightless}} {
+		a := Answer{App: "web", Machines: machines}
+		a.chooseMachines("", "")
+		if a.findAttention(overview.Fleet{}, nil); len(a.Attention) != want {
+			t.Errorf("%d machines: %v", len(machines), a.Attention)
+		}
 	}
 }
 

@@ -27,6 +27,7 @@ type Machine struct {
 
 	listed       endpoint.Machine
 	lacksService bool // the machine is routable, but lacks the service
+	meantIdle    bool // it gets no traffic because it has weight 0, or lacks the tag
 }
 
 // parseMachine parses a machine of the router's JSON API.
@@ -58,6 +59,8 @@ func (m Machine) reason(nodes []overview.Node, region coverage.Entry) (because s
 		return m.WhyNot[0], healthAgeMS
 	case !m.Routable:
 		return m.WhyNot[0], 0
+	case m.Weightless():
+		return machine.WhyWeightless, 0
 	case m.listed.Drained:
 		return later + "its region is being drained", 0
 	case m.Draining:
@@ -92,7 +95,7 @@ func (a *Answer) chooseMachines(locality, service string) {
 		}
 	}
 	selector := endpoint.Parse(a.Service)
-	chosen, _ := endpoint.Choose(all, locality, a.Service)
+	chosen, _ := endpoint.Choose(all, locality, a.Service, a.Tag)
 	places := map[[3]string]int{} // from 1
 	owners := map[string]string{} // address and port → machine
 	for i, m := range chosen {
@@ -112,6 +115,10 @@ func (a *Answer) chooseMachines(locality, service string) {
 		switch {
 		case m.Traffic && e.Failing:
 			m.Because += "; it is tried last, because no healthy machine is sure to answer"
+		case a.Tag != "" && !endpoint.HasTag(&e, a.Tag):
+			m.Because, m.AgeMS, m.meantIdle = fmt.Sprintf("it lacks the tag %q", a.Tag), 0, true
+		case m.Weightless():
+			m.meantIdle = true
 		case m.Traffic || !m.Routable:
 		case !hasService && a.Service != "":
 			m.Because, m.AgeMS = "it has no service "+a.Service+onlyText(e.Services), 0

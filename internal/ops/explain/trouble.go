@@ -63,12 +63,15 @@ func (a *Answer) explainRegion(r Region, around overview.Fleet, holds []canary.H
 	return byFleet
 }
 
-// explainIdle adds the machines that are started and get no traffic, by reason.
+// explainIdle adds the machines that are started and get no traffic, by reason. Those that are meant
+// to get none count only if no machine gets any.
 func (a *Answer) explainIdle() {
 	var reasons []string
 	ids, places := map[string][]string{}, map[string][]string{}
+	served := slices.ContainsFunc(a.Machines, func(m Machine) bool { return m.Traffic })
 	for _, m := range a.Machines {
-		if m.Contested || m.State != "started" || m.Routable && (m.Traffic || m.lacksService) {
+		fine := m.Routable && (m.Traffic || m.lacksService) || m.meantIdle && served
+		if fine || m.Contested || m.State != "started" {
 			continue
 		}
 		if ids[m.Because] == nil {

@@ -142,7 +142,9 @@ func expectedType(t reflect.Type) string {
 		return "a text"
 	case reflect.Slice:
 		return "a list"
-	case reflect.Struct, reflect.Pointer:
+	case reflect.Pointer:
+		return expectedType(t.Elem())
+	case reflect.Struct:
 		return "an object"
 	case reflect.Bool:
 		return "true or false"

@@ -15,13 +15,14 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	rules "github.com/firebreak-dev/firebreak/region/machine"
 )
 
 // Machine is a machine as the commands print and parse it. state, why and
 // health are the enum values of the API in lower case. resources and metadata
-// are JSON objects.
+// are JSON objects. weight and tags are those in the metadata; in a file, they replace those.
 type Machine struct {
 	Worker    string          `json:"worker,omitempty"`
 	ID        string          `json:"id"`
@@ -34,6 +35,8 @@ type Machine struct {
 	Resources json.RawMessage `json:"resources,omitempty"`
 	Metadata  json.RawMessage `json:"metadata,omitempty"`
 	Health    string          `json:"health,omitempty"`
+	Weight    *int            `json:"weight,omitempty"`
+	Tags      []string        `json:"tags,omitempty"`
 
 	*Derived // set in answers only
 }
@@ -59,10 +62,16 @@ type Derived struct {
 	Contested   bool     `json:"contested"`
 	Unconfirmed bool     `json:"unconfirmed"`
 	WhyNot      []string `json:"why_not,omitempty"`
+
+	// From the metadata of a machine that a source lists.
+	Source string `json:"source,omitempty"`
+	Result string `json:"result,omitempty"` // of its last check
+	Output string `json:"output,omitempty"` // of that check
 }
 
 // FromProto converts a machine that a node has sent.
 func FromProto(m *regionpb.Machine) Machine {
+	traits := trait.Of(m.GetMetadata())
 	out := Machine{
 		Worker: m.GetWorker(), ID: m.GetId(), App: m.GetApp(), Image: m.GetImage(),
 		State:    enumWord(m.GetState().String(), statePrefix),
@@ -70,10 +79,12 @@ func FromProto(m *regionpb.Machine) Machine {
 		Health:   enumWord(m.GetHealth().String(), healthPrefix),
 		Services: []Service{}, Addresses: append([]string{}, m.GetAddresses()...),
 		Resources: rawJSON(m.GetResources()), Metadata: rawJSON(m.GetMetadata()),
+		Weight: traits.Weight, Tags: traits.Tags,
 		Derived: &Derived{
 			Epoch: m.GetEpoch(), Grant: m.GetGrant(), MovedTo: m.GetMovedTo(), HealthSince: m.GetHealthSinceUnixMs(),
 			Current: m.GetCurrent(), Routable: m.GetRoutable(), Suspect: m.GetSuspect(), Draining: m.GetDraining(),
 			Contested: m.GetContested(), Unconfirmed: m.GetUnconfirmed(), WhyNot: m.GetWhyNot(),
+			Source: traits.Source, Result: traits.Result, Output: traits.Output,
 		},
 	}
 	for _, s := range m.GetServices() {
@@ -97,9 +108,13 @@ func rawJSON(s string) json.RawMessage {
 // Proto converts the machine to a message. It applies the same checks as the
 // node.
 func (m Machine) Proto() (*regionpb.Machine, error) {
+	metadata, err := m.metadataWithTraits()
+	if err != nil {
+		return nil, fmt.Errorf("machine %q: %w", m.ID, err)
+	}
 	out := &regionpb.Machine{
 		Worker: m.Worker, Id: m.ID, App: m.App, Image: m.Image, Addresses: m.Addresses,
-		Resources: string(m.Resources), Metadata: string(m.Metadata),
+		Resources: string(m.Resources), Metadata: metadata,
 	}
 	if m.Why != "" {
 		return nil, errors.New("why: an end is written by withdraw")

@@ -30,6 +30,8 @@ func describe(claims []regionClaim) Found {
 		found.Machines = append(found.Machines, m)
 		if !m.Routable && len(m.WhyNot) > 0 {
 			idle[v.Row.Location] = m.WhyNot[0]
+		} else if m.Weightless() {
+			idle[v.Row.Location] = WhyWeightless
 		}
 	}
 	slices.SortFunc(all, func(a, b claim.Verdict) int { return a.Row.Compare(b.Row) })

@@ -39,6 +39,9 @@ func TestABadLineIsNamedAndNoMachineIsReturned(t *testing.T) {
 		`{"id":"c","app":"web","state":"moved"}`,
 		`{"id":"c","app":"web","metadata":[1]}`,
 		`{"id":"c","app":"web","resources":"x"}`,
+		`{"id":"c","app":"web","weight":-1}`, `{"id":"c","app":"web","weight":"5"}`,
+		`{"id":"c","app":"web","tags":[""]}`, `{"id":"c","app":"web","source":"docker"}`,
+		`{"id":"c","app":"web","weight":1,"metadata":[1]}`,
 		`{"id":"c","app":"web","metadata":"` + strings.Repeat("x", 17<<10) + `"}`,
 		strings.Repeat("x", 2<<20),
 	} {
@@ -46,6 +49,23 @@ func TestABadLineIsNamedAndNoMachineIsReturned(t *testing.T) {
 		const want = "nothing was sent: standard input: line 3:"
 		if exit.Code(err) != exit.Usage || !strings.Contains(err.Error(), want) || list.Machines != nil {
 			t.Errorf("%.60s: %d machines, %.300v", bad, len(list.Machines), err)
+		}
+	}
+}
+
+func TestWeightAndTagsOfALineGoIntoItsMetadata(t *testing.T) {
+	const has = `{"team": "a", "firebreak": {"tags": ["x"], "weight": 5, "source": "s"}}`
+	for keys, want := range map[string]string{
+		`"tags":[]`:      ``,
+		`"weight":0`:     `{"firebreak":{"weight":0}}`,
+		`"tags":["a,b"]`: `{"firebreak":{"tags":["a,b"]}}`,
+		`"weight":5,"tags":["x"],"metadata":` + has:         has, // as machine list prints it
+		`"weight":6,"metadata":` + has:                      `{"firebreak":{"weight":6,"tags":["x"],"source":"s"},"team":"a"}`,
+		`"tags":[],"metadata":{"firebreak":{"tags":["x"]}}`: `{"firebreak":{"weight":1}}`,
+	} {
+		list, err := machine.ReadFile("-", strings.NewReader(`{"id":"a","app":"web",`+keys+`}`))
+		if err != nil || list.Machines[0].GetMetadata() != want {
+			t.Errorf("%s: %v, %v; want %s", keys, list.Machines, err, want)
 		}
 	}
 }

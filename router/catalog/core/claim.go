@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"slices"
 	"strings"
 
@@ -15,6 +16,10 @@ import (
 // claim is one worker's claim for a machine. A catalog can have a million claims, so each
 // is stored as one string, in the format of the last-good file. The strings of an endpoint
 // are substrings of it.
+//
+// A machine with a weight or tags has two records with the same key. The first has the weight in its
+// flags, and the tags in place of addresses. An older release reads it as a claim that the second
+// record replaces.
 type claim struct {
 	data       string // worker, id, flags, addresses, metadata if a flag says so, and services
 	listNumber uint32 // number of the last list that contained it
@@ -28,26 +33,31 @@ const (
 	flagContested
 	flagMoving
 	flagFailing  // only its failing health checks keep it from getting traffic
-	flagIdle     // it cannot take traffic: it is starting or stopping, or has no address
+	flagIdle     // it cannot take traffic: it is starting or stopping, or has no address or weight
 	flagMetadata // older releases refuse a file with such a claim, so only catalogs that keep metadata set it
+	flagTraits   // the record has the weight and the tags of the claim that follows
+
+	weightShift = 16 // position of the weight in the flags of such a record
 )
 
 func claimOf(m *regionv1.Machine, withMetadata bool) string {
 	e, candidate := endpoint.Of(m)
 	flags := uint64(0)
 	for i, set := range []bool{
-		m.GetRoutable(), e.Warning, e.Suspect, e.Contested, e.Moving,
-		e.Failing, m.GetCurrent() && !candidate, withMetadata && m.GetMetadata() != "",
+		candidate && m.GetRoutable(), e.Warning, e.Suspect, e.Contested, e.Moving,
+		candidate && e.Failing, m.GetCurrent() && !candidate, withMetadata && m.GetMetadata() != "",
 	} {
 		if set {
 			flags |= 1 << i
 		}
 	}
-	b := binary.AppendUvarint([]byte(keyOf(m)), flags)
-	b = binary.AppendUvarint(b, uint64(len(m.GetAddresses())))
-	for _, a := range m.GetAddresses() {
-		b = varint.AppendString(b, a)
+	key := keyOf(m)
+	b := []byte(key)
+	if candidate && (e.Weight > 1 || len(e.Tags) > 0) {
+		b = appendStrings(binary.AppendUvarint(b, flagTraits|uint64(e.Weight)<<weightShift), e.Tags)
+		b = append(append(b, 0), key...) // no services
 	}
+	b = appendStrings(binary.AppendUvarint(b, flags), m.GetAddresses())
 	if flags&flagMetadata != 0 {
 		b = varint.AppendString(b, m.GetMetadata())
 	}
@@ -56,6 +66,24 @@ func claimOf(m *regionv1.Machine, withMetadata bool) string {
 		b = binary.AppendUvarint(varint.AppendString(varint.AppendString(b, s.GetName()), s.GetProtocol()), uint64(s.GetPort()))
 	}
 	return string(b)
+}
+
+func appendStrings(b []byte, list []string) []byte {
+	b = binary.AppendUvarint(b, uint64(len(list)))
+	for _, s := range list {
+		b = varint.AppendString(b, s)
+	}
+	return b
+}
+
+// records returns how many records a claim has in the file.
+func (c claim) records() uint64 {
+	f := fields(c.data)
+	_, _ = f.string(), f.string()
+	if f.number()&flagTraits != 0 {
+		return 2
+	}
+	return 1
 }
 
 // keyOf returns the prefix of a claim that identifies it. No key is a prefix of another
@@ -68,22 +96,34 @@ func keyOf(m interface {
 }
 
 // readClaim reads a claim from a file and checks its format.
-func readClaim(d *varint.Reader) (key, data string) {
+func readClaim(d *varint.Reader) (key string, c claim) {
 	begin := d.Rest
-	read := func() string { return string(begin[:len(begin)-len(d.Rest)]) }
+	key, flags, services := readRecord(d)
+	if flags&flagTraits != 0 {
+		next, nextFlags, _ := readRecord(d)
+		if d.Err == nil && (flags&flagMetadata != 0 || services > 0 || next != key || nextFlags&flagTraits != 0) {
+			d.Err = errors.New("a weight and tags belong to no machine")
+		}
+	}
+	return key, claim{data: string(begin[:len(begin)-len(d.Rest)])}
+}
+
+func readRecord(d *varint.Reader) (key string, flags, services uint64) {
+	begin := d.Rest
 	_, _ = d.String(), d.String()
-	key = read()
-	flags := d.Uvarint()
+	key = string(begin[:len(begin)-len(d.Rest)])
+	flags = d.Uvarint()
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
 		_ = d.String()
 	}
 	if flags&flagMetadata != 0 {
 		_ = d.String()
 	}
-	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
+	services = d.Uvarint()
+	for n := services; n > 0 && d.Err == nil; n-- {
 		_, _, _ = d.String(), d.String(), d.Uvarint()
 	}
-	return key, read()
+	return key, flags, services
 }
 
 // find returns the index of the claim with a key, or where to insert it.
@@ -96,12 +136,19 @@ func (p *part) find(key string) (int, bool) {
 	})
 }
 
-func (p *part) put(key string, c claim) {
-	if i, ok := p.find(key); ok {
-		p.claims[i] = c
-	} else {
+// put stores a claim, and reports whether that changes what endpoints returns.
+func (p *part) put(key string, c claim) (changed bool) {
+	i, ok := p.find(key)
+	switch {
+	case !ok:
 		p.claims = slices.Insert(p.claims, i, c)
+	case p.claims[i].data != c.data:
+		p.claims[i] = c
+	default:
+		p.claims[i].listNumber = c.listNumber
+		return false
 	}
+	return true
 }
 
 func (p *part) remove(key string) {
@@ -130,17 +177,43 @@ func (f *fields) string() string {
 	return string(out)
 }
 
+// strings decodes a list. If it equals last, it returns last, so that machines share the memory.
+func (f *fields) strings(last []string) []string {
+	n := f.number()
+	if n == 0 {
+		return nil
+	}
+	ahead := *f
+	if n == uint64(len(last)) && !slices.ContainsFunc(last, func(s string) bool { return s != ahead.string() }) {
+		*f = ahead
+		return last
+	}
+	out := make([]string, n)
+	for i := range out {
+		out[i] = f.string()
+	}
+	return out
+}
+
 // endpoints appends an endpoint for each claim that can take traffic, and counts the other
 // current machines. common has what the region decides for all. Machines with the same services
 // share one slice of them.
 func (p *part) endpoints(out []Endpoint, common Endpoint) (_ []Endpoint, idle uint32) {
 	var services []Service
+	var tags []string
 	var said fields // the encoded form of services
 	common.Silent = p.state != clusterv1.CoverageState_COVERAGE_STATE_UNSPECIFIED && !covered(p.state) && !p.waits
 	for _, c := range p.claims {
 		f, e := fields(c.data), common
 		e.Worker, e.Machine = f.string(), f.string()
 		flags := f.number()
+		e.Weight = 1
+		if flags&flagTraits != 0 {
+			tags = f.strings(tags)
+			e.Weight, e.Tags = uint16(flags>>weightShift), tags
+			_, _, _ = f.number(), f.string(), f.string() // no services, and the key again
+			flags = f.number()
+		}
 		if flags&(flagRoutable|flagFailing) == 0 {
 			if flags&flagIdle != 0 {
 				idle++
@@ -149,12 +222,7 @@ func (p *part) endpoints(out []Endpoint, common Endpoint) (_ []Endpoint, idle ui
 		}
 		e.Failing = flags&flagFailing != 0
 		e.Warning, e.Suspect, e.Contested, e.Moving = flags&flagWarning != 0, e.Suspect || flags&flagSuspect != 0, flags&flagContested != 0, flags&flagMoving != 0
-		if n := f.number(); n > 0 {
-			e.Addresses = make([]string, n)
-			for i := range e.Addresses {
-				e.Addresses[i] = f.string()
-			}
-		}
+		e.Addresses = f.strings(nil)
 		if flags&flagMetadata != 0 {
 			e.Metadata = f.string()
 		}

@@ -163,7 +163,9 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 		a = &app{parts: map[string]*part{}}
 		c.apps[resp.GetApp()] = a
 	}
-	c.dirty[resp.GetApp()] = struct{}{}
+	if resp.GetMachine() == nil {
+		c.dirty[resp.GetApp()] = struct{}{}
+	}
 	if e := resp.GetAppSynced(); e != nil {
 		c.appSynced(a, e, now)
 		return
@@ -180,7 +182,10 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 	case *routerv1.WatchResponse_Reset_:
 		p.listNumber, p.listed = p.listNumber+1, true
 	case *routerv1.WatchResponse_Machine:
-		p.put(keyOf(e.Machine), claim{claimOf(e.Machine, c.KeepMetadata), p.listNumber})
+		// A change of what the catalog does not keep, such as a check's output, wakes no proxy.
+		if p.put(keyOf(e.Machine), claim{claimOf(e.Machine, c.KeepMetadata), p.listNumber}) {
+			c.dirty[resp.GetApp()] = struct{}{}
+		}
 	case *routerv1.WatchResponse_Gone:
 		p.remove(keyOf(e.Gone))
 	case *routerv1.WatchResponse_Held:

@@ -49,7 +49,11 @@ func (a *app) worthSaving() bool {
 
 func appendPart(b []byte, region, locality string, p *part) []byte {
 	b = varint.AppendString(varint.AppendString(b, region), locality)
-	b = binary.AppendUvarint(b, uint64(len(p.claims)))
+	var records uint64
+	for _, cl := range p.claims {
+		records += cl.records()
+	}
+	b = binary.AppendUvarint(b, records)
 	for _, cl := range p.claims {
 		b = append(b, cl.data...)
 	}
@@ -102,9 +106,10 @@ func (c *Core) Load(data []byte, fleet string, now time.Time) (current time.Time
 
 func readPart(d *varint.Reader, since time.Time) *part {
 	p := &part{staleSince: since}
-	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
-		if key, data := readClaim(d); d.Err == nil {
-			p.put(key, claim{data: data})
+	for n := d.Uvarint(); n > 0 && d.Err == nil; {
+		if key, cl := readClaim(d); d.Err == nil {
+			p.put(key, cl)
+			n -= min(n, cl.records())
 		}
 	}
 	return p

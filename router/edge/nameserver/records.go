@@ -1,6 +1,7 @@
 package nameserver
 
 import (
+	"math"
 	"net/netip"
 
 	"github.com/miekg/dns"
@@ -13,8 +14,8 @@ const (
 	serverName = "localhost." // of the zone's name server: each edge serves its own copy
 	minRecord  = 16           // bytes of the smallest record, an A record with a compressed name
 	minSRV     = 32           // bytes that an SRV record has at least
-	// srvWeight is the weight of every SRV record. HAProxy divides it by 256, and never uses a
-	// server whose weight is 0.
+	// srvWeight is the weight of the SRV record of a machine of weight 1. HAProxy divides it by
+	// 256, and rounds up.
 	srvWeight = 256
 )
 
@@ -48,6 +49,9 @@ func (r *scratch) newA(header dns.RR_Header, addr netip.Addr) *dns.A {
 func (z *zone) addRecords(x *exchange, n name, endpoints []endpoint.Target) {
 	q := x.reply.Question[0]
 	x.reply.Answer, x.scratch.used = x.scratch.answer[:0], 0
+	if n.tagged && n.tag == "" {
+		return // the name exists only because of those below it
+	}
 	asked := func(t uint16) bool { return q.Qtype == t || q.Qtype == dns.TypeANY && len(x.reply.Answer) == 0 }
 	for _, t := range []uint16{dns.TypeA, dns.TypeAAAA} {
 		if n.protocol != "" || !asked(t) {
@@ -63,6 +67,7 @@ func (z *zone) addRecords(x *exchange, n name, endpoints []endpoint.Target) {
 // addSRV adds an SRV record for each machine, and the addresses of the targets.
 func (z *zone) addSRV(x *exchange, n name, endpoints []endpoint.Target) {
 	x.reply.Extra = x.scratch.extra[:0]
+	endpoint.Scale(endpoints, z.catalog.Locality(), srvWeight, math.MaxUint16)
 	for i, e := range endpoints {
 		if e.Service.Port == 0 {
 			return // no machine has the service
@@ -72,7 +77,8 @@ func (z *zone) addSRV(x *exchange, n name, endpoints []endpoint.Target) {
 			x.reply.Extra = z.appendAddresses(x, x.reply.Extra, target, t, endpoints[i:i+1])
 		}
 		x.reply.Answer = append(x.reply.Answer, &dns.SRV{
-			Hdr: z.header(x.reply.Question[0].Name, dns.TypeSRV), Priority: uint16(endpoint.Rank(e.Endpoint, z.catalog.Locality())), Weight: srvWeight, Port: e.Addr.Port(), Target: target,
+			Hdr: z.header(x.reply.Question[0].Name, dns.TypeSRV), Weight: e.Share,
+			Priority: uint16(endpoint.Rank(e.Endpoint, z.catalog.Locality())), Port: e.Addr.Port(), Target: target,
 		})
 		if len(x.reply.Answer)*minSRV > x.size {
 			return // more than fit

@@ -43,6 +43,8 @@ func (z *zone) routerMayAnswer() bool {
 type name struct {
 	app, region string
 	machine     string // its backend.Label
+	tagged      bool   // it has the label _tag
+	tag         string // the label before that one
 	protocol    string // _tcp or _udp
 	service     string // with its underscore
 }
@@ -84,9 +86,12 @@ func (z *zone) parse(question string) (n name, _ place) {
 	}
 	n.app = next(func(l string) bool { return fleet.App(l).Check() == nil })
 	n.region = next(func(l string) bool { return l[0] != '_' && fleet.Region(l).Check() == nil })
+	if n.tagged = next(func(l string) bool { return l == "_tag" }) != ""; n.tagged {
+		n.tag = next(func(string) bool { return true })
+	}
 	if n.protocol = next(func(l string) bool { return l == "_tcp" || l == "_udp" }); n.protocol != "" {
 		n.service = next(func(l string) bool { return len(l) > 1 && l[0] == '_' })
-	} else if n.region != "" {
+	} else if n.region != "" && !n.tagged {
 		n.machine = next(func(l string) bool { return l[0] != '_' })
 	}
 	if n.app == "" || below != "" {
@@ -98,7 +103,7 @@ func (z *zone) parse(question string) (n name, _ place) {
 // selector returns the machines and the service of the name's SRV records.
 func (n name) selector() endpoint.Selector {
 	s := endpoint.Named(strings.TrimPrefix(n.service, "_"), endpoint.HTTP)
-	s.UDP, s.Region = n.protocol == "_udp", n.region
+	s.UDP, s.Region, s.Tag = n.protocol == "_udp", n.region, n.tag
 	return s
 }
 
@@ -129,7 +134,7 @@ func (z *zone) answer(ctx context.Context, x *exchange) {
 func (z *zone) answerApp(ctx context.Context, x *exchange, n name) {
 	view, _ := z.catalog.Get(ctx, n.app) // after an error it has what is known, which is not covered
 	endpoints := z.endpoints(x, view, n)
-	endpoint.Shuffle(endpoints, z.catalog.Locality(), rand.Shuffle)
+	endpoint.Shuffle(endpoints, z.catalog.Locality(), rand.Float64)
 	if z.addRecords(x, n, endpoints); !x.fits() {
 		// Each cut answer gets the same machines. HAProxy removes a server that one answer lacks.
 		z.addRecords(x, n, z.endpoints(x, view, n))
@@ -172,7 +177,7 @@ func (z *zone) endpoints(x *exchange, view catalog.View, n name) []endpoint.Targ
 	}
 	out := endpoint.AppendSelected(x.scratch.endpoints[:0], candidates, n.selector())
 	if len(out) == 0 && n.service == "" {
-		out = endpoint.AppendSelected(out, candidates, endpoint.Selector{Region: n.region})
+		out = endpoint.AppendSelected(out, candidates, endpoint.Selector{Region: n.region, Tag: n.tag})
 	}
 	return out
 }

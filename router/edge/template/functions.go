@@ -140,10 +140,10 @@ func (p *pass) appNames() ([]Text, error) {
 	return p.listed, nil
 }
 
-// view returns the answer about an app, and watches the app from now on.
-func (p *pass) view(name any) (catalog.View, error) {
-	in, app := p.inputs, raw(name)
-	literal := p.isLiteral(name)
+// view returns the answer about an app, and watches the app from now on. name is what the template
+// has written for it.
+func (p *pass) view(name any, app string) (catalog.View, error) {
+	in, literal := p.inputs, p.isLiteral(name)
 	if in.cfg.Catalog == nil {
 		return catalog.View{}, errNoCatalog
 	}
@@ -189,68 +189,8 @@ func (p *pass) badName(name any, err error) error {
 	return nil
 }
 
-// Endpoint is one port of a machine, as templates see it.
-type Endpoint struct {
-	Name    string // of letters, digits and hyphens; no other machine has it
-	Address string // IP:PORT, with brackets around IPv6
-	IP      string
-	Port    uint16
-	Backup  bool // a better machine exists: this one is farther away, suspect or failing, or has a warning
-
-	App, Region, Locality, Worker, Machine, Protocol Text
-	Suspect, Warning, Failing                        bool
-
-	of   *catalog.Endpoint
-	seen *snapshot
-}
-
-// Format prints the address. Without it, fmt would print all fields.
-func (e Endpoint) Format(f fmt.State, _ rune) { fmt.Fprint(f, e.Address) }
-
-// Meta returns a value of the machine's metadata. A missing one, null and false are empty;
-// other values that are no strings are JSON.
-func (e Endpoint) Meta(key any) Text {
-	var object map[string]json.RawMessage
-	var text string
-	_ = json.Unmarshal([]byte(e.of.Metadata), &object) // no object has no values
-	value := object[raw(key)]
-	e.seen.noteRead(e.of, raw(key)+"="+string(value)+";")
-	if json.Unmarshal(value, &text) == nil || string(value) == "false" {
-		return Text(text)
-	}
-	return Text(value)
-}
-
-func (p *pass) endpoints(app any, service ...any) ([]Endpoint, error) {
-	selector := endpoint.HTTP
-	if len(service) > 1 {
-		return nil, errors.New("want an app, and at most one service")
-	} else if len(service) == 1 {
-		selector = endpoint.Parse(raw(service[0]))
-	}
-	view, err := p.view(app)
-	backends := endpoint.Select(p.seen.candidates(view.Candidates), selector)
-	if name := raw(app); p.isLiteral(app) && len(backends) == 0 { // perhaps a typing error
-		if view.Complete && len(view.Endpoints) == 0 {
-			p.hint("app %s has no machine", name)
-		} else if len(view.Endpoints) > 0 {
-			p.hint("app %s has no service %q; it has %v", name, selector.Names[0], texts(endpoint.Services(view.Endpoints)))
-		}
-	}
-	rank := func(b endpoint.Target) int { return endpoint.Rank(b.Endpoint, p.inputs.cfg.Catalog.Locality()) }
-	out := make([]Endpoint, len(backends))
-	for i, b := range backends {
-		out[i] = Endpoint{
-			Name: backend.Label(b.Endpoint), Address: b.Addr.String(), IP: b.Addr.Addr().String(), Port: b.Addr.Port(), Backup: rank(b) > rank(backends[0]),
-			App: Text(b.App), Region: Text(b.Region), Locality: Text(b.Locality), Worker: Text(b.Worker), Machine: Text(b.Machine), Protocol: Text(b.Service.Protocol),
-			Suspect: b.Suspect, Warning: b.Warning, Failing: b.Failing, of: b.Endpoint, seen: p.seen,
-		}
-	}
-	return out, err
-}
-
 func (p *pass) services(app any) ([]Text, error) {
-	view, err := p.view(app)
+	view, err := p.view(app, raw(app))
 	return texts(endpoint.Services(view.Endpoints)), err
 }
 

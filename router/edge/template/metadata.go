@@ -24,8 +24,9 @@ func keyOf(e *catalog.Endpoint) machineKey { return machineKey{e.App, e.Region, 
 
 // reading is what a rendering has read of one machine's metadata.
 type reading struct {
-	metadata string // all of it
-	values   string // the keys and values that were read
+	metadata string   // all of it
+	tags     []string // those in metadata
+	values   string   // the keys and values that were read
 }
 
 // accepted is the metadata in the last files that passed their check.
@@ -37,7 +38,7 @@ type accepted struct {
 // noteRead records that a template has read a key and its value.
 func (s *snapshot) noteRead(e *catalog.Endpoint, value string) {
 	if key := keyOf(e); !strings.Contains(s.read[key].values, value) {
-		s.read[key] = reading{e.Metadata, s.read[key].values + value}
+		s.read[key] = reading{e.Metadata, e.Tags, s.read[key].values + value}
 	}
 }
 
@@ -53,7 +54,7 @@ func (s *snapshot) candidates(all []catalog.Endpoint) []catalog.Endpoint {
 			if !ok {
 				continue
 			}
-			e.Metadata = before.metadata
+			e.Metadata, e.Tags = before.metadata, before.tags
 		}
 		out = append(out, e)
 	}

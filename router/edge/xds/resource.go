@@ -2,14 +2,12 @@ package xds
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	routerv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/router/v3"
@@ -21,7 +19,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
@@ -41,9 +38,6 @@ type resourceType struct {
 
 // types are in the order in which a client must get changes.
 var types = []resourceType{{clusterType, "clusters", true}, {endpointType, "endpoints", false}, {listenerType, "listeners", true}}
-
-// maxServices is how many services of one app are in the list of all clusters.
-const maxServices = 16
 
 // resources returns the resources of an app that a subscription wants, by name.
 func (c *client) resources(sub *subscription, app string) map[string]proto.Message {
@@ -72,34 +66,13 @@ func (c *client) resources(sub *subscription, app string) map[string]proto.Messa
 	return out
 }
 
-// clusterNames returns APP for the service http, and APP/SERVICE for the others whose names are
-// plain. Of too many it returns those that most machines have.
-func clusterNames(app string, view catalog.View) []string {
-	machines := map[string]int{}
-	for _, list := range [][]catalog.Endpoint{view.Endpoints, view.Unhealthy} {
-		for i := range list {
-			for _, service := range endpoint.Services(list[i : i+1]) {
-				if service != "http" && fleet.App(service).Check() == nil {
-					machines[service]++
-				}
-			}
-		}
-	}
-	services := slices.SortedFunc(maps.Keys(machines), func(a, b string) int { return cmp.Or(machines[b]-machines[a], cmp.Compare(a, b)) })
-	names := []string{app}
-	for _, service := range services[:min(len(services), maxServices)] {
-		names = append(names, app+"/"+service)
-	}
-	return names
-}
-
-// selector returns the service of a resource.
+// selector returns the service and the tag of a resource.
 func (c *client) selector(name string) endpoint.Selector {
-	_, service := backend.SplitName(name)
+	_, tag, service := backend.SplitName(name)
 	if c.grpc {
-		return endpoint.Named(service, endpoint.GRPC)
+		return endpoint.Named(service, endpoint.GRPC).Tagged(tag)
 	}
-	return endpoint.Named(service, endpoint.HTTP)
+	return endpoint.Named(service, endpoint.HTTP).Tagged(tag)
 }
 
 // listener returns the listener with which a gRPC client finds the cluster of the same name.
@@ -170,40 +143,6 @@ func usesHTTP2(view catalog.View, selector endpoint.Selector) bool {
 		}
 	}
 	return lead > 0
-}
-
-// overprovisioning makes Envoy use a priority alone while one of 100 machines in it works. By
-// default, the next priority gets a share once three of ten are ejected.
-const overprovisioning = 100 * 100 // percent
-
-// endpoints returns the machines of a cluster that may get traffic. Each rank is a priority, and
-// each region a locality. None is marked as unhealthy: in a panic, Envoy would use it all the same.
-func (c *client) endpoints(name string, view catalog.View) *endpointv3.ClusterLoadAssignment {
-	backends := endpoint.Select(view.Candidates, c.selector(name))
-	rank := func(b endpoint.Target) int { return endpoint.Rank(b.Endpoint, c.server.cfg.Catalog.Locality()) }
-	out := &endpointv3.ClusterLoadAssignment{
-		ClusterName: name, Policy: &endpointv3.ClusterLoadAssignment_Policy{OverprovisioningFactor: wrapperspb.UInt32(overprovisioning)},
-	}
-	var group *endpointv3.LocalityLbEndpoints
-	priority := uint32(0) // gRPC refuses a gap between priorities
-	for i, b := range backends {
-		worse := i > 0 && rank(b) != rank(backends[i-1])
-		if worse {
-			priority++
-		}
-		if i == 0 || worse || b.Region != backends[i-1].Region {
-			group = &endpointv3.LocalityLbEndpoints{Locality: &corev3.Locality{Region: b.Region}, Priority: priority, LoadBalancingWeight: wrapperspb.UInt32(0)}
-			out.Endpoints = append(out.Endpoints, group)
-		}
-		group.LoadBalancingWeight.Value++
-		group.LbEndpoints = append(group.LbEndpoints, &endpointv3.LbEndpoint{
-			HealthStatus: corev3.HealthStatus_HEALTHY,
-			HostIdentifier: &endpointv3.LbEndpoint_Endpoint{Endpoint: &endpointv3.Endpoint{Address: &corev3.Address{Address: &corev3.Address_SocketAddress{
-				SocketAddress: &corev3.SocketAddress{Address: b.Addr.Addr().String(), PortSpecifier: &corev3.SocketAddress_PortValue{PortValue: uint32(b.Addr.Port())}},
-			}}}},
-		})
-	}
-	return out
 }
 
 // packed returns a message as an Any. Only text that is no UTF-8 cannot be encoded, and gRPC

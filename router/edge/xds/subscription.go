@@ -60,7 +60,7 @@ func newSubscription(t resourceType, hadVersion bool) *subscription {
 }
 
 func isInvalid(name string) bool {
-	app, _ := backend.SplitName(name)
+	app, _, _ := backend.SplitName(name)
 	return name != "*" && fleet.App(app).Check() != nil
 }
 
@@ -77,7 +77,7 @@ func (s *subscription) request(names []string, cfg Config) error {
 	}
 	if i := slices.IndexFunc(names, isInvalid); i >= 0 && !s.warned {
 		s.warned = true
-		cfg.Logger.Warn("xDS client asks for a name that no app can have: want APP or APP/SERVICE, in lower case", "type", s.plural, "name", shorten(names[i]))
+		cfg.Logger.Warn("xDS client asks for a name that no app can have: want APP or APP/SERVICE, in lower case, or the same with APP@TAG", "type", s.plural, "name", shorten(names[i]))
 	}
 	was := s.wildcard
 	s.named, s.wildcard = hash, s.whole && (first && len(names) == 0 || slices.Contains(names, "*"))
@@ -93,7 +93,7 @@ func (s *subscription) setNames(names []string, c *catalog.Client) (err error) {
 	before := s.wanted
 	s.wanted = map[string]*wanted{}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		app, _ := backend.SplitName(name)
+		app, _, _ := backend.SplitName(name)
 		if s.wanted[app] == nil && fleet.App(app).Check() == nil && err == nil {
 			var release func()
 			if release, err = c.Hold(app); err == nil {
@@ -123,7 +123,7 @@ func (s *subscription) setNames(names []string, c *catalog.Client) (err error) {
 // forget drops a resource that the client has dropped. It is sent anew if the client names it
 // again.
 func (s *subscription) forget(name string) {
-	app, _ := backend.SplitName(name)
+	app, _, _ := backend.SplitName(name)
 	if delete(s.resources[app], name); len(s.resources[app]) == 0 {
 		delete(s.resources, app)
 	}
@@ -154,7 +154,7 @@ func (s *subscription) markAll(cfg Config) {
 // resend makes the next response have these resources, if the client has them.
 func (s *subscription) resend(names []string) {
 	for _, name := range names {
-		app, _ := backend.SplitName(name)
+		app, _, _ := backend.SplitName(name)
 		if _, ok := s.resources[app][name]; ok {
 			s.resources[app][name], s.dirty[app] = resource{}, struct{}{}
 		}

@@ -146,9 +146,15 @@ func describe(m *endpointv3.ClusterLoadAssignment) string {
 	text := m.GetClusterName() + ":"
 	for _, group := range m.GetEndpoints() {
 		text += fmt.Sprintf(" %d/%s", group.GetPriority(), group.GetLocality().GetRegion())
+		if zone := group.GetLocality().GetSubZone(); zone != "" {
+			text += fmt.Sprintf("/%s*%d", zone, group.GetLoadBalancingWeight().GetValue())
+		}
 		for _, e := range group.GetLbEndpoints() {
 			at := e.GetEndpoint().GetAddress().GetSocketAddress()
 			text += fmt.Sprintf(" %s:%d", at.GetAddress(), at.GetPortValue())
+			if weight := e.GetLoadBalancingWeight(); weight != nil {
+				text += fmt.Sprint("*", weight.GetValue())
+			}
 		}
 	}
 	return text

@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
+	"github.com/firebreak-dev/firebreak/internal/ops/machine"
+)
+
+// How many characters of text from a source are printed. The JSON has all.
+const (
+	maxTagsText  = 60
+	maxCheckText = 500
+)
+
+// traitColumns are the columns that a table of machines has only if some machine has a value.
+var traitColumns = []struct {
+	heading string
+	value   func(machine.Machine) string
+}{
+	{"WEIGHT", func(m machine.Machine) string {
+		if m.Weight == nil {
+			return ""
+		}
+		return strconv.Itoa(*m.Weight)
+	}},
+	{"SOURCE", func(m machine.Machine) string { return cutText(m.Source, maxTagsText) }},
+	{"TAGS", func(m machine.Machine) string { return cutText(strings.Join(m.Tags, ","), maxTagsText) }},
+}
+
+// withTraitColumns appends the traitColumns to a table that has a row for each machine.
+func withTraitColumns(heading []string, rows [][]string, machines []machine.Machine) ([]string, [][]string) {
+	for _, column := range traitColumns {
+		if !slices.ContainsFunc(machines, func(m machine.Machine) bool { return column.value(m) != "" }) {
+			continue
+		}
+		heading = append(heading, column.heading)
+		for i, m := range machines {
+			rows[i] = append(rows[i], column.value(m))
+		}
+	}
+	return heading, rows
+}
+
+// printChecks prints the last result of each machine that has one.
+func printChecks(p *printer, machines []machine.Machine) {
+	gap := "\n"
+	for _, m := range machines {
+		parts := slices.DeleteFunc([]string{m.Result, strings.TrimSpace(m.Output)}, func(s string) bool { return s == "" })
+		if len(parts) == 0 {
+			continue
+		}
+		text := cutText(strings.Join(slices.Compact(parts), ": "), maxCheckText)
+		fmt.Fprintf(p.out, "%sLast check of %s\n", gap, printable.Line(m.ID+": "+text))
+		gap = ""
+	}
+}
+
+// cutText returns at most n characters of a text, and marks a cut.
+func cutText(text string, n int) string {
+	if short := fmt.Sprintf("%.*s", n, text); short != text {
+		return short + "…"
+	}
+	return text
+}

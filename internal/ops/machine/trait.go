@@ -1,0 +1,35 @@
+package machine
+
+import (
+	"cmp"
+	"reflect"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+)
+
+// WhyWeightless is the reason why a machine of weight 0 gets no traffic.
+const WhyWeightless = "its weight is 0"
+
+// Weightless reports whether the machine has weight 0.
+func (m Machine) Weightless() bool { return m.Weight != nil && *m.Weight == 0 }
+
+// metadataWithTraits returns the metadata with the machine's weight and tags. If it has those
+// already, its text stays the same, so that publishing a printed list changes nothing.
+func (m Machine) metadataWithTraits() (string, error) {
+	before, err := trait.Parse(string(m.Metadata))
+	if err != nil {
+		return "", err
+	}
+	t := before
+	t.Weight = cmp.Or(m.Weight, t.Weight)
+	if len(m.Tags) > 0 || m.Tags != nil && len(t.Tags) > 0 {
+		t.Tags = m.Tags
+	}
+	if reflect.DeepEqual(t, before) {
+		return string(m.Metadata), nil
+	}
+	if len(t.Tags) == 0 { // Set would ignore empty traits, and keep the old tags
+		t.Weight = cmp.Or(t.Weight, new(trait.DefaultWeight))
+	}
+	return trait.Set(string(m.Metadata), t)
+}

@@ -1,0 +1,64 @@
+package core_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
+)
+
+func traits(text string) func(*regionv1.Machine) {
+	return func(m *regionv1.Machine) { m.Metadata = `{"firebreak": {` + text + `}}` }
+}
+
+// withTraits returns a core that has machines with weights and tags in iad.
+func withTraits(keepMetadata bool) *catalog {
+	c := served()
+	c.KeepMetadata = keepMetadata
+	for i, text := range []string{
+		`"weight": 65535, "tags": ["x", "Y"]`, `"tags": ["x", "Y"]`, `"tags": ["x", "z"]`, `"weight": 2`, `"weight": 0`,
+		`"weight": 4294967296`, `"weight": 7, "tags": [` + strings.Repeat(`"x",`, 3000) + `"x"]`, // of a hostile region
+	} {
+		c.feed(in("iad", machine(fmt.Sprint("m", i), fmt.Sprint("10.0.1.", i), traits(text))))
+	}
+	return c
+}
+
+func (c *catalog) traits() (text string) {
+	for _, e := range c.app.Endpoints {
+		text += fmt.Sprintf("%s=%d%v ", e.Machine, e.Weight, e.Tags)
+	}
+	return fmt.Sprint(text, "idle ", c.app.Idle)
+}
+
+func TestWeightsAndTagsNeedNoMetadataAndSurviveTheFile(t *testing.T) {
+	const want = "a=1[] i=1[] m0=65535[x Y] m1=1[x Y] m2=1[x z] m3=2[] m5=1[] m6=1[] idle 1"
+	for _, keepMetadata := range []bool{false, true} {
+		c, loaded := withTraits(keepMetadata), &catalog{Core: core.New("")}
+		if _, err := loaded.Load(c.Append(nil, "test", now), "test", now); err != nil {
+			t.Fatal(err)
+		}
+		if loaded.feed(); c.traits() != want || loaded.traits() != want {
+			t.Errorf("got %s\nand from the file %s\nwant %s", c.traits(), loaded.traits(), want)
+		}
+	}
+}
+
+func TestTagsOfAnotherMachineAreRefusedInAFile(t *testing.T) {
+	file := withTraits(false).Append(nil, "test", now)
+	body := strings.Replace(string(file[:len(file)-8]), "m0", "m9", 1)
+	if _, err := core.New("").Load(core.Seal([]byte(body)), "test", now); !errors.Is(err, core.ErrFile) {
+		t.Error(err)
+	}
+}
+
+func TestANewResultOfACheckChangesNoApp(t *testing.T) {
+	c := withTraits(false)
+	c.Step(in("iad", machine("m3", "10.0.1.3", traits(`"weight": 2, "result": "HTTP 200", "output": "ok"`))), now)
+	if changed := c.Ready(); changed != nil {
+		t.Errorf("changed: %v", changed)
+	}
+}

@@ -1,0 +1,77 @@
+package xds
+
+import (
+	"math"
+	"strconv"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+)
+
+// overprovisioning makes Envoy use a priority alone while one of 100 machines in it works. By
+// default, the next priority gets a share once three of ten are ejected.
+const overprovisioning = 100 * 100 // percent
+
+// locality identifies a group of endpoints.
+type locality struct {
+	priority        uint32
+	region, subZone string
+}
+
+// endpoints returns the machines of a cluster that may get traffic. Each rank is a priority, and
+// each region a locality. None is marked as unhealthy: in a panic, Envoy would use it all the same.
+//
+// Envoy shares the load by the weights of endpoints. A gRPC client shares it by the weights of
+// localities, and evenly within each. So it gets a locality for each region and weight.
+func (c *client) endpoints(name string, view catalog.View) *endpointv3.ClusterLoadAssignment {
+	here := c.server.cfg.Catalog.Locality()
+	backends := endpoint.Select(view.Candidates, c.selector(name))
+	// Both refuse all endpoints if the sum of their weights has more than 32 bits.
+	endpoint.Scale(backends, here, 1, uint16(min(math.MaxUint16, math.MaxUint32/uint64(max(1, len(backends))))))
+	out := &endpointv3.ClusterLoadAssignment{
+		ClusterName: name,
+		Policy:      &endpointv3.ClusterLoadAssignment_Policy{OverprovisioningFactor: wrapperspb.UInt32(overprovisioning)},
+	}
+	groups := map[locality]*endpointv3.LocalityLbEndpoints{}
+	priority := uint32(0) // gRPC refuses a gap between priorities
+	for i, b := range backends {
+		if i > 0 && endpoint.Rank(b.Endpoint, here) != endpoint.Rank(backends[i-1].Endpoint, here) {
+			priority++
+		}
+		at := locality{priority: priority, region: b.Region}
+		if c.grpc && b.Weight > 1 {
+			at.subZone = "weight-" + strconv.Itoa(int(b.Weight))
+		}
+		group := groups[at]
+		if group == nil {
+			group = &endpointv3.LocalityLbEndpoints{
+				Locality: &corev3.Locality{Region: at.region, SubZone: at.subZone},
+				Priority: priority, LoadBalancingWeight: wrapperspb.UInt32(0),
+			}
+			groups[at], out.Endpoints = group, append(out.Endpoints, group)
+		}
+		group.LoadBalancingWeight.Value += uint32(b.Share)
+		group.LbEndpoints = append(group.LbEndpoints, lbEndpoint(b))
+	}
+	return out
+}
+
+func lbEndpoint(b endpoint.Target) *endpointv3.LbEndpoint {
+	socket := &corev3.SocketAddress{
+		Address: b.Addr.Addr().String(), PortSpecifier: &corev3.SocketAddress_PortValue{PortValue: uint32(b.Addr.Port())},
+	}
+	out := &endpointv3.LbEndpoint{
+		HealthStatus: corev3.HealthStatus_HEALTHY,
+		HostIdentifier: &endpointv3.LbEndpoint_Endpoint{Endpoint: &endpointv3.Endpoint{
+			Address: &corev3.Address{Address: &corev3.Address_SocketAddress{SocketAddress: socket}},
+		}},
+	}
+	if b.Share > 1 {
+		out.LoadBalancingWeight = wrapperspb.UInt32(uint32(b.Share))
+	}
+	return out
+}
