@@ -171,3 +171,6 @@ func (d *Daemon) Ready() error { return d.loop.status.Load().unready }
 
 // Problems returns what needs a person now.
 func (d *Daemon) Problems() []Problem { return slices.Clone(d.loop.status.Load().problems) }
+
+// Awaited returns the names of the sources that have neither answered nor failed since the start.
+func (d *Daemon) Awaited() []string { return slices.Clone(d.loop.status.Load().awaited) }

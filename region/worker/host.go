@@ -67,6 +67,16 @@ func (h *host) sourceFailed(name string, err error) {
 	s.err, s.interrupted = err, true
 }
 
+// awaited returns the names of the sources that have neither answered nor failed yet.
+func (h *host) awaited() (names []string) {
+	for _, s := range h.sources {
+		if !s.listed && s.err == nil {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
 // listedUpTo returns the last call of Sync that all sources have answered, and whether each has
 // ever given a list.
 func (h *host) listedUpTo() (sync uint64, complete bool) {

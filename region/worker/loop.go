@@ -43,6 +43,7 @@ type waiter struct {
 type loopStatus struct {
 	unready  error
 	problems []Problem
+	awaited  []string // see Daemon.Awaited
 }
 
 // loop owns the daemon's state. After each batch of events it brings the node up to date.
@@ -71,7 +72,7 @@ func newLoop(cfg Config, events chan event) *loop {
 		cfg: cfg, events: events, metrics: newMetrics(cfg.Metrics), host: newHost(cfg.Sources), checks: checks{},
 		offline: errors.New("the node has not answered yet"),
 	}
-	l.status.Store(&loopStatus{unready: l.offline})
+	l.status.Store(&loopStatus{unready: l.offline, awaited: l.host.awaited()})
 	return l
 }
 
@@ -196,7 +197,7 @@ func (l *loop) refresh(ctx context.Context) error {
 
 // publishStatus updates what Ready, Problems and the metrics show, and logs what is new.
 func (l *loop) publishStatus() []Problem {
-	now := &loopStatus{unready: cmp.Or(l.offline, l.failure), problems: l.host.problems()}
+	now := &loopStatus{unready: cmp.Or(l.offline, l.failure), problems: l.host.problems(), awaited: l.host.awaited()}
 	was := l.status.Swap(now)
 	switch {
 	case now.unready == nil && was.unready != nil:
