@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
@@ -19,25 +20,10 @@ const (
 func dialable(list []string) (out []string) {
 	for _, address := range list {
 		if len(out) < MaxAddresses && len(address) <= MaxAddress && config.CheckDialable(address) == nil {
-			out = union(out, []string{address})
+			out = network.Distinct(out, []string{address})
 		}
 	}
 	return out
-}
-
-// union returns a, followed by what only b has.
-func union(a, b []string) []string {
-	out := slices.Clone(a)
-	for _, s := range b {
-		if !slices.Contains(out, s) {
-			out = append(out, s)
-		}
-	}
-	return out
-}
-
-func without(list, gone []string) []string {
-	return slices.DeleteFunc(slices.Clone(list), func(s string) bool { return slices.Contains(gone, s) })
 }
 
 // withDirections returns l after directions that came from the global node at the address from.
@@ -47,16 +33,16 @@ func (l Learned) withDirections(d *issuerv1.Directions, from string, configured 
 		if told = dialable(told); len(told) > 0 {
 			return told
 		}
-		return without(old, d.GetGone())
+		return network.Without(old, d.GetGone()...)
 	}
 	wasLearned := slices.Contains(l.Globals, from)
 	l.Globals, l.Routers, l.Seeds = next(l.Globals, d.GetGlobals()), next(l.Routers, d.GetRouters()),
 		next(l.Seeds, d.GetSeeds())
 	if wasLearned {
-		l.Globals = union(l.Globals, []string{from})
+		l.Globals = network.Distinct(l.Globals, []string{from})
 	}
 	present := slices.Concat(l.Globals, l.Routers, l.Seeds, []string{from})
-	l.Gone = slices.DeleteFunc(without(configured, present), func(address string) bool {
+	l.Gone = slices.DeleteFunc(network.Without(configured, present...), func(address string) bool {
 		return !slices.Contains(l.Gone, address) && !slices.Contains(d.GetGone(), address)
 	})
 	return l
@@ -65,7 +51,7 @@ func (l Learned) withDirections(d *issuerv1.Directions, from string, configured 
 // inUse returns the addresses of the configuration that are not gone, and the learned ones. If
 // there are none, it returns those of the configuration.
 func (l Learned) inUse(configured, learned []string) []string {
-	if list := union(without(configured, l.Gone), learned); len(list) > 0 {
+	if list := network.Distinct(network.Without(configured, l.Gone...), learned); len(list) > 0 {
 		return list
 	}
 	return configured

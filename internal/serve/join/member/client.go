@@ -31,15 +31,15 @@ type issuerClient struct {
 // them, so that an operator can point a process to new ones.
 func (c *issuerClient) addresses() []string {
 	learned, _ := c.globals()
-	all := union(learned, c.cfg.Globals)
+	all := network.Distinct(learned, c.cfg.Globals)
 	if found := c.found.Load(); found != nil {
-		all = union(all, *found)
+		all = network.Distinct(all, *found)
 	}
 	return shuffled(all)
 }
 
 func shuffled(list []string) []string {
-	list = union(nil, list)
+	list = network.Distinct(nil, list)
 	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	return list
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
@@ -71,7 +72,7 @@ func (f *follower) candidates() []string {
 	}
 	all := f.issuer.addresses()
 	if slices.Contains(all, f.last) {
-		all = append(without(all, []string{f.last}), f.last)
+		all = append(network.Without(all, f.last), f.last)
 	}
 	return all
 }
