@@ -76,9 +76,9 @@ func Role(c *cobra.Command, into *string) {
 
 // OptionalRole adds the flag --role to a command that works without it.
 func OptionalRole(c *cobra.Command, into *string) {
-	c.Flags().StringVar(into, "role", "", "region, global, router or edge")
-	words := make([]string, 0, len(config.Roles()))
-	for _, r := range config.Roles() {
+	c.Flags().StringVar(into, "role", "", "region, global, router, edge or worker")
+	words := make([]string, 0, len(config.AllRoles()))
+	for _, r := range config.AllRoles() {
 		words = append(words, string(r))
 	}
 	Offer(c, "role", words...)

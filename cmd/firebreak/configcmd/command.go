@@ -28,14 +28,15 @@ func checkCommand() *cobra.Command {
 		Use: "check FILE", Short: "Check a configuration file",
 		Long: `Check a configuration file, and report all errors at once. On the node's own host,
 the command also reads the certificate, key, authorities, token and control file,
-and compares the names in them. It also parses the templates of an edge.
+and compares the names in them. It also parses the templates of an edge, and the
+service files of the role worker.
 
 Without --role, a file named ROLE.toml has that role, and any other has the role
 that its keys fit.`,
 		Example: "  firebreak config check region.toml",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			found, notes, err := configcheck.File(role, args[0])
+			found, notes, err := configcheck.File(c.Context(), role, args[0])
 			if err != nil {
 				return exit.With(exit.Usage, err)
 			}
@@ -58,7 +59,7 @@ func exampleCommand() *cobra.Command {
 		Example: "  firebreak config example --role region > region.toml",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			r, err := config.ParseRole(role)
+			r, err := config.ParseAnyRole(role)
 			if err != nil {
 				return exit.With(exit.Usage, err)
 			}

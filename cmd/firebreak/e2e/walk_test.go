@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/region/worker"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -271,6 +272,11 @@ func TestMetricsAreDocumented(t *testing.T) {
 	}
 	seen := map[string]bool{}
 	registries := map[string]*prometheus.Registry{"global with copies": w.globalWithCopies(), "edge": w.edge()}
+	registries["worker"] = prometheus.NewRegistry()
+	none := func(context.Context) ([]worker.Machine, error) { return nil, nil }
+	if _, err := worker.New(worker.Config{Sources: []worker.Source{{List: none}}, Metrics: registries["worker"]}); err != nil {
+		t.Fatal(err)
+	}
 	for _, n := range w.Plan().Nodes {
 		registries[string(n.Role)] = w.Registry(n)
 	}

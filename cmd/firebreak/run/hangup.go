@@ -32,7 +32,7 @@ func hangups() (_ <-chan os.Signal, stop func()) {
 // found before the next restart. It logs the keys whose changes need a restart.
 func (s process) checkConfig(n role, running config.File, reload func() (config.File, error)) {
 	f, err := reload()
-	if err == nil {
+	if err == nil && s.identity != nil {
 		err = config.Match(s.identity.ID(), f)
 	}
 	if err != nil {

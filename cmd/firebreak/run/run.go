@@ -1,7 +1,7 @@
 // Package run implements `firebreak run`, which runs one role from its
-// configuration file until it is told to stop. Packages region, global, router
-// and router/edge implement the roles. This package handles what belongs to the
-// process: its data directory, certificate, log and systemd notifications.
+// configuration file until it is told to stop. Packages region, global, router,
+// router/edge and region/worker implement the roles. This package handles what belongs
+// to the process: its data directory, certificate, log and systemd notifications.
 package run
 
 import (
@@ -43,7 +43,7 @@ func CommandWithClock(version string, now func() time.Time) *cobra.Command {
 	var joining joinFlags
 	c := &cobra.Command{
 		Use:   "run --role ROLE -c FILE | --join [TOKEN]",
-		Short: "Run a region node, a global node, a router or an edge",
+		Short: "Run a region node, a global node, a router, an edge or the role worker",
 		Long: `Run a region node, a global node, a router or an edge until SIGTERM or SIGINT; then
 finish running requests and exit with 0. After SIGHUP, the process rereads its
 certificate and schema files at once, which it otherwise does regularly, and checks
@@ -53,21 +53,25 @@ need a restart.
 While the certificate, key, authorities, token or control file are missing or
 invalid, the process waits. Its log, systemd and /readyz say for what.
 
+The role worker publishes what runs on this host to the region node beside it. It has
+no certificate, and waits while the node is down. Stopping it changes no machine.
+
 With --join, the process first joins a fleet as 'firebreak join' does, and keeps all
 files below --dir. This is how a container starts. Its log says when it is ready, or
 which port is blocked. A restart with the same directory needs neither a token nor a
 global node, and follows a new IP address. After a reseed it starts again by itself.
 
-Exit codes: 78 the configuration is invalid, the token is missing or refused, or the
-certificate or the data directory belongs to another node; a person must fix that
-first. After all other codes the supervisor should restart the process: 70 a loop made
-no progress, 74 the disk did not confirm a write or returned other bytes, 75 the region
-was reseeded, 2 the program crashed, 1 anything else.`,
+Exit codes: 78 the configuration is invalid, the token is missing or refused, the
+certificate or the data directory belongs to another node, or the worker has another
+daemon; a person must fix that first. After all other codes the supervisor should
+restart the process: 70 a loop made no progress, 74 the disk did not confirm a write or
+returned other bytes, 75 the region was reseeded, 2 the program crashed, 1 anything
+else.`,
 		Example: `  firebreak run --role region -c /etc/firebreak/region.toml
   firebreak run --join-file /run/secrets/firebreak-token`,
 		Args: joining.checkArgs,
 		RunE: func(c *cobra.Command, args []string) error {
-			r, err := config.ParseRole(role)
+			r, err := config.ParseAnyRole(role)
 			if err != nil && (role != "" || !joining.isSet()) {
 				return exit.With(exit.Usage, err)
 			}
@@ -115,6 +119,9 @@ func loadAndRun(ctx context.Context, o options) error {
 		f, err := o.reload()
 		if err != nil {
 			return exit.With(exit.Config, fmt.Errorf("configuration:\n%w", err))
+		}
+		if w, ok := f.(*config.Worker); ok {
+			return runWorker(ctx, w, o)
 		}
 		if o.joined == nil {
 			return run(ctx, f, o)

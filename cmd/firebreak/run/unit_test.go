@@ -25,7 +25,7 @@ func setting(unit, key string) []string {
 }
 
 func TestUnitsStartTheirRoleFromItsFile(t *testing.T) {
-	for _, role := range config.Roles() {
+	for _, role := range config.AllRoles() {
 		data, err := os.ReadFile(filepath.Join(deploy, "systemd", "firebreak-"+string(role)+".service"))
 		if err != nil {
 			t.Fatal(err)
@@ -45,6 +45,9 @@ func TestUnitsStartTheirRoleFromItsFile(t *testing.T) {
 			if got := setting(string(data), key); len(got) != 1 || got[0] != want {
 				t.Errorf("%s: %s is %q, want %q", role, key, got, want)
 			}
+		}
+		if role == config.RoleWorker {
+			continue // it writes no file
 		}
 		if role != config.RoleRouter && role != config.RoleEdge && !slices.Contains(setting(string(data), "SystemCallFilter"), "setpriority") {
 			t.Errorf("%s: a drill competes with its node", role)
@@ -74,7 +77,7 @@ func TestSystemdAcceptsTheUnits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, role := range config.Roles() {
+	for _, role := range config.AllRoles() {
 		name := "firebreak-" + string(role) + ".service"
 		data, err := os.ReadFile(filepath.Join(deploy, "systemd", name))
 		if err != nil {

@@ -1,8 +1,9 @@
 // Package configcheck checks a configuration file as far as this host can: its text, the files that
-// it names, and the templates of an edge. It starts nothing.
+// it names, the templates of an edge, and the service files of the role worker. It starts nothing.
 package configcheck
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/firebreak-dev/firebreak/internal/host/configfile"
@@ -11,10 +12,14 @@ import (
 
 // File checks the file at path, and returns its role. If roleName is empty, File infers the role.
 // The notes say what could not be checked, and what works but looks wrong.
-func File(roleName, path string) (role config.Role, notes []string, err error) {
+func File(ctx context.Context, roleName, path string) (role config.Role, notes []string, err error) {
 	role, f, err := load(roleName, path)
 	if err != nil {
 		return "", nil, err
+	}
+	if w, ok := f.(*config.Worker); ok {
+		notes, err = checkSources(ctx, w)
+		return role, notes, err
 	}
 	notes, err = config.CheckOnHost(f)
 	if err != nil {
@@ -35,7 +40,7 @@ func File(roleName, path string) (role config.Role, notes []string, err error) {
 // infers one.
 func load(role, file string) (r config.Role, f config.File, err error) {
 	if role != "" {
-		if r, err = config.ParseRole(role); err != nil {
+		if r, err = config.ParseAnyRole(role); err != nil {
 			return "", nil, err
 		}
 	}
@@ -56,8 +61,11 @@ func load(role, file string) (r config.Role, f config.File, err error) {
 
 // WithArticle returns the name of a role for a sentence: "a router", "an edge".
 func WithArticle(r config.Role) string {
-	if r == config.RoleEdge {
+	switch r {
+	case config.RoleEdge:
 		return "an edge"
+	case config.RoleWorker:
+		return "the role worker"
 	}
 	return "a " + string(r)
 }

@@ -23,6 +23,7 @@ func TestFileInfersTheRole(t *testing.T) {
 		{"keys of a global node", "g1.toml", global, "a global", ""},
 		{"keys of a router", "r1.toml", config.Example(config.RoleRouter), "a router", ""},
 		{"keys of an edge", "e1.toml", config.Example(config.RoleEdge), "an edge", ""},
+		{"keys of the role worker", "w.toml", "socket = '/s'\n[files]\ndir = '/nowhere'\n", "the role worker", ""},
 		{"a global node without a key of its own", "g1.toml", withoutBrake, "a global", ""},
 		{"a misspelt key", "w1.toml", "regoin = 'iad'\n" + region, "", "regoin: unknown key"},
 		{"the name comes before the keys", "router.toml", region, "", "no configuration of a router"},
@@ -33,12 +34,31 @@ func TestFileInfersTheRole(t *testing.T) {
 		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		role, _, err := configcheck.File("", file)
+		role, _, err := configcheck.File(t.Context(), "", file)
 		if c.role != "" && (err != nil || configcheck.WithArticle(role) != c.role) {
 			t.Errorf("%s: role %q, %v", c.name, role, err)
 		}
 		if c.role == "" && (err == nil || !strings.Contains(err.Error(), c.why)) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.why)
 		}
+	}
+}
+
+func TestEveryBadServiceFileIsNamed(t *testing.T) {
+	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "worker.toml")
+	for path, text := range map[string]string{
+		file:               "socket = '/s'\n[files]\ndir = '" + dir + "'\n",
+		dir + "/good.toml": "port = 80",
+		dir + "/typo.toml": "prot = 80",
+		dir + "/web.json":  "{}",
+	} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, _, err := configcheck.File(t.Context(), "", file)
+	if err == nil || !strings.Contains(err.Error(), "typo.toml:1") || !strings.Contains(err.Error(), "web.json") ||
+		strings.Contains(err.Error(), "good.toml") {
+		t.Errorf("got %v", err)
 	}
 }

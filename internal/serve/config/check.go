@@ -158,13 +158,17 @@ func (c *Common) findings() findings {
 	f.need("tls.cert", c.TLS.Cert)
 	f.need("tls.key", c.TLS.Key)
 	f.need("tls.ca", c.TLS.CA)
-	var level slog.Level
-	if err := level.UnmarshalText([]byte(c.Log.Level)); err != nil {
-		f.oneOf("log.level", c.Log.Level, "debug", "info", "warn", "error")
-	}
-	f.oneOf("log.format", c.Log.Format, "text", "json")
+	c.Log.check(&f)
 	f.loopback("admin", c.Admin)
 	return f
+}
+
+func (l Log) check(f *findings) {
+	var level slog.Level
+	if err := level.UnmarshalText([]byte(l.Level)); err != nil {
+		f.oneOf("log.level", l.Level, "debug", "info", "warn", "error")
+	}
+	f.oneOf("log.format", l.Format, "text", "json")
 }
 
 // loopback checks the address of a listener that does not authenticate its
@@ -207,9 +211,7 @@ func (r *Region) check() []configfile.Problem {
 	f.listen("grpc", r.GRPC.Listen, r.GRPC.Advertise)
 	r.HTTP.check(&f, "write")
 	r.Checkpoint.check(&f)
-	if len(r.Socket) > maxSocket {
-		f.add("socket", fmt.Errorf("path of %d bytes is over the limit of %d", len(r.Socket), maxSocket))
-	}
+	f.socket(r.Socket)
 	return f
 }
 
@@ -236,6 +238,12 @@ func (h HTTP) check(f *findings, what string) {
 
 // maxSocket is the longest path of a unix socket on Linux, in bytes.
 const maxSocket = 107
+
+func (f *findings) socket(path string) {
+	if len(path) > maxSocket {
+		f.add("socket", fmt.Errorf("path of %d bytes is over the limit of %d", len(path), maxSocket))
+	}
+}
 
 func (g *Global) check() []configfile.Problem {
 	f := g.findings()

@@ -22,12 +22,24 @@ const (
 	RoleGlobal Role = "global"
 	RoleRouter Role = "router"
 	RoleEdge   Role = "edge"
+	RoleWorker Role = "worker" // runs beside a region node, and has no certificate
 )
 
-// Roles returns all roles.
+// Roles returns the roles that have a certificate, and can join with a token.
 func Roles() []Role { return []Role{RoleRegion, RoleGlobal, RoleRouter, RoleEdge} }
 
-// ParseRole parses the name of a role.
+// AllRoles returns the roles that have a configuration file.
+func AllRoles() []Role { return append(Roles(), RoleWorker) }
+
+// ParseAnyRole parses the name of one of AllRoles.
+func ParseAnyRole(s string) (Role, error) {
+	if r := Role(s); slices.Contains(AllRoles(), r) {
+		return r, nil
+	}
+	return "", fmt.Errorf("role %q: want region, global, router, edge or worker", s)
+}
+
+// ParseRole parses the name of one of Roles.
 func ParseRole(s string) (Role, error) {
 	if r := Role(s); slices.Contains(Roles(), r) {
 		return r, nil
@@ -35,7 +47,7 @@ func ParseRole(s string) (Role, error) {
 	return "", fmt.Errorf("role %q: want region, global, router or edge", s)
 }
 
-// Common holds the keys that every role has.
+// Common holds the keys that every role with a certificate has.
 type Common struct {
 	Fleet    string `toml:"fleet" doc:"name of the fleet, as in every certificate"`
 	Node     string `toml:"node" doc:"name of this node, as in its certificate; a region node has its worker's name"`
@@ -163,6 +175,8 @@ func defaults(role Role) File {
 		return &Region{Common: common, Durability: "fsync"}
 	case RoleGlobal:
 		return &Global{Common: common, Durability: "fsync", Brake: "enforce"}
+	case RoleWorker:
+		return &Worker{Log: common.Log}
 	case RoleEdge:
 		return &Edge{Common: common, DNS: DNS{Domain: "firebreak.internal", TTL: 1, Rate: 20_000}, XDS: XDS{MaxConnections: 100_000, MaxRequests: 100_000}}
 	}

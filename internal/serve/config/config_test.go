@@ -20,7 +20,7 @@ import (
 var rewrite = flag.Bool("rewrite", false, "write docs/reference/config.md and deploy/config")
 
 func TestExampleLoadsAgain(t *testing.T) {
-	for _, role := range config.Roles() {
+	for _, role := range config.AllRoles() {
 		if _, err := config.Parse(role, "example", []byte(config.Example(role))); err != nil {
 			t.Errorf("%s:\n%v", role, err)
 		}
@@ -28,8 +28,8 @@ func TestExampleLoadsAgain(t *testing.T) {
 }
 
 func TestExampleOfOneRoleIsRefusedByAnother(t *testing.T) {
-	for _, from := range config.Roles() {
-		for _, to := range config.Roles() {
+	for _, from := range config.AllRoles() {
+		for _, to := range config.AllRoles() {
 			if _, err := config.Parse(to, "example", []byte(config.Example(from))); (err == nil) != (from == to) {
 				t.Errorf("a %s file read as %s: %v", from, to, err)
 			}
@@ -113,6 +113,13 @@ func TestBadValuesAreRefusedWithTheirPlace(t *testing.T) {
 		{"edge", "metrics.listen", `listen = ""`, "is missing"},
 		{"edge", "metrics.listen", `listen = "0.0.0.0:7702"`, "admin has port 7702 too"},
 		{"edge", "metrics.advertise", `advertise = "0.0.0.0:7703"`, "nobody can dial"},
+		{"worker", "socket", `socket = ""`, "is missing"},
+		{"worker", "address", `address = "192.0.2.1:80"`, "without a port"},
+		{"worker", "address", `address = "0.0.0.0"`, "one IP address"},
+		{"worker", "admin", `admin = "0.0.0.0:7802"`, "loopback"},
+		{"worker", "files.dir", `dir = ""`, "needs files.dir, docker.host"},
+		{"worker", "consul.token_file", `token_file = "~/token"`, "write the whole path"},
+		{"worker", "log.level", `level = "loud"`, "debug or info"},
 	} {
 		text := change(t, c.role, c.key, c.line)
 		_, err := config.Parse(c.role, "f.toml", []byte(text))
@@ -212,7 +219,7 @@ func TestTheTemplateOfTheExampleWorksWithoutItsCommentSigns(t *testing.T) {
 }
 
 func TestEveryKeyIsDescribed(t *testing.T) {
-	for _, role := range config.Roles() {
+	for _, role := range config.AllRoles() {
 		for _, f := range config.Keys(role) {
 			if f.Comment == "" {
 				t.Errorf("%s: %s has no description", role, f.Key)
@@ -231,7 +238,7 @@ func TestDocumentListsTheKeys(t *testing.T) {
 }
 
 func TestDeployedFilesAreTheExamplesAndLoad(t *testing.T) {
-	for _, role := range config.Roles() {
+	for _, role := range config.AllRoles() {
 		file := filepath.Join(deployed, string(role)+".toml")
 		same(t, file, config.Example(role))
 		if _, err := config.Load(role, file); err != nil {
@@ -264,18 +271,19 @@ Made by ` + "`go test ./internal/serve/config -rewrite`" + `. Files are TOML. ` 
 key; ` + "`firebreak config check FILE`" + ` says everything that is wrong with one. Unknown keys are refused.
 
 Certificates, schema files and the control file are read again when they change. ` + "`SIGHUP`" + ` (` + "`systemctl reload`" + `) does that at once, and the log
-says which changed keys wait for a restart. Values are strings, and empty by default, unless the table says otherwise.
+says which changed keys wait for a restart. The role ` + "`worker`" + ` follows its service files by itself.
+Values are strings, and empty by default, unless the table says otherwise.
 `)
-	titles := []string{"All roles", "region and global and router", "region and global", "region and router", "region", "global", "router", "edge"}
+	titles := []string{"All roles", "region and global and router and edge", "region and global and router", "region and global", "region and router", "region", "global", "router", "edge", "worker"}
 	rows := map[string]string{}
-	for _, role := range config.Roles() {
+	for _, role := range config.AllRoles() {
 		for _, f := range config.Keys(role) {
 			in := rolesOf(f)
 			if in[0] != role {
 				continue
 			}
 			title := titles[0]
-			if len(in) < len(config.Roles()) {
+			if len(in) < len(config.AllRoles()) {
 				title = fmt.Sprint(in[0])
 				for _, r := range in[1:] {
 					title += " and " + string(r)
@@ -297,7 +305,7 @@ says which changed keys wait for a restart. Values are strings, and empty by def
 		}
 	}
 	for _, title := range titles {
-		fmt.Fprintf(&b, "\n## %s\n\n| key | meaning (default or type) |\n|---|---|\n%s", strings.Replace(title, " and global and", ", global and", 1), rows[title])
+		fmt.Fprintf(&b, "\n## %s\n\n| key | meaning (default or type) |\n|---|---|\n%s", strings.Replace(title, " and ", ", ", max(0, strings.Count(title, " and ")-1)), rows[title])
 	}
 	b.WriteString(`
 ## The control file
@@ -324,7 +332,7 @@ it every switch is off. After a change that cannot be obeyed all switches stay a
 // rolesOf lists the roles whose files have a key with the same meaning and default.
 func rolesOf(f configfile.Field) []config.Role {
 	var out []config.Role
-	for _, role := range config.Roles() {
+	for _, role := range config.AllRoles() {
 		for _, other := range config.Keys(role) {
 			if other.Key == f.Key && other.Comment == f.Comment && config.Render(other.Value) == config.Render(f.Value) {
 				out = append(out, role)

@@ -36,6 +36,8 @@ func sample(role Role) File {
 		f.Globals = globals
 		f.GRPC = GRPC{Listen: "0.0.0.0:7601", Advertise: "203.0.113.1:7601"}
 		f.HTTP = Page{Listen: "127.0.0.1:7603"}
+	case *Worker:
+		f.Socket, f.Admin, f.Files.Dir = "/run/firebreak/region.sock", "127.0.0.1:7802", "/etc/firebreak/services"
 	case *Edge:
 		c.Node, c.Admin, c.Locality, c.Control = "e1", "127.0.0.1:7702", "us-east", ""
 		f.Routers, f.Apps = []string{"203.0.113.1:7601", "203.0.113.2:7601"}, []string{"*"}
@@ -58,18 +60,7 @@ var edited = []string{"fleet", "node", "locality", "region", "generation", "glob
 // can start with it once the values marked EDIT are replaced.
 func Example(role Role) string {
 	var b strings.Builder
-	host, _, _ := strings.Cut(mutualTLSOf(sample(role)).Advertise, ":")
-	what := "A " + string(role) + " node"
-	as := map[Role]string{RoleRegion: "node --region iad --name w1", RoleGlobal: "global --name g1", RoleRouter: "router --name r1"}[role] + " --host " + host
-	if role == RoleEdge {
-		what, as = "An edge", "client --name e1 --host "+host
-	}
-	fmt.Fprintf(&b, `# %s of Firebreak: firebreak run --role %s -c FILE
-#
-# Change the values that are marked EDIT; the others work as they are. This writes
-# the certificate, where AUTHORITY is the directory that 'firebreak tls init' made:
-#   firebreak tls issue --dir AUTHORITY --role %s --file %s --out %s
-`, what, role, as, role, exampleTLS)
+	b.WriteString(heading(role))
 	table := ""
 	values := map[string]reflect.Value{}
 	for _, f := range configfile.Fields(sample(role)) {
@@ -94,6 +85,30 @@ func Example(role Role) string {
 		fmt.Fprintf(&b, "# %s%s\n%s = %s\n", mark, f.Comment, strings.TrimPrefix(f.Key, table+"."), Render(values[f.Key]))
 	}
 	return b.String() + lists.String()
+}
+
+// heading returns the comment at the top of an example.
+func heading(role Role) string {
+	if role == RoleWorker {
+		return `# The role worker of Firebreak: firebreak run --role worker -c FILE
+#
+# It publishes what runs on this host to the region node beside it, and needs no
+# certificate. 'firebreak join --files', --docker, --consul or --nomad writes this
+# file, and lets the role's unit use the source.
+`
+	}
+	host, _, _ := strings.Cut(mutualTLSOf(sample(role)).Advertise, ":")
+	what := "A " + string(role) + " node"
+	as := map[Role]string{RoleRegion: "node --region iad --name w1", RoleGlobal: "global --name g1", RoleRouter: "router --name r1"}[role] + " --host " + host
+	if role == RoleEdge {
+		what, as = "An edge", "client --name e1 --host "+host
+	}
+	return fmt.Sprintf(`# %s of Firebreak: firebreak run --role %s -c FILE
+#
+# Change the values that are marked EDIT; the others work as they are. This writes
+# the certificate, where AUTHORITY is the directory that 'firebreak tls init' made:
+#   firebreak tls issue --dir AUTHORITY --role %s --file %s --out %s
+`, what, role, as, role, exampleTLS)
 }
 
 // writeTable writes one table of a list as a comment.

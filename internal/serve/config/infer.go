@@ -14,7 +14,7 @@ import (
 // the package's units. Any other has the role that knows most of its keys; among equals, the only
 // one for which the file is valid. It returns an error if that leaves several roles.
 func InferRole(file string, data []byte) (Role, error) {
-	if role, err := ParseRole(strings.TrimSuffix(filepath.Base(file), ".toml")); err == nil {
+	if role, err := ParseAnyRole(strings.TrimSuffix(filepath.Base(file), ".toml")); err == nil {
 		return role, nil
 	}
 	roles := bestFitting(file, data)
@@ -38,7 +38,7 @@ func InferRole(file string, data []byte) (Role, error) {
 // bestFitting returns the roles for which data has the fewest unknown or unreadable keys.
 func bestFitting(file string, data []byte) (best []Role) {
 	fewest := 0
-	for _, role := range Roles() {
+	for _, role := range AllRoles() {
 		problems, _ := errors.AsType[configfile.Problems](configfile.Decode(file, data, defaults(role)))
 		if best == nil || len(problems) < fewest {
 			best, fewest = nil, len(problems)

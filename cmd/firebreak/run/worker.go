@@ -1,0 +1,88 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firebreak-dev/firebreak/internal/host/cpus"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/source"
+	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/region/worker"
+)
+
+// runWorker runs the role worker until ctx ends.
+func runWorker(ctx context.Context, f *config.Worker, o options) error {
+	s := process{Common: *f.Shared(), registry: newRegistry(o.version), log: logger(f.Log, o.logs)}
+	hangups, stop := hangups()
+	defer stop()
+	sources, err := source.Open(f)
+	if err != nil {
+		return exit.With(exit.Config, err)
+	}
+	daemon, err := worker.New(worker.Config{
+		Socket: f.Socket, Sources: sources, Address: f.Address, Logger: s.log, Metrics: s.registry,
+	})
+	if err != nil {
+		return exit.With(exit.Config, err)
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return daemon.Run(ctx) })
+	g.Go(func() error { return s.serveWorkerAdmin(ctx, daemon) })
+	g.Go(func() error { return heartbeat(ctx, s.log) })
+	g.Go(func() error { cpus.Fit(ctx); return nil })
+	s.log.Info("started", "sources", f.Sources(), "version", o.version, "socket", f.Socket)
+	onHangup(ctx, hangups, func() { s.checkConfig(daemon, f, o.reload) })
+	err = g.Wait()
+	if _, other := errors.AsType[*worker.OtherDaemonError](err); other {
+		return exit.With(exit.Config, err)
+	} else if err == nil {
+		s.log.Info("stopped")
+	}
+	return err
+}
+
+// serveWorkerAdmin serves the admin port. The role goes on without it: if a second process of this
+// role holds the port, the node's refusal explains more than "address in use".
+func (s process) serveWorkerAdmin(ctx context.Context, daemon *worker.Daemon) error {
+	if s.Admin == "" {
+		return nil
+	}
+	srv, err := admin.New(admin.Config{
+		Listen: s.Admin, Registry: s.registry, Logger: s.log,
+		Ready: func() error {
+			if names := daemon.Awaited(); len(names) > 0 {
+				return errors.New("no answer yet from " + strings.Join(names, ", "))
+			}
+			return daemon.Ready()
+		},
+		Alarms: func() (lines []string) {
+			for _, p := range daemon.Problems() {
+				lines = append(lines, p.String())
+			}
+			return lines
+		},
+	})
+	if err != nil {
+		s.log.Error("the role runs without its admin port", "err", err)
+		return nil
+	}
+	return srv.Run(ctx)
+}
+
+// onHangup calls f at each SIGHUP, until ctx ends.
+func onHangup(ctx context.Context, hangups <-chan os.Signal, f func()) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-hangups:
+			f()
+		}
+	}
+}

@@ -1,0 +1,47 @@
+package configcheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"github.com/firebreak-dev/firebreak/internal/ops/source"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+)
+
+// checkSources opens the sources of the role worker, and reads its service files. It asks no other
+// source, and runs no check.
+func checkSources(ctx context.Context, f *config.Worker) (notes []string, err error) {
+	sources, err := source.Open(f)
+	if err != nil {
+		return nil, fmt.Errorf("this file is well-formed, and the role worker would not start with it:\n%w", err)
+	}
+	var errs []error
+	for _, path := range []string{
+		f.Consul.TokenFile, f.Consul.CA, f.Consul.Cert, f.Consul.Key,
+		f.Nomad.TokenFile, f.Nomad.CA, f.Nomad.Cert, f.Nomad.Key, f.Files.Dir,
+	} {
+		if path != "" && isMissing(path) {
+			notes = append(notes, path+" is not on this host")
+		}
+	}
+	if f.Files.Dir == "" || isMissing(f.Files.Dir) {
+		return notes, nil
+	}
+	machines, err := sources[0].List(ctx) // files come first
+	errs = append(errs, err)
+	for _, m := range machines {
+		errs = append(errs, m.Err)
+	}
+	if err := errors.Join(errs...); err != nil {
+		return nil, fmt.Errorf("this file is well-formed, and its service files have problems:\n%w", err)
+	}
+	return notes, nil
+}
+
+func isMissing(path string) bool {
+	_, err := os.Stat(path)
+	return errors.Is(err, fs.ErrNotExist)
+}

@@ -1,0 +1,67 @@
+// Package source opens the sources that a configuration of the role worker turns on, and finds out
+// whether they answer.
+package source
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/region/worker"
+	"github.com/firebreak-dev/firebreak/region/worker/source/consul"
+	"github.com/firebreak-dev/firebreak/region/worker/source/docker"
+	"github.com/firebreak-dev/firebreak/region/worker/source/files"
+	"github.com/firebreak-dev/firebreak/region/worker/source/nomad"
+)
+
+// askWithin is the time that a daemon gives a source.
+const askWithin = 10 * time.Second
+
+// Open returns the sources that are on. It asks none of them.
+func Open(f *config.Worker) (sources []worker.Source, _ error) {
+	var errs []error
+	for _, name := range f.Sources() {
+		s, err := open(name, f)
+		sources, errs = append(sources, s), append(errs, err) // each error names its source
+	}
+	return sources, errors.Join(errs...)
+}
+
+func open(name string, f *config.Worker) (worker.Source, error) {
+	switch name {
+	case "files":
+		return files.New(files.Config(f.Files))
+	case "docker":
+		return docker.New(docker.Config(f.Docker))
+	case "consul":
+		return consul.New(consul.Config(f.Consul))
+	}
+	return nomad.New(nomad.Config(f.Nomad))
+}
+
+// Ask asks each source once. For each that fails, it returns the text of the problem that a daemon
+// would have.
+func Ask(ctx context.Context, sources []worker.Source) []string {
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	problems := make([]string, len(sources))
+	var asking sync.WaitGroup
+	for i, s := range sources {
+		asking.Go(func() {
+			if _, err := s.List(ctx); err != nil {
+				problems[i] = worker.Problem{Kind: worker.SourceFails, Source: s.Name, Detail: err.Error()}.String()
+			}
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(problems, func(text string) bool { return text == "" })
+}
+
+// Fails reports whether the text of a problem says that the named source cannot be asked.
+func Fails(problem, name string) bool {
+	return strings.HasPrefix(problem, worker.Problem{Kind: worker.SourceFails, Source: name}.String())
+}

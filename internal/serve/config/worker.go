@@ -1,0 +1,83 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/firebreak-dev/firebreak/internal/host/configfile"
+)
+
+// Worker is the configuration of the role worker. A source is on if its first key is set.
+type Worker struct {
+	Socket  string `toml:"socket" doc:"unix socket of this host's region node"`
+	Address string `toml:"address" doc:"IP address at which proxies reach this host's ports; empty means the one that the node advertises"`
+	Admin   string `toml:"admin" doc:"host:port of loopback for /metrics, /livez, /readyz and /debug/pprof; empty for none"`
+	Log     Log    `toml:"log"`
+	Files   Files  `toml:"files"`
+	Docker  Docker `toml:"docker"`
+	Consul  Agent  `toml:"consul"`
+	Nomad   Agent  `toml:"nomad"`
+}
+
+// Files configures the source of service files.
+type Files struct {
+	Dir string `toml:"dir" doc:"directory of service files; empty turns this source off"`
+}
+
+// Docker configures the source of containers.
+type Docker struct {
+	Host    string `toml:"host" doc:"socket of Docker or Podman, such as unix:///var/run/docker.sock; empty turns this source off"`
+	Network string `toml:"network" doc:"publish each container's own address in this network; empty means the ports that it publishes on the host"`
+	Compose bool   `toml:"compose" doc:"also publish the containers of Compose services that have no label firebreak.app"`
+}
+
+// Agent says how to reach the local agent of Consul or Nomad.
+type Agent struct {
+	Address   string `toml:"address" doc:"the agent on this host: HOST, HOST:PORT, https://HOST:PORT or unix:///PATH; empty turns this source off"`
+	TokenFile string `toml:"token_file" doc:"file with an ACL token; empty for none"`
+	CA        string `toml:"ca" aka:"ca_file,ca_cert" doc:"authorities of the agent's certificate, PEM; empty means those of the system"`
+	Cert      string `toml:"cert" aka:"cert_file,client_cert" doc:"client certificate, PEM; empty for none"`
+	Key       string `toml:"key" aka:"key_file,client_key" doc:"its key, PEM"`
+}
+
+// Shared implements File. The role has no certificate and no data directory, so only Admin and Log
+// are set, in a copy.
+func (w *Worker) Shared() *Common { return &Common{Admin: w.Admin, Log: w.Log} }
+
+// Sources returns the names of the sources that are on.
+func (w *Worker) Sources() (names []string) {
+	for _, s := range [][2]string{
+		{"files", w.Files.Dir}, {"docker", w.Docker.Host}, {"consul", w.Consul.Address}, {"nomad", w.Nomad.Address},
+	} {
+		if s[1] != "" {
+			names = append(names, s[0])
+		}
+	}
+	return names
+}
+
+func (w *Worker) check() []configfile.Problem {
+	var f findings
+	f.need("socket", w.Socket)
+	f.socket(w.Socket)
+	if ip, err := netip.ParseAddr(w.Address); w.Address != "" && (err != nil || ip.IsUnspecified()) {
+		f.add("address", fmt.Errorf("%q: want one IP address of this host, without a port", w.Address))
+	}
+	f.loopback("admin", w.Admin)
+	w.Log.check(&f)
+	w.Consul.check(&f, "consul")
+	w.Nomad.check(&f, "nomad")
+	if len(w.Sources()) == 0 {
+		f.add("files.dir", errors.New(
+			"is missing: the role needs files.dir, docker.host, consul.address or nomad.address"))
+	}
+	return f
+}
+
+func (a Agent) check(f *findings, table string) {
+	if a.Cert != "" || a.Key != "" {
+		f.need(table+".cert", a.Cert)
+		f.need(table+".key", a.Key)
+	}
+}
