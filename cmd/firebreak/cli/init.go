@@ -24,7 +24,7 @@ func initCommand(e *env) *cobra.Command {
 /etc/firebreak/authority, an operator's certificate for a year, and a context with the
 fleet's name. It starts a global node and a router, with --region also a region node,
 and waits until they are ready. Without systemd, or with --dir, it prints the commands
-that start them.
+that start them. With --region, the flags of sources work as for 'firebreak join'.
 
 Running it again finishes what is left, and otherwise changes nothing.
 
@@ -55,6 +55,7 @@ After the loss of all global hosts, run it with the fleet's --authority and with
 	f.StringVar(&cfg.Region, "region", "", "also make this host a worker of this region")
 	f.StringVar(&cfg.Authority, "authority", "", "directory of an existing authority to use")
 	flags.Add(c, "keep all files below this directory, and use no unit")
+	addSourceFlags(c, &cfg.Sources)
 	cmdflag.Positive(f, &cfg.TTL, "ttl", authority.DefaultTTL, "how long the certificates of processes are valid")
 	cmdflag.Positive(f, &timeout, "timeout", hostTimeout, "how long to wait until the processes are ready")
 	cmdflag.Require(c, "fleet")

@@ -25,6 +25,7 @@ type joinAnswer struct {
 
 func joinCommand(e *env) *cobra.Command {
 	var flags cmdflag.Host
+	var sources join.Sources
 	var file string
 	var timeout time.Duration
 	c := e.withOutputFlag(&cobra.Command{
@@ -42,14 +43,27 @@ certificate has expired or was revoked, the host joins again and keeps its file 
 its data. A ROLE.toml that you wrote stays as it is: only the certificate is replaced,
 and the old one comes back if the process does not become ready.
 
+--files, --docker, --consul and --nomad also turn on the role worker, which publishes
+what runs on this host. They need a region's token, or none if the host has a region
+node. join sets their keys in /etc/firebreak/worker.toml, keeps its other lines, restarts
+the role, and says whether each source answers. Service files are on from the start.
+Addresses, tokens and certificates come from $DOCKER_HOST, $CONSUL_HTTP_ADDR,
+$CONSUL_HTTP_TOKEN, $NOMAD_TOKEN and the other usual variables. join copies tokens and
+certificates to /etc/firebreak/worker; run it again when they change.
+
 Exit code 1: a port is in use, or the process is not ready in time. 2: the token is
 damaged, or does not fit this host's file. 5: no global node answered. 6: the token or
 the name was refused.`,
 		Example: `  firebreak join --token-file /run/secrets/firebreak-token
-  firebreak join - --name w7 --address 198.51.100.7`,
+  firebreak join - --name w7 --address 198.51.100.7
+  firebreak join --docker --consul=https://127.0.0.1:8501`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			cfg := join.Config{Name: flags.Name, Address: flags.Address, Locality: flags.Locality, Note: e.noteText}
+			cfg.Sources = sources
+			if err := checkSourceValues(sources, args); err != nil {
+				return err
+			}
 			source := join.TokenSource{Args: args, File: file, Variable: os.Getenv(cmdflag.TokenVariable), In: e.in}
 			if cfg.Token, err = source.Read(); err != nil {
 				return err
@@ -67,6 +81,7 @@ the name was refused.`,
 		},
 	})
 	flags.Add(c, "keep all files below this directory, and use no unit")
+	addSourceFlags(c, &sources)
 	c.Flags().StringVar(&file, "token-file", "", "file with the token")
 	cmdflag.Positive(c.Flags(), &timeout, "timeout", hostTimeout, "how long to wait until the process is ready")
 	return c
@@ -79,6 +94,8 @@ func processName(role config.Role, region, name string) string {
 	switch role {
 	case config.RoleRegion:
 		return fmt.Sprintf("node %s of region %s", name, region)
+	case config.RoleWorker:
+		return "the role worker"
 	case config.RoleGlobal:
 		return "global node " + name
 	}
@@ -92,12 +109,17 @@ func printRoles(p *printer, roles []join.Result) error {
 		if !r.Ready {
 			state, commands = "has joined", append(commands, r.Run)
 		}
+		if !r.Ready && r.Role == config.RoleWorker {
+			state = "is set up"
+		}
 		if r.Address != "" {
 			state += " at " + r.Address
 		}
-		if err := p.line("%s %s (%s)", processName(r.Role, r.Region, r.Name), state, r.Config)(); err != nil {
+		name := processName(r.Role, r.Region, r.Name)
+		if err := p.line("%s %s (%s)", name, state, r.Config)(); err != nil {
 			return err
 		}
+		printSources(p, r.Sources)
 		for _, w := range r.Warnings {
 			p.note("warning: %s", w)
 		}

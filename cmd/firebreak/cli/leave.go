@@ -35,6 +35,9 @@ keys, a global node's issuing key too, and the configuration file. The data stay
 later join renames its directory and begins anew. With --force it leaves even if the
 fleet does not answer, or refuses its certificate.
 
+The role worker stops and leaves with its node; its service files stay. --role worker
+turns off only that role, and withdraws the machines of its sources.
+
 Exit code 1: it has machines, or --force is needed. 3: NAME is unknown.`,
 		Example: `  firebreak leave iad/iad-3 --allow-shrink
   firebreak leave edge/edge-iad-1
@@ -94,7 +97,7 @@ func leaveThisHost(c *cobra.Command, e *env, role, dir string, flags admission.L
 	}
 	cfg := join.LeaveConfig{Force: flags.Force, AllowShrink: flags.AllowShrink, Wait: flags.Wait, Note: e.noteText}
 	if role != "" {
-		if cfg.Role, err = config.ParseRole(role); err != nil {
+		if cfg.Role, err = config.ParseAnyRole(role); err != nil {
 			return exit.With(exit.Usage, err)
 		}
 	}

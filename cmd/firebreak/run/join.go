@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -41,12 +43,36 @@ func (j *joinFlags) add(c *cobra.Command) {
 	c.Flags().Lookup("join").NoOptDefVal = fromVariable
 	c.Flags().StringVar(&j.file, "join-file", "", "the same with the token in this file")
 	j.Add(c, "with --join: the directory for all files (default "+host.StateDir+")")
+	for _, name := range sourceFlags {
+		c.Flags().String(name, "", "")
+		flag := c.Flags().Lookup(name)
+		flag.NoOptDefVal, flag.Hidden = join.Auto, true
+	}
+}
+
+// sourceFlags are flags of 'firebreak join'. This command knows them only to say what to run instead.
+var sourceFlags = []string{"files", "docker", "consul", "nomad"}
+
+// refuseSources returns an error if a flag of a source was given.
+func (j *joinFlags) refuseSources(c *cobra.Command) error {
+	for _, name := range sourceFlags {
+		if dir := cmp.Or(j.Dir, host.StateDir); c.Flags().Changed(name) {
+			return fmt.Errorf("the role worker is a process of its own, so that the node gets no access to a source. "+
+				"Leave out --%s. Once the node has joined, run '%s', and then '%s' with the same directory", name,
+				fleet.Command("join", "--"+name, "--dir", dir),
+				fleet.Command("run", "--role", "worker", "-c", filepath.Join(dir, "worker.toml")))
+		}
+	}
+	return nil
 }
 
 func (j *joinFlags) isSet() bool { return j.token != "" || j.file != "" }
 
 // checkArgs accepts arguments only as the token of --join, and the flags of only one way to run.
 func (j *joinFlags) checkArgs(c *cobra.Command, args []string) error {
+	if err := j.refuseSources(c); err != nil {
+		return err
+	}
 	f := c.Flags()
 	switch {
 	case j.isSet() && f.Changed("config"):
@@ -167,6 +193,9 @@ func forSupervisor(err error) error {
 
 // chooseRole returns the role of the token, or without one the role that has joined before.
 func chooseRole(cfg join.Config, given config.Role, unread error) (config.Role, error) {
+	if given == config.RoleWorker {
+		return "", exit.Usagef("the role worker needs no token: leave out --join, and give its file with -c")
+	}
 	if role := cfg.Token.Role; role != "" && given != "" && role != given {
 		return "", exit.With(exit.Usage, fmt.Errorf("the token is for the role %s: leave out --role", role))
 	} else if role != "" {

@@ -26,7 +26,8 @@ type Config struct {
 	Fleet  string
 	Region string // empty for no region node
 
-	Name, Address, Locality string // as in join.Config
+	Name, Address, Locality string       // as in join.Config
+	Sources                 join.Sources // need Region
 
 	Authority string        // directory of an existing authority; empty means that of the layout
 	TTL       time.Duration // of the certificates that the issuer makes; required
@@ -49,6 +50,8 @@ func (cfg Config) validate() error {
 	errs := []error{fleet.CheckFleet(cfg.Fleet)}
 	if cfg.Region != "" {
 		errs = append(errs, fleet.Region(cfg.Region).Check())
+	} else if cfg.Sources.Any() {
+		errs = append(errs, errors.New("sources need a region node on this host: add --region"))
 	}
 	if cfg.Fleet == client.DevContext {
 		errs = append(errs, errors.New("the context dev belongs to 'firebreak dev': choose another --fleet"))
@@ -80,6 +83,12 @@ func Init(ctx context.Context, cfg Config) (Result, error) {
 		return Result{}, exit.With(exit.Usage, err)
 	}
 	h := &first{Config: cfg, contexts: contexts}
+	worker := join.Config{Layout: cfg.Layout, Address: cfg.Address, Sources: cfg.Sources, Note: cfg.Note}
+	if cfg.Sources.Any() {
+		if err := join.CheckWorker(ctx, worker); err != nil {
+			return Result{}, err
+		}
+	}
 	if err := h.writeFiles(ctx); err != nil {
 		return Result{}, err
 	}
@@ -100,7 +109,13 @@ func Init(ctx context.Context, cfg Config) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	return h.startAll(ctx, roles, enrolled)
+	result, err := h.startAll(ctx, roles, enrolled)
+	if err != nil || !cfg.Sources.Any() {
+		return result, err
+	}
+	r, err := join.StartWorker(ctx, worker)
+	result.Roles = append(result.Roles, r)
+	return result, err
 }
 
 // enrollOthers stores the issuing key in the running global node, and enrolls the other roles. The

@@ -13,9 +13,9 @@ type Account struct {
 	UID, GID int
 }
 
-// packageAccount returns the user that the package has made, or nil.
-func packageAccount() *Account {
-	u, err := user.Lookup("firebreak")
+// lookUp returns a user that the package has made, or nil.
+func lookUp(name string) *Account {
+	u, err := user.Lookup(name)
 	if err != nil {
 		return nil
 	}

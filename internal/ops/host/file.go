@@ -52,7 +52,7 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 	switch p.Role {
 	case config.RoleRegion:
 		t.key("generation", p.Generation)
-		t.key("socket", filepath.Join(l.Run, "region.sock"))
+		t.key("socket", l.socket())
 		t.list("globals", p.Globals)
 		if p.Gateway {
 			t.line("gateway = true")
@@ -91,6 +91,12 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 		return nil, nil, exit.With(exit.Usage, fmt.Errorf("the flags would give an invalid configuration:\n%w", err))
 	}
 	return t.text, f, nil
+}
+
+// LocalKeys returns the socket and the admin port that Draft gives a region node with this address.
+func (l Layout) LocalKeys(a Address) *config.Region {
+	admin := hostPort(a.loopback(), firstPort[config.RoleRegion]+2)
+	return &config.Region{Common: config.Common{Admin: admin}, Socket: l.socket()}
 }
 
 // Write writes the configuration file of a role.

@@ -43,7 +43,7 @@ func Open(dir string) (Layout, error) {
 		return Layout{}, exit.With(exit.Usage, errors.New(
 			"only root may change /etc/firebreak: use sudo, or keep all files in a directory of your own with --dir"))
 	}
-	l := Layout{Config: "/etc/firebreak", State: StateDir, Run: "/run/firebreak", Owner: packageAccount()}
+	l := Layout{Config: "/etc/firebreak", State: StateDir, Run: "/run/firebreak", Owner: lookUp("firebreak")}
 	_, err := os.Stat("/run/systemd/system")
 	if l.Units = err == nil; l.Units && l.Owner == nil {
 		return l, exit.With(exit.Usage, errors.New(
@@ -74,6 +74,8 @@ func (l Layout) tlsDir() string { return filepath.Join(l.Config, "tls") }
 
 func (l Layout) dataDir(role config.Role) string { return filepath.Join(l.State, string(role)) }
 
+func (l Layout) socket() string { return filepath.Join(l.Run, "region.sock") }
+
 func (l Layout) checkpointDir() string { return filepath.Join(l.State, "checkpoints") }
 
 // Words returns the words of a command for this layout: args, and --dir if that is needed.
@@ -95,7 +97,7 @@ func (l Layout) Load(role config.Role) (config.File, error) {
 	return f, nil
 }
 
-// Roles returns the roles that have a configuration file. Each comes after those that it calls.
+// Roles returns those of config.Roles that have a configuration file. Each comes after those that it calls.
 func (l Layout) Roles() (out []config.Role) {
 	for _, role := range []config.Role{config.RoleGlobal, config.RoleRouter, config.RoleRegion, config.RoleEdge} {
 		if _, err := os.Stat(l.ConfigFile(role)); err == nil {

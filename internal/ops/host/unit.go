@@ -23,13 +23,22 @@ func Unit(role config.Role) string { return "firebreak-" + string(role) }
 // Systemctl runs systemctl with the unit of a role as the last argument.
 func Systemctl(ctx context.Context, role config.Role, args ...string) error {
 	args = append(args, Unit(role))
-	c := exec.CommandContext(ctx, "systemctl", args...)
-	c.WaitDelay = time.Second
-	if out, err := c.CombinedOutput(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+	if out, err := systemctl(ctx, args...); err != nil {
 		return fmt.Errorf("systemctl %s: %w: %s\n'journalctl -u %s' has the log",
-			strings.Join(args, " "), err, strings.TrimSpace(string(out)), Unit(role))
+			strings.Join(args, " "), err, out, Unit(role))
 	}
 	return nil
+}
+
+// systemctl runs systemctl, and returns what it has printed.
+func systemctl(ctx context.Context, args ...string) (string, error) {
+	c := exec.CommandContext(ctx, "systemctl", args...)
+	c.WaitDelay = time.Second
+	out, err := c.CombinedOutput()
+	if errors.Is(err, exec.ErrWaitDelay) {
+		err = nil
+	}
+	return strings.TrimSpace(string(out)), err
 }
 
 // Runs reports whether the process of a role runs or waits for its files, or its unit is about to start it.
@@ -37,6 +46,11 @@ func (l Layout) Runs(ctx context.Context, role config.Role, f config.File) bool 
 	if inUse := InUse(f.Shared().Data); inUse || !l.Units {
 		return inUse
 	}
+	return UnitRuns(ctx, role)
+}
+
+// UnitRuns reports whether the unit of a role is active, or about to start its process.
+func UnitRuns(ctx context.Context, role config.Role) bool {
 	out, err := exec.CommandContext(ctx, "systemctl", "is-active", Unit(role)).Output()
 	return err == nil || strings.TrimSpace(string(out)) == "activating" // for which it exits with 3
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
@@ -81,7 +82,7 @@ func (cfg Config) readdress(ctx context.Context, f config.File) ([]byte, config.
 	if old == "" || cfg.Address == "" && (!origin.Detected || host.HasIP(old)) {
 		return nil, f, nil
 	}
-	to, err := l.FindAddress(ctx, cfg.Address, distinct(cfg.Token.Globals, knownTo(f).globals))
+	to, err := l.FindAddress(ctx, cfg.Address, network.Distinct(cfg.Token.Globals, knownTo(f).globals))
 	switch {
 	case err != nil || to.Host == old:
 		return nil, f, err
@@ -108,13 +109,13 @@ func (cfg Config) whyNewCertificate(ctx context.Context, f config.File) string {
 	if known.isRevoked(source.Holder()) {
 		return "this host was revoked"
 	}
-	switch err := askIssuer(ctx, f, distinct(known.globals, []string{ownGlobal(f)})); {
+	switch err := askIssuer(ctx, f, network.Distinct(known.globals, []string{ownGlobal(f)})); {
 	case err == nil:
 		return ""
 	case isDenied(err):
 		return "the global nodes refuse this host's certificate"
 	}
-	if err := askIssuer(ctx, f, without(cfg.Token.Globals, known.globals...)); err == nil || isDenied(err) {
+	if err := askIssuer(ctx, f, network.Without(cfg.Token.Globals, known.globals...)); err == nil || isDenied(err) {
 		return "none of this host's saved global nodes answers, but one in the token does"
 	}
 	return ""

@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -48,8 +49,8 @@ func knownTo(f config.File) known {
 	own := member.AddressesOf(f)
 	skip := append(l.Gone, own.GetGrpc(), own.GetGossip())
 	return known{
-		without(distinct(l.Globals, k.globals), skip...), without(distinct(l.Routers, k.routers), skip...),
-		without(distinct(l.Seeds, seedsInFile(f)), skip...), l.Revoked,
+		network.Without(network.Distinct(l.Globals, k.globals), skip...), network.Without(network.Distinct(l.Routers, k.routers), skip...),
+		network.Without(network.Distinct(l.Seeds, seedsInFile(f)), skip...), l.Revoked,
 	}
 }
 
@@ -94,7 +95,7 @@ func gatewaysOf(ctx context.Context, f identity.Files, routers []string, region 
 		}
 		return nil, err
 	})
-	return distinct(lists...)
+	return network.Distinct(lists...)
 }
 
 func isDenied(err error) bool { return exit.Code(err) == exit.Denied }
@@ -123,20 +124,6 @@ func withPortOf(other string, addresses []string) (out []string) {
 		out = append(out, net.JoinHostPort(host, portOf(other)))
 	}
 	return out
-}
-
-// distinct returns the strings of some lists in their order, each once, without the empty one.
-func distinct(lists ...[]string) (out []string) {
-	for _, s := range slices.Concat(lists...) {
-		if s != "" && !slices.Contains(out, s) {
-			out = append(out, s)
-		}
-	}
-	return out
-}
-
-func without(list []string, unwanted ...string) []string {
-	return slices.DeleteFunc(slices.Clone(list), func(s string) bool { return slices.Contains(unwanted, s) })
 }
 
 // seedsInFile returns the seeds of a configuration file. A node without any may begin alone.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
@@ -66,7 +67,7 @@ func (cfg Config) enrollFirst(ctx context.Context) (config.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan.Seeds = distinct(byHand, plan.Seeds)
+	plan.Seeds = network.Distinct(byHand, plan.Seeds)
 	// The first node of a region gets its own address as a seed. A node without seeds never waits for
 	// peers. After the loss of its disk it would start empty, and its peers would drop its machines.
 	if plan.Role == config.RoleRegion && len(plan.Seeds) == 0 {

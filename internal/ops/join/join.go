@@ -2,8 +2,8 @@
 //
 // Enroll gets a certificate with a token and writes the configuration file. Wait waits until the
 // running process is ready, and names a blocked port. Join does both, and starts the unit between
-// them. Leave undoes it. Each may be repeated after it has failed or was killed, and changes nothing
-// if its work is done.
+// them. StartWorker turns on the role worker beside a region node. Leave undoes it all. Each may be
+// repeated after it has failed or was killed, and changes nothing if its work is done.
 package join
 
 import (
@@ -33,6 +33,8 @@ type Config struct {
 	Address  string // empty means that of the configuration file, or the detected one
 	Locality string
 
+	Sources Sources // for JoinAll and StartWorker
+
 	Note func(text string) // gets progress and warnings; required
 }
 
@@ -48,6 +50,8 @@ type Result struct {
 	Ready    bool        `json:"ready"`         // it runs and has passed the checks
 	Run      string      `json:"run,omitempty"` // the command that starts it, if somebody must start or restart it
 	Warnings []string    `json:"warnings"`
+
+	Sources []SourceResult `json:"sources,omitempty"` // of the role worker
 }
 
 // Join enrolls a role, starts its unit, and waits until it is ready or ctx ends. Without units it
@@ -93,22 +97,47 @@ func Start(ctx context.Context, cfg Config, e Enrolled) (Result, error) {
 }
 
 // JoinAll is Join for the role of the token. Without one, it is for each role that has joined.
+// With Sources, it then turns on the role worker; that needs no token on a host with a region node.
 func JoinAll(ctx context.Context, cfg Config) (results []Result, _ error) {
-	roles := []config.Role{cfg.Token.Role}
-	if cfg.Token.Role == "" {
-		roles = Joined(cfg.Layout)
-	}
-	if len(roles) == 0 {
-		return nil, ErrNoToken
+	roles, err := cfg.roles(ctx)
+	if err != nil {
+		return nil, err
 	}
 	for _, cfg.Token.Role = range roles {
-		r, err := Join(ctx, cfg)
+		start := Join
+		if cfg.Token.Role == config.RoleWorker {
+			start = StartWorker
+		}
+		r, err := start(ctx, cfg)
 		if err != nil {
 			return results, err
 		}
 		results = append(results, r)
 	}
 	return results, nil
+}
+
+// roles returns the roles of JoinAll. It refuses bad sources before a token is used.
+func (cfg Config) roles(ctx context.Context) ([]config.Role, error) {
+	switch role := cfg.Token.Role; {
+	case cfg.Sources.Any() && role == "":
+		return []config.Role{config.RoleWorker}, nil
+	case cfg.Sources.Any() && role == config.RoleRegion:
+		return []config.Role{role, config.RoleWorker}, CheckWorker(ctx, cfg)
+	case cfg.Sources.Any():
+		return nil, exit.Usagef("the token is for the role %s, and sources need a region node: "+
+			"leave out --files, --docker, --consul and --nomad, or use a token of 'firebreak token create --region'", role)
+	case role != "":
+		return []config.Role{role}, nil
+	}
+	roles := Joined(cfg.Layout)
+	if hasWorker(cfg.Layout) {
+		roles = append(roles, config.RoleWorker)
+	}
+	if len(roles) == 0 {
+		return nil, ErrNoToken
+	}
+	return roles, nil
 }
 
 // ErrNoToken says that a host needs a token and has none.

@@ -57,7 +57,7 @@ type leaver struct {
 // an error.
 func Leave(ctx context.Context, cfg LeaveConfig) ([]Left, error) {
 	done := []Left{}
-	if len(cfg.Layout.Roles()) == 0 {
+	if len(cfg.Layout.Roles()) == 0 && !hasWorker(cfg.Layout) {
 		return done, nil
 	}
 	locking, cancel := context.WithTimeout(ctx, answerWithin)
@@ -67,6 +67,9 @@ func Leave(ctx context.Context, cfg LeaveConfig) ([]Left, error) {
 		return done, err
 	}
 	defer unlock()
+	if cfg.Role == config.RoleWorker {
+		return cfg.leaveWorker(ctx)
+	}
 	all, err := cfg.leavers()
 	if err != nil {
 		return done, err
@@ -127,6 +130,11 @@ func (l *leaver) leave(ctx context.Context) error {
 	if err := l.drain(ctx); err != nil {
 		return err
 	}
+	if l.Role == config.RoleRegion { // until now, the role worker has reported the machines that moved
+		if err := l.stopWorker(ctx); err != nil {
+			return err
+		}
+	}
 	if err := l.Layout.Disable(ctx, l.Role, l.file); err != nil {
 		return err
 	}
@@ -147,6 +155,11 @@ func (l *leaver) leave(ctx context.Context) error {
 			return err
 		}
 	}
+	if l.Role == config.RoleRegion {
+		if err := l.removeWorker(ctx, &l.out); err != nil {
+			return err
+		}
+	}
 	return l.removeFiles()
 }
 
@@ -164,7 +177,9 @@ func (l *leaver) unlessForced(what string, err error) error {
 
 func (l *leaver) warn(what string) {
 	text := fmt.Sprintf("%s. If 'firebreak status' still lists it, an operator must run '%s'", what, l.byOperator())
-	l.out.Warnings = distinct(l.out.Warnings, []string{text})
+	if !slices.Contains(l.out.Warnings, text) {
+		l.out.Warnings = append(l.out.Warnings, text)
+	}
 }
 
 // removeFiles removes the configuration file last: while it is there, Leave finds the role.

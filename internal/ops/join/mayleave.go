@@ -24,6 +24,11 @@ func (l *leaver) check(ctx context.Context) error {
 			return err
 		}
 	}
+	if l.Role == config.RoleRegion && l.Wait == 0 { // else it must run while the machines move
+		if err := l.checkWorkerStops(ctx); err != nil {
+			return err
+		}
+	}
 	if l.refused || l.Force {
 		return nil
 	}

@@ -171,6 +171,6 @@ func (w WaitConfig) readyz(ctx context.Context) (ready bool, why string, _ error
 		return false, "", err
 	}
 	defer response.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(response.Body, 4096))
+	text, err := io.ReadAll(io.LimitReader(response.Body, 64<<10))
 	return response.StatusCode == http.StatusOK, strings.TrimSpace(string(text)), err
 }

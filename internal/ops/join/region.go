@@ -10,6 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
@@ -22,7 +23,7 @@ import (
 // node would start a second cluster beside them.
 func seedsByHand(ctx context.Context, f config.File, answer *issuerv1.JoinResponse) ([]string, error) {
 	own := member.AddressesOf(f)
-	gateways := without(answer.GetGateways(), own.GetGrpc())
+	gateways := network.Without(answer.GetGateways(), own.GetGrpc())
 	seeds, errs := askAll(ctx, f.Shared().TLS.Files(), gateways,
 		func(ctx context.Context, conn *client.Conn) (string, error) {
 			s, err := conn.Region().Status(ctx, &regionv1.StatusRequest{})
@@ -41,7 +42,7 @@ func seedsByHand(ctx context.Context, f config.File, answer *issuerv1.JoinRespon
 		}
 	}
 	if len(found) > 0 || errors.Join(errs...) == nil {
-		return without(found, own.GetGossip()), nil
+		return network.Without(found, own.GetGossip()), nil
 	}
 	return nil, fmt.Errorf("no gateway of region %s answers, and this node would start a second cluster:\n%s\n"+
 		"Fix that, and join again. If these hosts are gone for good, an operator first runs "+

@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 	"github.com/firebreak-dev/firebreak/internal/ops/worker"
@@ -60,7 +61,7 @@ func (l *leaver) revoke(ctx context.Context, dryRun bool) error {
 	}
 	globals := knownTo(l.file).globals
 	if dryRun { // a global node has stopped by the time of the real call
-		globals = distinct(globals, []string{ownGlobal(l.file)})
+		globals = network.Distinct(globals, []string{ownGlobal(l.file)})
 	}
 	return l.askFirst(ctx, globals, func(ctx context.Context, conn *client.Conn) error {
 		_, err := issuerv1.NewIssuerServiceClient(conn).Revoke(ctx, &issuerv1.RevokeRequest{
@@ -119,10 +120,10 @@ func (l *leaver) checkMachines(ctx context.Context) error {
 			return err
 		}
 	}
-	if len(distinct(gateways)) == 0 {
+	if len(network.Distinct(gateways)) == 0 {
 		gateways = gatewaysOf(ctx, l.files, known.routers, l.out.Region)
 	}
-	l.peers = without(distinct(gateways, withPortOf(own, known.seeds)), own)
+	l.peers = network.Without(network.Distinct(gateways, withPortOf(own, known.seeds)), own)
 	if c == nil {
 		_ = l.askFirst(ctx, append([]string{host.OwnGRPC(l.file)}, l.peers...), look) // the eviction checks again
 	}

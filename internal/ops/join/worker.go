@@ -1,0 +1,191 @@
+package join
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/host"
+	"github.com/firebreak-dev/firebreak/internal/ops/source"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/region/worker"
+)
+
+// SourceResult describes a source of the role worker.
+type SourceResult struct {
+	Name    string `json:"name"`
+	Answers bool   `json:"answers"` // if not, a warning has the reason
+}
+
+// workerDraft is the role worker before its files are written.
+type workerDraft struct {
+	node    *config.Region
+	file    *config.Worker
+	text    []byte
+	secrets map[string][]byte
+	sources []worker.Source
+}
+
+// CheckWorker returns the error that StartWorker would give for its sources, for a host that is about to
+// join as a region node. It changes nothing.
+func CheckWorker(ctx context.Context, cfg Config) error {
+	node, err := cfg.Layout.Load(config.RoleRegion)
+	if err != nil {
+		return err
+	}
+	if node == nil {
+		address, err := cfg.Layout.FindAddress(ctx, cfg.Address, cfg.Token.Globals)
+		if err != nil {
+			return err
+		}
+		node = cfg.Layout.LocalKeys(address)
+	}
+	_, err = cfg.draftWorker(node.(*config.Region))
+	return err
+}
+
+func (cfg Config) draftWorker(node *config.Region) (d workerDraft, err error) {
+	l := cfg.Layout
+	if _, err := l.WorkerAccount(); err != nil {
+		return d, err
+	}
+	old, err := l.LoadWorker()
+	if err != nil {
+		return d, err
+	}
+	if old == nil && node.Socket == "" {
+		return d, exit.Usagef("the role worker needs the node's socket: set socket in %s, and restart the node",
+			l.ConfigFile(config.RoleRegion))
+	}
+	c, err := cfg.Sources.changesTo(l, *cmp.Or(old, &config.Worker{}))
+	if err != nil {
+		return d, err
+	}
+	d = workerDraft{node: node, secrets: c.secrets}
+	if d.text, d.file, err = l.DraftWorker(node, c.settings); err != nil {
+		return d, err
+	}
+	if d.sources, err = source.Open(d.file); err != nil {
+		return d, exit.With(exit.Usage, err)
+	}
+	if old == nil {
+		err = host.CheckPorts(d.file)
+	}
+	return d, err
+}
+
+// StartWorker turns on the sources of cfg, restarts the role worker, and waits until it has asked each
+// source. A source that does not answer is a warning. Without units, StartWorker asks them itself.
+func StartWorker(ctx context.Context, cfg Config) (Result, error) {
+	l := cfg.Layout
+	d, changed, err := cfg.writeWorker(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	r := Result{
+		Role: config.RoleWorker, Fleet: d.node.Fleet, Region: d.node.Region, Name: d.node.Node,
+		Config: l.ConfigFile(config.RoleWorker), Changed: changed,
+	}
+	w := WaitConfig{Layout: l, Role: config.RoleWorker, File: d.file, Note: cfg.Note}
+	if l.Units && (cfg.Sources.Any() || !w.workerRuns(ctx)) {
+		if err := l.RestartWorker(ctx, d.file); err != nil {
+			return r, err
+		}
+	}
+	runs := w.workerRuns(ctx)
+	r.Ready = l.Units || runs && !changed
+	if !r.Ready || d.file.Admin == "" {
+		r.Warnings = source.Ask(ctx, d.sources)
+	} else if r.Warnings, err = w.awaitWorker(ctx); err != nil {
+		return r, fmt.Errorf("the role worker is not ready: %w\nTo check again, run: %s",
+			err, fleet.Command(l.Words("join")...))
+	}
+	if !r.Ready {
+		if r.Run = l.WorkerCommand(d.file); runs {
+			r.Warnings = append(r.Warnings, "the process still runs with its old files: stop it first")
+		}
+	}
+	cfg.describeSources(&r, d.file.Sources())
+	return r, nil
+}
+
+func (cfg Config) writeWorker(ctx context.Context) (d workerDraft, changed bool, _ error) {
+	l := cfg.Layout
+	node, err := l.Load(config.RoleRegion)
+	if err != nil {
+		return d, false, err
+	} else if node == nil {
+		return d, false, fmt.Errorf("this host has no region node, which the role worker needs; %w", ErrNoToken)
+	}
+	unlock, err := l.Lock(ctx)
+	if err != nil {
+		return d, false, err
+	}
+	defer unlock()
+	if d, err = cfg.draftWorker(node.(*config.Region)); err != nil || !cfg.Sources.Any() {
+		return d, false, err
+	}
+	old, _ := os.ReadFile(l.ConfigFile(config.RoleWorker)) // empty if there is none
+	return d, !bytes.Equal(old, d.text), l.WriteWorker(d.text, d.file, d.secrets)
+}
+
+// remedies say how join gets other settings for a source.
+var remedies = map[string]string{
+	"files":  "for another directory, run: %s=DIR",
+	"docker": "for another socket, run: %s=unix://PATH",
+	"consul": "to change the address, or to copy $CONSUL_HTTP_TOKEN and $CONSUL_CACERT, run: %s=URL",
+	"nomad":  "to change the address, or to copy $NOMAD_TOKEN and $NOMAD_CACERT, run: %s=URL",
+}
+
+// describeSources fills r.Sources from the warnings, and adds the remedy to these.
+func (cfg Config) describeSources(r *Result, names []string) {
+	r.Warnings = append([]string{}, r.Warnings...)
+	for _, name := range names {
+		i := slices.IndexFunc(r.Warnings, func(line string) bool { return source.Fails(line, name) })
+		if r.Sources = append(r.Sources, SourceResult{Name: name, Answers: i < 0}); i >= 0 {
+			command := fleet.Command(append(cfg.Layout.Words("join"), "--"+name)...)
+			r.Warnings[i] += ". The role keeps asking; " + fmt.Sprintf(remedies[name], command)
+		}
+	}
+}
+
+// workerRuns reports whether the role worker runs. Without units, only its admin port tells.
+func (w WaitConfig) workerRuns(ctx context.Context) bool {
+	if w.Layout.Units {
+		return host.UnitRuns(ctx, config.RoleWorker)
+	}
+	_, _, err := w.readyz(ctx)
+	return w.File.Shared().Admin != "" && err == nil
+}
+
+// awaitWorker waits until the role is ready, and returns the problems that it reports.
+func (w WaitConfig) awaitWorker(ctx context.Context) ([]string, error) {
+	ctx, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	ended := false
+	problems, err := w.repeat(ctx, func(ctx context.Context) ([]string, error) {
+		ready, text, err := w.readyz(ctx)
+		switch {
+		case err != nil:
+			if ended = !w.workerRuns(ctx) && ctx.Err() == nil; ended {
+				giveUp()
+			}
+			return nil, w.silent(ctx, err)
+		case !ready:
+			return nil, errors.New(text)
+		}
+		return strings.Split(text, "\n")[1:], nil // the first line is "ready"
+	})
+	if ended {
+		return nil, fmt.Errorf("its process has ended, perhaps because this worker has another daemon: %s says why",
+			w.Layout.LogOf(w.Role))
+	}
+	return problems, err
+}

@@ -1,0 +1,129 @@
+package join
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	"github.com/firebreak-dev/firebreak/internal/ops/host"
+	"github.com/firebreak-dev/firebreak/internal/ops/machine"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// leaveWorker turns the role worker off on a host that stays. It withdraws the machines of the role's
+// sources, because nothing would check them any more.
+func (cfg LeaveConfig) leaveWorker(ctx context.Context) ([]Left, error) {
+	f, err := cfg.Layout.LoadWorker()
+	if err != nil || f == nil {
+		return []Left{}, err
+	}
+	out := Left{Role: config.RoleWorker, Kept: []string{}, Warnings: []string{}}
+	ids, err := machinesOfSources(ctx, f, &out)
+	switch {
+	case err != nil && !cfg.Force:
+		return nil, fmt.Errorf("the node does not answer, so the role's machines would stay: "+
+			"start the node, or add --force\n%w", err)
+	case err != nil:
+		out.Warnings = append(out.Warnings,
+			"the node did not answer, so the role's machines stay: 'firebreak machine withdraw' ends them")
+	case len(ids) > 0 && !cfg.AllowShrink:
+		return nil, fmt.Errorf("the role worker has published %d machines, which would get no traffic any more: "+
+			"stop them first, or add --allow-shrink", len(ids))
+	}
+	if err := cfg.stopWorker(ctx); err != nil {
+		return nil, err
+	}
+	if err == nil {
+		if err := withdrawSources(ctx, f, &out); err != nil {
+			return nil, fmt.Errorf("the role has stopped: run this command again to withdraw its machines\n%w", err)
+		}
+	}
+	if err := cfg.removeWorker(ctx, &out); err != nil {
+		return nil, err
+	}
+	return []Left{out}, nil
+}
+
+func askNode(ctx context.Context, f *config.Worker, call client.Call) error {
+	return client.Exactly(client.Settings{Socket: f.Socket}, answerWithin).AskNode(ctx, client.Region, call)
+}
+
+// machinesOfSources returns the ids of the worker's machines that have a source. It puts the worker's
+// name into out.
+func machinesOfSources(ctx context.Context, f *config.Worker, out *Left) (ids []string, err error) {
+	err = askNode(ctx, f, func(ctx context.Context, conn *client.Conn) error {
+		s, err := conn.Region().Status(ctx, &regionv1.StatusRequest{})
+		if err != nil {
+			return err
+		}
+		out.Region, out.Name = s.GetRegion(), s.GetNode()
+		all, err := machine.Fetch(ctx, conn.Region(), &regionv1.ListMachinesRequest{Worker: out.Name})
+		for _, m := range all {
+			if trait.Of(string(m.Metadata)).Source != "" {
+				ids = append(ids, m.ID)
+			}
+		}
+		return err
+	})
+	return ids, err
+}
+
+// withdrawSources lists the machines anew, because the role may have published more before it stopped.
+func withdrawSources(ctx context.Context, f *config.Worker, out *Left) error {
+	ids, err := machinesOfSources(ctx, f, out)
+	out.Machines = uint64(len(ids))
+	for batch := range slices.Chunk(ids, 1000) {
+		err = cmp.Or(err, askNode(ctx, f, func(ctx context.Context, conn *client.Conn) error {
+			_, err := conn.Region().Withdraw(ctx, &regionv1.WithdrawRequest{Ids: batch})
+			return err
+		}))
+	}
+	return err
+}
+
+// hasWorker reports whether a host has the configuration file of the role worker.
+func hasWorker(l host.Layout) bool {
+	_, err := os.Stat(l.ConfigFile(config.RoleWorker))
+	return err == nil
+}
+
+// checkWorkerStops returns an error if the role worker runs without a unit. It has no lock file that
+// would name its process.
+func (cfg LeaveConfig) checkWorkerStops(ctx context.Context) error {
+	f, _ := cfg.Layout.LoadWorker() // an invalid file is no reason to stay
+	if f == nil || cfg.Layout.Units || !(WaitConfig{Layout: cfg.Layout, File: f}).workerRuns(ctx) {
+		return nil
+	}
+	return fmt.Errorf("the role worker runs without a unit: stop the process 'firebreak run --role worker -c %s', "+
+		"and run this command again", cfg.Layout.ConfigFile(config.RoleWorker))
+}
+
+// stopWorker stops and disables the unit of the role worker, if the host has that role.
+func (cfg LeaveConfig) stopWorker(ctx context.Context) error {
+	if !cfg.Layout.Units || !hasWorker(cfg.Layout) {
+		return cfg.checkWorkerStops(ctx)
+	}
+	return host.Systemctl(ctx, config.RoleWorker, "disable", "--now")
+}
+
+// removeWorker removes the files of the role worker, if the host has that role. Service files stay.
+func (cfg LeaveConfig) removeWorker(ctx context.Context, out *Left) error {
+	if !hasWorker(cfg.Layout) {
+		return nil
+	}
+	if f, _ := cfg.Layout.LoadWorker(); f != nil && f.Files.Dir != "" {
+		if files, _ := os.ReadDir(f.Files.Dir); len(files) > 0 {
+			out.Kept = append(out.Kept, f.Files.Dir)
+		}
+	}
+	renamedTo, err := cfg.Layout.RemoveWorker(ctx)
+	if renamedTo != "" {
+		out.Kept = append(out.Kept, renamedTo)
+	}
+	return err
+}
