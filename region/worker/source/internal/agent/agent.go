@@ -109,6 +109,9 @@ func (c *Client) read(ctx context.Context, path string, limit time.Duration) ([]
 		return nil, nil, c.explain(cmp.Or(ctx.Err(), err))
 	case len(body) > maxAnswer:
 		return nil, nil, c.errorf("an answer is over the limit of %d MiB: run less on this host", maxAnswer>>20)
+	case response.Header.Get("X-Nomad-Index") == "0":
+		// A client that shuts down answers the requests that wait for a server with an empty list.
+		return nil, nil, c.errorf("the agent is shutting down: start it again")
 	case response.StatusCode != http.StatusOK:
 		return nil, nil, c.refusal(response.StatusCode, string(body))
 	case response.Header.Get("X-Consul-Results-Filtered-By-ACLs") == "true":
