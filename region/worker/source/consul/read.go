@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
@@ -37,7 +38,8 @@ type service struct {
 
 // belongsToConsul reports whether a service is Consul itself, or a proxy that only its mesh can use.
 func (s service) belongsToConsul() bool {
-	return s.Service == "consul" || s.Kind == "connect-proxy" || s.Kind == "mesh-gateway" || s.Kind == "terminating-gateway"
+	mesh := []string{"connect-proxy", "mesh-gateway", "terminating-gateway"}
+	return s.Service == "consul" || slices.Contains(mesh, s.Kind)
 }
 
 // snapshot has the agent's services and checks, by their ids.

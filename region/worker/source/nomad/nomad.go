@@ -80,7 +80,7 @@ func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
 	}
 	v := view{agent: s.agent}
 	v.update(allocations)
-	if _, err := v.refresh(ctx); err != nil {
+	if _, err := v.refresh(ctx, time.Now()); err != nil {
 		return nil, err
 	}
 	return s.converter.Machines(ctx, v.registrations()), nil
@@ -159,7 +159,7 @@ func (s *source) keepView(ctx context.Context, updates <-chan []allocation, chan
 			updated = true
 		case <-due:
 		}
-		differs, err := v.refresh(ctx)
+		differs, err := v.refresh(ctx, time.Now())
 		if err != nil {
 			return err
 		}
@@ -167,6 +167,6 @@ func (s *source) keepView(ctx context.Context, updates <-chan []allocation, chan
 			s.watched.Store(new(v.registrations()))
 			changed()
 		}
-		due = time.After(v.pause())
+		due = time.After(v.pause(time.Now()))
 	}
 }

@@ -80,11 +80,10 @@ func (v *view) update(allocations []allocation) {
 }
 
 // refresh reads all that is due, and reports whether that has changed a registration.
-func (v *view) refresh(ctx context.Context) (differs bool, _ error) {
+func (v *view) refresh(ctx context.Context, now time.Time) (differs bool, _ error) {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(agent.Parallel)
 	var changed atomic.Bool
-	now := time.Now()
 	v.requests = 0
 	for _, e := range v.entries {
 		if e.due().After(now) {
@@ -105,10 +104,10 @@ func (v *view) refresh(ctx context.Context) (differs bool, _ error) {
 }
 
 // pause returns the time until the next refresh.
-func (v *view) pause() time.Duration {
+func (v *view) pause(now time.Time) time.Duration {
 	pause := lastServicesPause
 	for _, e := range v.entries {
-		pause = min(pause, time.Until(e.due()))
+		pause = min(pause, e.due().Sub(now))
 	}
 	return max(pause, pauseUntilHealthy, time.Duration(v.requests)*pausePerRequest)
 }

@@ -89,7 +89,8 @@ func readToken(path string) (string, error) {
 		return "", unreadable("token_file", err)
 	}
 	token := strings.Trim(strings.TrimSpace(text), `"'`)
-	if token == "" || len(token) > longest || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+	invalid := func(r rune) bool { return r <= ' ' || r > '~' }
+	if token == "" || len(token) > longest || strings.ContainsFunc(token, invalid) {
 		return "", &fileError{"token_file", fmt.Errorf("%s holds no token", path), "put only the token's secret ID into it"}
 	}
 	return token, nil

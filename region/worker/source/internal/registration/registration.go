@@ -5,7 +5,6 @@ package registration
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -54,8 +53,9 @@ func (c *Converter) Machines(ctx context.Context, all []Registration) []worker.M
 	var machines []worker.Machine
 	warned := map[string]bool{}
 	for _, r := range all {
-		m := worker.Machine{ID: shorten(r.ID), App: r.Name, State: r.State, Boot: r.Boot, Image: r.Image}
-		m.Tags = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(r.Tags))), func(s string) bool { return s == "" })
+		m := worker.Machine{ID: r.ID, App: r.Name, State: r.State, Boot: r.Boot, Image: r.Image}
+		m.Tags = slices.Compact(slices.Sorted(slices.Values(r.Tags)))
+		m.Tags = slices.DeleteFunc(m.Tags, func(tag string) bool { return tag == "" }) // templates of jobs leave them
 		m.Health, m.Result, m.Output = worst(r.Checks)
 		// A pending machine keeps its health, so it keeps its weight too.
 		warned[r.ID] = m.Health == worker.Warning || m.Health == worker.Pending && c.warned[r.ID]
@@ -76,17 +76,6 @@ func (c *Converter) Machines(ctx context.Context, all []Registration) []worker.M
 	c.warned = warned
 	slices.SortFunc(machines, func(a, b worker.Machine) int { return cmp.Compare(a.ID, b.ID) })
 	return machines
-}
-
-// shorten leaves room in an id for the names of the worker and its region. The ids that Nomad
-// registers in Consul are often longer than 100 bytes.
-func shorten(id string) string {
-	const longest, digits = 64, 12
-	if len(id) <= longest {
-		return id
-	}
-	sum := sha256.Sum256([]byte(id))
-	return fmt.Sprintf("%s-%x", strings.ToValidUTF8(id[:longest-digits-1], ""), sum[:digits/2])
 }
 
 // pick returns the weight that applies, or nil if that is the default.

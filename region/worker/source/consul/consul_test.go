@@ -1,0 +1,147 @@
+package consul
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/region/worker"
+)
+
+// The tests with the real Consul are in cmd/firebreak/e2e/sources. These here need an exact order.
+
+// state is what an agent has at one moment: the ids of its services. Each has a failing check.
+type state []string
+
+// scripted returns a source whose agent is in the next state at each request for a list. It stays
+// in the last one.
+func scripted(t *testing.T, states ...state) worker.Source {
+	var mu sync.Mutex
+	return serve(t, func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		answer := map[string]any{}
+		if path := r.URL.Path; path == servicesPath || path == checksPath {
+			for _, id := range states[0] {
+				answer[id] = map[string]string{"Service": id, "ServiceID": id, "Status": "critical", "Output": "down"}
+			}
+			states = states[min(1, len(states)-1):]
+		}
+		_ = json.NewEncoder(w).Encode(answer)
+	})
+}
+
+func serve(t *testing.T, handler http.HandlerFunc) worker.Source {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	source, err := New(Config{Address: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return source
+}
+
+// failing lists the source, and returns the ids. All machines must fail.
+func failing(t *testing.T, source worker.Source) (ids string) {
+	t.Helper()
+	machines, err := source.List(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range machines {
+		if ids += m.ID; m.Health != worker.Failing {
+			t.Errorf("%s has lost its check", m.ID)
+		}
+	}
+	return ids
+}
+
+func TestAServiceThatComesOrGoesDuringAListIsLeftOut(t *testing.T) {
+	a, ab := state{"a", "consul"}, state{"a", "b"}
+	for _, states := range [][]state{{ab, a, a}, {ab, ab, a}, {a, a, ab}, {a, ab, ab}} {
+		if got := failing(t, scripted(t, states...)); got != "a" {
+			t.Errorf("%v: the machines are %q", states, got)
+		}
+	}
+}
+
+func TestARemovalIsConfirmed(t *testing.T) {
+	none, a, ab := state{}, state{"a"}, state{"a", "b"}
+	source := scripted(t, ab, ab, ab /* a reload: */, none, none, none, a, a, a, ab, ab, ab /* a removal: */, a)
+	for i, want := range []string{"ab", "ab", "a"} {
+		if got := failing(t, source); got != want {
+			t.Errorf("list %d has %q, want %q", i, got, want)
+		}
+	}
+}
+
+func TestTheCatalogWakesTheWatch(t *testing.T) {
+	for _, path := range []string{"/v1/catalog/node/n1", "/v1/health/node/n1"} {
+		source := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Path == "/v1/agent/self":
+				fmt.Fprint(w, `{"Config": {"NodeName": "n1"}}`)
+			case r.URL.Path == path:
+				fmt.Fprint(w, "[]")
+			case strings.HasPrefix(r.URL.Path, "/v1/agent/"):
+				<-r.Context().Done()
+			default:
+				http.Error(w, "No known Consul servers", http.StatusInternalServerError)
+			}
+		})
+		ctx, cancel := context.WithCancel(t.Context())
+		if err := source.Watch(ctx, cancel); err != nil {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+}
+
+func TestACheckWithoutOutputIsPendingOnlyIfItMayNotHaveRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var j judge
+		for i, step := range []struct {
+			after             time.Duration
+			kind, status      string
+			wasAway, noOutput bool
+			want              worker.Health
+		}{
+			{0, "http", "critical", false, false, worker.Pending},
+			{0, "http", "critical", false, true, worker.Failing},
+			{0, "script", "critical", false, false, worker.Failing},
+			{0, "script", "critical", true, false, worker.Pending},
+			{grace - 1, "script", "critical", false, false, worker.Pending},
+			{1, "script", "critical", false, false, worker.Failing},
+			{0, "ttl", "critical", true, false, worker.Pending},
+			{0, "ttl", "passing", false, false, worker.Passing},
+			{0, "ttl", "critical", false, false, worker.Failing},
+		} {
+			time.Sleep(step.after)
+			c := check{CheckID: "c", Type: step.kind, Status: step.status}
+			j.observe(map[string]check{"c": c}, step.wasAway, step.noOutput)
+			if got := j.health(c); got != step.want {
+				t.Errorf("step %d: got %v, want %v", i, got, step.want)
+			}
+		}
+	})
+}
+
+func FuzzAnyAnswersGiveRegistrations(f *testing.F) {
+	f.Add(`{"a": {"Service": "web", "Port": 80, "Weights": {"Passing": 3}}, "b": null}`,
+		`{"x": {"ServiceID": "a", "Status": "warning"}, "y": {"CheckID": "_node_maintenance"}}`)
+	f.Fuzz(func(t *testing.T, services, checks string) {
+		var now snapshot
+		if json.Unmarshal([]byte(services), &now.services) != nil || json.Unmarshal([]byte(checks), &now.checks) != nil {
+			return
+		}
+		if got := new(source).registrations(now); len(got) > len(now.services) {
+			t.Errorf("%d services give %d registrations", len(now.services), len(got))
+		}
+	})
+}

@@ -1,0 +1,192 @@
+package nomad
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/region/worker"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
+)
+
+// The tests with the real Nomad are in cmd/firebreak/e2e/sources.
+
+// The answers about one allocation, as Nomad gives them, without the fields that are not used.
+const (
+	allocationJSON = `{"ID": "0123456789", "Namespace": "default", "TaskGroup": "g",
+		"DesiredStatus": "run", "ClientStatus": "running", "ModifyIndex": 5,
+		"TaskStates": {"app": {"State": "running", "StartedAt": "1970-01-01T00:01:40Z"}, "setup": {"State": "dead"}},
+		"Job": {"TaskGroups": [{"Name": "other"}, {"Name": "g",
+			"Services": [
+				{"Name": "${JOB}", "PortLabel": "http", "Provider": "nomad", "Checks": [
+					{"Name": "service: \"${JOB}\" check", "Interval": 10000000000},
+					{"Name": "ready", "Interval": 10000000000}]},
+				{"Name": "mesh", "Provider": "consul"}],
+			"Tasks": [{"Name": "setup", "Lifecycle": {}}, {"Name": "app", "Config": {"image": "web:1"}}]}]}}`
+	servicesJSON = `[{"ID": "_nomad-task-0123456789-group-g-web-http", "ServiceName": "web", "Port": 80}]`
+	resultsJSON  = `{
+		"1": {"Service": "web", "Check": "service: \"web\" check", "Status": "success", "Timestamp": 100},
+		"2": {"Service": "web", "Check": "ready", "Mode": "readiness", "Status": "success", "Timestamp": 100}}`
+)
+
+// entryOf returns the entry of these answers, or nil if they are invalid or there is none.
+func entryOf(allocationText, servicesText, resultsText string) *entry {
+	var a allocation
+	var services []service
+	var v view
+	if json.Unmarshal([]byte(allocationText), &a) != nil || json.Unmarshal([]byte(servicesText), &services) != nil {
+		return nil
+	}
+	v.update([]allocation{a})
+	e := v.entries[a.ID]
+	if e == nil || json.Unmarshal([]byte(resultsText), &e.results) != nil {
+		return nil
+	}
+	e.setServices(services)
+	return e
+}
+
+func summary(t *testing.T, e *entry) string {
+	if e == nil {
+		return ""
+	}
+	var lines []string
+	for _, m := range new(source).converter.Machines(t.Context(), e.describe()) {
+		state := map[worker.State]string{worker.Running: "runs", worker.Starting: "starts", worker.Stopping: "stops"}[m.State]
+		lines = append(lines, fmt.Sprintf("%s %s %s %s%s: %s", m.ID, m.App, m.Image, state, m.Boot, m.Result))
+	}
+	return strings.Join(lines, "; ")
+}
+
+func TestAnAllocationIsDescribed(t *testing.T) {
+	const web = "web-01234567 web web:1 "
+	for _, c := range []struct{ old, new, want string }{
+		{"unchanged", "", web + "runs: all checks pass"},
+		{`"default"`, `"shop"`, "web-01234567 web.shop web:1 runs: all checks pass"},
+		{`"run"`, `"stop"`, web + "stops: all checks pass"},
+		{`"ClientStatus": "running"`, `"ClientStatus": "complete"`, ""},
+		{`"State": "running"`, `"State": "pending"`, web + "starts: all checks pass"},
+		{`"State": "running"`, `"State": "dead"`, web + "stops: all checks pass"},
+		{`"State": "running"`, `"State": "running", "Restarts": 2`, web + "runs2: ready has no result yet"},
+		{`"readiness", "Status": "success"`, `"readiness", "Status": "failure"`, web + "runs: ready fails"},
+		{`"readiness", "Status": "success"`, `"readiness", "Status": "pending"`, web + "runs: ready has no result yet"},
+		{`"web", "Check": "ready"`, `"other", "Check": "ready"`, web + "runs: ready has no result yet"},
+		{
+			`"mesh", "Provider": "consul"`, `"web", "PortLabel": "admin", "Provider": "nomad"`,
+			"web-01234567-group-g-http web web:1 runs: all checks pass",
+		},
+	} {
+		edit := strings.NewReplacer(c.old, c.new).Replace
+		if got := summary(t, entryOf(edit(allocationJSON), servicesJSON, edit(resultsJSON))); got != c.want {
+			t.Errorf("%s:\n got %s\nwant %s", c.new, got, c.want)
+		}
+	}
+}
+
+func TestADeregisteredServiceIsStoppingWhileItsJobHasIt(t *testing.T) {
+	e := entryOf(allocationJSON, servicesJSON, resultsJSON)
+	e.setServices(nil)
+	if got := summary(t, e); !strings.Contains(got, "stops") {
+		t.Errorf("got %q", got)
+	}
+	e.blocks = nil
+	if e.setServices(nil); summary(t, e) != "" {
+		t.Errorf("without its block: %q", summary(t, e))
+	}
+}
+
+func TestResultsAreReadWhenTheyAreDue(t *testing.T) {
+	for _, c := range []struct {
+		status string
+		now    int64
+		want   time.Duration
+	}{
+		{"success", 101, 9 * time.Second},
+		{"success", 110, pauseWhileHealthy},
+		{"failure", 101, 9 * time.Second},
+		{"failure", 110, pauseUntilHealthy},
+		{"pending", 101, 4 * time.Second},
+		{"success", 5, 10 * time.Second}, // the clock went back
+	} {
+		e, now := entryOf(allocationJSON, servicesJSON, strings.ReplaceAll(resultsJSON, "success", c.status)), time.Unix(c.now, 0)
+		if got := e.nextResult(now).Sub(now); got != c.want {
+			t.Errorf("%+v: the next read is in %v", c, got)
+		}
+	}
+}
+
+func TestAnHourAtRestCostsFewRequests(t *testing.T) {
+	var clock, toServers, toClient atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/services") {
+			toServers.Add(1)
+			fmt.Fprint(w, servicesJSON)
+			return
+		}
+		toClient.Add(1)
+		fmt.Fprint(w, strings.ReplaceAll(resultsJSON, "100", fmt.Sprint(clock.Load()/10*10)))
+	}))
+	defer server.Close()
+	client, err := agent.New(program, agent.Config{Address: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, changes := view{agent: client}, 0
+	var a allocation
+	if err := json.Unmarshal([]byte(allocationJSON), &a); err != nil {
+		t.Fatal(err)
+	}
+	for now := time.Unix(1000, 0); now.Unix() < 1000+3600; now = now.Add(v.pause(now)) {
+		clock.Store(now.Unix())
+		v.update([]allocation{a}) // as after a change of another allocation
+		differs, err := v.refresh(t.Context(), now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if differs {
+			changes++
+		}
+	}
+	if changes != 1 || toServers.Load() > 20 || toClient.Load() > 360+20 {
+		t.Errorf("%d changes, %d requests to the servers and %d to the client", changes, toServers.Load(), toClient.Load())
+	}
+}
+
+func TestListWorksWithoutWatchAndRefusesAServer(t *testing.T) {
+	for self, want := range map[string]string{`{"client": {"node_id": "n1"}}`: "web-01234567", `{}`: "no Nomad client"} {
+		answers := map[string]string{
+			"/v1/agent/self": `{"stats": ` + self + `}`, "/v1/node/n1/allocations": "[" + allocationJSON + "]",
+			"/v1/services": "[]", "/v1/allocation/0123456789/services": servicesJSON,
+		}
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if answers[r.URL.Path] == "" {
+				w.WriteHeader(http.StatusNotFound) // the client does not have the allocation yet
+			}
+			fmt.Fprint(w, answers[r.URL.Path])
+		}))
+		defer server.Close()
+		source, err := New(Config{Address: server.URL})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(source.List(t.Context())); !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func FuzzAnyAnswersAreDescribed(f *testing.F) {
+	f.Add(allocationJSON, servicesJSON, resultsJSON)
+	f.Fuzz(func(t *testing.T, allocation, services, results string) {
+		if e, now := entryOf(allocation, services, results), time.Unix(100, 0); e != nil {
+			if len(e.describe()) != len(e.instances) || !e.nextResult(now).After(now) {
+				t.Errorf("%+v", e)
+			}
+		}
+	})
+}
