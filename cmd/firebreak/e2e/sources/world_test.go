@@ -174,12 +174,21 @@ func (w *world) startRole(tables string) {
 	})
 }
 
-// writes returns the number of changesets that the node has written.
+// writes returns the number of changesets that the node has written, apart from its own probe of
+// each minute. A probe reaches the two counters one after the other, so several readings must agree.
 func (w *world) writes() uint64 {
 	w.t.Helper()
-	status, err := w.fleet.Region(w.node).Status(w.t.Context(), &regionv1.StatusRequest{})
-	w.must(err)
-	return status.GetChanges()
+	var readings []uint64
+	w.until("count the writes", func() error {
+		metrics, err := w.fleet.Metrics(w.t.Context(), w.node)
+		w.must(err)
+		n := uint64(metrics["firebreak_region_changes_total"] - metrics["firebreak_region_probes_total"])
+		if readings = append(readings, n); len(readings) < 4 || readings[len(readings)-4] != n {
+			return fmt.Errorf("the count still changes: %v", readings)
+		}
+		return nil
+	})
+	return readings[len(readings)-1]
 }
 
 // machines returns the machines that the node has.
