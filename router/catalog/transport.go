@@ -37,8 +37,6 @@ var ErrUnavailable = errors.New("no machine of this app can take the request now
 // good machines share the load by their weights. If a machine refuses the connection or cannot
 // be reached, the next one is tried.
 //
-// If App returns APP@TAG, such as web@blue, only the machines with that tag count.
-//
 // A request that may have reached a machine is sent again only if it has no effect: a GET,
 // HEAD, OPTIONS or TRACE request without a body. It is sent again once, on a new connection.
 //
@@ -50,6 +48,10 @@ var ErrUnavailable = errors.New("no machine of this app can take the request now
 type Transport struct {
 	App     func(*http.Request) string // returns the app of a request; the default is the first label of the host in lower case, such as web of Web.example.com
 	Service string                     // name of the machines' port; the default is "http", which includes a port without a name
+
+	// Tag returns the tag that the machines for a request must have, in any letter case. If it is nil
+	// or returns "", all machines count.
+	Tag func(*http.Request) string
 
 	// Base sends requests to machines. The default is an *http.Transport that gives up
 	// connecting after a second, and closes a connection whose host is silent for 4 s. A Base
@@ -102,8 +104,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	body := newSharedBody(req.Body)
 	defer body.release()
 	app := t.App(req)
-	name, tag := endpoint.SplitTag(app)
-	machines, err := t.machines(req.Context(), name, t.selector(req).Tagged(tag))
+	machines, err := t.machines(req.Context(), app, t.selector(req))
 	if err != nil {
 		return nil, fmt.Errorf("app %q: %w", app, err)
 	}
@@ -144,12 +145,16 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 
 var https = endpoint.Selector{Names: []string{"https", "http", ""}}
 
-// selector returns the service to which a request goes.
+// selector returns the service and the tag to which a request goes.
 func (t *Transport) selector(req *http.Request) endpoint.Selector {
+	s := endpoint.Named(t.Service, endpoint.HTTP)
 	if req.URL.Scheme == "https" && cmp.Or(t.Service, "http") == "http" {
-		return https
+		s = https
 	}
-	return endpoint.Named(t.Service, endpoint.HTTP)
+	if t.Tag != nil {
+		s.Tag = t.Tag(req)
+	}
+	return s
 }
 
 // repeatable reports whether a request may be sent again after it may have reached a

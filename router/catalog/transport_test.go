@@ -105,7 +105,7 @@ func TestTransportSharesByWeightAmongTheMachinesWithATag(t *testing.T) {
 		n.answer[e.Addresses[0]] = answers
 	}
 	tr := holding(&core.App{Endpoints: list}).Transport()
-	tr.Base, tr.App = n, func(*http.Request) string { return "web@blue" }
+	tr.Base, tr.Tag = n, func(*http.Request) string { return "blue" }
 	for range 1000 {
 		resp, err := tr.RoundTrip(request(t, "GET", ""))
 		if err != nil {

@@ -7,8 +7,8 @@
 //
 // The target firebreak:///APP uses each machine's service "grpc", else its port without a
 // name, else its service "http". firebreak:///APP/SERVICE names another one. A port, as in
-// firebreak:///APP:8080, is ignored: each machine has its own. firebreak:///APP@TAG and
-// firebreak:///APP@TAG/SERVICE use only the machines with a tag.
+// firebreak:///APP:8080, is ignored: each machine has its own. firebreak:///APP+TAG and
+// firebreak:///APP+TAG/SERVICE use only the machines with a tag.
 //
 // Calls are spread over the best machines to which a connection is open: healthy ones before
 // suspect ones, near ones before far ones. Equally good machines share the calls by their

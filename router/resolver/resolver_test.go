@@ -98,7 +98,7 @@ func TestAPlainClientSharesCallsByWeightAndFollowsAChange(t *testing.T) {
 	a, _ := f.serve("iad", "a", "grpc")
 	b, _ := f.serve("iad", "b", "grpc")
 	other, _ := f.serve("iad", "other", "grpc", routertest.Weighing(100, "green"))
-	conn, err := grpc.NewClient("firebreak:///orders@blue", grpc.WithResolvers(resolver.New(f.catalog)),
+	conn, err := grpc.NewClient("firebreak:///orders+blue", grpc.WithResolvers(resolver.New(f.catalog)),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
 	if err != nil {
 		t.Fatal(err)
@@ -137,7 +137,7 @@ func TestACallThatCannotBeRoutedSaysWhy(t *testing.T) {
 		"firebreak:///orders":            `no machine has an address and the service "grpc"`,
 		"firebreak:///absent":            "no machine runs this app",
 		"firebreak:///starts":            "all 1 machines start",
-		"firebreak:///orders@blue/admin": `no machine has the tag "blue"`,
+		"firebreak:///orders+blue/admin": `no machine has the tag "blue"`,
 		"firebreak:///Orders":            "lower-case",
 		"firebreak://orders":             "firebreak:///orders",
 	} {

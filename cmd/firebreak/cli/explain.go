@@ -29,7 +29,7 @@ are, and the next command for each problem. It also names the holds by which the
 router that answers keeps changes of the app from its proxies.
 
 Machines are listed in the order in which a proxy near that router tries them for
-the service http, or for the one that --service names. APP@TAG explains the traffic
+the service http, or for the one that --service names. APP+TAG explains the traffic
 for the machines with a tag. Weights, tags, sources and the last result of each check
 are shown if machines have them.
 

@@ -150,8 +150,8 @@ func TestEveryInterfaceGivesTheSameMachines(t *testing.T) {
 
 func (c trafficCase) name() string { return cmp.Or(c.service, "http") }
 
-// target returns APP or APP@TAG.
-func (c trafficCase) target() string { return strings.TrimSuffix(c.app+"@"+c.tag, "@") }
+// target returns APP or APP+TAG.
+func (c trafficCase) target() string { return strings.TrimSuffix(c.app+"+"+c.tag, "+") }
 
 // ranked formats an order in which equally good machines are shuffled as want is formatted.
 func (c trafficCase) ranked(got []string) string {

@@ -252,7 +252,7 @@ func (f *trafficFleet) attempts(t *testing.T, c trafficCase) []string {
 	var tried refusing
 	tr := f.catalog.Transport()
 	tr.Base, tr.Service = &tried, c.name()
-	tr.App = func(*http.Request) string { return c.target() }
+	tr.Tag = func(*http.Request) string { return c.tag }
 	if resp, err := (&http.Client{Transport: tr}).Get("http://" + c.app + ".example.com/"); err == nil {
 		resp.Body.Close()
 		t.Error("a machine has answered")

@@ -5,10 +5,13 @@ import (
 	"strings"
 )
 
-// SplitTag splits APP@TAG. No app has an @ in its name. The tag of APP is empty. APP@ is returned as
-// it is, and is no valid app: a tag that is empty by mistake must not select all machines.
+// SplitTag splits APP+TAG. The tag of APP is empty. APP+ is returned as it is, and is no valid app:
+// a tag that is empty by mistake must not select all machines.
+//
+// No app has a + in its name. Unlike @, it is valid in the authority that a gRPC client makes of
+// its target.
 func SplitTag(name string) (app, tag string) {
-	if app, tag, _ = strings.Cut(name, "@"); tag == "" {
+	if app, tag, _ = strings.Cut(name, "+"); tag == "" {
 		return name, ""
 	}
 	return app, tag

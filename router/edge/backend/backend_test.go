@@ -12,8 +12,8 @@ func TestSplitNameDropsOnlyAPort(t *testing.T) {
 	for name, want := range map[string][3]string{
 		"web": {"web"}, "web/http": {"web", "", "http"}, "web:443": {"web"}, "web:443/http": {"web", "", "http"},
 		"web:70000": {"web:70000"}, "web:http": {"web:http"},
-		"web@blue:443/http": {"web", "blue", "http"}, "web@env:prod": {"web", "env:prod"},
-		"web@": {"web@"}, "web/a@b": {"web", "", "a@b"},
+		"web+blue:443/http": {"web", "blue", "http"}, "web+env:prod": {"web", "env:prod"},
+		"web+": {"web+"}, "web/a+b": {"web", "", "a+b"},
 	} {
 		if app, tag, service := backend.SplitName(name); [3]string{app, tag, service} != want {
 			t.Errorf("%s: got %q, %q and %q, want %q", name, app, tag, service, want)

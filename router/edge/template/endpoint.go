@@ -56,7 +56,7 @@ func (e Endpoint) Tags() []Text {
 // HasTag reports whether the machine has a tag, in any letter case.
 func (e Endpoint) HasTag(tag any) bool { return endpoint.HasTag(e.of, raw(tag)) }
 
-// endpoints returns the machines of APP, or those of APP@TAG.
+// endpoints returns the machines of APP, or those of APP+TAG.
 func (p *pass) endpoints(name any, service ...any) ([]Endpoint, error) {
 	selector := endpoint.HTTP
 	if len(service) > 1 {

@@ -13,10 +13,10 @@ func TestTemplatesHaveWeightsAndTags(t *testing.T) {
 	routertest.Located(t, f.catalog, "web")
 	for text, want := range map[string]string{
 		`{{range endpoints "web"}}{{.Weight}} {{.HasTag "BLUE"}};{{end}}`: "64 true;256 false;3 false;",
-		`{{range endpoints "web@blue"}}{{.Weight}} {{.Tags}}{{end}}`:      "256 [Blue Host_X28_X60a_X60_X29_X3B_X20_X7D]",
-		`{{range endpoints "web@green"}}{{.Machine}} {{.Backup}}{{end}}`:  "c false",
-		"{{endpoints \"web@host(`a`); }\"}}":                              "[10.0.0.1:80]",
-		`{{endpoints "web@none"}} {{endpoints (printf "web@%s" "")}}`:     "[] []",
+		`{{range endpoints "web+blue"}}{{.Weight}} {{.Tags}}{{end}}`:      "256 [Blue Host_X28_X60a_X60_X29_X3B_X20_X7D]",
+		`{{range endpoints "web+green"}}{{.Machine}} {{.Backup}}{{end}}`:  "c false",
+		"{{endpoints \"web+host(`a`); }\"}}":                              "[10.0.0.1:80]",
+		`{{endpoints "web+none"}} {{endpoints (printf "web+%s" "")}}`:     "[] []",
 	} {
 		if got := f.render(text); got != want {
 			t.Errorf("%s: got %q, want %q", text, got, want)

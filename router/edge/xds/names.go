@@ -18,7 +18,7 @@ const (
 )
 
 // clusterNames returns APP for the service http, APP/SERVICE for the others whose names are plain,
-// and the same with APP@TAG for plain tags. Of too many it returns those that most machines have.
+// and the same with APP+TAG for plain tags. Of too many it returns those that most machines have.
 func clusterNames(app string, view catalog.View) []string {
 	machines := map[string]int{}
 	for _, list := range [][]catalog.Endpoint{view.Endpoints, view.Unhealthy} {
@@ -41,7 +41,7 @@ func clusterNames(app string, view catalog.View) []string {
 	return names
 }
 
-// taggedSuffixes returns @TAG for the service http, and @TAG/SERVICE for the given services, as far
+// taggedSuffixes returns +TAG for the service http, and +TAG/SERVICE for the given services, as far
 // as some machine has both.
 func taggedSuffixes(candidates []catalog.Endpoint, services []string) (suffixes []string) {
 	regions := map[string]map[string]int{} // region → suffix → machines
@@ -62,7 +62,7 @@ func taggedSuffixes(candidates []catalog.Endpoint, services []string) (suffixes 
 				continue
 			}
 			for _, tag := range tags {
-				regions[e.Region]["@"+tag+end]++
+				regions[e.Region]["+"+tag+end]++
 			}
 		}
 	}

@@ -40,8 +40,8 @@ func TestPlainTagsAreClustersAndNoRegionPushesOutThoseOfAnother(t *testing.T) {
 	c := start(t, r, false, "web").connect("envoy")
 	c.ask(clusters)
 	_, got := c.next()
-	if !strings.HasPrefix(got, "web; web/admin; web@a") || !strings.HasSuffix(got, "; web@blue; web@green/admin") ||
-		strings.Count(got, "web@a") != 32 {
+	if !strings.HasPrefix(got, "web; web+a") || !strings.HasSuffix(got, "; web+blue; web+green/admin; web/admin") ||
+		strings.Count(got, "web+a") != 32 {
 		t.Error(got)
 	}
 }
