@@ -163,6 +163,9 @@ http {
 // example, as a user would.
 const NamedRoute = "/named"
 
+// ClusterHeader is the header with which a request names a cluster of Envoy, by a further route.
+const ClusterHeader = "x-cluster"
+
 func (s *setup) envoy() { s.envoyWith() }
 
 func (s *setup) envoyFile() {
@@ -177,7 +180,10 @@ func (s *setup) envoyWith(pairs ...string) {
 		return "address: " + host + ", port_value: " + port
 	}
 	const route = "              - match: {prefix: /}\n"
-	pairs = append(pairs, route, "              - {match: {path: "+NamedRoute+"}, route: {cluster: web}}\n"+route)
+	const added = "              - {match: {path: " + NamedRoute + "}, route: {cluster: web}}\n" +
+		"              - {match: {prefix: /, headers: [{name: " + ClusterHeader + ", present_match: true}]}, " +
+		"route: {cluster_header: " + ClusterHeader + "}}\n"
+	pairs = append(pairs, route, added+route)
 	text := s.example("envoy", append(pairs, socket("0.0.0.0:8080"), socket(s.listen), socket("127.0.0.1:7701"), socket(s.XDS))...)
 	s.args = []string{"-c", s.write("envoy.yaml", text), "--disable-hot-restart", "--concurrency", "1", "--log-level", "warn"}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/alone"
@@ -186,6 +187,7 @@ type role struct {
 	health  regionv1.HealthStatus
 	drops   bool
 	refuses bool
+	traits  trait.Traits
 }
 
 func on(host int) role { return role{host: host} }
@@ -215,9 +217,12 @@ func (s *stage) publish(roles ...role) {
 				m.Kill()
 			}
 			f.machines = append(f.machines, m)
+			metadata, err := trait.Set("", r.traits)
+			s.must(err)
 			s.rows = append(s.rows, &regionv1.Machine{
 				Id: m.Name, App: string(f.app), State: regionv1.MachineState_MACHINE_STATE_STARTED, Health: r.health,
 				Addresses: []string{m.Addr.Addr().String()}, Services: []*regionv1.Service{{Name: "http", Port: uint32(m.Addr.Port())}},
+				Metadata: metadata,
 			})
 		}
 	}

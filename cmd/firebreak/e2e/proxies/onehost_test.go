@@ -112,25 +112,28 @@ func (h *oneHost) machine(name string, changes ...func(*regionv1.Machine)) route
 	return routertest.Healthy("iad", name, "127.0.0.1", append(changes, routertest.Serving(&regionv1.Service{Name: "http", Port: port}))...)
 }
 
-// await waits until a request for an app gets a text, or a status other than 200.
+// get returns the text of the answer to a request for an app, or a status other than 200.
+func (h *oneHost) get(app string) string {
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Minute}
+	req, err := http.NewRequestWithContext(h.t.Context(), http.MethodGet, "http://"+h.listen, nil)
+	h.must(err)
+	req.Host = app
+	resp, err := client.Do(req)
+	if err != nil {
+		return err.Error()
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return strconv.Itoa(resp.StatusCode)
+	}
+	text, _ := io.ReadAll(resp.Body)
+	return string(text)
+}
+
+// await waits until get returns a text.
 func (h *oneHost) await(app, want string) {
 	h.t.Helper()
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Minute}
-	routertest.Eventually(h.t, want, func() string {
-		req, err := http.NewRequestWithContext(h.t.Context(), http.MethodGet, "http://"+h.listen, nil)
-		h.must(err)
-		req.Host = app
-		resp, err := client.Do(req)
-		if err != nil {
-			return err.Error()
-		}
-		defer resp.Body.Close()
-		if resp.StatusCode != http.StatusOK {
-			return strconv.Itoa(resp.StatusCode)
-		}
-		text, _ := io.ReadAll(resp.Body)
-		return string(text)
-	})
+	routertest.Eventually(h.t, want, func() string { return h.get(app) })
 }
 
 // The server of an ended machine goes on answering here, as that of another app at its address would.
