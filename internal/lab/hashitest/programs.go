@@ -32,6 +32,10 @@ func NomadServer(t testing.TB, cfg Config) *Agent {
 	}})
 }
 
+// NomadDenylist names the fingerprints that ask other servers. The first four ask a cloud's
+// metadata address.
+const NomadDenylist = "env_aws,env_azure,env_digitalocean,env_gce,consul,vault"
+
 // NomadClient returns a client of a Nomad server, with the driver raw_exec. It is not started yet.
 func NomadClient(t testing.TB, cfg Config, server *Agent) *Agent {
 	t.Helper()
@@ -39,11 +43,7 @@ func NomadClient(t testing.TB, cfg Config, server *Agent) *Agent {
 		"client": Object{
 			"enabled": true, "servers": []string{server.rpc}, "network_interface": "lo",
 			"cpu_total_compute": 100_000, "memory_total_mb": 100_000,
-			"options": Object{
-				// The first four ask a cloud's metadata address.
-				"fingerprint.denylist": "env_aws,env_azure,env_digitalocean,env_gce,consul,vault",
-				"driver.allowlist":     "raw_exec",
-			},
+			"options": Object{"fingerprint.denylist": NomadDenylist, "driver.allowlist": "raw_exec"},
 		},
 		"plugin": Object{"raw_exec": Object{"config": Object{"enabled": true}}},
 	})

@@ -1,0 +1,43 @@
+package guide
+
+import (
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/hashitest"
+)
+
+// startConsul starts a server with ACLs. The reader has its management token.
+const startConsul = `PATH=$PATH:/run/guide/tools/hashicorp/bin
+export CONSUL_HTTP_TOKEN=root
+consul agent -server -bootstrap -bind 127.0.0.1 -data-dir /tmp/consul -hcl 'disable_update_check = true
+	performance { raft_multiplier = 1 }
+	acl { enabled = true, default_policy = "deny", tokens { master = "root", agent = "root" } }' \
+	&> /run/guide/hosts/consul.log &
+until curl -fso /dev/null "localhost:8500/v1/acl/token/self?token=root"; do sleep 0.2; done`
+
+// startNomad starts a server that is also a client, with ACLs. As root it would create control groups.
+const startNomad = `PATH=$PATH:/run/guide/tools/hashicorp/bin
+cat > /tmp/nomad.json <<'END'
+{"data_dir": "/tmp/nomad", "disable_update_check": true, "acl": {"enabled": true},
+ "advertise": {"http": "192.0.2.11", "rpc": "192.0.2.11", "serf": "192.0.2.11"},
+ "consul": {"auto_advertise": false, "server_auto_join": false, "client_auto_join": false},
+ "server": {"enabled": true, "bootstrap_expect": 1},
+ "client": {"enabled": true, "cpu_total_compute": 1000, "options":
+   {"fingerprint.denylist": "` + hashitest.NomadDenylist + `", "driver.allowlist": "raw_exec"}},
+ "plugin": {"raw_exec": {"config": {"enabled": true}}}}
+END
+unshare --map-user=1000 --map-group=1000 nomad agent -config /tmp/nomad.json &> /run/guide/hosts/nomad.log &
+until curl -fs localhost:4646/v1/status/leader | grep 4647; do sleep 0.2; done
+export NOMAD_TOKEN=$(nomad acl bootstrap -t '{{.SecretID}}')`
+
+const hashicorp = "../../../../.tools/hashicorp/bin/"
+
+func TestConsulGuideWorksAsPasted(t *testing.T) {
+	need(t, hashicorp+"consul")
+	onWorker(t, page{name: "consul.md", before: startConsul}, "\n  source consul answers\n")
+}
+
+func TestNomadGuideWorksAsPasted(t *testing.T) {
+	need(t, hashicorp+"nomad")
+	onWorker(t, page{name: "nomad.md", before: startNomad}, "\n  source nomad answers\n")
+}
