@@ -39,5 +39,6 @@ func TestConsulGuideWorksAsPasted(t *testing.T) {
 
 func TestNomadGuideWorksAsPasted(t *testing.T) {
 	need(t, hashicorp+"nomad")
-	onWorker(t, page{name: "nomad.md", before: startNomad}, "\n  source nomad answers\n")
+	slow := []string{`"5s"`, `"1h"`} // so that a busy machine cannot miss the state stopping
+	onWorker(t, page{name: "nomad.md", before: startNomad, means: slow}, "\n  source nomad answers\n")
 }

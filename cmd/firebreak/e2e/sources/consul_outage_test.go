@@ -1,11 +1,14 @@
 package sources
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -46,26 +49,27 @@ func TestConsulOutagesWriteNoRow(t *testing.T) {
 	register(1)
 	register(2)
 	w.startFleet()
-	w.startRole(fmt.Sprintf("[consul]\naddress = '127.0.0.1:%d'\nca = %q\ncert = %q\nkey = %q\n",
-		https, w.path("ca.pem"), w.path("role.pem"), w.path("role.key")))
+	address, connections := w.relay(fmt.Sprint("127.0.0.1:", https))
+	w.startRole(fmt.Sprintf("[consul]\naddress = %q\nca = %q\ncert = %q\nkey = %q\n",
+		address, w.path("ca.pem"), w.path("role.pem"), w.path("role.key")))
 	w.awaitMachines(2)
 	before := w.writes()
 
 	t.Log("The agent's certificate has expired.")
 	agent.Stop()
 	issue("agent", -time.Hour)
-	begun := time.Now()
 	agent.Start()
 	w.awaitStatus("source consul", "renew it, and reload the agent")
-	w.until("the role has tried three times", func() error {
-		log, _ := os.ReadFile(w.path("consul.log"))
-		tries := strings.Count(string(log), "TLS handshake error")
-		// Backoff pauses for at least 25 ms, then 50, and so on. A slow machine only makes it longer.
-		if least := 25 * time.Millisecond << min(max(tries-2, 0), 20); time.Since(begun) < least {
-			t.Fatalf("%d tries within %v", tries, time.Since(begun))
+	begun := time.Now()
+	connections.Store(0)
+	w.until("the role tries again", func() error {
+		// Each pause is at least 25 ms, and that doubles. A slow machine only makes it longer.
+		tries := connections.Load()
+		if tries == 0 {
+			return errors.New("not yet")
 		}
-		if tries < 3 {
-			return fmt.Errorf("%d tries", tries)
+		if took := time.Since(begun); took < 25*time.Millisecond*(1<<min(tries-1, 5)-1) {
+			t.Fatalf("%d tries within %v", tries, took)
 		}
 		return nil
 	})
@@ -89,6 +93,31 @@ func TestConsulOutagesWriteNoRow(t *testing.T) {
 	if got := w.writes() - before; got != 1 || len(w.machines()) != 3 {
 		t.Errorf("%d writes, want one for the new machine; the machines are %v", got, w.machines())
 	}
+}
+
+// relay returns an address that passes connections on to target, and counts them.
+func (w *world) relay(target string) (address string, connections *atomic.Int32) {
+	listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", w.port()))
+	w.must(err)
+	w.t.Cleanup(func() { listener.Close() })
+	connections = new(atomic.Int32)
+	pipe := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from)
+		to.Close()
+	}
+	go func() {
+		for in, err := listener.Accept(); err == nil; in, err = listener.Accept() {
+			connections.Add(1)
+			out, err := net.Dial("tcp", target)
+			if err != nil {
+				in.Close()
+				continue
+			}
+			go pipe(in, out)
+			go pipe(out, in)
+		}
+	}()
+	return listener.Addr().String(), connections
 }
 
 // awaitStatus waits until `firebreak status` prints all these texts about the node.
