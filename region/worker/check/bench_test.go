@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"net/netip"
 	"os"
 	"os/exec"
 	"sync"
@@ -11,6 +13,10 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/health"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 )
 
 const serverVariable = "FIREBREAK_TEST_CHECKED_SERVER"
@@ -24,13 +30,22 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		panic(err)
 	}
-	go func() { panic(http.Serve(lis, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))) }()
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	switch server.Listener = lis; Kind(os.Getenv(serverVariable)) {
+	case GRPC:
+		server := grpc.NewServer()
+		healthv1.RegisterHealthServer(server, health.NewServer())
+		go func() { panic(server.Serve(lis)) }()
+	case HTTPS:
+		server.StartTLS()
+	default:
+		server.Start()
+	}
 	_, _ = os.Stdin.Read(make([]byte, 1)) // until the benchmark ends
 }
 
-// BenchmarkThousandMachines reports the processor time of this process while it checks 1,000
-// machines every 5 s. One iteration is one interval: run it with -benchtime 4x.
-func BenchmarkThousandMachines(b *testing.B) {
+// startServer starts a process that passes checks of one kind.
+func startServer(b *testing.B, kind Kind) netip.AddrPort {
 	lis, target := listen(b)
 	file, err := lis.(*net.TCPListener).File()
 	if err != nil {
@@ -38,7 +53,7 @@ func BenchmarkThousandMachines(b *testing.B) {
 	}
 	defer file.Close()
 	server := exec.CommandContext(b.Context(), os.Args[0])
-	server.Env, server.ExtraFiles = append(os.Environ(), serverVariable+"=1"), []*os.File{file}
+	server.Env, server.ExtraFiles = append(os.Environ(), serverVariable+"="+string(kind)), []*os.File{file}
 	if _, err := server.StdinPipe(); err != nil {
 		b.Fatal(err)
 	}
@@ -46,9 +61,15 @@ func BenchmarkThousandMachines(b *testing.B) {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = server.Wait() })
-	for _, kind := range []Kind{HTTP, TCP} {
+	return target
+}
+
+// BenchmarkThousandMachines reports the processor time of this process while it checks 1,000
+// machines every 5 s. One iteration is one interval: run it with -benchtime 4x.
+func BenchmarkThousandMachines(b *testing.B) {
+	for _, kind := range []Kind{HTTP, TCP, GRPC, HTTPS} {
 		b.Run("kind="+string(kind), func(b *testing.B) {
-			c := Check{Kind: kind}.withDefaults()
+			c, target := Check{Kind: kind}.withDefaults(), startServer(b, kind)
 			var checks atomic.Int64
 			var all sync.WaitGroup
 			b.Cleanup(all.Wait)
