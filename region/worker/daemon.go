@@ -93,7 +93,7 @@ func New(cfg Config) (*Daemon, error) {
 	cfg.Compare = cmp.Or(cfg.Compare, 30*time.Second)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	d := &Daemon{cfg: cfg, events: make(chan event)}
-	d.loop = newLoop(cfg, d.events)
+	d.loop = newLoop(cfg, d.events, d.Changed)
 	for _, s := range cfg.Sources {
 		d.feeds = append(d.feeds, &feed{
 			source: s, compare: cfg.Compare, bell: make(chan struct{}, 1), syncs: &d.syncs, events: d.events,

@@ -20,6 +20,8 @@ const (
 	maxListPause  = time.Second      // after a list: as long as it took, so that events cannot keep a source busy
 )
 
+var errNoAnswer = fmt.Errorf("no answer within %v", sourceTimeout)
+
 // feed follows one source, and passes its lists and failures to the loop.
 type feed struct {
 	source  Source
@@ -67,7 +69,7 @@ func (f *feed) follow(ctx context.Context) (listed bool, err error) {
 		select {
 		case <-begun:
 		case <-time.After(sourceTimeout):
-			return false, fmt.Errorf("no answer within %v", sourceTimeout)
+			return false, errNoAnswer
 		case <-ctx.Done():
 			return false, context.Cause(ctx)
 		}
@@ -95,10 +97,10 @@ func (f *feed) list(ctx context.Context) error {
 	default:
 	}
 	sync := f.syncs.Load()
-	limited, cancel := context.WithTimeout(ctx, sourceTimeout)
+	limited, cancel := context.WithTimeoutCause(ctx, sourceTimeout, errNoAnswer)
 	defer cancel()
 	machines, err := f.source.List(limited)
-	if err := cmp.Or(context.Cause(ctx), err); err != nil {
+	if err := cmp.Or(context.Cause(limited), err); err != nil {
 		return err
 	}
 	send(ctx, f.events, func(_ context.Context, l *loop) { l.host.sourceListed(f.source.Name, machines, sync) })

@@ -50,6 +50,7 @@ type loopStatus struct {
 type loop struct {
 	cfg     Config
 	events  chan event
+	changed func() // has the sources listed again
 	metrics *metrics
 	status  atomic.Pointer[loopStatus]
 
@@ -67,10 +68,10 @@ type loop struct {
 	reported bool  // the node has the present problems
 }
 
-func newLoop(cfg Config, events chan event) *loop {
+func newLoop(cfg Config, events chan event, changed func()) *loop {
 	l := &loop{
-		cfg: cfg, events: events, metrics: newMetrics(cfg.Metrics), host: newHost(cfg.Sources), checks: checks{},
-		offline: errors.New("the node has not answered yet"),
+		cfg: cfg, events: events, changed: changed, metrics: newMetrics(cfg.Metrics),
+		host: newHost(cfg.Sources), checks: checks{}, offline: errors.New("the node has not answered yet"),
 	}
 	l.status.Store(&loopStatus{unready: l.offline, awaited: l.host.awaited()})
 	return l

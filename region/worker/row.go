@@ -59,7 +59,7 @@ func (at place) plainRow(s *sourceState, id string, m *Machine) (*regionv1.Machi
 		appErr = fmt.Errorf("app name %q: want a letter from a to z or a digit in it", m.App)
 	}
 	row.Addresses, err = at.addresses(s, m)
-	errs := []error{fleet.MachineID(cmp.Or(m.ID, id)).Check(), fleet.MachineID(id).Check(), appErr, err, checkText(s, m)}
+	errs := []error{fleet.MachineID(id).Check(), appErr, err, checkText(s, m)}
 	for _, service := range m.Services {
 		errs = append(errs, fleet.CheckPort(int64(service.Port)))
 		row.Services = append(row.Services,

@@ -128,6 +128,7 @@ func (l *loop) stopSuperseded(ctx context.Context) {
 				l.cfg.Logger.Warn("could not stop a machine; the node will ask again", "machine", id, "err", err)
 			}
 			send(ctx, l.events, func(context.Context, *loop) { e.stopEnded(err) })
+			l.changed()
 		})
 	}
 }

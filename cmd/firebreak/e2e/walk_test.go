@@ -151,28 +151,17 @@ func TestWorkerDaemonOfTheGuide(t *testing.T) {
 		t.Fatal(err)
 	}
 	socket, db := w.Socket(w.Plan().In("iad")[0]), filepath.Join(t.TempDir(), "workerd.db")
-	talk := func(lines ...string) []string {
+	talk := func(lines ...string) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), program, "--socket", socket, "--db", db)
-		cmd.Stderr = os.Stderr
 		cmd.Stdin = strings.NewReader(strings.Join(lines, "\n"))
-		out, err := cmd.Output()
-		if err != nil {
-			t.Fatalf("workerd: %v", err)
+		if out, err := cmd.CombinedOutput(); err != nil || strings.Count(string(out), "the node has it") != len(lines) {
+			t.Fatalf("workerd: %v\n%s", err, out)
 		}
-		return strings.Split(strings.TrimSpace(string(out)), "\n")
 	}
-	got := talk(`{"id": "a", "app": "web", "addresses": ["192.0.2.1"], "services": [{"name": "main", "port": 80}]}`,
-		`{"id": "b", "app": "web", "addresses": ["192.0.2.2"]}`)
-	if want := "changed 1, unchanged 1, ended 0"; got[len(got)-1] != want {
-		t.Errorf("second machine: %q, want %q", got[len(got)-1], want)
-	}
-	if got, want := talk()[0], "changed 0, unchanged 2, ended 0"; got != want {
-		t.Errorf("after a restart: %q, want %q: an unchanged list writes nothing", got, want)
-	}
-	if got, want := talk("-a")[1], "ended 1"; !strings.Contains(got, want) {
-		t.Errorf("after a stop: %q, want %q", got, want)
-	}
+	talk(`{"id": "a", "app": "web", "addresses": ["192.0.2.1"], "services": [{"name": "main", "port": 80}]}`,
+		`{"id": "b", "app": "web", "addresses": ["192.0.2.2"], "state": "MACHINE_STATE_STARTED"}`)
+	talk("-a")
 	w.until("only b is left", func(ctx context.Context) error {
 		ids, err := machines(ctx, w.Daemon(w.Plan().In("iad")[0]), "web")
 		if err == nil && strings.Join(ids, " ") != "b" {

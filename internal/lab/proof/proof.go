@@ -102,7 +102,7 @@ func (s *stage) heal(ctx context.Context) error {
 func (s *stage) cutOff(nodes ...lab.Node) { s.Add(lab.Command{Kind: lab.Partition}.Rule(nodes)) }
 
 // tell changes machines on a node's worker, and waits until the node has acknowledged that. It
-// fails if the node refuses a change, although the daemon repairs that with its full list.
+// fails if the node refuses a change, although the daemon repeats it.
 func (s *stage) tell(ctx context.Context, n lab.Node, changes ...lab.Change) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

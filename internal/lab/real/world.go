@@ -53,11 +53,14 @@ func NewWorld(ctx context.Context, cfg WorldConfig) (*World, error) {
 	if w.Hosts, err = worker.OpenHosts(ctx); err != nil {
 		return nil, err
 	}
-	for i, p := range places {
-		w.Daemons[p] = worker.NewDaemon(worker.DaemonConfig{
+	for _, p := range places {
+		w.Daemons[p], err = worker.NewDaemon(worker.DaemonConfig{
 			Place: p, Client: w.Daemon(lab.Node{Role: lab.Region, Region: p.Region, Name: p.Worker}),
-			Hosts: w.Hosts, Truth: w.truth, Tracker: cfg.Tracker, Progress: w.cfg.Progress, Seed: cfg.Seed + uint64(i),
+			Hosts: w.Hosts, Truth: w.truth, Tracker: cfg.Tracker, Progress: w.cfg.Progress,
 		})
+		if err != nil {
+			return nil, errors.Join(err, w.Hosts.Close())
+		}
 	}
 	w.Platform = worker.NewPlatform(worker.PlatformConfig{
 		Places: places, Daemons: w.Daemons, Truth: w.truth, Shown: cfg.Shown, Seed: cfg.Seed,
@@ -71,7 +74,6 @@ func (w *World) Run(ctx context.Context) error {
 	var g errgroup.Group
 	for _, d := range w.Daemons {
 		g.Go(func() error { return d.Run(ctx) })
-		g.Go(func() error { return d.Listen(ctx) })
 	}
 	g.Go(func() error { return w.Hosts.Run(ctx) })
 	g.Go(func() error { return w.Platform.Run(ctx) })

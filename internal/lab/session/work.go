@@ -148,11 +148,6 @@ func (s *session) settle(ctx context.Context) error {
 	if n := len(s.world.Truth().Snapshot()); n > 0 {
 		s.say.sayf("loading %d machines", n)
 	}
-	for _, d := range s.world.Daemons {
-		if err := d.Asked(ctx); err != nil {
-			return err
-		}
-	}
 	if err := s.world.Idle(ctx); err != nil {
 		return err
 	}

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,6 +19,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/nodetest"
 	"github.com/firebreak-dev/firebreak/internal/lab/propagation"
 	"github.com/firebreak-dev/firebreak/internal/lab/worker"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -28,116 +27,22 @@ import (
 
 var place = lab.Place{Region: "iad", Worker: "iad-1"}
 
-// node is a region node that keeps what its daemon said. While down it fails;
-// a call may fail after it was applied, as one whose answer is lost.
-type node struct {
-	regionv1.RegionServiceClient // what a daemon must not call
-
-	mu    sync.Mutex
-	rows  map[string]string // id → app
-	ports map[string]uint32
-	ill   map[string]lab.Health
-	calls []string
-	fail  func() (before, after error)
-}
-
-func newNode() *node {
-	return &node{rows: map[string]string{}, ports: map[string]uint32{}, ill: map[string]lab.Health{}, fail: func() (error, error) { return nil, nil }}
-}
-
-func (n *node) do(call string, apply func()) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	before, after := n.fail()
-	if before != nil {
-		return before
-	}
-	n.calls = append(n.calls, call)
-	apply()
-	return after
-}
-
-func (n *node) Publish(_ context.Context, r *regionv1.PublishRequest, _ ...grpc.CallOption) (*regionv1.PublishResponse, error) {
-	call := "publish"
-	switch {
-	case r.TakeOver:
-		call = "take over"
-	case r.Machines[0].State == regionv1.MachineState_MACHINE_STATE_STOPPING:
-		call = "stopping"
-	}
-	return &regionv1.PublishResponse{}, n.do(call, func() {
-		for _, m := range r.Machines {
-			if r.TakeOver {
-				n.rows[m.Id] = m.App
-				continue
-			}
-			n.rows[m.Id] = m.App
-			n.ports[m.Id] = m.Services[0].Port
-		}
-	})
-}
-
-func (n *node) Withdraw(_ context.Context, r *regionv1.WithdrawRequest, _ ...grpc.CallOption) (*regionv1.WithdrawResponse, error) {
-	answer := &regionv1.WithdrawResponse{}
-	return answer, n.do("withdraw", func() {
-		for _, id := range r.Ids {
-			if _, ok := n.rows[id]; !ok {
-				answer.Unknown = append(answer.Unknown, id)
-			}
-			delete(n.rows, id)
-			delete(n.ill, id)
-		}
-	})
-}
-
-func (n *node) SetHealth(_ context.Context, r *regionv1.SetHealthRequest, _ ...grpc.CallOption) (*regionv1.SetHealthResponse, error) {
-	return &regionv1.SetHealthResponse{}, n.do("health", func() {
-		for _, h := range r.Health {
-			n.ill[h.Id] = h.Status
-		}
-	})
-}
-
-type reconciling struct {
-	grpc.ClientStreamingClient[regionv1.ReconcileRequest, regionv1.ReconcileResponse]
-	n    *node
-	list []*regionv1.Machine
-}
-
-func (n *node) Reconcile(context.Context, ...grpc.CallOption) (grpc.ClientStreamingClient[regionv1.ReconcileRequest, regionv1.ReconcileResponse], error) {
-	return &reconciling{n: n}, nil
-}
-
-func (r *reconciling) Send(req *regionv1.ReconcileRequest) error {
-	if m := req.GetMachine(); m != nil {
-		r.list = append(r.list, m)
-	}
-	return nil
-}
-
-func (r *reconciling) CloseAndRecv() (*regionv1.ReconcileResponse, error) {
-	return &regionv1.ReconcileResponse{}, r.n.do("reconcile", func() {
-		clear(r.n.rows)
-		for _, m := range r.list {
-			r.n.rows[m.Id], r.n.ports[m.Id] = m.App, m.Services[0].Port
-			if m.Health != regionv1.HealthStatus_HEALTH_STATUS_UNSPECIFIED {
-				r.n.ill[m.Id] = m.Health // without one, what was said before stays
-			}
-		}
-		maps.DeleteFunc(r.n.ill, func(id string, _ lab.Health) bool { return r.n.rows[id] == "" })
-	})
-}
-
-func (n *node) shown() []lab.Machine {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	var out []lab.Machine
-	for id, app := range n.rows {
-		failing := n.ill[id] == regionv1.HealthStatus_HEALTH_STATUS_FAILING
-		out = append(out, lab.Machine{Place: place, ID: fleet.MachineID(id), App: fleet.App(app), Failing: failing})
+// shown returns the machines of a node.
+func shown(n *nodetest.Node) (out []lab.Machine) {
+	for id, m := range n.Rows() {
+		failing := m.Health == regionv1.HealthStatus_HEALTH_STATUS_FAILING
+		out = append(out, lab.Machine{Place: place, ID: fleet.MachineID(id), App: fleet.App(m.App), Failing: failing})
 	}
 	slices.SortFunc(out, lab.Machine.Compare)
 	return out
+}
+
+// tell offers changes, and waits until the node has them.
+func tell(t *testing.T, d *worker.Daemon, changes ...lab.Change) {
+	t.Helper()
+	if err := errors.Join(d.Offer(t.Context(), changes...), d.Idle(t.Context())); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // newDaemon makes a daemon of a node, with hosts that do not answer.
@@ -148,9 +53,13 @@ func newDaemon(t *testing.T, n regionv1.RegionServiceClient, model *lab.Truth) (
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { hosts.Close() })
-	return worker.NewDaemon(worker.DaemonConfig{
+	d, err := worker.NewDaemon(worker.DaemonConfig{
 		Place: place, Client: n, Hosts: hosts, Truth: model, Tracker: propagation.New(nil), Progress: func(string) {},
-	}), hosts
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d, hosts
 }
 
 // run starts d in a bubble and stops it when the returned function is called.
@@ -179,8 +88,8 @@ func TestANodeEndsWithTheTruthWhateverFails(t *testing.T) {
 			}
 		}), 1, 60).Draw(rt, "changes")
 		synctest.Test(t, func(t *testing.T) {
-			n, model := newNode(), lab.NewTruth()
-			n.fail = func() (before, after error) {
+			n, model := nodetest.New(), lab.NewTruth()
+			n.Fail(func() (before, after error) {
 				if len(failures) == 0 {
 					return nil, nil
 				}
@@ -193,7 +102,7 @@ func TestANodeEndsWithTheTruthWhateverFails(t *testing.T) {
 					return nil, errors.New("answer is lost")
 				}
 				return nil, nil
-			}
+			})
 			d, hosts := newDaemon(t, n, model)
 			stop := run(t, d)
 			for len(changes) > 0 {
@@ -206,34 +115,20 @@ func TestANodeEndsWithTheTruthWhateverFails(t *testing.T) {
 			if err := d.Idle(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff([]lab.Machine(model.Snapshot()), n.shown(), cmpopts.EquateEmpty()); diff != "" {
+			if diff := cmp.Diff([]lab.Machine(model.Snapshot()), shown(n), cmpopts.EquateEmpty()); diff != "" {
 				rt.Errorf("the node differs (-truth +node):\n%s", diff)
 			}
 			if diff := cmp.Diff([]lab.Machine(model.Snapshot()), hosts.Running(place), cmpopts.EquateEmpty()); diff != "" {
 				rt.Errorf("the hosts differ (-truth +hosts):\n%s", diff)
-			}
-			for id := range n.rows {
-				if n.ports[id] == 0 {
-					rt.Errorf("%s is published with port %d", id, n.ports[id])
-				}
 			}
 			stop()
 		})
 	})
 }
 
-func (n *node) Move(_ context.Context, r *regionv1.MoveRequest, _ ...grpc.CallOption) (*regionv1.MoveResponse, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.rows[r.Id] == "" {
-		return nil, status.Error(codes.NotFound, "no such machine")
-	}
-	return &regionv1.MoveResponse{}, nil
-}
-
 func TestAMoveWaitsUntilTheNodeHasHeardOfANewMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, _ := newDaemon(t, newNode(), lab.NewTruth())
+		d, _ := newDaemon(t, nodetest.New(), lab.NewTruth())
 		defer run(t, d)()
 		if err := errors.Join(d.Idle(t.Context()), d.Hold(t.Context()), d.Offer(t.Context(), lab.Change{ID: "new", App: "web"})); err != nil {
 			t.Fatal(err)
@@ -248,23 +143,10 @@ func TestAMoveWaitsUntilTheNodeHasHeardOfANewMachine(t *testing.T) {
 	})
 }
 
-// unaware is a node that has not heard of any other worker's machine.
-type unaware struct {
-	*node
-	above uint64 // of the last take-over
-}
-
-func (n *unaware) Publish(ctx context.Context, r *regionv1.PublishRequest, o ...grpc.CallOption) (*regionv1.PublishResponse, error) {
-	if !r.GetTakeOver() {
-		return n.node.Publish(ctx, r, o...)
-	}
-	n.above = r.GetAbove()
-	return &regionv1.PublishResponse{}, nil
-}
-
 func TestAFirstTakeOverWinsAtANodeThatHasNotHeardOfTheMachine(t *testing.T) {
-	n, truth := &unaware{node: newNode()}, lab.NewTruth()
+	n, truth := &unaware{Node: nodetest.New()}, lab.NewTruth()
 	d, _ := newDaemon(t, n, truth)
+	defer run(t, d)()
 	m := lab.Machine{Place: lab.Place{Region: place.Region, Worker: "old"}, ID: "m", App: "web"}
 	truth.Put(m)
 	p := worker.NewPlatform(worker.PlatformConfig{Daemons: map[lab.Place]*worker.Daemon{place: d, m.Place: d}, Truth: truth})
@@ -274,57 +156,51 @@ func TestAFirstTakeOverWinsAtANodeThatHasNotHeardOfTheMachine(t *testing.T) {
 	}
 }
 
+// unaware is a node that has not heard of any other worker's machine.
+type unaware struct {
+	*nodetest.Node
+	above uint64 // of the last take-over
+}
+
+func (n *unaware) Publish(ctx context.Context, r *regionv1.PublishRequest, o ...grpc.CallOption) (*regionv1.PublishResponse, error) {
+	if r.GetTakeOver() {
+		n.above = r.GetAbove()
+	}
+	return n.Node.Publish(ctx, r, o...)
+}
+
 // The node need not hear of a machine that has come and gone meanwhile.
 func TestTheNodeHearsTheLatestOfEachMachineInOneCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newNode()
+		n := nodetest.New()
 		d, _ := newDaemon(t, n, lab.NewTruth())
-		stop := run(t, d)
-		if err := d.Idle(t.Context()); err != nil {
-			t.Fatal(err)
+		defer run(t, d)()
+		tell(t, d)
+		tell(t, d, lab.Change{ID: "brief", App: "web"}, lab.Change{ID: "brief", Gone: true}, lab.Change{ID: "a", App: "web"},
+			lab.Change{ID: "again", App: "web"}, lab.Change{ID: "again", Gone: true}, lab.Change{ID: "again", App: "web"})
+		if calls, machines := n.Calls(); !slices.Equal(calls, []string{"confirm", "publish"}) || machines != 2 || d.Told() != 2 {
+			t.Errorf("calls %v with %d machines; told %d", calls, machines, d.Told())
 		}
-		changes := []lab.Change{{ID: "brief", App: "web"}, {ID: "brief", Gone: true}, {ID: "again", App: "web"}, {ID: "again", Gone: true}, {ID: "again", App: "web"}}
-		for _, id := range []fleet.MachineID{"a", "b", "c"} {
-			changes = append(changes, lab.Change{ID: id, App: "web"})
-		}
-		if err := d.Offer(t.Context(), changes...); err != nil {
-			t.Fatal(err)
-		}
-		if err := d.Idle(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if diff := cmp.Diff([]string{"reconcile", "publish"}, n.calls); diff != "" {
-			t.Errorf("calls (-want +got):\n%s", diff)
-		}
-		stop()
 	})
 }
 
 func TestAMachineRunsFromBeforeItsNodeHearsOfItUntilAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newNode()
+		n := nodetest.New()
 		d, hosts := newDaemon(t, n, lab.NewTruth())
 		now := func(fleet.Region) time.Time { return time.Now() }
 		state := func() string {
 			return fmt.Sprintf("runs %v, serves %v", len(hosts.Running(place)), len(hosts.Serving(now)))
 		}
 		var during []string // the state while the node was called
-		var down error
-		n.fail = func() (before, after error) {
+		n.Fail(func() (before, after error) {
 			during = append(during, state())
-			return down, nil
-		}
-		stop := run(t, d)
-		if err := d.Idle(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+			return nil, nil
+		})
+		defer run(t, d)()
+		tell(t, d)
 		for _, c := range []lab.Change{{ID: "a", App: "web"}, {ID: "a", Gone: true}} {
-			if err := d.Offer(t.Context(), c); err != nil {
-				t.Fatal(err)
-			}
-			if err := d.Idle(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			tell(t, d, c)
 			during = append(during, state())
 		}
 		want := []string{
@@ -335,8 +211,8 @@ func TestAMachineRunsFromBeforeItsNodeHearsOfItUntilAfter(t *testing.T) {
 		if diff := cmp.Diff(want, during); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
-		for _, c := range []lab.Change{{ID: "b", App: "web"}, {ID: "b", Gone: true}} {
-			down = errors.New("node is down")
+		n.Fail(func() (before, after error) { return errors.New("node is down"), nil })
+		for _, c := range []lab.Change{{ID: "b", App: "web"}, {ID: "b", Gone: true}, {ID: "c", App: "web"}} {
 			if err := d.Offer(t.Context(), c); err != nil {
 				t.Fatal(err)
 			}
@@ -346,87 +222,76 @@ func TestAMachineRunsFromBeforeItsNodeHearsOfItUntilAfter(t *testing.T) {
 				t.Errorf("with its node down: gone %v, %s", c.Gone, state())
 			}
 		}
-		stop()
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := d.Idle(ctx); err == nil || !strings.Contains(err.Error(), "node is down") || d.Refused() == 0 {
+			t.Errorf("Idle says %v, after %d refusals", err, d.Refused())
+		}
 	})
 }
 
-func TestANodeThatRestartsIsNotCalledAndThenHasTheFullList(t *testing.T) {
+func TestChangesWaitWhileANodeRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, model := newNode(), lab.NewTruth()
+		n, model := nodetest.New(), lab.NewTruth()
 		d, hosts := newDaemon(t, n, model)
-		stop := run(t, d)
-		if err := d.Offer(t.Context(), lab.Change{ID: "a", App: "web"}); err != nil {
-			t.Fatal(err)
-		}
-		if err := d.Idle(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if err := d.Hold(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		before := len(n.calls)
-		if err := d.Offer(t.Context(), lab.Change{ID: "a", Gone: true}, lab.Change{ID: "b", App: "web"}); err != nil {
+		defer run(t, d)()
+		tell(t, d, lab.Change{ID: "a", App: "web"}, lab.Change{ID: "stays", App: "web"})
+		n.Calls()
+		if err := errors.Join(d.Hold(t.Context()), d.Offer(t.Context(), lab.Change{ID: "a", Gone: true}, lab.Change{ID: "b", App: "web"})); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		synctest.Wait()
-		if left := hosts.Running(place); len(n.calls) != before || len(left) != 1 || left[0].ID != "a" {
-			t.Errorf("while it restarts: calls %v, %v runs", n.calls[before:], left)
+		if calls, _ := n.Calls(); len(calls) > 0 || hosts.Running(place)[0].ID != "a" {
+			t.Errorf("while it restarts: calls %v, %v runs", calls, hosts.Running(place))
 		}
-		clear(n.rows) // it restarts, without its memory
+		n.LoseDisk()
+		synctest.Wait()
 		d.Release()
-		if err := d.Idle(t.Context()); err != nil {
-			t.Fatal(err)
+		tell(t, d)
+		if diff := model.Snapshot().Diff(shown(n)); diff != "" {
+			t.Error(diff)
 		}
-		if diff := model.Snapshot().Diff(n.shown()); diff != "" || n.calls[before] != "reconcile" {
-			t.Errorf("%s after %v", diff, n.calls)
-		}
-		stop()
 	})
 }
 
-func TestWhatIsThereFromTheStartGoesInOneReconcile(t *testing.T) {
+// A copy that lost is published as stopping, and goes on for a moment.
+func TestDaemonsHandAMachineOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newNode()
-		n.rows["old"] = "web"
-		d, _ := newDaemon(t, n, lab.NewTruth())
-		var initial []lab.Change
-		for range 2000 {
-			initial = append(initial, lab.Change{ID: fleet.MachineID("m" + strings.Repeat("x", len(initial)%100) + string(rune('0'+len(initial)/100))), App: "web"})
+		n, model := nodetest.New(), lab.NewTruth()
+		d, hosts := newDaemon(t, n, model)
+		defer run(t, d)()
+		tell(t, d)
+		fails := 3
+		n.Fail(func() (before, after error) {
+			if fails--; fails >= 0 {
+				return errors.New("node is down"), nil
+			}
+			return nil, nil
+		})
+		for range 2 { // the second time it comes back
+			if _, err := d.TakeOver(t.Context(), "a", "web", 0); err != nil {
+				t.Fatal(err)
+			}
+			if got := n.Rows()["a"].GetState(); got != regionv1.MachineState_MACHINE_STATE_STARTED || len(model.Snapshot()) != 1 {
+				t.Errorf("after the take-over: %v; true is %v", got, model.Snapshot())
+			}
+			n.Supersede("a")
+			n.Supersede("a")
+			synctest.Wait()
+			if got := n.Rows()["a"].GetState(); got != regionv1.MachineState_MACHINE_STATE_STOPPING || len(hosts.Running(place)) != 1 {
+				t.Errorf("after the word to stop: %v, %v runs", got, hosts.Running(place))
+			}
+			time.Sleep(2 * time.Second)
+			if len(n.Rows())+len(hosts.Running(place))+len(model.Snapshot()) > 0 {
+				t.Errorf("two seconds later: %v, %v runs, true is %v", n.Rows(), hosts.Running(place), model.Snapshot())
+			}
 		}
-		if err := d.Offer(t.Context(), initial...); err != nil {
-			t.Fatal(err)
-		}
-		stop := run(t, d)
-		if err := d.Idle(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if !slices.Equal(n.calls, []string{"reconcile"}) || len(n.rows) != 2000 {
-			t.Errorf("calls %v, %d machines", n.calls, len(n.rows))
-		}
-		stop()
-	})
-}
-
-func TestIdleSaysWhyTheNodeCannotBeTold(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNode()
-		n.fail = func() (error, error) { return errors.New("node is down"), nil }
-		d, _ := newDaemon(t, n, lab.NewTruth())
-		stop := run(t, d)
-		synctest.Wait()
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		if err := d.Idle(ctx); err == nil || !strings.Contains(err.Error(), "iad/iad-1: reconcile: node is down") {
-			t.Errorf("got %v", err)
-		}
-		stop()
 	})
 }
 
 func TestAnOfferWaitsWhileTooMuchIsWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, _ := newDaemon(t, newNode(), lab.NewTruth()) // not running
+		d, _ := newDaemon(t, nodetest.New(), lab.NewTruth()) // not running
 		for range 10_000 {
 			if err := d.Offer(t.Context(), lab.Change{ID: "a", App: "web"}); err != nil {
 				t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/worker"
 )
 
 // TakeOver runs a copy of a machine that another worker has, and returns the copy's epoch.
@@ -24,13 +25,13 @@ func (d *Daemon) TakeOver(ctx context.Context, id fleet.MachineID, app fleet.App
 	for {
 		var taken bool
 		if err = lab.WaitFor(ctx, d.changed, free); err == nil {
-			err = d.call(ctx, func(ctx context.Context) (err error) {
+			err = d.inTurn(ctx, func(ctx context.Context) (err error) {
 				epoch, taken, err = d.takeOver(ctx, id, app, above)
 				return err
 			})
 		}
 		if taken {
-			return epoch, nil // if its start could not be published, the full list says it
+			return epoch, nil // if its start could not be told, a later turn does that
 		}
 		if stop := backoff.Wait(ctx, retryAfter); stop != nil {
 			return 0, fmt.Errorf("worker %v: take over %s: %w", d.cfg.Place, id, cmp.Or(err, stop))
@@ -40,32 +41,25 @@ func (d *Daemon) TakeOver(ctx context.Context, id fleet.MachineID, app fleet.App
 
 // takeOver tries once. A refusal is no error: the node may have just restarted.
 func (d *Daemon) takeOver(ctx context.Context, id fleet.MachineID, app fleet.App, above uint64) (epoch uint64, taken bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	d.told.Add(2)
-	boots := &regionv1.Machine{Id: string(id), App: string(app), State: regionv1.MachineState_MACHINE_STATE_STARTING}
-	answer, err := d.cfg.Client.Publish(ctx, &regionv1.PublishRequest{Machines: []*regionv1.Machine{boots}, TakeOver: true, Above: above})
+	if err := d.tell(ctx); err != nil { // an earlier copy may have just ended here
+		return 0, false, err
+	}
+	epoch, err = d.daemon.TakeOver(ctx, worker.Machine{ID: string(id), App: string(app)}, above)
 	if status.Code(err) == codes.FailedPrecondition {
 		return 0, false, nil
-	}
-	if err != nil {
-		return 0, false, fmt.Errorf("take over %s: %w", id, err)
-	}
-	for _, t := range answer.GetTaken() {
-		epoch = t.GetEpoch()
+	} else if err != nil {
+		return 0, false, err
 	}
 	d.mu.Lock()
-	m := d.start(id, app)
-	m.known, m.news = true, m.news&^publishes
-	started := *m
+	d.note(d.start(id, app))
 	d.mu.Unlock()
-	return epoch, true, d.publish(ctx, []machineCopy{started})
+	return epoch, true, d.tell(ctx)
 }
 
 // Move tells the node which worker of another region will take a machine over, and returns the
 // machine's epoch here.
 func (d *Daemon) Move(ctx context.Context, id fleet.MachineID, to lab.Place) (epoch uint64, err error) {
-	for pause := d.pauses(); ; {
+	for {
 		d.told.Add(1)
 		call, cancel := context.WithTimeout(ctx, callTimeout)
 		answer, err := d.cfg.Client.Move(call, &regionv1.MoveRequest{Id: string(id), To: to.String()})
@@ -73,7 +67,7 @@ func (d *Daemon) Move(ctx context.Context, id fleet.MachineID, to lab.Place) (ep
 		if err == nil || status.Code(err) == codes.NotFound && !d.runs(id) { // the node may not have heard of a new machine yet
 			return answer.GetEpoch(), err
 		}
-		if backoff.Wait(ctx, pause.Next()) != nil {
+		if backoff.Wait(ctx, retryAfter) != nil {
 			return 0, fmt.Errorf("worker %v: move %s: %w", d.cfg.Place, id, err)
 		}
 	}
@@ -92,37 +86,37 @@ func (d *Daemon) Supersede(id fleet.MachineID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	m := d.copies[id]
-	switch {
-	case m == nil || m.ended:
-		d.full = true // the node has a row that this daemon does not know; the list ends it
-	case !m.stopping:
-		m.stopping = true
-		m.news |= publishes
-		d.told.Add(1)
-		time.AfterFunc(lingers, func() {
-			d.mu.Lock()
-			defer d.mu.Unlock()
-			if d.copies[id] == m && m.stopping {
-				d.happen(lab.Change{ID: id, Gone: true})
-			}
-		})
+	if m == nil || m.ended || m.stopping {
+		return
 	}
-	d.changed.Broadcast()
+	m.stopping = true
+	d.note(m)
+	time.AfterFunc(lingers, func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if d.copies[id] == m && m.stopping {
+			d.happen(lab.Change{ID: id, Gone: true})
+		}
+	})
 }
 
-// Lose forgets the machines of a host that is gone, and returns them. It does not tell the node.
+// stop supersedes a copy as its node has instructed, and waits until it has ended.
+func (d *Daemon) stop(ctx context.Context, name string) error {
+	id := fleet.MachineID(name)
+	d.Supersede(id)
+	return lab.WaitFor(ctx, d.changed, func() bool { return d.copies[id] == nil || !d.copies[id].stopping })
+}
+
+// Lose ends the machines of a host that is gone, and returns them.
 func (d *Daemon) Lose() (lost []lab.Machine) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for id, m := range d.copies {
 		if !m.ended {
 			lost = append(lost, m.write.Machine)
-			d.cfg.Truth.End(d.cfg.Place, id)
+			d.happen(lab.Change{ID: id, Gone: true})
 		}
 	}
-	clear(d.copies)
 	slices.SortFunc(lost, lab.Machine.Compare)
-	d.waiting, d.full = 0, true
-	d.changed.Broadcast()
 	return lost
 }

@@ -2,202 +2,163 @@ package worker
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"golang.org/x/sync/errgroup"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/propagation"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/worker"
 )
 
-// maxBatch bounds the machines of one call: well below the cap of a changeset.
-const maxBatch = record.MaxRecords / 2
+// Run tells the node what happens, until ctx ends.
+func (d *Daemon) Run(ctx context.Context) error {
+	d.take() // so that the first list has the machines that are there from the start
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return d.daemon.Run(ctx) })
+	for lab.WaitFor(ctx, d.changed, d.hasNews) == nil {
+		if d.inTurn(ctx, d.tell) != nil && backoff.Wait(ctx, retryAfter) != nil {
+			break
+		}
+	}
+	return g.Wait()
+}
 
-// take returns the machines with news, or all that run if the node needs the full list. They
-// count as told from then on.
-func (d *Daemon) take() (all []machineCopy, full bool) {
+func (d *Daemon) listed(context.Context) ([]worker.Machine, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	full = d.full
-	for _, id := range slices.Sorted(maps.Keys(d.copies)) {
-		m := d.copies[id]
-		if full && !m.ended || !full && m.news != 0 && (!m.ended || m.known) {
-			all = append(all, *m)
-			m.known = true
-		}
-		m.news = 0
-		if m.ended {
-			delete(d.copies, id)
-		}
+	return d.list, nil
+}
+
+// inTurn calls do while nothing else tells the node.
+func (d *Daemon) inTurn(ctx context.Context, do func(context.Context) error) error {
+	if err := d.Hold(ctx); err != nil {
+		return err
 	}
-	d.waiting, d.full = 0, false
+	limited, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	err := do(limited)
+	d.mu.Lock()
+	before := d.failing
+	d.failing, d.behind, d.timed = err, d.behind || err != nil, nil
+	<-d.turn
 	d.changed.Broadcast()
-	return all, full
+	d.mu.Unlock()
+	switch {
+	case ctx.Err() != nil:
+	case before == nil && err != nil:
+		d.cfg.Progress(fmt.Sprintf("worker %v cannot tell its node: %v; it will reconcile", d.cfg.Place, err))
+	case before != nil && err == nil:
+		d.cfg.Progress(fmt.Sprintf("worker %v has reconciled", d.cfg.Place))
+	}
+	return err
 }
 
-// tell tells the node all news.
-func (d *Daemon) tell(ctx context.Context) error {
-	all, full := d.take()
-	if full {
-		return d.reconcile(ctx, all)
+// news is what has changed since the last turn.
+type news struct {
+	changed, ended []fleet.MachineID
+	destroyed      []string
+	behind         bool // the node may lack earlier changes too
+}
+
+// take starts the machines that are new, and makes the list.
+func (d *Daemon) take() (n news) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	n.behind, d.waiting = d.behind, 0
+	d.list, d.timed = make([]worker.Machine, 0, len(d.copies)), map[string]propagation.Write{}
+	for id, m := range d.copies {
+		if m.changed {
+			n.changed = append(n.changed, id)
+			m.listed = d.run(m)
+		}
+		if m.deployed && !m.stopping && !n.behind {
+			d.timed[string(id)] = m.write
+		}
+		if m.changed, m.deployed = false, false; !m.ended {
+			d.list = append(d.list, m.listed)
+			continue
+		}
+		d.cfg.Tracker.Ended(m.write.Machine, m.last)
+		if n.ended = append(n.ended, id); m.destroyed {
+			n.destroyed = append(n.destroyed, string(id))
+		}
+		delete(d.copies, id)
 	}
-	for _, step := range []struct {
-		what      news
-		destroyed bool
-		do        func(context.Context, []machineCopy) error
-	}{{publishes, false, d.publish}, {health, false, d.setHealth}, {ends, false, d.withdraw}, {ends, true, d.withdraw}} {
-		machines := slices.DeleteFunc(slices.Clone(all), func(m machineCopy) bool {
-			return m.news&step.what == 0 || step.what == ends && m.destroyed != step.destroyed
-		})
-		for batch := range slices.Chunk(machines, maxBatch) {
-			call, cancel := context.WithTimeout(ctx, callTimeout)
-			err := step.do(call, batch)
-			cancel()
-			if err != nil {
-				d.refused.Add(1)
-				return err
-			}
+	d.changed.Broadcast()
+	return n
+}
+
+// run runs a machine unless it has ended, and returns it as it is listed.
+func (d *Daemon) run(m *machineCopy) (out worker.Machine) {
+	id, app := m.write.Machine.ID, string(m.write.Machine.App)
+	if !m.ended {
+		at := d.cfg.Hosts.Start(m.write.Machine)
+		out = worker.Machine{
+			ID: string(id), App: app, State: worker.Started, Health: worker.Health(m.health), // both count alike
+			Addresses: []string{at.Addr().String()},
+			Services:  []worker.Service{{Name: "http", Port: int(at.Port()), Protocol: "tcp"}},
+			Image:     "registry.example/" + app + ":1", Metadata: m.write.Metadata(),
 		}
 	}
-	return nil
-}
-
-func ids(all []machineCopy) (out []fleet.MachineID) {
-	for _, m := range all {
-		out = append(out, m.write.Machine.ID)
+	if m.stopping {
+		out.State = worker.Stopping
 	}
+	d.cfg.Hosts.SetFailing(d.cfg.Place, id, m.ended || m.stopping || out.Health == worker.Failing)
 	return out
 }
 
-func (d *Daemon) publish(ctx context.Context, all []machineCopy) error {
-	req := &regionv1.PublishRequest{}
-	now := time.Now()
-	for _, m := range all {
-		if !m.stopping {
-			d.cfg.Tracker.Begin(m.write, now)
+// tell tells the node all news, and then stops the machines that have ended.
+func (d *Daemon) tell(ctx context.Context) error {
+	n := d.take()
+	var err error
+	if !n.behind {
+		if err = d.daemon.Ready(); err == nil && len(n.destroyed) > 0 {
+			request := &regionv1.WithdrawRequest{Ids: n.destroyed, Why: regionv1.EndWhy_END_WHY_DESTROYED}
+			d.told.Add(int64(len(n.destroyed)))
+			_, err = d.cfg.Client.Withdraw(ctx, request)
 		}
-		req.Machines = append(req.Machines, d.run(m))
+		d.count(err)
 	}
-	if _, err := d.cfg.Client.Publish(ctx, req); err != nil {
-		return fmt.Errorf("publish: %w", err)
+	if err == nil {
+		limited, cancel := context.WithTimeout(ctx, d.patience())
+		err = d.daemon.Sync(limited)
+		cancel()
 	}
-	now = time.Now()
-	for _, m := range all {
-		d.cfg.Tracker.Acked(m.write, now)
-	}
-	d.cfg.Hosts.Told(d.cfg.Place, ids(all)...)
-	return nil
-}
-
-// run runs a machine, and returns it as its node is told of it.
-func (d *Daemon) run(m machineCopy) *regionv1.Machine {
-	id, app := string(m.write.Machine.ID), string(m.write.Machine.App)
-	at, state := d.cfg.Hosts.Start(m.write.Machine), regionv1.MachineState_MACHINE_STATE_STARTED
-	if m.stopping {
-		state = regionv1.MachineState_MACHINE_STATE_STOPPING
-		d.cfg.Hosts.SetFailing(d.cfg.Place, m.write.Machine.ID, true)
-	}
-	return &regionv1.Machine{
-		Id: id, App: app, State: state,
-		Services:  []*regionv1.Service{{Name: "http", Port: uint32(at.Port()), Protocol: "tcp"}},
-		Addresses: []string{at.Addr().String()},
-		Image:     "registry.example/" + app + ":1",
-		Metadata:  m.write.Metadata(),
-	}
-}
-
-func (d *Daemon) setHealth(ctx context.Context, all []machineCopy) error {
-	req := &regionv1.SetHealthRequest{}
-	for _, m := range all {
-		d.cfg.Hosts.SetFailing(d.cfg.Place, m.write.Machine.ID, m.fails())
-		req.Health = append(req.Health, &regionv1.Health{Id: string(m.write.Machine.ID), Status: m.health})
-	}
-	if _, err := d.cfg.Client.SetHealth(ctx, req); err != nil {
-		return fmt.Errorf("set health: %w", err)
-	}
-	d.cfg.Hosts.Told(d.cfg.Place, ids(all)...)
-	return nil
-}
-
-// fails reports whether edges must avoid the machine.
-func (m machineCopy) fails() bool {
-	return m.stopping || m.health == regionv1.HealthStatus_HEALTH_STATUS_FAILING
-}
-
-var errUnknown = errors.New("the node does not know machines that it was told of")
-
-func (d *Daemon) withdraw(ctx context.Context, all []machineCopy) error {
-	req := &regionv1.WithdrawRequest{Why: regionv1.EndWhy_END_WHY_WITHDRAWN}
-	for _, m := range all {
-		if m.destroyed {
-			req.Why = regionv1.EndWhy_END_WHY_DESTROYED
-		}
-		d.cfg.Tracker.Ended(m.write.Machine, m.last)
-		d.cfg.Hosts.SetFailing(d.cfg.Place, m.write.Machine.ID, true)
-		req.Ids = append(req.Ids, string(m.write.Machine.ID))
-	}
-	answer, err := d.cfg.Client.Withdraw(ctx, req)
-	for _, m := range all {
-		d.cfg.Hosts.Stop(d.cfg.Place, m.write.Machine.ID)
-	}
-	if err != nil {
-		return fmt.Errorf("withdraw: %w", err)
-	}
-	if len(answer.Unknown) > 0 {
-		return fmt.Errorf("withdraw: %w: %d, the first is %q", errUnknown, len(answer.Unknown), answer.Unknown[0])
-	}
-	d.cfg.Hosts.Told(d.cfg.Place, ids(all)...)
-	return nil
-}
-
-// reconcile sends the full list. Machines that are not in it end.
-func (d *Daemon) reconcile(ctx context.Context, list []machineCopy) error {
-	var machines []*regionv1.Machine
-	listed := map[fleet.MachineID]bool{}
-	for _, m := range list {
-		p := d.run(m)
-		p.Health = m.health
-		machines, listed[m.write.Machine.ID] = append(machines, p), true
-		d.cfg.Hosts.SetFailing(d.cfg.Place, m.write.Machine.ID, m.fails())
-	}
-	var over []fleet.MachineID
-	for _, m := range d.cfg.Hosts.Running(d.cfg.Place) {
-		if !listed[m.ID] {
-			over = append(over, m.ID)
-			d.cfg.Hosts.SetFailing(d.cfg.Place, m.ID, true)
-		}
-	}
-	err := d.sendList(ctx, machines)
-	for _, id := range over {
+	for _, id := range n.ended {
 		d.cfg.Hosts.Stop(d.cfg.Place, id)
 	}
-	if err != nil {
-		return fmt.Errorf("reconcile: %w", err)
+	switch {
+	case err != nil:
+		return err
+	case n.behind:
+		d.cfg.Hosts.Told(d.cfg.Place)
+	case len(n.changed) > 0:
+		d.cfg.Hosts.Told(d.cfg.Place, n.changed...)
 	}
-	d.cfg.Hosts.Told(d.cfg.Place)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.behind = false
 	return nil
 }
 
-func (d *Daemon) sendList(ctx context.Context, list []*regionv1.Machine) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	d.told.Add(int64(len(list)))
-	stream, err := d.cfg.Client.Reconcile(ctx)
+// patience returns how long a turn waits for the node. Machines go on starting and stopping while
+// it is down.
+func (d *Daemon) patience() time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.failing != nil && d.daemon.Ready() != nil {
+		return retryAfter
+	}
+	return callTimeout
+}
+
+func (d *Daemon) count(err error) {
 	if err != nil {
-		return err
+		d.refused.Add(1)
 	}
-	// The daemon knows what it wants, so the list may be much shorter than the last one.
-	options := &regionv1.ReconcileRequest{Part: &regionv1.ReconcileRequest_Options{Options: &regionv1.ReconcileOptions{AllowShrink: true}}}
-	err = stream.Send(options)
-	for _, m := range list {
-		if err != nil {
-			break // CloseAndRecv returns the stream's own error
-		}
-		err = stream.Send(&regionv1.ReconcileRequest{Part: &regionv1.ReconcileRequest_Machine{Machine: m}})
-	}
-	_, err = stream.CloseAndRecv()
-	return err
 }
