@@ -36,6 +36,7 @@ var scenes = []struct {
 	{"move", moveIsNotFinished},
 	{"twin", machineRunsInTwoRegions},
 	{"lists", listsAreRefused},
+	{"source", daemonStopsAndItsSourceForgets},
 	{"idle", appGetsNoTraffic},
 	{"unlisted", regionIsNotListed},
 	{"refused", reportsAreRefused},
