@@ -18,10 +18,10 @@ func addSourceFlags(c *cobra.Command, s *join.Sources) {
 		c.Flags().StringVar(into, name, "", usage)
 		c.Flags().Lookup(name).NoOptDefVal = join.Auto
 	}
-	add(&s.Files, "files", "publish the service files in /etc/firebreak/services, or in this `DIR`")
-	add(&s.Docker, "docker", "publish the containers of Docker or Podman, perhaps from this `SOCKET`")
-	add(&s.Consul, "consul", "publish the services of the local Consul agent, perhaps from this `URL`")
-	add(&s.Nomad, "nomad", "publish the services of the local Nomad client, perhaps from this `URL`")
+	add(&s.Files, "files", "publish the service files in this `DIR`; auto is /etc/firebreak/services")
+	add(&s.Docker, "docker", "publish the containers of Docker or Podman at this `SOCKET`")
+	add(&s.Consul, "consul", "publish the services of the local Consul agent at this `URL`")
+	add(&s.Nomad, "nomad", "publish the services of the local Nomad client at this `URL`")
 }
 
 // checkSourceValues refuses the value of a source's flag without "=", which would be read as a token.
