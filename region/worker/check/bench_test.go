@@ -70,14 +70,14 @@ func BenchmarkThousandMachines(b *testing.B) {
 	for _, kind := range []Kind{HTTP, TCP, GRPC, HTTPS} {
 		b.Run("kind="+string(kind), func(b *testing.B) {
 			c, target := Check{Kind: kind}.withDefaults(), startServer(b, kind)
-			var checks atomic.Int64
+			var checks, changes atomic.Int64
 			var all sync.WaitGroup
 			b.Cleanup(all.Wait)
+			ask := newProbe(c, target)
+			counted := func(ctx context.Context) (Result, bool) { checks.Add(1); return ask(ctx) }
+			was, _ := ask(b.Context())
 			for range 1000 {
-				ask := newProbe(c, target)
-				counted := func(ctx context.Context) (Result, bool) { checks.Add(1); return ask(ctx) }
-				was, _ := ask(b.Context())
-				all.Go(func() { follow(b.Context(), c, counted, was, func(r Result) { b.Error(r) }) })
+				all.Go(func() { follow(b.Context(), c, counted, was, func(Result) { changes.Add(1) }) })
 			}
 			b.ReportAllocs()
 			before := processorTime()
@@ -85,6 +85,9 @@ func BenchmarkThousandMachines(b *testing.B) {
 				<-time.After(c.Interval)
 			}
 			used := processorTime() - before
+			if was.Status != Passing || changes.Load() > 0 {
+				b.Fatalf("first result %+v, and %d changes: is this machine too busy?", was, changes.Load())
+			}
 			b.ReportMetric(float64(used.Microseconds())/float64(checks.Load()), "µs/check")
 			b.ReportMetric(100*used.Seconds()/b.Elapsed().Seconds(), "%core")
 		})

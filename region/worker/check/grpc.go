@@ -1,61 +1,113 @@
 package check
 
 import (
-	"context"
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
 	"net"
 	"net/netip"
-	"sync/atomic"
-	"time"
+	"strconv"
 
-	"google.golang.org/grpc"
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 )
 
+const (
+	errNotGRPC failure = "the answer is not gRPC"
+
+	prefixSize = 5        // of a gRPC message: a flag for compression, and the length
+	maxFrame   = 16 << 10 // the defaults of HTTP/2
+	tableSize  = 4 << 10
+)
+
+// askGRPC speaks HTTP/2 itself. A new client of grpc-go for each check costs twice as much.
 func askGRPC(c Check, target netip.AddrPort) attempt {
-	return func(ctx context.Context, deadline time.Time) (Result, error) {
-		// Connect first, because gRPC would turn the cause of a failure into text.
-		conn, err := dial(ctx, target, deadline)
-		if err != nil {
+	request := grpcRequest(c, target)
+	return connected(target, func(conn net.Conn) (Result, error) {
+		if _, err := conn.Write(request); err != nil {
 			return Result{}, err
 		}
-		defer conn.Close()
-		client, err := clientOn(conn, target)
-		if err != nil {
+		in := readers.Get().(*bufio.Reader)
+		defer readers.Put(in)
+		in.Reset(io.LimitReader(conn, maxResponse))
+		return readGRPC(in, conn)
+	})
+}
+
+// grpcRequest returns the start of a connection, with one call of Health.Check.
+func grpcRequest(c Check, target netip.AddrPort) []byte {
+	// Writes to a buffer cannot fail, and a valid path is UTF-8 and fits a frame.
+	var header bytes.Buffer
+	encoder := hpack.NewEncoder(&header)
+	for _, f := range [][2]string{
+		{":method", "POST"}, {":scheme", "http"}, {":path", healthv1.Health_Check_FullMethodName},
+		{":authority", authority(target)}, {"content-type", "application/grpc"}, {"te", "trailers"},
+		{"user-agent", userAgent},
+	} {
+		_ = encoder.WriteField(hpack.HeaderField{Name: f[0], Value: f[1]})
+	}
+	message, _ := proto.Marshal(&healthv1.HealthCheckRequest{Service: c.Path})
+	out := bytes.NewBufferString(http2.ClientPreface)
+	frames := http2.NewFramer(out, nil)
+	_ = frames.WriteSettings()
+	_ = frames.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: header.Bytes(), EndHeaders: true})
+	_ = frames.WriteData(1, true, append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...))
+	return out.Bytes()
+}
+
+// readGRPC reads frames until the call ends. It acknowledges the server's settings on out.
+func readGRPC(in io.Reader, out io.Writer) (Result, error) {
+	frames := http2.NewFramer(out, in)
+	frames.SetMaxReadFrameSize(maxFrame)
+	frames.ReadMetaHeaders, frames.MaxHeaderListSize = hpack.NewDecoder(tableSize, nil), maxFrame
+	var body []byte
+	for {
+		frame, err := frames.ReadFrame()
+		if _, ofNetwork := errors.AsType[*net.OpError](err); ofNetwork || err == io.EOF {
 			return Result{}, err
+		} else if err != nil {
+			return Result{}, errNotGRPC
 		}
-		defer client.Close()
-		ctx, cancel := context.WithDeadline(ctx, deadline)
-		defer cancel()
-		answer, err := healthv1.NewHealthClient(client).Check(ctx, &healthv1.HealthCheckRequest{Service: c.Path})
-		switch code := status.Code(err); {
-		case code == codes.DeadlineExceeded:
-			return Result{}, context.DeadlineExceeded
-		case err != nil:
-			return Result{Output: printable(status.Convert(err).Message())}, failure("gRPC " + code.String())
-		case answer.GetStatus() != healthv1.HealthCheckResponse_SERVING:
-			return Result{}, failure("gRPC " + answer.GetStatus().String())
+		switch f := frame.(type) {
+		case *http2.SettingsFrame:
+			if !f.IsAck() {
+				_ = frames.WriteSettingsAck() // if the connection is broken, the next read says so
+			}
+		case *http2.RSTStreamFrame:
+			return Result{}, io.EOF
+		case *http2.DataFrame:
+			if body = append(body, f.Data()...); f.StreamEnded() {
+				return Result{}, errNotGRPC // it has no trailers
+			}
+		case *http2.MetaHeadersFrame:
+			if f.StreamEnded() {
+				return judgeGRPC(f.Fields, body)
+			}
 		}
-		return Result{Status: Passing, Summary: "gRPC SERVING"}, nil
 	}
 }
 
-// clientOn returns a client that uses conn, and never opens another connection.
-func clientOn(conn net.Conn, target netip.AddrPort) (*grpc.ClientConn, error) {
-	var used atomic.Bool
-	return grpc.NewClient("passthrough:///machine",
-		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
-			if used.Swap(true) {
-				return nil, net.ErrClosed
-			}
-			return conn, nil
-		}),
-		grpc.WithAuthority(target.String()),
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithUserAgent(userAgent),
-		grpc.WithReadBufferSize(1024),
-		grpc.WithMaxHeaderListSize(maxResponse),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse)))
+func judgeGRPC(trailers []hpack.HeaderField, body []byte) (Result, error) {
+	fields := map[string]string{}
+	for _, f := range trailers {
+		fields[f.Name] = f.Value
+	}
+	code, err := strconv.ParseUint(fields["grpc-status"], 10, 8)
+	if err == nil && code != 0 {
+		return Result{Output: printable(fields["grpc-message"])}, failure("gRPC " + codes.Code(code).String())
+	}
+	var answer healthv1.HealthCheckResponse
+	if err != nil || len(body) < prefixSize || body[0] != 0 || proto.Unmarshal(body[prefixSize:], &answer) != nil {
+		return Result{}, errNotGRPC
+	}
+	r := Result{Status: Failing, Summary: "gRPC " + answer.GetStatus().String()}
+	if answer.GetStatus() == healthv1.HealthCheckResponse_SERVING {
+		r.Status = Passing
+	}
+	return r, nil
 }

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
-	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -31,16 +30,7 @@ var readers = sync.Pool{New: func() any { return bufio.NewReader(nil) }}
 // connection, and a check needs only the status line.
 func askHTTP(c Check, target netip.AddrPort) attempt {
 	request := request(c, target)
-	return func(ctx context.Context, deadline time.Time) (Result, error) {
-		conn, err := dial(ctx, target, deadline)
-		if err != nil {
-			return Result{}, err
-		}
-		defer conn.Close()
-		defer context.AfterFunc(ctx, func() { conn.Close() })()
-		if err := conn.SetDeadline(deadline); err != nil {
-			return Result{}, err
-		}
+	return connected(target, func(conn net.Conn) (Result, error) {
 		if c.Kind == HTTP {
 			return exchange(conn, request)
 		}
@@ -51,13 +41,18 @@ func askHTTP(c Check, target netip.AddrPort) attempt {
 			err = errNotTLS
 		}
 		return r, err
-	}
+	})
 }
 
 func request(c Check, target netip.AddrPort) []byte {
-	host := cmp.Or(c.Host, netip.AddrPortFrom(target.Addr().WithZone(""), target.Port()).String())
+	host := cmp.Or(c.Host, authority(target))
 	return []byte("GET " + cmp.Or(c.Path, "/") + " HTTP/1.1\r\nHost: " + host +
 		"\r\nUser-Agent: " + userAgent + "\r\nAccept: */*\r\nConnection: close\r\n\r\n")
+}
+
+// authority returns the address and port for a Host header.
+func authority(target netip.AddrPort) string {
+	return netip.AddrPortFrom(target.Addr().WithZone(""), target.Port()).String()
 }
 
 func exchange(conn net.Conn, request []byte) (Result, error) {

@@ -84,7 +84,7 @@ func TestSummariesOfBadAnswersNameNoPort(t *testing.T) {
 	expect(t, Check{Kind: HTTP}, says(""), Failing, "connection closed without an answer")
 	expect(t, Check{Kind: HTTP}, says("-ERR\r\n"), Failing, "the answer is not HTTP")
 	expect(t, Check{Kind: HTTPS}, says("HTTP/1.1 400 Bad Request\r\n\r\n"), Failing, "the answer is not TLS")
-	expect(t, Check{Kind: GRPC}, says("HTTP/1.1 400 Bad Request\r\n\r\n"), Failing, "gRPC Unavailable")
+	expect(t, Check{Kind: GRPC}, says("HTTP/1.1 400 Bad Request\r\n\r\n"), Failing, "the answer is not gRPC")
 	endless := serve(t, func(c net.Conn) {
 		for err := error(nil); err == nil; {
 			_, err = io.WriteString(c, "HTTP/1.1 100 Continue\r\n\r\n")
@@ -202,6 +202,22 @@ func TestCommandsWaitForAFreeSlot(t *testing.T) {
 		all.Wait()
 		if first != 2 || running.Load() != 3 {
 			t.Errorf("%d ran at once and %d in all, want 2 and 3", first, running.Load())
+		}
+	})
+}
+
+func FuzzReadGRPC(f *testing.F) {
+	const settings, serving, trailers = "\x00\x00\x00\x04\x00\x00\x00\x00\x00",
+		"\x00\x00\x07\x00\x00\x00\x00\x00\x01" + "\x00\x00\x00\x00\x02\x08\x01",
+		"\x00\x00\x0f\x01\x05\x00\x00\x00\x01" + "\x00\x0bgrpc-status\x010"
+	if r, err := readGRPC(strings.NewReader(settings+serving+trailers), io.Discard); r.Status != Passing {
+		f.Fatalf("%+v, %v", r, err)
+	}
+	f.Add(settings + serving + trailers)
+	f.Add(settings + trailers)
+	f.Fuzz(func(t *testing.T, answer string) {
+		if r, err := readGRPC(strings.NewReader(answer), io.Discard); (err == nil) == (r.Status == 0) {
+			t.Errorf("%+v, %v", r, err)
 		}
 	})
 }
