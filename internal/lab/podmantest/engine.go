@@ -28,8 +28,8 @@ func engineCommand(cgroup, socket string) []string {
 }
 
 // Script returns commands for bash that start Podman, and wait for its socket, which must not be in
-// /run. They are for a host of the tests of guides: it has mount and network namespaces of its own
-// and an empty /sys, and its processes end with the test.
+// /run. They are for a host of the tests of guides: it has mount and network namespaces of its own,
+// and its processes end with the test.
 func Script(t testing.TB, socket string) string {
 	t.Helper()
 	Require(t)
@@ -37,8 +37,7 @@ func Script(t testing.TB, socket string) string {
 	for _, arg := range engineCommand("/sys/fs/cgroup/"+filepath.Base(newCgroup(t)), socket) {
 		command += " '" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
 	}
-	return fmt.Sprintf(`mount -t sysfs sysfs /sys
-mount -t cgroup2 cgroup2 /sys/fs/cgroup
+	return fmt.Sprintf(`mount -t cgroup2 cgroup2 /sys/fs/cgroup
 (set +x; { echo start; sleep infinity; } |%s > /dev/null) &
 until [ -S %s ]; do sleep 0.1; done
 `, command, socket)

@@ -115,7 +115,7 @@ func (l *labels) set(name, raw string) (err error) {
 func unknown(name string) error {
 	name = strings.TrimPrefix(strings.ToLower(name), prefix)
 	if near := spelling.Near(strings.NewReplacer("_", ".", "-", ".").Replace(name), names, 1); len(near) > 0 {
-		return fmt.Errorf("no such label: did you mean %s%s?", prefix, near[0])
+		return fmt.Errorf("no such label: change it to %s%s", prefix, near[0])
 	}
 	return fmt.Errorf("no such label: after %q comes one of %s", prefix, strings.Join(names, ", "))
 }

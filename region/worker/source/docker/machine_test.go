@@ -80,9 +80,9 @@ func TestEveryLabelReachesTheMachine(t *testing.T) {
 func TestABadLabelIsNamedWithItsRemedy(t *testing.T) {
 	for labels, want := range map[string]string{
 		".app=":                            `firebreak.app="": want the name`,
-		".ap=web":                          "did you mean firebreak.app?",
-		"Firebreak.App=web":                "did you mean firebreak.app?",
-		".check_interval=1s":               "did you mean firebreak.check.interval?",
+		".ap=web":                          "change it to firebreak.app",
+		"Firebreak.App=web":                "change it to firebreak.app",
+		".check_interval=1s":               "change it to firebreak.check.interval",
 		".address=203.0.113.1":             `firebreak.address="203.0.113.1": no such label: after`,
 		".check=tcp .check.command=true":   `firebreak.check.command="true": no such label`,
 		".check=command:true":              `firebreak.check="command:true": `,

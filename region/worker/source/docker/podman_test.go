@@ -113,7 +113,7 @@ func TestPodmanContainersBecomeMachines(t *testing.T) {
 	_, port, _ := strings.Cut(p.Docker("port", "a", "8080"), ":")
 	want := []string{
 		"a web [] [{http " + port + " tcp}]",
-		`bad: label firebreak.wieght="2": no such label: did you mean firebreak.weight?`,
+		`bad: label firebreak.wieght="2": no such label: change it to firebreak.weight`,
 		"host web [] [{http 8080 tcp}]",
 		"own web [198.51.100.2] [{http 8080 tcp}]",
 		"shop shop-front [192.0.2.1] [{http 9000 tcp} {udp-53 5353 udp}]",

@@ -1,0 +1,26 @@
+package guide
+
+import (
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/podmantest"
+)
+
+// Podman stands in for Docker, on a socket with Docker's path, group and mode.
+const asDocker = `groupadd --force docker
+chgrp docker /srv/docker.sock
+chmod 660 /srv/docker.sock
+ln -s /srv/docker.sock /var/run/docker.sock
+PATH=$PATH:/run/guide/tools`
+
+func TestDockerGuideWorksAsPasted(t *testing.T) {
+	onWorker(t, page{
+		name:   "docker.md",
+		before: podmantest.Script(t, "/srv/docker.sock") + asDocker,
+		means: []string{
+			"IMAGE", podmantest.Image,
+			"docker stop", "docker stop --timeout 1", // the image ignores SIGTERM
+			"(firebreak status", "($GUIDE_PROGRAM status", // without waiting for the trouble to end
+		},
+	}, "\n  source docker answers\n", "change it to firebreak.weight")
+}

@@ -1,0 +1,88 @@
+package sources
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/alone"
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/podmantest"
+)
+
+func TestDockerUnderTraffic(t *testing.T) { scenario(t, openDocker) }
+
+func TestDockerGivesAPassingMachineTrafficAtOnce(t *testing.T) {
+	alone.Require(t)
+	firstRequest(t, openDocker, 100*time.Millisecond)
+}
+
+// docker is Podman, which serves Docker's API.
+type docker struct {
+	w      *world
+	podman *podmantest.Podman
+}
+
+func openDocker(w *world) system { return &docker{w: w} }
+
+func (d *docker) start() {
+	if d.podman == nil {
+		d.podman = podmantest.StartHere(d.w.t)
+	} else {
+		d.podman.Resume()
+	}
+}
+
+func (d *docker) stop()          { d.podman.Stop() }
+func (d *docker) tables() string { return fmt.Sprintf("[docker]\nhost = %q\n", d.podman.Host) }
+
+func (d *docker) startMachine(n int) string {
+	port := d.w.port()
+	d.podman.Docker("run", "-d", "--name", name(n), "-p", fmt.Sprint(port, ":8080"), "-v", d.w.machine+":/machine:ro",
+		"-l", "firebreak.app="+app, "-l", "firebreak.check=http:/healthz", "-l", "firebreak.check.interval=500ms",
+		podmantest.Image, "/machine", "-listen", ":8080", "-name", name(n))
+	return d.w.address(port)
+}
+
+func (d *docker) stopMachine(n int) {
+	d.podman.Docker("stop", name(n))
+	d.podman.Docker("rm", name(n))
+}
+
+func TestACrashLoopAndABadLabelHarmNoOtherContainer(t *testing.T) {
+	w := newWorld(t)
+	d := &docker{w: w}
+	d.start()
+	w.startFleet()
+	w.startRole(d.tables())
+	run := func(flags string, command ...string) {
+		args := strings.Fields("run -d --network host -l firebreak.app=web " + flags + " " + podmantest.Image)
+		d.podman.Docker(append(args, command...)...)
+	}
+	run("--name bad -l firebreak.port=1 -l firebreak.wieght=2", "sleep", "1000")
+	run("--name good -l firebreak.port=2", "sleep", "1000")
+	w.awaitMachines(1)
+
+	const restarts = 24 // without a limit, two or three writes each
+	before, begun := w.writes(), time.Now()
+	port := w.port()
+	run(fmt.Sprint("--name loop -l firebreak.check=tcp -l firebreak.port=", port, " --restart on-failure:", restarts),
+		"sh", "-c", fmt.Sprint("httpd -p ", port, "; sleep 0.4; exit 1"))
+	exectest.Poll{Within: 5 * time.Minute, Every: time.Second}.Until(t, "the loop ends", func() error {
+		if got := d.podman.Docker("inspect", "-f", "{{.RestartCount}}", "loop"); got != fmt.Sprint(restarts) {
+			return fmt.Errorf("%s restarts", got)
+		}
+		return nil
+	})
+	w.awaitMachines(1)
+	// Ten writes at once, then one in 15 s. Up to three that take traffic away may follow each.
+	writes, most := w.writes()-before, 4*(10+uint64(time.Since(begun)/(15*time.Second)))
+	t.Logf("%d writes", writes)
+	if writes == 0 || writes > most {
+		t.Errorf("%d writes, want 1 to %d", writes, most)
+	}
+	if left := w.machines(); len(left) != 1 || !strings.HasPrefix(left[0].GetId(), "good.") {
+		t.Errorf("the machines are %v, want only good", left)
+	}
+}
