@@ -148,8 +148,9 @@ func (f *fake) answer(r *http.Request) (int, any) {
 func (f *fake) list() (all []object) {
 	for id, c := range f.containers {
 		name := c["Name"].(string)
-		all = append(all, object{"Id": id, "Names": []string{"/other/link", name}, "State": c["State"].(object)["Status"],
-			"Status": fmt.Sprintf("Up %d seconds", time.Now().Unix()), "Labels": c["Config"].(object)["Labels"]})
+		all = append(all, object{"Id": id, "Names": []string{"/other/link", name},
+			"State": c["State"].(object)["Status"], "Status": fmt.Sprintf("Up %d seconds", time.Now().Unix()),
+			"Labels": c["Config"].(object)["Labels"]})
 	}
 	return all
 }

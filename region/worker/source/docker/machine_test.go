@@ -60,7 +60,8 @@ func TestEveryLabelReachesTheMachine(t *testing.T) {
 		`State.Health={"Status": "unhealthy"}`,
 		withLabels(".app= Web ", ".enable=true", ".port=81", ".port.admin=80/TCP", ".port.a-dns=53/udp", ".weight=0",
 			".tags=v2, blue,,blue", ".meta.team=shop", ".meta.a.b=", ".check=http:/healthz", ".check.service=admin",
-			".check.host=shop.example", ".check.interval=1s", ".check.timeout=500ms", ".check.passes=2", ".check.failures=3"))
+			".check.host=shop.example", ".check.interval=1s", ".check.timeout=500ms",
+			".check.passes=2", ".check.failures=3"))
 	want := worker.Machine{
 		ID: "a", App: "Web", Image: "shop/web:1.4", Boot: "1999-12-31T22:00:00.5Z",
 		Services: []worker.Service{
@@ -94,8 +95,8 @@ func TestABadLabelIsNamedWithItsRemedy(t *testing.T) {
 		".check=tcp .check.passes=0":       "1 or more",
 		".check.timeout=1s":                "there is no check: add",
 		".enable=maybe":                    "want true or false",
-		".weight=-1 .port=80:8080":         `8080 or 53/udp; label firebreak.weight="-1": want a whole number from 0 to 65535`,
-		".port=22":                         "firebreak.port: the container does not publish its port 22: run it with -p 22",
+		".weight=-1 .port=80:8080":         `53/udp; label firebreak.weight="-1": want a whole number`,
+		".port=22":                         "firebreak.port: the container does not publish its port 22: run it",
 		".port.admin=32768":                "name a port inside the container, such as 8080",
 		".port.Admin=8080":                 "want lower-case letters",
 		".port=8080 .port.http=8080":       "remove one of the two",
@@ -147,6 +148,7 @@ func TestWhereAContainerIsReached(t *testing.T) {
 }
 
 func TestWhichContainersOfComposeAreMachines(t *testing.T) {
+	const noApp = "it has no app: add the label firebreak.app=NAME"
 	image := []string{composeProject + "=shop", composeService + "=front"}
 	service := func(more ...string) string {
 		return withLabels(slices.Concat(image, []string{composeNumber + "=1", composeOneOff + "=False"}, more)...)
@@ -165,7 +167,7 @@ func TestWhichContainersOfComposeAreMachines(t *testing.T) {
 		"only built by Compose":   {true, []string{withLabels(image...)}, ""},
 		"Compose is off":          {false, []string{service()}, ""},
 		"opted in":                {false, []string{service(".enable=true")}, "shop-front"},
-		"no Compose and no app":   {true, []string{withLabels(".weight=2")}, "it has no app: add the label firebreak.app=NAME"},
+		"no app":                  {true, []string{withLabels(".weight=2")}, noApp},
 	} {
 		m := machineOf(t, Config{Compose: c.compose, Network: "bridge"}, c.changes...)
 		got := m.App

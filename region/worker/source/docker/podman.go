@@ -33,8 +33,8 @@ func (p *podman) event(ev event) {
 	switch ev.Action {
 	case "exec_died":
 		if p.checking[id] {
-			// The second look is for a busy host. After it, the next HEALTHCHECK shows the result.
-			for _, after := range []time.Duration{30 * time.Millisecond, time.Second} {
+			// The later looks are for a busy host. After them, the next HEALTHCHECK shows the result.
+			for _, after := range []time.Duration{30 * time.Millisecond, 300 * time.Millisecond, 3 * time.Second} {
 				time.AfterFunc(after, func() { p.report(id, nil) })
 			}
 		}

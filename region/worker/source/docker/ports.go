@@ -79,7 +79,7 @@ func (c *container) bindings() []binding {
 // ports that its labels name, by service.
 func (c *container) sockets(network string, named map[string]port) ([]string, []worker.Service, error) {
 	own := c.NetworkSettings.Networks[network]
-	addresses := slices.DeleteFunc([]string{own.IPAddress, own.GlobalIPv6Address}, func(a string) bool { return a == "" })
+	addresses := strings.Fields(own.IPAddress + " " + own.GlobalIPv6Address) // either may be empty
 	switch {
 	case c.HostConfig.NetworkMode == "host":
 		addresses = nil
@@ -94,7 +94,8 @@ func (c *container) sockets(network string, named map[string]port) ([]string, []
 	}
 	var services []worker.Service
 	for _, name := range inOrder(named) {
-		services = append(services, worker.Service{Name: name, Port: named[name].number, Protocol: named[name].protocol})
+		p := named[name]
+		services = append(services, worker.Service{Name: name, Port: p.number, Protocol: p.protocol})
 	}
 	return addresses, services, nil
 }
