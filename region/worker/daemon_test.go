@@ -174,6 +174,10 @@ func TestSourcesAndPeopleKeepTheirOwnMachines(t *testing.T) {
 		two.set(web("a", 81), web("b", 82))
 		s.has("a started, b started, hand started")
 		s.reports("two: machine is left out: a: the source one has a machine with this id too")
+		one.set()
+		s.has("a started, b started, hand started")
+		s.reports("")
+		one.set(web("a", 80))
 		two.set()
 		s.has("a started, hand started")
 
@@ -235,6 +239,9 @@ func TestBrokenDescriptionKeepsTheMachineOnlyIfItAsks(t *testing.T) {
 		s.start()
 		s.has("a started")
 		s.reports("a: line 2")
+		from.set(with(web("a", 0), func(m *worker.Machine) { m.Keep = true }))
+		s.has("a started")
+		s.reports("a: port 0")
 	})
 }
 
@@ -328,11 +335,14 @@ func TestGuardHoldsMachinesOnlyAfterTheSourceWasAway(t *testing.T) {
 		had, has, stay int
 		change         func(*scene, *source, []worker.Machine)
 	}{
-		"all end in view":        {30, 0, 0, func(_ *scene, from *source, list []worker.Machine) { from.set(list...) }},
-		"nothing after restart":  {2, 0, 2, restartSource},
-		"little after restart":   {30, 14, 30, restartSource},
-		"half after restart":     {30, 15, 15, restartSource},
-		"few are missing":        {11, 1, 1, restartSource},
+		"all end in view":       {30, 0, 0, func(_ *scene, from *source, list []worker.Machine) { from.set(list...) }},
+		"nothing after restart": {2, 0, 2, restartSource},
+		"little after restart":  {30, 14, 30, restartSource},
+		"half after restart":    {30, 15, 15, restartSource},
+		"few are missing":       {11, 1, 1, restartSource},
+		"only a bad one": {2, 0, 2, func(s *scene, from *source, _ []worker.Machine) {
+			restartSource(s, from, []worker.Machine{{ID: "bad", Err: errors.New("label")}})
+		}},
 		"nothing at first sight": {2, 0, 2, restartDaemon},
 		"source is turned off": {2, 0, 2, func(s *scene, _ *source, _ []worker.Machine) {
 			s.start((&source{name: "other"}).Source())
@@ -397,6 +407,30 @@ func TestCopyThatIsNeverListedEnds(t *testing.T) {
 		s.has("a starting")
 		time.Sleep(3 * time.Second)
 		s.has("")
+	})
+}
+
+func TestTakeOverWhoseAnswerIsLostLeavesNoRow(t *testing.T) {
+	play(t, func(s *scene) {
+		s.start((&source{}).Source())
+		lost := errors.New("answer is lost")
+		s.node.Fail(func() (before, after error) {
+			after, lost = lost, nil
+			return nil, after
+		})
+		if _, err := s.daemon.TakeOver(s.Context(), web("a", 80), 0); err == nil {
+			t.Error("no error")
+		}
+		s.has("")
+	})
+}
+
+func TestSourceWithoutMachinesThatIsDownKeepsNoHandOverWaiting(t *testing.T) {
+	play(t, func(s *scene) {
+		s.start((&source{name: "down", err: errors.New("no such socket")}).Source(), (&source{name: "up"}).Source())
+		if calls, _ := s.node.Calls(); strings.Join(calls, " ") != "confirm" {
+			t.Errorf("calls %v", calls)
+		}
 	})
 }
 

@@ -27,7 +27,7 @@ type entry struct {
 	result  check.Result // of its own check, or of its source's
 	healthy bool         // it has been healthy since its last start
 
-	refusal  error     // of the node; it has no row meanwhile
+	refusal  error     // of the node
 	missing  *absence  // nil unless the guard holds it
 	lost     *loss     // nil unless it was taken over or destroyed
 	reserved time.Time // it was taken over, and stays until then without being listed
@@ -35,10 +35,11 @@ type entry struct {
 
 // adoptedEntry returns the entry of a row that an earlier process has written.
 func adoptedEntry(s *sourceState, row *regionv1.Machine, traits trait.Traits) *entry {
+	status := statusOf(row.Health)
 	return &entry{
 		id: row.Id, source: s, want: row, plain: row, given: Machine{ID: row.Id, App: cmp.Or(traits.Name, row.App)},
-		result:  check.Result{Status: statusOf(row.Health), Summary: traits.Result, Output: traits.Output},
-		healthy: row.State == started,
+		result:  check.Result{Status: status, Summary: traits.Result, Output: traits.Output},
+		healthy: row.State == started || status == check.Passing || status == check.Warning,
 	}
 }
 
@@ -115,10 +116,13 @@ func (e *entry) rebuild() {
 	e.want = row
 }
 
-// barred returns why the machine must have no row, or nil.
+// barred returns why the machine is not published, or nil.
 func (e *entry) barred() error {
-	if e.lost != nil && (e.lost.stopped || e.source.Stop == nil) {
+	if e.isOver() {
 		return e.lost
 	}
 	return e.refusal
 }
+
+// isOver reports whether the machine has lost a hand-over, and nothing is left to do but end its row.
+func (e *entry) isOver() bool { return e.lost != nil && (e.lost.stopped || e.source.Stop == nil) }

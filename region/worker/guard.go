@@ -2,6 +2,7 @@ package worker
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -23,18 +24,30 @@ type absence struct {
 // just come back, and lacks all or most, it may have forgotten them. Then those that get traffic
 // stay, and their ports are checked.
 func (h *host) endOrHold(s *sourceState, gone []*entry, own int, now time.Time) {
-	suspicious := s.interrupted && !s.Trusted && (len(s.list) == 0 || fleet.IsMassEnd(len(gone), own))
+	empty := !slices.ContainsFunc(s.list, func(m Machine) bool { return m.Err == nil })
+	suspicious := s.interrupted && !s.Trusted && (empty || fleet.IsMassEnd(len(gone), own))
 	for _, e := range gone {
 		row := h.rows[e.id]
 		if !suspicious || row.GetState() != started || e.lost != nil {
 			h.drop(e, now)
 			continue
 		}
-		e.missing, e.want, e.probe = &absence{row: row}, row, probe{}
+		e.missing, e.want, e.probe = &absence{row: beforeAbsence(row)}, row, probe{}
 		if target, ok := socketOf(row, ""); ok {
 			e.probe = probe{check: check.Check{Kind: check.TCP}, target: target, boot: -1}
 		}
 	}
+}
+
+// missingResult begins the result of a missing machine whose port is closed.
+const missingResult = "its source does not list it; "
+
+// beforeAbsence returns a row without the failure that the guard of an earlier process wrote.
+func beforeAbsence(row *regionv1.Machine) *regionv1.Machine {
+	if strings.HasPrefix(trait.Of(row.Metadata).Result, missingResult) {
+		return withResult(row, 0, "")
+	}
+	return row
 }
 
 // checked takes a result of the port's check, and returns the row that the machine should have.
@@ -46,12 +59,16 @@ func (a *absence) checked(r check.Result, now time.Time) *regionv1.Machine {
 	if a.closed.IsZero() {
 		a.closed = now
 	}
-	row, traits := writable(a.row), trait.Of(a.row.Metadata)
-	traits.Result, traits.Output = shorten("its source does not list it; "+r.Summary), ""
+	return withResult(a.row, failing, shorten(missingResult+r.Summary))
+}
+
+// withResult returns a copy of a row with another health.
+func withResult(row *regionv1.Machine, health regionv1.HealthStatus, result string) *regionv1.Machine {
+	row, traits := writable(row), trait.Of(row.Metadata)
+	row.Health, traits.Result, traits.Output = health, result, ""
 	if metadata, err := trait.Set(row.Metadata, traits); err == nil {
 		row.Metadata = metadata
 	}
-	row.Health = failing
 	return row
 }
 

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -46,4 +47,58 @@ func TestMissingMachineEndsOnceItsPortIsClosedOrTaken(t *testing.T) {
 	}
 	h.sourceListed("test", []Machine{machine("new", 3, Running)}, 0)
 	step(time.Hour, "taken")
+}
+
+// restarted returns the host of a new process, which finds the rows of h.
+func restarted(h *host, sources ...Source) *host {
+	next := newHost(sources)
+	next.setRows(slices.Collect(maps.Values(h.rows)), true)
+	return next
+}
+
+// settle gives the host a list and results of checks, and writes what it then wants.
+func settle(h *host, list []Machine, results ...check.Status) {
+	now := time.Unix(1e9, 0)
+	h.sourceListed("test", list, 0)
+	h.advance(now)
+	for _, status := range results {
+		h.entries["a"].checked(check.Result{Status: status, Summary: "x"}, now)
+	}
+	for _, e := range h.toPublish(now) {
+		h.published(e, now)
+	}
+	h.withdrawn(h.toWithdraw())
+}
+
+func TestMachineGetsItsTrafficBackAfterARestartOfTheDaemon(t *testing.T) {
+	source := Source{Name: "test"}
+	a := Machine{ID: "a", App: "web", Addresses: []string{"192.0.2.1"}, Services: []Service{{Port: 80}}}
+	a.Check.Kind = check.TCP
+	h := restarted(&host{}, source)
+	settle(h, []Machine{a}, check.Passing)
+	stops := a
+	stops.State = Stopping
+	settle(h, []Machine{stops})
+	h = restarted(h, source)
+	if settle(h, []Machine{a}); h.rows["a"].GetState() != started {
+		t.Errorf("it no longer stops, and is %v", h.rows["a"])
+	}
+
+	h = restarted(h, source)
+	settle(h, nil, check.Failing)
+	h = restarted(h, source)
+	if settle(h, nil, check.Passing); h.rows["a"] == nil || h.rows["a"].Health == failing {
+		t.Errorf("it is missing, its port is open again, and it is %v", h.rows["a"])
+	}
+}
+
+func TestMachinesStayWhenTheHostsAddressIsUnknown(t *testing.T) {
+	source, list := Source{Name: "test", Local: true}, []Machine{{ID: "a", App: "web"}}
+	h := restarted(&host{}, source)
+	h.setPlace(place{address: "192.0.2.1"})
+	settle(h, list)
+	h = restarted(h, source)
+	if settle(h, list); len(h.rows) != 1 || len(h.problems()) != 1 {
+		t.Errorf("rows %v, problems %v", h.rows, h.problems())
+	}
 }

@@ -15,14 +15,14 @@ const reservedFor = time.Minute
 type loss struct {
 	by        string // region/worker
 	destroyed bool
-	due       bool // Source.Stop has yet to be called
+	due       bool // the node's last instruction has yet to be followed
 	stopping  bool // Source.Stop runs
 	stopped   bool // Source.Stop has succeeded
 }
 
 func (l *loss) Error() string {
 	if l.destroyed {
-		return fmt.Sprintf("it was destroyed on %s: stop it, and give its successor another id", l.by)
+		return "it was destroyed: stop it, and give its successor another id"
 	}
 	return fmt.Sprintf("worker %s has taken it over: stop it here", l.by)
 }
@@ -31,6 +31,8 @@ func (l *loss) Error() string {
 func (h *host) supersede(s *regionv1.SupersededInstruction, now time.Time) {
 	e := h.entries[s.GetId()]
 	switch {
+	case e == nil && h.rows[s.GetId()] == nil && h.isCompared():
+		h.ending[s.GetId()] = true // it does not run, and the node waits to hear that
 	case e == nil || !e.described && e.missing == nil: // no source has listed it, so far
 	case e.missing != nil:
 		h.drop(e, now)
@@ -38,7 +40,7 @@ func (h *host) supersede(s *regionv1.SupersededInstruction, now time.Time) {
 		if e.lost == nil {
 			e.lost = &loss{by: s.GetBy(), destroyed: s.GetDestroyed()}
 		}
-		e.lost.due, e.probe = !e.lost.stopping && !e.lost.stopped, probe{}
+		e.lost.due, e.probe = !e.lost.stopping, probe{}
 		e.rebuild()
 	}
 }
@@ -46,7 +48,7 @@ func (h *host) supersede(s *regionv1.SupersededInstruction, now time.Time) {
 // toStop returns the machines that their sources should stop now.
 func (h *host) toStop() (out []*entry) {
 	for _, e := range h.entries {
-		if e.lost != nil && e.lost.due && e.source.Stop != nil {
+		if e.lost != nil && e.lost.due && !e.isOver() {
 			e.lost.due, e.lost.stopping = false, true
 			out = append(out, e)
 		}
@@ -57,7 +59,7 @@ func (h *host) toStop() (out []*entry) {
 // stopEnded takes the result of Source.Stop.
 func (e *entry) stopEnded(err error) {
 	if e.lost != nil && e.lost.stopping {
-		e.lost.stopping, e.lost.stopped = false, err == nil
+		e.lost.stopping, e.lost.stopped, e.lost.due = false, err == nil, err == nil
 	}
 }
 

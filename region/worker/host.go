@@ -77,14 +77,23 @@ func (h *host) awaited() (names []string) {
 	return names
 }
 
-// listedUpTo returns the last call of Sync that all sources have answered, and whether each has
-// ever given a list.
-func (h *host) listedUpTo() (sync uint64, complete bool) {
-	sync, complete = math.MaxUint64, true
+// listedUpTo returns the last call of Sync that all sources have answered.
+func (h *host) listedUpTo() (sync uint64) {
+	sync = math.MaxUint64
 	for _, s := range h.sources {
-		sync, complete = min(sync, s.sync), complete && s.listed
+		sync = min(sync, s.sync)
 	}
-	return sync, complete
+	return sync
+}
+
+// isCompared reports whether each row of a source has been compared with a list of that source.
+func (h *host) isCompared() bool {
+	for _, e := range h.entries {
+		if !e.source.listed {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(h.sources, func(s *sourceState) bool { return !s.listed && s.err == nil })
 }
 
 // setPlace has all machines described again if the host's address has changed.
@@ -133,10 +142,16 @@ func (h *host) adopt(row *regionv1.Machine, asked bool) {
 
 // advance merges new lists, and ends the missing machines that are gone.
 func (h *host) advance(now time.Time) {
+	merged := false
 	for _, s := range h.sources {
 		if s.changed {
 			h.merge(s, now)
-			s.changed, s.interrupted = false, s.err != nil
+			s.changed, s.interrupted, merged = false, s.err != nil, true
+		}
+	}
+	for _, s := range h.sources {
+		if merged && len(h.sources) > 1 && len(s.leftOut) > 0 { // another source may have freed an id or a name
+			h.merge(s, now)
 		}
 	}
 	h.expireMissing(now)
@@ -168,8 +183,11 @@ func (h *host) toPublish(now time.Time) (out []*entry) {
 		row := h.rows[id]
 		delete(h.ending, id)
 		switch {
-		case e.barred() != nil:
+		case e.isOver() && e.lost.due:
+			e.lost.due, h.ending[id] = false, true // also without a row: the node waits for that
+		case e.isOver() || e.refusal != nil && !e.given.Keep:
 			h.endRow(id)
+		case e.refusal != nil:
 		case row == e.want:
 		case proto.Equal(row, e.want):
 			e.want = row
@@ -194,10 +212,15 @@ func (h *host) published(e *entry, now time.Time) {
 	h.rows[e.id] = e.want
 }
 
-// refused leaves a machine out until it changes, or until the next full comparison.
-func (h *host) refused(e *entry, err error) {
-	e.refusal = err
-	h.endRow(e.id)
+// refused leaves a machine out until it changes, or until the next full comparison. If its id was
+// destroyed, its source should stop it.
+func (h *host) refused(e *entry, err error, destroyed bool) {
+	if e.refusal = err; !e.given.Keep {
+		h.endRow(e.id)
+	}
+	if destroyed && e.source.Stop != nil && e.lost == nil {
+		e.lost = &loss{destroyed: true, due: true}
+	}
 }
 
 func (h *host) toWithdraw() []string { return slices.Sorted(maps.Keys(h.ending)) }

@@ -99,6 +99,7 @@ func (l *loop) run(ctx context.Context, n node) error {
 		if l.offline == nil && retry == nil {
 			if l.failure = l.update(ctx); l.failure == nil {
 				pauses.Reset()
+				l.stopSuperseded(ctx)
 			} else {
 				l.stale, retry = true, time.After(pauses.Next())
 			}
@@ -146,11 +147,9 @@ func (l *loop) update(ctx context.Context) error {
 	if err := l.write(ctx); err != nil {
 		return err
 	}
-	l.stopSuperseded(ctx)
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	sync, complete := l.host.listedUpTo()
-	if l.asked && complete {
+	if l.asked && l.host.isCompared() {
 		if err := l.node.confirm(ctx); err != nil {
 			return err
 		}
@@ -163,6 +162,7 @@ func (l *loop) update(ctx context.Context) error {
 		}
 		l.reported = true
 	}
+	sync := l.host.listedUpTo()
 	l.waiters = slices.DeleteFunc(l.waiters, func(w waiter) bool {
 		if w.sync <= sync {
 			close(w.done)

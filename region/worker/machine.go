@@ -33,7 +33,7 @@ type Machine struct {
 	// Err says why the source cannot describe this machine; only ID is needed then. The machine
 	// is left out, and a trouble shows the error, which should name the remedy.
 	Err error
-	// Keep, with Err, leaves a machine that is already published as it is.
+	// Keep leaves a published machine as it is if this description has Err, or is invalid.
 	Keep bool
 }
 

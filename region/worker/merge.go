@@ -31,7 +31,7 @@ func (h *host) merge(s *sourceState, now time.Time) {
 		if err == nil {
 			err = h.take(s, id, m, now)
 		}
-		if listed[id] = err == nil || keep; err != nil {
+		if listed[id] = err == nil || keep || errors.Is(err, errNoHostAddress); err != nil {
 			s.leftOut = append(s.leftOut, leftOut(s, m.ID, err))
 		}
 	}

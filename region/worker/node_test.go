@@ -199,10 +199,34 @@ func TestMachinesThatTheNodeRefusesCostOnlyThemselves(t *testing.T) {
 	d, _ = n.run(s.set(append(list, web("doomed", 80), huge)...).Source())
 	synced(t, d)
 	n.has(strings.Join(want, ", "))
-	n.shows(`cannot publish machine "doomed" as its source test lists it: the node refused it: machine "doomed" was destroyed`, true)
+	n.shows(`cannot publish machine "doomed" as its source test lists it`, true)
 	n.shows(`machine "m0500-huge"`, true)
 	s.set(list...)
 	n.shows("cannot publish", false)
+}
+
+func TestMachineThatIsDestroyedWhileItsDaemonIsDownIsStopped(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, fleettest.New(t), "w1")
+	s := (&source{}).set(web("a", 80), web("b", 81))
+	_, stop := n.run(s.Source())
+	n.has("a started, b started")
+	stop()
+	_, err := n.Destroy(t.Context(), &regionv1.DestroyRequest{Id: "a"})
+	if err == nil {
+		_, err = n.Withdraw(t.Context(), &regionv1.WithdrawRequest{Ids: []string{"b"}, Why: regionv1.EndWhy_END_WHY_DESTROYED})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.shows("was destroyed", true)
+	stops, stopped := s.Source(), make(chan string, 2)
+	stops.Stop = func(_ context.Context, id string) error { stopped <- id; return nil }
+	n.run(stops)
+	if first, second := <-stopped, <-stopped; first == second {
+		t.Errorf("it stopped %s twice", first)
+	}
+	n.shows("was destroyed", false)
 }
 
 func TestHandOverStopsTheOldCopyOnceTheNewOneRuns(t *testing.T) {

@@ -76,13 +76,15 @@ func (at place) plainRow(s *sourceState, id string, m *Machine) (*regionv1.Machi
 	return row, target, m.Check.Validate()
 }
 
+var errNoHostAddress = errors.New("this host's IP address is unknown, because its node advertises a name: " +
+	"set address in worker.toml")
+
 // addresses returns the addresses of a machine as the node stores them.
 func (at place) addresses(s *sourceState, m *Machine) (out []string, err error) {
 	given := m.Addresses
 	if s.Local && len(given) == 0 {
 		if at.address == "" {
-			return nil, errors.New("this host's IP address is unknown, because its node advertises a name: " +
-				"set address in worker.toml")
+			return nil, errNoHostAddress
 		}
 		given = []string{at.address}
 	}

@@ -60,7 +60,8 @@ func (l *loop) publish(ctx context.Context, entries []*entry) error {
 	case code != codes.InvalidArgument && code != codes.FailedPrecondition:
 		return fmt.Errorf("publish machines: %w", err)
 	case len(entries) == 1:
-		l.host.refused(entries[0], fmt.Errorf("the node refused it: %s", status.Convert(err).Message()))
+		reason := fmt.Errorf("the node refused it: %s", status.Convert(err).Message())
+		l.host.refused(entries[0], reason, code == codes.FailedPrecondition)
 		return nil
 	}
 	half := len(entries) / 2
@@ -109,7 +110,7 @@ func (l *loop) takeOver(ctx context.Context, m Machine, above uint64) (epoch uin
 		err = errors.New("the node did not answer with an epoch")
 	}
 	if err != nil {
-		l.stale = true // the row may have been written
+		l.stale, l.host.ending[e.id] = true, true // the row may have been written; a listed machine keeps it
 		return 0, fmt.Errorf("take over machine %q: %w", m.ID, err)
 	}
 	l.host.entries[e.id] = e

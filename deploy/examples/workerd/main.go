@@ -58,7 +58,9 @@ func main() {
 			check(db.Update(func(tx *bolt.Tx) error { return tx.Bucket(bucket).Put([]byte(m.ID), []byte(line)) }))
 		}
 		check(daemon.Sync(ctx))
-		fmt.Println("the node has it")
+		if len(daemon.Problems()) == 0 { // the log names the others
+			fmt.Println("the node has it")
+		}
 	}
 }
 

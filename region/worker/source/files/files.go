@@ -132,6 +132,7 @@ func (d *directory) read(name string) worker.Machine {
 	if err != nil {
 		return worker.Machine{ID: cmp.Or(last.ID, m.ID, stem(name)), Err: err, Keep: true}
 	}
+	m.Keep = true // also if the daemon finds a mistake
 	return m
 }
 
