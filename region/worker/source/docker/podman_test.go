@@ -149,8 +149,27 @@ func TestPodmanContainerGoesThroughItsLife(t *testing.T) {
 	p.Docker("run", "-d", "--name", "a", "-p", "8080", "-l", "firebreak.app=web",
 		"--health-cmd", "sleep 0.2; cat /www/healthz", "--health-retries", "1", podmantest.Image)
 	f.until(condition, "a running pending")
-	p.Healthcheck("a")
+
+	boot := f.last[0].Boot
+	stop := p.Command("stop", "--timeout", "600", "a")
+	if err := stop.Start(); err != nil {
+		t.Fatal(err)
+	}
+	f.until(condition, "a stopping pending")
+	p.Docker("kill", "a")
+	_ = stop.Wait()
+	f.until(condition)
+
+	p.Docker("start", "a")
+	f.until(condition, "a running pending")
+	if f.last[0].Boot == boot {
+		t.Errorf("the boot is still %s", boot)
+	}
+
+	var checks sync.WaitGroup
+	checks.Go(func() { p.Healthcheck("a") }) // the source is asked while it runs
 	f.until(condition, "a running passing")
+	checks.Wait()
 
 	p.Docker("pause", "a")
 	f.until(condition, "a running failing")
@@ -163,21 +182,5 @@ func TestPodmanContainerGoesThroughItsLife(t *testing.T) {
 	f.until(condition, "a running failing")
 	if m := f.last[0]; m.Result != "HEALTHCHECK fails" || !strings.Contains(m.Output, "can't open") {
 		t.Errorf("result %q, output %q", m.Result, m.Output)
-	}
-
-	boot := f.last[0].Boot
-	stop := p.Command("stop", "--timeout", "600", "a")
-	if err := stop.Start(); err != nil {
-		t.Fatal(err)
-	}
-	f.until(condition, "a stopping failing")
-	p.Docker("kill", "a")
-	_ = stop.Wait()
-	f.until(condition)
-
-	p.Docker("start", "a")
-	f.until(condition, "a running pending")
-	if f.last[0].Boot == boot {
-		t.Errorf("the boot is still %s", boot)
 	}
 }
