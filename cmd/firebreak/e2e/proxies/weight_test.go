@@ -52,7 +52,9 @@ func TestEveryExampleSharesByWeightAndFollowsATag(t *testing.T) {
 
 	templates, _ := filepath.Glob(filepath.Join(s.host.Dir, "*", "*.tmpl"))
 	s.publish(on(1).weighing(1, "blue", "rule=Host(`a`); }"), on(2).weighing(3, "Blue"), on(3).weighing(4, "green"))
-	tagged := strings.NewReplacer("endpoints $app", `endpoints (printf "%s+blue" $app)`, "endpoints .", `endpoints (printf "%s+blue" .)`)
+	tagged := strings.NewReplacer(
+		"endpoints $app", `endpoints (printf "%s+blue" $app)`, "endpoints .", `endpoints (printf "%s+blue" .)`,
+	)
 	for _, path := range templates {
 		text, err := os.ReadFile(path)
 		s.must(err)
@@ -111,5 +113,6 @@ func TestHAProxyByDNSTakesWeightsAndATag(t *testing.T) {
 }
 
 func reweigh(m routertest.Machine, weight int) routertest.Machine {
-	return routertest.Healthy(m.Region, m.Id, m.Addresses[0], routertest.Serving(m.Services...), routertest.Weighing(weight, "blue"))
+	return routertest.Healthy(m.Region, m.Id, m.Addresses[0],
+		routertest.Serving(m.Services...), routertest.Weighing(weight, "blue"))
 }

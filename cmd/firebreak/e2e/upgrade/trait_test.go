@@ -1,0 +1,39 @@
+package upgrade
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"testing"
+)
+
+func TestThePreviousReleaseIgnoresWeightsAndTagsAndPassesThemOn(t *testing.T) {
+	previous, this := releases(t)
+	t.Parallel()
+	m, dir := start(t, previous), t.TempDir()
+	publish := func(name, ip string, flags ...string) {
+		lis, err := net.Listen("tcp", ip+":0")
+		m.check(err)
+		t.Cleanup(func() { lis.Close() })
+		go http.Serve(lis, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, name) }))
+		port := fmt.Sprint("http=", lis.Addr().(*net.TCPAddr).Port)
+		flags = append(flags, "--app", "web", "--address", ip, "--port", port, "--socket", m.Socket(m.w1))
+		m.prints("1 changed", this, append([]string{"machine", "publish", name}, flags...)...)
+	}
+	publish("weightless", "127.0.0.1", "--weight", "0")
+	publish("blue-machine", "127.0.0.2", "--weight", "5", "--tag", "blue", "--tag", "rule=Host(`a`)")
+
+	address, stop := m.proxy(previous, t.TempDir())
+	reaches(t, address, "weightless")
+	reaches(t, address, "blue-machine")
+	stop()
+	m.prints("2 of 2 machines", previous, "explain", "web")
+	m.prints("its weight is 0", this, "explain", "web")
+
+	_, stop = m.proxy(this, dir)
+	saved(t, dir, "rule=Host") // from nodes and a router of the previous release
+	m.check(m.Stop(t.Context(), m.router))
+	stop()
+	address, _ = m.proxy(previous, dir)
+	reaches(t, address, "blue-machine")
+}
