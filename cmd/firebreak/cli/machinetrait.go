@@ -49,7 +49,8 @@ func withTraitColumns(heading []string, rows [][]string, machines []machine.Mach
 func printChecks(p *printer, machines []machine.Machine) {
 	gap := "\n"
 	for _, m := range machines {
-		parts := slices.DeleteFunc([]string{m.Result, strings.TrimSpace(m.Output)}, func(s string) bool { return s == "" })
+		parts := []string{m.Result, strings.TrimSpace(m.Output)}
+		parts = slices.DeleteFunc(parts, func(s string) bool { return s == "" })
 		if len(parts) == 0 {
 			continue
 		}

@@ -102,8 +102,11 @@ var trafficCases = []trafficCase{{
 	want: "10.0.0.1:80 | 10.0.0.2:80", offered: "a b", hosts: "10.0.0.1", explains: "65535",
 }, {
 	app: "tagged", tag: "Blue",
-	machines: []string{"iad a 10.0.0.1 80 @green", "ams b 10.0.0.2 80 @blue", "ewr c 10.0.0.3 80 @BLUE", "iad d 10.0.0.4 80"},
-	want:     "10.0.0.2:80 | 10.0.0.3:80", offered: "a d b c", hosts: "10.0.0.1 10.0.0.4", explains: `it lacks the tag "Blue"`,
+	machines: []string{
+		"iad a 10.0.0.1 80 @green", "ams b 10.0.0.2 80 @blue", "ewr c 10.0.0.3 80 @BLUE", "iad d 10.0.0.4 80",
+	},
+	want: "10.0.0.2:80 | 10.0.0.3:80", offered: "a d b c", hosts: "10.0.0.1 10.0.0.4",
+	explains: `it lacks the tag "Blue"`,
 }, {
 	app: "tagged-fail", tag: "green", machines: []string{"iad a 10.0.0.1 80 @blue", "iad b 10.0.0.2 80 failing @green"},
 	want: "10.0.0.2:80", offered: "a", hosts: "10.0.0.1", explains: "edges try those whose checks fail",

@@ -37,7 +37,7 @@ type Endpoint struct {
 	Moving                       bool   // it is being handed over, so it may run in two places
 	Failing                      bool   // its health checks fail; listed last, and only while no healthy endpoint is sure to answer
 	Silent                       bool   // its region does not answer; it keeps its rank, but is not sure to answer
-	Weight                       uint16 // its share of the load of its rank; zero counts as 1, because a machine of weight 0 is no endpoint
+	Weight                       uint16 // its share of its rank's load; zero counts as 1 (weight 0 is idle)
 	Metadata                     string // a JSON object or empty; always empty unless the catalog keeps metadata
 	Tags                         []string
 }

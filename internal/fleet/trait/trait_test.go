@@ -56,7 +56,8 @@ func TestParseReadsOnlyValidTraitsUnderTheKey(t *testing.T) {
 func TestSetKeepsTheUsersMetadata(t *testing.T) {
 	const users = `{"z": "<&>", "id": 12345678901234567890, "firebreak": {"source": "old"}}`
 	got, err := trait.Set(users, trait.Traits{Weight: new(0), Tags: []string{"a&b"}})
-	if want := `{"firebreak":{"weight":0,"tags":["a&b"]},"id":12345678901234567890,"z":"<&>"}`; got != want || err != nil {
+	const want = `{"firebreak":{"weight":0,"tags":["a&b"]},"id":12345678901234567890,"z":"<&>"}`
+	if got != want || err != nil {
 		t.Errorf("got  %s, %v\nwant %s", got, err, want)
 	}
 	if got, _ := trait.Set(users, trait.Traits{}); got != users {

@@ -58,8 +58,8 @@ func TestAnAppIsRememberedThatMovedTogetherWithOthers(t *testing.T) {
 
 func TestAMachineOfWeight0NeedsAttentionOnlyIfNoOtherGetsTraffic(t *testing.T) {
 	one := func(id, metadata string) Machine {
-		m, err := parseMachine(fmt.Appendf(nil, `{"id": %q, "state": "MACHINE_STATE_STARTED", "current": true, "routable": true,
-			"addresses": ["10.0.0.1"], "services": [{"port": 80}], "metadata": %q}`, id, metadata))
+		m, err := parseMachine(fmt.Appendf(nil, `{"id": %q, "state": "MACHINE_STATE_STARTED", "current": true,
+			"routable": true, "addresses": ["10.0.0.1"], "services": [{"port": 80}], "metadata": %q}`, id, metadata))
 		if err != nil {
 			t.Fatal(err)
 		}

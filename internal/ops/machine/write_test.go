@@ -59,8 +59,9 @@ func TestWeightAndTagsOfALineGoIntoItsMetadata(t *testing.T) {
 		`"tags":[]`:      ``,
 		`"weight":0`:     `{"firebreak":{"weight":0}}`,
 		`"tags":["a,b"]`: `{"firebreak":{"tags":["a,b"]}}`,
-		`"weight":5,"tags":["x"],"metadata":` + has:         has, // as machine list prints it
-		`"weight":6,"metadata":` + has:                      `{"firebreak":{"weight":6,"tags":["x"],"source":"s"},"team":"a"}`,
+		`"weight":5,"tags":["x"],"metadata":` + has: has, // as machine list prints it
+		`"weight":6,"metadata":` + has:              `{"firebreak":{"weight":6,"tags":["x"],"source":"s"},"team":"a"}`,
+
 		`"tags":[],"metadata":{"firebreak":{"tags":["x"]}}`: `{"firebreak":{"weight":1}}`,
 	} {
 		list, err := machine.ReadFile("-", strings.NewReader(`{"id":"a","app":"web",`+keys+`}`))

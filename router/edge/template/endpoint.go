@@ -78,9 +78,11 @@ func (p *pass) endpoints(name any, service ...any) ([]Endpoint, error) {
 	out := make([]Endpoint, len(backends))
 	for i, b := range backends {
 		out[i] = Endpoint{
-			Name: backend.Label(b.Endpoint), Address: b.Addr.String(), IP: b.Addr.Addr().String(), Port: b.Addr.Port(), Backup: rank(b) > rank(backends[0]),
-			App: Text(b.App), Region: Text(b.Region), Locality: Text(b.Locality), Worker: Text(b.Worker), Machine: Text(b.Machine), Protocol: Text(b.Service.Protocol),
-			Suspect: b.Suspect, Warning: b.Warning, Failing: b.Failing, Weight: int(b.Share), of: b.Endpoint, seen: p.seen,
+			Name: backend.Label(b.Endpoint), Address: b.Addr.String(), IP: b.Addr.Addr().String(), Port: b.Addr.Port(),
+			Backup: rank(b) > rank(backends[0]), Weight: int(b.Share),
+			App: Text(b.App), Region: Text(b.Region), Locality: Text(b.Locality), Worker: Text(b.Worker),
+			Machine: Text(b.Machine), Protocol: Text(b.Service.Protocol),
+			Suspect: b.Suspect, Warning: b.Warning, Failing: b.Failing, of: b.Endpoint, seen: p.seen,
 		}
 	}
 	return out, nil

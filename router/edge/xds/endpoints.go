@@ -34,7 +34,9 @@ func (c *client) endpoints(name string, view catalog.View) *endpointv3.ClusterLo
 	endpoint.Scale(backends, here, 1, uint16(min(math.MaxUint16, math.MaxUint32/uint64(max(1, len(backends))))))
 	out := &endpointv3.ClusterLoadAssignment{
 		ClusterName: name,
-		Policy:      &endpointv3.ClusterLoadAssignment_Policy{OverprovisioningFactor: wrapperspb.UInt32(overprovisioning)},
+		Policy: &endpointv3.ClusterLoadAssignment_Policy{
+			OverprovisioningFactor: wrapperspb.UInt32(overprovisioning),
+		},
 	}
 	groups := map[locality]*endpointv3.LocalityLbEndpoints{}
 	priority := uint32(0) // gRPC refuses a gap between priorities

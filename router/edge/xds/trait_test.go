@@ -36,7 +36,8 @@ func TestPlainTagsAreClustersAndNoRegionPushesOutThoseOfAnother(t *testing.T) {
 	r.Set("web",
 		healthy("iad", "a", "10.0.0.1", weighing(1, "Blue", "blue", "rule=Host(`a`)", "a b", "a/b")),
 		healthy("iad", "b", "10.0.0.2", weighing(1, "green"), admin, routertest.Failing),
-		healthy("ams", "c", "10.0.0.3", weighing(1, flood...)), healthy("ams", "d", "10.0.0.4", weighing(1, flood[9:]...)))
+		healthy("ams", "c", "10.0.0.3", weighing(1, flood...)),
+		healthy("ams", "d", "10.0.0.4", weighing(1, flood[9:]...)))
 	c := start(t, r, false, "web").connect("envoy")
 	c.ask(clusters)
 	_, got := c.next()
