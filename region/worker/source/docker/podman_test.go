@@ -150,6 +150,12 @@ func TestPodmanContainerGoesThroughItsLife(t *testing.T) {
 		"--health-cmd", "sleep 0.2; cat /www/healthz", "--health-retries", "1", podmantest.Image)
 	f.until(condition, "a running pending")
 
+	// Events come in order, so after those of b, none about a is on its way.
+	run(p, "b", "--network host -l firebreak.app=web -l firebreak.port=1")
+	f.until(condition, "a running pending", "b running unchecked")
+	p.Docker("kill", "b")
+	f.until(condition, "a running pending")
+
 	boot := f.last[0].Boot
 	stop := p.Command("stop", "--timeout", "600", "a")
 	if err := stop.Start(); err != nil {
