@@ -263,7 +263,8 @@ func TestMetricsAreDocumented(t *testing.T) {
 	registries := map[string]*prometheus.Registry{"global with copies": w.globalWithCopies(), "edge": w.edge()}
 	registries["worker"] = prometheus.NewRegistry()
 	none := func(context.Context) ([]worker.Machine, error) { return nil, nil }
-	if _, err := worker.New(worker.Config{Sources: []worker.Source{{List: none}}, Metrics: registries["worker"]}); err != nil {
+	daemon := worker.Config{Sources: []worker.Source{{List: none}}, Metrics: registries["worker"]}
+	if _, err := worker.New(daemon); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range w.Plan().Nodes {

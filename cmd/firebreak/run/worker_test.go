@@ -17,7 +17,8 @@ func TestTheRoleWorkerSaysWhatToRunInstead(t *testing.T) {
 		{"--join --role worker --dir " + h.dir, 78, "needs no token"},
 		{"--role worker -c " + file, 78, "want unix:///PATH"},
 	} {
-		if code, log := play(t.Context(), strings.Fields(c.args)...); code != c.code || !strings.Contains(log.String(), c.want) {
+		code, log := play(t.Context(), strings.Fields(c.args)...)
+		if code != c.code || !strings.Contains(log.String(), c.want) {
 			t.Errorf("%s: exit code %d, want %d and %q in:\n%s", c.args, code, c.code, c.want, log)
 		}
 	}

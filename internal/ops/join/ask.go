@@ -48,10 +48,8 @@ func knownTo(f config.File) known {
 	l, _ := member.ReadLearned(f.Shared().TLS.Files()) // the process also goes on without a damaged file
 	own := member.AddressesOf(f)
 	skip := append(l.Gone, own.GetGrpc(), own.GetGossip())
-	return known{
-		network.Without(network.Distinct(l.Globals, k.globals), skip...), network.Without(network.Distinct(l.Routers, k.routers), skip...),
-		network.Without(network.Distinct(l.Seeds, seedsInFile(f)), skip...), l.Revoked,
-	}
+	merge := func(lists ...[]string) []string { return network.Without(network.Distinct(lists...), skip...) }
+	return known{merge(l.Globals, k.globals), merge(l.Routers, k.routers), merge(l.Seeds, seedsInFile(f)), l.Revoked}
 }
 
 // ask calls the process at a host:port with a certificate.
