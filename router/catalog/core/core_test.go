@@ -298,7 +298,7 @@ func TestDamagedOrForeignFileIsRefused(t *testing.T) {
 
 func FuzzLoad(f *testing.F) {
 	f.Add(served().Append(nil, "test", now))
-	f.Add(withTraits(false).Append(nil, "test", now))
+	f.Add(withTraits(false).body())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c := core.New("")
 		if _, err := c.Load(data, "test", now); err == nil {

@@ -1,10 +1,12 @@
 package core_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
@@ -47,11 +49,19 @@ func TestWeightsAndTagsNeedNoMetadataAndSurviveTheFile(t *testing.T) {
 	}
 }
 
+// body returns the part of the core's file that core.Seal takes.
+func (c *catalog) body() []byte {
+	const checksum = 8
+	file := c.Append(nil, "test", time.UnixMilli(0))
+	return file[len(core.Seal(nil))-checksum : len(file)-checksum]
+}
+
 func TestTagsOfAnotherMachineAreRefusedInAFile(t *testing.T) {
-	file := withTraits(false).Append(nil, "test", now)
-	body := strings.Replace(string(file[:len(file)-8]), "m0", "m9", 1)
-	if _, err := core.New("").Load(core.Seal([]byte(body)), "test", now); !errors.Is(err, core.ErrFile) {
-		t.Error(err)
+	for id, want := range map[string]error{"m0": nil, "m9": core.ErrFile} {
+		body := bytes.Replace(withTraits(false).body(), []byte("m0"), []byte(id), 1)
+		if _, err := core.New("").Load(core.Seal(body), "test", now); !errors.Is(err, want) {
+			t.Errorf("the tags of %s before the claim of m0: %v", id, err)
+		}
 	}
 }
 
