@@ -41,11 +41,12 @@ type Agent struct {
 	Token   string // sent with each request
 	Data    string // its data directory
 
-	t       testing.TB
-	command []string
-	ready   string // a path that gives 200 once the agent has started
-	rpc     string // Nomad: the address for clients
-	process exectest.Process
+	t         testing.TB
+	command   []string
+	ready     string // a path that gives 200 once the agent has started
+	readyText string // and this text
+	rpc       string // Nomad: the address for clients
+	process   exectest.Process
 }
 
 var defaultRoute = regexp.MustCompile(`(?m)^\S+\t00000000\t`)
@@ -91,7 +92,7 @@ func (a *Agent) Start() {
 	a.t.Helper()
 	// Both programs log to standard output, and Process keeps only standard error.
 	a.must(a.process.Start(exec.Command("sh", append([]string{"-c", `exec "$@" >&2`, "sh"}, a.command...)...)))
-	a.Await(a.ready, "")
+	a.Await(a.ready, a.readyText)
 }
 
 // Stop ends the agent as a service manager does.

@@ -26,15 +26,22 @@ func Consul(t testing.TB, cfg Config, server bool) *Agent {
 // NomadServer returns the only server of a Nomad cluster. It is not started yet.
 func NomadServer(t testing.TB, cfg Config) *Agent {
 	t.Helper()
-	return nomad(t, cfg, Object{"server": Object{
+	a := nomad(t, cfg, Object{"server": Object{
 		"enabled": true, "bootstrap_expect": 1, "num_schedulers": 1,
 		"heartbeat_grace": "10m", // a client that a test stops does not lose its allocations
 	}})
+	// A client that registers before the server has its keys waits for up to 30 seconds.
+	a.ready, a.readyText = "/.well-known/jwks.json", `"kid"`
+	return a
 }
 
 // NomadDenylist names the fingerprints that ask other servers. The first four ask a cloud's
 // metadata address.
 const NomadDenylist = "env_aws,env_azure,env_digitalocean,env_gce,consul,vault"
+
+// WithoutCgroups is a shell script for a new mount namespace. It runs its arguments where they
+// cannot reach the machine's control groups. Nomad accepts that only if it is not root.
+const WithoutCgroups = `mount -t tmpfs tmpfs /sys/fs/cgroup && exec unshare --map-user=1000 --map-group=1000 "$@"`
 
 // NomadClient returns a client of a Nomad server, with the driver raw_exec. It is not started yet.
 func NomadClient(t testing.TB, cfg Config, server *Agent) *Agent {
@@ -58,8 +65,7 @@ func nomad(t testing.TB, cfg Config, role Object) *Agent {
 		"advertise": Object{"http": "127.0.0.1", "rpc": "127.0.0.1", "serf": "127.0.0.1"},
 		"consul":    Object{"auto_advertise": false, "server_auto_join": false, "client_auto_join": false},
 	}))
-	// As root, a client would create control groups on the test's machine.
-	a.command = []string{"unshare", "--map-user=1000", "--map-group=1000", cfg.Program, "agent", "-config", file}
+	a.command = []string{"unshare", "--mount", "sh", "-c", WithoutCgroups, "sh", cfg.Program, "agent", "-config", file}
 	a.ready, a.rpc = "/v1/agent/health", fmt.Sprint("127.0.0.1:", rpc)
 	return a
 }

@@ -17,7 +17,6 @@ import (
 func TestNomadAllocationsAreFollowed(t *testing.T) {
 	w := newWorld(t)
 	s := newNomad(w, hashitest.Object{"acl": hashitest.Object{"enabled": true}})
-	s.server.Await("/v1/status/leader", "127.0.0.1")
 	s.server.Token = s.server.Field("SecretID", "POST", "/v1/acl/bootstrap", "")
 	s.start()
 

@@ -138,7 +138,7 @@ func (e *entry) nextResult(now time.Time) time.Time {
 			if r.Status == "pending" {
 				interval /= 2 // Nomad waits so long before the first run
 			} else if r.Status == "success" && r.Timestamp > restarted {
-				pause = pauseWhileHealthy
+				interval, pause = interval+time.Second, pauseWhileHealthy
 			}
 			wait := min(time.Unix(r.Timestamp, 0).Add(interval).Sub(now), interval) // the clock may have gone back
 			if due := now.Add(max(wait, pause)); due.Before(next) {

@@ -106,12 +106,12 @@ func TestResultsAreReadWhenTheyAreDue(t *testing.T) {
 		now    int64
 		want   time.Duration
 	}{
-		{"success", 101, 9 * time.Second},
-		{"success", 110, pauseWhileHealthy},
+		{"success", 101, 10 * time.Second},
+		{"success", 111, pauseWhileHealthy},
 		{"failure", 101, 9 * time.Second},
 		{"failure", 110, pauseUntilHealthy},
 		{"pending", 101, 4 * time.Second},
-		{"success", 5, 10 * time.Second}, // the clock went back
+		{"success", 5, 11 * time.Second}, // the clock went back
 	} {
 		e, now := entryOf(allocationJSON, servicesJSON, strings.ReplaceAll(resultsJSON, "success", c.status)), time.Unix(c.now, 0)
 		if got := e.nextResult(now).Sub(now); got != c.want {

@@ -21,7 +21,8 @@ const (
 	firstServicesPause = 50 * time.Millisecond
 	lastServicesPause  = 10 * time.Minute
 
-	// The time of a result has whole seconds, so the next result needs several reads.
+	// The time of a result has whole seconds, so the next result comes at some time in a second. A
+	// check that passes is read at the end of that second, and any other throughout it.
 	pauseUntilHealthy = 25 * time.Millisecond
 	pauseWhileHealthy = 500 * time.Millisecond
 
