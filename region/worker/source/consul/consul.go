@@ -30,6 +30,7 @@ var program = agent.Program{
 type source struct {
 	agent  *agent.Client
 	failed atomic.Bool // the agent could not be asked since the last list, so it may have restarted
+	shrank atomic.Bool // a list lacked something; if a slow reload was the cause, the poll may see no change
 
 	// Owned by list.
 	last      snapshot
@@ -56,6 +57,9 @@ func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
 	if err != nil {
 		s.failed.Store(true)
 		return nil, err
+	}
+	if !now.has(s.last) {
+		s.shrank.Store(true)
 	}
 	s.last = now
 	s.judge.observe(now.checks, s.failed.Swap(false), self.DebugConfig.DiscardCheckOutput)

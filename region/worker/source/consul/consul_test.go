@@ -27,6 +27,9 @@ func scripted(t *testing.T, states ...state) worker.Source {
 	return serve(t, func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
+		if !strings.HasPrefix(r.URL.Path, "/v1/agent/") {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
 		answer := map[string]any{}
 		if path := r.URL.Path; path == servicesPath || path == checksPath {
 			for _, id := range states[0] {
@@ -74,11 +77,35 @@ func TestAServiceThatComesOrGoesDuringAListIsLeftOut(t *testing.T) {
 
 func TestARemovalIsConfirmed(t *testing.T) {
 	none, a, ab := state{}, state{"a"}, state{"a", "b"}
-	source := scripted(t, ab, ab, ab /* a reload: */, none, none, none, a, a, a, ab, ab, ab /* a removal: */, a)
+	source := scripted(t,
+		ab, ab, ab,
+		none, none, none, a, a, a, ab, ab, ab, // a reload
+		a) // a removal
 	for i, want := range []string{"ab", "ab", "a"} {
 		if got := failing(t, source); got != want {
 			t.Errorf("list %d has %q, want %q", i, got, want)
 		}
+	}
+}
+
+func TestTheWatchAsksForAnotherListAfterARemoval(t *testing.T) {
+	a := state{"a"}
+	source := scripted(t,
+		a, a, // the poll
+		a, a, a, // a list
+		nil, nil, nil, nil, nil, nil, // a list during a slow reload
+		a)
+	ctx, cancel := context.WithCancel(t.Context())
+	var lists []string
+	_ = source.Watch(ctx, func() { // only the poll calls it, because this agent has no catalog
+		if lists = append(lists, failing(t, source)); len(lists) == 1 {
+			lists = append(lists, failing(t, source))
+		} else {
+			cancel()
+		}
+	})
+	if got := fmt.Sprintf("%q", lists); got != `["a" "" "a"]` {
+		t.Errorf("the lists were %s", got)
 	}
 }
 

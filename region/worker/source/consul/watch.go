@@ -46,7 +46,7 @@ func (s *source) poll(ctx context.Context, changed func()) error {
 			}
 			now[i] = sha256.Sum256(body)
 		}
-		if now != last {
+		if s.shrank.Swap(false) || now != last {
 			last = now
 			changed()
 		}
