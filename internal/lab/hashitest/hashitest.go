@@ -58,7 +58,8 @@ func newAgent(t testing.TB, cfg Config, port int, settings Object) (_ *Agent, fi
 		t.Fatal("Consul and Nomad may only run in a network namespace of the test's own")
 	}
 	base := filepath.Join(cfg.Dir, cfg.Name)
-	a := &Agent{Address: fmt.Sprint("127.0.0.1:", port), Data: base, t: t, process: exectest.Process{Log: base + ".log"}}
+	a := &Agent{Address: fmt.Sprint("127.0.0.1:", port), Data: base, t: t}
+	a.process.Log = base + ".log"
 	settings = merge(settings, Object{"data_dir": base, "bind_addr": "127.0.0.1", "disable_update_check": true})
 	text, err := json.Marshal(merge(settings, cfg.Settings))
 	a.must(err)

@@ -35,7 +35,8 @@ func TestConsulOutagesWriteNoRow(t *testing.T) {
 	https := w.port()
 	agent := w.consulAgent(false, hashitest.Object{
 		"ports": hashitest.Object{"https": https}, "verify_incoming_https": true,
-		"ca_file": w.write("ca.pem", string(ca.CertPEM())), "cert_file": w.path("agent.pem"), "key_file": w.path("agent.key"),
+		"ca_file":   w.write("ca.pem", string(ca.CertPEM())),
+		"cert_file": w.path("agent.pem"), "key_file": w.path("agent.key"),
 	})
 	agent.Start()
 	register := func(n int) {
@@ -82,6 +83,16 @@ func TestConsulOutagesWriteNoRow(t *testing.T) {
 
 	t.Log("That is renewed too. The checks have not run since the agent's restart.")
 	issue("role", time.Hour)
+	w.until("the source answers", func() error {
+		metrics, err := get(w.admin, "/metrics")
+		if err == nil && !strings.Contains(metrics, `firebreak_worker_source_up{source="consul"} 1`) {
+			err = errors.New("not yet")
+		}
+		return err
+	})
+	if got := w.writes() - before; got != 0 {
+		t.Errorf("%d writes; the machines are %v", got, w.machines())
+	}
 	register(3)
 	w.awaitMachines(3)
 

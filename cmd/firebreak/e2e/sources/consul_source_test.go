@@ -29,7 +29,8 @@ func TestConsulServicesAreFollowedWithoutServers(t *testing.T) {
 	got := f.await("web running passing")[0]
 	got.Addresses = got.Addresses[:1] // some machines also have ::1
 	want := worker.Machine{
-		ID: "web-1", App: "web", Addresses: []string{"127.0.0.1"}, Services: []worker.Service{{Name: "api", Port: 8080}},
+		ID: "web-1", App: "web", Addresses: []string{"127.0.0.1"},
+		Services: []worker.Service{{Name: "api", Port: 8080}},
 		Metadata: `{"team":"shop"}`, Weight: new(10), Tags: []string{"blue", "v2"},
 		Health: worker.Passing, Result: "all checks pass",
 	}
@@ -38,7 +39,8 @@ func TestConsulServicesAreFollowedWithoutServers(t *testing.T) {
 	}
 
 	agent.Do("PUT", "/v1/agent/check/warn/beat?note=slow", "")
-	if got := f.await("web running warning")[0]; *got.Weight != 2 || got.Result != "beat warns" || got.Output != "slow" {
+	got = f.await("web running warning")[0]
+	if *got.Weight != 2 || got.Result != "beat warns" || got.Output != "slow" {
 		t.Errorf("with a warning, the machine is %+v", got)
 	}
 	for _, step := range []struct{ path, body, want string }{

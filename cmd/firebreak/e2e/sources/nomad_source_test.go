@@ -35,14 +35,16 @@ func TestNomadAllocationsAreFollowed(t *testing.T) {
 	address := s.run(job)
 	got := f.await("web-0.shop running passing")[0]
 	want := worker.Machine{
-		ID: got.ID, App: "web-0.shop", Addresses: []string{w.ip}, Services: []worker.Service{{Name: "http", Port: job.port}},
-		Metadata: `{"team":"shop"}`, Weight: new(5), Tags: []string{"blue"}, Health: worker.Passing, Result: "all checks pass",
+		ID: got.ID, App: "web-0.shop", Addresses: []string{w.ip},
+		Services: []worker.Service{{Name: "http", Port: job.port}},
+		Metadata: `{"team":"shop"}`, Weight: new(5), Tags: []string{"blue"},
+		Health: worker.Passing, Result: "all checks pass",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	allocation := strings.TrimPrefix(got.ID, "web-0-")
-	allocation = strings.Split(s.server.Do("GET", "/v1/allocations?namespace=shop&prefix="+allocation, ""), `"ID":"`)[1][:36]
+	found := s.server.Do("GET", "/v1/allocations?namespace=shop&prefix="+strings.TrimPrefix(got.ID, "web-0-"), "")
+	allocation := strings.Split(found, `"ID":"`)[1][:36]
 
 	t.Log("An update in place changes the same machine.")
 	job.task = strings.Replace(job.task, "blue", "green", 1)
@@ -100,9 +102,11 @@ func TestNomadAllocationsAreFollowed(t *testing.T) {
 	}
 	s.server.Await("/v1/job/api/deployment", `"HealthyAllocs":1`)
 	deployment := s.server.Field("ID", "GET", "/v1/job/api/deployment", "")
-	s.server.Do("POST", "/v1/deployment/promote/"+deployment, fmt.Sprintf(`{"DeploymentID": %q, "All": true}`, deployment))
+	s.server.Do("POST", "/v1/deployment/promote/"+deployment,
+		fmt.Sprintf(`{"DeploymentID": %q, "All": true}`, deployment))
 	f.awaitList("the promoted canary", func(m []worker.Machine) bool {
-		return len(m) == 1 && m[0].Services[0].Port == job.port && m[0].Weight == nil && slices.Equal(m[0].Tags, []string{"live"})
+		return len(m) == 1 && m[0].Services[0].Port == job.port &&
+			m[0].Weight == nil && slices.Equal(m[0].Tags, []string{"live"})
 	})
 }
 
@@ -113,5 +117,6 @@ func (s *nomadSystem) token(namespace string) string {
 		agent { policy = "read" }
 		node { policy = "read" }
 		namespace %q { capabilities = ["read-job"] }`, namespace)))
-	return s.server.Field("SecretID", "POST", "/v1/acl/token", fmt.Sprintf(`{"Type": "client", "Policies": [%q]}`, policy))
+	return s.server.Field("SecretID", "POST", "/v1/acl/token",
+		fmt.Sprintf(`{"Type": "client", "Policies": [%q]}`, policy))
 }

@@ -164,7 +164,8 @@ func FuzzAnyAnswersGiveRegistrations(f *testing.F) {
 		`{"x": {"ServiceID": "a", "Status": "warning"}, "y": {"CheckID": "_node_maintenance"}}`)
 	f.Fuzz(func(t *testing.T, services, checks string) {
 		var now snapshot
-		if json.Unmarshal([]byte(services), &now.services) != nil || json.Unmarshal([]byte(checks), &now.checks) != nil {
+		if json.Unmarshal([]byte(services), &now.services) != nil ||
+			json.Unmarshal([]byte(checks), &now.checks) != nil {
 			return
 		}
 		if got := new(source).registrations(now); len(got) > len(now.services) {

@@ -57,7 +57,7 @@ func summary(t *testing.T, e *entry) string {
 	}
 	var lines []string
 	for _, m := range new(source).converter.Machines(t.Context(), e.describe()) {
-		state := map[worker.State]string{worker.Running: "runs", worker.Starting: "starts", worker.Stopping: "stops"}[m.State]
+		state := []string{worker.Running: "runs", worker.Starting: "starts", worker.Stopping: "stops"}[m.State]
 		lines = append(lines, fmt.Sprintf("%s %s %s %s%s: %s", m.ID, m.App, m.Image, state, m.Boot, m.Result))
 	}
 	return strings.Join(lines, "; ")
@@ -113,7 +113,8 @@ func TestResultsAreReadWhenTheyAreDue(t *testing.T) {
 		{"pending", 101, 4 * time.Second},
 		{"success", 5, 11 * time.Second}, // the clock went back
 	} {
-		e, now := entryOf(allocationJSON, servicesJSON, strings.ReplaceAll(resultsJSON, "success", c.status)), time.Unix(c.now, 0)
+		e := entryOf(allocationJSON, servicesJSON, strings.ReplaceAll(resultsJSON, "success", c.status))
+		now := time.Unix(c.now, 0)
 		if got := e.nextResult(now).Sub(now); got != c.want {
 			t.Errorf("%+v: the next read is in %v", c, got)
 		}
@@ -153,12 +154,14 @@ func TestAnHourAtRestCostsFewRequests(t *testing.T) {
 		}
 	}
 	if changes != 1 || toServers.Load() > 20 || toClient.Load() > 360+20 {
-		t.Errorf("%d changes, %d requests to the servers and %d to the client", changes, toServers.Load(), toClient.Load())
+		t.Errorf("%d changes, %d requests to the servers and %d to the client",
+			changes, toServers.Load(), toClient.Load())
 	}
 }
 
 func TestListWorksWithoutWatchAndRefusesAServer(t *testing.T) {
-	for self, want := range map[string]string{`{"client": {"node_id": "n1"}}`: "web-01234567", `{}`: "no Nomad client"} {
+	wants := map[string]string{`{"client": {"node_id": "n1"}}`: "web-01234567", `{}`: "no Nomad client"}
+	for self, want := range wants {
 		answers := map[string]string{
 			"/v1/agent/self": `{"stats": ` + self + `}`, "/v1/node/n1/allocations": "[" + allocationJSON + "]",
 			"/v1/services": "[]", "/v1/allocation/0123456789/services": servicesJSON,

@@ -70,10 +70,11 @@ func TestAddressesAsUsersWriteThem(t *testing.T) {
 			t.Errorf("%q: got %v, %v, want %s", text, c, err, want)
 		}
 	}
-	if got := newClient(t, Config{Address: "localhost", CA: "ca.pem"}).address.String(); got != "https://localhost:8501" {
+	secure := newClient(t, Config{Address: "localhost", CA: "ca.pem"})
+	if got := secure.address.String(); got != "https://localhost:8501" {
 		t.Errorf("with a CA, the address is %s", got)
 	}
-	for _, cfg := range []Config{{Address: "http://localhost", CA: "ca.pem"}, {Address: "localhost", Cert: "cert.pem"}} {
+	for _, cfg := range []Config{{Address: "http://localhost", CA: "ca"}, {Address: "localhost", Cert: "cert"}} {
 		if _, err := New(consul, cfg); err == nil {
 			t.Errorf("%+v is accepted", cfg)
 		}
@@ -118,7 +119,7 @@ func TestBadAnswersAreErrorsWithRemedies(t *testing.T) {
 		header, value, body string
 		want                string
 	}{
-		{403, "", "", "ACL not found\x1b", `HTTP 403 (ACL not found\x1b): set token_file to a file with a token that has`},
+		{403, "", "", "ACL not found\x1b", `HTTP 403 (ACL not found\x1b): set token_file to a file`},
 		{200, "X-Consul-Results-Filtered-By-ACLs", "true", "{}", "the rules RULES"},
 		{200, "X-Nomad-Index", "0", "{}", "shutting down"},
 		{302, "Location", "/elsewhere", "", "HTTP 302"},

@@ -69,8 +69,8 @@ func (c *Client) explain(err error) error {
 	case errors.As(err, &file):
 		return c.errorf("%w", file)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		if cert := invalid.Cert; time.Now().Before(cert.NotBefore) {
-			return c.errorf("its certificate is not valid before %s: check the clock", cert.NotBefore.Format(time.RFC3339))
+		if start := invalid.Cert.NotBefore; time.Now().Before(start) {
+			return c.errorf("its certificate is not valid before %s: check the clock", start.Format(time.RFC3339))
 		}
 		return c.errorf("its certificate %q expired at %s: renew it, and reload the agent",
 			invalid.Cert.Subject.CommonName, invalid.Cert.NotAfter.Format(time.RFC3339))
@@ -85,7 +85,7 @@ func (c *Client) explain(err error) error {
 	case errors.Is(err, os.ErrPermission):
 		return c.errorf("permission denied: let user %d write to the socket", os.Getuid())
 	case errors.As(err, &op) && op.Op == "remote error":
-		return c.errorf("it refuses the client (%w): set cert and key to a certificate that its authority signed", op.Err)
+		return c.errorf("it refuses the client (%w): set cert and key to a certificate from its authority", op.Err)
 	case op != nil && op.Op == "dial":
 		return c.errorf("%w: start the agent, or correct address", op.Err)
 	case op != nil:

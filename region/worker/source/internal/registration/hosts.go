@@ -68,7 +68,8 @@ func (h *hosts) update(ctx context.Context, name string, entry *host) {
 			cause = "no such host"
 		}
 		if entry.addresses == nil {
-			entry.err = fmt.Errorf("address %.80q: %s: register an IP address, or a name that this host resolves", name, cause)
+			entry.err = fmt.Errorf("address %.80q: %s: register an IP address, or a name that this host resolves",
+				name, cause)
 		}
 		return
 	}

@@ -24,9 +24,13 @@ func TestMachinesAreSortedAndHaveTheirSettings(t *testing.T) {
 	got := new(Converter).Machines(t.Context(), []Registration{
 		{ID: "c", Name: "hidden", Meta: map[string]string{"firebreak-enable": "false", "firebreak-colour": "red"}},
 		{ID: "b", Name: "db", Address: "0.0.0.0", Weights: &Weights{Passing: 1}},
-		{ID: "a", Name: "web", Address: "[2001:db8::1]", Port: 53, Tags: []string{"z", "", "a", "z"}, Meta: map[string]string{
-			"firebreak-app": "shop", "Firebreak_Service": "dns", "firebreak-protocol": "udp", "firebreak-weight": " 0", "v": "2",
-		}},
+		{
+			ID: "a", Name: "web", Address: "[2001:db8::1]", Port: 53, Tags: []string{"z", "", "a", "z"},
+			Meta: map[string]string{
+				"firebreak-app": "shop", "Firebreak_Service": "dns", "firebreak-protocol": "udp",
+				"firebreak-weight": " 0", "v": "2",
+			},
+		},
 	})
 	want := []worker.Machine{
 		{
