@@ -103,10 +103,10 @@ func problemsProto(problems []Problem) *regionv1.ReportProblemsRequest {
 	return out
 }
 
-// logProblems logs the problems that have begun, and the sources that answer again.
+// logProblems logs the problems that are new or have another cause, and the sources that answer again.
 func logProblems(log *slog.Logger, was, now []Problem) {
 	for _, p := range now {
-		if !slices.ContainsFunc(was, p.sameSubject) {
+		if !slices.ContainsFunc(was, p.equal) {
 			log.Warn(string(p.Kind), "source", p.Source, "machines", p.Machines[:min(len(p.Machines), 10)], "err", p.Detail)
 		}
 	}
