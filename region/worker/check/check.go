@@ -13,7 +13,7 @@ const (
 	HTTPS   Kind = "https"   // the same over TLS; the certificate is not verified
 	TCP     Kind = "tcp"     // the port accepts a connection
 	GRPC    Kind = "grpc"    // grpc.health.v1 without TLS: SERVING passes
-	Command Kind = "command" // exit code 0 passes, 1 warns
+	Command Kind = "command" // exit code 0 passes
 )
 
 // Check describes a health check. The zero value means no check. Checks can be compared with ==.

@@ -54,8 +54,6 @@ func runCommand(c Check, target netip.AddrPort) attempt {
 		switch cmd.ProcessState.ExitCode() {
 		case 0:
 			r.Status = Passing
-		case 1:
-			r.Status = Warning
 		case -1:
 			return r, ctx.Err()
 		}
