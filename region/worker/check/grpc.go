@@ -8,7 +8,9 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"os"
 	"strconv"
+	"syscall"
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
@@ -68,7 +70,7 @@ func readGRPC(in io.Reader, out io.Writer) (Result, error) {
 	var body []byte
 	for {
 		frame, err := frames.ReadFrame()
-		if _, ofNetwork := errors.AsType[*net.OpError](err); ofNetwork || err == io.EOF {
+		if err == io.EOF || errors.Is(err, os.ErrDeadlineExceeded) || errors.As(err, new(syscall.Errno)) {
 			return Result{}, err
 		} else if err != nil {
 			return Result{}, errNotGRPC

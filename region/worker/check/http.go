@@ -35,7 +35,10 @@ func askHTTP(c Check, target netip.AddrPort) attempt {
 			return exchange(conn, request)
 		}
 		// A certificate rarely names the machine's address, and the check sends no secret.
-		config := &tls.Config{InsecureSkipVerify: true, ServerName: (&url.URL{Host: c.Host}).Hostname()}
+		config := &tls.Config{
+			InsecureSkipVerify: true, ServerName: (&url.URL{Host: c.Host}).Hostname(),
+			CurvePreferences: []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384, tls.CurveP521}, // ML-KEM is slow
+		}
 		r, err := exchange(tls.Client(conn, config), request)
 		if errors.As(err, new(tls.RecordHeaderError)) {
 			err = errNotTLS

@@ -84,15 +84,26 @@ type failure string
 func (f failure) Error() string { return string(f) }
 
 func askTCP(target netip.AddrPort) attempt {
-	return connected(target, func(net.Conn) (Result, error) { return Result{Status: Passing, Summary: "connected"}, nil })
+	return func(ctx context.Context, deadline time.Time) (Result, error) {
+		conn, err := dial(ctx, target, deadline)
+		if err != nil {
+			return Result{}, err
+		}
+		conn.Close()
+		return Result{Status: Passing, Summary: "connected"}, nil
+	}
 }
 
-// connected returns an attempt that calls talk with a new connection. A check never reuses one,
-// because an old connection still works when the machine no longer accepts new ones.
+func dial(ctx context.Context, target netip.AddrPort, deadline time.Time) (net.Conn, error) {
+	d := net.Dialer{Deadline: deadline, KeepAlive: -1}
+	return d.DialTCP(ctx, "tcp", netip.AddrPort{}, target)
+}
+
+// connected returns an attempt that calls talk, which writes first, with a new connection. A check never
+// reuses one, because an old connection still works when the machine no longer accepts new ones.
 func connected(target netip.AddrPort, talk func(net.Conn) (Result, error)) attempt {
 	return func(ctx context.Context, deadline time.Time) (Result, error) {
-		d := net.Dialer{Deadline: deadline, KeepAlive: -1}
-		conn, err := d.DialTCP(ctx, "tcp", netip.AddrPort{}, target)
+		conn, err := dialToWrite(ctx, target, deadline)
 		if err != nil {
 			return Result{}, err
 		}
