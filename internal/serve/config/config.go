@@ -176,7 +176,7 @@ func defaults(role Role) File {
 	case RoleGlobal:
 		return &Global{Common: common, Durability: "fsync", Brake: "enforce"}
 	case RoleWorker:
-		return &Worker{Log: common.Log}
+		return &Worker{Log: common.Log, Docker: Docker{Compose: true}}
 	case RoleEdge:
 		return &Edge{Common: common, DNS: DNS{Domain: "firebreak.internal", TTL: 1, Rate: 20_000}, XDS: XDS{MaxConnections: 100_000, MaxRequests: 100_000}}
 	}
