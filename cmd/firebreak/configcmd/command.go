@@ -32,7 +32,7 @@ and compares the names in them. It also parses the templates of an edge, and the
 service files of the role worker.
 
 Without --role, a file named ROLE.toml has that role, and any other has the role
-that its keys fit.`,
+that its keys fit. For worker.toml, the keys come before the name.`,
 		Example: "  firebreak config check region.toml",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -27,6 +27,8 @@ func TestFileInfersTheRole(t *testing.T) {
 		{"a global node without a key of its own", "g1.toml", withoutBrake, "a global", ""},
 		{"a misspelt key", "w1.toml", "regoin = 'iad'\n" + region, "", "regoin: unknown key"},
 		{"the name comes before the keys", "router.toml", region, "", "no configuration of a router"},
+		{"a region node in worker.toml", "worker.toml", region, "a region", ""},
+		{"an empty worker.toml", "worker.toml", "", "", "no configuration of the role worker"},
 		{"common keys alone", "x.toml", "fleet = 'acme'\n", "",
 			"fit several roles (region, global, router, edge): give --role"},
 	} {

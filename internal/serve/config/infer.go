@@ -13,11 +13,18 @@ import (
 // InferRole returns the role of a configuration file. A file named ROLE.toml has that role, as in
 // the package's units. Any other has the role that knows most of its keys; among equals, the only
 // one for which the file is valid. It returns an error if that leaves several roles.
+//
+// A region node runs on a worker, so its file may be named worker.toml. That name decides only if
+// no role knows more of the keys.
 func InferRole(file string, data []byte) (Role, error) {
-	if role, err := ParseAnyRole(strings.TrimSuffix(filepath.Base(file), ".toml")); err == nil {
+	name := strings.TrimSuffix(filepath.Base(file), ".toml")
+	if role, err := ParseRole(name); err == nil {
 		return role, nil
 	}
 	roles := bestFitting(file, data)
+	if Role(name) == RoleWorker && slices.Contains(roles, RoleWorker) {
+		return RoleWorker, nil
+	}
 	if len(roles) == 1 {
 		return roles[0], nil
 	}
