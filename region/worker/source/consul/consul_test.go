@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -88,13 +89,35 @@ func TestARemovalIsConfirmed(t *testing.T) {
 	}
 }
 
+func TestAStalledReloadRemovesNothing(t *testing.T) {
+	for _, c := range []struct{ all, during state }{
+		{state{"a"}, nil},
+		{state{"a", "b"}, nil},
+		{state{"a", "b", "c"}, state{"a"}},
+	} {
+		read := []state{c.all, c.all, c.all}
+		source := scripted(t, slices.Concat(read, slices.Repeat([]state{c.during}, 4*len(read)), read)...)
+		if before, during := failing(t, source), failing(t, source); during != before {
+			t.Errorf("%v: the machines are %q", c, during)
+		}
+	}
+}
+
+func TestTheRemovalOfAllServicesIsBelievedInTheEnd(t *testing.T) {
+	ab := state{"a", "b"}
+	source := scripted(t, ab, ab, ab, nil)
+	if before, after := failing(t, source), failing(t, source); before != "ab" || after != "" {
+		t.Errorf("the machines are %q, and then %q", before, after)
+	}
+}
+
 func TestTheWatchAsksForAnotherListAfterARemoval(t *testing.T) {
-	a := state{"a"}
+	a, ab := state{"a"}, state{"a", "b"}
 	source := scripted(t,
-		a, a, // the poll
-		a, a, a, // a list
-		nil, nil, nil, nil, nil, nil, // a list during a slow reload
-		a)
+		ab, ab, // the poll
+		ab, ab, ab, // a list
+		a, a, a, a, a, a, // a list during a slow reload
+		ab)
 	ctx, cancel := context.WithCancel(t.Context())
 	var lists []string
 	_ = source.Watch(ctx, func() { // only the poll calls it, because this agent has no catalog
@@ -104,7 +127,7 @@ func TestTheWatchAsksForAnotherListAfterARemoval(t *testing.T) {
 			cancel()
 		}
 	})
-	if got := fmt.Sprintf("%q", lists); got != `["a" "" "a"]` {
+	if got := fmt.Sprintf("%q", lists); got != `["ab" "a" "ab"]` {
 		t.Errorf("the lists were %s", got)
 	}
 }

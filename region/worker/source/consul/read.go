@@ -53,6 +53,17 @@ func (s snapshot) has(o snapshot) bool {
 	return hasKeys(s.services, o.services) && hasKeys(s.checks, o.checks)
 }
 
+// lacksMany reports whether s lacks several services of o, or its only one.
+func (s snapshot) lacksMany(o snapshot) bool {
+	lacking := 0
+	for id := range o.services {
+		if _, ok := s.services[id]; !ok {
+			lacking++
+		}
+	}
+	return lacking > 1 || lacking == 1 && len(o.services) == 1
+}
+
 func hasKeys[V any](m, of map[string]V) bool {
 	for key := range of {
 		if _, ok := m[key]; !ok {
@@ -70,16 +81,19 @@ func (s *source) self(ctx context.Context) (self, error) {
 }
 
 // readSettled is read, but it confirms removals: `consul reload` removes all services and checks
-// from the agent, and then adds them again one by one.
+// from the agent, and then adds them again one by one. Two equal reads confirm the removal of
+// one service among others. A larger removal must last for a second, because a reload can stall.
 func (s *source) readSettled(ctx context.Context) (snapshot, error) {
-	const pause, most = 40 * time.Millisecond, 10
 	now, err := s.read(ctx)
-	for i := 0; i < most && err == nil && !now.has(s.last); i++ {
-		if err := backoff.Wait(ctx, pause); err != nil {
+	for _, millis := range []time.Duration{40, 40, 40, 80, 160, 320, 320} {
+		if err != nil || now.has(s.last) {
+			break
+		}
+		if err := backoff.Wait(ctx, millis*time.Millisecond); err != nil {
 			return now, err
 		}
 		before := now
-		if now, err = s.read(ctx); now.has(before) && before.has(now) {
+		if now, err = s.read(ctx); now.has(before) && before.has(now) && !now.lacksMany(s.last) {
 			break
 		}
 	}
