@@ -110,6 +110,10 @@ func TestResultsAreReadWhenTheyAreDue(t *testing.T) {
 		{"success", 111, pauseWhileHealthy},
 		{"failure", 101, 9 * time.Second},
 		{"failure", 110, pauseUntilHealthy},
+		{"failure", 111, pauseUntilHealthy},
+		{"failure", 113, 500 * time.Millisecond},
+		{"success", 3700, time.Second},
+		{"pending", 3700, time.Second},
 		{"pending", 101, 4 * time.Second},
 		{"success", 5, 11 * time.Second}, // the clock went back
 	} {

@@ -25,6 +25,7 @@ const (
 	// check that passes is read at the end of that second, and any other throughout it.
 	pauseUntilHealthy = 25 * time.Millisecond
 	pauseWhileHealthy = 500 * time.Millisecond
+	pauseWhileOverdue = time.Second // the pause grows up to this while a result does not come
 
 	pausePerRequest = 2 * time.Millisecond // bounds the average at 500 requests a second
 )
