@@ -137,6 +137,9 @@ func (l Layout) RemoveWorker(ctx context.Context) (renamedTo string, _ error) {
 		return "", err
 	}
 	path := l.ConfigFile(config.RoleWorker)
+	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
 	if l.OriginOf(config.RoleWorker).Drafted {
 		return "", os.Remove(path)
 	}

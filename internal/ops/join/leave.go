@@ -58,6 +58,9 @@ type leaver struct {
 func Leave(ctx context.Context, cfg LeaveConfig) ([]Left, error) {
 	done := []Left{}
 	if len(cfg.Layout.Roles()) == 0 && !hasWorker(cfg.Layout) {
+		if cfg.Role == config.RoleWorker { // without the lock, which would create directories
+			return cfg.clearWorker(ctx)
+		}
 		return done, nil
 	}
 	locking, cancel := context.WithTimeout(ctx, answerWithin)

@@ -2,6 +2,7 @@ package join
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -52,13 +53,15 @@ type changes struct {
 	layout   host.Layout
 	settings []host.Setting
 	secrets  map[string][]byte // by the path of their copy
+	copied   []string          // says for each secret which variable it is from
 }
 
 // changesTo returns the changes to old, which is empty for a host without worker.toml.
-func (s Sources) changesTo(l host.Layout, old config.Worker) (*changes, error) {
+func (s Sources) changesTo(ctx context.Context, l host.Layout, old config.Worker) (*changes, error) {
 	c := &changes{Sources: s, layout: l, secrets: map[string][]byte{}}
-	err := cmp.Or(c.files(old.Files.Dir), c.docker(old.Docker.Host),
-		c.agent(consulVariables, s.Consul, old.Consul.Address), c.agent(nomadVariables, s.Nomad, old.Nomad.Address))
+	err := cmp.Or(c.files(old.Files.Dir), c.docker(ctx, old.Docker.Host),
+		c.agent(ctx, consulVariables, s.Consul, old.Consul.Address),
+		c.agent(ctx, nomadVariables, s.Nomad, old.Nomad.Address))
 	return c, err
 }
 
@@ -87,12 +90,15 @@ func (c *changes) files(old string) error {
 	return err
 }
 
-func (c *changes) docker(old string) error {
+func (c *changes) docker(ctx context.Context, old string) error {
 	if c.Docker == "" {
 		return nil
 	}
-	address := cmp.Or(given(c.Docker), c.Getenv("DOCKER_HOST"), old, c.findSocket())
-	if address == "" {
+	address, err := c.address(ctx, "docker", c.Docker, "DOCKER_HOST")
+	if err != nil {
+		return err
+	}
+	if address = cmp.Or(address, old, c.findSocket()); address == "" {
 		return exit.Usagef("this host has no socket of Docker or Podman: start Docker, " +
 			"or run 'systemctl enable --now podman.socket', or name the socket with --docker=unix://PATH")
 	}
@@ -117,13 +123,16 @@ func (c *changes) findSocket() string {
 	return ""
 }
 
-// agent turns on Consul or Nomad. It copies the files that the variables name, because they usually
-// belong to a user of that system.
-func (c *changes) agent(v agentVariables, flag, old string) error {
+// agent turns on Consul or Nomad.
+func (c *changes) agent(ctx context.Context, v agentVariables, flag, old string) error {
 	if flag == "" {
 		return nil
 	}
-	address := cmp.Or(given(flag), c.Getenv(v.address), old, "127.0.0.1") // the source knows the usual port
+	address, err := c.address(ctx, v.table, flag, v.address)
+	if err != nil {
+		return err
+	}
+	address = cmp.Or(address, old, "127.0.0.1") // the source knows the usual port
 	if ssl, _ := strconv.ParseBool(c.Getenv(v.ssl)); !strings.Contains(address, "://") && ssl {
 		address = "https://" + address
 	}
@@ -131,25 +140,41 @@ func (c *changes) agent(v agentVariables, flag, old string) error {
 		return exit.Usagef("the address of %s must have no password or token: put a token into $%s", v.table, v.token)
 	}
 	c.set(v.table, "address", address)
-	if token := c.Getenv(v.token); token != "" && c.Getenv(v.tokenFile) == "" {
-		c.secret(v.table, "token_file", ".token", []byte(token+"\n"))
+	return c.copySecrets(v, isSocket(address) || strings.HasPrefix(address, "http://"))
+}
+
+// copySecrets copies the token and the files that the variables name, because these usually belong to a
+// user of Consul or Nomad.
+func (c *changes) copySecrets(v agentVariables, withoutTLS bool) error {
+	if token := c.Getenv(v.token); token != "" {
+		if c.Getenv(v.tokenFile) != "" { // one of them may be the operator's own
+			return exit.Usagef("both $%s and $%s are set: unset the one whose token the role worker must not get",
+				v.token, v.tokenFile)
+		}
+		c.secret(v.table, secret{v.token, "token_file", ".token"}, []byte(token+"\n"))
 	}
-	for _, f := range []struct{ variable, key, suffix string }{
-		{v.tokenFile, "token_file", ".token"}, {v.ca, "ca", "-ca.pem"}, {v.cert, "cert", ".pem"}, {v.key, "key", ".key"},
-	} {
+	files := []secret{{v.tokenFile, "token_file", ".token"}}
+	if !withoutTLS {
+		files = append(files, []secret{{v.ca, "ca", "-ca.pem"}, {v.cert, "cert", ".pem"}, {v.key, "key", ".key"}}...)
+	}
+	for _, f := range files {
 		if path := c.Getenv(f.variable); path != "" {
 			data, err := configfile.ReadText(path)
 			if err != nil {
 				return exit.With(exit.Usage, fmt.Errorf("$%s: %w", f.variable, err))
 			}
-			c.secret(v.table, f.key, f.suffix, data)
+			c.secret(v.table, f, data)
 		}
 	}
 	return nil
 }
 
-func (c *changes) secret(table, key, suffix string, data []byte) {
-	path := filepath.Join(c.layout.SecretsDir(), table+suffix)
+// secret names a variable, its key in worker.toml, and the end of the name of its copy.
+type secret struct{ variable, key, suffix string }
+
+func (c *changes) secret(table string, s secret, data []byte) {
+	path := filepath.Join(c.layout.SecretsDir(), table+s.suffix)
 	c.secrets[path] = data
-	c.set(table, key, path)
+	c.copied = append(c.copied, fmt.Sprintf("copied $%s to %s", s.variable, path))
+	c.set(table, s.key, path)
 }

@@ -30,6 +30,7 @@ type workerDraft struct {
 	file    *config.Worker
 	text    []byte
 	secrets map[string][]byte
+	copied  []string
 	sources []worker.Source
 }
 
@@ -47,11 +48,11 @@ func CheckWorker(ctx context.Context, cfg Config) error {
 		}
 		node = cfg.Layout.LocalKeys(address)
 	}
-	_, err = cfg.draftWorker(node.(*config.Region))
+	_, err = cfg.draftWorker(ctx, node.(*config.Region))
 	return err
 }
 
-func (cfg Config) draftWorker(node *config.Region) (d workerDraft, err error) {
+func (cfg Config) draftWorker(ctx context.Context, node *config.Region) (d workerDraft, err error) {
 	l := cfg.Layout
 	if _, err := l.WorkerAccount(); err != nil {
 		return d, err
@@ -64,11 +65,11 @@ func (cfg Config) draftWorker(node *config.Region) (d workerDraft, err error) {
 		return d, exit.Usagef("the role worker needs the node's socket: set socket in %s, and restart the node",
 			l.ConfigFile(config.RoleRegion))
 	}
-	c, err := cfg.Sources.changesTo(l, *cmp.Or(old, &config.Worker{}))
+	c, err := cfg.Sources.changesTo(ctx, l, *cmp.Or(old, &config.Worker{}))
 	if err != nil {
 		return d, err
 	}
-	d = workerDraft{node: node, secrets: c.secrets}
+	d = workerDraft{node: node, secrets: c.secrets, copied: c.copied}
 	if d.text, d.file, err = l.DraftWorker(node, c.settings); err != nil {
 		return d, err
 	}
@@ -89,6 +90,9 @@ func StartWorker(ctx context.Context, cfg Config) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	for _, text := range d.copied {
+		cfg.Note(text)
+	}
 	r := Result{
 		Role: config.RoleWorker, Fleet: d.node.Fleet, Region: d.node.Region, Name: d.node.Node,
 		Config: l.ConfigFile(config.RoleWorker), Changed: changed,
@@ -96,7 +100,7 @@ func StartWorker(ctx context.Context, cfg Config) (Result, error) {
 	w := WaitConfig{Layout: l, Role: config.RoleWorker, File: d.file, Note: cfg.Note}
 	if l.Units && (cfg.Sources.Any() || !w.workerRuns(ctx)) {
 		if err := l.RestartWorker(ctx, d.file); err != nil {
-			return r, err
+			return r, cfg.disableEndedWorker(ctx, err)
 		}
 	}
 	runs := w.workerRuns(ctx)
@@ -105,7 +109,7 @@ func StartWorker(ctx context.Context, cfg Config) (Result, error) {
 		r.Warnings = source.Ask(ctx, d.sources)
 	} else if r.Warnings, err = w.awaitWorker(ctx); err != nil {
 		return r, fmt.Errorf("the role worker is not ready: %w\nTo check again, run: %s",
-			err, fleet.Command(l.Words("join")...))
+			cfg.disableEndedWorker(ctx, err), fleet.Command(l.Words("join")...))
 	}
 	if !r.Ready {
 		if r.Run = l.WorkerCommand(d.file); runs {
@@ -114,6 +118,19 @@ func StartWorker(ctx context.Context, cfg Config) (Result, error) {
 	}
 	cfg.describeSources(&r, d.file.Sources())
 	return r, nil
+}
+
+// disableEndedWorker disables the unit if systemd has given it up, and adds that to cause. After a
+// reboot, the role could start before the worker's other daemon, and lock that out.
+func (cfg Config) disableEndedWorker(ctx context.Context, cause error) error {
+	if !cfg.Layout.Units || host.UnitRuns(ctx, config.RoleWorker) || ctx.Err() != nil {
+		return cause
+	}
+	if err := host.Systemctl(ctx, config.RoleWorker, "disable"); err != nil {
+		return errors.Join(cause, err)
+	}
+	return fmt.Errorf("%w\nIts unit is disabled until the next join. To remove the role, run: %s",
+		cause, fleet.Command(append(cfg.Layout.Words("leave"), "--role", "worker")...))
 }
 
 func (cfg Config) writeWorker(ctx context.Context) (d workerDraft, changed bool, _ error) {
@@ -129,7 +146,7 @@ func (cfg Config) writeWorker(ctx context.Context) (d workerDraft, changed bool,
 		return d, false, err
 	}
 	defer unlock()
-	if d, err = cfg.draftWorker(node.(*config.Region)); err != nil || !cfg.Sources.Any() {
+	if d, err = cfg.draftWorker(ctx, node.(*config.Region)); err != nil || !cfg.Sources.Any() {
 		return d, false, err
 	}
 	old, _ := os.ReadFile(l.ConfigFile(config.RoleWorker)) // empty if there is none

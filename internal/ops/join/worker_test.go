@@ -63,7 +63,8 @@ func TestBadSourcesAreRefusedBeforeTheTokenIsUsed(t *testing.T) {
 	wantError(t, err, "holds TCP port 7802")
 }
 
-func TestJoinCopiesSecretsAndSaysWhichSourceAnswers(t *testing.T) {
+// bareNode returns a bare host with the file of a region node.
+func bareNode(t *testing.T) *testHost {
 	h := bareHost(t)
 	address, err := h.layout.FindAddress(t.Context(), h.ip, nil)
 	must(t, err)
@@ -73,6 +74,11 @@ func TestJoinCopiesSecretsAndSaysWhichSourceAnswers(t *testing.T) {
 	})
 	must(t, err)
 	must(t, h.layout.Write(config.RoleRegion, text))
+	return h
+}
+
+func TestJoinCopiesSecretsAndSaysWhichSourceAnswers(t *testing.T) {
+	h := bareNode(t)
 	env := map[string]string{"CONSUL_HTTP_ADDR": h.ip + ":8500", "CONSUL_HTTP_TOKEN": "s3cret"}
 	results, err := h.joinSources(token.Token{}, join.Sources{Consul: join.Auto}, env)
 	must(t, err)

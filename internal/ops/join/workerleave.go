@@ -19,8 +19,10 @@ import (
 // sources, because nothing would check them any more.
 func (cfg LeaveConfig) leaveWorker(ctx context.Context) ([]Left, error) {
 	f, err := cfg.Layout.LoadWorker()
-	if err != nil || f == nil {
-		return []Left{}, err
+	if err != nil && !cfg.Force {
+		return nil, fmt.Errorf("%w\nWith --force the role leaves all the same, and its machines stay", err)
+	} else if f == nil {
+		return cfg.clearWorker(ctx)
 	}
 	out := Left{Role: config.RoleWorker, Kept: []string{}, Warnings: []string{}}
 	ids, err := machinesOfSources(ctx, f, &out)
@@ -49,12 +51,39 @@ func (cfg LeaveConfig) leaveWorker(ctx context.Context) ([]Left, error) {
 	return []Left{out}, nil
 }
 
+// clearWorker turns off a role whose file is missing or invalid, so that its node is unknown. It returns
+// no role if it has seen no sign of one.
+func (cfg LeaveConfig) clearWorker(ctx context.Context) ([]Left, error) {
+	l := cfg.Layout
+	_, noSecrets := os.Stat(l.SecretsDir())
+	seen := hasWorker(l) || noSecrets == nil || l.Units && host.UnitRuns(ctx, config.RoleWorker)
+	if l.Units {
+		if err := host.Systemctl(ctx, config.RoleWorker, "disable", "--now"); err != nil {
+			return nil, err
+		}
+	}
+	renamedTo, err := l.RemoveWorker(ctx)
+	if err != nil || !seen {
+		return []Left{}, err
+	}
+	out := Left{Role: config.RoleWorker, Kept: []string{}, Warnings: []string{
+		"worker.toml was missing or invalid, so the role's machines stay: 'firebreak machine withdraw' ends them",
+	}}
+	if renamedTo != "" {
+		out.Kept = append(out.Kept, renamedTo)
+	}
+	return []Left{out}, nil
+}
+
 func askNode(ctx context.Context, f *config.Worker, call client.Call) error {
 	return client.Exactly(client.Settings{Socket: f.Socket}, answerWithin).AskNode(ctx, client.Region, call)
 }
 
-// machinesOfSources returns the ids of the worker's machines that have a source. It puts the worker's
-// name into out.
+// roleSources names the sources of the role worker. A machine of any other source is another daemon's.
+var roleSources = []string{"files", "docker", "consul", "nomad"}
+
+// machinesOfSources returns the ids of the worker's machines that are from roleSources. It puts the
+// worker's name into out.
 func machinesOfSources(ctx context.Context, f *config.Worker, out *Left) (ids []string, err error) {
 	err = askNode(ctx, f, func(ctx context.Context, conn *client.Conn) error {
 		s, err := conn.Region().Status(ctx, &regionv1.StatusRequest{})
@@ -64,7 +93,7 @@ func machinesOfSources(ctx context.Context, f *config.Worker, out *Left) (ids []
 		out.Region, out.Name = s.GetRegion(), s.GetNode()
 		all, err := machine.Fetch(ctx, conn.Region(), &regionv1.ListMachinesRequest{Worker: out.Name})
 		for _, m := range all {
-			if trait.Of(string(m.Metadata)).Source != "" {
+			if slices.Contains(roleSources, trait.Of(string(m.Metadata)).Source) {
 				ids = append(ids, m.ID)
 			}
 		}
