@@ -85,24 +85,21 @@ type event struct {
 	TimeNano int64
 	Actor    struct {
 		ID         string
-		Attributes struct {
-			Container string `json:"container"`
-			Signal    string `json:"signal"`
-		}
+		Attributes map[string]string // with the labels of the container, in most of its events
 	}
 }
 
 // container returns the id of the container that the event is about.
 func (e *event) container() string {
 	if e.Type == "network" { // the actor is the network in Docker, and the container in Podman
-		return cmp.Or(e.Actor.Attributes.Container, e.Actor.ID)
+		return cmp.Or(e.Actor.Attributes["container"], e.Actor.ID)
 	}
 	return e.Actor.ID
 }
 
 // signals returns the signal that the event reports, if any.
 func (e *event) signals() signals {
-	number, err := strconv.ParseUint(e.Actor.Attributes.Signal, 10, 7)
+	number, err := strconv.ParseUint(e.Actor.Attributes["signal"], 10, 7)
 	if e.Action != "kill" || err != nil {
 		return nil
 	}

@@ -19,10 +19,9 @@ import (
 
 // The limits of the engine's answers.
 const (
-	maxAnswer    = 64 << 20 // a list has about 2 kB a container
-	maxEvent     = 4 << 20  // an event repeats all labels of its container
-	maxMessage   = 1 << 10  // of an error
-	answerWithin = 10 * time.Second
+	maxAnswer  = 64 << 20 // a list has about 2 kB a container
+	maxEvent   = 4 << 20  // an event repeats all labels of its container
+	maxMessage = 1 << 10  // of an error
 )
 
 // client sends requests to the socket of Docker or Podman. It is safe for concurrent use.
@@ -41,7 +40,7 @@ func newClient(host string) (*client, error) {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
-	return &client{host, &http.Transport{DialContext: dial, ResponseHeaderTimeout: answerWithin}}, nil
+	return &client{host, &http.Transport{DialContext: dial}}, nil
 }
 
 // statusError is an answer other than 200.

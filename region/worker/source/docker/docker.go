@@ -2,15 +2,14 @@
 //
 // A container is a machine if it has a label that starts with "firebreak.", or belongs to a Compose
 // service and publishes a port. The source only reads. It inspects a container after each event
-// about it, and compares a list of all containers with what it knows every 30 seconds.
+// about it, in the background, and compares a list of all containers with what it knows every 30
+// seconds.
 package docker
 
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"time"
 
@@ -27,8 +26,8 @@ type Config struct {
 const (
 	// compareAfter is a little less than the 30 seconds between the daemon's calls of List.
 	compareAfter = 25 * time.Second
-	// inspectWithin keeps a container that hangs from using up the time of a whole List.
-	inspectWithin = 3 * time.Second
+	// firstListWithin is half of the time that the daemon gives a List.
+	firstListWithin = 5 * time.Second
 )
 
 // New returns the source. It does not connect yet.
@@ -43,69 +42,77 @@ func New(cfg Config) (worker.Source, error) {
 
 type source struct {
 	// Set by newSource, then constant.
-	cfg    Config
-	client *client
-	inbox  inbox // from watch to list
+	cfg     Config
+	client  *client
+	inbox   inbox           // from watch to list
+	results chan inspection // has room for all inspections that run
 
 	// Owned by list.
-	engine   engine
-	compared time.Time         // zero means that a comparison is due
-	known    map[string]*entry // by container id
-	due      map[string]bool   // ids of the containers to inspect
-}
-
-// entry is what the source knows of one container.
-type entry struct {
-	machine worker.Machine // its ID is empty if the container is no machine after all
-	summary string         // what the last list said about it
-	stop    stop
+	engine      engine
+	compared    time.Time         // zero means that events were missed since the last comparison
+	known       map[string]*entry // by container id
+	queue       []*entry          // to inspect, oldest first
+	inspections int               // started, and not applied yet
 }
 
 func newSource(cfg Config, c *client) *source {
-	return &source{cfg: cfg, client: c, known: map[string]*entry{}, due: map[string]bool{}}
+	return &source{cfg: cfg, client: c, results: make(chan inspection, maxInspections), known: map[string]*entry{}}
 }
 
-// list keeps what it has inspected when it fails, so that the next call has less to do.
+// list returns what is known, and starts the inspections that are due. Only the first list after
+// missed events waits for any.
 func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
-	news, missed := s.inbox.take()
+	now := time.Now()
+	for len(s.results) > 0 {
+		s.apply(<-s.results)
+	}
+	all, missed := s.inbox.take()
+	for id, news := range all {
+		s.receive(id, news)
+	}
 	if missed {
 		s.compared = time.Time{}
-		for id := range s.known {
-			s.due[id] = true
-		}
 	}
-	for id, signals := range news {
-		s.due[id] = true
-		s.entry(id).stop.add(signals)
-	}
-	if s.compared.IsZero() || time.Since(s.compared) >= compareAfter {
-		if err := s.compare(ctx); err != nil {
+	first := s.compared.IsZero()
+	if first || now.Sub(s.compared) >= compareAfter {
+		if err := s.compare(ctx, first); err != nil {
 			return nil, err
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(s.due)) {
-		if err := s.inspect(ctx, id); err != nil {
-			return nil, err
+	for _, e := range s.known {
+		if first || !e.retry.IsZero() && !now.Before(e.retry) {
+			s.enqueue(e)
 		}
-		delete(s.due, id)
+	}
+	s.startInspections(ctx)
+	if first {
+		s.awaitNew(ctx, now.Add(firstListWithin))
 	}
 	return s.machines(), nil
 }
 
-func (s *source) entry(id string) *entry {
-	if s.known[id] == nil {
-		s.known[id] = &entry{}
+// receive applies the news of one container. A signal and an exit count without an inspection.
+func (s *source) receive(id string, n news) {
+	e := s.known[id]
+	if e == nil && !n.considered {
+		return
 	}
-	return s.known[id]
+	if e == nil || n.died.After(e.stop.started) {
+		e = &entry{id: id}
+		s.known[id] = e
+	}
+	e.stop.add(n.sent)
+	s.enqueue(e)
 }
 
-// compare lists the containers, and makes those due that are new, changed or gone.
-func (s *source) compare(ctx context.Context) error {
-	e, err := s.client.connect(ctx)
+// compare lists the containers. It forgets those that are gone, and queues those that are new or
+// changed.
+func (s *source) compare(ctx context.Context, first bool) error {
+	engine, err := s.client.connect(ctx)
 	if err != nil {
 		return err
 	}
-	all, err := e.containers(ctx)
+	all, err := engine.containers(ctx)
 	if err != nil {
 		return err
 	}
@@ -115,21 +122,25 @@ func (s *source) compare(ctx context.Context) error {
 			continue
 		}
 		delete(gone, c.ID)
-		known := s.entry(c.ID)
-		if summary := c.String(); known.summary != summary {
-			known.summary, s.due[c.ID] = summary, true
-			known.machine.ID = c.name() // for the error, if it cannot be inspected
+		e := cmp.Or(s.known[c.ID], &entry{id: c.ID})
+		s.known[c.ID] = e
+		if first && e.name == "" {
+			e.err = errNotInspected // an earlier process may have published it
+		}
+		if summary := c.String(); e.summary != summary {
+			e.name, e.summary = c.name(), summary
+			s.enqueue(e)
 		}
 	}
 	for id := range gone {
-		s.due[id] = true
+		delete(s.known, id)
 	}
-	if s.compared.IsZero() {
-		if err := s.recall(ctx, e); err != nil {
+	if first {
+		if err := s.recall(ctx, engine); err != nil {
 			return err
 		}
 	}
-	s.engine, s.compared = e, time.Now()
+	s.engine, s.compared = engine, time.Now()
 	return nil
 }
 
@@ -143,38 +154,11 @@ func (s *source) recall(ctx context.Context, e engine) error {
 	})
 }
 
-// inspect brings the entry of one container up to date. It fails only if the engine as a whole does.
-func (s *source) inspect(ctx context.Context, id string) error {
-	limited, cancel := context.WithTimeout(ctx, inspectWithin)
-	defer cancel()
-	c, err := s.engine.inspect(limited, id)
-	known := s.entry(id)
-	switch {
-	case err == nil && alive(c.State.Status) && s.cfg.considers(c.Config.Labels):
-		known.machine = s.cfg.machine(&c)
-		known.stop.update(&c)
-	case err == nil, statusOf(err) == http.StatusNotFound:
-		delete(s.known, id)
-	case statusOf(err) != 0, limited.Err() != nil && ctx.Err() == nil:
-		name := known.machine.ID
-		err = fmt.Errorf("%w: if \"docker inspect %s\" fails too, restart or remove the container", err, name)
-		known.machine = worker.Machine{ID: name, Err: err, Keep: true}
-		known.summary = "" // the next comparison tries again
-	default:
-		return err
-	}
-	return nil
-}
-
 func (s *source) machines() []worker.Machine {
 	var out []worker.Machine
 	now := time.Now()
 	for _, known := range s.known {
-		m := known.machine
-		if known.stop.holds(now) {
-			m.State = worker.Stopping
-		}
-		if m.ID != "" {
+		if m := known.report(now); m.ID != "" {
 			out = append(out, m)
 		}
 	}

@@ -2,6 +2,7 @@ package docker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -24,12 +25,22 @@ func watched(t *testing.T, f *fake) worker.Source {
 	return source
 }
 
-func expect(t *testing.T, source worker.Source, show func(worker.Machine) string, want ...string) []worker.Machine {
+// list lists once, in the time that the daemon allows.
+func list(t *testing.T, source worker.Source) []worker.Machine {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	got, err := source.List(ctx)
-	must(t, err)
+	must(t, errors.Join(err, ctx.Err()))
+	return got
+}
+
+// expect lists twice, so that the inspections that take no time have ended.
+func expect(t *testing.T, source worker.Source, show func(worker.Machine) string, want ...string) []worker.Machine {
+	t.Helper()
+	list(t, source)
+	synctest.Wait()
+	got := list(t, source)
 	if diff := cmp.Diff(want, showAll(got, show)); diff != "" {
 		t.Errorf("machines (-want +got):\n%s", diff)
 	}
@@ -101,6 +112,7 @@ func TestAThousandContainersCostOneRequestAnEvent(t *testing.T) {
 			t.Helper()
 			before := f.requests
 			machines, err := source.List(t.Context())
+			synctest.Wait()
 			if got := f.requests - before; got != want || len(machines) != 1000 {
 				t.Errorf("%s: %d requests, want %d; %d machines, %v", what, got, want, len(machines), err)
 			}
@@ -116,7 +128,8 @@ func TestAThousandContainersCostOneRequestAnEvent(t *testing.T) {
 			costs(action, 1)
 		}
 		f.send("other", "start", "")
-		costs("a container without labels", 1)
+		f.send("other", "connect", "")
+		costs("a container without labels", 0)
 		time.Sleep(30 * time.Second)
 		costs("a comparison", 2)
 	})
@@ -161,15 +174,15 @@ func TestAContainerThatCannotBeInspectedHarmsNoOther(t *testing.T) {
 			f.start(name)
 		}
 		f.answers = map[string]int{"id-fails": 500, "id-hangs": 0, "id-removed": 500, "id-vanishes": 404}
-		source := watched(t, f)
+		source := follow(t, f.source())
 		kept := func(m worker.Machine) string { return fmt.Sprint(m.ID, " ", m.Err != nil && m.Keep) }
-		got := expect(t, source, kept, "fails true", "good false", "hangs true")
-		if text := got[0].Err.Error(); !strings.Contains(text, `it is broken: if "docker inspect fails" fails too`) {
+		source.until(kept, "fails true", "good false", "hangs true")
+		text := source.last[0].Err.Error()
+		if !strings.Contains(text, `it is broken: if "docker inspect fails" fails too`) {
 			t.Errorf("the error is %q", text)
 		}
 		f.change(func() { f.answers = map[string]int{"id-removed": 404, "id-vanishes": 404} })
-		time.Sleep(30 * time.Second)
-		expect(t, source, kept, "fails false", "good false", "hangs false")
+		source.until(kept, "fails false", "good false", "hangs false")
 	})
 }
 

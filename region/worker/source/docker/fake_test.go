@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"slices"
@@ -58,9 +59,14 @@ type fake struct {
 	stream     *io.PipeWriter
 	actions    []string // that the stream has asked for
 	requests   int
+
+	// Set before the first request.
+	slow   time.Duration // of each inspection
+	podman bool          // it answers like Podman 5.2 on a host without events
 }
 
 func newFake(t *testing.T) *fake {
+	t.Cleanup(func() { time.Sleep(inspectWithin) }) // for the inspections that still run
 	return &fake{t: t, containers: map[string]object{}, answers: map[string]int{}}
 }
 
@@ -86,8 +92,13 @@ func (f *fake) change(do func()) {
 // send sends an event about a container, and waits until the source has read it.
 func (f *fake) send(name, action, signal string) {
 	time.Sleep(time.Millisecond)
+	attributes := object{"name": name, "signal": signal}
+	f.change(func() {
+		labels, _ := f.containers["id-"+name]["Config"].(object)["Labels"].(object)
+		maps.Copy(attributes, labels)
+	})
 	ev := object{"Type": "container", "Action": action, "timeNano": time.Now().UnixNano(),
-		"Actor": object{"ID": "id-" + name, "Attributes": object{"name": name, "signal": signal}}}
+		"Actor": object{"ID": "id-" + name, "Attributes": attributes}}
 	if action == "connect" {
 		ev["Type"], ev["Actor"] = "network", object{"ID": "7dc8", "Attributes": object{"container": "id-" + name}}
 	}
@@ -108,6 +119,9 @@ func (f *fake) RoundTrip(r *http.Request) (*http.Response, error) {
 	var status int
 	var body any
 	f.change(func() { status, body = f.answer(r) })
+	if strings.Contains(r.URL.Path, "/id-") {
+		time.Sleep(f.slow)
+	}
 	if status == 0 {
 		<-r.Context().Done()
 		return nil, r.Context().Err()
@@ -117,7 +131,11 @@ func (f *fake) RoundTrip(r *http.Request) (*http.Response, error) {
 		text, _ := json.Marshal(body)
 		reader = io.NopCloser(strings.NewReader(string(text)))
 	}
-	return &http.Response{StatusCode: status, Header: http.Header{"Api-Version": {"1.52"}}, Body: reader}, nil
+	header := http.Header{"Api-Version": {"1.52"}}
+	if f.podman {
+		header.Set("Libpod-Api-Version", "5.2.0")
+	}
+	return &http.Response{StatusCode: status, Header: header, Body: reader}, nil
 }
 
 func (f *fake) answer(r *http.Request) (int, any) {
@@ -128,6 +146,10 @@ func (f *fake) answer(r *http.Request) (int, any) {
 	switch {
 	case path == "/_ping":
 		return http.StatusOK, nil
+	case f.podman && path == "/events":
+		return 0, nil
+	case f.podman && path == "/v4.0.0/libpod/containers/json":
+		return http.StatusOK, f.list()
 	case !current:
 		return http.StatusBadRequest, object{"message": "client version is too old"}
 	case path == "/events":

@@ -14,18 +14,21 @@ const (
 	pollPerContainer = 20 * time.Millisecond
 )
 
+const pollWithin = 10 * time.Second
+
 // podman makes up for two events that Podman lacks. It sends none when a container is told to stop,
 // only when it has exited. And Podman 4.3 sends health_status when a HEALTHCHECK begins, and
 // exec_died when it ends, but stores the result only after both.
 type podman struct {
 	engine engine
-	report func(id string, sent signals)
+	cfg    Config
+	report func(id string, n news)
 
 	checking map[string]bool // ids of containers whose HEALTHCHECK has begun; owned by event
 }
 
-func newPodman(e engine, report func(string, signals)) *podman {
-	return &podman{engine: e, report: report, checking: map[string]bool{}}
+func newPodman(e engine, cfg Config, report func(string, news)) *podman {
+	return &podman{engine: e, cfg: cfg, report: report, checking: map[string]bool{}}
 }
 
 func (p *podman) event(ev event) {
@@ -35,7 +38,7 @@ func (p *podman) event(ev event) {
 		if p.checking[id] {
 			// The later looks are for a busy host. After them, the next HEALTHCHECK shows the result.
 			for _, after := range []time.Duration{30 * time.Millisecond, 300 * time.Millisecond, 3 * time.Second} {
-				time.AfterFunc(after, func() { p.report(id, nil) })
+				time.AfterFunc(after, func() { p.report(id, news{}) })
 			}
 		}
 		delete(p.checking, id)
@@ -45,7 +48,7 @@ func (p *podman) event(ev event) {
 	case "remove":
 		delete(p.checking, id)
 	}
-	p.report(id, nil)
+	p.report(id, p.cfg.news(ev))
 }
 
 // run looks for containers that have begun to stop, until ctx ends. It uses Podman's own list, which
@@ -64,7 +67,7 @@ func (p *podman) run(ctx context.Context) {
 		for _, c := range all {
 			stopping[c.ID] = c.State == "stopping"
 			if stopping[c.ID] && !before[c.ID] {
-				p.report(c.ID, signals{int(syscall.SIGKILL): asked}) // stands for whichever signal it got
+				p.report(c.ID, news{sent: signals{int(syscall.SIGKILL): asked}}) // stands for whichever signal it got
 			}
 		}
 	}
@@ -73,6 +76,8 @@ func (p *podman) run(ctx context.Context) {
 type podmanState struct{ ID, State string }
 
 func (e engine) podmanStates(ctx context.Context) (all []podmanState, err error) {
+	ctx, cancel := context.WithTimeout(ctx, pollWithin)
+	defer cancel()
 	e.prefix = "/v4.0.0/libpod"
 	err = e.decode(ctx, "/containers/json", map[string][]string{"all": {"true"}}, &all)
 	return all, err

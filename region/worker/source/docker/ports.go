@@ -38,15 +38,21 @@ func (p port) compare(o port) int {
 // binding is a port of the host that leads to a port of a container.
 type binding struct {
 	inside port
-	host   netip.AddrPort // an unspecified address means all of the host's
+	host   netip.AddrPort // an unspecified address means all of the host's; see direct for port 0
 }
 
 func (b binding) public() bool { return !b.host.Addr().IsLoopback() }
+
+// direct reports whether the port is open only at the container's own address, as on a network of
+// Docker in the gateway mode "routed".
+func (b binding) direct() bool { return b.host.Port() == 0 }
 
 // rank is lowest for the binding to prefer. Docker publishes a port once for IPv4 and once for IPv6,
 // and not always under the same number.
 func (b binding) rank() int {
 	switch ip := b.host.Addr(); {
+	case b.direct():
+		return 4
 	case ip == netip.IPv4Unspecified():
 		return 0
 	case ip == netip.IPv6Unspecified():
@@ -64,7 +70,7 @@ func (c *container) bindings() []binding {
 		inside, ok := parsePort(key)
 		for _, p := range published {
 			ip, err := netip.ParseAddr(cmp.Or(p.HostIP, "0.0.0.0"))
-			if outside, valid := parsePort(p.HostPort); ok && valid && err == nil {
+			if outside, valid := parsePort(p.HostPort); ok && (valid || p.HostPort == "") && err == nil {
 				all = append(all, binding{inside, netip.AddrPortFrom(ip.Unmap(), uint16(outside.number))})
 			}
 		}
@@ -109,6 +115,9 @@ func (c *container) published(network string, named map[string]port) ([]string, 
 			remedy += " or --network " + network
 		}
 		return nil, nil, errors.New("no other host can reach it, because it publishes no port: " + remedy)
+	}
+	if bindings = slices.DeleteFunc(bindings, binding.direct); len(bindings) == 0 {
+		return nil, nil, errors.New("its ports are open only at its own address: set docker.network to its network")
 	}
 	if len(named) == 0 {
 		named = nameAll(onOneAddress(bindings))

@@ -23,22 +23,12 @@ func (s *source) watch(ctx context.Context, changed func()) error {
 		return err
 	}
 	// Both engines answer before they subscribe. With "since", they send what happens in between.
-	stream, err := e.events(ctx, url.Values{"since": {timestamp(time.Now())}}, actions...)
-	if err != nil {
-		return err
-	}
-	defer stream.Close()
-	s.inbox.setWatching(true)
-	defer s.inbox.setWatching(false)
-	changed()
-
-	report := func(id string, sent signals) {
-		s.inbox.put(id, sent)
-		changed()
-	}
-	each := func(ev event) { report(ev.container(), ev.signals()) }
+	query := url.Values{"since": {timestamp(time.Now())}}
+	defer s.inbox.setWatcher(nil)
+	each := func(ev event) { s.inbox.put(ev.container(), s.cfg.news(ev)) }
 	if e.podman {
-		p := newPodman(e, report)
+		s.inbox.setWatcher(changed) // Podman 5.2 answers only when it has the first event
+		p := newPodman(e, s.cfg, s.inbox.put)
 		each = p.event
 		var polls sync.WaitGroup
 		defer polls.Wait()
@@ -46,7 +36,32 @@ func (s *source) watch(ctx context.Context, changed func()) error {
 		defer cancel()
 		polls.Go(func() { p.run(ctx) })
 	}
+	stream, err := e.events(ctx, query, actions...)
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	if !e.podman {
+		s.inbox.setWatcher(changed)
+	}
 	return cmp.Or(e.readEvents(stream, each), fmt.Errorf("%s has closed its stream of events: start it again", e.host))
+}
+
+// news is what the events since the last list say about one container.
+type news struct {
+	// considered means that an event had the labels of a machine. The event "start" has the labels
+	// in both engines; those of networks and some of Podman's do not.
+	considered bool
+	sent       signals
+	died       time.Time // zero if it has not
+}
+
+func (cfg Config) news(ev event) news {
+	n := news{considered: cfg.considers(ev.Actor.Attributes), sent: ev.signals()}
+	if ev.Action == "die" || ev.Action == "died" {
+		n.died = time.Unix(0, ev.TimeNano)
+	}
+	return n
 }
 
 // maxNews bounds the inbox while nobody lists. Beyond it, news count as missed.
@@ -55,18 +70,31 @@ const maxNews = 10_000
 // inbox collects the containers that have changed. It is safe for concurrent use.
 type inbox struct {
 	mu       sync.Mutex
-	news     map[string]signals // by container id
-	watching bool
-	complete bool // no event was missed since the last take
+	news     map[string]news // by container id
+	changed  func()          // nil while nobody watches
+	complete bool            // no event was missed since the last take
 }
 
-func (b *inbox) setWatching(on bool) {
+// setWatcher marks the beginning of a watch, or with nil its end.
+func (b *inbox) setWatcher(changed func()) {
 	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.watching, b.complete = on, false
+	b.changed, b.complete = changed, false
+	b.mu.Unlock()
+	b.notify()
 }
 
-func (b *inbox) put(id string, sent signals) {
+// notify asks for a list.
+func (b *inbox) notify() {
+	b.mu.Lock()
+	changed := b.changed
+	b.mu.Unlock()
+	if changed != nil {
+		changed()
+	}
+}
+
+func (b *inbox) put(id string, n news) {
+	defer b.notify()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.news) >= maxNews {
@@ -74,19 +102,19 @@ func (b *inbox) put(id string, sent signals) {
 		return
 	}
 	if b.news == nil {
-		b.news = map[string]signals{}
+		b.news = map[string]news{}
 	}
-	if b.news[id] == nil {
-		b.news[id] = signals{}
-	}
-	maps.Copy(b.news[id], sent)
+	old, sent := b.news[id], signals{}
+	maps.Copy(sent, old.sent)
+	maps.Copy(sent, n.sent)
+	b.news[id] = news{considered: n.considered || old.considered, sent: sent, died: cmp.Or(n.died, old.died)}
 }
 
 // take empties the inbox. If missed is true, any other container may have changed too.
-func (b *inbox) take() (news map[string]signals, missed bool) {
+func (b *inbox) take() (all map[string]news, missed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	news, missed = b.news, !b.complete
-	b.news, b.complete = nil, b.watching
-	return news, missed
+	all, missed = b.news, !b.complete
+	b.news, b.complete = nil, b.changed != nil
+	return all, missed
 }

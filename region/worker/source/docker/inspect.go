@@ -1,0 +1,124 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/region/worker"
+)
+
+const (
+	maxInspections = 8 // at once
+	inspectWithin  = 3 * time.Second
+	firstRetry     = time.Second // doubles after each failure, up to compareAfter
+)
+
+var errNotInspected = errors.New("it has not been inspected yet, because the engine is slow: wait")
+
+// entry is what the source knows of one container.
+type entry struct {
+	id, name string
+	summary  string         // what the last list said about it
+	machine  worker.Machine // from the last inspection that succeeded; zero if there is no machine
+	stop     stop
+
+	queued, inspecting bool
+	err                error         // of the last inspection
+	pause              time.Duration // between that failure and retry
+	retry              time.Time     // zero means that none is planned
+}
+
+// report returns the machine to list, which has no ID if there is none.
+func (e *entry) report(now time.Time) worker.Machine {
+	m := e.machine
+	switch {
+	case e.stop.holds(now):
+		m.State = worker.Stopping
+	case e.err == errNotInspected:
+		m = worker.Machine{ID: e.name, Err: e.err, Keep: true}
+	case e.err != nil:
+		err := fmt.Errorf("%w: if \"docker inspect %s\" fails too, restart or remove the container", e.err, e.name)
+		m = worker.Machine{ID: e.name, Err: err, Keep: true}
+	}
+	return m
+}
+
+// inspection is the result of one inspection.
+type inspection struct {
+	entry     *entry
+	container container
+	err       error
+}
+
+func (s *source) enqueue(e *entry) {
+	if !e.queued {
+		e.queued, e.retry = true, time.Time{}
+		s.queue = append(s.queue, e)
+	}
+}
+
+// startInspections starts as many as may run. They outlast the call of List by inspectWithin at
+// most, so that a container that hangs delays no list. Each asks for another list when it ends.
+func (s *source) startInspections(ctx context.Context) {
+	waiting, engine := s.queue[:0], s.engine
+	for _, e := range s.queue {
+		switch {
+		case s.known[e.id] != e: // it has ended
+		case e.inspecting || s.inspections == maxInspections:
+			waiting = append(waiting, e)
+		default:
+			e.queued, e.inspecting = false, true
+			s.inspections++
+			go func() {
+				ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), inspectWithin)
+				defer cancel()
+				c, err := engine.inspect(ctx, e.id)
+				s.results <- inspection{e, c, err}
+				s.inbox.notify()
+			}()
+		}
+	}
+	s.queue = waiting
+}
+
+// apply brings an entry up to date.
+func (s *source) apply(result inspection) {
+	e, c, err := result.entry, &result.container, result.err
+	s.inspections--
+	e.inspecting = false
+	switch {
+	case s.known[e.id] != e: // it has ended since
+	case err == nil && alive(c.State.Status) && s.cfg.considers(c.Config.Labels):
+		e.name, e.machine, e.err, e.pause = strings.TrimPrefix(c.Name, "/"), s.cfg.machine(c), nil, 0
+		e.stop.update(c)
+	case err != nil && statusOf(err) != http.StatusNotFound:
+		e.err, e.pause = err, min(max(2*e.pause, firstRetry), compareAfter)
+		e.retry = time.Now().Add(e.pause)
+		time.AfterFunc(e.pause, s.inbox.notify)
+	case e.queued: // it may have started since
+		e.machine, e.err = worker.Machine{}, nil
+	default:
+		delete(s.known, e.id)
+	}
+}
+
+// awaitNew waits until each container has been inspected once, or until the deadline.
+func (s *source) awaitNew(ctx context.Context, deadline time.Time) {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	for _, e := range s.known {
+		for e.err == errNotInspected && s.known[e.id] == e {
+			select {
+			case result := <-s.results:
+				s.apply(result)
+				s.startInspections(ctx)
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}
