@@ -13,10 +13,16 @@ chmod 660 /srv/docker.sock
 ln -s /srv/docker.sock /var/run/docker.sock
 PATH=$PATH:/run/guide/tools`
 
+// The labels are those that Compose sets.
+const asCompose = `docker run -d --name c -p 8080 -l com.docker.compose.project=shop \
+	-l com.docker.compose.service=front -l com.docker.compose.container-number=1 ` + podmantest.Image + `
+until firebreak machine list | grep shop-front | grep started; do sleep 1; done`
+
 func TestDockerGuideWorksAsPasted(t *testing.T) {
 	onWorker(t, page{
 		name:   "docker.md",
 		before: podmantest.Script(t, "/srv/docker.sock") + asDocker,
+		after:  asCompose,
 		means: []string{
 			"IMAGE", podmantest.Image,
 			"docker stop", "docker stop --timeout 1", // the image ignores SIGTERM
