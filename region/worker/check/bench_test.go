@@ -69,7 +69,8 @@ func startServer(b *testing.B, kind Kind) netip.AddrPort {
 func BenchmarkThousandMachines(b *testing.B) {
 	for _, kind := range []Kind{HTTP, TCP, GRPC, HTTPS} {
 		b.Run("kind="+string(kind), func(b *testing.B) {
-			c, target := Check{Kind: kind}.withDefaults(), startServer(b, kind)
+			c := Check{Kind: kind, Timeout: time.Minute}.withDefaults() // one busy server plays all machines
+			target := startServer(b, kind)
 			var checks, changes atomic.Int64
 			var all sync.WaitGroup
 			b.Cleanup(all.Wait)
@@ -86,7 +87,7 @@ func BenchmarkThousandMachines(b *testing.B) {
 			}
 			used := processorTime() - before
 			if was.Status != Passing || changes.Load() > 0 {
-				b.Fatalf("first result %+v, and %d changes: is this machine too busy?", was, changes.Load())
+				b.Fatalf("first result %+v, and %d changes", was, changes.Load())
 			}
 			b.ReportMetric(float64(used.Microseconds())/float64(checks.Load()), "µs/check")
 			b.ReportMetric(100*used.Seconds()/b.Elapsed().Seconds(), "%core")
