@@ -70,7 +70,8 @@ func TestHTTPJudgesTheStatusAndFollowsNoRedirect(t *testing.T) {
 		w.WriteHeader(http.StatusEarlyHints)
 		w.WriteHeader(code)
 	})
-	for kind, s := range map[Kind]*httptest.Server{HTTP: httptest.NewServer(handler), HTTPS: httptest.NewTLSServer(handler)} {
+	servers := map[Kind]*httptest.Server{HTTP: httptest.NewServer(handler), HTTPS: httptest.NewTLSServer(handler)}
+	for kind, s := range servers {
 		defer s.Close()
 		for code, status := range map[string]Status{"200": Passing, "302": Passing, "429": Warning, "400": Failing} {
 			c := Check{Kind: kind, Path: "/?code=" + code, Host: "shop.example.com"}
@@ -160,7 +161,8 @@ func TestCommandGivesItsExitCodeAndTheStartOfItsOutput(t *testing.T) {
 			t.Errorf("%s: output %q, want %q", c.command, r.Output, c.want.Output)
 		}
 	}
-	expect(t, Check{Kind: Command, Command: "sleep 3600", Timeout: minTimeout}, documentation, Failing, "no answer in 10ms")
+	slow := Check{Kind: Command, Command: "sleep 3600", Timeout: minTimeout}
+	expect(t, slow, documentation, Failing, "no answer in 10ms")
 }
 
 func TestCommandLeavesNoChildBehind(t *testing.T) {

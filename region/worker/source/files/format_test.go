@@ -25,7 +25,8 @@ func example(t testing.TB) string {
 
 func TestEveryKeyReachesTheMachine(t *testing.T) {
 	want := worker.Machine{
-		ID: "web-1", App: "web", Addresses: []string{"10.0.0.7"}, Image: "web:1.4", Weight: new(5), Tags: []string{"blue"},
+		ID: "web-1", App: "web", Addresses: []string{"10.0.0.7"}, Image: "web:1.4",
+		Weight: new(5), Tags: []string{"blue"},
 		Services: []worker.Service{{Name: "http", Port: 8080, Protocol: "http"}, {Name: "admin", Port: 9090}},
 		Metadata: `{"team":"shop"}`,
 		Check: check.Check{
