@@ -141,7 +141,8 @@ func (e *entry) nextResult(now time.Time) time.Time {
 				interval, pause = interval+time.Second, pauseWhileHealthy
 			}
 			wait := min(time.Unix(r.Timestamp, 0).Add(interval).Sub(now), interval) // the clock may have gone back
-			late := -wait - time.Second                                             // a result is in time throughout its second
+			// A result is in time throughout its second.
+			late := -wait - time.Second
 			pause = max(pause, min(late/4, pauseWhileOverdue))
 			if due := now.Add(max(wait, pause)); due.Before(next) {
 				next = due
