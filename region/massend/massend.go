@@ -24,6 +24,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/region/ledger"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -133,7 +134,8 @@ func (r *Recorder) MassEnded(by string, loss ledger.MassEnd) {
 	if err == nil {
 		err = renameio.WriteFile(r.machinesFile, rows, 0o600)
 	}
-	mass.CanRepublish = err == nil
+	sourced := func(m table.Machine) bool { return trait.Of(m.Metadata).Source != "" }
+	mass.CanRepublish = err == nil && !slices.ContainsFunc(loss.Ended, sourced) // their daemon would end them again
 	if err != nil {
 		r.cfg.Logger.Error("could not write down which machines ended", "err", err)
 	}

@@ -68,6 +68,16 @@ func TestAWorkerThatDrainsMayEndItsMachines(t *testing.T) {
 	}
 }
 
+func TestMachinesOfASourceAreNotOfferedForPublishingByHand(t *testing.T) {
+	for metadata, offered := range map[string]bool{"": true, `{"firebreak":{"source":"files"}}`: false} {
+		r, ended := (&worker{now: noon}).open(t.TempDir()), loss("m1")
+		ended.Ended[0].Metadata = metadata
+		if r.MassEnded("a call", ended); (r.Alarms()[0].Args["file"] != "") != offered {
+			t.Errorf("with metadata %q: %v", metadata, r.Alarms())
+		}
+	}
+}
+
 // Other releases read the first file, and `firebreak machine publish` the second.
 func TestTheFilesKeepTheirBytes(t *testing.T) {
 	dir := t.TempDir()

@@ -74,7 +74,7 @@ func TestMachineStartsUntilItIsHealthyOnce(t *testing.T) {
 			m    worker.Machine
 			want string
 		}{
-			{withHealth(a, worker.Pending), "a starting"},
+			{with(a, func(m *worker.Machine) { m.Health, m.Result = worker.Pending, "not run yet" }), "a starting not run yet"},
 			{withHealth(a, worker.Failing), "a starting failing"},
 			{withHealth(a, worker.Warning), "a started warning"},
 			{withHealth(a, worker.Pending), "a started warning"},
@@ -232,7 +232,7 @@ func TestBadMachineIsLeftOutAndNamed(t *testing.T) {
 
 func TestBrokenDescriptionKeepsTheMachineOnlyIfItAsks(t *testing.T) {
 	play(t, func(s *scene) {
-		from := (&source{name: "test"}).set(web("a", 80), web("b", 81))
+		from := (&source{name: "test"}).set(worker.Machine{ID: "a", App: "web"}, web("b", 81))
 		s.start(from.Source())
 		from.set(worker.Machine{ID: "a", Err: errors.New("line 2"), Keep: true}, worker.Machine{ID: "b", Err: errors.New("label")})
 		s.has("a started")

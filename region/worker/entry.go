@@ -2,6 +2,7 @@ package worker
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
@@ -27,10 +28,11 @@ type entry struct {
 	result  check.Result // of its own check, or of its source's
 	healthy bool         // it has been healthy since its last start
 
-	refusal  error     // of the node
-	missing  *absence  // nil unless the guard holds it
-	lost     *loss     // nil unless it was taken over or destroyed
-	reserved time.Time // it was taken over, and stays until then without being listed
+	refusal  error      // of the node
+	port     *portCheck // nil unless only its port is checked, because its source does not describe it
+	missing  bool       // the guard holds it; then port is set
+	lost     *loss      // nil unless it was taken over or destroyed
+	reserved time.Time  // it was taken over, and stays until then without being listed
 }
 
 // adoptedEntry returns the entry of a row that an earlier process has written.
@@ -57,13 +59,15 @@ func (e *entry) describe(m *Machine, at place) error {
 		e.boots, e.result, e.healthy = e.boots+1, check.Result{}, false
 	}
 	e.described, e.given, e.at, e.plain = true, *m, at, plain
-	e.refusal, e.missing, e.reserved, e.probe = nil, nil, time.Time{}, probe{}
+	e.refusal, e.port, e.missing, e.reserved, e.probe = nil, nil, false, time.Time{}, probe{}
 	switch {
 	case m.State == Stopping: // its checks may fail now, which is no news
 	case m.Check != check.Check{}:
 		e.probe = probe{m.Check, target, e.boots}
 	case m.Health != Pending:
 		e.setResult(check.Result{Status: statusOfHealth[m.Health], Summary: m.Result, Output: m.Output})
+	case !e.healthy && e.result.Status == 0:
+		e.result.Summary = shorten(m.Result) // says what it waits for
 	}
 	e.rebuild()
 	return nil
@@ -82,7 +86,7 @@ func (e *entry) setResult(r check.Result) {
 
 // lastResult returns the result from which the entry's probe goes on.
 func (e *entry) lastResult() check.Result {
-	if e.missing != nil {
+	if e.port != nil {
 		return check.Result{}
 	}
 	return e.result
@@ -90,9 +94,12 @@ func (e *entry) lastResult() check.Result {
 
 // checked takes a result of the entry's probe.
 func (e *entry) checked(r check.Result, now time.Time) {
-	if e.missing != nil {
-		e.want = e.missing.checked(r, now)
+	if e.port != nil {
+		e.want = e.port.checked(r, now)
 		return
+	}
+	if r.Status == check.Failing && e.probe.check.Kind != check.Command {
+		r.Output = strings.TrimSpace("at " + e.probe.target.String() + " " + r.Output)
 	}
 	e.setResult(r)
 	e.rebuild()

@@ -14,8 +14,9 @@ import (
 // missingFor is how long the port of a missing machine must be closed before the machine ends.
 const missingFor = 5 * time.Minute
 
-// absence is the state of a machine that stays although its source no longer lists it.
-type absence struct {
+// portCheck is the state of a machine whose own check is unknown: its source no longer lists it, or
+// has not been able to describe it since the daemon started.
+type portCheck struct {
 	row    *regionv1.Machine // as it was
 	closed time.Time         // since when its port has refused connections; zero if it accepts them
 }
@@ -32,34 +33,41 @@ func (h *host) endOrHold(s *sourceState, gone []*entry, own int, now time.Time) 
 			h.drop(e, now)
 			continue
 		}
-		e.missing, e.want, e.probe = &absence{row: beforeAbsence(row)}, row, probe{}
-		if target, ok := socketOf(row, ""); ok {
-			e.probe = probe{check: check.Check{Kind: check.TCP}, target: target, boot: -1}
+		if e.missing = true; e.port == nil {
+			e.checkPort(row)
 		}
 	}
 }
 
-// missingResult begins the result of a missing machine whose port is closed.
-const missingResult = "its source does not list it; "
+// checkPort keeps a machine at its row, and checks only whether its port is open.
+func (e *entry) checkPort(row *regionv1.Machine) {
+	e.port, e.want, e.probe = &portCheck{row: withoutPortResult(row)}, row, probe{}
+	if target, ok := socketOf(row, ""); ok {
+		e.probe = probe{check: check.Check{Kind: check.TCP}, target: target, boot: -1}
+	}
+}
 
-// beforeAbsence returns a row without the failure that the guard of an earlier process wrote.
-func beforeAbsence(row *regionv1.Machine) *regionv1.Machine {
-	if strings.HasPrefix(trait.Of(row.Metadata).Result, missingResult) {
+// portResult begins the result of a machine whose port is closed.
+const portResult = "only its port is checked: "
+
+// withoutPortResult returns a row without the failure that the port check of an earlier process wrote.
+func withoutPortResult(row *regionv1.Machine) *regionv1.Machine {
+	if strings.HasPrefix(trait.Of(row.Metadata).Result, portResult) {
 		return withResult(row, 0, "")
 	}
 	return row
 }
 
 // checked takes a result of the port's check, and returns the row that the machine should have.
-func (a *absence) checked(r check.Result, now time.Time) *regionv1.Machine {
+func (p *portCheck) checked(r check.Result, now time.Time) *regionv1.Machine {
 	if r.Status != check.Failing {
-		a.closed = time.Time{}
-		return a.row
+		p.closed = time.Time{}
+		return p.row
 	}
-	if a.closed.IsZero() {
-		a.closed = now
+	if p.closed.IsZero() {
+		p.closed = now
 	}
-	return withResult(a.row, failing, shorten(missingResult+r.Summary))
+	return withResult(p.row, failing, shorten(portResult+r.Summary))
 }
 
 // withResult returns a copy of a row with another health.
@@ -77,7 +85,7 @@ func withResult(row *regionv1.Machine, health regionv1.HealthStatus, result stri
 func (h *host) expireMissing(now time.Time) {
 	var missing []*entry
 	for _, e := range h.entries {
-		if e.missing != nil {
+		if e.missing {
 			missing = append(missing, e)
 		} else if !e.reserved.IsZero() && now.After(e.reserved) {
 			h.drop(e, now)
@@ -88,14 +96,14 @@ func (h *host) expireMissing(now time.Time) {
 	}
 	taken := map[socket]bool{}
 	for _, e := range h.entries {
-		if e.missing == nil && e.described {
+		if !e.missing && e.described {
 			for _, s := range sockets(e.want) {
 				taken[s] = true
 			}
 		}
 	}
 	for _, e := range missing {
-		closed := e.missing.closed
+		closed := e.port.closed
 		if !closed.IsZero() && now.Sub(closed) >= missingFor ||
 			slices.ContainsFunc(sockets(e.want), func(s socket) bool { return taken[s] }) {
 			h.drop(e, now)

@@ -102,3 +102,14 @@ func TestMachinesStayWhenTheHostsAddressIsUnknown(t *testing.T) {
 		t.Errorf("rows %v, problems %v", h.rows, h.problems())
 	}
 }
+
+func TestPortIsCheckedWhileASourceCannotDescribeItsMachine(t *testing.T) {
+	source := Source{Name: "test"}
+	h := restarted(&host{}, source)
+	settle(h, []Machine{{ID: "a", App: "web", Addresses: []string{"192.0.2.1"}, Services: []Service{{Port: 80}}}})
+	h = restarted(h, source)
+	settle(h, []Machine{{ID: "a", Err: errors.New("line 2"), Keep: true}}, check.Failing)
+	if target := h.entries["a"].probe.target.String(); target != "192.0.2.1:80" || h.rows["a"].GetHealth() != failing {
+		t.Errorf("it checks %s, and has %v", target, h.rows["a"])
+	}
+}

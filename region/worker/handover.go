@@ -33,8 +33,8 @@ func (h *host) supersede(s *regionv1.SupersededInstruction, now time.Time) {
 	switch {
 	case e == nil && h.rows[s.GetId()] == nil && h.isCompared():
 		h.ending[s.GetId()] = true // it does not run, and the node waits to hear that
-	case e == nil || !e.described && e.missing == nil: // no source has listed it, so far
-	case e.missing != nil:
+	case e == nil || !e.described && !e.missing: // no source has listed it, so far
+	case e.missing:
 		h.drop(e, now)
 	default:
 		if e.lost == nil {

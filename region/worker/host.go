@@ -120,7 +120,7 @@ func (h *host) setRows(rows []*regionv1.Machine, asked bool) {
 	}
 	for id, e := range h.entries {
 		e.refusal = nil
-		if h.rows[id] == nil && (e.missing != nil || !e.described) {
+		if h.rows[id] == nil && (e.missing || !e.described) {
 			delete(h.entries, id) // an operator has withdrawn it
 		}
 	}
@@ -161,7 +161,7 @@ func (h *host) advance(now time.Time) {
 // waits reports whether time alone may change what the host wants.
 func (h *host) waits() bool {
 	for _, e := range h.entries {
-		if e.missing != nil || !e.reserved.IsZero() {
+		if e.missing || !e.reserved.IsZero() {
 			return true
 		}
 	}

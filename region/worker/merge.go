@@ -43,10 +43,12 @@ func (h *host) merge(s *sourceState, now time.Time) {
 		}
 		own++
 		switch stays, named := listed[id]; {
+		case stays && !e.described && e.port == nil:
+			e.checkPort(e.want)
 		case stays:
 		case named:
 			h.drop(e, now)
-		case e.missing == nil && e.reserved.IsZero():
+		case !e.missing && e.reserved.IsZero():
 			gone = append(gone, e)
 		}
 	}
@@ -57,11 +59,11 @@ func (h *host) merge(s *sourceState, now time.Time) {
 func (h *host) take(s *sourceState, id string, m *Machine, now time.Time) error {
 	e := h.entries[id]
 	switch {
-	case e != nil && e.source != s && e.missing == nil:
+	case e != nil && e.source != s && !e.missing:
 		return fmt.Errorf("the source %s has a machine with this id too: rename one", e.source.Name)
 	case e == nil || e.source != s:
 		e = &entry{id: id, source: s, born: now}
-	case e.described && e.missing == nil && e.reserved.IsZero() && e.at == h.place && e.given.equal(m):
+	case e.described && !e.missing && e.reserved.IsZero() && e.at == h.place && e.given.equal(m):
 		return nil
 	}
 	if err := e.describe(m, h.place); err != nil {

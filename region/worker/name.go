@@ -64,7 +64,7 @@ func (h *host) appNames(s *sourceState) appNames {
 	for _, e := range h.entries {
 		if e.source == s {
 			inUse[e.given.App] = true
-		} else if e.missing == nil {
+		} else if !e.missing {
 			names.add(e.given.App, published)
 		}
 	}

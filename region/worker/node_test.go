@@ -183,7 +183,7 @@ func TestMachinesThatTheNodeRefusesCostOnlyThemselves(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, fleettest.New(t), "w1")
 	s := (&source{name: "test"}).set(web("doomed", 80))
-	d, stop := n.run(s.Source())
+	_, stop := n.run(s.Source())
 	n.has("doomed started")
 	if _, err := n.Destroy(t.Context(), &regionv1.DestroyRequest{Id: "doomed"}); err != nil {
 		t.Fatal(err)
@@ -196,7 +196,7 @@ func TestMachinesThatTheNodeRefusesCostOnlyThemselves(t *testing.T) {
 		list, want = append(list, withHealth(web(fmt.Sprintf("m%04d", i), 1+i), worker.Passing)), append(want, fmt.Sprintf("m%04d started passing", i))
 	}
 	huge := with(web("m0500-huge", 80), func(m *worker.Machine) { m.Image = strings.Repeat("x", 100_000) })
-	d, _ = n.run(s.set(append(list, web("doomed", 80), huge)...).Source())
+	d, _ := n.run(s.set(append(list, web("doomed", 80), huge)...).Source())
 	synced(t, d)
 	n.has(strings.Join(want, ", "))
 	n.shows(`cannot publish machine "doomed" as its source test lists it`, true)
@@ -286,7 +286,7 @@ func TestOperatorEndsMissingMachines(t *testing.T) {
 	n.shows("Worker w1 cannot ask its source test: ", true)
 	s.set()
 	n.shows(`no longer lists machines "closed" and "open"`, true)
-	n.has("closed started failing its source does not list it; connection refused, open started")
+	n.has("closed started failing only its port is checked: connection refused, open started")
 
 	if _, err := n.Withdraw(t.Context(), &regionv1.WithdrawRequest{Missing: true}); err != nil {
 		t.Fatal(err)

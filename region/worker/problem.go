@@ -64,7 +64,7 @@ func (h *host) problems() (out []Problem) {
 	var single []Problem
 	missing := map[*sourceState][]string{}
 	for _, e := range h.entries {
-		if err := e.barred(); e.missing != nil {
+		if err := e.barred(); e.missing {
 			missing[e.source] = append(missing[e.source], e.id)
 		} else if err != nil && (e.lost == nil || !e.lost.stopped) {
 			single = append(single, leftOut(e.source, e.given.ID, err))

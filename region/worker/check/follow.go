@@ -19,8 +19,9 @@ const (
 // published, or zero for a new machine. Follow calls report, on its own goroutine, each time that
 // the status or the summary changes.
 //
-// A new machine is asked at once, and then more and more slowly until it passes. Other machines
-// start at a random point of the interval, so that a restart of the daemon causes no burst.
+// A new machine is asked at once, and then more and more slowly until it passes. One that did not
+// pass is asked at once too. The others start at a random point of the interval, so that a restart
+// of the daemon causes no burst.
 func Follow(ctx context.Context, c Check, target netip.AddrPort, was Result, report func(Result)) {
 	c = c.withDefaults()
 	follow(ctx, c, newProbe(c, target), was, report)
@@ -39,7 +40,10 @@ func follow(ctx context.Context, c Check, ask probe, was Result, report func(Res
 	start := time.Now()
 	first, pause := time.Duration(0), firstRetry
 	if was.Status != 0 {
-		first, pause = c.align(start, rand.N(c.Interval)), c.Interval
+		pause = c.Interval
+	}
+	if was.Status == Passing {
+		first = c.align(start, rand.N(c.Interval))
 	}
 	timer := time.NewTimer(first)
 	defer timer.Stop()
