@@ -53,14 +53,22 @@ func TestEveryBadServiceFileIsNamed(t *testing.T) {
 		dir + "/good.toml": "port = 80",
 		dir + "/typo.toml": "prot = 80",
 		dir + "/web.json":  "{}",
+		dir + "/A.b.toml":  "port = 81",
+		dir + "/a.B.toml":  "port = 82",
+		dir + "/日本.toml":   "port = 83",
+		dir + "/dns.toml":  "port = 53\nprotocol = 'udp'\ncheck = 'tcp'",
 	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	_, _, err := configcheck.File(t.Context(), "", file)
-	if err == nil || !strings.Contains(err.Error(), "typo.toml:1") || !strings.Contains(err.Error(), "web.json") ||
-		strings.Contains(err.Error(), "good.toml") {
-		t.Errorf("got %v", err)
+	if err == nil || strings.Contains(err.Error(), "good") {
+		t.Fatalf("got %v", err)
+	}
+	for _, want := range []string{"typo.toml:1", "web.json", "machine A.b:", "machine a.B:", "machine 日本:", "machine dns:"} {
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("no %q in %v", want, err)
+		}
 	}
 }

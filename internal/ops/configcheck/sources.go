@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/ops/source"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/region/worker"
 )
 
 // checkSources opens the sources of the role worker, and reads its service files. It asks no other
@@ -34,6 +37,10 @@ func checkSources(ctx context.Context, f *config.Worker) (notes []string, err er
 	errs = append(errs, err)
 	for _, m := range machines {
 		errs = append(errs, m.Err)
+	}
+	machines = slices.DeleteFunc(machines, func(m worker.Machine) bool { return m.Err != nil })
+	for _, p := range worker.Validate(sources[0], machines, f.Address) {
+		errs = append(errs, fmt.Errorf("%s: machine %s: %s", f.Files.Dir, strings.Join(p.Machines, ", "), p.Detail))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, fmt.Errorf("this file is well-formed, and its service files have problems:\n%w", err)
