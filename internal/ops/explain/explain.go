@@ -66,6 +66,9 @@ func (a *Answer) Summary(now time.Time) string {
 	return "no machine of " + a.App + " is known"
 }
 
+// isUnknown reports whether no machine of the app is known, also not in a silent region.
+func (a *Answer) isUnknown() bool { return len(a.Machines) == 0 && len(a.silentRegions()) == 0 }
+
 func (a *Answer) trafficSummary() string {
 	routable, failing := 0, false
 	for _, m := range a.Machines {
@@ -96,7 +99,7 @@ func App(ctx context.Context, c *client.Client, app, tag, service string) (a Ans
 		if err := a.explain(v, service); err != nil {
 			return fmt.Errorf("%v: %w", conn.At, err)
 		}
-		if len(a.Machines) > 0 || len(a.silentRegions()) > 0 {
+		if !a.isUnknown() {
 			return nil
 		}
 		a.Near = slices.DeleteFunc(v.app.Near, func(name string) bool { return name == app })

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/ops/canary"
 	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -87,6 +88,19 @@ func TestSummarySaysThatMachinesWhoseChecksFailAreTried(t *testing.T) {
 		a := Answer{App: "web", Machines: machines}
 		if got := a.Summary(time.Time{}); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestTroublesOfSourcesAreShownOnlyForAnAppWithoutMachines(t *testing.T) {
+	around := overview.Fleet{Alarms: []trouble.Trouble{
+		{Kind: trouble.LeftOut}, {Kind: trouble.Source}, {Kind: trouble.Unsteady},
+	}}
+	one := Machine{Machine: machine.Machine{Derived: &machine.Derived{}}}
+	for want, machines := range map[int][]Machine{2: nil, 0: {one}} {
+		a := Answer{App: "api", Machines: machines}
+		if a.findAttention(around, nil); len(a.Attention) != want {
+			t.Errorf("%d machines: %v", len(machines), a.Attention)
 		}
 	}
 }

@@ -29,7 +29,8 @@ func (a *Answer) findAttention(around overview.Fleet, holds []canary.Hold) {
 	a.explainLackingService()
 	a.explainContested()
 	for _, t := range around.Alarms { // without those of holds, which explainHolds adds
-		if t.Kind != trouble.Held && isAt(t, func(place string) bool { return about[place] }) {
+		mayHideApp := a.isUnknown() && (t.Kind == trouble.LeftOut || t.Kind == trouble.Source) // they name no app
+		if mayHideApp || t.Kind != trouble.Held && isAt(t, func(place string) bool { return about[place] }) {
 			a.Attention = append(a.Attention, t)
 		}
 	}
