@@ -9,11 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
-	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/explain"
 	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 )
@@ -38,8 +36,8 @@ Exit codes are those of where.`,
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			app, tag := endpoint.SplitTag(args[0])
-			if err := fleet.App(app).Check(); err != nil {
-				return exit.With(exit.Usage, err)
+			if err := checkAppArgument(app); err != nil {
+				return err
 			}
 			a, err := explain.App(c.Context(), e.client, app, tag, service)
 			if err != nil {

@@ -114,3 +114,16 @@ func TestARouterOfAnOlderVersionIsNamed(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestANameThatIsNoAppGetsASuggestion(t *testing.T) {
+	for command, want := range map[string]string{
+		"where Shop.API":   "did you mean shop-api?",
+		"explain Shop.API": "did you mean shop-api?",
+		"where web+blue":   "firebreak explain web+blue",
+	} {
+		got := run(t, "", words(command, "--dev", t.TempDir())...)
+		if got.code != exit.Usage || !strings.Contains(got.err, want) {
+			t.Errorf("%s: %v", command, got)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -10,9 +11,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/region/worker"
 )
 
 // foundRegion is one region in the answer of where.
@@ -42,14 +45,30 @@ region is covered. 4: some region is not covered, whatever was found.`,
 		Example: `  firebreak where web`,
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := fleet.App(args[0]).Check(); err != nil {
-				return exit.With(exit.Usage, err)
+			app, tag := endpoint.SplitTag(args[0])
+			if err := checkAppArgument(app); err != nil {
+				return err
+			}
+			if tag != "" {
+				return exit.Usagef("where takes no tag: leave it out, or run: %s", fleet.Command("explain", args[0]))
 			}
 			return e.client.AskRouter(c.Context(), func(ctx context.Context, conn *client.Conn) error {
-				return where(ctx, &e.printer, conn, args[0])
+				return where(ctx, &e.printer, conn, app)
 			})
 		},
 	}, aRouter)
+}
+
+// checkAppArgument refuses an invalid name of an app, and suggests the name that a source would publish.
+func checkAppArgument(app string) error {
+	err := fleet.App(app).Check()
+	if err == nil {
+		return nil
+	}
+	if mapped := worker.AppName(app); mapped != "" {
+		err = fmt.Errorf("%w; did you mean %s?", err, mapped)
+	}
+	return exit.With(exit.Usage, err)
 }
 
 func where(ctx context.Context, p *printer, conn *client.Conn, app string) error {
