@@ -117,6 +117,11 @@ func expectedKind(key []string, into any) string {
 // nearest returns the key of v that other programs call key, or else the one with the
 // smallest edit distance. It returns "" if every distance is above spelling.Limit.
 func nearest(key string, v any) string {
+	for _, f := range reflect.VisibleFields(reflect.Indirect(reflect.ValueOf(v)).Type()) {
+		if f.Type.Kind() == reflect.Struct && key != "" && slices.Contains(strings.Split(f.Tag.Get("aka"), ","), key) {
+			return f.Tag.Get("toml")
+		}
+	}
 	table := strings.TrimSuffix(key, lastPart(key))
 	for _, f := range withTables(Fields(v)) {
 		if f.Key == table+lastPart(f.Key) && lastPart(key) != "" && slices.Contains(f.aka, lastPart(key)) {

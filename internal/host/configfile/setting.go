@@ -65,18 +65,24 @@ func (s setting) without(data []byte) []byte {
 // unquoted matches a value that begins like a word, a path or an address.
 var unquoted = regexp.MustCompile(`(?:^|[\[,])[ \t]*([A-Za-z/][^\s,\]#"]*|[0-9]+(?:\.[0-9]+){2,}[^\s,\]#"]*)`)
 
+// quotedInteger matches a line that sets a key to digits in quotes.
+var quotedInteger = regexp.MustCompile(`^[^=]*=[ \t]*["'][0-9]+["']`)
+
 // wrongValue explains why a value cannot be read, in TOML's terms instead of
 // Go's.
 func wrongValue(e *toml.DecodeError, data []byte, at setting, into any) string {
 	text := strings.TrimPrefix(e.Error(), "toml: ")
+	row, _ := e.Position()
+	line := strings.Split(string(data), "\n")[row-1]
 	if want := expectedKind(e.Key(), into); want != "" && strings.Contains(text, "into") {
+		if want == "an integer" && quotedInteger.MatchString(line) {
+			want += ": remove the quotes"
+		}
 		return "want " + want
 	}
 	if len(e.Key()) > 0 {
 		return text
 	}
-	row, _ := e.Position()
-	line := strings.Split(string(data), "\n")[row-1]
 	if strings.ContainsAny(line, "“”„‘’") {
 		return `a text needs straight quotes, as "iad": those here are typographic`
 	}

@@ -13,7 +13,7 @@ import (
 func TestDecodeTellsEverythingAtOnce(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"a wrong type and an unknown key", "port = \"80\"\nregoin = \"iad\"\n",
-			"f.toml:1:8: port: want an integer\nf.toml:2:1: regoin: unknown key; did you mean \"region\"?"},
+			"f.toml:1:8: port: want an integer: remove the quotes\nf.toml:2:1: regoin: unknown key; did you mean \"region\"?"},
 		{"names without quotes", "seeds = [iad-2]\nregion = iad\n[tls]\ncert = /etc/x.pem\n",
 			"f.toml:1:10: seeds: a text needs quotes: \"iad-2\"\nf.toml:2:10: region: a text needs quotes: \"iad\"\nf.toml:4:8: tls.cert: a text needs quotes: \"/etc/x.pem\""},
 		{"an address without quotes", "region = 10.0.0.1:80\n", `f.toml:1:14: region: a text needs quotes: "10.0.0.1:80"`},

@@ -200,6 +200,9 @@ func Parse(role Role, file string, data []byte) (File, error) {
 	if err := configfile.Decode(file, data, f); err != nil && !errors.As(err, &problems) {
 		return nil, err
 	}
+	if w, ok := f.(*Worker); ok {
+		w.Socket = strings.TrimPrefix(w.Socket, "unix://") // the sockets of its sources are written that way
+	}
 	if problems = problems.Merge(configfile.Locate(file, data, slices.Concat(f.check(), shellPaths(f), sharedPorts(f)))); len(problems) > 0 {
 		return nil, problems
 	}

@@ -15,7 +15,7 @@ type Worker struct {
 	Admin   string `toml:"admin" doc:"host:port of loopback for /metrics, /livez, /readyz and /debug/pprof; empty for none"`
 	Log     Log    `toml:"log"`
 	Files   Files  `toml:"files"`
-	Docker  Docker `toml:"docker"`
+	Docker  Docker `toml:"docker" aka:"podman"`
 	Consul  Agent  `toml:"consul"`
 	Nomad   Agent  `toml:"nomad"`
 }

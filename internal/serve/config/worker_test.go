@@ -1,6 +1,7 @@
 package config_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -13,5 +14,19 @@ func TestComposeIsOnUnlessTheFileTurnsItOff(t *testing.T) {
 		if err != nil || f.(*config.Worker).Docker.Compose != want {
 			t.Errorf("%q: got %+v, %v", line, f, err)
 		}
+	}
+}
+
+func TestTheWorkersSocketMayBeAURL(t *testing.T) {
+	f, err := config.Parse(config.RoleWorker, "worker.toml", []byte("socket = 'unix:///a.sock'\nfiles.dir = '/d'"))
+	if err != nil || f.(*config.Worker).Socket != "/a.sock" {
+		t.Errorf("got %+v, %v", f, err)
+	}
+}
+
+func TestATableForPodmanIsPointedToDocker(t *testing.T) {
+	_, err := config.Parse(config.RoleWorker, "worker.toml", []byte("socket = '/s'\n[podman]\nhost = 'unix:///p'"))
+	if err == nil || !strings.Contains(err.Error(), `did you mean "docker"?`) {
+		t.Errorf("got %v", err)
 	}
 }
