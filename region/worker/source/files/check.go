@@ -3,9 +3,12 @@ package files
 import (
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/host/configfile"
 	"github.com/firebreak-dev/firebreak/region/worker/check"
 )
 
@@ -15,8 +18,8 @@ type checkTable struct {
 	Path     string `toml:"path" aka:"http,url"`
 	Host     string `toml:"host"`
 	Service  string `toml:"service"`
-	Command  string `toml:"command" aka:"args,script,cmd"`
-	Interval any    `toml:"interval"` // a number gets the same remedy as a text without a unit
+	Command  any    `toml:"command" aka:"args,script,cmd"` // a list gets an example
+	Interval any    `toml:"interval"`                      // a number gets the same remedy as a text without a unit
 	Timeout  any    `toml:"timeout"`
 	Passes   int    `toml:"passes" aka:"rise,success_before_passing"`
 	Failures int    `toml:"failures" aka:"fall,retries,failures_before_critical"`
@@ -31,9 +34,33 @@ func (p *parser) shortCheck(value any) (c check.Check) {
 	return c
 }
 
+// tableLine matches the line that opens the table [check].
+var tableLine = regexp.MustCompile(`(?m)^[ \t]*\[[ \t]*check[ \t]*\]`)
+
+// decodeInto decodes the file. It adds remedies for one that mixes the line check = "…" with the table or its keys.
+func (p *parser) decodeInto(into any, hasLine bool) error {
+	err := configfile.Decode(p.path, p.text, into)
+	problems, _ := errors.AsType[configfile.Problems](err)
+	for i, problem := range problems {
+		switch key := problem.Key; {
+		case key == "check.check", hasLine && key == "check" && tableLine.Match(p.text):
+			problems[i].Text = `the file has both a line check = "…" and a table [check]: use one of the two`
+		case hasLine && slices.Contains([]string{"interval", "timeout", "passes", "failures"}, key):
+			problems[i].Text = `the line check = "…" has no settings: write a table [check] instead, ` +
+				`with this line and one such as path = "/healthz" or kind = "tcp"`
+		}
+	}
+	return err
+}
+
 func (p *parser) check(t checkTable) check.Check {
+	command, isText := t.Command.(string)
+	if !isText && t.Command != nil {
+		p.add("check.command", errors.New(`want one text for the shell, such as command = "pg_isready -q"`))
+		return check.Check{}
+	}
 	c := check.Check{
-		Kind: check.Kind(strings.ToLower(t.Kind)), Service: t.Service, Path: t.Path, Host: t.Host, Command: t.Command,
+		Kind: check.Kind(strings.ToLower(t.Kind)), Service: t.Service, Path: t.Path, Host: t.Host, Command: command,
 		Interval: p.duration("check.interval", t.Interval), Timeout: p.duration("check.timeout", t.Timeout),
 		Passes: t.Passes, Failures: t.Failures,
 	}

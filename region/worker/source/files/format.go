@@ -67,6 +67,9 @@ func parse(path string, text []byte) (worker.Machine, error) {
 	m.Image, m.Weight, m.Tags = k.Image, k.Weight, k.Tags
 	p.add("weight", trait.Traits{Weight: k.Weight}.Validate())
 	p.add("tags", trait.Traits{Tags: k.Tags}.Validate())
+	if i := slices.IndexFunc(k.Tags, func(tag string) bool { return strings.Contains(tag, ",") }); i >= 0 {
+		p.add("tags", fmt.Errorf(`%.80q has a comma: write each tag in its own quotes, as ["blue", "green"]`, k.Tags[i]))
+	}
 	m.Addresses, m.Services = p.addresses(k.Address), p.services(k)
 	m.State, m.Metadata = p.state(k.State), p.metadata(k.Metadata)
 	if c.Service != "" && !hasService(m.Services, c.Service) {
@@ -91,14 +94,14 @@ func (p *parser) decode() (keys, check.Check, error) {
 			keys
 			Check any `toml:"check"`
 		}
-		err := configfile.Decode(p.path, p.text, &f)
+		err := p.decodeInto(&f, true)
 		return f.keys, p.shortCheck(shape.Check), err
 	}
 	var f struct {
 		keys
 		Check checkTable `toml:"check"`
 	}
-	if err := configfile.Decode(p.path, p.text, &f); err != nil || shape.Check == nil {
+	if err := p.decodeInto(&f, false); err != nil || shape.Check == nil {
 		return f.keys, check.Check{}, err
 	}
 	return f.keys, p.check(f.Check), nil

@@ -62,7 +62,7 @@ func TestShortFilesGetDefaults(t *testing.T) {
 func TestErrorsNameTheLineAndTheRemedy(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                       "a.toml: port: missing: write a line such as port = 8080",
-		"port = '80'":                            "a.toml:1:8: port: want an integer",
+		"port = '80'":                            "a.toml:1:8: port: want an integer: remove the quotes",
 		"port = 0":                               "a.toml:1:1: port: 0 is not in",
 		"prot = 80":                              `did you mean "port"`,
 		"port = 80\nname = 'web'":                `a.toml:2:1: name: unknown key; did you mean "app"`,
@@ -86,6 +86,11 @@ func TestErrorsNameTheLineAndTheRemedy(t *testing.T) {
 		"port = 80\nmetadata.a = nan":            "put the value in quotes",
 		"port = 80\nmetadata.firebreak = 1":      "is reserved",
 		"port = 80\n[[service]]\nport = 81":      `a.toml:2:3: service[1]: a second service with the name "http"`,
+		"port = 80\n[check]\ncommand = ['a']":    `a.toml:3:1: check.command: want one text for the shell, such as`,
+		"check = 'tcp'\ninterval = '1s'":         "write a table [check] instead",
+		"check = 'tcp'\n[check]\npasses = 2":     "use one of the two",
+		"port = 80\n[check]\ncheck = 'tcp'":      "use one of the two",
+		"port = 80\ntags = ['a,b']":              "write each tag in its own quotes",
 		"[[service]]\nname = 'db'":               "service[1]: port 0",
 	} {
 		if _, err := parse("a.toml", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
