@@ -181,12 +181,9 @@ func parseSwitch(value string) (bool, error) {
 	return on, nil
 }
 
-func parseTags(value string) (tags []string) {
-	for tag := range strings.SplitSeq(value, ",") {
-		if tag = strings.TrimSpace(tag); tag != "" {
-			tags = append(tags, tag)
-		}
-	}
+// parseTags splits at commas and spaces.
+func parseTags(value string) []string {
+	tags := strings.Fields(strings.ReplaceAll(value, ",", " "))
 	slices.Sort(tags)
 	return slices.Compact(tags)
 }

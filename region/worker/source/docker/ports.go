@@ -92,10 +92,7 @@ func (c *container) sockets(network string, named map[string]port) ([]string, []
 	case len(addresses) == 0:
 		return c.published(network, named)
 	}
-	if len(named) == 0 {
-		named = nameAll(c.ownPorts())
-	}
-	if len(named) == 0 {
+	if named = withDefaults(named, c.ownPorts()); len(named) == 0 {
 		return nil, nil, errors.New("its port is unknown: add the label firebreak.port=PORT")
 	}
 	var services []worker.Service
@@ -119,17 +116,14 @@ func (c *container) published(network string, named map[string]port) ([]string, 
 	if bindings = slices.DeleteFunc(bindings, binding.direct); len(bindings) == 0 {
 		return nil, nil, errors.New("its ports are open only at its own address: set docker.network to its network")
 	}
-	if len(named) == 0 {
-		named = nameAll(onOneAddress(bindings))
-	}
+	named = withDefaults(named, onOneAddress(bindings))
 	var address netip.Addr
 	var services []worker.Service
 	for _, name := range inOrder(named) {
 		p := named[name]
 		i := slices.IndexFunc(bindings, func(b binding) bool { return b.inside == p })
 		if i < 0 {
-			return nil, nil, fmt.Errorf("label %s: the container does not publish its port %v: run it with -p %v, "+
-				"or name a port inside the container, such as %v", portLabel(name), p, p, bindings[0].inside)
+			return nil, nil, fmt.Errorf("label %s: %w", portLabel(name), notPublished(p, bindings))
 		}
 		host := bindings[i].host
 		if ip := host.Addr(); !ip.IsUnspecified() {
@@ -145,6 +139,17 @@ func (c *container) published(network string, named map[string]port) ([]string, 
 		return nil, services, nil
 	}
 	return []string{address.String()}, services, nil
+}
+
+// notPublished returns the error for a port that none of the bindings leads to.
+func notPublished(p port, bindings []binding) error {
+	for _, b := range bindings {
+		if int(b.host.Port()) == p.number && b.inside.protocol == p.protocol {
+			return fmt.Errorf("%v is the host's port: write %v", p, b.inside)
+		}
+	}
+	return fmt.Errorf("the container does not publish its port %v: run it with -p %v, "+
+		"or name a port inside the container, such as %v", p, p, bindings[0].inside)
 }
 
 func portLabel(service string) string { return strings.TrimSuffix(prefix+"port."+service, ".http") }
@@ -187,6 +192,21 @@ func (c *container) ownPorts() (ports []port) {
 
 // mostUnnamed keeps a published range of ports from exceeding the limits of a machine.
 const mostUnnamed = 16
+
+// withDefaults returns the services of a container with these sorted ports. If its labels name only
+// other services, the lowest TCP port that they leave is "http".
+func withDefaults(named map[string]port, ports []port) map[string]port {
+	if len(named) == 0 {
+		return nameAll(ports)
+	}
+	taken := slices.Collect(maps.Values(named))
+	i := slices.IndexFunc(ports, func(p port) bool { return p.protocol == "tcp" && !slices.Contains(taken, p) })
+	if _, ok := named["http"]; !ok && i >= 0 {
+		named = maps.Clone(named)
+		named["http"] = ports[i]
+	}
+	return named
+}
 
 // nameAll names sorted ports: the lowest TCP port is "http", and the others like "tcp-9090".
 func nameAll(ports []port) map[string]port {
