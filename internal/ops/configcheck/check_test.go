@@ -66,7 +66,9 @@ func TestEveryBadServiceFileIsNamed(t *testing.T) {
 	if err == nil || strings.Contains(err.Error(), "good") {
 		t.Fatalf("got %v", err)
 	}
-	for _, want := range []string{"typo.toml:1", "web.json", "machine A.b:", "machine a.B:", "machine 日本:", "machine dns:"} {
+	for _, want := range []string{
+		"typo.toml:1", "web.json", "machine A.b:", "machine a.B:", "machine 日本:", "machine dns:",
+	} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("no %q in %v", want, err)
 		}
