@@ -55,7 +55,8 @@ func (e *entry) describe(m *Machine, at place) error {
 	if rebooted {
 		e.lost = nil
 	}
-	if rebooted || e.plain != nil && !sameSockets(e.plain, plain) {
+	resumed := e.want.GetState() == stopping && m.State != Stopping // its program may have been restarted
+	if rebooted || resumed || e.plain != nil && !sameSockets(e.plain, plain) {
 		e.boots, e.result, e.healthy = e.boots+1, check.Result{}, false
 	}
 	e.described, e.given, e.at, e.plain = true, *m, at, plain
@@ -119,7 +120,9 @@ func (e *entry) rebuild() {
 	row.Health = healthOf(e.result.Status)
 	traits := givenTraits(e.source, &e.given)
 	traits.Result, traits.Output = e.result.Summary, e.result.Output
-	row.Metadata, _ = trait.Set(row.Metadata, traits) // plainRow has checked both
+	if metadata, err := trait.Set(row.Metadata, traits); err == nil { // else the key is the user's, and only the result is lost
+		row.Metadata = metadata
+	}
 	e.want = row
 }
 

@@ -42,7 +42,7 @@ func (h *host) endOrHold(s *sourceState, gone []*entry, own int, now time.Time) 
 // checkPort keeps a machine at its row, and checks only whether its port is open.
 func (e *entry) checkPort(row *regionv1.Machine) {
 	e.port, e.want, e.probe = &portCheck{row: withoutPortResult(row)}, row, probe{}
-	if target, ok := socketOf(row, ""); ok {
+	if target, ok := socketOf(row, "", false); ok {
 		e.probe = probe{check: check.Check{Kind: check.TCP}, target: target, boot: -1}
 	}
 }

@@ -80,9 +80,10 @@ func TestMachineGetsItsTrafficBackAfterARestartOfTheDaemon(t *testing.T) {
 	stops.State = Stopping
 	settle(h, []Machine{stops})
 	h = restarted(h, source)
-	if settle(h, []Machine{a}); h.rows["a"].GetState() != started {
-		t.Errorf("it no longer stops, and is %v", h.rows["a"])
+	if settle(h, []Machine{a}); h.rows["a"].GetState() != starting || h.entries["a"].lastResult().Status != 0 {
+		t.Errorf("it no longer stops, has not been checked since, and is %v", h.rows["a"])
 	}
+	settle(h, []Machine{a}, check.Passing)
 
 	h = restarted(h, source)
 	settle(h, nil, check.Failing)
@@ -111,5 +112,16 @@ func TestPortIsCheckedWhileASourceCannotDescribeItsMachine(t *testing.T) {
 	settle(h, []Machine{{ID: "a", Err: errors.New("line 2"), Keep: true}}, check.Failing)
 	if target := h.entries["a"].probe.target.String(); target != "192.0.2.1:80" || h.rows["a"].GetHealth() != failing {
 		t.Errorf("it checks %s, and has %v", target, h.rows["a"])
+	}
+}
+
+func TestCommandGetsThePortOfAUDPService(t *testing.T) {
+	h := restarted(&host{}, Source{Name: "test"})
+	settle(h, []Machine{{
+		ID: "a", App: "dns", Addresses: []string{"192.0.2.1"}, Services: []Service{{Name: "dns", Port: 53, Protocol: "udp"}},
+		Check: check.Check{Kind: check.Command, Command: "true", Service: "dns"},
+	}})
+	if target := h.entries["a"].probe.target.String(); target != "192.0.2.1:53" {
+		t.Errorf("it checks %s", target)
 	}
 }

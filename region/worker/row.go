@@ -68,7 +68,10 @@ func (at place) plainRow(s *sourceState, id string, m *Machine) (*regionv1.Machi
 	if err := cmp.Or(errs...); err != nil || m.Check == (check.Check{}) {
 		return row, netip.AddrPort{}, err
 	}
-	target, ok := socketOf(row, m.Check.Service)
+	target, ok := socketOf(row, m.Check.Service, false)
+	if !ok && m.Check.Kind == check.Command {
+		target, _ = socketOf(row, m.Check.Service, true)
+	}
 	if !ok && m.Check.Kind != check.Command {
 		service := strings.TrimSpace("TCP service " + m.Check.Service)
 		return nil, target, fmt.Errorf("its check needs an address and a %s, which the machine lacks", service)
@@ -137,15 +140,15 @@ func givenTraits(s *sourceState, m *Machine) trait.Traits {
 	return t
 }
 
-// socketOf returns the first address of a row, with the port of a TCP service. An empty name means
-// the first one. If there is no such service, the port is 0.
-func socketOf(row *regionv1.Machine, service string) (_ netip.AddrPort, ok bool) {
+// socketOf returns the first address of a row, with the port of a TCP or UDP service. An empty name
+// means the first one. If there is no such service, the port is 0.
+func socketOf(row *regionv1.Machine, service string, udp bool) (_ netip.AddrPort, ok bool) {
 	if len(row.Addresses) == 0 {
 		return netip.AddrPort{}, false
 	}
 	address, _ := netip.ParseAddr(row.Addresses[0])
 	for _, s := range row.Services {
-		if !isUDP(s) && (service == "" || strings.EqualFold(service, cmp.Or(s.Name, "http"))) {
+		if isUDP(s) == udp && (service == "" || strings.EqualFold(service, cmp.Or(s.Name, "http"))) {
 			return netip.AddrPortFrom(address, uint16(s.Port)), true
 		}
 	}

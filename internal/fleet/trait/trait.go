@@ -11,6 +11,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -39,6 +41,9 @@ type Traits struct {
 	Result string   `json:"result,omitempty"` // of the check, in a few words, such as "HTTP 503"
 	Output string   `json:"output,omitempty"` // what the check printed when it first gave that result
 }
+
+// keys are the JSON keys of Traits.
+var keys = []string{"weight", "tags", "source", "name", "result", "output"}
 
 // Validate returns an error if the weight or a tag is out of its limits.
 func (t Traits) Validate() error {
@@ -71,6 +76,12 @@ func Parse(metadata string) (Traits, error) {
 	}
 	var t Traits
 	err := json.Unmarshal(fields[Key], &t)
+	if err != nil { // a wrong type counts only where it changes traffic
+		err = json.Unmarshal(fields[Key], new(struct {
+			Weight *int
+			Tags   []string
+		}))
+	}
 	// Package json also accepts a key such as "Weight", which Traffic would not find.
 	misspelled := t.Weight != nil && !bytes.Contains(fields[Key], []byte(weightKey)) ||
 		t.Tags != nil && !bytes.Contains(fields[Key], []byte(tagsKey))
@@ -104,8 +115,8 @@ func Traffic(metadata string) (weight int, tags []string) {
 	return *t.Weight, t.Tags
 }
 
-// Set returns metadata with t in place of the value under Key. The zero Traits leave the
-// metadata unchanged. Equal arguments give equal text.
+// Set returns metadata with t in place of its traits. Other keys in the object under Key stay. The
+// zero Traits leave the metadata unchanged. Equal arguments give equal text.
 func Set(metadata string, t Traits) (string, error) {
 	if err := t.Validate(); err != nil {
 		return "", err
@@ -119,6 +130,16 @@ func Set(metadata string, t Traits) (string, error) {
 		if err := json.Unmarshal([]byte(metadata), &fields); err != nil || fields == nil {
 			return "", errNoObject
 		}
+	}
+	var others map[string]json.RawMessage
+	if had := fields[Key]; had != nil && json.Unmarshal(had, &others) != nil {
+		return "", fmt.Errorf("the key %q of the metadata is needed for weight, tags and source: rename yours", Key)
+	}
+	maps.DeleteFunc(others, func(key string, _ json.RawMessage) bool {
+		return slices.ContainsFunc(keys, func(known string) bool { return strings.EqualFold(key, known) })
+	})
+	if len(others) > 0 {
+		value = strings.TrimSuffix(value, "}") + "," + strings.TrimPrefix(encode(others), "{")
 	}
 	fields[Key] = json.RawMessage(value)
 	return encode(fields), nil

@@ -22,6 +22,8 @@ var parseCases = []struct {
 	{metadata: `{"firebreak": "the user's"}`},
 	{metadata: `{"team": {"firebreak": {"weight": 5}}}`},
 	{metadata: `{"firebreak": {"weight": null, "of a later release": 1}}`},
+	{metadata: `{"firebreak": {"source": {"repo": "x"}, "weight": 2}}`, want: trait.Traits{Weight: new(2)}},
+	{metadata: `{"firebreak": {"name": 7, "weight": "5"}}`, err: "want an object such as"},
 	{metadata: `{"firebreak": {"weight": 0}}`, want: trait.Traits{Weight: new(0)}},
 	{
 		metadata: "{ \"firebreak\" :\n {\"weight\": 65535, \"tags\": [\"Host(`a`)\"], \"source\": \"consul\"}}",
@@ -54,16 +56,16 @@ func TestParseReadsOnlyValidTraitsUnderTheKey(t *testing.T) {
 }
 
 func TestSetKeepsTheUsersMetadata(t *testing.T) {
-	const users = `{"z": "<&>", "id": 12345678901234567890, "firebreak": {"source": "old"}}`
+	const users = `{"z": "<&>", "id": 12345678901234567890, "firebreak": {"source": "old", "owner": "x"}}`
 	got, err := trait.Set(users, trait.Traits{Weight: new(0), Tags: []string{"a&b"}})
-	const want = `{"firebreak":{"weight":0,"tags":["a&b"]},"id":12345678901234567890,"z":"<&>"}`
+	const want = `{"firebreak":{"weight":0,"tags":["a&b"],"owner":"x"},"id":12345678901234567890,"z":"<&>"}`
 	if got != want || err != nil {
 		t.Errorf("got  %s, %v\nwant %s", got, err, want)
 	}
 	if got, _ := trait.Set(users, trait.Traits{}); got != users {
 		t.Errorf("no traits have changed the metadata: %s", got)
 	}
-	for metadata, weight := range map[string]int{"null": 1, "[]": 1, "{": 1, "{}": -1} {
+	for metadata, weight := range map[string]int{"null": 1, "[]": 1, "{": 1, `{"firebreak": "v2"}`: 1, "{}": -1} {
 		if got, err := trait.Set(metadata, trait.Traits{Weight: &weight}); err == nil {
 			t.Errorf("weight %d in %s: %s", weight, metadata, got)
 		}

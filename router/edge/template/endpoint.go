@@ -49,12 +49,18 @@ func (e Endpoint) Meta(key any) Text {
 
 // Tags returns the machine's tags.
 func (e Endpoint) Tags() []Text {
-	e.seen.noteRead(e.of, "tags "+strings.Join(e.of.Tags, "\n")+";")
+	e.noteTags()
 	return texts(e.of.Tags)
 }
 
 // HasTag reports whether the machine has a tag, in any letter case.
-func (e Endpoint) HasTag(tag any) bool { return endpoint.HasTag(e.of, raw(tag)) }
+func (e Endpoint) HasTag(tag any) bool {
+	e.noteTags()
+	return endpoint.HasTag(e.of, raw(tag))
+}
+
+// noteTags lets a file that fails its check be traced to this machine's tags.
+func (e Endpoint) noteTags() { e.seen.noteRead(e.of, "tags "+strings.Join(e.of.Tags, "\n")+";") }
 
 // endpoints returns the machines of APP, or those of APP+TAG.
 func (p *pass) endpoints(name any, service ...any) ([]Endpoint, error) {

@@ -25,17 +25,19 @@ func TestTemplatesHaveWeightsAndTags(t *testing.T) {
 }
 
 func TestATagThatTheProxyRefusesStopsOnlyItsMachine(t *testing.T) {
-	f := start(t)
-	tagged := func(id, tag string) routertest.Machine {
-		return healthy("iad", id, "10.0.0."+id, routertest.Weighing(1, tag))
+	for read, want := range map[string]string{`{{.Tags}}`: "1[good]2[fine]", `{{if .HasTag "bad"}}bad{{end}}`: "12"} {
+		f := start(t)
+		tagged := func(id, tag string) routertest.Machine {
+			return healthy("iad", id, "10.0.0."+id, routertest.Weighing(1, tag))
+		}
+		f.set("web", tagged("1", "good"))
+		routertest.Located(t, f.catalog, "web")
+		w := &weigher{f, f.renderer(Config{}, `{{range endpoints "web"}}{{.Machine}}`+read+`{{end}}`, Spec{
+			To: f.path("to"), Check: "! grep bad {}", Reload: "cp " + f.path("to") + " " + f.path("proxy"),
+		})}
+		t.Cleanup(w.r.jobs[0].close)
+		routertest.Eventually(t, nil, w.update)
+		f.set("web", tagged("1", "bad"), tagged("2", "fine"))
+		w.want(want, "/1 of app web; fix")
 	}
-	f.set("web", tagged("1", "good"))
-	routertest.Located(t, f.catalog, "web")
-	w := &weigher{f, f.renderer(Config{}, `{{range endpoints "web"}}{{.Machine}}{{.Tags}}{{end}}`, Spec{
-		To: f.path("to"), Check: "! grep bad {}", Reload: "cp " + f.path("to") + " " + f.path("proxy"),
-	})}
-	t.Cleanup(w.r.jobs[0].close)
-	routertest.Eventually(t, nil, w.update)
-	f.set("web", tagged("1", "bad"), tagged("2", "fine"))
-	w.want("1[good]2[fine]", "/1 of app web; fix")
 }

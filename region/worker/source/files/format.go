@@ -131,7 +131,10 @@ func (p *parser) services(k keys) (out []worker.Service) {
 	for i, s := range k.Services {
 		key := fmt.Sprintf("service[%d]", i+1)
 		s.Name = cmp.Or(s.Name, "http")
-		if hasService(out, s.Name) {
+		same := func(o worker.Service) bool {
+			return strings.EqualFold(o.Name, s.Name) && strings.EqualFold(o.Protocol, "udp") == strings.EqualFold(s.Protocol, "udp")
+		}
+		if slices.ContainsFunc(out, same) {
 			p.add(key, fmt.Errorf("a second service with the name %q: give it another name", s.Name))
 		}
 		p.add(key, fleet.CheckPort(int64(s.Port)))

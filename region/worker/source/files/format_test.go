@@ -110,3 +110,10 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestOneNameMayBeBothTCPAndUDP(t *testing.T) {
+	m, err := parse("a.toml", []byte("[[service]]\nname = 'dns'\nport = 53\n[[service]]\nname = 'dns'\nport = 53\nprotocol = 'udp'"))
+	if len(m.Services) != 2 || err != nil {
+		t.Errorf("%v, %v", m.Services, err)
+	}
+}
