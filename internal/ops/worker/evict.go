@@ -152,12 +152,13 @@ func checkSilent(ctx context.Context, c *client.Client, region, worker, gossip s
 	return fmt.Errorf("worker %q: %w: %w", worker, admin.ErrInUse, &admin.IsolatedError{GRPC: address, Gossip: gossip})
 }
 
-// addressOfWorker returns the gRPC address of a region node; empty if no router tells it.
+// addressOfWorker returns the gRPC address of a region node; empty if no router tells it. It is
+// also empty for a revoked node, which may be evicted while it runs.
 func addressOfWorker(ctx context.Context, c *client.Client, region, worker string) (address string) {
 	_ = c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error {
 		reply, err := conn.Router().Fleet(ctx, &routerpb.FleetRequest{})
 		for _, p := range reply.GetProcesses() {
-			if p.GetRegion() == region && p.GetName() == worker {
+			if p.GetRegion() == region && p.GetName() == worker && !p.GetRevoked() {
 				address = p.GetAddress()
 			}
 		}

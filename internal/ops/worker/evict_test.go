@@ -108,10 +108,11 @@ func TestEvictDialsTheAddressThatTheRouterKnows(t *testing.T) {
 	t.Parallel()
 	f := fleettest.New(t)
 	iad := serveEvicting(t, f, &regionpb.Member{Node: "w1", State: "dead", Address: "192.0.2.11:7400"})
+	var revoked bool
 	evict := func(address string) (worker.Evicted, error) {
 		return worker.Evict(t.Context(), clientOf(f, &router{
 			regions:   []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{iad}}},
-			processes: []*routerpb.Process{{Role: "region", Region: "iad", Name: "w1", Address: address}},
+			processes: []*routerpb.Process{{Role: "region", Region: "iad", Name: "w1", Address: address, Revoked: revoked}},
 		}), "w1", false)
 	}
 	_, err := evict(f.ServeRegion(&gateway{name: "w1"}))
@@ -119,6 +120,11 @@ func TestEvictDialsTheAddressThatTheRouterKnows(t *testing.T) {
 	if exit.Code(err) != exit.Failed || !strings.Contains(err.Error(), want) {
 		t.Errorf("it answers: %v", err)
 	}
+	revoked = true
+	if _, err := evict(f.ServeRegion(&gateway{name: "w1"})); err != nil {
+		t.Errorf("it answers with a revoked certificate: %v", err)
+	}
+	revoked = false
 	mute, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
