@@ -70,7 +70,7 @@ func lockDir(dir string) (*os.File, error) {
 }
 
 // thread is an operating system thread that starts all child processes. The kernel kills the
-// children when this thread ends: at the latest with this process.
+// children when this thread ends, which it does only with this process.
 type thread struct{ todo chan func() }
 
 func newThread(binary string) (*thread, error) {
@@ -79,7 +79,8 @@ func newThread(binary string) (*thread, error) {
 	}
 	t := &thread{todo: make(chan func())}
 	go func() {
-		runtime.LockOSThread() // never unlocked: the thread ends with this goroutine
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread() // its end would kill children that other goroutines started on it earlier
 		for do := range t.todo {
 			do()
 		}

@@ -6,9 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 )
 
 func TestFiftyHostsJoinAtOnceWithOneToken(t *testing.T) {
+	alone.Require(t) // beside the other packages, 50 nodes do not get enough of the processors
 	f := newFleet(t)
 	f.polite = true
 	token := f.token("--region", "iad", "--uses", "50")

@@ -1,8 +1,10 @@
 package issuing
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -35,7 +37,14 @@ func TestJoinedHostsGoBackToThePreviousReleaseAndForwardAgain(t *testing.T) {
 	f.settled(5)
 	f.global.Kill()
 	f.logs("joined and ready", f.join(f.token("--region", "fra"), "region", "x"))
-	if n := f.global.count("_issuer") + second.count("_issuer"); n > 0 {
-		t.Errorf("the global nodes have logged %d complaints about the issuer's lane", n)
+	for _, p := range []*process{f.global, second} {
+		log, err := os.ReadFile(p.Log)
+		f.check(err)
+		for line := range strings.Lines(string(log)) {
+			// When two nodes dial each other at once, the sync of every lane is cut short.
+			if strings.Contains(line, "_issuer") && !strings.Contains(line, "another connection of this pair replaced it") {
+				t.Errorf("%s complains about the issuer's lane: %s", p.name, line)
+			}
+		}
 	}
 }
