@@ -104,7 +104,9 @@ func (t seen) try(index int, more ...string) outcome {
 		me = me.on(&h.worker)
 	}
 	s.ran.Store(stepID{t.Cause, index}, true)
-	return me.runs(slices.Concat(step.Command[1:], more, []string{"--timeout", "50s"})...) // for a busy host
+	// On a busy host calls take long, and a handshake may time out. Then nothing was sent yet.
+	connected := func(o outcome) bool { return !strings.Contains(o.err, "connection error: ") }
+	return me.sees(connected, slices.Concat(step.Command[1:], more, []string{"--timeout", "50s"})...)
 }
 
 // run runs the command of a step, which must succeed and print a text.

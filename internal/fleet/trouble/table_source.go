@@ -71,7 +71,10 @@ var sourceRows = []Row{
 		},
 		Steps: []Step{
 			{Text: "Start it on that host. The unit of the role worker is firebreak-worker."},
-			{Text: "If the worker needs it no more, withdraw those machines. To see them", Command: firebreak("machine", "list"), Host: "{region}/{worker}"},
+			{
+				Text:    "If the worker needs it no more, withdraw those machines. To see them",
+				Command: firebreak("machine", "list"), Host: "{region}/{worker}",
+			},
 		},
 	},
 }

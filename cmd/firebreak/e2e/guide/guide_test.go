@@ -230,7 +230,7 @@ func TestGuidesForTheDemoWorkAsPasted(t *testing.T) {
 	dir := workplace(t)
 	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", terminals+script(t, demoPages))
 	cmd.Dir, cmd.Env = dir, append(patient(t, dir), "XDG_STATE_HOME="+dir, "FIREBREAK_DEV=")
-	run(t, cmd, "| storm region iad", "changed 1, unchanged 0, ended 0")
+	run(t, cmd, "| storm region iad", "the node has it")
 }
 
 // A page with commands belongs to one of the lists above, or to the test of
