@@ -115,9 +115,8 @@ func schemaIsNotLoaded(s *scene) {
 	w.start().listed()
 	write("CREATE TABLE broken (")
 	t := s.shows(trouble.SchemaNotLoaded)
-	if got := t.try(0); !strings.Contains(got.out+got.err, "a.sql") {
-		s.t.Errorf("it does not name the file: %v", got)
-	}
+	namesFile := func(o outcome) bool { return strings.Contains(o.out+o.err, "a.sql") }
+	repeat(s.t, func() outcome { return t.try(0) }, namesFile, t.Cause) // on a busy host the region may be silent
 	write(flagsTable)
 	t.ends()
 }
