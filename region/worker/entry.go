@@ -17,7 +17,7 @@ type entry struct {
 	born   time.Time         // when it was first listed; zero if it was adopted from a row
 	want   *regionv1.Machine // the row that it should have; never modified, only replaced
 
-	// What its source says. Of an adopted entry only given.App is known, until it is described.
+	// The description from its source. An adopted entry has only given.ID and given.App until then.
 	described bool
 	given     Machine
 	at        place

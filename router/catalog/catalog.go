@@ -24,8 +24,8 @@
 //
 // Machines whose health checks fail are among the endpoints only while one of their services
 // has no healthy machine that is sure to answer. Machines may share an IP address. A machine
-// that only repeats the addresses and ports of a better one is left out. So is a machine of
-// weight 0, which is idle.
+// that only repeats the addresses and ports of a better one is left out. Machines of
+// weight 0 are left out too.
 //
 // An app must be watched before it can be looked up. Its regions answer one after the
 // other; Wait returns once all have. If no router answers, Err returns the reason. Get does

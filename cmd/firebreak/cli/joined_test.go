@@ -20,7 +20,7 @@ import (
 
 func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 	if testing.Short() {
-		t.Skip("a whole fleet")
+		t.Skip("starts a whole fleet, which takes too long for -short")
 	}
 	t.Parallel()
 	f := newJoinedFleet(t)
@@ -91,7 +91,7 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 // The stolen node keeps running, and is the first that the router lists.
 func TestTheAuthorityIsReplacedAfterAGlobalNodeWasStolen(t *testing.T) {
 	if testing.Short() {
-		t.Skip("a whole fleet")
+		t.Skip("starts a whole fleet, which takes too long for -short")
 	}
 	t.Parallel()
 	f := newJoinedFleet(t)

@@ -1,4 +1,4 @@
-// Machine is the server that the tests of sources run as a machine.
+// Command machine is the server that the tests of sources run as a machine.
 //
 //	machine -listen ADDRESS -name NAME
 //	machine -probe URL                  exit with 0 if the URL answers 200, for a HEALTHCHECK
