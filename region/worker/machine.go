@@ -67,15 +67,11 @@ const (
 	Pending // its checks have no result yet: a machine that has started keeps the health that it had
 )
 
-// sameSockets reports whether two machines have the same addresses and services.
-func (m *Machine) sameSockets(o *Machine) bool {
-	return slices.Equal(m.Addresses, o.Addresses) && slices.Equal(m.Services, o.Services)
-}
-
 // equal reports whether two descriptions are the same, apart from Output, Err and Keep.
 func (m *Machine) equal(o *Machine) bool {
 	sameWeight := m.Weight == o.Weight || m.Weight != nil && o.Weight != nil && *m.Weight == *o.Weight
-	return m.ID == o.ID && m.App == o.App && m.sameSockets(o) &&
+	return m.ID == o.ID && m.App == o.App &&
+		slices.Equal(m.Addresses, o.Addresses) && slices.Equal(m.Services, o.Services) &&
 		m.Image == o.Image && m.Metadata == o.Metadata && m.Resources == o.Resources &&
 		sameWeight && slices.Equal(m.Tags, o.Tags) && m.State == o.State && m.Boot == o.Boot &&
 		m.Check == o.Check && m.Health == o.Health && m.Result == o.Result
