@@ -19,6 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
 )
 
 // Config configures a region node.
@@ -43,6 +44,9 @@ type Config struct {
 	HTTPS           bool          // serve HTTP over TLS with this node's certificate
 	HTTPToken       string        // bearer token that HTTP clients must send; empty requires none
 	HTTPEndpoint    string        // if a request has the header x-corrosion-requested-endpoint-name, it must have this value; empty accepts any
+
+	Postgres         postgres.Port // for PostgreSQL's clients, which read and write
+	PostgresReadOnly postgres.Port // the same, for clients that may only read
 
 	Gateway bool     // answer routers and report to the global nodes
 	Globals []string // host:port of the global nodes; used by gateways

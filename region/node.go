@@ -68,6 +68,7 @@ import (
 // Addresses tells where a node listens and where its database is.
 type Addresses struct {
 	Gossip, GRPC, Admin, HTTP, Socket string
+	Postgres, PostgresReadOnly        string
 	DB                                string // path of the database file
 	Boot, Bits                        uint64 // identify this start of the node
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
 )
 
 // Config configures a router.
@@ -26,6 +27,7 @@ type Config struct {
 	HTTP          string           // host:port of the HTTP API and the page; empty means none. Without HTTPS it should be a loopback address
 	HTTPS         bool             // serve HTTP with TLS, using this router's certificate
 	HTTPToken     string           // bearer token that HTTP clients must send; empty means none is needed
+	Postgres      postgres.Port    // for PostgreSQL's clients
 	Globals       []string         // host:port of the global nodes' gRPC; the router follows one of them at a time
 	Routers       []string         // host:port of the other routers' gRPC, whose status is shown too
 	Network       network.Network  // nil means the host's network
@@ -75,7 +77,8 @@ func (c Config) globals() []string { return c.LearnedGlobals.Or(c.Globals).Curre
 
 // Addresses are the addresses that a router listens on.
 type Addresses struct {
-	GRPC  string
-	Admin string // empty if there is none
-	HTTP  string // empty if there is none
+	GRPC     string
+	Admin    string // empty if there is none
+	HTTP     string // empty if there is none
+	Postgres string // empty if there is none
 }

@@ -51,5 +51,5 @@ func ParseField(s string) record.Value {
 			return record.Value{Type: record.Blob, Data: string(data)}
 		}
 	}
-	return parsePlain(s)
+	return ParsePlain(s)
 }

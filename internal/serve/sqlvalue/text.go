@@ -70,12 +70,12 @@ func parseArgument(s string) (record.Value, error) {
 	case strings.HasPrefix(s, `"`):
 		return parseQuoted(s)
 	}
-	return parsePlain(s), nil
+	return ParsePlain(s), nil
 }
 
-// parsePlain returns a number only if [Text] would print that number as s, and text otherwise:
+// ParsePlain returns a number only if [Text] would print that number as s, and text otherwise:
 // 3.20 and 5104e17 may be a version and a commit.
-func parsePlain(s string) record.Value {
+func ParsePlain(s string) record.Value {
 	v := record.Of(s)
 	if i, err := strconv.ParseInt(s, 10, 64); err == nil {
 		v = record.Int(i)

@@ -1,0 +1,206 @@
+package pgvalue
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
+)
+
+// types returns the library's codecs. The result is not safe for concurrent use.
+func types() *pgtype.Map { return pgtype.NewMap() }
+
+// element returns the type of the elements of an array; false if t is no array.
+func (t Type) element() (Type, bool) {
+	if known, ok := types().TypeForOID(uint32(t)); ok {
+		if array, ok := known.Codec.(*pgtype.ArrayCodec); ok {
+			return Type(array.ElementType.OID), true
+		}
+	}
+	return Unknown, t == anyArray
+}
+
+// FromText returns the value of a parameter in text form. What is no value of type t stays text,
+// as in a column of SQLite. A value of unknown type is a number if it looks like one. An array
+// becomes JSON: see [Elements].
+func FromText(t Type, s string) (record.Value, error) {
+	if !utf8.ValidString(s) {
+		return record.Value{}, errNotUTF8
+	}
+	element, ok := t.element()
+	if !ok {
+		return scalarFromText(t, s), nil
+	}
+	var texts []*string
+	if err := types().Scan(pgtype.TextArrayOID, pgtype.TextFormatCode, []byte(s), &texts); err != nil {
+		return record.Value{}, sqlstate.BadText.Errorf("%.40q is no array, such as {1,2}", s)
+	}
+	values := make([]record.Value, len(texts))
+	for i, text := range texts {
+		if text != nil {
+			values[i] = scalarFromText(element, *text)
+		}
+	}
+	return arrayOf(values), nil
+}
+
+var errNotUTF8 = sqlstate.BadEncoding.Errorf("text is not UTF-8").WithHint("Send bytes as bytea.")
+
+func scalarFromText(t Type, s string) record.Value {
+	switch t {
+	case Unknown:
+		return sqlvalue.ParsePlain(s)
+	case Int8, Float8, Numeric, pgtype.Int2OID, pgtype.Int4OID, pgtype.Float4OID:
+		if i, err := strconv.ParseInt(s, 10, 64); err == nil && t != Float8 && t != pgtype.Float4OID {
+			return record.Int(i)
+		}
+		if f, err := strconv.ParseFloat(s, 64); err == nil && !strings.ContainsAny(s, "xX_") {
+			return record.Of(f)
+		}
+		if s == "true" || s == "false" { // SQLite's tables keep these in INTEGER columns
+			return record.Of(s == "true")
+		}
+	case pgtype.TimestampOID, pgtype.TimestamptzOID:
+		s = strings.Replace(s, "T", " ", 1)
+		fallthrough
+	case Bool, Bytea, pgtype.OIDOID:
+		if v, err := decode(t, pgtype.TextFormatCode, []byte(s)); err == nil {
+			return v
+		}
+	}
+	return record.Of(s)
+}
+
+// FromBinary returns the value of a parameter in binary form. One of unknown type is a blob.
+func FromBinary(t Type, data []byte) (record.Value, error) {
+	switch t {
+	case Unknown:
+		t = Bytea
+	case pgtype.JSONOID:
+		t = Text
+	}
+	v, err := decode(t, pgtype.BinaryFormatCode, data)
+	if _, ok := errors.AsType[*sqlstate.Error](err); err != nil && !ok {
+		return v, sqlstate.BadBinary.Errorf("no binary value of the type with OID %d: %v", t, err)
+	}
+	return v, err
+}
+
+func decode(t Type, format int16, data []byte) (record.Value, error) {
+	m := types()
+	known, ok := m.TypeForOID(uint32(t))
+	if element, _ := t.element(); !ok || !decodable(t) && !decodable(element) {
+		return record.Value{}, sqlstate.NotSupported.Errorf("SQLite has no values of the type with OID %d", t).WithHint("Send the parameter as text.")
+	}
+	if t == pgtype.JSONBOID {
+		var raw string
+		if err := m.Scan(uint32(t), format, data, &raw); err != nil {
+			return record.Value{}, err
+		}
+		return fromGo(t, raw)
+	}
+	v, err := known.Codec.DecodeValue(m, uint32(t), format, data)
+	if err != nil {
+		return record.Value{}, err
+	}
+	return fromGo(t, v)
+}
+
+func decodable(t Type) bool {
+	switch t {
+	case Bool, Bytea, Int8, Text, Float8, Numeric, pgtype.Int2OID, pgtype.Int4OID, pgtype.OIDOID, pgtype.Float4OID,
+		pgtype.VarcharOID, pgtype.BPCharOID, pgtype.NameOID, pgtype.UnknownOID, pgtype.JSONBOID, pgtype.UUIDOID,
+		pgtype.DateOID, pgtype.TimestampOID, pgtype.TimestamptzOID:
+		return true
+	}
+	return false
+}
+
+// fromGo converts what the library has decoded. Times become texts in UTC, as SQLite writes them.
+func fromGo(t Type, v any) (record.Value, error) {
+	switch v := v.(type) {
+	case nil, bool, int64, float64:
+		return record.Of(v), nil
+	case []byte:
+		return record.Value{Type: record.Blob, Data: string(v)}, nil
+	case string:
+		if !utf8.ValidString(v) {
+			return record.Value{}, errNotUTF8
+		}
+		return record.Of(v), nil
+	case int16:
+		return record.Int(int64(v)), nil
+	case int32:
+		return record.Int(int64(v)), nil
+	case uint32:
+		return record.Int(int64(v)), nil
+	case float32:
+		return record.Of(float64(v)), nil
+	case [16]byte:
+		return record.Of(uuid.UUID(v).String()), nil
+	case time.Time:
+		if t == pgtype.DateOID {
+			return record.Of(v.Format(time.DateOnly)), nil
+		}
+		return record.Of(v.UTC().Format(time.DateTime + ".999999")), nil
+	case pgtype.Numeric:
+		digits, err := v.Value()
+		return scalarFromText(Numeric, fmt.Sprint(digits)), err
+	case []any:
+		element, _ := t.element()
+		values := make([]record.Value, len(v))
+		for i := range v {
+			var err error
+			if values[i], err = fromGo(element, v[i]); err != nil {
+				return record.Value{}, err
+			}
+		}
+		return arrayOf(values), nil
+	}
+	return record.Value{}, sqlstate.NotSupported.Errorf("SQLite has no such value: %.40s", fmt.Sprint(v))
+}
+
+// Elements, followed by an array and a closing parenthesis, is a SELECT of the array's elements.
+// JSON has no blobs, so the array has each blob as a list with its hex digits.
+const Elements = "SELECT iif(type = 'array', unhex(value ->> 0), value) FROM json_each("
+
+func arrayOf(values []record.Value) record.Value {
+	list := make([]any, len(values))
+	for i, v := range values {
+		switch {
+		case v.Type == record.Blob:
+			list[i] = []string{hex.EncodeToString([]byte(v.Data))}
+		case v.Type == record.Real:
+			list[i] = json.Number(Literal(v))
+		default:
+			list[i] = v.Any()
+		}
+	}
+	text, _ := json.Marshal(list) // all values are valid JSON
+	return record.Of(string(text))
+}
+
+// Literal returns v in SQLite's syntax.
+func Literal(v record.Value) string {
+	switch {
+	case v.Type == record.Text:
+		return "'" + strings.ReplaceAll(v.Data, "'", "''") + "'"
+	case math.IsInf(v.Real, 1):
+		return "9e999"
+	case math.IsInf(v.Real, -1):
+		return "-9e999"
+	}
+	return sqlvalue.Text(v)
+}

@@ -1,0 +1,64 @@
+package pgvalue
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"math"
+	"strconv"
+
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+)
+
+// AppendText appends the text form of v in a column of type t. V is not NULL, and fits t.
+func AppendText(b []byte, t Type, v record.Value) []byte {
+	switch {
+	case t == Bool:
+		return append(b, "ft"[v.Int])
+	case v.Type == record.Integer:
+		return strconv.AppendInt(b, v.Int, 10)
+	case v.Type == record.Real:
+		return appendReal(b, t, v.Real)
+	case v.Type == record.Blob:
+		return hex.AppendEncode(append(b, `\x`...), []byte(v.Data))
+	}
+	return append(b, v.Data...)
+}
+
+// appendReal appends the shortest digits that give f again.
+func appendReal(b []byte, t Type, f float64) []byte {
+	switch size := math.Abs(f); {
+	case math.IsInf(f, 1):
+		return append(b, "Infinity"...)
+	case math.IsInf(f, -1):
+		return append(b, "-Infinity"...)
+	case t != Numeric && f != 0 && (size < 1e-4 || size >= 1e15):
+		return strconv.AppendFloat(b, f, 'e', -1, 64)
+	}
+	return strconv.AppendFloat(b, f, 'f', -1, 64)
+}
+
+// AppendBinary appends the binary form of v in a column of type t. V is not NULL, and fits t.
+func AppendBinary(b []byte, t Type, v record.Value) ([]byte, error) {
+	switch t {
+	case Bool:
+		return append(b, byte(v.Int)), nil
+	case Int8:
+		return binary.BigEndian.AppendUint64(b, uint64(v.Int)), nil
+	case Float8:
+		if v.Type == record.Integer {
+			v.Real = float64(v.Int)
+		}
+		return binary.BigEndian.AppendUint64(b, math.Float64bits(v.Real)), nil
+	case Bytea:
+		return append(b, v.Data...), nil
+	case Numeric:
+		var n pgtype.Numeric
+		if err := n.Scan(string(AppendText(nil, t, v))); err != nil {
+			return nil, err
+		}
+		return pgtype.NumericCodec{}.PlanEncode(nil, pgtype.NumericOID, pgtype.BinaryFormatCode, n).Encode(n, b)
+	}
+	return AppendText(b, t, v), nil
+}

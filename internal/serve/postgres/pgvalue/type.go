@@ -1,0 +1,207 @@
+// Package pgvalue converts between SQLite's values and the text and binary forms of PostgreSQL.
+//
+// In PostgreSQL a column has a type; in SQLite only a value has one. So a result's column gets a
+// [Type] that holds all of its values exactly: see [Kinds].
+package pgvalue
+
+import (
+	"strings"
+	"unicode/utf8"
+
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+)
+
+// Type is a type of PostgreSQL, by its OID.
+type Type uint32
+
+// The types of results. Parameters may have others.
+const (
+	Unknown Type = 0
+	Bool    Type = pgtype.BoolOID
+	Bytea   Type = pgtype.ByteaOID
+	Int8    Type = pgtype.Int8OID
+	Text    Type = pgtype.TextOID
+	Float8  Type = pgtype.Float8OID
+	Numeric Type = pgtype.NumericOID // integers and real numbers
+)
+
+// anyArray is an array whose elements have an unknown type.
+const anyArray Type = 2277
+
+// Column is a column of a result.
+type Column struct {
+	Name string
+	Type Type
+}
+
+// OfDeclared returns the type for the declared type of a column of SQLite. It follows SQLite's
+// rules of affinity: https://www.sqlite.org/datatype3.html
+func OfDeclared(declared string) Type {
+	declared = strings.ToUpper(declared)
+	for _, rule := range [...]struct {
+		part string
+		t    Type
+	}{
+		{"INT", Int8}, {"CHAR", Text}, {"CLOB", Text}, {"TEXT", Text}, {"BLOB", Bytea}, {"BYTEA", Bytea},
+		{"REAL", Float8}, {"FLOA", Float8}, {"DOUB", Float8}, {"BOOL", Bool}, {"NUM", Numeric}, {"DEC", Numeric},
+	} {
+		if strings.Contains(declared, rule.part) {
+			return rule.t
+		}
+	}
+	return Unknown
+}
+
+// Named returns the type that a cast names, if a value of SQLite can have it.
+func Named(name string) (Type, bool) {
+	switch strings.ToLower(name) {
+	case "int", "integer", "bigint", "smallint", "int2", "int4", "int8", "oid":
+		return Int8, true
+	case "real", "float", "float4", "float8", "double precision":
+		return Float8, true
+	case "numeric", "decimal":
+		return Numeric, true
+	case "text", "varchar", "character varying", "character", "char", "bpchar", "name":
+		return Text, true
+	case "bytea", "blob":
+		return Bytea, true
+	case "bool", "boolean":
+		return Bool, true
+	case "json", "jsonb":
+		return pgtype.JSONOID, true
+	case "uuid":
+		return pgtype.UUIDOID, true
+	case "date":
+		return pgtype.DateOID, true
+	case "timestamp", "timestamp without time zone":
+		return pgtype.TimestampOID, true
+	case "timestamptz", "timestamp with time zone":
+		return pgtype.TimestamptzOID, true
+	}
+	return Unknown, false
+}
+
+// String returns the name by which PostgreSQL lists a type of a result.
+func (t Type) String() string {
+	switch t {
+	case Bool:
+		return "boolean"
+	case Bytea:
+		return "bytea"
+	case Int8:
+		return "bigint"
+	case Float8:
+		return "double precision"
+	case Numeric:
+		return "numeric"
+	}
+	return "text"
+}
+
+// Size returns the bytes of the binary form; -1 if they vary.
+func (t Type) Size() int16 {
+	switch t {
+	case Bool:
+		return 1
+	case Int8, Float8:
+		return 8
+	}
+	return -1
+}
+
+// Array returns the type of an array with elements of type t.
+func (t Type) Array() Type {
+	if t == Unknown {
+		return anyArray
+	}
+	if element, ok := types().TypeForOID(uint32(t)); ok {
+		if array, ok := types().TypeForName("_" + element.Name); ok {
+			return Type(array.OID)
+		}
+	}
+	return pgtype.TextArrayOID
+}
+
+// OrText returns t, with text in place of what is unknown.
+func (t Type) OrText() Type {
+	switch t {
+	case Unknown:
+		return Text
+	case anyArray:
+		return pgtype.TextArrayOID
+	}
+	return t
+}
+
+// Kinds is the set of the kinds of values that a column has. NULL fits every type, and is no kind.
+type Kinds uint8
+
+const (
+	zeroOrOne Kinds = 1 << iota
+	smallInteger
+	largeInteger // a float8 would round it
+	realNumber
+	text
+	badText
+	blob
+)
+
+// Add adds the kind of v.
+func (k *Kinds) Add(v record.Value) {
+	switch v.Type {
+	case record.Integer:
+		switch {
+		case v.Int == 0 || v.Int == 1:
+			*k |= zeroOrOne
+		case -1<<53 <= v.Int && v.Int <= 1<<53:
+			*k |= smallInteger
+		default:
+			*k |= largeInteger
+		}
+	case record.Real:
+		*k |= realNumber
+	case record.Text:
+		if *k |= text; !utf8.ValidString(v.Data) || strings.IndexByte(v.Data, 0) >= 0 {
+			*k |= badText
+		}
+	case record.Blob:
+		*k |= blob
+	}
+}
+
+// HasBadText reports whether a text is not UTF-8 or has a NUL byte. No type can hold such a text.
+func (k Kinds) HasBadText() bool { return k&badText != 0 }
+
+// Fit reports whether a column of type t holds all these kinds exactly. A text column holds numbers
+// and blobs as PostgreSQL prints them.
+func (k Kinds) Fit(t Type) bool {
+	switch t {
+	case Bool:
+		return k&^zeroOrOne == 0
+	case Int8:
+		return k&^(zeroOrOne|smallInteger|largeInteger) == 0
+	case Float8:
+		return k&^(zeroOrOne|smallInteger|realNumber) == 0
+	case Numeric:
+		return k&(text|blob) == 0
+	case Bytea:
+		return k&^blob == 0
+	}
+	return t == Text
+}
+
+// Choose returns the type for a column with these kinds: the expected type if they fit it, and else
+// the narrowest that they fit.
+func (k Kinds) Choose(expected Type) Type {
+	if k == 0 {
+		return expected.OrText()
+	}
+	for _, t := range [...]Type{expected, Int8, Float8, Numeric, Bytea} {
+		if t != Text && k.Fit(t) {
+			return t
+		}
+	}
+	return Text
+}
