@@ -108,6 +108,8 @@ type Node struct {
 	GRPC    string       `json:"grpc"`
 	Admin   string       `json:"admin"`
 	HTTP    string       `json:"http,omitempty"` // global nodes have none
+
+	Postgres string `json:"postgres,omitempty"` // global nodes have none, nor does a fleet that runs older releases
 }
 
 // String gives region/name, global/name or router/name: also the node's

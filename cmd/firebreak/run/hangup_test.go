@@ -54,6 +54,8 @@ func TestHangupIsAnsweredInTheLog(t *testing.T) {
 	}
 	h.write(filepath.Base(file), "locality = \"us-east\"\n"+string(good))
 	hangup(`wait for a restart" keys=[locality]`)
+	h.write(filepath.Base(file), string(good)+"\n[postgres]\nlisten = \"127.0.0.1:0\"\n")
+	hangup(`wait for a restart" keys=[postgres.listen]`)
 	h.write(filepath.Base(file), "localty = \"us-east\"\n"+string(good))
 	hangup("the next start would refuse the configuration file", "did you mean")
 	h.write(filepath.Base(file), strings.Replace(string(good), `node = "w1"`, `node = "w2"`, 1))

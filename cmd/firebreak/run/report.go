@@ -69,8 +69,8 @@ func (s process) supportFiles(f config.File) func() []admin.DebugFile {
 	}
 	return func() []admin.DebugFile {
 		log := s.recent.text()
-		if s.token != "" {
-			log = bytes.ReplaceAll(log, []byte(s.token), []byte("REMOVED"))
+		for _, token := range s.tokens.All() {
+			log = bytes.ReplaceAll(log, []byte(token), []byte("REMOVED"))
 		}
 		return []admin.DebugFile{{Name: "config.toml", Data: []byte(text.String())}, {Name: "log.txt", Data: log}}
 	}

@@ -53,6 +53,8 @@ func TestABundleHasEverythingButSecrets(t *testing.T) {
 	h, s := newHost(t), newSupervisor(t)
 	token := "0fba11ed0fba11ed0fba11ed0fba11ed"
 	http := fmt.Sprintf("[http]\nlisten = \"127.0.0.1:0\"\ntoken_file = %q\n", h.write("token", token+"\n"))
+	password := "5ec2e75ec2e75ec2e7"
+	http += fmt.Sprintf("[postgres]\nlisten = \"127.0.0.1:0\"\ntoken_file = %q\n", h.write("password", password))
 	node, _, socket := h.region("w1", http)
 	address := nobody(t)
 	router := h.router(routerID, filepath.Join(h.dir, "r"), address)
@@ -114,7 +116,7 @@ func TestABundleHasEverythingButSecrets(t *testing.T) {
 			t.Errorf("about: %s", got["about.json"])
 		}
 		for file, text := range got {
-			for _, secret := range append(secrets, token) {
+			for _, secret := range append(secrets, token, password) {
 				if strings.Contains(text, secret) || regexp.MustCompile("PRIVATE KEY").MatchString(text) {
 					t.Errorf("%s has a secret", file)
 				}

@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/backup"
 	"github.com/firebreak-dev/firebreak/internal/ops/configcheck"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/router"
 	"github.com/firebreak-dev/firebreak/router/edge"
@@ -61,8 +62,10 @@ func openRegion(ctx context.Context, f *config.Region, s process) (role, error) 
 		Data:       f.Data, Identity: s.identity, Seeds: s.seeds(f.Gossip), LearnedSeeds: s.learned().seeds,
 		Gossip: f.Gossip.Listen, GossipAdvertise: f.Gossip.Advertise, ProbeInterval: probe,
 		GRPC: f.GRPC.Listen, GRPCAdvertise: f.GRPC.Advertise, Socket: f.Socket, Admin: f.Admin,
-		HTTP: f.HTTP.Listen, HTTPS: f.HTTP.TLS, HTTPToken: s.token, HTTPEndpoint: f.HTTP.Endpoint,
-		Gateway: f.IsGateway(s.identity.ID()), Standby: s.agent != nil && f.Gateway == nil,
+		HTTP: f.HTTP.Listen, HTTPS: f.HTTP.TLS, HTTPToken: s.tokens.HTTP, HTTPEndpoint: f.HTTP.Endpoint,
+		Postgres:         postgresPort(f.Postgres, s.tokens.Postgres),
+		PostgresReadOnly: postgresPort(config.Postgres(f.PostgresReadOnly), s.tokens.PostgresReadOnly),
+		Gateway:          f.IsGateway(s.identity.ID()), Standby: s.agent != nil && f.Gateway == nil,
 		Globals: f.Globals, LearnedGlobals: s.learned().globals,
 		CheckpointDir: f.Checkpoint.Dir, CheckpointChild: append([]string{self}, checkpointcmd.ChildCommand()...), CheckpointDrill: append([]string{self}, checkpointcmd.DrillCommand()...),
 		Restore:    backup.RestoreForReseed,
@@ -95,7 +98,7 @@ func openRouter(ctx context.Context, f *config.Router, s process) (role, error) 
 	return router.New(ctx, router.Config{
 		Fleet: f.Fleet, Node: s.worker(), Locality: f.Locality, Data: f.Data, Identity: s.identity,
 		GRPC: f.GRPC.Listen, GRPCAdvertise: f.GRPC.Advertise, Admin: f.Admin,
-		HTTP: f.HTTP.Listen, HTTPS: f.HTTP.TLS, HTTPToken: s.token,
+		HTTP: f.HTTP.Listen, HTTPS: f.HTTP.TLS, HTTPToken: s.tokens.HTTP, Postgres: postgresPort(f.Postgres, s.tokens.Postgres),
 		Globals: f.Globals, LearnedGlobals: s.learned().globals, Routers: f.Routers, Control: f.Control, NoCanary: f.NoCanary,
 		Logger: s.log, Registry: s.registry, Version: s.version, Network: s.network, Report: s.supportFiles(f),
 	})
@@ -130,6 +133,27 @@ func executable() (string, error) {
 		return "", fmt.Errorf("find this program: %w", err)
 	}
 	return path, nil
+}
+
+func postgresPort(p config.Postgres, token string) postgres.Port {
+	return postgres.Port{Listen: p.Listen, TLS: p.TLS, Token: token}
+}
+
+// postgresAddresses returns a log attribute for each open PostgreSQL port of a role.
+func postgresAddresses(n role) (attrs []any) {
+	add := func(key, address string) {
+		if address != "" {
+			attrs = append(attrs, key, address)
+		}
+	}
+	switch n := n.(type) {
+	case *region.Node:
+		add("postgres", n.Addresses().Postgres)
+		add("postgres_read_only", n.Addresses().PostgresReadOnly)
+	case *router.Router:
+		add("postgres", n.Addresses().Postgres)
+	}
+	return attrs
 }
 
 func durability(word string) sqlite.Durability {

@@ -142,7 +142,7 @@ type process struct {
 	config.Common
 	identity *identity.Source
 	agent    *member.Agent // nil unless the process has joined with a token
-	token    string        // token of the HTTP API; empty for none
+	tokens   config.Tokens
 	log      *slog.Logger
 	recent   *recentLog // keeps the latest log
 	registry *prometheus.Registry
@@ -153,9 +153,9 @@ type process struct {
 }
 
 // readFiles reads the files that other programs put on this host: the
-// certificate, the token and the control file.
+// certificate, the tokens and the control file.
 func (s *process) readFiles(f config.File) (err error) {
-	s.token, err = config.Token(f)
+	s.tokens, err = config.ReadTokens(f)
 	err = errors.Join(err, config.CheckControl(f))
 	if s.identity != nil {
 		return err
@@ -239,7 +239,8 @@ func serve(ctx context.Context, n role, s process, follow, answer func(context.C
 	g.Go(func() error { cpus.Fit(ctx); return nil })
 	g.Go(func() error { return follow(ctx) })
 	g.Go(func() error { return answer(ctx) })
-	s.log.Info("started", "identity", s.identity.ID().String(), "version", s.version, "data", s.Data)
+	about := []any{"identity", s.identity.ID().String(), "version", s.version, "data", s.Data}
+	s.log.Info("started", append(about, postgresAddresses(n)...)...)
 	start := time.Now()
 	err := g.Wait()
 	if err != nil {

@@ -41,6 +41,8 @@ type Node struct {
 	Cert   string `json:"cert"` // of this node
 	Key    string `json:"key"`
 	CA     string `json:"ca"`
+
+	Postgres string `json:"postgres,omitempty"` // host:port of the PostgreSQL port; global nodes have none
 }
 
 // Identity is the paths of a certificate.

@@ -174,7 +174,11 @@ func socketPair() (ours net.Conn, theirs *os.File, err error) {
 
 // writeConfig writes the configuration file of a child process.
 func (f *Fleet) writeConfig(n lab.Node) (string, error) {
-	text, err := toml.Marshal(f.config(n))
+	values := f.config(n)
+	if f.cfg.Edit != nil {
+		f.cfg.Edit(n, values)
+	}
+	text, err := toml.Marshal(values)
 	if err == nil && f.cfg.Portable {
 		text, err = withoutNewKeys(text)
 	}
@@ -222,13 +226,13 @@ func (f *Fleet) config(n lab.Node) config.File {
 	case lab.Router:
 		return &config.Router{
 			Common: common, Globals: f.plan.Addresses(lab.Global), Routers: f.plan.Addresses(lab.Router),
-			NoCanary: f.cfg.NoCanary, GRPC: grpc, HTTP: config.Page{Listen: n.HTTP},
+			NoCanary: f.cfg.NoCanary, GRPC: grpc, HTTP: config.Page{Listen: n.HTTP}, Postgres: config.Postgres{Listen: n.Postgres},
 		}
 	}
 	return &config.Region{
 		Common: common, Region: string(n.Region), Generation: f.generation(n).String(),
 		Durability: "fsync", Schema: f.cfg.Schema, Socket: f.Socket(n), Globals: f.plan.Addresses(lab.Global),
-		Gossip: gossip, GRPC: grpc,
+		Gossip: gossip, GRPC: grpc, Postgres: config.Postgres{Listen: n.Postgres},
 		HTTP: config.HTTP{Listen: n.HTTP}, Checkpoint: config.Checkpoint{Dir: f.copies(n)},
 	}
 }

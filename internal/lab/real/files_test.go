@@ -29,7 +29,7 @@ func plan(t *testing.T) lab.Plan {
 func TestPortsAreHeldUntilTheirNodeTakesThemAndKeptWhenFree(t *testing.T) {
 	p := plan(t)
 	held := newPorts()
-	if err := held.assign(p.Nodes); err != nil {
+	if err := held.assign(p.Nodes, true); err != nil {
 		t.Fatal(err)
 	}
 	defer held.releaseAll()
@@ -47,7 +47,7 @@ func TestPortsAreHeldUntilTheirNodeTakesThemAndKeptWhenFree(t *testing.T) {
 
 	again := slices.Clone(p.Nodes)
 	second := newPorts()
-	if err := second.assign(again); err != nil {
+	if err := second.assign(again, true); err != nil {
 		t.Fatal(err)
 	}
 	second.releaseAll()
@@ -62,7 +62,7 @@ func TestPortsAreHeldUntilTheirNodeTakesThemAndKeptWhenFree(t *testing.T) {
 func TestSeedsAreOtherNodesOfTheSameCluster(t *testing.T) {
 	p := plan(t)
 	held := newPorts()
-	if err := held.assign(p.Nodes); err != nil {
+	if err := held.assign(p.Nodes, true); err != nil {
 		t.Fatal(err)
 	}
 	held.releaseAll()

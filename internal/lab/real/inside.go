@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/link"
 	"github.com/firebreak-dev/firebreak/internal/lab/poison"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/router"
 )
@@ -73,7 +74,7 @@ func (f *Fleet) openRole(
 	case lab.Router:
 		return router.New(ctx, router.Config{
 			Fleet: lab.FleetName, Node: n.Name, Data: data, Identity: id, Control: control, Network: port,
-			GRPC: n.GRPC, Admin: n.Admin, HTTP: n.HTTP,
+			GRPC: n.GRPC, Admin: n.Admin, HTTP: n.HTTP, Postgres: postgres.Port{Listen: n.Postgres},
 			Globals: f.plan.Addresses(lab.Global), Routers: f.plan.Addresses(lab.Router), NoCanary: f.cfg.NoCanary,
 			Logger: log, Registry: reg, Version: f.cfg.Version,
 		})
@@ -84,7 +85,7 @@ func (f *Fleet) openRole(
 		Generation: quic.Generation{Number: g.Number, Bits: g.Bits},
 		Data:       data, Identity: id, Control: control, Network: port,
 		Gossip: n.Gossip, Seeds: f.plan.Seeds(n), GRPC: n.GRPC, Socket: f.Socket(n), Admin: n.Admin, HTTP: n.HTTP,
-		Gateway: n.Gateway, Globals: f.plan.Addresses(lab.Global),
+		Postgres: postgres.Port{Listen: n.Postgres}, Gateway: n.Gateway, Globals: f.plan.Addresses(lab.Global),
 		Durability: sqlite.Fsync, Schema: f.cfg.Schema, Trip: poison.Trip(f.paths.bug(), poison.Panic),
 		CheckpointDir: f.copies(n), CheckpointChild: append([]string{f.cfg.Binary}, f.cfg.CopyChild...),
 		Restore: f.cfg.Restore, Logger: log, Registry: reg, Version: f.cfg.Version,

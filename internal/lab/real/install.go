@@ -29,7 +29,9 @@ func withoutNewKeys(text []byte) ([]byte, error) {
 	if err := toml.Unmarshal(text, &keys); err != nil {
 		return nil, err
 	}
-	delete(keys, "routers")
+	for _, key := range []string{"routers", "postgres", "postgres_read_only"} {
+		delete(keys, key)
+	}
 	dropZeros(keys)
 	return toml.Marshal(keys)
 }

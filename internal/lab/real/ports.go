@@ -46,8 +46,8 @@ func firstEphemeral() int {
 }
 
 // assign gives every address of the nodes a port and holds it. An address keeps its former
-// port if that is free.
-func (p *ports) assign(nodes []lab.Node) error {
+// port if that is free. Without postgres, the nodes get no PostgreSQL port.
+func (p *ports) assign(nodes []lab.Node, postgres bool) error {
 	for i := range nodes {
 		n := &nodes[i]
 		networks := map[*string]string{&n.GRPC: "tcp", &n.Admin: "tcp"}
@@ -56,6 +56,11 @@ func (p *ports) assign(nodes []lab.Node) error {
 		}
 		if n.Role != lab.Global {
 			networks[&n.HTTP] = "tcp"
+		}
+		if n.Role != lab.Global && postgres {
+			networks[&n.Postgres] = "tcp"
+		} else {
+			n.Postgres = ""
 		}
 		for addr, network := range networks {
 			var err error
@@ -109,7 +114,7 @@ func FreeAddress(preferred string) (string, error) {
 func (p *ports) release(n lab.Node) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, key := range []string{"udp:" + n.Gossip, "tcp:" + n.GRPC, "tcp:" + n.Admin, "tcp:" + n.HTTP} {
+	for _, key := range []string{"udp:" + n.Gossip, "tcp:" + n.GRPC, "tcp:" + n.Admin, "tcp:" + n.HTTP, "tcp:" + n.Postgres} {
 		if c := p.held[key]; c != nil {
 			c.Close() // a listener that nobody used
 			delete(p.held, key)

@@ -39,6 +39,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/link"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/region"
 )
 
@@ -52,7 +53,7 @@ type Config struct {
 	Guest     bool          // adds a worker without a daemon
 	Enforce   bool          // brakes hold mass withdrawals; otherwise they only observe
 	BrakeAge  time.Duration // apps that leave a region sooner never trip a brake; child processes have their own
-	Portable  bool          // child processes get only what older releases know too: no links, no bug
+	Portable  bool          // child processes get only what older releases know too: no links, no bug, no PostgreSQL port
 	NoCanary  bool          // routers send each change to all proxies at once
 	Schema    string        // directory of schema files of every region node; empty for none
 	Copies    string        // directory for checkpoints of each region's gateways; empty makes none
@@ -60,6 +61,9 @@ type Config struct {
 	Version   string
 	Links     *link.Links       // between the nodes; nil makes perfect ones
 	Progress  func(line string) // called with messages for a person; nil for no calls
+
+	// Edit may change the configuration of a child process before each start; nil for no changes.
+	Edit func(lab.Node, config.File)
 
 	// Restore is that of region.Config.
 	Restore func(ctx context.Context, from region.Copy, as record.Node, to string) (region.Copy, error)
@@ -136,7 +140,7 @@ func (f *Fleet) open() (err error) {
 	if f.cfg.Guest {
 		f.plan.AddGuest()
 	}
-	if err := errors.Join(f.ports.assign(f.plan.Nodes), f.ports.assign(f.plan.Guests)); err != nil {
+	if err := errors.Join(f.ports.assign(f.plan.Nodes, !f.cfg.Portable), f.ports.assign(f.plan.Guests, !f.cfg.Portable)); err != nil {
 		return err
 	}
 	if err := f.cfg.Dir.Mark(f.plan); err != nil {
@@ -261,7 +265,7 @@ func (f *Fleet) writeList() error {
 		n, files := r.node, f.paths.identity(r.node.ID())
 		d.Nodes = append(d.Nodes, devfile.Node{
 			Role: string(n.Role), Region: string(n.Region), Name: string(n.Name), PID: r.pid, DB: f.DB(n),
-			Gossip: n.Gossip, GRPC: n.GRPC, Admin: n.Admin, HTTP: n.HTTP, Socket: f.Socket(n),
+			Gossip: n.Gossip, GRPC: n.GRPC, Admin: n.Admin, HTTP: n.HTTP, Postgres: n.Postgres, Socket: f.Socket(n),
 			Cert: files.Cert, Key: files.Key, CA: files.CA,
 		})
 	}

@@ -180,14 +180,18 @@ func (s *session) sayReady() {
 	s.say.sayf("ready: %d regions with %d workers each, %d global nodes, %d routers",
 		len(plan.Spec.Regions), plan.Spec.Workers, plan.Spec.Globals, plan.Spec.Routers)
 	s.say.say("try, in another terminal" + hint + ":")
-	for _, line := range []string{
+	lines := []string{
 		bin + " status",
 		bin + " where " + string(app),
 		bin + " watch " + string(app),
 		bin + ` query "SELECT app, count(*) FROM fleet_current GROUP BY app"`,
 		"curl -H 'Host: " + string(app) + "' " + "http://" + s.edges[0].Addr() + "/",
 		"sqlite3 -readonly " + s.federation.DB(plan.In(plan.Spec.Regions[0])[0]) + ` "SELECT * FROM fleet_machines LIMIT 3"`,
-	} {
+	}
+	if address := plan.Of(lab.Router)[0].Postgres; address != "" {
+		lines = append(lines, "psql postgres://"+address+`/fleet -c "SELECT app, count(*) FROM fleet_current GROUP BY app"`)
+	}
+	for _, line := range lines {
 		s.say.say("  " + line)
 	}
 	if s.ExitAfter == 0 && (s.Replay == nil || s.Replay.Until == trace.Never) {

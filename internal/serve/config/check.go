@@ -210,6 +210,8 @@ func (r *Region) check() []configfile.Problem {
 	r.Gossip.check(&f)
 	f.listen("grpc", r.GRPC.Listen, r.GRPC.Advertise)
 	r.HTTP.check(&f, "write")
+	r.Postgres.check(&f, "postgres")
+	Postgres(r.PostgresReadOnly).check(&f, "postgres_read_only")
 	r.Checkpoint.check(&f)
 	f.socket(r.Socket)
 	return f
@@ -263,6 +265,7 @@ func (r *Router) check() []configfile.Problem {
 	f.addresses("globals", r.Globals)
 	f.addresses("routers", r.Routers)
 	f.listen("grpc", r.GRPC.Listen, r.GRPC.Advertise)
-	httpOf(r).check(&f, "read")
+	HTTP{Listen: r.HTTP.Listen, TLS: r.HTTP.TLS, TokenFile: r.HTTP.TokenFile}.check(&f, "read")
+	r.Postgres.check(&f, "postgres")
 	return f
 }

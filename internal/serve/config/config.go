@@ -113,6 +113,9 @@ type Region struct {
 	GRPC       GRPC       `toml:"grpc"`
 	HTTP       HTTP       `toml:"http"`
 	Checkpoint Checkpoint `toml:"checkpoint"`
+
+	Postgres         Postgres         `toml:"postgres"`
+	PostgresReadOnly ReadOnlyPostgres `toml:"postgres_read_only"`
 }
 
 // Checkpoint configures where copies of the database go.
@@ -147,6 +150,7 @@ type Router struct {
 	NoCanary bool     `toml:"no_canary" doc:"send each change to all proxies at once, not to one of them first"`
 	GRPC     GRPC     `toml:"grpc"`
 	HTTP     Page     `toml:"http"`
+	Postgres Postgres `toml:"postgres"`
 }
 
 // Page configures the listener of a router's web page and HTTP API.

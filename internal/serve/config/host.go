@@ -11,7 +11,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/mount"
-	"github.com/firebreak-dev/firebreak/internal/host/textfile"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 )
 
@@ -78,11 +77,8 @@ func CheckControl(f File) error {
 // that has none of the files, CheckOnHost returns only a note about that.
 func CheckOnHost(f File) (notes []string, err error) {
 	c := f.Shared()
-	files := []string{c.TLS.Cert, c.TLS.Key, c.TLS.CA}
+	files := append([]string{c.TLS.Cert, c.TLS.Key, c.TLS.CA}, tokenFiles(f).All()...)
 	r, _ := f.(*Region)
-	if path := httpOf(f).TokenFile; path != "" {
-		files = append(files, path)
-	}
 	if !slices.ContainsFunc(files, func(path string) bool { _, err := os.Stat(path); return err == nil }) {
 		return []string{"none of the files that it names is on this host: " + strings.Join(files, ", ")}, nil
 	}
@@ -97,7 +93,7 @@ func CheckOnHost(f File) (notes []string, err error) {
 		}
 	}
 	notes = append(notes, diskNotes(f)...)
-	_, err = Token(f)
+	_, err = ReadTokens(f)
 	errs = append(errs, err)
 	return notes, errors.Join(append(errs, CheckControl(f))...)
 }
@@ -151,38 +147,4 @@ func diskNotes(f File) (notes []string) {
 // system.
 func NetworkWarning(data string, on mount.Mount) string {
 	return fmt.Sprintf("the data directory %s is on a network file system (%s, %s), where databases are damaged or lost: name a directory on a disk of this host", data, on.Type, on.Source)
-}
-
-// httpOf returns the HTTP listener of a role, or an empty one.
-func httpOf(f File) HTTP {
-	switch f := f.(type) {
-	case *Region:
-		return f.HTTP
-	case *Router:
-		return HTTP{Listen: f.HTTP.Listen, TLS: f.HTTP.TLS, TokenFile: f.HTTP.TokenFile}
-	}
-	return HTTP{}
-}
-
-// Token reads the bearer token of a role's HTTP API. It returns "" if the API
-// requires none.
-func Token(f File) (string, error) { return httpOf(f).Token() }
-
-// Token reads the token file. It returns "" if there is none.
-func (h HTTP) Token() (string, error) {
-	if h.TokenFile == "" {
-		return "", nil
-	}
-	text, err := textfile.Read(h.TokenFile)
-	if err != nil {
-		return "", fmt.Errorf("http.token_file: %w", err)
-	}
-	token := strings.TrimSpace(text)
-	switch {
-	case token == "":
-		return "", fmt.Errorf("http.token_file: %s is empty; without a token leave the key out", h.TokenFile)
-	case strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }):
-		return "", fmt.Errorf("http.token_file: %s holds more than one token: a space, a line end or a letter outside ASCII fits into no header", h.TokenFile)
-	}
-	return token, nil
 }

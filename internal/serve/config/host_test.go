@@ -103,7 +103,7 @@ func TestACertificateWithoutTheAdvertisedHostIsTold(t *testing.T) {
 
 func TestATokenIsReadHoweverItWasSaved(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "token")
-	h := config.HTTP{TokenFile: path}
+	f := &config.Router{HTTP: config.Page{TokenFile: path}, Postgres: config.Postgres{TokenFile: path}}
 	for data, want := range map[string]string{
 		"s3cret": "s3cret", "s3cret\r\n": "s3cret", "\xff\xfes\x003\x00c\x00\r\x00\n\x00": "s3c", "\xef\xbb\xbfs3cret\n": "s3cret",
 		"": "", "two words\n": "", "one\ntwo\n": "", "caf\xc3\xa9": "",
@@ -111,8 +111,30 @@ func TestATokenIsReadHoweverItWasSaved(t *testing.T) {
 		if err := os.WriteFile(path, []byte(data), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := h.Token(); got != want || (err == nil) != (want != "") {
+		if got, err := config.ReadTokens(f); got != (config.Tokens{HTTP: want, Postgres: want}) || (err == nil) != (want != "") {
 			t.Errorf("%q: %q, %v; want %q", data, got, err, want)
 		}
+	}
+}
+
+func TestEachPortHasItsOwnTokenAndItsOwnError(t *testing.T) {
+	dir := t.TempDir()
+	f := &config.Region{
+		Postgres:         config.Postgres{TokenFile: filepath.Join(dir, "writers")},
+		PostgresReadOnly: config.ReadOnlyPostgres{TokenFile: filepath.Join(dir, "readers")},
+	}
+	_, err := config.ReadTokens(f)
+	for _, key := range []string{"postgres.token_file", "postgres_read_only.token_file"} {
+		if err == nil || !strings.Contains(err.Error(), key) {
+			t.Errorf("%v does not name %s", err, key)
+		}
+	}
+	for _, name := range []string{"writers", "readers"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(name), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := config.ReadTokens(f); err != nil || got != (config.Tokens{Postgres: "writers", PostgresReadOnly: "readers"}) {
+		t.Errorf("%+v, %v", got, err)
 	}
 }
