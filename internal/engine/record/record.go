@@ -27,7 +27,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
 )
 
-// Limits of a write. One beyond them is refused, and writes nothing.
+// Limits that every node enforces on what its peers send.
 const (
 	MaxRow       = 64 << 10 // bytes of one record's key and cells
 	MaxRecords   = 1000     // records of one changeset
@@ -296,7 +296,7 @@ func (f Fingerprint) Append(b []byte) []byte {
 // String gives 32 hex digits.
 func (f Fingerprint) String() string { return fmt.Sprintf("%016x%016x", f.Hi, f.Lo) }
 
-// Changeset is the records of one transaction, or some of them. The first changeset of an
+// Changeset is the records of one transaction, or a part of them. The first changeset of an
 // incarnation has no records. One of sequence zero evicts its node.
 type Changeset struct {
 	Incarnation Incarnation

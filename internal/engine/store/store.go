@@ -36,6 +36,20 @@ var (
 	ErrWithheld = errors.New("stays withheld")
 )
 
+// Limits of one transaction, which is kept in memory until it commits.
+const (
+	MaxRows  = 100_000  // rows that it touches
+	MaxBytes = 64 << 20 // size of these rows, both before and after it
+)
+
+// The errors for a transaction beyond these limits. Both wrap ErrTooLarge.
+var (
+	ErrTooManyRows  = fmt.Errorf("transaction is %w of 100,000 rows%s", ErrTooLarge, inParts)
+	ErrTooManyBytes = fmt.Errorf("transaction is %w of 64 MiB of rows%s", ErrTooLarge, inParts)
+)
+
+const inParts = "; write it in several, as in: DELETE FROM t WHERE id IN (SELECT id FROM t LIMIT 1000)"
+
 // NotBegunError refuses a write before Begin: the node may not have its own rows yet.
 type NotBegunError struct{ Err error }
 
@@ -75,7 +89,7 @@ type Tx interface {
 
 // Commit is the result of Update.
 type Commit struct {
-	Point    record.Position   // what was written; zero if nothing changed
+	Point    record.Position   // last changeset that was written; zero if nothing changed
 	Delayed  time.Duration     // how long the write waited because the node was over its budget
 	Standing []record.Position // if nothing changed: nodes that have reached these positions have the same rows
 	Records  int               // how many rows changed
@@ -174,9 +188,10 @@ type Store interface {
 	// Incarnation returns the incarnation under which this node writes. It changes while the
 	// node runs if a peer turns out to have a later copy of the node's rows: see Begin.
 	Incarnation() record.Incarnation
-	// Update runs fn as one transaction, and returns once its changeset is durable. If fn
-	// returns an error, nothing is written. Rows that fn leaves as they were are not written; if
-	// there are no others, Commit.Point is zero. Update waits for Begin.
+	// Update runs fn as one transaction, and returns once it is durable. If fn returns an error,
+	// nothing is written. Rows that fn leaves as they were are not written; if there are no
+	// others, Commit.Point is zero. Rows that do not fit into one changeset become several, which
+	// peers apply one by one. Update waits for Begin.
 	Update(ctx context.Context, fn func(Tx) error) (Commit, error)
 	// Snapshot opens a consistent view of all rows.
 	Snapshot(ctx context.Context) (Snapshot, error)

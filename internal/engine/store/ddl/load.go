@@ -236,21 +236,11 @@ func (k *Schema) loadPlanned(ctx context.Context, l Load) (Plan, error) {
 			return p, err
 		}
 	}
-	for rest := p.Define; err == nil; {
-		now, size := 0, 0
-		for now < len(rest) && size < record.MaxChangeset-2*record.MaxRow {
-			size += len(rest[now].Row()[4].Data)
-			now++
-		}
-		var files *Files
-		if now == len(rest) && !l.Add {
-			files = &Files{p.Plan, l.Tables}
-		}
-		err = k.db.Define(ctx, rest[:now], l.Who, files)
-		if rest = rest[now:]; len(rest) == 0 {
-			break
-		}
+	var files *Files
+	if !l.Add {
+		files = &Files{p.Plan, l.Tables}
 	}
+	err = k.db.Define(ctx, p.Define, l.Who, files)
 	if errors.Is(err, store.ErrOvertaken) {
 		return p, fmt.Errorf("%w (%w)", ErrSchemaMoved, err)
 	}

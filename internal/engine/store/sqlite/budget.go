@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 )
 
@@ -17,19 +19,32 @@ type Budget struct {
 	Burst int // records at once after a pause; zero means ten seconds' worth
 }
 
-// limiter returns a full token bucket for the budget, or nil if there is no budget.
-func (b Budget) limiter() *rate.Limiter {
+// bucket is the token bucket of a budget.
+type bucket struct {
+	*rate.Limiter
+	// large is the records of the last transaction of several changesets, until the bucket has
+	// recovered from it. Only SQL waits for those: the worker's machines must not.
+	large atomic.Int64
+}
+
+// bucket returns a full token bucket for the budget, or nil if there is no budget.
+func (b Budget) bucket() *bucket {
 	if b.Rate <= 0 {
 		return nil
 	}
-	return rate.NewLimiter(rate.Limit(b.Rate), cmp.Or(max(b.Burst, 0), 10*b.Rate))
+	return &bucket{Limiter: rate.NewLimiter(rate.Limit(b.Rate), cmp.Or(max(b.Burst, 0), 10*b.Rate))}
 }
 
 // spend takes the records of a commit from the budget. That may overdraw it, because a
-// changeset is never split.
+// transaction commits whole.
 func (db *DB) spend(records int) {
 	if db.budget == nil {
 		return
+	}
+	if records > record.MaxRecords {
+		db.budget.large.Store(int64(records))
+	} else if db.budget.Tokens() >= 0 {
+		db.budget.large.Store(0)
 	}
 	// A limiter refuses to reserve more than its burst at once.
 	for burst := db.budget.Burst(); records > 0; records -= burst {
@@ -37,13 +52,21 @@ func (db *DB) spend(records int) {
 	}
 }
 
+// left returns the tokens that are left for a write. It is negative if the write must wait.
+func (b *bucket) left(sql bool) float64 {
+	if sql {
+		return b.Tokens()
+	}
+	return b.Tokens() + float64(b.large.Load())
+}
+
 // delay waits until this node is within its budget again.
-func (db *DB) delay(ctx context.Context) (waited time.Duration, err error) {
+func (db *DB) delay(ctx context.Context, sql bool) (waited time.Duration, err error) {
 	if db.budget == nil {
 		return 0, nil
 	}
 	start, perSecond := time.Now(), db.cfg.Budget.Rate
-	for left := db.budget.Tokens(); left < 0; left = db.budget.Tokens() {
+	for left := db.budget.left(sql); left < 0; left = db.budget.left(sql) {
 		refill := time.Duration(-left / float64(perSecond) * float64(time.Second))
 		if err := backoff.Wait(ctx, refill+time.Millisecond); err != nil {
 			return 0, fmt.Errorf("delayed: this node writes more than %d records a second: %w", perSecond, err)

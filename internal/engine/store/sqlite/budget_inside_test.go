@@ -34,8 +34,25 @@ func TestACommitLargerThanTheBurstIsPaidInFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db := openInside(t, Config{Budget: Budget{Rate: 10, Burst: 10}, Durability: OS})
 		db.spend(45)
-		if waited, err := db.delay(t.Context()); err != nil || waited.Round(10*time.Millisecond) != 3500*time.Millisecond {
+		if waited, err := db.delay(t.Context(), false); err != nil || waited.Round(10*time.Millisecond) != 3500*time.Millisecond {
 			t.Errorf("waited %v, %v: want 35 records at 10 a second", waited, err)
 		}
+	})
+}
+
+func TestOnlySQLWaitsForTheDebtOfALargeTransaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := openInside(t, Config{Budget: Budget{Rate: 1000, Burst: 1000}, Durability: OS})
+		waits := func(sql bool, want time.Duration) {
+			t.Helper()
+			if waited, err := db.delay(t.Context(), sql); err != nil || waited.Round(100*time.Millisecond) != want {
+				t.Errorf("sql %v: waited %v, %v; want %v", sql, waited, err, want)
+			}
+		}
+		db.spend(21_000)
+		waits(false, 0)
+		waits(true, 20*time.Second)
+		db.spend(1000)
+		waits(false, time.Second)
 	})
 }

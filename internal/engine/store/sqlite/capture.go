@@ -13,13 +13,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 )
 
-// maxTouched limits the rows that one transaction may touch, since their keys are kept in memory
-// until it commits.
-const maxTouched = 100_000
-
-// maxTouchedBytes limits the keys and old rows that one statement may touch, in bytes.
-const maxTouchedBytes = 64 << 20
-
 // capture records which rows a local transaction touches, and how they were before. For users'
 // SQL, triggers call the SQL functions _fb_capture and _fb_touch of the writing connection. It
 // belongs to the holder of the write lock.
@@ -27,6 +20,7 @@ type capture struct {
 	state   native.State
 	tables  func() *layout.TableSet
 	touched map[touchKey]*touch
+	size    int // of the touched rows as they were before, in bytes
 
 	any  native.Stmt  // a statement of the connection, to reach it by
 	last record.Value // last integer key that the current statement has inserted; NULL for none
@@ -50,7 +44,7 @@ type touch struct {
 // start begins a transaction. Sql turns the triggers on.
 func (c *capture) start(sql bool) {
 	c.state.Set(sql)
-	c.touched = map[touchKey]*touch{}
+	c.touched, c.size = map[touchKey]*touch{}, 0
 }
 
 // stop ends the transaction, and returns the touched rows by table and key.
@@ -79,7 +73,7 @@ func (c *capture) register(cn *dbfile.Conn) (err error) {
 	if err != nil {
 		return err
 	}
-	cn.State, err = native.Attach(s.Native, "_fb_capture", "_fb_touch", maxTouchedBytes)
+	cn.State, err = native.Attach(s.Native, "_fb_capture", "_fb_touch", 2*store.MaxBytes) // the calls have more than the rows
 	c.state, c.any = cn.State, s.Native
 	return err
 }
@@ -98,7 +92,7 @@ func (c *capture) read(failed error) error {
 		return c.touch(args)
 	})
 	if over {
-		return fmt.Errorf("statement touches rows of more than %d bytes: %w", maxTouchedBytes, store.ErrTooLarge)
+		return store.ErrTooManyBytes
 	}
 	if c.last.Type == record.Integer {
 		c.setRowID(c.last.Int)
@@ -177,11 +171,22 @@ func (c *capture) add(t *layout.Table, key, old []record.Value) (*touch, error) 
 func (c *capture) take(at touchKey, cols, old []record.Value) (*touch, error) {
 	x := c.touched[at]
 	if x == nil {
-		if len(c.touched) >= maxTouched {
-			return nil, fmt.Errorf("transaction touches more than %d rows: %w", maxTouched, store.ErrTooLarge)
+		if len(c.touched) >= store.MaxRows {
+			return nil, store.ErrTooManyRows
+		}
+		if c.size += max(len(at.key), sizeOfRow(old)); c.size > store.MaxBytes {
+			return nil, store.ErrTooManyBytes
 		}
 		x = &touch{touchKey: at, cols: cols, old: old, more: at.key}
 		c.touched[at] = x
 	}
 	return x, nil
+}
+
+// sizeOfRow returns about how many bytes the values of a row have.
+func sizeOfRow(row []record.Value) (size int) {
+	for _, v := range row {
+		size += max(len(v.Data), 8)
+	}
+	return size
 }

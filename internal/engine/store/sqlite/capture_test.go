@@ -275,26 +275,6 @@ func TestWideTablesAreCaptured(t *testing.T) {
 	p.shows("SELECT k, c0, c100, c198 FROM wide", `2|"first"|x'00'|"last"`)
 }
 
-// A row over 64 KiB and a changeset over 1,000 records are refused with the limit.
-func TestTooMuchInOneStatementIsRefused(t *testing.T) {
-	p := newPair(t, "CREATE TABLE t (id INTEGER NOT NULL PRIMARY KEY, v)")
-	for _, sql := range []string{
-		"INSERT INTO t SELECT value, 1 FROM json_each('[' || rtrim(replace(hex(zeroblob(1001)), '00', '1,'), ',') || ']')",
-		"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1001) INSERT INTO t SELECT i, 1 FROM n",
-		"INSERT INTO t VALUES (1, zeroblob(70000))",
-	} {
-		if _, _, err := p.request(sqlite.Statement{SQL: sql}); err == nil {
-			t.Errorf("%s: taken", sql)
-		}
-	}
-	_, _, err := p.request(sqlite.Statement{SQL: "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1001) INSERT INTO t SELECT i, 1 FROM n"})
-	if !errors.Is(err, store.ErrTooLarge) {
-		t.Errorf("1001 records: %v", err)
-	}
-	p.write("INSERT INTO t VALUES (1, 1)")
-	p.shows("SELECT * FROM t", "1|1")
-}
-
 // SQLite would choose the same key at two nodes that cannot see each other. REAL is
 // refused in a key.
 func TestKeysThatSQLiteWouldChooseAreGiven(t *testing.T) {

@@ -31,7 +31,7 @@ type Limits struct {
 	Rows    int           // rows of one answer; zero means 1,000,000
 	Bytes   int           // bytes of one answer; zero means 256 MiB
 	Time    time.Duration // duration of one query; zero means 5s
-	Exec    time.Duration // duration of one Exec, for which all other writes wait; zero means 1s
+	Exec    time.Duration // duration of one Exec, for which all other writes wait; a large one may take ten times as long; zero means 1s
 	Readers int           // concurrent queries; zero means 4
 	Pin     time.Duration // how long a snapshot may last; zero means one minute
 	Temp    int64         // bytes of temporary files of one query; zero means 64 MiB

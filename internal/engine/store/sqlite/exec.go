@@ -21,6 +21,7 @@ type Request struct {
 	Statements  []dbfile.Statement
 	LocalTables bool          // allows CREATE and DROP of local tables and their indexes
 	Timeout     time.Duration // limit for running, without the wait for other requests; zero means the limit of the store
+	MaxResult int // bytes of all rows of RETURNING, beyond which nothing is written; zero means no limit
 }
 
 // Affected is the result of one statement.
@@ -44,10 +45,10 @@ func (e *StatementError) Error() string {
 func (e *StatementError) Unwrap() error { return e.Err }
 
 // maxStatements is the most statements of one request.
-const maxStatements = 10_000
+const maxStatements = store.MaxRows
 
 // Exec runs statements in one transaction: INSERT, REPLACE, UPDATE and DELETE, also with
-// RETURNING. Other statements are refused. The changed rows become one changeset, as with Update.
+// RETURNING. Other statements are refused. The changed rows become changesets, as with Update.
 func (db *DB) Exec(ctx context.Context, r Request) ([]Affected, store.Commit, error) {
 	out, commit, err := db.exec(ctx, r)
 	if err != nil {
@@ -63,21 +64,16 @@ func (db *DB) exec(ctx context.Context, r Request) ([]Affected, store.Commit, er
 	case n > maxStatements:
 		return nil, store.Commit{}, fmt.Errorf("%d statements are over the limit of %d: %w", n, maxStatements, store.ErrTooLarge)
 	}
-	limit := db.cfg.Limits
-	limit.Time = min(limit.Time, limit.Exec)
-	if r.Timeout > 0 {
-		limit.Time = min(limit.Time, r.Timeout)
-	}
 	moves := r.LocalTables && slices.ContainsFunc(r.Statements, mayMoveTables)
 	how := mode{sql: true, alone: moves}
 	var out []Affected
 	commit, err := db.update(ctx, how, func(x *tx) error {
-		outer := ctx // its deadline applies to the wait, the limit only to running
-		ctx, stop := context.WithTimeout(ctx, limit.Time)
+		ctx, stop := db.limitTime(ctx, r.Timeout)
 		defer stop()
 		defer x.c.LimitUser()()
 		x.db.writer.capture.setRowID(0)
 		out = make([]Affected, len(r.Statements))
+		returned := 0
 		for i, s := range r.Statements {
 			start := time.Now()
 			var err error
@@ -87,8 +83,17 @@ func (db *DB) exec(ctx context.Context, r Request) ([]Affected, store.Commit, er
 			if err == nil {
 				err = x.exec(ctx, s, r.LocalTables, moves, &out[i])
 			}
+			if errors.Is(err, context.Canceled) && ctx.Err() != nil {
+				err = context.Cause(ctx)
+			}
+			for _, row := range out[i].Result {
+				returned += sizeOfRow(row) + 8*len(row) // with their framing
+			}
+			if err == nil && r.MaxResult > 0 && returned > r.MaxResult {
+				err = fmt.Errorf("RETURNING is %w of %d bytes; return fewer rows or columns", store.ErrTooLarge, r.MaxResult)
+			}
 			if err != nil {
-				return &StatementError{i + 1, tooLong(outer, err, limit)}
+				return &StatementError{i + 1, err}
 			}
 			out[i].Time = time.Since(start)
 		}

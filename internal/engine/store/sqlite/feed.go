@@ -3,6 +3,7 @@ package sqlite
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 
@@ -15,6 +16,7 @@ const (
 	maxRing     = 4096     // entries in memory
 	maxRingSize = 16 << 20 // bytes of memory that they take
 	feedBatch   = 256      // entries that one call of Next returns
+	diskBatch   = 1000     // changes after which a call of Next reads no further entry from disk
 )
 
 // feedLine serves all feeds. It has the newest entries of the log in memory. Feeds that are
@@ -157,7 +159,7 @@ func (l *feedLine) after(seq uint64) (entries []store.Entry, onDisk bool, more <
 		return nil, true, nil, nil
 	}
 	rest := l.entries[seq+1-first:]
-	return rest[:min(len(rest), feedBatch):min(len(rest), feedBatch)], false, nil, nil
+	return slices.Clone(rest[:min(len(rest), feedBatch)]), false, nil, nil // publish clears the entries that it drops
 }
 
 // at returns the feed position of the entry with a number.
@@ -261,6 +263,7 @@ func (db *DB) feedFromDisk(ctx context.Context, seq uint64) ([]store.Entry, erro
 		if err != nil {
 			return err
 		}
+		changes := 0
 		err = c.Rows(ctx, `SELECT n, w, v, kind, data FROM _fb_log WHERE n > ? ORDER BY n LIMIT ?`, dbfile.ToDriver([]record.Value{record.Of(int64(seq)), record.Of(feedBatch)}), func(r []record.Value) error {
 			e := store.Entry{Position: db.feed.at(uint64(r[0].Int))}
 			if len(out) == 0 && e.Position.Sequence != seq+1 {
@@ -279,8 +282,14 @@ func (db *DB) feedFromDisk(ctx context.Context, seq uint64) ([]store.Entry, erro
 				}
 			}
 			out = append(out, e)
+			if changes += len(e.Changes); changes >= diskBatch {
+				return io.EOF
+			}
 			return nil
 		})
+		if err == io.EOF {
+			err = nil
+		}
 		if err == nil && len(out) == 0 {
 			err = store.ErrResync
 		}

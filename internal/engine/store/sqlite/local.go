@@ -23,7 +23,7 @@ func (db *DB) update(ctx context.Context, how mode, fn func(*tx) error) (commit 
 	if err := db.Begun(ctx); err != nil {
 		return store.Commit{}, err
 	}
-	delayed, err := db.delay(ctx)
+	delayed, err := db.delay(ctx, how.sql)
 	if err != nil {
 		return store.Commit{}, err
 	}
@@ -47,7 +47,7 @@ func (db *DB) update(ctx context.Context, how mode, fn func(*tx) error) (commit 
 	return commit, err
 }
 
-// local runs a transaction of this node, and commits its changeset.
+// local runs a transaction of this node, and commits its changesets.
 func (w *work) local(how mode, fn func(*tx) error) (store.Commit, error) {
 	x := &tx{work: w}
 	w.db.writer.capture.start(how.sql)
@@ -62,19 +62,12 @@ func (w *work) local(how mode, fn func(*tx) error) (store.Commit, error) {
 	return x.commitLocal(touched)
 }
 
-// commitLocal makes the changeset of a transaction from the rows that it has touched, and logs it.
-// Rows that did not change are left out.
+// commitLocal makes the changesets of a transaction from the rows that it has touched, and logs
+// them. Rows that did not change are left out.
 func (x *tx) commitLocal(touched []*touch) (store.Commit, error) {
-	var writes []rowWrite
-	for _, row := range touched {
-		r := rowWrite{}
-		changed, err := x.compare(row, &r)
-		if err != nil {
-			return store.Commit{}, err
-		}
-		if changed {
-			writes = append(writes, r)
-		}
+	writes, err := x.changed(touched)
+	if err != nil {
+		return store.Commit{}, err
 	}
 	if len(writes) == 0 {
 		var standing []record.Position
@@ -83,30 +76,65 @@ func (x *tx) commitLocal(touched []*touch) (store.Commit, error) {
 		}
 		return store.Commit{Standing: standing}, nil
 	}
-	if len(writes) > record.MaxRecords {
-		return store.Commit{}, fmt.Errorf("changeset of %d records (limit %d; write it in several transactions): %w", len(writes), record.MaxRecords, store.ErrTooLarge)
-	}
-	c, err := x.changeset(writes)
+	whole, err := x.changeset(writes)
 	if err != nil {
 		return store.Commit{}, err
 	}
+	parts := whole.Split()
+	changes := make([][]store.Change, len(parts))
+	for i, c := range parts {
+		if err := x.writePart(c, writes[:len(c.Records)]); err != nil {
+			return store.Commit{}, err
+		}
+		changes[i], x.changes, writes = x.changes, nil, writes[len(c.Records):]
+	}
+	for i, c := range parts {
+		x.logChangeset(c, x.st.selfID, changes[i])
+	}
+	x.group.local = append(x.group.local, parts...)
+	return store.Commit{Point: parts[len(parts)-1].Position(), Records: len(whole.Records)}, nil
+}
+
+// writePart writes the metadata for one changeset of a transaction, and notes its changes.
+func (x *tx) writePart(c record.Changeset, writes []rowWrite) error {
 	from := &source{at: c.Position(), id: x.st.selfID, wall: c.Wall}
 	for i := range writes {
 		r := &writes[i]
 		r.Record, r.from = c.Records[i], from
+		if r.Kind == record.Ranked && !record.Wins(r.Rank(from.at), max(x.rankOf(r.Kind, r.visible), r.here.Withheld)) {
+			return fmt.Errorf("table %s: row %v ranks at or below the record that is there: %w", r.table.Name, r.key, store.ErrOvertaken)
+		}
 		// The row is in its table already, so the verdict only matters for what is withheld.
 		r.verdict = merge.Decide(merge.Incoming{Record: r.Record, At: from.at}, merge.Existing{Withheld: r.here.Withheld})
 	}
-	for rest := writes; len(rest) > 0; {
-		n := x.db.merger.scratch.batch(rest)
-		if err := x.writeBeside(rest[0].table, rest[:n], false); err != nil {
-			return store.Commit{}, err
+	x.changes = slices.Grow(x.changes, len(writes))
+	for len(writes) > 0 {
+		n := x.db.merger.scratch.batch(writes)
+		if err := x.writeBeside(writes[0].table, writes[:n], false); err != nil {
+			return err
 		}
-		rest = rest[n:]
+		writes = writes[n:]
 	}
-	x.logChangeset(c, x.st.selfID, x.changes)
-	x.group.local = append(x.group.local, c)
-	return store.Commit{Point: c.Position(), Records: len(c.Records)}, nil
+	return nil
+}
+
+// changed returns a write for each touched row that is not as it was before.
+func (x *tx) changed(touched []*touch) ([]rowWrite, error) {
+	writes, n, size := make([]rowWrite, len(touched)), 0, 0
+	for _, row := range touched {
+		changed, err := x.compare(row, &writes[n])
+		if err != nil {
+			return nil, err
+		}
+		if !changed {
+			continue
+		}
+		if size += sizeOfRow(writes[n].row); size > store.MaxBytes {
+			return nil, store.ErrTooManyBytes
+		}
+		n++
+	}
+	return writes[:n], nil
 }
 
 // compare fills r with a touched row as it is now, and with what the file has for its key. Changed
@@ -184,8 +212,8 @@ func (x *tx) moreOf(row *touch, visible *stored) ([]byte, error) {
 	return visible.more, nil
 }
 
-// changeset makes the changeset of a transaction. Its shared records get the same stamp, above
-// those that they replace.
+// changeset makes one changeset of all records of a transaction, which may be over the limits. Its
+// shared records get the same stamp, above those that they replace.
 func (x *tx) changeset(writes []rowWrite) (record.Changeset, error) {
 	st := x.st
 	at := st.have.At(st.self.Node)
@@ -194,7 +222,7 @@ func (x *tx) changeset(writes []rowWrite) (record.Changeset, error) {
 	if err != nil {
 		return c, err
 	}
-	size := 128
+	c.Records = make([]record.Record, 0, len(writes))
 	for i := range writes {
 		wr := &writes[i]
 		r, err := localRecord(wr, order)
@@ -204,16 +232,7 @@ func (x *tx) changeset(writes []rowWrite) (record.Changeset, error) {
 		if n := len(r.Key) + len(r.Cells); n > record.MaxRow {
 			return c, fmt.Errorf("table %s: row of %d bytes (limit %d): %w", wr.table.Name, n, record.MaxRow, store.ErrTooLarge)
 		}
-		if r.Kind == record.Ranked && !record.Wins(r.Rank(c.Position()), max(x.rankOf(r.Kind, wr.visible), wr.here.Withheld)) {
-			return c, fmt.Errorf("table %s: row %v ranks at or below the record that is there: %w", wr.table.Name, wr.key, store.ErrOvertaken)
-		}
-		size += len(r.Key) + len(r.Order) + len(r.Cells) + 24
 		c.Records = append(c.Records, r)
-	}
-	if size > record.MaxChangeset {
-		if n := len(record.AppendChangeset(nil, c)); n > record.MaxChangeset {
-			return c, fmt.Errorf("changeset of %d bytes (limit %d): %w", n, record.MaxChangeset, store.ErrTooLarge)
-		}
 	}
 	return c, nil
 }

@@ -123,8 +123,8 @@ func TestGoodRequests(t *testing.T) {
 	if _, _, err := p.a.Exec(t.Context(), sqlite.Request{}); err == nil || !strings.Contains(err.Error(), "at least one statement is required") {
 		t.Errorf("no statement: %v", err)
 	}
-	if _, _, err := p.a.Exec(t.Context(), sqlite.Request{Statements: make([]sqlite.Statement, 10_001)}); !errors.Is(err, store.ErrTooLarge) {
-		t.Errorf("10,001 statements: %v", err)
+	if _, _, err := p.a.Exec(t.Context(), sqlite.Request{Statements: make([]sqlite.Statement, 100_001)}); !errors.Is(err, store.ErrTooLarge) {
+		t.Errorf("100,001 statements: %v", err)
 	}
 }
 

@@ -37,7 +37,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -55,7 +54,7 @@ type DB struct {
 	file    *dbfile.File
 	feed    *feedLine
 	metrics *metrics
-	budget  *rate.Limiter  // of cfg.Budget; nil if there is none
+	budget  *bucket  // of cfg.Budget; nil if there is none
 	begun   chan struct{}  // closed once this node may write: see Begin
 	ended   sync.WaitGroup // counts the goroutines of the store
 	closing sync.Once

@@ -199,6 +199,7 @@ static void log_args(sqlite3_context *c, int n, sqlite3_value **args) {
 		st->log.n += 8;
 	}
 	for (int i = 0; i < n && !rc; i++) rc = put_value(&st->log, args[i]);
+	__atomic_add_fetch(&st->logged, 1, __ATOMIC_RELAXED);
 	if (rc) {
 		sqlite3_result_error_nomem(c);
 	} else if (st->log.n > st->limit) {

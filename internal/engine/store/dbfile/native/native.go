@@ -19,6 +19,7 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/mattn/go-sqlite3"
@@ -227,6 +228,9 @@ func (s State) Calls(fn func([]record.Value) error) (over bool, err error) {
 	}
 	return over, err
 }
+
+// Logged returns how often log was called so far. It may be called while a statement runs.
+func (s State) Logged() int64 { return atomic.LoadInt64((*int64)(unsafe.Pointer(&s.st.logged))) }
 
 // Frames returns how many pages the write-ahead log had after the last commit of the connection.
 func (s State) Frames() int { return int(s.st.frames) }

@@ -24,6 +24,7 @@ typedef struct native_state {
 	native_out log; // what the log function was called with: a count of 8 bytes, and as many values
 	size_t limit;   // bytes of log, beyond which the log function fails
 	int over;       // it has failed so
+	long long logged; // calls of the log function; another thread may read it
 } native_state;
 
 // native_run runs s once for each set of packed parameters, until one fails.
