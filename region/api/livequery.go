@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/google/uuid"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -25,6 +27,9 @@ type Execer interface {
 // Exec implements the service.
 func (s *Server) Exec(ctx context.Context, req *regionv1.ExecRequest) (*regionv1.ExecResponse, error) {
 	r := sqlite.Request{LocalTables: req.GetLocalTables(), Timeout: timeout(req.GetTimeoutMs(), 0)}
+	if grpc.ServerTransportStreamFromContext(ctx) != nil { // a transaction must not commit if its answer cannot be sent
+		r.MaxResult = rpc.MaxMessage
+	}
 	for _, st := range req.GetStatements() {
 		r.Statements = append(r.Statements, sqlite.Statement{SQL: st.GetSql(), Args: valuesFromProto(st.GetArgs())})
 	}

@@ -140,10 +140,11 @@ const (
 	Unite                 // merge the peer's copy of a node's rows with this one, as their owner cannot be asked
 )
 
-// Receiver applies the pages of an answer. It keeps owned rows in memory until their set is
-// complete. Not safe for concurrent use.
+// Receiver applies the pages of an answer, which a [Collector] gives it. It keeps owned rows in
+// memory until their set is complete. Not safe for concurrent use.
 type Receiver interface {
-	Take(ctx context.Context, p Page) error
+	// Take applies the next pages in one transaction.
+	Take(ctx context.Context, pages ...Page) error
 }
 
 // Buckets is the number of parts in which nodes compare their shared rows.

@@ -7,6 +7,7 @@
 //   - Update returns only once the write is as durable as configured.
 //   - The owned rows of a node are exactly those that the node had at the position that Received
 //     returns for it.
+//   - A changeset, and the pages of one call of Take, become visible at once.
 //   - Of two versions of a shared row the later one stays, in whatever order they arrive.
 //   - A record that cannot be shown is withheld, and counts as received.
 package store

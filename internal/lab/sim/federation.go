@@ -75,7 +75,7 @@ func (o Options) String() string {
 
 // Mutants lists the rules that a run can break, to show that a property notices.
 func Mutants() []memory.Mutant {
-	return append(memory.Mutants[:], kernel.AsksNobody, kernel.WaitsNot, kernel.RepairsNot, kernel.RepairsBelow, kernel.MixesGenerations, stopsUnasked, backToAnything)
+	return append(memory.Mutants[:], kernel.AsksNobody, kernel.WaitsNot, kernel.RepairsNot, kernel.RepairsBelow, kernel.MixesGenerations, stopsUnasked, backToAnything, pageByPage)
 }
 
 // fleetName is the name of every simulated fleet.
@@ -147,6 +147,9 @@ func newFederation(o Options) (*federation, error) {
 	}
 	r := f.world.Stream("conditions")
 	f.world.Page, f.world.Mutant = 1+r.IntN(400), o.Mutant
+	if o.inParts() {
+		f.world.Whole = 0
+	}
 	f.world.Full = float64(r.IntN(3)) * 0.3
 	f.damage = !o.SQLite && r.IntN(8) == 0
 	var err error

@@ -25,6 +25,7 @@ func Properties() []Property {
 		{ID: "OWNED", Says: "what a replica has of a node is what that node once had", Event: ownedRowsMatchHistory},
 		{ID: "BEFORE", Says: "a replica at a position of a node has received all shared rows before it", Event: sharedBefore},
 		{ID: "LATEST", Says: "of what was received of a shared row the latest is there, and nothing that a reseed gave up", Event: latestVersionShows},
+		{ID: "WHOLE", Says: "a replica has all rows of a transaction, or none", Event: transactionsAreWhole},
 		{ID: "SHOWS", Says: "all that was received shows, but for what is withheld", Rest: allShows},
 		{ID: "EQUAL", Says: "all have the same", Rest: allEqual},
 		{ID: "OWN", Says: "a node has the rows that it wrote", Rest: ownRowsStand},

@@ -252,9 +252,9 @@ func (r *replica) takePart(from *replica, pages int) {
 	snap, err := from.Store.Snapshot(context.Background())
 	must(err)
 	defer func() { must(snap.Close()) }()
-	into := r.Store.Receive(store.Sync)
+	into := r.Collect(store.Sync)
 	each(snap, store.Question{Have: r.Store.Received()}, pages, 1, func(p store.Page) {
-		must(into.Take(context.Background(), p))
+		must(into.Add(context.Background(), p, false))
 		r.Changed("takes a page")
 	})
 }

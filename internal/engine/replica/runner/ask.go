@@ -136,7 +136,7 @@ func (r *Runner) sync(ctx context.Context, n record.Node, q store.Question, why 
 	defer cancel()
 	began := time.Now()
 	id := uint64(began.UnixNano())
-	into := r.cfg.Store.Receive(why)
+	into := store.Collector{Into: r.cfg.Store.Receive(why), Limit: store.MaxWhole}
 	ask := func(number uint64) <-chan pageResult {
 		out := make(chan pageResult, 1)
 		go func() { out <- r.page(ctx, n, id, number, q) }()
@@ -153,7 +153,7 @@ func (r *Runner) sync(ctx context.Context, n record.Node, q store.Question, why 
 		if !a.last {
 			next = ask(number + 1)
 		}
-		if err := into.Take(ctx, a.page); err != nil {
+		if err := into.Add(ctx, a.page, a.last); err != nil {
 			return err
 		}
 		if a.last {

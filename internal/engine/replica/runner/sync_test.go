@@ -31,8 +31,8 @@ type refusing struct {
 
 func (s *refusing) Receive(store.Purpose) store.Receiver { return s }
 
-func (s *refusing) Take(_ context.Context, p store.Page) error {
-	if s.took = append(s.took, p.Sets[0].At.Incarnation.Boot); len(s.took) == 2 {
+func (s *refusing) Take(_ context.Context, p ...store.Page) error {
+	if s.took = append(s.took, p[0].Sets[0].At.Incarnation.Boot); len(s.took) == 2 {
 		return errors.New("no")
 	}
 	return nil

@@ -21,7 +21,7 @@ type Request struct {
 	Statements  []dbfile.Statement
 	LocalTables bool          // allows CREATE and DROP of local tables and their indexes
 	Timeout     time.Duration // limit for running, without the wait for other requests; zero means the limit of the store
-	MaxResult int // bytes of all rows of RETURNING, beyond which nothing is written; zero means no limit
+	MaxResult   int           // bytes of all rows of RETURNING, beyond which nothing is written; zero means no limit
 }
 
 // Affected is the result of one statement.

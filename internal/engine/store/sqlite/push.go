@@ -18,12 +18,7 @@ const maxWithheld = 64 << 20
 
 // Push implements [store.Store].
 func (db *DB) Push(ctx context.Context, cs []record.Changeset) ([]store.Outcome, error) {
-	out := make([]store.Outcome, len(cs))
-	for i, c := range cs {
-		if err := cmp.Or(db.merger.checkOwn(c.Incarnation), c.Check()); err != nil {
-			out[i] = store.Outcome{Status: store.Refused, Err: err}
-		}
-	}
+	out := db.merger.refuseMalformed(cs)
 	if err := db.file.Log.WaitRemote(ctx); err != nil {
 		return nil, err
 	}
@@ -68,6 +63,17 @@ func (m *merger) run(fn func(*work) error) error {
 	m.db.metrics.isolated.Inc()
 	m.db.cfg.Logger.Warn("a record makes the merge fail: records are merged one by one", "err", err)
 	return attempt(true)
+}
+
+// refuseMalformed returns an outcome for each changeset. It is zero for those that may be applied.
+func (m *merger) refuseMalformed(cs []record.Changeset) []store.Outcome {
+	out := make([]store.Outcome, len(cs))
+	for i, c := range cs {
+		if err := cmp.Or(m.checkOwn(c.Incarnation), c.Check()); err != nil {
+			out[i] = store.Outcome{Status: store.Refused, Err: err}
+		}
+	}
+	return out
 }
 
 // checkOwn refuses an incarnation of this node with the highest boot, since the node could not get

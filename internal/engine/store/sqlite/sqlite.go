@@ -37,7 +37,6 @@ import (
 	"sync/atomic"
 	"time"
 
-
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
@@ -54,7 +53,7 @@ type DB struct {
 	file    *dbfile.File
 	feed    *feedLine
 	metrics *metrics
-	budget  *bucket  // of cfg.Budget; nil if there is none
+	budget  *bucket        // of cfg.Budget; nil if there is none
 	begun   chan struct{}  // closed once this node may write: see Begin
 	ended   sync.WaitGroup // counts the goroutines of the store
 	closing sync.Once

@@ -85,10 +85,15 @@ func (l *Lane) pages(request []byte) (out [][]byte) {
 	return out
 }
 
-// Sync requests missing or wrong rows from a peer, and applies them page by page.
+// Collect returns the collector for one answer of a peer.
+func (l *Lane) Collect(why store.Purpose) *store.Collector {
+	return &store.Collector{Into: l.Store.Receive(why), Limit: l.Process.World.Whole}
+}
+
+// Sync requests missing or wrong rows from a peer, and applies them.
 func (l *Lane) Sync(from record.Node, q store.Question, why store.Purpose, done func(ok bool)) {
 	l.Counts.Syncs++
-	into, request := l.Store.Receive(why), replica.AppendQuestion(nil, q)
+	into, request := l.Collect(why), replica.AppendQuestion(nil, q)
 	var pages [][]byte // of the answer, not sent yet
 	var take func([]byte)
 	next := func(p *Lane) []byte {
@@ -107,7 +112,7 @@ func (l *Lane) Sync(from record.Node, q store.Question, why store.Purpose, done 
 		}
 		page, last, err := replica.ReadAnswer(b, l.Process.World.Packing)
 		must(err)
-		if err = into.Take(context.Background(), page); errors.Is(err, memory.ErrFull) {
+		if err = into.Add(context.Background(), page, last); errors.Is(err, memory.ErrFull) {
 			take(nil)
 			return
 		}

@@ -225,32 +225,41 @@ func (s *Store) Receive(why store.Purpose) store.Receiver {
 }
 
 // Take implements store.Receiver.
-func (r *receiver) Take(_ context.Context, p store.Page) error {
+func (r *receiver) Take(_ context.Context, pages ...store.Page) error {
 	return r.s.write(func() error {
-		for _, c := range p.Shared {
-			r.s.mergeChangeset(c, r.why != store.Sync)
-		}
-		for _, h := range p.Kept {
-			r.kept[h] = true
-		}
-		if p.Covered != nil {
-			r.s.cover(*p.Covered, r.kept)
+		for _, p := range pages {
+			r.take(p)
 		}
 		r.s.appendLog(record.Changeset{})
-		for _, c := range p.Log {
-			r.s.push(c)
-		}
-		for _, set := range p.Sets {
-			if set.At != r.set.At {
-				r.set = store.Set{At: set.At}
-			}
-			if r.set.Records = append(r.set.Records, set.Records...); set.Last {
-				r.s.applyCopy(r.set, r.why)
-				r.set = store.Set{}
-			}
-		}
 		return nil
 	})
+}
+
+func (r *receiver) take(p store.Page) {
+	for _, c := range p.Shared {
+		r.s.mergeChangeset(c, r.why != store.Sync)
+	}
+	for _, h := range p.Kept {
+		r.kept[h] = true
+	}
+	if p.Covered != nil {
+		r.s.cover(*p.Covered, r.kept)
+	}
+	if len(p.Log)+len(p.Sets) > 0 {
+		r.s.appendLog(record.Changeset{})
+	}
+	for _, c := range p.Log {
+		r.s.push(c)
+	}
+	for _, set := range p.Sets {
+		if set.At != r.set.At {
+			r.set = store.Set{At: set.At}
+		}
+		if r.set.Records = append(r.set.Records, set.Records...); set.Last {
+			r.s.applyCopy(r.set, r.why)
+			r.set = store.Set{}
+		}
+	}
 }
 
 // cover ends the shared part of an answer: this node has received what the peer has received. If
