@@ -12,7 +12,7 @@ import (
 // lies in memory, or belongs to a benchmark.
 var opens = []string{
 	"internal/engine/store/dbfile.OpenDSN Cgo",
-	"internal/engine/store/sqlite/reduce.Rows Cgo",
+	"internal/engine/store/sqlite/reduce.Tables Cgo",
 	"internal/lab/store/plain.Open Cgo",
 	"internal/engine/checkpoint/child.openDatabase Modernc",
 }

@@ -1,7 +1,7 @@
 // Package reduce runs one SELECT over rows that are in memory, so that ORDER
 // BY, LIMIT and aggregates over what several databases answered are SQL. The
-// rows are the table "rows" of a database that touches no file and ends with
-// the call; the statement may read that table and nothing else.
+// rows are the tables of a database that touches no file and ends with the
+// call; the statement may read those tables and nothing else.
 package reduce
 
 import (
@@ -28,16 +28,24 @@ const (
 	maxColumn = 2000
 )
 
-// Rows runs sql over rows and returns the columns and rows that it gives.
-// Columns that have no name or one that is taken get another (name_2). Errors
-// are the statement's fault, or ctx ended it.
+// Table is a table of the database. Columns that have no name or one that is taken get another (name_2).
+type Table struct {
+	Name    string
+	Columns []string
+	Rows    [][]record.Value
+}
+
+// Function is an SQL function with any number of arguments. Its error ends the statement.
+type Function func(args []record.Value) (record.Value, error)
+
+// Rows runs sql over the table "rows" and returns the columns and rows that it gives.
+// Errors are the statement's fault, or ctx ended it.
 func Rows(ctx context.Context, columns []string, rows [][]record.Value, sql string) ([]string, [][]record.Value, error) {
-	if len(rows) > MaxRows {
-		return nil, nil, fmt.Errorf("%d rows are over the limit of %d", len(rows), MaxRows)
-	}
-	if len(columns) == 0 || len(columns) > maxColumn {
-		return nil, nil, fmt.Errorf("%d columns are not in 1 to %d", len(columns), maxColumn)
-	}
+	return Tables(ctx, []Table{{"rows", columns, rows}}, nil, sql)
+}
+
+// Tables is like [Rows] for any tables, and adds functions to those of SQLite.
+func Tables(ctx context.Context, tables []Table, functions map[string]Function, sql string) ([]string, [][]record.Value, error) {
 	if err := custody.Take(custody.Cgo); err != nil {
 		return nil, nil, err
 	}
@@ -47,32 +55,58 @@ func Rows(ctx context.Context, columns []string, rows [][]record.Value, sql stri
 	}
 	conn := dc.(*sqlite3.SQLiteConn)
 	defer conn.Close()
-	if err := fill(ctx, conn, columns, rows); err != nil {
-		return nil, nil, err
+	if _, err := conn.ExecContext(ctx, fmt.Sprintf("PRAGMA temp_store = MEMORY; PRAGMA max_page_count = %d", maxMemory/4096), nil); err != nil {
+		return nil, nil, fmt.Errorf("open memory database: %w", err)
+	}
+	for _, t := range tables {
+		if err := fill(ctx, conn, t); err != nil {
+			return nil, nil, err
+		}
+	}
+	for name, f := range functions {
+		if err := conn.RegisterFunc(name, f.call, false); err != nil {
+			return nil, nil, fmt.Errorf("add function %s: %w", name, err)
+		}
 	}
 	lockDown(conn)
 	return query(ctx, conn, sql)
 }
 
-// fill makes the table, without types: values stay as they came.
-func fill(ctx context.Context, conn *sqlite3.SQLiteConn, columns []string, rows [][]record.Value) error {
-	names := unique(columns)
+func (f Function) call(args ...any) (any, error) {
+	values := make([]record.Value, len(args))
+	for i, arg := range args {
+		if b, ok := arg.([]byte); !ok || b != nil { // the driver passes NULL as a nil slice
+			values[i] = record.Of(arg)
+		}
+	}
+	v, err := f(values)
+	return v.Any(), err
+}
+
+// fill makes a table, without types: values stay as they came.
+func fill(ctx context.Context, conn *sqlite3.SQLiteConn, t Table) error {
+	if len(t.Rows) > MaxRows {
+		return fmt.Errorf("%d rows are over the limit of %d", len(t.Rows), MaxRows)
+	}
+	if len(t.Columns) == 0 || len(t.Columns) > maxColumn {
+		return fmt.Errorf("%d columns are not in 1 to %d", len(t.Columns), maxColumn)
+	}
+	names := unique(t.Columns)
 	for i, n := range names {
-		names[i] = `"` + strings.ReplaceAll(n, `"`, `""`) + `"`
+		names[i] = schema.Quote(n)
 	}
-	setup := fmt.Sprintf("PRAGMA temp_store = MEMORY; PRAGMA max_page_count = %d; CREATE TABLE rows (%s); BEGIN",
-		maxMemory/4096, strings.Join(names, ", "))
+	setup := fmt.Sprintf("CREATE TABLE %s (%s); BEGIN", schema.Quote(t.Name), strings.Join(names, ", "))
 	if _, err := conn.ExecContext(ctx, setup, nil); err != nil {
-		return fmt.Errorf("make table rows: %w", err)
+		return fmt.Errorf("make table %s: %w", t.Name, err)
 	}
-	ps, err := conn.Prepare("INSERT INTO rows VALUES (?" + strings.Repeat(", ?", len(names)-1) + ")")
+	ps, err := conn.Prepare("INSERT INTO " + schema.Quote(t.Name) + " VALUES (?" + strings.Repeat(", ?", len(names)-1) + ")")
 	if err != nil {
-		return fmt.Errorf("make table rows: %w", err)
+		return fmt.Errorf("make table %s: %w", t.Name, err)
 	}
 	s := ps.(*sqlite3.SQLiteStmt)
 	defer s.Close()
 	args := make([]driver.NamedValue, len(names))
-	for i, row := range rows {
+	for i, row := range t.Rows {
 		if len(row) != len(names) {
 			return fmt.Errorf("row %d has %d values under %d columns", i, len(row), len(names))
 		}
@@ -80,7 +114,7 @@ func fill(ctx context.Context, conn *sqlite3.SQLiteConn, columns []string, rows 
 			args[j] = driver.NamedValue{Ordinal: j + 1, Value: v.Any()}
 		}
 		if _, err := s.ExecContext(ctx, args); err != nil {
-			return fmt.Errorf("fill table rows: %w", err)
+			return fmt.Errorf("fill table %s: %w", t.Name, err)
 		}
 	}
 	_, err = conn.ExecContext(ctx, "COMMIT", nil)
