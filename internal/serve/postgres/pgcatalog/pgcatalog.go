@@ -1,12 +1,31 @@
 // Package pgcatalog answers what PostgreSQL's clients ask about the server and its tables.
+//
+// The file catalog.sql defines pg_class, information_schema.columns and the others as views over a
+// few base tables. Package pgselect translates a statement with the views that it names, and the
+// result runs in a private database in memory. Nothing is kept between statements, and the real
+// schema is read only if the statement needs it.
+//
+// A statement that the catalog cannot answer gets an error, never an empty result.
 package pgcatalog
 
 import (
 	"context"
 
+	"regexp"
+	"sync"
+	"time"
+
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgcatalog/pgselect"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
+)
+
+// The limits of a statement, besides those of packages pgselect and reduce.
+const (
+	maxTime   = 10 * time.Second
+	maxJoined = 1_000_000 // rows, over all joins; SQLite sorts them in memory
 )
 
 // Session is what the catalog knows of a connection.
@@ -21,18 +40,101 @@ type Session struct {
 	Read func(ctx context.Context, sql string) ([][]record.Value, error)
 }
 
-// Result is an answer. The type of a column is Unknown if its values decide.
+// Result is an answer. Each column has a type that holds all of its values.
 type Result struct {
-	Columns []pgvalue.Column
-	Rows    [][]record.Value
+	Columns    []pgvalue.Column
+	Rows       [][]record.Value
+	Parameters []pgvalue.Type // what the statement expects for each argument
 }
 
-// Asks reports whether a statement is a question for the catalog.
-func Asks(sql string) bool { return false }
+// catalog is the state of one statement. It is not safe for concurrent use.
+type catalog struct {
+	session  Session
+	load     func() (*model, error)
+	needed   map[string]bool // the base tables that the statement reads
+	patterns map[string]*regexp.Regexp
+	joined   int
+	failure  error // of a function; SQLite keeps only its text
+}
 
 // Query answers a statement for which Asks is true. Args are the values of $1, $2 and so on; an
 // array is a JSON text. To learn only the columns, the server passes NULL for each. Errors of type
 // *sqlstate.Error reach the client as they are.
 func Query(ctx context.Context, s Session, sql string, args []record.Value) (Result, error) {
-	return Result{}, sqlstate.NotSupported.Errorf("the catalog cannot answer this statement")
+	c := &catalog{session: s, needed: map[string]bool{}, patterns: map[string]*regexp.Regexp{}}
+	c.load = sync.OnceValues(func() (*model, error) { return readModel(ctx, s) })
+	statement, err := pgselect.Translate(c, sql, args)
+	if err != nil {
+		return Result{}, err
+	}
+	rows, err := c.run(ctx, statement.SQL)
+	if err != nil {
+		return Result{}, err
+	}
+	result := Result{Rows: rows}
+	for _, kind := range statement.Parameters {
+		result.Parameters = append(result.Parameters, typeOf(kind))
+	}
+	for i, column := range statement.Columns {
+		t := typeOf(column.Kind)
+		var kinds pgvalue.Kinds
+		for _, row := range rows {
+			if row[i], err = c.present(row[i], column.Kind); err != nil {
+				return Result{}, err
+			}
+			kinds.Add(row[i])
+		}
+		if _, isArray := column.Kind.Element(); !isArray && !kinds.Fit(t) { // the sides of a UNION differ
+			t = pgvalue.Text
+		}
+		result.Columns = append(result.Columns, pgvalue.Column{Name: column.Name, Type: t})
+	}
+	return result, nil
+}
+
+func (c *catalog) run(ctx context.Context, sql string) ([][]record.Value, error) {
+	tables, err := c.baseTables()
+	if err != nil {
+		return nil, err
+	}
+	limited, stop := context.WithTimeout(ctx, maxTime)
+	defer stop()
+	_, rows, err := reduce.Tables(limited, tables, c.callbacks(), sql)
+	switch {
+	case err == nil:
+		return rows, nil
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case c.failure != nil:
+		return nil, c.failure
+	case limited.Err() != nil:
+		return nil, sqlstate.Canceled.Errorf("the statement took longer than the catalog's limit of %v", maxTime)
+	}
+	return nil, sqlstate.NotSupported.Errorf("the catalog cannot answer the statement: %v", err)
+}
+
+func typeOf(kind pgselect.Kind) pgvalue.Type {
+	if element, ok := kind.Element(); ok && kind != pgselect.Vector {
+		return typeOf(element).Array()
+	}
+	switch kind {
+	case pgselect.Bool:
+		return pgvalue.Bool
+	case pgselect.Int:
+		return pgvalue.Int8
+	case pgselect.Real:
+		return pgvalue.Float8
+	}
+	return pgvalue.Text
+}
+
+// present returns a value as its column's type holds it: arrays and the OIDs that stand for names become text.
+func (c *catalog) present(v record.Value, kind pgselect.Kind) (record.Value, error) {
+	if kind == pgselect.Bool {
+		return v, nil
+	}
+	if t := typeOf(kind); t == pgvalue.Int8 || t == pgvalue.Float8 {
+		return v, nil
+	}
+	return c.convert(v, kind, pgselect.Text)
 }
