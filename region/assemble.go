@@ -102,6 +102,9 @@ func (n *Node) assemble(start *reseed.Start) error {
 	if err := n.openHTTP(service, actions); err != nil {
 		return err
 	}
+	if err := n.openPostgres(); err != nil {
+		return err
+	}
 	return n.openAdmin()
 }
 

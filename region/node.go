@@ -200,6 +200,7 @@ func (n *Node) Addresses() Addresses {
 	w := n.db.Incarnation()
 	a := Addresses{
 		Gossip: n.mesh.Addr(), GRPC: n.grpcAddress(), Socket: n.cfg.Socket,
+		Postgres: n.servers.postgres.Addr(), PostgresReadOnly: n.servers.postgresReadOnly.Addr(),
 		DB: n.cfg.dbPath(), Boot: w.Boot, Bits: w.Bits,
 	}
 	if n.servers.admin != nil {

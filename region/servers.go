@@ -9,6 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -28,6 +29,8 @@ type servers struct {
 	socketListener net.Listener  // nil without a unix socket
 	http           *httpd.Server // nil if no address is configured
 	admin          *httpd.Server // nil if no address is configured
+
+	postgres, postgresReadOnly *postgres.Server // nil if no address is configured
 }
 
 // listen opens the gRPC listener and the unix socket.
@@ -104,11 +107,22 @@ func (s *servers) run(start func(name string, loop func(context.Context) error))
 	if s.http != nil {
 		start("HTTP", s.http.Run)
 	}
+	if s.postgres != nil {
+		start("PostgreSQL", s.postgres.Run)
+	}
+	if s.postgresReadOnly != nil {
+		start("read-only PostgreSQL", s.postgresReadOnly.Run)
+	}
 }
 
 // close closes all listeners.
 func (s *servers) close() (errs []error) {
 	for _, server := range []*httpd.Server{s.admin, s.http} {
+		if server != nil {
+			errs = append(errs, server.Close())
+		}
+	}
+	for _, server := range []*postgres.Server{s.postgres, s.postgresReadOnly} {
 		if server != nil {
 			errs = append(errs, server.Close())
 		}

@@ -29,6 +29,11 @@ const (
 
 // Query runs one SELECT in each region that can contribute, and streams the rows.
 func (s *service) Query(req *routerv1.QueryRequest, stream routerv1.RouterService_QueryServer) error {
+	return s.query(stream.Context(), req, stream.Send)
+}
+
+// query is Query for any door. It calls send with each message of the answer.
+func (s *service) query(caller context.Context, req *routerv1.QueryRequest, send func(*routerv1.QueryResponse) error) error {
 	policy, err := checkQuery(req)
 	if err != nil {
 		return err
@@ -37,9 +42,9 @@ func (s *service) Query(req *routerv1.QueryRequest, stream routerv1.RouterServic
 	if err != nil {
 		return err
 	}
-	ctx, cancel := withQueryTime(stream.Context(), req.GetTimeoutMs())
+	ctx, cancel := withQueryTime(caller, req.GetTimeoutMs())
 	defer cancel()
-	u := &queryResult{stream: stream, reduce: req.GetReduce(), parts: p.NotAsked}
+	u := &queryResult{deliver: send, reduce: req.GetReduce(), parts: p.NotAsked}
 	if err := s.fanOut(ctx, req, p.Ask, policy, u); err != nil {
 		return err
 	}
@@ -55,7 +60,7 @@ func (s *service) Query(req *routerv1.QueryRequest, stream routerv1.RouterServic
 		}
 		parts = plan.RecheckPruned(parts, u.newestEnd, s.directory.now().Time())
 	}
-	if err := u.finish(stream.Context()); err != nil {
+	if err := u.finish(caller); err != nil {
 		return err
 	}
 	return u.end(&routerv1.QueryEnd{
@@ -166,7 +171,7 @@ func (s *service) fanOut(ctx context.Context, req *routerv1.QueryRequest, region
 
 // queryResult collects the regions' answers to one query and streams them to the client.
 type queryResult struct {
-	stream    routerv1.RouterService_QueryServer
+	deliver   func(*routerv1.QueryResponse) error
 	reduce    string
 	parts     []coverage.Part
 	columns   []string
@@ -241,7 +246,7 @@ func (u *queryResult) flush() error {
 	}
 	m := u.pending
 	u.pending = nil
-	return u.stream.Send(m)
+	return u.deliver(m)
 }
 
 // end sends the last message, together with the pending rows.

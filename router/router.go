@@ -50,6 +50,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
@@ -78,8 +79,9 @@ type Router struct {
 	lis        net.Listener
 	admin      *admin.Server // nil if Config.Admin is empty
 	monitor    *monitor
-	reschedule chan struct{} // of size 1: the canaries need their timer sooner
-	http       *httpd.Server // nil if Config.HTTP is empty
+	reschedule chan struct{}    // of size 1: the canaries need their timer sooner
+	http       *httpd.Server    // nil if Config.HTTP is empty
+	postgres   *postgres.Server // nil if Config.Postgres has no address
 }
 
 // New opens the listeners and reads the last-good files. Run starts the work and closes the
@@ -116,11 +118,11 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 	if r.lis, err = cfg.Network.Listen(cfg.GRPC); err != nil {
 		return nil, fmt.Errorf("listen for gRPC: %w", err)
 	}
-	defer func(lis net.Listener) { // r is nil after an error
+	defer func(r *Router) { // the result is nil after an error
 		if err != nil {
-			_ = lis.Close()
+			r.closeListeners()
 		}
-	}(r.lis)
+	}(r)
 	r.monitor.address = cmp.Or(cfg.GRPCAdvertise, r.lis.Addr().String())
 	r.follower.address = cmp.Or(cfg.GRPCAdvertise, r.lis.Addr().String())
 	if cfg.Admin != "" {
@@ -131,9 +133,9 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 	}
 	api, page := web.New(web.Config{Router: webRouter{r.service, r.monitor}, Locality: cfg.Locality, Data: cfg.Data, Logger: cfg.Logger})
 	if err := r.openHTTP(api, page); err != nil {
-		if r.admin != nil {
-			_ = r.admin.Close()
-		}
+		return nil, err
+	}
+	if err := r.openPostgres(); err != nil {
 		return nil, err
 	}
 	known := http.NewServeMux() // for callers with a client certificate
@@ -148,6 +150,17 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 		Registry: cfg.Registry, Files: cfg.Report,
 	}, r.control))
 	return r, nil
+}
+
+// closeListeners closes what a failed New has opened.
+func (r *Router) closeListeners() {
+	_ = r.lis.Close()
+	if r.admin != nil {
+		_ = r.admin.Close()
+	}
+	if r.http != nil {
+		_ = r.http.Close()
+	}
 }
 
 // assemble creates the parts of the router. It starts none of them.
@@ -244,7 +257,7 @@ func registerer(reg *prometheus.Registry) prometheus.Registerer {
 
 // Addresses returns the addresses that the router listens on.
 func (r *Router) Addresses() Addresses {
-	a := Addresses{GRPC: r.lis.Addr().String()}
+	a := Addresses{GRPC: r.lis.Addr().String(), Postgres: r.postgres.Addr()}
 	if r.admin != nil {
 		a.Admin = r.admin.Addr()
 	}
@@ -278,6 +291,9 @@ func (r *Router) Run(ctx context.Context) error {
 	g.Go(func() error { return r.monitor.changes.Run(ctx) })
 	if r.http != nil {
 		g.Go(func() error { return r.http.Run(ctx) })
+	}
+	if r.postgres != nil {
+		g.Go(func() error { return r.postgres.Run(ctx) })
 	}
 	if err := g.Wait(); err != nil {
 		return err

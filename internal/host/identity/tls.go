@@ -67,6 +67,27 @@ func (s *Source) Server(accept func(ID) error, protos ...string) *tls.Config {
 	}
 }
 
+// Optional is like Server, but also admits clients without a certificate, and TLS 1.2. The caller
+// must authenticate those by other means.
+func (s *Source) Optional(accept func(ID) error, protos ...string) *tls.Config {
+	strict := s.Server(accept, protos...)
+	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		config, err := strict.GetConfigForClient(hello)
+		if err != nil {
+			return nil, err
+		}
+		verify := config.VerifyConnection
+		config.MinVersion = tls.VersionTLS12
+		config.VerifyConnection = func(cs tls.ConnectionState) error {
+			if len(cs.PeerCertificates) == 0 {
+				return nil
+			}
+			return verify(cs)
+		}
+		return config, nil
+	}}
+}
+
 // Public returns the TLS configuration of a listener for clients without a
 // certificate of the fleet, such as browsers. They check the host name in the
 // server's certificate. The caller must authenticate them by other means.

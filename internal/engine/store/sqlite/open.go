@@ -62,7 +62,7 @@ func openSound(ctx context.Context, cfg Config) (*DB, error) {
 }
 
 func open(ctx context.Context, cfg Config, lock *dbfile.FileLock) (*DB, error) {
-	db := &DB{cfg: cfg, budget: cfg.Budget.bucket(), begun: make(chan struct{})}
+	db := &DB{cfg: cfg, budget: cfg.Budget.bucket(), begun: make(chan struct{}), transaction: make(chan struct{}, 1)}
 	db.catalogue = newCatalogue(db)
 	db.Schema = ddl.New(ddl.Config{Node: cfg.Node, On: cfg.Definitions, Stagger: cfg.Stagger, Logger: cfg.Logger}, db.catalogue)
 	db.writer = &writer{db: db, groupTime: groupTime, onCommit: func(record.Changeset) {}}

@@ -58,6 +58,8 @@ type DB struct {
 	ended   sync.WaitGroup // counts the goroutines of the store
 	closing sync.Once
 
+	transaction chan struct{} // has an element while a Transaction holds the write lock, or waits for it
+
 	published published
 
 	writer *writer

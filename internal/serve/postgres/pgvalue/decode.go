@@ -43,8 +43,9 @@ func FromText(t Type, s string) (record.Value, error) {
 	if !ok {
 		return scalarFromText(t, s), nil
 	}
-	var texts []*string
-	if err := types().Scan(pgtype.TextArrayOID, pgtype.TextFormatCode, []byte(s), &texts); err != nil {
+	var texts pgtype.FlatArray[*string]
+	// An array may begin with its bounds, for which the library would allocate unchecked.
+	if !strings.HasPrefix(s, "{") || types().Scan(pgtype.TextArrayOID, pgtype.TextFormatCode, []byte(s), &texts) != nil {
 		return record.Value{}, sqlstate.BadText.Errorf("%.40q is no array, such as {1,2}", s)
 	}
 	values := make([]record.Value, len(texts))
@@ -73,8 +74,9 @@ func scalarFromText(t Type, s string) record.Value {
 			return record.Of(s == "true")
 		}
 	case pgtype.TimestampOID, pgtype.TimestamptzOID:
-		s = strings.Replace(s, "T", " ", 1)
-		fallthrough
+		if v, err := decode(t, pgtype.TextFormatCode, []byte(strings.Replace(s, "T", " ", 1))); err == nil {
+			return v
+		}
 	case Bool, Bytea, pgtype.OIDOID:
 		if v, err := decode(t, pgtype.TextFormatCode, []byte(s)); err == nil {
 			return v

@@ -70,3 +70,8 @@ func (c Code) Errorf(format string, args ...any) *Error {
 func (e *Error) WithHint(format string, args ...any) *Error {
 	return &Error{Code: e.Code, Message: e.Message, Hint: fmt.Sprintf(format, args...)}
 }
+
+// In returns a copy of e that says where the error is.
+func (e *Error) In(place string) *Error {
+	return &Error{Code: e.Code, Message: place + ": " + e.Message, Hint: e.Hint}
+}

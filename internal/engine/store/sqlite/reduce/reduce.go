@@ -40,12 +40,12 @@ type Function func(args []record.Value) (record.Value, error)
 
 // Rows runs sql over the table "rows" and returns the columns and rows that it gives.
 // Errors are the statement's fault, or ctx ended it.
-func Rows(ctx context.Context, columns []string, rows [][]record.Value, sql string) ([]string, [][]record.Value, error) {
-	return Tables(ctx, []Table{{"rows", columns, rows}}, nil, sql)
+func Rows(ctx context.Context, columns []string, rows [][]record.Value, sql string, args ...record.Value) ([]string, [][]record.Value, error) {
+	return Tables(ctx, []Table{{"rows", columns, rows}}, nil, sql, args...)
 }
 
 // Tables is like [Rows] for any tables, and adds functions to those of SQLite.
-func Tables(ctx context.Context, tables []Table, functions map[string]Function, sql string) ([]string, [][]record.Value, error) {
+func Tables(ctx context.Context, tables []Table, functions map[string]Function, sql string, args ...record.Value) ([]string, [][]record.Value, error) {
 	if err := custody.Take(custody.Cgo); err != nil {
 		return nil, nil, err
 	}
@@ -69,7 +69,7 @@ func Tables(ctx context.Context, tables []Table, functions map[string]Function, 
 		}
 	}
 	lockDown(conn)
-	return query(ctx, conn, sql)
+	return query(ctx, conn, sql, args)
 }
 
 func (f Function) call(args ...any) (any, error) {
@@ -140,7 +140,7 @@ func lockDown(conn *sqlite3.SQLiteConn) {
 	})
 }
 
-func query(ctx context.Context, conn *sqlite3.SQLiteConn, sql string) ([]string, [][]record.Value, error) {
+func query(ctx context.Context, conn *sqlite3.SQLiteConn, sql string, args []record.Value) ([]string, [][]record.Value, error) {
 	stmt, keyword, err := sqltext.Single(sql)
 	switch {
 	case err != nil:
@@ -148,8 +148,12 @@ func query(ctx context.Context, conn *sqlite3.SQLiteConn, sql string) ([]string,
 	case keyword != "SELECT" && keyword != "WITH" && keyword != "VALUES":
 		return nil, nil, fmt.Errorf("want one SELECT that does nothing but read the table rows: %s is not allowed", keyword)
 	}
+	bound := make([]driver.NamedValue, len(args))
+	for i, v := range args {
+		bound[i] = driver.NamedValue{Ordinal: i + 1, Value: v.Any()}
+	}
 	// Not Prepare: the driver crashes on what it makes of an empty statement.
-	dr, err := conn.QueryContext(ctx, stmt, nil)
+	dr, err := conn.QueryContext(ctx, stmt, bound)
 	if denied, ok := errors.AsType[sqlite3.Error](err); ok && denied.Code == sqlite3.ErrAuth {
 		return nil, nil, fmt.Errorf("want one SELECT that does nothing but read the table rows: %w", err)
 	} else if err != nil {

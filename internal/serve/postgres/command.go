@@ -1,0 +1,225 @@
+package postgres
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/dialect"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
+)
+
+// words are the remaining tokens of a command.
+type words []dialect.Token
+
+// skip removes a phrase from the front, and reports whether it was there.
+func (w *words) skip(phrase ...string) bool {
+	if len(*w) < len(phrase) || !slices.EqualFunc((*w)[:len(phrase)], phrase, dialect.Token.Is) {
+		return false
+	}
+	*w = (*w)[len(phrase):]
+	return true
+}
+
+// name removes a name from the front, which may have dots.
+func (w *words) name() (name string) {
+	for len(*w) > 0 {
+		name, *w = name+strings.ToLower((*w)[0].Ident()), (*w)[1:]
+		if !w.skip(".") {
+			break
+		}
+		name += "."
+	}
+	return name
+}
+
+// value removes the rest, and returns it without quotes.
+func (w *words) value() (value string) {
+	var b strings.Builder
+	for i, t := range *w {
+		if i > 0 && t.Pos > (*w)[i-1].End {
+			b.WriteByte(' ')
+		}
+		b.WriteString(t.Ident())
+	}
+	*w = nil
+	return b.String()
+}
+
+// end returns an error if tokens are left.
+func (w words) end() error {
+	if len(w) > 0 {
+		return sqlstate.SyntaxError.Errorf("near %.40q: syntax error", w[0].Text)
+	}
+	return nil
+}
+
+// command runs a statement about the session, and returns its tag.
+func (s *session) command(ctx context.Context, st *statement) (tag string, err error) {
+	w := words(st.tokens[1:])
+	switch st.verb {
+	case "BEGIN", "START":
+		return "BEGIN", s.begin(ctx, w)
+	case "COMMIT", "END", "ROLLBACK", "ABORT":
+		return s.end(w, st.verb == "COMMIT" || st.verb == "END")
+	case "SET":
+		return "SET", s.set(w)
+	case "RESET":
+		return "RESET", s.reset(w)
+	case "DEALLOCATE":
+		return s.deallocate(w)
+	case "DISCARD":
+		if w.skip("ALL") {
+			s.settings.resetAll()
+			s.closeStatements()
+			return "DISCARD ALL", w.end()
+		}
+		return "DISCARD", nil // there are no plans, sequences or temporary tables
+	case "CLOSE":
+		if w.skip("ALL") {
+			s.closePortals()
+			return "CLOSE CURSOR ALL", w.end()
+		}
+		return "", refusal("DECLARE")
+	}
+	return st.verb, nil // UNLISTEN, which pools send; nothing can listen
+}
+
+func (s *session) begin(ctx context.Context, w words) error {
+	if s.transaction.block {
+		s.warn(sqlstate.InTransaction.Errorf("there is already a transaction in progress"))
+	}
+	immediate := w.skip("IMMEDIATE") || w.skip("EXCLUSIVE")
+	w.skip("DEFERRED")
+	_ = w.skip("TRANSACTION") || w.skip("WORK")
+	err := s.setModes(w, "transaction_")
+	if err == nil && immediate {
+		err = s.lock(ctx, "BEGIN IMMEDIATE")
+	}
+	s.transaction.block = s.transaction.block || err == nil
+	return err
+}
+
+// setModes sets the modes of this transaction or of all later ones, as the prefix says.
+func (s *session) setModes(w words, prefix string) (err error) {
+	for len(w) > 0 && err == nil {
+		switch {
+		case w.skip(","), w.skip("DEFERRABLE"), w.skip("NOT", "DEFERRABLE"):
+		case w.skip("READ", "ONLY"):
+			err = s.settings.set(prefix+"read_only", "on", false)
+		case w.skip("READ", "WRITE"):
+			err = s.settings.set(prefix+"read_only", "off", false)
+		case w.skip("ISOLATION", "LEVEL"):
+			err = s.settings.set(prefix+"isolation", w.name()+" "+w.name(), false)
+		default:
+			err = w.end()
+		}
+	}
+	return err
+}
+
+func (s *session) end(w words, commit bool) (tag string, err error) {
+	_ = w.skip("TRANSACTION") || w.skip("WORK")
+	w.skip("AND", "NO", "CHAIN")
+	if w.skip("TO") {
+		return "", refusal("SAVEPOINT")
+	}
+	if err := w.end(); err != nil {
+		return "", err
+	}
+	if !s.transaction.block {
+		s.warn(sqlstate.NoTransaction.Errorf("there is no transaction in progress"))
+	}
+	if commit && !s.transaction.failed {
+		return "COMMIT", s.commit()
+	}
+	s.rollback()
+	return "ROLLBACK", nil
+}
+
+func (s *session) set(w words) error {
+	if w.skip("SESSION", "CHARACTERISTICS", "AS", "TRANSACTION") {
+		return s.setModes(w, "default_transaction_")
+	}
+	local := !w.skip("SESSION") && w.skip("LOCAL")
+	var name string
+	switch {
+	case w.skip("TRANSACTION"):
+		return s.setModes(w, "transaction_")
+	case w.skip("TIME", "ZONE"):
+		name = "timezone"
+	case w.skip("NAMES"):
+		name = "client_encoding"
+	case w.skip("ROLE"), w.skip("AUTHORIZATION"):
+		return sqlstate.NotSupported.Errorf("SET ROLE is not supported").WithHint("The role is in the client's certificate.")
+	default:
+		name = w.name()
+		_ = w.skip("=") || w.skip("TO")
+	}
+	if len(w) == 0 || slices.ContainsFunc(w, func(t dialect.Token) bool { return t.Kind == sqltext.Parameter }) {
+		return sqlstate.SyntaxError.Errorf("SET needs a name and a value, which is no parameter")
+	}
+	if _, ok := known[name]; !ok && !isOurs(name) { // tools set much that means nothing here
+		s.warn(sqlstate.Warning.Errorf("the setting %.60s has no effect", name))
+		return nil
+	}
+	if len(w) == 1 && w.skip("DEFAULT") {
+		return s.settings.set(name, s.settings.atStart(name), local)
+	}
+	return s.settings.set(name, w.value(), local)
+}
+
+func (s *session) reset(w words) error {
+	if w.skip("ALL") {
+		s.settings.resetAll()
+		return nil
+	}
+	name := w.name()
+	if _, ok := known[name]; !ok && !isOurs(name) {
+		return nil
+	}
+	return s.settings.set(name, s.settings.atStart(name), false)
+}
+
+func (s *session) deallocate(w words) (tag string, err error) {
+	if w.skip("PREPARE"); w.skip("ALL") {
+		s.closeStatements()
+		return "DEALLOCATE ALL", nil
+	}
+	name := w.value()
+	if _, err := s.statement(name); err != nil {
+		return "", err
+	}
+	s.closeStatement(name)
+	return "DEALLOCATE", nil
+}
+
+func (s *session) show(w words, out *Result) error {
+	if w.skip("ALL") {
+		out.SetColumns([]string{"name", "setting"})
+		values := s.settings.all()
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			if err := out.Add("", []record.Value{record.Of(name), record.Of(values[name])}); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	var name string
+	switch {
+	case w.skip("TRANSACTION", "ISOLATION", "LEVEL"):
+		name = "transaction_isolation"
+	case w.skip("TIME", "ZONE"):
+		name = "timezone"
+	default:
+		name = w.name()
+	}
+	if err := s.settings.checkName(name); err != nil {
+		return err
+	}
+	out.SetColumns([]string{name})
+	return out.Add("", []record.Value{record.Of(s.settings.get(name))})
+}

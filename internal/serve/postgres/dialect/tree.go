@@ -1,0 +1,215 @@
+package dialect
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
+)
+
+// tree is the tokens of a statement with their nesting. A group is in parentheses, in brackets, or
+// between CASE and END.
+type tree struct {
+	ts     []Token
+	match  []int // the other end of a group; for other tokens their own index
+	parent []int // the start of the group that a token is in; -1 for none
+	commas []int // how many commas of its group come before a token
+}
+
+// span is the tokens from one index up to another.
+type span struct{ from, to int }
+
+const (
+	maxDepth = 200 // of groups
+	maxChain = 200 // tokens of an expression that one look for its start or end passes
+)
+
+func parse(ts []Token) (*tree, error) {
+	t := &tree{ts: ts, match: make([]int, len(ts)), parent: make([]int, len(ts)), commas: make([]int, len(ts))}
+	open, commas := []int{-1}, []int{0}
+	for i, token := range ts {
+		top := len(open) - 1
+		start := t.at(open[top])
+		t.match[i], t.parent[i], t.commas[i] = i, open[top], commas[top]
+		switch {
+		case token.Is("("), token.Is("["), token.Is("CASE"):
+			if top == maxDepth {
+				return nil, sqlstate.OverLimit.Errorf("the statement is nested more than %d deep", maxDepth)
+			}
+			open, commas = append(open, i), append(commas, 0)
+		case token.Is(")") && start.Is("("), token.Is("]") && start.Is("["), token.Is("END") && start.Is("CASE") && !t.at(i-1).Is("."):
+			t.match[i], t.match[open[top]], t.parent[i] = open[top], i, open[top-1]
+			open, commas = open[:top], commas[:top]
+		case token.Is(","):
+			commas[top]++
+		}
+	}
+	if len(open) > 1 {
+		return nil, sqlstate.SyntaxError.Errorf("%q is not closed", ts[open[len(open)-1]].Text)
+	}
+	return t, nil
+}
+
+// at returns the token at i; outside of the statement, one that is nothing.
+func (t *tree) at(i int) Token {
+	if i < 0 || i >= len(t.ts) {
+		return Token{Kind: sqltext.Comment}
+	}
+	return t.ts[i]
+}
+
+// is reports whether the token at i is one of these words or operators.
+func (t *tree) is(i int, words ...string) bool { return slices.ContainsFunc(words, t.at(i).Is) }
+
+// name returns the name at i in lower case; empty if the token is no name.
+func (t *tree) name(i int) string {
+	if token := t.at(i); token.Kind == sqltext.Name || token.Kind == sqltext.Word && !keywords[schema.Lower(token.Text)] {
+		return schema.Lower(token.Ident())
+	}
+	return ""
+}
+
+// keywords are those that can stand next to an expression.
+var keywords = setOf("all and as between by case collate conflict cross distinct else end escape except exists filter from full glob " +
+	"group having in inner intersect into is isnull join left like limit natural not notnull offset on or order over regexp " +
+	"returning right select set then union using values when where window")
+
+func setOf(words string) map[string]bool {
+	set := map[string]bool{}
+	for word := range strings.FieldsSeq(words) {
+		set[word] = true
+	}
+	return set
+}
+
+// find returns the first of these words in s outside of groups; -1 if there is none.
+func (t *tree) find(s span, words ...string) int {
+	for i := s.from; i < s.to; i = max(i, t.match[i]) + 1 {
+		if t.is(i, words...) {
+			return i
+		}
+	}
+	return -1
+}
+
+// split splits s at these words outside of groups.
+func (t *tree) split(s span, words ...string) (parts []span) {
+	for {
+		at := t.find(s, words...)
+		if at < 0 {
+			return append(parts, s)
+		}
+		parts, s.from = append(parts, span{s.from, at}), at+1
+	}
+}
+
+// inside returns the content of the group that starts at i.
+func (t *tree) inside(i int) span { return span{i + 1, t.match[i]} }
+
+func (t *tree) beginsSelect(i int) bool { return t.is(i, "SELECT", "WITH", "VALUES") }
+
+// quantifies reports whether the token at i is the keyword of = ANY (…) or <> ALL (…).
+func (t *tree) quantifies(i int) bool {
+	return t.is(i+1, "(") && (t.is(i, "ANY", "SOME") && t.is(i-1, "=", "==") || t.is(i, "ALL") && t.is(i-1, "<>", "!="))
+}
+
+// target returns the index of the table that a statement writes; -1 if it writes none.
+func (t *tree) target() int {
+	all := span{0, len(t.ts)}
+	at := -1
+	switch sqltext.Verb(t.ts) {
+	case "INSERT", "REPLACE":
+		at = t.find(all, "INTO")
+	case "DELETE":
+		at = t.find(all, "FROM")
+	case "UPDATE":
+		if at = t.find(all, "UPDATE"); t.is(at+1, "OR") {
+			at += 2
+		}
+	}
+	if t.is(at+2, ".") {
+		at += 2
+	}
+	if at < 0 || t.name(at+1) == "" {
+		return -1
+	}
+	return at + 1
+}
+
+// operandStart returns the start of the operand that ends with the token at last: a value, a name,
+// a call or a group, with its casts. It returns last+1 if no operand ends there.
+func (t *tree) operandStart(last int) int {
+	i := last
+	for range maxChain {
+		switch token := t.at(i); {
+		case i < 0:
+			return last + 1
+		case t.match[i] < i:
+			i = t.match[i]
+			if t.is(i-1, "FILTER", "OVER") && t.is(i-2, ")") {
+				i -= 2
+				continue
+			}
+			if !t.is(i, "CASE") && t.name(i-1) != "" {
+				i--
+			}
+		case t.name(i) != "":
+			for t.is(i-1, ".") && t.name(i-2) != "" {
+				i -= 2
+			}
+		case token.Kind == sqltext.Other || token.Kind == sqltext.Word:
+			return last + 1
+		}
+		if !t.is(i-1, "::") {
+			break
+		}
+		i -= 2
+	}
+	return max(i, 0)
+}
+
+// binders are the operators that bind more tightly than a comparison.
+var binders = []string{"+", "-", "*", "/", "%", "||", "->", "->>", "&", "|", "<<", ">>"}
+
+// sideBefore returns the side of a comparison that ends before the token at i.
+func (t *tree) sideBefore(i int) span {
+	from := t.operandStart(i - 1)
+	for t.is(from-1, binders...) && i-from < maxChain {
+		from = t.operandStart(from - 2)
+	}
+	return span{from, i}
+}
+
+// sideAfter returns the side of a comparison that starts after the token at i.
+func (t *tree) sideAfter(i int) span {
+	to := i + 1
+	for to < len(t.ts) && to-i < maxChain && t.match[to] >= to {
+		token := t.ts[to]
+		if token.Kind == sqltext.Other && !t.is(to, binders...) && !t.is(to, "(", ".", "::") || token.Kind == sqltext.Word && t.name(to) == "" && !token.Is("CASE") {
+			break
+		}
+		to = t.match[to] + 1
+	}
+	return span{i + 1, to}
+}
+
+// castType returns the type that follows the operator :: at i, and the index after it.
+func (t *tree) castType(i int) (typ pgvalue.Type, end int, ok bool) {
+	name := ""
+	for n := 1; n <= 4 && isName(t.at(i+n)); n++ { // "timestamp with time zone"
+		name += " " + t.at(i+n).Ident()
+		if named, known := pgvalue.Named(name[1:]); known {
+			typ, end, ok = named, i+n+1, true
+		}
+	}
+	if ok && t.is(end, "(") { // a length, which SQLite ignores
+		end = t.match[end] + 1
+	}
+	if ok && t.is(end, "[") {
+		typ, end = typ.Array(), t.match[end]+1
+	}
+	return typ, end, ok
+}

@@ -1,0 +1,285 @@
+package dialect
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgvalue"
+)
+
+// typer infers the types of the expressions of one statement. It ignores scopes: a name has a type
+// if all the statement's tables and subqueries that have this name agree on it.
+type typer struct {
+	*tree
+	tables   Schema            // those that the statement names, also by their aliases
+	aliases  map[string][]span // the expressions that stand before AS, by the name after it
+	inserted []pgvalue.Type    // of the columns of an INSERT
+	known    map[span]pgvalue.Type
+	depth    int // of the calls of the method of
+}
+
+func newTyper(t *tree, all Schema) *typer {
+	y := &typer{tree: t, tables: Schema{}, aliases: map[string][]span{}, known: map[span]pgvalue.Type{}}
+	for i := range t.ts {
+		if columns := all[t.name(i)]; columns != nil {
+			y.tables[t.name(i)] = columns
+			alias := i + 1
+			if t.is(alias, "AS") {
+				alias++
+			}
+			if t.name(alias) != "" && len(y.tables) < maxChain {
+				y.tables[t.name(alias)] = columns
+			}
+		}
+		if t.is(i, "SELECT") && t.parent[i] >= 0 {
+			y.addAliases(t.inside(t.parent[i]), i)
+		}
+	}
+	y.inserted = y.insertedTypes()
+	return y
+}
+
+// addAliases notes the named columns of the SELECT at i, which is a part of s.
+func (y *typer) addAliases(s span, i int) {
+	for _, item := range y.selected(span{i, s.to}) {
+		if expr := y.withoutAlias(item); expr != item {
+			y.aliases[y.name(item.to-1)] = append(y.aliases[y.name(item.to-1)], expr)
+		}
+	}
+}
+
+// selected returns the columns of the first SELECT in s.
+func (y *typer) selected(s span) []span {
+	at := y.find(s, "SELECT")
+	if at < 0 {
+		return nil
+	}
+	if s.from = at + 1; y.is(s.from, "DISTINCT", "ALL") {
+		s.from++
+	}
+	if end := y.find(s, "FROM", "WHERE", "GROUP", "ORDER", "LIMIT", "UNION", "EXCEPT", "INTERSECT", "SELECT"); end >= 0 {
+		s.to = end
+	}
+	return y.split(s, ",")
+}
+
+// withoutAlias returns the expression of a column of a SELECT.
+func (y *typer) withoutAlias(item span) span {
+	switch last := item.to - 1; {
+	case last <= item.from || y.name(last) == "":
+	case y.is(last-1, "AS"):
+		item.to -= 2
+	case y.operandStart(last-1) < last && !y.is(last-2, "::"):
+		item.to--
+	}
+	return item
+}
+
+// ofResult returns the types of the statement's columns, given their names.
+func (y *typer) ofResult(names []string) []pgvalue.Type {
+	all := span{0, len(y.ts)}
+	items := y.selected(all)
+	if at := y.find(all, "RETURNING"); at >= 0 {
+		items = y.split(span{at + 1, all.to}, ",")
+	}
+	star := func(s span) bool { return y.is(s.to-1, "*") }
+	before, after := len(items), 0 // how many items stand before the first star, and after the last
+	if first := slices.IndexFunc(items, star); first >= 0 {
+		for before = first; !star(items[len(items)-1-after]); after++ {
+		}
+	}
+	types := make([]pgvalue.Type, len(names))
+	for i, name := range names {
+		switch back := len(names) - i; {
+		case i < before:
+			types[i] = y.of(y.withoutAlias(items[i]))
+		case back <= after:
+			types[i] = y.of(y.withoutAlias(items[len(items)-back]))
+		default:
+			types[i] = y.ofName("", schema.Lower(name))
+		}
+	}
+	return types
+}
+
+// ofName returns the type of a column. Table is empty if the statement names none.
+func (y *typer) ofName(table, column string) pgvalue.Type {
+	if t, ok := y.tables.typeOf(table, column); ok {
+		return t
+	}
+	var types []pgvalue.Type
+	for table := range y.tables {
+		if t, ok := y.tables.typeOf(table, column); ok {
+			types = append(types, t)
+		}
+	}
+	defined := y.aliases[column]
+	y.aliases[column] = nil // in "sum(n) AS n", the first n is the table's
+	for _, expr := range defined[:min(len(defined), maxChain)] {
+		types = append(types, y.of(expr))
+	}
+	y.aliases[column] = defined
+	return common(types)
+}
+
+// common returns a type that holds the values of all these types.
+func common(types []pgvalue.Type) pgvalue.Type {
+	switch {
+	case len(types) == 0:
+		return pgvalue.Unknown
+	case all(types, types[0]):
+		return types[0]
+	case all(types, pgvalue.Bool, pgvalue.Int8):
+		return pgvalue.Int8
+	case all(types, pgvalue.Bool, pgvalue.Int8, pgvalue.Float8, pgvalue.Numeric):
+		return pgvalue.Numeric
+	}
+	return pgvalue.Unknown
+}
+
+func all(types []pgvalue.Type, allowed ...pgvalue.Type) bool {
+	return !slices.ContainsFunc(types, func(t pgvalue.Type) bool { return !slices.Contains(allowed, t) })
+}
+
+// of returns the type of an expression.
+func (y *typer) of(s span) pgvalue.Type {
+	t, ok := y.known[s]
+	if !ok && s.from < s.to && y.depth < maxDepth {
+		y.depth++
+		t = y.ofOperators(s)
+		y.depth--
+		y.known[s] = t
+	}
+	return t
+}
+
+// ofAll returns the types of these expressions, except for NULL and parameters, which adapt.
+func (y *typer) ofAll(exprs []span) (types []pgvalue.Type) {
+	for _, s := range exprs {
+		if s.to-s.from > 1 || s.to > s.from && !y.is(s.from, "NULL") && y.at(s.from).Kind != sqltext.Parameter {
+			types = append(types, y.of(s))
+		}
+	}
+	return types
+}
+
+var comparisons = []string{"=", "==", "<>", "!=", "<", "<=", ">", ">="}
+
+func (y *typer) ofOperators(s span) pgvalue.Type {
+	switch {
+	case y.find(s, comparisons...) >= 0, y.find(s, "AND", "OR", "NOT", "IS", "IN", "LIKE", "GLOB", "BETWEEN", "EXISTS", "ISNULL", "NOTNULL") >= 0:
+		return pgvalue.Bool
+	case y.find(s, "&", "|", "<<", ">>", "~") >= 0:
+		return pgvalue.Int8
+	case y.find(s, "+", "-", "*", "/", "%") >= 0:
+		return arithmetic(y.ofAll(y.split(s, "+", "-", "*", "/", "%")))
+	case y.find(s, "->>") >= 0 && y.find(s, "||") < 0:
+		return pgvalue.Unknown
+	case y.find(s, "||", "->") >= 0:
+		return pgvalue.Text
+	}
+	if parts := y.split(s, "::"); len(parts) > 1 {
+		if t, _, _ := y.castType(parts[len(parts)-1].from - 1); t == pgvalue.Bool || sqliteTypes[t] != "" {
+			return t
+		}
+		return pgvalue.Text
+	}
+	return y.ofOperand(s)
+}
+
+// arithmetic returns the type of a sum or product.
+func arithmetic(operands []pgvalue.Type) pgvalue.Type {
+	switch {
+	case slices.Contains(operands, pgvalue.Float8):
+		return pgvalue.Float8
+	case len(operands) > 0 && all(operands, pgvalue.Int8, pgvalue.Bool):
+		return pgvalue.Int8
+	}
+	return pgvalue.Numeric
+}
+
+func (y *typer) ofOperand(s span) pgvalue.Type {
+	switch first := y.ts[s.from]; {
+	case isText(first):
+		return pgvalue.Text
+	case first.Kind == sqltext.String:
+		return pgvalue.Bytea
+	case first.Kind == sqltext.Number && strings.ContainsAny(first.Text, ".eE") && !strings.ContainsAny(first.Text, "xX"):
+		return pgvalue.Float8
+	case first.Kind == sqltext.Number:
+		return pgvalue.Int8
+	case first.Is("TRUE"), first.Is("FALSE"):
+		return pgvalue.Bool
+	case first.Is("CASE"):
+		results := y.split(y.inside(s.from), "WHEN", "THEN", "ELSE")
+		return common(y.ofAll(slices.DeleteFunc(results, func(r span) bool { return !y.is(r.from-1, "THEN", "ELSE") })))
+	case first.Is("(") && y.beginsSelect(s.from+1):
+		if items := y.selected(y.inside(s.from)); len(items) == 1 {
+			return y.of(y.withoutAlias(items[0]))
+		}
+	case first.Is("(") && y.find(y.inside(s.from), ",") < 0:
+		return y.of(y.inside(s.from))
+	case y.name(s.from) == "":
+	case y.is(s.from+1, "("):
+		return y.ofCall(y.name(s.from), y.inside(s.from+1))
+	case y.is(s.from+1, ".") && y.is(s.from+3, "."):
+		return y.ofName(y.name(s.from+2), y.name(s.from+4))
+	case y.is(s.from+1, "."):
+		return y.ofName(y.name(s.from), y.name(s.from+2))
+	default:
+		return y.ofName("", y.name(s.from))
+	}
+	return pgvalue.Unknown
+}
+
+// The functions of SQLite whose results have one type.
+var (
+	integerFunctions = setOf("changes count dense_rank instr json_array_length json_valid last_insert_rowid length ntile octet_length " +
+		"random rank row_number sign unicode")
+	realFunctions = setOf("avg cume_dist exp julianday ln log log10 log2 percent_rank pi pow power round sqrt total")
+	textFunctions = setOf("char concat concat_ws date datetime format group_concat hex json json_array json_group_array json_group_object " +
+		"json_object json_type lower ltrim printf quote replace rtrim strftime string_agg time trim typeof upper")
+	blobFunctions = setOf("randomblob unhex zeroblob")
+)
+
+func (y *typer) ofCall(function string, inside span) pgvalue.Type {
+	if y.is(inside.from, "DISTINCT") {
+		inside.from++
+	}
+	args := y.split(inside, ",")
+	switch function {
+	case "cast":
+		if t := pgvalue.OfDeclared(y.at(y.find(inside, "AS") + 1).Text); t != pgvalue.Bool {
+			return t
+		}
+	case "sum", "abs", "ceil", "ceiling", "floor", "trunc":
+		return arithmetic(y.ofAll(args))
+	case "min", "max", "coalesce", "ifnull":
+		return common(y.ofAll(args))
+	case "iif", "if":
+		return common(y.ofAll(args[1:]))
+	case "nullif", "substr", "substring", "lag", "lead", "first_value", "last_value":
+		if t := y.of(args[0]); !strings.HasPrefix(function, "substr") || t == pgvalue.Bytea {
+			return t
+		}
+		return pgvalue.Text
+	case "unixepoch":
+		if strings.Contains(strings.ToLower(y.at(inside.to-1).Text), "subsec") {
+			return pgvalue.Float8
+		}
+		return pgvalue.Int8
+	}
+	switch {
+	case integerFunctions[function]:
+		return pgvalue.Int8
+	case realFunctions[function]:
+		return pgvalue.Float8
+	case textFunctions[function]:
+		return pgvalue.Text
+	case blobFunctions[function]:
+		return pgvalue.Bytea
+	}
+	return pgvalue.Unknown
+}

@@ -1,0 +1,184 @@
+package postgres
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/subtle"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/access"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+const (
+	maxPassword  = 16 << 10
+	tlsHandshake = 0x16 // the first byte of TLS
+)
+
+// errHangUp ends a connection without a message.
+var errHangUp = errors.New("connection ended")
+
+// start reads the first messages of a connection, and logs the client in.
+func (s *session) start() error {
+	hello, err := s.readStartup()
+	if err != nil {
+		return err
+	}
+	var unknown []string
+	for name := range hello.Parameters {
+		if strings.HasPrefix(name, "_pq_.") {
+			unknown = append(unknown, name)
+		}
+	}
+	if hello.ProtocolVersion != pgproto3.ProtocolVersion30 || len(unknown) > 0 {
+		s.send(&pgproto3.NegotiateProtocolVersion{NewestMinorProtocol: pgproto3.ProtocolVersion30, UnrecognizedOptions: unknown})
+	}
+	s.user = cmp.Or(hello.Parameters["user"], "firebreak")
+	s.database = cmp.Or(hello.Parameters["database"], s.user)
+	if err := s.logIn(); err != nil {
+		s.server.metrics.refused.WithLabelValues("login").Inc()
+		return err
+	}
+	s.in.SetMaxBodyLen(maxMessage)
+	s.settings, err = newSettings(s.server.cfg.Router, s.readOnly != "", hello.Parameters)
+	return err
+}
+
+// readStartup returns the startup message. A client may first ask for encryption, or begin with TLS
+// at once, or only cancel a statement.
+func (s *session) readStartup() (*pgproto3.StartupMessage, error) {
+	var first [1]byte
+	if _, err := io.ReadFull(s.conn, first[:]); err != nil {
+		return nil, errHangUp
+	}
+	s.use(replayedConn{s.conn, io.MultiReader(bytes.NewReader(first[:]), s.conn)})
+	if first[0] == tlsHandshake {
+		if err := s.startTLS(); err != nil {
+			return nil, err
+		}
+	}
+	for range 3 { // GSS, TLS, and the message itself
+		message, err := s.in.ReceiveStartupMessage()
+		if err != nil {
+			return nil, sqlstate.ProtocolViolation.Errorf("this port speaks version 3 of PostgreSQL's protocol: %v", err)
+		}
+		switch m := message.(type) {
+		case *pgproto3.StartupMessage:
+			return m, nil
+		case *pgproto3.CancelRequest:
+			s.server.cancel(m)
+			return nil, errHangUp
+		}
+		answer := "N"
+		if _, ok := message.(*pgproto3.SSLRequest); ok && s.server.tls != nil && s.secure == nil {
+			answer = "S"
+		}
+		s.out = append(s.out, answer...)
+		if err = s.flush(); err == nil && answer == "S" {
+			err = s.startTLS()
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return nil, errHangUp
+}
+
+// replayedConn is a connection whose first byte is read again.
+type replayedConn struct {
+	net.Conn
+	reader io.Reader
+}
+
+func (c replayedConn) Read(b []byte) (int, error) { return c.reader.Read(b) }
+
+// use makes the session read and write conn. It drops what was read ahead, so plain text that
+// someone has added before the handshake never counts as encrypted.
+func (s *session) use(conn net.Conn) {
+	s.conn, s.in = conn, pgproto3.NewBackend(conn, nil)
+	s.in.SetMaxBodyLen(maxPassword)
+}
+
+func (s *session) startTLS() error {
+	if s.server.tls == nil {
+		return errHangUp
+	}
+	conn := tls.Server(s.conn, s.server.tls)
+	if conn.Handshake() != nil {
+		s.server.metrics.refused.WithLabelValues("login").Inc()
+		return errHangUp // the identity logs a refused certificate
+	}
+	s.secure = new(conn.ConnectionState())
+	if chain := s.secure.PeerCertificates; len(chain) > 0 {
+		s.use(s.server.cfg.Identity.GuardConn(conn, s.raw, chain))
+	} else {
+		s.use(conn)
+	}
+	return nil
+}
+
+// logIn checks the client's certificate or password, and decides whether it may write.
+func (s *session) logIn() error {
+	cfg := s.server.cfg
+	s.caller = "postgres:" + s.raw.RemoteAddr().String()
+	switch {
+	case cfg.Router:
+		s.readOnly = "A router only reads. Write at the PostgreSQL port of a region node."
+	case cfg.Writer == nil:
+		s.readOnly = "This port only reads. Write at the port postgres.listen."
+	}
+	switch {
+	case cfg.TLS && s.secure == nil:
+		return sqlstate.NotAuthorized.Errorf("this port requires TLS").WithHint("Connect with sslmode=verify-full, and the fleet's ca.crt as sslrootcert.")
+	case cfg.TLS && len(s.secure.PeerCertificates) > 0:
+		return s.checkRole()
+	case cfg.Token != "":
+		return s.checkPassword()
+	case cfg.TLS:
+		return sqlstate.NotAuthorized.Errorf("this port requires a client certificate of the fleet").
+			WithHint("Connect with sslcert and sslkey, or set %s.token_file to allow a password.", cfg.Name)
+	}
+	return nil
+}
+
+// checkRole gives a certificate the rights that it has over gRPC.
+func (s *session) checkRole() error {
+	id, err := identity.FromCertificate(s.secure.PeerCertificates[0])
+	read := regionv1.RegionService_Query_FullMethodName
+	if s.server.cfg.Router {
+		read = routerv1.RouterService_Query_FullMethodName
+	}
+	if err != nil || !access.Allowed(id.Role, read) {
+		return sqlstate.NotAuthorized.Errorf("role %v may not read rows", id.Role).WithHint("Use the certificate of a client or an operator.")
+	}
+	if !access.Allowed(id.Role, regionv1.RegionService_Exec_FullMethodName) {
+		s.readOnly = cmp.Or(s.readOnly, "Role "+id.Role.String()+" only reads. Write with the certificate of an operator.")
+	}
+	s.caller = id.String()
+	return nil
+}
+
+func (s *session) checkPassword() error {
+	s.send(&pgproto3.AuthenticationCleartextPassword{})
+	if err := s.flush(); err != nil {
+		return err
+	}
+	message, err := s.in.Receive()
+	if err != nil {
+		return errHangUp // psql hangs up to ask its user for the password
+	}
+	m, ok := message.(*pgproto3.PasswordMessage)
+	if !ok || subtle.ConstantTimeCompare([]byte(m.Password), []byte(s.server.cfg.Token)) != 1 {
+		return sqlstate.WrongPassword.Errorf("wrong password").WithHint("The password is the content of the file %s.token_file.", s.server.cfg.Name)
+	}
+	return nil
+}

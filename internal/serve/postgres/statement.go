@@ -1,0 +1,163 @@
+package postgres
+
+import (
+	"context"
+	"time"
+	"unicode/utf8"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/dialect"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgcatalog"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
+)
+
+// kind says who runs a statement.
+type kind int
+
+const (
+	empty   kind = iota
+	command      // the session, without rows
+	show         // the session
+	catalog      // package pgcatalog
+	read
+	write
+)
+
+// statement is a prepared statement.
+type statement struct {
+	kind   kind
+	verb   string
+	text   string
+	tokens []dialect.Token
+	sqlite *dialect.Statement // of a read or write
+	params []pgvalue.Type
+	size   int64 // reserved of the session's memory
+
+	// A client that runs the statement again may rely on the columns that it was told, and read
+	// their values in binary. Those of Describe for the statement count, else those of its last portal.
+	columns   []pgvalue.Column
+	described bool
+}
+
+func (st *statement) returnsRows() bool {
+	return st.kind == show || st.kind == catalog || st.kind == read || st.kind == write && st.sqlite.Returning != ""
+}
+
+// endsTransaction reports whether the statement may run in a failed transaction.
+func (st *statement) endsTransaction() bool {
+	return len(st.tokens) == 0 || st.verb == "COMMIT" || st.verb == "END" || st.verb == "ROLLBACK" || st.verb == "ABORT"
+}
+
+// split returns the tokens of each statement of a text.
+func split(text string) ([][]dialect.Token, error) {
+	if len(text) > sqltext.MaxStatement {
+		return nil, sqlstate.OverLimit.Errorf("%d bytes of SQL are over the limit of %d", len(text), sqltext.MaxStatement).
+			WithHint("Send the rows in several statements.")
+	}
+	if !utf8.ValidString(text) {
+		return nil, sqlstate.BadEncoding.Errorf("the SQL is not UTF-8").WithHint("Convert it, or set the terminal to UTF-8.")
+	}
+	tokens, err := dialect.Lex(text)
+	return dialect.Split(tokens), err
+}
+
+// prepare prepares the statement that has these tokens of a text.
+func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Token) (*statement, error) {
+	if len(tokens) == 0 {
+		return &statement{}, nil
+	}
+	st := &statement{verb: sqltext.Verb(tokens), text: text[tokens[0].Pos:tokens[len(tokens)-1].End], tokens: tokens}
+	if s.transaction.failed && !st.endsTransaction() {
+		return nil, errFailed
+	}
+	switch st.verb {
+	case "BEGIN", "START", "COMMIT", "END", "ROLLBACK", "ABORT", "SET", "RESET", "DEALLOCATE", "DISCARD", "CLOSE", "UNLISTEN":
+		st.kind = command
+		return st, nil
+	case "SHOW":
+		st.kind = show
+		return st, nil
+	case "INSERT", "REPLACE", "UPDATE", "DELETE":
+		st.kind = write
+	case "SELECT", "VALUES", "EXPLAIN", "PRAGMA", "":
+		if pgcatalog.Asks(st.text) {
+			st.kind, st.params = catalog, dialect.Params(tokens)
+			return st, nil
+		}
+		st.kind = read
+	default:
+		return nil, refusal(st.verb)
+	}
+	var schema dialect.Schema
+	var err error
+	if st.kind == write || dialect.ReadsTables(tokens) {
+		schema, err = s.schema(ctx)
+	}
+	if err == nil {
+		st.sqlite, err = dialect.Translate(tokens, schema)
+	}
+	if err != nil {
+		return nil, err
+	}
+	st.params = st.sqlite.Params
+	return st, nil
+}
+
+// refusal returns the error for a statement that begins with this keyword.
+func refusal(verb string) error {
+	unsupported := sqlstate.NotSupported.Errorf("%s is not supported", verb)
+	switch verb {
+	case "COPY":
+		return unsupported.WithHint("Read with SELECT, as in psql --csv. Load a file with 'firebreak import csv'.")
+	case "LISTEN", "NOTIFY":
+		return unsupported.WithHint("Follow changes with 'firebreak watch'.")
+	case "CREATE", "ALTER", "DROP", "COMMENT":
+		return unsupported.WithHint("Tables come from schema files: see 'firebreak schema apply'.")
+	case "TRUNCATE":
+		return unsupported.WithHint("Use DELETE FROM.")
+	case "SAVEPOINT", "RELEASE":
+		return unsupported.WithHint("An error rolls back the whole transaction.")
+	case "DECLARE", "FETCH", "MOVE":
+		return unsupported.WithHint("To read in parts, set the fetch size of the driver.")
+	case "PREPARE", "EXECUTE":
+		return unsupported.WithHint("Use the prepared statements of the driver.")
+	case "ANALYZE", "CALL", "CHECKPOINT", "CLUSTER", "DO", "GRANT", "LOCK", "MERGE", "REFRESH", "REINDEX", "REVOKE", "TABLE", "VACUUM":
+		return unsupported
+	}
+	return sqlstate.SyntaxError.Errorf("near %.40q: syntax error", verb)
+}
+
+// tables is what a session knows of the declared types of the tables.
+type tables struct {
+	schema  dialect.Schema
+	regions string // the setting under which it was read
+	read    time.Time
+}
+
+const (
+	tablesAge = time.Second // after which they are read again
+	tablesSQL = `SELECT lower(t.name), lower(c.name), c.type FROM sqlite_schema AS t, pragma_table_xinfo(t.name) AS c
+WHERE t.type IN ('table', 'view') AND t.name NOT GLOB '_fb*' ORDER BY t.name, c.hidden > 0, c.cid`
+)
+
+// schema returns the declared types, from which a statement's own types are inferred.
+func (s *session) schema(ctx context.Context) (dialect.Schema, error) {
+	regions := s.settings.get(settingRegions)
+	if s.tables.regions == regions && time.Since(s.tables.read) < tablesAge {
+		return s.tables.schema, nil
+	}
+	rows, _, err := s.readAll(ctx, tablesSQL, Scope{Regions: splitList(regions), Any: true})
+	if err != nil {
+		return nil, err
+	}
+	schema := dialect.Schema{}
+	for _, row := range rows {
+		if len(row) != 3 {
+			return nil, sqlstate.Internal.Errorf("a region has answered with %d columns in place of 3", len(row))
+		}
+		schema[row[0].Data] = append(schema[row[0].Data], pgvalue.Column{Name: row[1].Data, Type: pgvalue.OfDeclared(row[2].Data)})
+	}
+	s.tables = tables{schema, regions, time.Now()}
+	return schema, nil
+}

@@ -1,0 +1,83 @@
+package postgres
+
+import (
+	"context"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
+)
+
+// transaction is the state of a session's transaction. Without BEGIN, a transaction ends with the
+// simple query or at Sync.
+type transaction struct {
+	block  bool                // BEGIN has opened it
+	failed bool                // an error has rolled the block back, and the client has not ended it yet
+	writes *sqlite.Transaction // nil before the first write
+}
+
+// status returns the state as ReadyForQuery has it.
+func (t transaction) status() byte {
+	switch {
+	case t.failed:
+		return 'E'
+	case t.block:
+		return 'T'
+	}
+	return 'I'
+}
+
+var errFailed = sqlstate.FailedTransaction.Errorf("an error has aborted the transaction").WithHint("End it with ROLLBACK.")
+
+// lock takes the node's write lock, unless the transaction has it.
+func (s *session) lock(ctx context.Context, verb string) (err error) {
+	switch {
+	case s.readOnly != "":
+		return sqlstate.ReadOnly.Errorf("cannot run %s in a read-only session", verb).WithHint("%s", s.readOnly)
+	case s.settings.get(transactionReadOnly) == "on":
+		return sqlstate.ReadOnly.Errorf("cannot run %s in a read-only transaction", verb)
+	case s.transaction.writes == nil:
+		wait, cancel := context.WithTimeout(ctx, s.settings.timeout())
+		defer cancel()
+		s.transaction.writes, err = s.server.cfg.Writer.Transaction(wait)
+	}
+	return err
+}
+
+// commit ends the transaction, also if it fails.
+func (s *session) commit() error {
+	if writes := s.transaction.writes; writes != nil {
+		s.transaction.writes = nil
+		if _, err := writes.Commit(); err != nil {
+			s.rollback()
+			return err
+		}
+	}
+	s.settings.commit()
+	s.closePortals()
+	s.transaction = transaction{}
+	return nil
+}
+
+func (s *session) rollback() {
+	if writes := s.transaction.writes; writes != nil {
+		writes.Rollback()
+	}
+	s.settings.rollback()
+	s.closePortals()
+	s.transaction = transaction{}
+}
+
+// abort rolls back after an error. A block stays open until the client ends it.
+func (s *session) abort() {
+	block := s.transaction.block
+	s.rollback()
+	s.transaction = transaction{block: block, failed: block}
+}
+
+// endImplicit commits, unless a block is open.
+func (s *session) endImplicit() error {
+	if s.transaction.block {
+		return nil
+	}
+	return s.commit()
+}
