@@ -14,58 +14,55 @@ import (
 // of the catalog's tables, or reads no table and calls one of its functions. The names of columns,
 // aliases and strings do not count. As in PostgreSQL, a user's table pg_class is public.pg_class.
 func Asks(sql string) bool {
-	ts, err := dialect.Lex(sql)
-	if first := slices.IndexFunc(ts, func(t dialect.Token) bool { return !t.Is("(") }); err != nil || first < 0 {
-		return false
-	} else if verb := sqltext.Verb(ts[first:]); verb != "SELECT" && verb != "VALUES" {
-		return false
+	ts, _ := dialect.Lex(sql)
+	for len(ts) > 0 && ts[0].Is("(") {
+		ts = ts[1:]
 	}
-	at := func(i int) dialect.Token {
-		if i < 0 || i >= len(ts) {
-			return dialect.Token{Kind: sqltext.Other}
-		}
-		return ts[i]
+	if verb := sqltext.Verb(ts); verb != "SELECT" && verb != "VALUES" {
+		return false
 	}
 	var reads, calls bool
 	hasFrom := slices.ContainsFunc(ts, func(t dialect.Token) bool { return t.Is("FROM") }) // then "user" may be a column
-	own := map[string]bool{} // the tables of WITH
-	inFrom := []bool{false}  // for each open parenthesis
-	table := false           // the token begins an item of FROM
-	for i, t := range ts {
-		name, before, after, top := schema.Lower(t.Ident()), at(i-1), at(i+1), len(inFrom)-1
+	with := map[string]bool{}
+	open := []string{""} // the current clause, for each open parenthesis
+	begins := ""         // the clause of which the token begins an item
+	ts = append(ts, dialect.Token{Kind: sqltext.Other})
+	for i, t := range ts[:len(ts)-1] {
+		name, before, after := schema.Lower(t.Ident()), ts[max(i-1, 0)], ts[i+1]
+		item, clause := begins, &open[len(open)-1]
+		begins = ""
 		switch {
 		case t.Is("("):
-			inFrom = append(inFrom, table)
-			continue
+			open, begins = append(open, item), item
 		case t.Is(")"):
-			inFrom = inFrom[:max(top, 1)]
-		case t.Is("FROM") && !before.Is("DISTINCT"):
-			inFrom[top] = true
-		case slices.ContainsFunc(endsFrom, t.Is):
-			inFrom[top] = false
+			open = open[:max(len(open)-1, 1)]
+		case t.Is(","), t.Is("JOIN"), t.Is("RECURSIVE"):
+			begins = *clause
+		case slices.ContainsFunc(clauses, t.Is) && !before.Is("DISTINCT"):
+			*clause = strings.ToUpper(t.Text)
+			begins = *clause
 		case t.Kind != sqltext.Word && t.Kind != sqltext.Name:
-		case table && after.Is(".") && (name == "pg_catalog" || name == "information_schema"):
+		case item == "WITH":
+			with[name] = true
+		case item == "FROM" && after.Is(".") && (name == "pg_catalog" || name == "information_schema"):
 			return true
-		case after.Is("(") && isOwnFunction(name), name == "pg_catalog" && after.Is(".") && !before.Is("::"):
-			calls = true
-		case table:
-			if _, ok := find("", name); ok && !own[name] && !after.Is(".") {
+		case item == "FROM" && !after.Is("("):
+			if _, ok := find("", name); ok && !with[name] && !after.Is(".") {
 				return true
 			}
-			reads = reads || !after.Is("(")
-		case after.Is("AS") && at(i+2).Is("("), after.Is("(") && (before.Is("WITH") || before.Is("RECURSIVE")):
-			own[name] = true
-		case t.Kind == sqltext.Word && pgselect.IsBare(name):
-			calls = calls || !hasFrom && (before.Is("SELECT") || before.Kind == sqltext.Other && !before.Is(")"))
-		case before.Is("::") && strings.HasPrefix(name, "reg"):
+			reads = true
+		case before.Is("::"):
+			calls = calls || strings.HasPrefix(name, "reg")
+		case after.Is("(") && isOwnFunction(name), after.Is(".") && name == "pg_catalog":
 			calls = true
+		case t.Kind == sqltext.Word && pgselect.IsBare(name) && !hasFrom:
+			calls = calls || before.Is("SELECT") || before.Kind == sqltext.Other && !before.Is(")")
 		}
-		table = inFrom[len(inFrom)-1] && (t.Is("FROM") && !before.Is("DISTINCT") || t.Is("JOIN") || t.Is(","))
 	}
 	return calls && !reads
 }
 
-var endsFrom = []string{"SELECT", "VALUES", "WITH", "WHERE", "GROUP", "HAVING", "WINDOW", "ORDER", "LIMIT"}
+var clauses = []string{"WITH", "SELECT", "VALUES", "FROM", "WHERE", "GROUP", "HAVING", "WINDOW", "ORDER", "LIMIT"}
 
 // isOwnFunction reports whether a function belongs to PostgreSQL's catalog. SQLite has none of these.
 func isOwnFunction(name string) bool {

@@ -54,6 +54,12 @@ SELECT oid, name typname, 11 typnamespace, 10 typowner, size typlen, size BETWEE
 	0 typcollation, NULL typdefault, NULL::text[] typacl
 FROM base.type;
 
+CREATE VIEW pg_description AS
+SELECT 0 objoid, 0 classoid, 0 objsubid, '' description WHERE false;
+
+CREATE VIEW pg_shdescription AS
+SELECT objoid, classoid, description FROM pg_description;
+
 CREATE VIEW pg_am AS
 SELECT * FROM (VALUES (2, 'heap', 't'), (403, 'btree', 'i')) a(oid, amname, amtype);
 

@@ -173,8 +173,10 @@ func (p *parser) aggregate(name string, args []Expr, distinct, order string) Exp
 	f, known := p.catalog.Function(name)
 	switch {
 	case ok:
-	case !known && slices.ContainsFunc(args, func(e Expr) bool { return e.Kind == Void }):
-		e = void // whatever it does, it has no value to do it with
+	case !known && !strings.HasSuffix(name, "_agg") && p.scope.isEmpty(): // it is never called
+		e = void
+	case !known && strings.HasPrefix(name, "pg_") && slices.ContainsFunc(args, func(e Expr) bool { return e.Kind == Void }):
+		e = void // these functions are NULL for NULL
 	case !known:
 		panic(sqlstate.UnknownFunction.Errorf("the catalog has no function %s", name))
 	default:

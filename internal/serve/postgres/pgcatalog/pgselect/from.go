@@ -22,30 +22,34 @@ type scope struct {
 
 // source is an item of FROM.
 type source struct {
-	alias   string
-	columns []Expr // nil for a relation that is always empty
+	alias    string
+	columns  []Expr // nil for a relation that is always empty
+	optional bool   // an outer join gives rows without it
 }
 
 var void = Expr{SQL: "NULL", Kind: Void}
 
 // find returns a column. The alias may be empty.
 func (s *scope) find(alias, name string) (Expr, bool) {
-	empty := false
-	for ; s != nil; s = s.outer {
-		for _, src := range s.sources {
+	for in := s; in != nil; in = in.outer {
+		for _, src := range in.sources {
 			if alias != "" && alias != src.alias {
 				continue
 			}
 			if i := slices.IndexFunc(src.columns, func(c Expr) bool { return c.Name == name }); i >= 0 {
 				return src.columns[i], true
 			}
-			empty = empty || src.columns == nil
 			if alias != "" {
-				return void, empty
+				return void, src.columns == nil
 			}
 		}
 	}
-	return void, empty
+	return void, alias == "" && s.isEmpty()
+}
+
+// isEmpty reports whether a SELECT, or one around it, reads no row. Then its unknown names change no result.
+func (s *scope) isEmpty() bool {
+	return s != nil && (slices.ContainsFunc(s.sources, func(src source) bool { return src.columns == nil && !src.optional }) || s.outer.isEmpty())
 }
 
 func (p *parser) column(alias, name string) Expr {
@@ -100,7 +104,14 @@ func (p *parser) from() string {
 		}
 		p.take("OUTER")
 		p.want("JOIN")
-		sql = p.write("%s %s JOIN %s ON %s", sql, kind, p.source(), p.joinCondition(kind))
+		left := len(p.scope.sources)
+		right := p.source()
+		for i := range p.scope.sources {
+			if kind == "FULL" || kind == "LEFT" && i >= left || kind == "RIGHT" && i < left {
+				p.scope.sources[i].optional = true
+			}
+		}
+		sql = p.write("%s %s JOIN %s ON %s", sql, kind, right, p.joinCondition(kind))
 	}
 }
 
@@ -168,7 +179,7 @@ func (p *parser) add(name string, r Relation) string {
 	for i, c := range r.Columns {
 		r.Columns[i] = Expr{SQL: table + ".c" + strconv.Itoa(i+1), Name: c.Name, Kind: cmp.Or(c.Kind, Text)}
 	}
-	p.scope.sources = append(p.scope.sources, source{alias, r.Columns})
+	p.scope.sources = append(p.scope.sources, source{alias: alias, columns: r.Columns})
 	return p.write("%s AS %s", cmp.Or(r.SQL, "(SELECT 1 WHERE 0)"), table)
 }
 
@@ -193,7 +204,7 @@ func (p *parser) functionSource(name string) string {
 	if ordinality {
 		columns = append(columns, Expr{SQL: "(" + table + ".key + 1)", Kind: Int, Name: "ordinality"})
 	}
-	p.scope.sources = append(p.scope.sources, source{alias, rename(Relation{Columns: columns}, p.columnNames()).Columns})
+	p.scope.sources = append(p.scope.sources, source{alias: alias, columns: rename(Relation{Columns: columns}, p.columnNames()).Columns})
 	return p.write("json_each(%s) AS %s", array.SQL, table)
 }
 

@@ -102,7 +102,8 @@ func Translate(c Catalog, sql string, args []record.Value) (s Statement, err err
 // The limits of a statement. A template may repeat its argument, so nested calls grow exponentially.
 const (
 	maxDepth   = 100
-	maxWritten = 32 << 20 // bytes, over all steps of the translation
+	maxTokens  = 20_000
+	maxWritten = 8 << 20 // bytes, over all steps of the translation
 	maxColumns = 1000
 	maxSources = 60
 )
@@ -124,6 +125,9 @@ func (p *parser) statement(sql string) Relation {
 	tokens, err := dialect.Lex(sql)
 	if err != nil {
 		panic(err)
+	}
+	if len(tokens) > maxTokens {
+		panic(sqlstate.OverLimit.Errorf("the statement has more than %d tokens, which is the catalog's limit", maxTokens))
 	}
 	rest, outer := p.rest, p.scope
 	p.rest, p.scope = tokens, nil

@@ -94,7 +94,9 @@ func (p *parser) term() Relation {
 func (p *parser) values() Relation {
 	rows := list(p, func() []Expr {
 		p.want("(")
-		return p.arguments(")")
+		row := list(p, p.expr)
+		p.want(")")
+		return row
 	})
 	columns := slices.Clone(rows[0])
 	for i := range columns {
