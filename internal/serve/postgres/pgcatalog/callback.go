@@ -48,6 +48,7 @@ func (c *catalog) callbacks() map[string]reduce.Function {
 		"generate_series":      c.callback(2, series),
 		"substring_of":         c.callback(2, substring),
 		"format_text":          c.callback(1, format),
+		"has_privilege":        c.callback(2, c.hasPrivilege),
 		"current_setting":      c.callback(1, c.setting),
 		"pg_get_indexdef":      c.callback(1, c.indexDefinition),
 		"pg_get_constraintdef": c.callback(1, c.constraintDefinition),
@@ -167,6 +168,17 @@ func (c *catalog) setting(a values) (any, error) {
 	return nil, sqlstate.UnknownObject.Errorf("there is no setting %.80q", a[0].Data)
 }
 
+// hasPrivilege reports whether the session has one of the privileges in the last argument. They are the same for all tables.
+func (c *catalog) hasPrivilege(a values) (any, error) {
+	has := []string{"SELECT", "USAGE", "CONNECT"}
+	if c.session.Settings["transaction_read_only"] != "on" {
+		has = append(has, "INSERT", "UPDATE", "DELETE")
+	}
+	return slices.ContainsFunc(strings.Split(strings.ToUpper(a[len(a)-1].Data), ","), func(p string) bool {
+		return slices.Contains(has, strings.TrimSpace(p))
+	}), nil
+}
+
 // indexDefinition returns the CREATE INDEX, or one column if there is a position that is not 0.
 func (c *catalog) indexDefinition(a values) (any, error) {
 	m, err := c.load()
@@ -189,7 +201,7 @@ func (c *catalog) constraintDefinition(a values) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r := m.byOID[a[0].Int]; r != nil && (r.primary || r.kind == "c") {
+	if r := m.byOID[a[0].Int]; r != nil && r.constraint != "" {
 		return r.constraintDefinition(), nil
 	}
 	return nil, nil

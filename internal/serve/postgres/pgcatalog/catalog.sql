@@ -29,19 +29,19 @@ SELECT relation + number oid, relation adrelid, number adnum, initial adbin FROM
 
 CREATE VIEW pg_index AS
 SELECT oid indexrelid, relation indrelid, width indnatts, width indnkeyatts, is_unique indisunique,
-	false indnullsnotdistinct, is_primary indisprimary, false indisexclusion, true indimmediate, false indisclustered,
+	false indnullsnotdistinct, contype = 'p' indisprimary, false indisexclusion, true indimmediate, false indisclustered,
 	true indisvalid, true indisready, true indislive, false indisreplident, keys indkey,
 	array_fill(0, ARRAY[width])::oidvector indcollation, array_fill(0, ARRAY[width])::oidvector indclass,
 	options indoption, NULL indexprs, nullif(condition, '') indpred
 FROM base.part WHERE kind = 'i';
 
 CREATE VIEW pg_constraint AS
-SELECT oid, name conname, 2200 connamespace, CASE WHEN is_primary THEN 'p' ELSE 'c' END contype, false condeferrable,
+SELECT oid, name conname, 2200 connamespace, contype, false condeferrable,
 	false condeferred, true convalidated, relation conrelid, 0 contypid,
-	CASE WHEN is_primary THEN oid ELSE 0 END conindid, 0 conparentid, 0 confrelid, ' ' confupdtype, ' ' confdeltype,
-	' ' confmatchtype, true conislocal, 0 coninhcount, is_primary connoinherit,
-	CASE WHEN is_primary THEN keys::int[] END conkey, NULL::int[] confkey, nullif(condition, '') conbin
-FROM base.part WHERE is_primary OR kind = 'c';
+	CASE WHEN kind = 'i' THEN oid ELSE 0 END conindid, 0 conparentid, 0 confrelid, ' ' confupdtype, ' ' confdeltype,
+	' ' confmatchtype, true conislocal, 0 coninhcount, kind = 'i' connoinherit,
+	CASE WHEN kind = 'i' THEN keys::int[] END conkey, NULL::int[] confkey, nullif(condition, '') conbin
+FROM base.part WHERE contype <> '';
 
 CREATE VIEW pg_type AS
 SELECT oid, name typname, 11 typnamespace, 10 typowner, size typlen, size BETWEEN 1 AND 8 typbyval, 'b' typtype,
@@ -122,7 +122,7 @@ WHERE kind = 'r' AND number > 0; -- with number in SQLite's automatic index, uns
 CREATE VIEW information_schema.table_constraints AS
 SELECT current_database() constraint_catalog, 'public' constraint_schema, conname constraint_name,
 	current_database() table_catalog, 'public' table_schema, name table_name,
-	CASE contype WHEN 'p' THEN 'PRIMARY KEY' ELSE 'CHECK' END constraint_type, 'NO' is_deferrable,
+	CASE contype WHEN 'p' THEN 'PRIMARY KEY' WHEN 'u' THEN 'UNIQUE' ELSE 'CHECK' END constraint_type, 'NO' is_deferrable,
 	'NO' initially_deferred, 'YES' enforced
 FROM pg_constraint JOIN base.relation r ON r.oid = conrelid;
 
@@ -130,7 +130,7 @@ CREATE VIEW information_schema.key_column_usage AS
 SELECT current_database() constraint_catalog, 'public' constraint_schema, p.name constraint_name,
 	current_database() table_catalog, 'public' table_schema, r.name table_name, f.name column_name,
 	number ordinal_position, NULL::int position_in_unique_constraint
-FROM base.part p JOIN base.relation r ON r.oid = p.relation JOIN base.field f ON f.relation = p.oid WHERE is_primary;
+FROM base.part p JOIN base.relation r ON r.oid = p.relation JOIN base.field f ON f.relation = p.oid WHERE contype <> '';
 
 CREATE VIEW information_schema.constraint_column_usage AS
 SELECT table_catalog, table_schema, table_name, column_name, constraint_catalog, constraint_schema, constraint_name

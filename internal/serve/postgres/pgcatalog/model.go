@@ -8,11 +8,7 @@ import (
 	"hash/fnv"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgvalue"
 )
 
@@ -22,15 +18,16 @@ type model struct {
 	byOID     map[int64]*relation
 }
 
-// relation is a table, an index or a CHECK. A primary key is an index and a constraint with one OID.
+// relation is a table, an index or a CHECK. A key is an index and a constraint with one OID.
 type relation struct {
-	oid             int64
-	name            string
-	kind            string    // r, i or c
-	table           *relation // of an index or a CHECK
-	columns         []column
-	unique, primary bool
-	condition       string // of a partial index or a CHECK
+	oid        int64
+	name       string
+	kind       string    // r, i or c
+	table      *relation // of an index or a CHECK
+	columns    []column
+	unique     bool
+	constraint string // p for a primary key, u for UNIQUE, c for CHECK; else empty
+	condition  string // of a partial index or a CHECK
 }
 
 // column is a column of a table or an index.
@@ -49,12 +46,12 @@ type column struct {
 func (c column) typ() pgvalue.Type { return pgvalue.OfDeclared(c.Declared).OrText() }
 
 // schemaQuery has one row for each table, so that a table comes whole from one region.
-const schemaQuery = `SELECT t.name, t.sql,
+const schemaQuery = `SELECT t.tbl_name, max(t.sql) FILTER (WHERE t.type = 'table'),
 	(SELECT json_group_array(json_object('Name', name, 'Declared', type, 'NotNull', "notnull", 'Default', dflt_value, 'Key', pk) ORDER BY cid)
-		FROM pragma_table_xinfo(t.name)),
-	(SELECT json_group_object(i.name, i.sql) FROM sqlite_schema i
-		WHERE i.type = 'index' AND i.tbl_name = t.name AND i.sql NOT NULL AND i.name NOT GLOB '_fb*')
-FROM sqlite_schema t WHERE t.type = 'table' AND t.name NOT GLOB '_fb*' AND t.name NOT GLOB 'sqlite_*'`
+		FROM pragma_table_xinfo(t.tbl_name)),
+	json_group_object(t.name, t.sql) FILTER (WHERE t.type = 'index')
+FROM sqlite_schema t WHERE t.type IN ('table', 'index') AND t.name NOT GLOB '_fb_*' AND t.tbl_name NOT GLOB '_fb_*' AND t.name NOT GLOB 'sqlite_*'
+GROUP BY t.tbl_name`
 
 // readModel reads the schema. If regions differ about a table, the one with the most columns counts.
 func readModel(ctx context.Context, s Session) (*model, error) {
@@ -85,7 +82,7 @@ func readModel(ctx context.Context, s Session) (*model, error) {
 		t := tables[name]
 		r := m.add(&relation{name: name, kind: "r", columns: t.columns})
 		m.addKey(r)
-		m.addExpressions(r, lex(t.sql))
+		m.addClauses(r, lex(t.sql))
 		for _, index := range slices.Sorted(maps.Keys(t.indexes)) {
 			m.addIndex(r, index, lex(t.indexes[index]))
 		}
@@ -124,111 +121,6 @@ func (m *model) addKey(table *relation) {
 	}
 	if key != nil {
 		slices.SortFunc(key, func(a, b column) int { return a.Key - b.Key })
-		m.add(&relation{name: table.name + "_pkey", kind: "i", table: table, columns: key, unique: true, primary: true})
+		m.add(&relation{name: table.name + "_pkey", kind: "i", table: table, columns: key, unique: true, constraint: "p"})
 	}
-}
-
-// addExpressions finds the CHECKs and generated columns in a CREATE TABLE.
-func (m *model) addExpressions(table *relation, ts []sqltext.Token) {
-	items, _ := parenthesized(ts)
-	checks := 0
-	for _, item := range items {
-		for i := 0; i < len(item); i++ {
-			inside, end := sqltext.Inside(item, i+1)
-			text := sqltext.Text(inside)
-			switch {
-			case inside == nil:
-				continue
-			case item[i].Is("CHECK"):
-				checks++
-				name := table.name + "_check" + strconv.Itoa(checks)
-				if i >= 2 && item[i-2].Is("CONSTRAINT") {
-					name = item[i-1].Ident()
-				}
-				m.add(&relation{name: name, kind: "c", table: table, condition: text})
-			case item[i].Is("AS"):
-				if c := table.column(item[0].Ident()); c != nil {
-					c.Default, c.generated = &text, true
-				}
-			}
-			i = end
-		}
-	}
-}
-
-// addIndex adds the index of a CREATE INDEX.
-func (m *model) addIndex(table *relation, name string, ts []sqltext.Token) {
-	items, after := parenthesized(ts)
-	r := &relation{name: name, kind: "i", table: table, unique: len(ts) > 1 && ts[1].Is("UNIQUE")}
-	if len(after) > 0 { // WHERE
-		r.condition = sqltext.Text(after[1:])
-	}
-	for _, item := range items {
-		n := len(item)
-		descending := n > 1 && item[n-1].Is("DESC")
-		if descending || n > 1 && item[n-1].Is("ASC") {
-			n--
-		}
-		c := column{Name: "expr", definition: sqltext.Text(item[:n])}
-		if n == 1 || n == 3 && item[1].Is("COLLATE") {
-			if of := table.column(item[0].Ident()); of != nil {
-				c = *of
-			}
-		}
-		c.descending = descending
-		r.columns = append(r.columns, c)
-	}
-	m.add(r)
-}
-
-func (r *relation) column(name string) *column {
-	for i := range r.columns {
-		if schema.Lower(r.columns[i].Name) == schema.Lower(name) {
-			return &r.columns[i]
-		}
-	}
-	return nil
-}
-
-func lex(sql string) []sqltext.Token {
-	return slices.DeleteFunc(sqltext.Lex(sql), func(t sqltext.Token) bool { return t.Kind == sqltext.Comment })
-}
-
-// parenthesized returns the items of the first list in parentheses, and what follows it.
-func parenthesized(ts []sqltext.Token) (items [][]sqltext.Token, after []sqltext.Token) {
-	open := slices.IndexFunc(ts, func(t sqltext.Token) bool { return t.Is("(") })
-	if open < 0 {
-		return nil, nil
-	}
-	inside, end := sqltext.Inside(ts, open)
-	return sqltext.Split(inside, ","), ts[end+1:]
-}
-
-// keyList returns the columns of an index as its definition has them.
-func (r *relation) keyList() string {
-	parts := make([]string, len(r.columns))
-	for i, c := range r.columns {
-		if parts[i] = c.definition; c.descending {
-			parts[i] += " DESC"
-		}
-	}
-	return "(" + strings.Join(parts, ", ") + ")"
-}
-
-func (r *relation) indexDefinition() string {
-	sql := fmt.Sprintf("INDEX %s ON public.%s USING btree %s", quoteIdent(r.name), quoteIdent(r.table.name), r.keyList())
-	if r.unique {
-		sql = "UNIQUE " + sql
-	}
-	if r.condition != "" {
-		sql += " WHERE " + r.condition
-	}
-	return "CREATE " + sql
-}
-
-func (r *relation) constraintDefinition() string {
-	if r.primary {
-		return "PRIMARY KEY " + r.keyList()
-	}
-	return "CHECK (" + r.condition + ")"
 }

@@ -12,6 +12,7 @@ import (
 	"context"
 
 	"regexp"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,7 +26,7 @@ import (
 // The limits of a statement, besides those of packages pgselect and reduce.
 const (
 	maxTime   = 10 * time.Second
-	maxJoined = 1_000_000 // rows, over all joins; SQLite sorts them in memory
+	maxJoined = 300_000 // rows, over all joins; SQLite sorts them in memory
 )
 
 // Session is what the catalog knows of a connection.
@@ -42,9 +43,8 @@ type Session struct {
 
 // Result is an answer. Each column has a type that holds all of its values.
 type Result struct {
-	Columns    []pgvalue.Column
-	Rows       [][]record.Value
-	Parameters []pgvalue.Type // what the statement expects for each argument
+	Columns []pgvalue.Column
+	Rows    [][]record.Value
 }
 
 // catalog is the state of one statement. It is not safe for concurrent use.
@@ -55,6 +55,16 @@ type catalog struct {
 	patterns map[string]*regexp.Regexp
 	joined   int
 	failure  error // of a function; SQLite keeps only its text
+}
+
+// Params returns the types that a statement expects for its n parameters. If it has an error, they are text.
+func Params(sql string, n int) []pgvalue.Type {
+	types := slices.Repeat([]pgvalue.Type{pgvalue.Text}, n)
+	statement, _ := pgselect.Translate(&catalog{needed: map[string]bool{}}, sql, make([]record.Value, n))
+	for i, kind := range statement.Parameters {
+		types[i] = typeOf(kind)
+	}
+	return types
 }
 
 // Query answers a statement for which Asks is true. Args are the values of $1, $2 and so on; an
@@ -72,9 +82,6 @@ func Query(ctx context.Context, s Session, sql string, args []record.Value) (Res
 		return Result{}, err
 	}
 	result := Result{Rows: rows}
-	for _, kind := range statement.Parameters {
-		result.Parameters = append(result.Parameters, typeOf(kind))
-	}
 	for i, column := range statement.Columns {
 		t := typeOf(column.Kind)
 		var kinds pgvalue.Kinds
@@ -84,7 +91,7 @@ func Query(ctx context.Context, s Session, sql string, args []record.Value) (Res
 			}
 			kinds.Add(row[i])
 		}
-		if _, isArray := column.Kind.Element(); !isArray && !kinds.Fit(t) { // the sides of a UNION differ
+		if !kinds.Fit(t) { // the sides of a UNION differ
 			t = pgvalue.Text
 		}
 		result.Columns = append(result.Columns, pgvalue.Column{Name: column.Name, Type: t})

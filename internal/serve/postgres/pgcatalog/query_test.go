@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgcatalog"
@@ -39,6 +40,20 @@ func TestDefinitionsComeFromTheSchema(t *testing.T) {
 		"t_check1|NULL|CHECK (b > 0)", "t_pkey|{2,1}|PRIMARY KEY (b, a)")
 }
 
+func TestLocalTablesShowTheirUniqueKeys(t *testing.T) {
+	s := session(t, "-- firebreak: local\nCREATE TABLE _fbx (a TEXT UNIQUE, b DECIMAL(10, 2), CONSTRAINT both_ UNIQUE (b, a));")
+	wantRows(t, s, `SELECT conname, contype, conkey, pg_get_constraintdef(oid) FROM pg_constraint ORDER BY 1`,
+		"_fbx_key1|u|{1}|UNIQUE (a)", "both_|u|{2,1}|UNIQUE (b, a)")
+}
+
+func TestReadOnlySessionsHaveNoPrivilegeToWrite(t *testing.T) {
+	const sql = `SELECT has_table_privilege('t', 'insert'), has_table_privilege(user, 't', 'UPDATE, SELECT'), has_schema_privilege('public', 'CREATE')`
+	s := session(t)
+	wantRows(t, s, sql, "t|t|f")
+	s.Settings["transaction_read_only"] = "on"
+	wantRows(t, s, sql, "f|t|f")
+}
+
 func TestRegionsWithDifferentSchemasShowEachTableOnce(t *testing.T) {
 	const old, newer = `CREATE TABLE m (id TEXT NOT NULL PRIMARY KEY);`,
 		`CREATE TABLE m (id TEXT NOT NULL PRIMARY KEY, added TEXT); CREATE TABLE a (id TEXT NOT NULL PRIMARY KEY);`
@@ -66,12 +81,13 @@ func TestOnlyQuestionsAboutTablesNeedTheRegions(t *testing.T) {
 }
 
 func TestColumnsAndParametersHaveTypes(t *testing.T) {
-	result, err := pgcatalog.Query(t.Context(), session(t, fleetSchema), `SELECT relname, NOT relhasindex, count(*), reltuples, array_agg(relkind)
-		FROM pg_class WHERE relname = $1 AND oid > $2 AND relhasindex = $3 AND relnatts = ANY($4) GROUP BY 1, 2, 4`, make([]record.Value, 4))
+	const sql = `SELECT relname, NOT relhasindex, count(*), reltuples, array_agg(relkind)
+		FROM pg_class WHERE relname = $1 AND oid > $2 AND relhasindex = $3 AND relnatts = ANY($4) GROUP BY 1, 2, 4`
+	result, err := pgcatalog.Query(t.Context(), session(t, fleetSchema), sql, make([]record.Value, 4))
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := result.Parameters
+	got := pgcatalog.Params(sql, 4)
 	for _, c := range result.Columns {
 		got = append(got, c.Type)
 	}
@@ -127,4 +143,24 @@ func FuzzQuery(f *testing.F) {
 		}
 		lines(result)
 	})
+}
+
+func TestArraysReachClientsInBothFormats(t *testing.T) {
+	result, err := pgcatalog.Query(t.Context(), session(t), `SELECT ARRAY['a b', NULL, 'null', '"\', ''], ARRAY[1, 2], ARRAY[true], '{}'::text[]`, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := [][]any{{"a b", nil, "null", `"\`, ""}, {int64(1), int64(2)}, {true}, {}}
+	for i, c := range result.Columns {
+		binary, err := pgvalue.AppendBinary(nil, c.Type, result.Rows[0][i])
+		if err != nil {
+			t.Fatal(err)
+		}
+		for format, data := range [][]byte{pgvalue.AppendText(nil, c.Type, result.Rows[0][i]), binary} {
+			var got []any
+			if err := pgtype.NewMap().Scan(uint32(c.Type), int16(format), data, &got); err != nil || !cmp.Equal(want[i], got) {
+				t.Errorf("column %d in format %d: %#v, %v; want %#v", i, format, got, err, want[i])
+			}
+		}
+	}
 }

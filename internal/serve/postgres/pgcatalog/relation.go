@@ -50,7 +50,7 @@ func find(schema, name string) (view string, ok bool) {
 var bases = map[string]string{
 	"relation": "oid:int name:text kind:text width:int indexed:bool checks:int",
 	"field":    "relation:int number:int name:text type:int required:bool initial:text generated:bool",
-	"part":     "oid:int name:text kind:text relation:int width:int is_unique:bool is_primary:bool keys:vector options:vector condition:text",
+	"part":     "oid:int name:text kind:text relation:int width:int is_unique:bool contype:text keys:vector options:vector condition:text",
 	"type":     "oid:int name:text shown:text size:int category:text array_oid:int element:int",
 	"setting":  "name:text value:text",
 	"keyword":  "word:text",
@@ -132,7 +132,7 @@ func (b baseRows) addModel(m *model) {
 				options[i] = 1
 			}
 		}
-		b.add("part", r.oid, r.name, r.kind, r.table.oid, len(keys), r.unique, r.primary, toJSON(keys), toJSON(options), r.condition)
+		b.add("part", r.oid, r.name, r.kind, r.table.oid, len(keys), r.unique, r.constraint, toJSON(keys), toJSON(options), r.condition)
 		if r.kind == "c" {
 			checks[r.table]++
 		} else {

@@ -59,6 +59,13 @@ func AppendBinary(b []byte, t Type, v record.Value) ([]byte, error) {
 			return nil, err
 		}
 		return pgtype.NumericCodec{}.PlanEncode(nil, pgtype.NumericOID, pgtype.BinaryFormatCode, n).Encode(n, b)
+	case pgtype.TextArrayOID, pgtype.Int8ArrayOID, pgtype.BoolArrayOID:
+		m := types()
+		var array pgtype.Array[any]
+		if err := m.Scan(uint32(t), pgtype.TextFormatCode, []byte(v.Data), &array); err != nil {
+			return nil, err
+		}
+		return m.Encode(uint32(t), pgtype.BinaryFormatCode, array, b)
 	}
 	return AppendText(b, t, v), nil
 }

@@ -146,6 +146,7 @@ const (
 	text
 	badText
 	blob
+	plainText // not in braces, as the text form of an array is
 )
 
 // Add adds the kind of v.
@@ -165,6 +166,9 @@ func (k *Kinds) Add(v record.Value) {
 	case record.Text:
 		if *k |= text; !utf8.ValidString(v.Data) || strings.IndexByte(v.Data, 0) >= 0 {
 			*k |= badText
+		}
+		if !strings.HasPrefix(v.Data, "{") || !strings.HasSuffix(v.Data, "}") {
+			*k |= plainText
 		}
 	case record.Blob:
 		*k |= blob
@@ -188,6 +192,8 @@ func (k Kinds) Fit(t Type) bool {
 		return k&(text|blob) == 0
 	case Bytea:
 		return k&^blob == 0
+	case pgtype.TextArrayOID, pgtype.Int8ArrayOID, pgtype.BoolArrayOID: // the catalog has such columns, in their text form
+		return k&^text == 0
 	}
 	return t == Text
 }
