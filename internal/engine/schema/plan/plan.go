@@ -1,7 +1,8 @@
 // Package plan computes what a load of schema files changes: the difference
 // between the files and what this node last loaded, as definitions to write.
 // It ignores schema files that other nodes have loaded. So an old file on one node
-// neither restores nor drops tables of the others.
+// neither restores nor drops tables of the others. Definitions are compared by
+// their tokens, so another spelling is no change.
 //
 // Some changes would have to rewrite every row, or could have different results
 // on different nodes. A rule refuses them, whatever the tables contain.
@@ -78,6 +79,8 @@ type Plan struct {
 // Make computes the plan for a load. If something is refused, the error joins a
 // [schema.Refusal] for each reason, and nothing of the files may be loaded.
 func Make(l Load) (Plan, error) {
+	written := l.Files
+	l = l.respelled()
 	d := &differ{Load: l, next: l.Now}
 	names := map[string]bool{}
 	for _, list := range [][]schema.Table{l.Loaded, l.Files} {
@@ -99,7 +102,7 @@ func Make(l Load) (Plan, error) {
 	if len(d.errs) > 0 {
 		return Plan{}, errors.Join(d.errs...)
 	}
-	d.plan.Hash = hash(l.Files, d.plan.Steps)
+	d.plan.Hash = hash(written, d.plan.Steps)
 	return d.plan, nil
 }
 

@@ -100,12 +100,12 @@ func TestIndexesMayBeInAnotherFileThanTheirTable(t *testing.T) {
 	}
 }
 
-// Columns of type `ANY`, `JSON` or `BOOLEAN` convert the text '007' to the
-// number 7, as in SQLite. A STRICT table keeps the text.
+// Columns of type `ANY`, `JSON` or `STRING` convert the text '007' to the number 7, as in
+// SQLite. A STRICT table keeps the text. Times and truth values need no warning.
 func TestAffinitiesThatSurpriseAreToldOf(t *testing.T) {
-	tables := parse(t, "CREATE TABLE t (k TEXT NOT NULL PRIMARY KEY, v ANY, j JSON, at TIMESTAMP, up BOOLEAN, s STRING, n INTEGER, d DECIMAL(10, 2), x, b BLOB);\nCREATE TABLE u (k TEXT NOT NULL PRIMARY KEY, v ANY) STRICT")
+	tables := parse(t, "CREATE TABLE t (k TEXT NOT NULL PRIMARY KEY, v ANY, j JSON, at TIMESTAMP, up BOOLEAN, on1 BOOL, day DATE, dt DATETIME (6), tz TIMESTAMP WITH TIME ZONE, price MONEY, s STRING, n INTEGER, d DECIMAL(10, 2), x, b BLOB);\nCREATE TABLE u (k TEXT NOT NULL PRIMARY KEY, v ANY) STRICT")
 	got := sqlfile.Warnings(tables[:1])
-	if len(got) != 5 || !strings.Contains(got[0], "column v: ANY is no type of SQLite") || !strings.Contains(got[4], "column s: STRING") {
+	if len(got) != 3 || !strings.Contains(got[0], "column v: ANY is no type of SQLite") || !strings.Contains(got[2], "column s: STRING") {
 		t.Errorf("warnings %q", got)
 	}
 	if got := sqlfile.Warnings(tables[1:]); got != nil {

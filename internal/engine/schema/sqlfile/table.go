@@ -1,7 +1,6 @@
 package sqlfile
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -177,19 +176,4 @@ func (t *table) checkColumn(item []sqltext.Token, c *column) {
 		t.refuse(item[0].Pos, t.Name, schema.RuleNullableKey, "write "+strings.TrimSpace(c.Name+" "+c.Type)+" NOT NULL", "key column %s may be NULL", c.Name)
 	}
 	c.NotNull = c.NotNull || c.place > 0
-}
-
-// Warnings lists columns whose declared type unexpectedly makes SQLite convert
-// text to numbers.
-func Warnings(tables []schema.Table) []string {
-	var out []string
-	for _, t := range tables {
-		for _, c := range slices.Concat(t.Key, t.Columns) {
-			plain := strings.Contains(c.Type, "INT") || strings.HasPrefix(c.Type, "NUMERIC") || strings.HasPrefix(c.Type, "DECIMAL")
-			if !t.Strict && !plain && t.Affinity(c.Type) == schema.AffinityNumeric {
-				out = append(out, fmt.Sprintf("table %s: column %s: %s is no type of SQLite, which makes 7 of '007'; declare it TEXT to keep texts that look like numbers", t.Name, c.Name, c.Type))
-			}
-		}
-	}
-	return out
 }
