@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -146,7 +147,7 @@ func (w *clientWatch) handle(req *routerv1.WatchRequest) error {
 		}
 	case *routerv1.WatchRequest_Answer:
 		if part.Answer != nil {
-			part.Answer.Failure = oneLine(part.Answer.GetFailure(), maxFailureBytes)
+			part.Answer.Failure = printable.Clip(part.Answer.GetFailure(), maxFailureBytes)
 		}
 	}
 	return w.client.Handle(req)

@@ -5,16 +5,15 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
-	"unicode"
 
 	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -105,8 +104,8 @@ func shortened(all []*routerv1.EdgeReport) (out []*routerv1.EdgeReport) {
 func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeReport {
 	id, _ := rpc.PeerID(ctx)
 	out := &routerv1.EdgeReport{
-		Name: id.Name, Version: oneLine(r.GetVersion(), maxVersionBytes), CertificateEndsUnixMs: r.GetCertificateEndsUnixMs(),
-		NotReady: r.GetNotReady(), Permanent: r.GetPermanent(), MapAgeMs: max(0, r.GetMapAgeMs()), Metrics: oneLine(r.GetMetrics(), maxNameBytes),
+		Name: id.Name, Version: printable.Clip(r.GetVersion(), maxVersionBytes), CertificateEndsUnixMs: r.GetCertificateEndsUnixMs(),
+		NotReady: r.GetNotReady(), Permanent: r.GetPermanent(), MapAgeMs: max(0, r.GetMapAgeMs()), Metrics: printable.Clip(r.GetMetrics(), maxNameBytes),
 	}
 	if from, ok := peer.FromContext(ctx); ok {
 		out.Metrics = health.WithHost(out.Metrics, from.Addr.String())
@@ -128,20 +127,20 @@ func boundedFacts(f *clusterv1.Facts) *clusterv1.Facts {
 	}
 	if d := f.GetDisk(); d != nil {
 		out.Disk = &clusterv1.Disk{
-			Path: oneLine(d.GetPath(), maxNameBytes), FreeBytes: d.FreeBytes, NeededBytes: d.GetNeededBytes(),
-			WriteError: oneLine(d.GetWriteError(), maxAlarmBytes), FsyncMs: d.GetFsyncMs(),
+			Path: printable.Clip(d.GetPath(), maxNameBytes), FreeBytes: d.FreeBytes, NeededBytes: d.GetNeededBytes(),
+			WriteError: printable.Clip(d.GetWriteError(), maxAlarmBytes), FsyncMs: d.GetFsyncMs(),
 		}
 	}
 	if c := f.GetCertificate(); c != nil {
 		out.Certificate = &clusterv1.Certificate{
-			File: oneLine(c.GetFile(), maxNameBytes), NotBeforeUnixMs: c.GetNotBeforeUnixMs(), NotAfterUnixMs: c.GetNotAfterUnixMs(), NoticeUnixMs: c.GetNoticeUnixMs(),
-			Issuer: oneLine(c.GetIssuer(), maxNameBytes), IssuerFile: oneLine(c.GetIssuerFile(), maxNameBytes),
-			Unusable: oneLine(c.GetUnusable(), maxAlarmBytes), LacksHost: oneLine(c.GetLacksHost(), maxNameBytes),
-			RenewsUnixMs: c.GetRenewsUnixMs(), RenewError: oneLine(c.GetRenewError(), maxAlarmBytes),
-			Authority: oneLine(c.GetAuthority(), maxNameBytes), IssuingKey: oneLine(c.GetIssuingKey(), maxNameBytes),
+			File: printable.Clip(c.GetFile(), maxNameBytes), NotBeforeUnixMs: c.GetNotBeforeUnixMs(), NotAfterUnixMs: c.GetNotAfterUnixMs(), NoticeUnixMs: c.GetNoticeUnixMs(),
+			Issuer: printable.Clip(c.GetIssuer(), maxNameBytes), IssuerFile: printable.Clip(c.GetIssuerFile(), maxNameBytes),
+			Unusable: printable.Clip(c.GetUnusable(), maxAlarmBytes), LacksHost: printable.Clip(c.GetLacksHost(), maxNameBytes),
+			RenewsUnixMs: c.GetRenewsUnixMs(), RenewError: printable.Clip(c.GetRenewError(), maxAlarmBytes),
+			Authority: printable.Clip(c.GetAuthority(), maxNameBytes), IssuingKey: printable.Clip(c.GetIssuingKey(), maxNameBytes),
 		}
 		for _, a := range c.GetAuthorities()[:min(len(c.GetAuthorities()), identity.MaxAuthorities)] {
-			out.Certificate.Authorities = append(out.Certificate.Authorities, oneLine(a, 2*identity.FingerprintBytes))
+			out.Certificate.Authorities = append(out.Certificate.Authorities, printable.Clip(a, 2*identity.FingerprintBytes))
 		}
 	}
 	return out
@@ -153,26 +152,16 @@ func boundedAlarms(all trouble.Alarms) (out trouble.Alarms) {
 	for _, a := range all[:min(len(all), maxEdgeAlarms)] {
 		switch {
 		case !slices.Contains(edgeKinds, a.Kind):
-			out.Add(trouble.Other, oneLine(a.Text, maxAlarmBytes))
+			out.Add(trouble.Other, printable.Clip(a.Text, maxAlarmBytes))
 		case a.Cause == "" || len(a.Args) > maxAlarmArgs:
-			out.Add(a.Kind, oneLine(a.Text, maxAlarmBytes))
+			out.Add(a.Kind, printable.Clip(a.Text, maxAlarmBytes))
 		default:
 			args := trouble.Args{}
 			for name, value := range a.Args {
-				args[oneLine(name, maxVersionBytes)] = oneLine(value, maxAlarmBytes)
+				args[printable.Clip(name, maxVersionBytes)] = printable.Clip(value, maxAlarmBytes)
 			}
 			out.Raise(a.Cause, args)
 		}
 	}
 	return out
-}
-
-// oneLine returns a copy of at most limit bytes of a text, without control characters.
-func oneLine(text string, limit int) string {
-	return strings.Clone(strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
-		}
-		return r
-	}, strings.ToValidUTF8(text[:min(len(text), limit)], "")))
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
@@ -120,7 +121,7 @@ func troubleSeries(roots []trouble.Trouble) map[[7]string]int64 {
 	add := func(t trouble.Trouble, follows trouble.Kind) {
 		labels := [7]string{string(t.Kind), string(t.Cause), string(t.Severity), t.Region, t.Where[0], t.Title, string(follows)}
 		for i := range labels {
-			labels[i] = oneLine(labels[i], maxNameBytes)
+			labels[i] = printable.Clip(labels[i], maxNameBytes)
 		}
 		if _, had := out[labels]; !had && len(out) < maxTroubleSeries {
 			out[labels] = t.SinceMS

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 )
 
 // Problem is something that the daemon cannot put right by itself.
@@ -56,7 +58,7 @@ func (p Problem) sameSubject(o Problem) bool {
 }
 
 func leftOut(s *sourceState, id string, err error) Problem {
-	return Problem{Kind: LeftOut, Source: s.Name, Machines: []string{shorten(id)}, Detail: oneLine(err.Error(), maxDetail)}
+	return Problem{Kind: LeftOut, Source: s.Name, Machines: []string{shorten(id)}, Detail: printable.Clip(err.Error(), maxDetail)}
 }
 
 // problems returns the present problems in a fixed order, those of single machines last.
@@ -72,7 +74,7 @@ func (h *host) problems() (out []Problem) {
 	}
 	for _, s := range h.sources {
 		if s.err != nil {
-			out = append(out, Problem{Kind: SourceFails, Source: s.Name, Detail: oneLine(s.err.Error(), maxDetail)})
+			out = append(out, Problem{Kind: SourceFails, Source: s.Name, Detail: printable.Clip(s.err.Error(), maxDetail)})
 		}
 		if ids := missing[s]; len(ids) > 0 {
 			slices.Sort(ids)

@@ -8,11 +8,11 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/worker/check"
 )
@@ -158,12 +158,4 @@ func socketOf(row *regionv1.Machine, service string, udp bool) (_ netip.AddrPort
 func isUDP(s *regionv1.Service) bool { return strings.EqualFold(s.Protocol, "udp") }
 
 // shorten returns text as one line of at most maxResult bytes.
-func shorten(text string) string { return oneLine(text, maxResult) }
-
-// oneLine returns text as valid UTF-8 of at most limit bytes, with single spaces for all that does
-// not print.
-func oneLine(text string, limit int) string {
-	words := strings.FieldsFunc(text[:min(len(text), 4*limit)], func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
-	text = strings.ToValidUTF8(strings.Join(words, " "), "?")
-	return strings.TrimSpace(strings.ToValidUTF8(text[:min(len(text), limit)], ""))
-}
+func shorten(text string) string { return printable.Clip(text, maxResult) }

@@ -32,3 +32,18 @@ func invisible(r rune) bool {
 	return unicode.IsControl(r) || r == '\u200b' || r == '\u200e' || r == '\u200f' || r == '\ufeff' ||
 		r >= '\u2028' && r <= '\u202e' || r >= '\u2060' && r <= '\u2069'
 }
+
+// Clip returns the start of s as one line of valid UTF-8, of at most limit bytes. It is for text
+// that is stored or sent on. Characters that do not print become one space, together with the
+// spaces around them. The result shares no memory with s.
+func Clip(s string, limit int) string {
+	s = strings.ToValidUTF8(s[:min(len(s), 4*limit)], "?") // what is cut off here is mostly beyond the limit
+	var parts []string
+	for part := range strings.FieldsFuncSeq(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		if part = strings.TrimSpace(part); part != "" {
+			parts = append(parts, part)
+		}
+	}
+	s = strings.Join(parts, " ")
+	return strings.Clone(strings.TrimSpace(strings.ToValidUTF8(s[:min(len(s), limit)], "")))
+}

@@ -17,3 +17,14 @@ func TestTextShowsWhatATerminalWouldObey(t *testing.T) {
 		}
 	}
 }
+
+func TestClipGivesOneShortLine(t *testing.T) {
+	for text, want := range map[string]string{
+		"a  b": "a  b", " a\r\n  \n\tb\n": "a b", "a\x1b[2J\u202eb": "a [2J b", "a\xffb": "a?b",
+		"1234567ü": "1234567", "1234567 9": "1234567", "\n\n\n\n\n\n\n\n\nlate": "late",
+	} {
+		if got := printable.Clip(text, 8); got != want {
+			t.Errorf("%q is clipped to %q, want %q", text, got, want)
+		}
+	}
+}

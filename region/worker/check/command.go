@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 )
 
 // maxCommands is the number of commands that this process runs at once. The others wait, and
@@ -50,7 +52,7 @@ func runCommand(c Check, target netip.AddrPort) attempt {
 			return Result{}, err
 		}
 		_ = cmd.Cancel() // ends the children that it left behind, if any
-		r := Result{Status: Failing, Summary: cmd.ProcessState.String(), Output: printable(string(output))}
+		r := Result{Status: Failing, Summary: cmd.ProcessState.String(), Output: printable.Clip(string(output), maxOutput)}
 		switch cmd.ProcessState.ExitCode() {
 		case 0:
 			r.Status = Passing

@@ -17,6 +17,8 @@ import (
 	"google.golang.org/grpc/codes"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 )
 
 const (
@@ -101,7 +103,7 @@ func judgeGRPC(trailers []hpack.HeaderField, body []byte) (Result, error) {
 	}
 	code, err := strconv.ParseUint(fields["grpc-status"], 10, 8)
 	if err == nil && code != 0 {
-		return Result{Output: printable(fields["grpc-message"])}, failure("gRPC " + codes.Code(code).String())
+		return Result{Output: printable.Clip(fields["grpc-message"], maxOutput)}, failure("gRPC " + codes.Code(code).String())
 	}
 	var answer healthv1.HealthCheckResponse
 	if err != nil || len(body) < prefixSize || body[0] != 0 || proto.Unmarshal(body[prefixSize:], &answer) != nil {

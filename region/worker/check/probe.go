@@ -8,10 +8,10 @@ import (
 	"net/netip"
 	"os"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
-	"unicode"
+
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 )
 
 const (
@@ -67,7 +67,7 @@ func timed(timeout time.Duration, try attempt) probe {
 		case errno != 0:
 			r.Summary = errno.Error()
 		default:
-			r.Summary, r.Output = "no valid answer", printable(err.Error())
+			r.Summary, r.Output = "no valid answer", printable.Clip(err.Error(), maxOutput)
 		}
 		return r, false
 	}
@@ -114,16 +114,4 @@ func connected(target netip.AddrPort, talk func(net.Conn) (Result, error)) attem
 		}
 		return talk(conn)
 	}
-}
-
-// printable returns the start of text as valid UTF-8, without control characters other than line
-// breaks. The result is shown in terminals.
-func printable(text string) string {
-	text = strings.ToValidUTF8(text[:min(len(text), maxOutput)], "")
-	return strings.TrimSpace(strings.Map(func(r rune) rune {
-		if r != '\n' && !unicode.IsPrint(r) {
-			return ' '
-		}
-		return r
-	}, text))
 }

@@ -152,7 +152,7 @@ func TestCommandGivesItsExitCodeAndTheStartOfItsOutput(t *testing.T) {
 		want    Result
 	}{
 		{"echo $MACHINE_ADDRESS $MACHINE_PORT $TOKEN", Result{Passing, "exit status 0", "192.0.2.1 80"}},
-		{`printf 'a\033b\377' >&2; exit 1`, Result{Failing, "exit status 1", "a b"}},
+		{`printf 'a\033b\377' >&2; exit 1`, Result{Failing, "exit status 1", "a b?"}},
 		{"printf %0100000d 0; exit 2", Result{Failing, "exit status 2", strings.Repeat("0", maxOutput)}},
 		{"kill -9 $$", Result{Failing, "signal: killed", ""}},
 	} {
