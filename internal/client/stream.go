@@ -27,10 +27,10 @@ func (s Stream) Run(ctx context.Context) error {
 		received, err := s.Follow(ctx)
 		started = started || received
 		switch {
-		case timeIsUp(ctx) && s.Once:
-			return exit.With(exit.Partial, errors.New("not synced in time"))
-		case timeIsUp(ctx), err == nil:
+		case err == nil:
 			return nil
+		case timeIsUp(ctx):
+			return s.ended()
 		case !started || !s.Retry(err):
 			return err
 		}
@@ -39,14 +39,26 @@ func (s Stream) Run(ctx context.Context) error {
 		}
 		s.Lost(err)
 		if backoff.Wait(ctx, retry.Next()) != nil {
-			return nil
+			return s.ended()
 		}
 	}
 }
 
-// timeIsUp reports whether ctx has ended or its deadline has passed. gRPC sends the deadline to
+// ended returns the result of a watch whose time is up.
+func (s Stream) ended() error {
+	if s.Once {
+		return exit.With(exit.Partial, errors.New("not synced in time"))
+	}
+	return nil
+}
+
+// earlyEnd is how long before its deadline a server may end a stream: it has its own clock, and
+// proxies round the deadline down.
+const earlyEnd = 20 * time.Millisecond
+
+// timeIsUp reports whether ctx has ended or its deadline has come. gRPC sends the deadline to
 // the server, which may end the stream before the timer of ctx fires.
 func timeIsUp(ctx context.Context) bool {
 	deadline, ok := ctx.Deadline()
-	return ctx.Err() != nil || ok && !time.Now().Before(deadline)
+	return ctx.Err() != nil || ok && time.Until(deadline) <= earlyEnd
 }
