@@ -147,7 +147,7 @@ func (n *Node) assembleMembership(start *reseed.Start, statuses *status.Peers) {
 	cfg := n.cfg
 	source := &fitness.Replica{
 		Self: record.Node(cfg.Node), Started: n.started, Store: n.db, Index: n.hub,
-		Peers: n.mesh.Peers, Survey: n.peers.Survey,
+		Peers: n.mesh.Peers, Survey: n.peers.Survey, OwnSeed: n.ownSeed,
 	}
 	n.members = member.New(member.Config{
 		Self: cfg.Node, Started: n.started, Store: n.db, Index: n.hub, Peers: n.mesh.Peers, Known: source.Known,

@@ -24,6 +24,7 @@ import (
 const loopTimeout = 30 * time.Second
 
 func (n *Node) openStore(ctx context.Context) (err error) {
+	n.ownSeed = quic.SeedsAreSelf(ctx, n.cfg.Seeds, n.cfg.Gossip, n.cfg.GossipAdvertise)
 	n.db, err = sqlite.Open(ctx, sqlite.Config{
 		Path: n.cfg.dbPath(), Fleet: n.cfg.Fleet, Cluster: n.cfg.cluster(), Node: record.Node(n.cfg.Node),
 		Definitions: true, Tables: table.All(), Views: table.Views(),
@@ -102,14 +103,23 @@ func (n *Node) openHub() (err error) {
 	return err
 }
 
+// ownSeedWait is how long a node with an empty disk waits for peers if its only seed is itself. It
+// may have lost its disk, and peers that have its rows dial their seeds at least every 5 seconds.
+const ownSeedWait = 7 * time.Second
+
 // openRunner creates the replication.
 func (n *Node) openRunner() error {
 	packing, err := replica.NewPacking(table.Dictionaries()...)
 	if err != nil {
 		return err
 	}
+	var giveUp time.Duration
+	if n.ownSeed {
+		giveUp = ownSeedWait
+	}
 	n.runner, err = runner.New(runner.Config{
-		Node: n.db.Incarnation().Node, Store: n.db, Mesh: n.mesh, Packing: packing, Start: len(n.cfg.Seeds) > 0,
+		GiveUp: giveUp,
+		Node:   n.db.Incarnation().Node, Store: n.db, Mesh: n.mesh, Packing: packing, Start: len(n.cfg.Seeds) > 0,
 		Fit:     func() bool { return n.fitness.FitSinceStart() },
 		OnTaken: n.unconfirmed.NoteForeignChange, Freeze: n.control.FreezeEgress, Seed: n.jitterSeed(),
 		Logger: n.log, Metrics: n.cfg.Registry, Progress: n.watchdog.Loop("replica", loopTimeout).Mark,

@@ -92,6 +92,7 @@ type Node struct {
 	log        *slog.Logger
 	started    time.Time
 	generation quic.Generation
+	ownSeed    bool // all seeds lead to this node itself
 
 	// Storage and replication. They stop last, so that acknowledged writes are still sent.
 	control     *control.Control

@@ -100,6 +100,17 @@ func TestEmptyDiskWaitsForAPeerBeforeItWrites(t *testing.T) {
 	}
 }
 
+// Nobody can tell a node whose only seed is itself that it is the first one.
+func TestEmptyDiskThatIsItsOwnSeedBeginsAlone(t *testing.T) {
+	t.Parallel()
+	c, cfg := lost(t)
+	cfg.Gossip = c.nodes["w2"].addr.Gossip
+	cfg.Seeds = []string{cfg.Gossip}
+	n := c.startWith("w2", cfg)
+	n.publish(mach("m2", "web"))
+	eventually(t, "it is fit", func() bool { return n.status().GetFit() })
+}
+
 // Without seeds there is no peer to wait for.
 func TestEmptyDiskWithoutSeedsWritesAtOnce(t *testing.T) {
 	t.Parallel()

@@ -18,6 +18,7 @@ import (
 type Replica struct {
 	Self    record.Node
 	Started time.Time // when this node started
+	OwnSeed bool      // all seeds lead to this node itself
 	Store   store.Store
 	Index   interface{ CatchUp(context.Context) error }          // waits until the index shows all that Store has
 	Peers   func() []mesh.Peer                                   // returns the peers that membership knows
@@ -48,12 +49,15 @@ func (r *Replica) Known(ctx context.Context) ([]record.Node, error) {
 const meetSeedsTimeout = 5 * time.Second
 
 // IsLastNode reports whether this node is the only one left in its region. That is the
-// case if nodes were evicted and no seed has introduced another node since the start.
+// case if nodes were evicted, or the node is its own seed, and it has met no other since the start.
 // The rows alone do not suffice: a restored disk may know the evictions but not the
 // nodes that joined afterwards.
 func (r *Replica) IsLastNode(ctx context.Context) (bool, error) {
 	if time.Since(r.Started) < meetSeedsTimeout {
 		return false, nil
+	}
+	if r.OwnSeed {
+		return r.Store.Received().At(r.Self) != record.Position{}, nil // it has begun to write
 	}
 	return read.AnyEvicted(ctx, r.Store)
 }

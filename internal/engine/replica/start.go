@@ -14,6 +14,7 @@ type Start struct {
 	self    record.Node
 	mine    record.Position // of the latest copy that this node has
 	alone   bool            // configured without seeds: on an empty disk it is the first node
+	giveUp  time.Duration   // when a node with an empty disk begins without a peer; zero for never
 	since   time.Duration
 	first   time.Duration                   // when the first peer answered
 	answers map[record.Node]record.Position // of the copies that peers have
@@ -30,6 +31,10 @@ const startWait = 2 * time.Second
 func NewStart(self record.Node, mine record.Position, alone bool, now time.Duration) *Start {
 	return &Start{self: self, mine: mine, alone: alone, since: now, answers: map[record.Node]record.Position{}, asked: map[record.Node]bool{}, failed: map[record.Node]record.Position{}}
 }
+
+// GiveUpAfter lets a node with an empty disk begin if no peer has connected within d. Zero means
+// never.
+func (s *Start) GiveUpAfter(d time.Duration) { s.giveUp = d }
 
 // Ask reports whether to ask a connected peer for the position of its copy. It returns true
 // once per connection.
@@ -95,7 +100,7 @@ func (s *Start) Over(now time.Duration) (over bool, again time.Duration) {
 	until := s.since + startWait
 	if s.mine == (record.Position{}) && !s.alone {
 		if len(s.answers) == 0 {
-			return false, now + startWait
+			return s.giveUp > 0 && now >= s.since+s.giveUp && len(s.asked) == 0, now + startWait
 		}
 		until = s.first + startWait
 	}
@@ -112,7 +117,9 @@ func (s *Start) Over(now time.Duration) (over bool, again time.Duration) {
 
 // Waits reports whether the node cannot start because its disk is empty and no peer has
 // answered.
-func (s *Start) Waits() bool { return s.mine == (record.Position{}) && !s.alone && len(s.answers) == 0 }
+func (s *Start) Waits() bool {
+	return s.mine == (record.Position{}) && !s.alone && s.giveUp == 0 && len(s.answers) == 0
+}
 
 // Latest returns the peer with the latest copy, or an empty name if this node has it. Known is
 // the highest position of all, evictions included: the new incarnation must be above it. The

@@ -76,3 +76,15 @@ func TestStartTakesTheLatestCopyAndNoEviction(t *testing.T) {
 		t.Errorf("its disk has the latest copy, yet it takes that of %q, above %v", from, known)
 	}
 }
+
+func TestAStartThatMayGiveUpStillWaitsForAConnectedPeer(t *testing.T) {
+	s := replica.NewStart("a", record.Position{}, false, 0)
+	s.GiveUpAfter(7 * time.Second)
+	early, _ := s.Over(6 * time.Second)
+	late, _ := s.Over(7 * time.Second)
+	s.Ask("b")
+	asked, _ := s.Over(time.Minute)
+	if early || !late || asked {
+		t.Errorf("over: early %v, late %v, with a peer %v", early, late, asked)
+	}
+}

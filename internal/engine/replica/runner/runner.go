@@ -59,6 +59,7 @@ type Config struct {
 	Fit      func() bool           // whether this node may speak for its region, for Survey; nil means no
 	Start    bool                  // the store waits for Begin: ask peers for this node's rows first
 	Alone    bool                  // configured without seeds: there may be no peer
+	GiveUp   time.Duration         // how long a node with an empty disk waits for its first peer; zero means for ever
 	Age      time.Duration         // how long to keep tombstones; zero means TombstoneAge
 	Freeze   func() bool           // whether to send nothing; nil means no
 	Seed     int64                 // for the choice of peers, and for jitter
@@ -149,6 +150,7 @@ func New(cfg Config) (*Runner, error) {
 	r.writer = cfg.Store.Incarnation()
 	if cfg.Start {
 		r.start = replica.NewStart(cfg.Node, r.cfg.Store.Received().At(cfg.Node), cfg.Alone, 0)
+		r.start.GiveUpAfter(cfg.GiveUp)
 	}
 	r.donor.open = r.cfg.Store.Snapshot
 	if r.metrics = newMetrics(r); cfg.Metrics != nil {
