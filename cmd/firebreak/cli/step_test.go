@@ -115,8 +115,8 @@ func schemaIsNotLoaded(s *scene) {
 	w.start().listed()
 	write("CREATE TABLE broken (")
 	t := s.shows(trouble.SchemaNotLoaded)
-	namesFile := func(o outcome) bool { return strings.Contains(o.out+o.err, "a.sql") }
-	repeat(s.t, func() outcome { return t.try(0) }, namesFile, t.Cause) // on a busy host the region may be silent
+	me, args := t.step(0)
+	me.sees(says("a.sql"), args...)
 	write(flagsTable)
 	t.ends()
 }
@@ -157,7 +157,7 @@ func recordsAreWithheld(s *scene) {
 
 func nodeMissesAReseed(s *scene) {
 	const next = "2-0000000000000008"
-	s.me.sees(ok, words("region add reseed --generation "+next)...)
+	s.me.acts(ok, words("region add reseed --generation "+next)...)
 	w1 := s.host("w1")
 	w1.cfg.Generation = quic.Generation{Number: 2, Bits: 8}
 	w1.start().listed()

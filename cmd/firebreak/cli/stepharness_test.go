@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	names "github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/region"
@@ -64,6 +65,31 @@ func (s *scene) looks(args []string) outcome {
 	return s.status
 }
 
+// acts runs a command that may change something, until want accepts its outcome. Every such command
+// of a scene goes through here. On a busy host a command may find a region silent, or a node not yet
+// connected or not yet dead. It fails then without having changed anything, and is repeated. The
+// timeout is long, because a try that timed out may have had its effect, and the next would fail.
+func (p person) acts(want func(outcome) bool, args ...string) {
+	p.t.Helper()
+	final := func(o outcome) bool { return want(o) || ok(o) || o.code == exit.Usage || o.code == exit.Denied }
+	if got := p.sees(final, slices.Concat(args, []string{"--timeout", "50s"})...); !want(got) {
+		p.t.Fatalf("%q: %v", args, got)
+	}
+}
+
+// prints accepts a command that succeeds and prints a text.
+func prints(text string) func(outcome) bool {
+	return func(o outcome) bool { return ok(o) && strings.Contains(o.out, text) }
+}
+
+// refusedFor accepts a command that a guard refuses with the name of a flag.
+func refusedFor(flag string) func(outcome) bool {
+	return func(o outcome) bool { return o.code == exit.Failed && strings.Contains(o.err, flag) }
+}
+
+// answered accepts every outcome of a command that has reached its node.
+func answered(o outcome) bool { return o.code != exit.Unanswered }
+
 // host is the host of a region node, which keeps its disk and its addresses over restarts.
 type host struct {
 	worker
@@ -74,7 +100,7 @@ type host struct {
 
 // list adds the region to the list of regions.
 func (s *scene) list() {
-	s.me.sees(ok, words("region add "+s.region+" --generation "+firstGeneration+" --node "+s.global)...)
+	s.me.acts(ok, words("region add "+s.region+" --generation "+firstGeneration+" --node "+s.global)...)
 }
 
 // host prepares a node of the region, whose alarms wait for no timer.
@@ -128,7 +154,13 @@ func (h *host) listed() *host {
 // does repeats a machine command on the host until it succeeds.
 func (h *host) does(line string) {
 	h.t.Helper()
-	h.scene.me.sees(ok, words("machine "+line+" --socket "+h.socket)...)
+	h.gets(ok, line)
+}
+
+// gets repeats a machine command on the host until want accepts its outcome.
+func (h *host) gets(want func(outcome) bool, line string) {
+	h.t.Helper()
+	h.scene.me.acts(want, words("machine "+line+" --socket "+h.socket)...)
 }
 
 // has waits until the node knows a machine.

@@ -1,9 +1,14 @@
 package cli_test
 
 import (
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"context"
+	"io"
 	"regexp"
 	"strings"
+
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 )
 
 func oldCopyRuns(s *scene) {
@@ -26,7 +31,7 @@ func destroyedMachineRuns(s *scene) {
 
 	w1.does("publish job0 --app destroyed --address 10.0.0.1")
 	w1.does("withdraw job0 --why destroyed")
-	s.me.runs("machine", "reconcile", "--socket", w1.socket, "-f", s.machines(1, `{"id":"job#","app":"destroyed","state":"started","addresses":["10.0.0.1"]}`))
+	w1.gets(answered, "reconcile -f "+s.machines(1, `{"id":"job#","app":"destroyed","state":"started","addresses":["10.0.0.1"]}`))
 	s.shows(trouble.DestroyedButListed).run(0, "").ends()
 }
 
@@ -84,27 +89,30 @@ func machineRunsInTwoRegions(s *scene) {
 	other := *s
 	other.region = "twin2"
 	there := other.one()
-	lines, _ := begin(s.t, "watch", "twin") // a router finds it only among the apps that it watches
-	go func() {
-		for range lines {
+	watching := s.Go(func(ctx context.Context) error { // a router finds it only among the apps that it watches
+		for ctx.Err() == nil { // a watch ends if its first connection fails
+			cli.Main(ctx, cli.Config{Args: []string{"watch", "twin"}, Out: io.Discard, Err: io.Discard, Run: s.me.run})
+			_ = backoff.Wait(ctx, longestPause)
 		}
-	}()
+		return nil
+	})
+	defer watching()
 	for step := range 2 {
 		here.does("publish twin-m --app twin --address 10.0.0.1")
 		there.does("publish twin-m --app twin --address 10.0.0.2")
 		s.shows(trouble.MachineInRegions, "explain", "twin")
 		s.shows(trouble.MachineInRegions).run(step, "").ends()
-		s.me.runs("machine", "withdraw", "twin-m", "--socket", there.socket)
-		s.me.runs("machine", "withdraw", "twin-m", "--socket", here.socket)
+		there.gets(answered, "withdraw twin-m")
+		here.gets(answered, "withdraw twin-m")
 	}
 }
 
 func listsAreRefused(s *scene) {
 	w := s.one()
 	w.does("reconcile -f " + s.machines(12, `{"id":"lists-#","app":"lists","state":"started","addresses":["10.0.0.1"]}`))
-	w.says("reconcile -f -", 1, "--allow-shrink")
+	w.gets(refusedFor("--allow-shrink"), "reconcile -f -")
 	s.shows(trouble.ListShrinks).run(1, "12").ends()
-	w.says("reconcile -f "+s.machines(12, `{"id":"lists-#","app":"lists","state":"started"}`), 1, "--allow-shrink")
+	w.gets(refusedFor("--allow-shrink"), "reconcile -f "+s.machines(12, `{"id":"lists-#","app":"lists","state":"started"}`))
 	s.shows(trouble.ListLacksAddresses).run(1, "12").ends()
 	for _, step := range []int{1, 2} {
 		w.does("reconcile -f - --allow-shrink")

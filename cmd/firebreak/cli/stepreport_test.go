@@ -12,7 +12,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
-	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -30,8 +29,7 @@ func reportsAreRefused(s *scene) {
 
 func removedRegionRuns(s *scene) {
 	s.list()
-	removed := func(o outcome) bool { return ok(o) || o.code == exit.NotFound } // a try that timed out may have done it
-	s.me.sees(removed, "region", "remove", s.region, "--force")
+	s.me.acts(ok, "region", "remove", s.region, "--force")
 	s.host("w1").start().listed()
 	s.shows(trouble.RemovedRegionRuns).run(1, firstGeneration).ends()
 }

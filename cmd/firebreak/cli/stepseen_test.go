@@ -80,9 +80,9 @@ func (s *scene) polls(args []string, want func(outcome) bool) {
 
 var argument = regexp.MustCompile(`\\\{[a-z_]+\\\}`)
 
-// try runs the command of the step that has an index in the trouble's row, as printed, and on the
-// host that the step names.
-func (t seen) try(index int, more ...string) outcome {
+// step returns the arguments of the step that has an index in the trouble's row, as printed, and the
+// person on the host that the step names.
+func (t seen) step(index int) (person, []string) {
 	s := t.scene
 	s.t.Helper()
 	rows := trouble.Table()
@@ -104,26 +104,22 @@ func (t seen) try(index int, more ...string) outcome {
 		me = me.on(&h.worker)
 	}
 	s.ran.Store(stepID{t.Cause, index}, true)
-	// On a busy host calls take long, and a handshake may time out. Then nothing was sent yet.
-	connected := func(o outcome) bool { return !strings.Contains(o.err, "connection error: ") }
-	return me.sees(connected, slices.Concat(step.Command[1:], more, []string{"--timeout", "50s"})...)
+	return me, step.Command[1:]
 }
 
 // run runs the command of a step, which must succeed and print a text.
-func (t seen) run(index int, prints string, more ...string) seen {
+func (t seen) run(index int, text string, more ...string) seen {
 	t.scene.t.Helper()
-	if got := t.try(index, more...); !ok(got) || !strings.Contains(got.out, prints) {
-		t.scene.t.Fatalf("step %d of %s: %v\nwant %q", index, t.Cause, got, prints)
-	}
+	me, args := t.step(index)
+	me.acts(prints(text), slices.Concat(args, more)...)
 	return t
 }
 
 // isGuarded runs the command of a step, which a guard must refuse with the name of a flag.
 func (t seen) isGuarded(index int, flag string) seen {
 	t.scene.t.Helper()
-	if got := t.try(index); got.code != 1 || !strings.Contains(got.err, flag) {
-		t.scene.t.Fatalf("step %d of %s: %v\nwant a refusal that names %s", index, t.Cause, got, flag)
-	}
+	me, args := t.step(index)
+	me.acts(refusedFor(flag), args...)
 	return t
 }
 
@@ -131,8 +127,7 @@ func (t seen) isGuarded(index int, flag string) seen {
 // answer may be partial, because other cases stop nodes.
 func (t seen) tryPrints(index int, text string) seen {
 	t.scene.t.Helper()
-	repeat(t.scene.t, func() outcome { return t.try(index) }, func(o outcome) bool {
-		return (ok(o) || o.code == exit.Partial) && strings.Contains(o.out, text)
-	}, t.Cause)
+	me, args := t.step(index)
+	me.sees(func(o outcome) bool { return (ok(o) || o.code == exit.Partial) && strings.Contains(o.out, text) }, args...)
 	return t
 }
