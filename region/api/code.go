@@ -85,6 +85,8 @@ func grpcCode(err error) codes.Code {
 		return codes.ResourceExhausted
 	case errors.Is(err, context.Canceled):
 		return codes.Canceled
+	case errors.As(err, new(*store.NotBegunError)):
+		return codes.Unavailable
 	case errors.As(err, &behind), errors.Is(err, context.DeadlineExceeded):
 		return codes.DeadlineExceeded
 	case errors.Is(err, store.ErrClosed), errors.Is(err, store.ErrFenced), errors.Is(err, hlc.ErrExhausted):

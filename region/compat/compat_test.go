@@ -179,7 +179,11 @@ func TestStatsAndHealth(t *testing.T) {
 		t.Errorf("stats by other spellings: %s", text)
 	}
 	s.health = compat.Health{Gaps: 3, Members: 2, P99Lag: 0.5, Queue: 7}
-	for query, want := range map[string]int{"": 200, "?gaps=3": 200, "?gaps=2": 503, "?p99_lag=0.4": 503, "?max_queue=6&failure_status=418": 418, "?gaps=x": 400} {
+	for query, want := range map[string]int{
+		"": 200, "?gaps=3": 200, "?gaps=2": 503, "?p99_lag=0.4": 503, "?max_queue=6&failure_status=418": 418, "?gaps=x": 400,
+		"?queue_size=6": 200, "?p99_lag=0.5&queue_size=6": 200, "?p99_lag=0.4&queue_size=7": 200, "?p99_lag=0.4&queue_size=6": 503,
+		"?gaps=2&failure_status=7": 503,
+	} {
 		status, text := s.ask("GET", "/v1/health"+query, "")
 		if status != want || want == 200 && text != `{"response":{"gaps":3,"members":2,"p99_lag":0.5,"queue_size":7}}` {
 			t.Errorf("health%s: %d %s", query, status, text)

@@ -28,18 +28,20 @@ import (
 const schemaSQL = `
 CREATE TABLE machines (id TEXT NOT NULL PRIMARY KEY, app TEXT NOT NULL DEFAULT '', port INTEGER, metadata TEXT);
 CREATE TABLE "Größe Ü" ("Id" TEXT NOT NULL PRIMARY KEY, v);
+CREATE TABLE numbered (id INTEGER NOT NULL PRIMARY KEY, v);
 CREATE TABLE types (id TEXT NOT NULL PRIMARY KEY, i INTEGER, r REAL, t TEXT, b BLOB);
 `
 
 // server is a store with live queries behind a real listener.
 type server struct {
-	t    testing.TB
-	dir  string
-	addr string
-	cfg  compat.Config
-	db   *sqlite.DB
-	live *live.Engine
-	stop func()
+	t     testing.TB
+	dir   string
+	addr  string
+	cfg   compat.Config
+	db    *sqlite.DB
+	live  *live.Engine
+	stop  func()
+	waits bool // the store waits for its first peer
 	// returned to the handler by the methods of compat.Node
 	health  compat.Health
 	web     httpd.Config // limits of the server
@@ -59,6 +61,7 @@ func (s *server) start() {
 	if err == nil {
 		s.db, err = sqlite.Open(s.t.Context(), sqlite.Config{
 			Path: filepath.Join(s.dir, "node.db"), Fleet: "f", Cluster: "region/r", Node: "w1", Tables: tables, Durability: sqlite.OS,
+			Peers: s.waits,
 		})
 	}
 	if err != nil {

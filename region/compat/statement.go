@@ -80,13 +80,16 @@ func parseObject(raw json.RawMessage) (statement, error) {
 		return statement{}, errShape
 	}
 	null := func(r json.RawMessage) bool { return len(r) == 0 || r[0] == 'n' }
+	empty := func(r json.RawMessage) bool {
+		return null(r) || (r[0] == '[' || r[0] == '{') && len(bytes.TrimSpace(r[1:])) == 1
+	}
 	switch {
-	case !null(o.Params) && !null(o.Named):
+	case !empty(o.Params) && !empty(o.Named):
 		return statement{}, fmt.Errorf("%w; not both params and named_params", errShape)
+	case !null(o.Params) && empty(o.Named):
+		return positional(*o.Query, o.Params)
 	case !null(o.Named):
 		return named(*o.Query, o.Named)
-	case !null(o.Params):
-		return positional(*o.Query, o.Params)
 	}
 	return statement{sql: *o.Query}, nil
 }

@@ -1,8 +1,10 @@
 package compat
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"strconv"
 
@@ -61,46 +63,35 @@ func (h *Handler) count(r *http.Request, table string) (int64, error) {
 	return n.Int, err
 }
 
-// health responds with 200 if the node can write and no figure exceeds the threshold in
-// the query.
+// health responds with 200 if the node can write and its figures are within the thresholds in the
+// query. As in Corrosion, queue_size is no threshold by itself: it excuses a high lag while the
+// queue is short, because a slow peer may cause that lag.
 func (h *Handler) health(w http.ResponseWriter, r *http.Request) {
-	q := r.URL.Query()
-	status := http.StatusServiceUnavailable
-	if text := q.Get("failure_status"); text != "" {
-		n, err := strconv.Atoi(text)
-		if err != nil || n < 200 || n > 599 {
-			writeError(w, http.StatusBadRequest, fmt.Errorf("failure_status %q is no status", text))
-			return
-		}
-		status = n
-	}
-	is, err := h.Node.Health(r.Context())
-	if err == nil {
-		err = is.Failed
-	}
-	if err != nil {
-		h.healthAnswer(w, status, nil, err)
-		return
-	}
-	passed := false
-	for name, is := range map[string]float64{
-		"gaps": float64(is.Gaps), "p99_lag": is.P99Lag, "queue_size": float64(is.Queue), "max_queue": float64(is.Queue),
-	} {
-		text := q.Get(name)
+	most := map[string]float64{"gaps": math.Inf(1), "max_queue": math.Inf(1), "p99_lag": math.Inf(1), "queue_size": -1, "failure_status": 0}
+	for name := range most {
+		text := r.URL.Query().Get(name)
 		if text == "" {
 			continue
 		}
-		most, err := strconv.ParseFloat(text, 64)
-		if err != nil {
+		var err error
+		if most[name], err = strconv.ParseFloat(text, 64); err != nil {
 			writeError(w, http.StatusBadRequest, fmt.Errorf("%s %q is no number", name, text))
 			return
 		}
-		passed = passed || is > most
 	}
-	if !passed {
-		status = http.StatusOK
+	failure := http.StatusServiceUnavailable
+	if n := most["failure_status"]; n >= 200 && n <= 999 {
+		failure = int(n)
 	}
-	h.healthAnswer(w, status, &is, nil)
+	is, err := h.Node.Health(r.Context())
+	switch queue := float64(is.Queue); {
+	case err != nil || is.Failed != nil:
+		h.healthAnswer(w, failure, nil, cmp.Or(err, is.Failed))
+	case float64(is.Gaps) > most["gaps"], queue > most["max_queue"], is.P99Lag > most["p99_lag"] && queue > most["queue_size"]:
+		h.healthAnswer(w, failure, &is, nil)
+	default:
+		h.healthAnswer(w, http.StatusOK, &is, nil)
+	}
 }
 
 func (h *Handler) healthAnswer(w http.ResponseWriter, status int, is *Health, err error) {

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -67,14 +66,17 @@ func (h *Handler) transactions(w http.ResponseWriter, r *http.Request) {
 		stmts[i] = sqlite.Statement{SQL: s.sql, Args: s.args}
 	}
 	start := time.Now()
-	// a transaction finishes even if the client disconnects
-	results, commit, err := h.DB.Exec(context.WithoutCancel(r.Context()), sqlite.Request{Statements: stmts, LocalTables: true, Timeout: limit})
+	// If the client disconnects before the commit, the transaction is rolled back.
+	results, commit, err := h.DB.Exec(r.Context(), sqlite.Request{Statements: stmts, LocalTables: true, Timeout: limit})
 	took := time.Since(start)
-	if err != nil {
+	switch {
+	case errors.As(err, new(*store.NotBegunError)):
+		h.writeFailed(w, http.StatusServiceUnavailable, err, took)
+	case err != nil:
 		h.writeFailed(w, http.StatusInternalServerError, err, took)
-		return
+	default:
+		h.writeCommitted(w, results, commit, took)
 	}
-	h.writeCommitted(w, results, commit, took)
 }
 
 // writeCommitted responds to a committed transaction.

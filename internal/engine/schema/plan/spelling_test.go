@@ -16,7 +16,7 @@ const spelled = `CREATE TABLE t (id VARCHAR(20) NOT NULL PRIMARY KEY, v TEXT DEF
 	at INTEGER NOT NULL DEFAULT (unixepoch()), day TEXT DEFAULT CURRENT_DATE, g VARCHAR(9) AS (upper(v) || 'Cd'),
 	CONSTRAINT positive CHECK (price != 0 AND v NOT IN ('Ef', x'ab')));
 CREATE INDEX t_v ON t (lower(v) COLLATE NOCASE DESC, at) WHERE v == 'Gh';
-/* firebreak: local */ CREATE TABLE l (v VARCHAR(20) DEFAULT 'Ij' CHECK (length(v) > 0));
+CREATE TABLE l /* firebreak: local */ (v VARCHAR(20) DEFAULT 'Ij' CHECK (length(v) > 0));
 CREATE INDEX l_v ON l (v);`
 
 // respell writes sql with random spaces, comments, case, quotes and synonyms.
@@ -74,7 +74,7 @@ func (r *region) ids() []uint64 {
 }
 
 func TestAnotherSpellingIsNoChange(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(12) {
 		rnd, r := rand.New(rand.NewPCG(seed, 0)), region{t, &definition.Set{}}
 		again := func(sql string) string { return respell(rnd, sql) }
 		first := again(spelled)

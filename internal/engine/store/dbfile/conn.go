@@ -143,11 +143,7 @@ func OpenDSN(dsn string) (*Conn, error) {
 		return nil, err
 	}
 	c := &Conn{Driver: dc.(*sqlite3.SQLiteConn), Stmts: map[string]*OwnStatement{}}
-	s, err := c.Kept("SELECT 1")
-	if err == nil {
-		err = native.AddMath(s.Native)
-	}
-	if err != nil {
+	if err := c.addFunctions(); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil

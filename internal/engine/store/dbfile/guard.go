@@ -2,6 +2,7 @@ package dbfile
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,6 +22,7 @@ type Guard struct {
 	denied string                    // why the last statement was refused
 	Wrote  []string                  // tables that the statement writes
 	DDL    bool                      // it is CREATE or DROP
+	stores bool                      // it is CREATE without a SELECT, so its expressions become a part of the schema
 	plans  bool                      // it is EXPLAIN, which runs nothing
 	made   string                    // the table that it creates or drops
 	Note   func(op int, a, b string) // called with each operation of a statement and its two arguments, in lower case; may be nil
@@ -99,6 +101,9 @@ func (g *Guard) judge(op int, a, b string) string {
 	case OpFunction:
 		if slices.Contains(deniedFunctions[:], b) {
 			return "function " + b
+		}
+		if g.stores && addedFunctions[b] != nil {
+			return "function " + b + " in a CHECK, index or generated column (earlier releases and other SQLite programs lack it: call it in the query)"
 		}
 		return ""
 	case OpPragma:
@@ -187,9 +192,15 @@ func (c *Conn) PrepareUser(sql string, allowed ...string) (*sqlite3.SQLiteStmt, 
 				return nil, fmt.Errorf("%w: %+q has the character %U, which SQLite takes for a letter: type it anew on the keyboard", err, t.Text, odd)
 			}
 		}
+		if noRowID.MatchString(err.Error()) {
+			return nil, fmt.Errorf("%w: a replicated table has no rowid, because nodes would number its rows differently: use its primary key", err)
+		}
 	}
 	return s, err
 }
+
+// noRowID matches SQLite's errors for a rowid that a table does not have.
+var noRowID = regexp.MustCompile(`(?i)(no such column: (.*\.)?|has no column named )(rowid|_rowid_|oid)$`)
 
 func (c *Conn) prepareUser(sql string, allowed []string) (*sqlite3.SQLiteStmt, error) {
 	stmt, keyword, err := sqltext.Single(sql)
@@ -206,6 +217,7 @@ func (c *Conn) prepareUser(sql string, allowed []string) (*sqlite3.SQLiteStmt, e
 	was := g.active
 	g.active, g.denied, g.Wrote, g.made, g.DDL = true, "", nil, "", keyword == "CREATE" || keyword == "DROP"
 	g.plans = keyword == "EXPLAIN"
+	g.stores = keyword == "CREATE" && !slices.ContainsFunc(sqltext.Lex(stmt), func(t sqltext.Token) bool { return t.Is("SELECT") })
 	s, err := c.Driver.Prepare(stmt)
 	g.active = was
 	if err != nil {

@@ -1,8 +1,10 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
@@ -53,6 +55,25 @@ func (db *DB) Begun(ctx context.Context) error {
 	case <-ctx.Done():
 		return &store.NotBegunError{Err: ctx.Err()}
 	}
+}
+
+// beginWait is how long a request without a timeout or deadline waits for Begin.
+const beginWait = 10 * time.Second
+
+// awaitBegin is Begun for a request of a user, which does not wait for ever. A timeout of zero
+// means none.
+func (db *DB) awaitBegin(ctx context.Context, timeout time.Duration) error {
+	select {
+	case <-db.begun:
+		return nil
+	default:
+	}
+	if _, limited := ctx.Deadline(); timeout > 0 || !limited {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, cmp.Or(timeout, beginWait))
+		defer cancel()
+	}
+	return db.Begun(ctx)
 }
 
 // laterCopyFound is called when a peer has a later copy of this node's rows. Before Begin, it

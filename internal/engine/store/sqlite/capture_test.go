@@ -280,8 +280,8 @@ func TestKeysThatSQLiteWouldChooseAreGiven(t *testing.T) {
 	p := newPair(t, `
 CREATE TABLE auto1 (id INTEGER NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '');
 CREATE TABLE auto2 (id INT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '')`)
-	p.refused("table auto1: a key is given by who writes", "INSERT INTO auto1 (v) VALUES ('x')")
-	p.refused("table auto1: a key is given by who writes", "INSERT INTO auto1 VALUES (NULL, 'x')")
+	p.refused("table auto1: SQLite does not choose the key", "INSERT INTO auto1 (v) VALUES ('x')")
+	p.refused("table auto1: SQLite does not choose the key", "INSERT INTO auto1 VALUES (NULL, 'x')")
 	p.refused("NOT NULL constraint failed: auto2.id", "INSERT INTO auto2 (v) VALUES ('x')")
 	p.refused("datatype mismatch", "INSERT INTO auto1 VALUES ('one', 'x')")
 	p.refused("datatype mismatch", "INSERT INTO auto1 VALUES (1.5, 'x')")

@@ -64,6 +64,9 @@ func (db *DB) exec(ctx context.Context, r Request) ([]Affected, store.Commit, er
 	case n > maxStatements:
 		return nil, store.Commit{}, fmt.Errorf("%d statements are over the limit of %d: %w", n, maxStatements, store.ErrTooLarge)
 	}
+	if err := db.awaitBegin(ctx, r.Timeout); err != nil {
+		return nil, store.Commit{}, err
+	}
 	moves := r.LocalTables && slices.ContainsFunc(r.Statements, mayMoveTables)
 	how := mode{sql: true, alone: moves}
 	var out []Affected
@@ -192,7 +195,7 @@ func (x *tx) adviseKey(err error, wrote []string) error {
 	}
 	for _, name := range wrote {
 		if t := x.db.tables().ByName[name]; t != nil && t.Kind != 0 && t.IntegerKey() {
-			return fmt.Errorf("%w (table %s: a key is given by who writes: one that SQLite chose could be taken at two nodes at once)", err, name)
+			return fmt.Errorf("%w (table %s: SQLite does not choose the key, because two nodes could choose the same one: give it in the INSERT, for example abs(random()))", err, name)
 		}
 	}
 	return err

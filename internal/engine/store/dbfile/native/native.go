@@ -15,6 +15,7 @@ package native
 import "C"
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"reflect"
@@ -158,10 +159,10 @@ func Triggers(s Stmt, on bool) error {
 	return nil
 }
 
-// AddMath adds SQLite's mathematical functions to the connection of s. The driver is built without
-// them.
-func AddMath(s Stmt) error {
-	if rc := C.native_math(s.s); rc != 0 {
+// AddFunctions adds SQLite's mathematical functions and generate_series to the connection of s.
+// The driver is built without them.
+func AddFunctions(s Stmt) error {
+	if rc := cmp.Or(C.native_math(s.s), C.native_series(s.s)); rc != 0 {
 		return sqlite3.Error{Code: sqlite3.ErrNo(rc)}
 	}
 	return nil

@@ -45,6 +45,9 @@ int native_triggers(sqlite3_stmt *s, int on);
 // has in its own shell, and the driver leaves out: https://www.sqlite.org/lang_mathfunc.html
 int native_math(sqlite3_stmt *s);
 
+// native_series gives the connection of s the table-valued function generate_series.
+int native_series(sqlite3_stmt *s);
+
 // native_set_rowid sets what last_insert_rowid() returns on the connection of s.
 void native_set_rowid(sqlite3_stmt *s, long long id);
 
