@@ -82,7 +82,7 @@ func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Tok
 		st.kind = write
 	case "SELECT", "VALUES", "EXPLAIN", "PRAGMA", "":
 		if pgcatalog.Asks(st.text) {
-			st.kind, st.params = catalog, dialect.Params(tokens)
+			st.kind, st.params = catalog, pgcatalog.Params(st.text, len(dialect.Params(tokens)))
 			return st, nil
 		}
 		st.kind = read

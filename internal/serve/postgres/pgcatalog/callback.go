@@ -50,6 +50,7 @@ func (c *catalog) callbacks() map[string]reduce.Function {
 		"format_text":          c.callback(1, format),
 		"has_privilege":        c.callback(2, c.hasPrivilege),
 		"current_setting":      c.callback(1, c.setting),
+		"set_config":           c.callback(1, c.refuseSet),
 		"pg_get_indexdef":      c.callback(1, c.indexDefinition),
 		"pg_get_constraintdef": c.callback(1, c.constraintDefinition),
 	}
@@ -166,6 +167,14 @@ func (c *catalog) setting(a values) (any, error) {
 		return nil, nil
 	}
 	return nil, sqlstate.UnknownObject.Errorf("there is no setting %.80q", a[0].Data)
+}
+
+// refuseSet is set_config. A driver that tries to turn a feature off learns that it does not exist.
+func (c *catalog) refuseSet(a values) (any, error) {
+	if _, err := c.setting(a[:1]); err != nil {
+		return nil, err
+	}
+	return nil, sqlstate.NotSupported.Errorf("set_config is not supported").WithHint("Use SET.")
 }
 
 // hasPrivilege reports whether the session has one of the privileges in the last argument. They are the same for all tables.

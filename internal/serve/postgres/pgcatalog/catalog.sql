@@ -7,7 +7,7 @@ FROM (VALUES (11, 'pg_catalog'), (2200, 'public'), (13000, 'information_schema')
 
 CREATE VIEW pg_class AS
 SELECT oid, name relname, 2200 relnamespace, 0 reltype, 0 reloftype, 10 relowner,
-	CASE kind WHEN 'r' THEN 2 ELSE 403 END relam, oid relfilenode, 0 reltablespace, 0 relpages, -1.0 reltuples,
+	CASE kind WHEN 'r' THEN 2 WHEN 'v' THEN 0 ELSE 403 END relam, oid relfilenode, 0 reltablespace, 0 relpages, -1.0 reltuples,
 	0 relallvisible, 0 reltoastrelid, indexed relhasindex, false relisshared, 'p' relpersistence, kind relkind,
 	width relnatts, checks relchecks, false relhasrules, false relhastriggers, false relhassubclass,
 	false relrowsecurity, false relforcerowsecurity, true relispopulated,
@@ -89,6 +89,9 @@ SELECT 'public' schemaname, name tablename, current_user tableowner, NULL tables
 	false hasrules, false hastriggers, false rowsecurity
 FROM base.relation WHERE kind = 'r';
 
+CREATE VIEW pg_views AS
+SELECT 'public' schemaname, name viewname, current_user viewowner, NULL definition FROM base.relation WHERE kind = 'v';
+
 CREATE VIEW pg_indexes AS
 SELECT 'public' schemaname, r.name tablename, p.name indexname, NULL tablespace, pg_get_indexdef(p.oid) indexdef
 FROM base.part p JOIN base.relation r ON r.oid = p.relation WHERE p.kind = 'i';
@@ -100,10 +103,16 @@ CREATE VIEW information_schema.schemata AS
 SELECT current_database() catalog_name, nspname schema_name, current_user schema_owner FROM pg_namespace;
 
 CREATE VIEW information_schema.tables AS
-SELECT current_database() table_catalog, 'public' table_schema, name table_name, 'BASE TABLE' table_type,
+SELECT current_database() table_catalog, 'public' table_schema, name table_name,
+	CASE kind WHEN 'v' THEN 'VIEW' ELSE 'BASE TABLE' END table_type,
 	NULL self_referencing_column_name, NULL reference_generation, NULL user_defined_type_catalog,
-	NULL user_defined_type_schema, NULL user_defined_type_name, 'YES' is_insertable_into, 'NO' is_typed, NULL commit_action
-FROM base.relation WHERE kind = 'r';
+	NULL user_defined_type_schema, NULL user_defined_type_name,
+	CASE kind WHEN 'v' THEN 'NO' ELSE 'YES' END is_insertable_into, 'NO' is_typed, NULL commit_action
+FROM base.relation WHERE kind <> 'i';
+
+CREATE VIEW information_schema.views AS
+SELECT table_catalog, table_schema, table_name, NULL view_definition, 'NONE' check_option, 'NO' is_updatable, is_insertable_into
+FROM information_schema.tables WHERE table_type = 'VIEW';
 
 CREATE VIEW information_schema.columns AS
 SELECT current_database() table_catalog, 'public' table_schema, r.name table_name, f.name column_name,
@@ -117,7 +126,7 @@ SELECT current_database() table_catalog, 'public' table_schema, r.name table_nam
 	CASE WHEN generated THEN 'ALWAYS' ELSE 'NEVER' END is_generated,
 	CASE WHEN generated THEN initial END generation_expression, 'YES' is_updatable
 FROM base.field f JOIN base.relation r ON r.oid = f.relation JOIN base.type t ON t.oid = f.type
-WHERE kind = 'r' AND number > 0; -- with number in SQLite's automatic index, unsorted columns come in their order
+WHERE kind <> 'i' AND number > 0; -- with number in SQLite's automatic index, unsorted columns come in their order
 
 CREATE VIEW information_schema.table_constraints AS
 SELECT current_database() constraint_catalog, 'public' constraint_schema, conname constraint_name,

@@ -8,6 +8,7 @@ import (
 	"hash/fnv"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgvalue"
 )
@@ -18,11 +19,11 @@ type model struct {
 	byOID     map[int64]*relation
 }
 
-// relation is a table, an index or a CHECK. A key is an index and a constraint with one OID.
+// relation is a table, a view, an index or a CHECK. A key is an index and a constraint with one OID.
 type relation struct {
 	oid        int64
 	name       string
-	kind       string    // r, i or c
+	kind       string    // r, v, i or c
 	table      *relation // of an index or a CHECK
 	columns    []column
 	unique     bool
@@ -46,11 +47,11 @@ type column struct {
 func (c column) typ() pgvalue.Type { return pgvalue.OfDeclared(c.Declared).OrText() }
 
 // schemaQuery has one row for each table, so that a table comes whole from one region.
-const schemaQuery = `SELECT t.tbl_name, max(t.sql) FILTER (WHERE t.type = 'table'),
+const schemaQuery = `SELECT t.tbl_name, max(t.sql) FILTER (WHERE t.type <> 'index'),
 	(SELECT json_group_array(json_object('Name', name, 'Declared', type, 'NotNull', "notnull", 'Default', dflt_value, 'Key', pk) ORDER BY cid)
 		FROM pragma_table_xinfo(t.tbl_name)),
 	json_group_object(t.name, t.sql) FILTER (WHERE t.type = 'index')
-FROM sqlite_schema t WHERE t.type IN ('table', 'index') AND t.name NOT GLOB '_fb_*' AND t.tbl_name NOT GLOB '_fb_*' AND t.name NOT GLOB 'sqlite_*'
+FROM sqlite_schema t WHERE t.type IN ('table', 'view', 'index') AND t.name NOT GLOB '_fb_*' AND t.tbl_name NOT GLOB '_fb_*' AND t.name NOT GLOB 'sqlite_*'
 GROUP BY t.tbl_name`
 
 // readModel reads the schema. If regions differ about a table, the one with the most columns counts.
@@ -80,6 +81,10 @@ func readModel(ctx context.Context, s Session) (*model, error) {
 	m := &model{byOID: map[int64]*relation{}}
 	for _, name := range slices.Sorted(maps.Keys(tables)) {
 		t := tables[name]
+		if strings.HasPrefix(t.sql, "CREATE VIEW") {
+			m.add(&relation{name: name, kind: "v", columns: t.columns})
+			continue
+		}
 		r := m.add(&relation{name: name, kind: "r", columns: t.columns})
 		m.addKey(r)
 		m.addClauses(r, lex(t.sql))

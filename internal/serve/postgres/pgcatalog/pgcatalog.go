@@ -16,6 +16,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgtype"
+
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgcatalog/pgselect"
@@ -59,6 +61,9 @@ type catalog struct {
 
 // Params returns the types that a statement expects for its n parameters. If it has an error, they are text.
 func Params(sql string, n int) []pgvalue.Type {
+	if isAsyncpgTypes(sql) {
+		return []pgvalue.Type{pgtype.OIDArrayOID} // asyncpg knows this type without asking
+	}
 	types := slices.Repeat([]pgvalue.Type{pgvalue.Text}, n)
 	statement, _ := pgselect.Translate(&catalog{needed: map[string]bool{}}, sql, make([]record.Value, n))
 	for i, kind := range statement.Parameters {
@@ -73,6 +78,9 @@ func Params(sql string, n int) []pgvalue.Type {
 func Query(ctx context.Context, s Session, sql string, args []record.Value) (Result, error) {
 	c := &catalog{session: s, needed: map[string]bool{}, patterns: map[string]*regexp.Regexp{}}
 	c.load = sync.OnceValues(func() (*model, error) { return readModel(ctx, s) })
+	if isAsyncpgTypes(sql) {
+		sql = asyncpgTypes
+	}
 	statement, err := pgselect.Translate(c, sql, args)
 	if err != nil {
 		return Result{}, err

@@ -35,8 +35,8 @@ const empty = `pg_auth_members pg_available_extensions pg_collation pg_default_a
 	pg_event_trigger pg_extension pg_foreign_data_wrapper pg_foreign_server pg_foreign_table pg_inherits pg_matviews
 	pg_opclass pg_partitioned_table pg_policies pg_policy pg_proc pg_publication pg_publication_namespace
 	pg_publication_rel pg_range pg_rewrite pg_sequence pg_sequences pg_statistic_ext pg_subscription
-	pg_trigger pg_views information_schema.parameters information_schema.referential_constraints
-	information_schema.routines information_schema.sequences information_schema.triggers information_schema.views`
+	pg_trigger information_schema.parameters information_schema.referential_constraints
+	information_schema.routines information_schema.sequences information_schema.triggers`
 
 func find(schema, name string) (view string, ok bool) {
 	if schema != "" && schema != "pg_catalog" {
