@@ -1,0 +1,116 @@
+package postgres
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+)
+
+// Every driver plays the same script, and prints a line for each step.
+const (
+	whileAlive = `tables: fleet_machines, things
+duplicate: 23505
+written: a|9007199254740993|00ff27|null, b|-1||it's \ ü
+found: iad|a|00ff27
+texts: ams|cat|4.5, iad|cat|4.5, syd|cat|4.5
+numbers: cat, hen
+token: ams|cat, iad|cat, syd|cat
+certificate: ams|cat, iad|cat, syd|cat
+`
+	whileDead = `dead: 58000 syd
+partial: ams|cat, iad|cat
+warning: syd
+`
+)
+
+const listTables = `SELECT table_name FROM information_schema.tables
+	WHERE table_schema = 'public' AND table_name IN ('things', 'fleet_machines') ORDER BY table_name`
+
+// installed is where .ci/deps puts the drivers.
+const installed = "../../../../.tools/postgres"
+
+// programs are the drivers of other languages than Go.
+var programs = []struct {
+	name, needs string
+	command     []string
+}{
+	{"psycopg", "python/psycopg", []string{"python3", "testdata/client.py", "psycopg"}},
+	{"psycopg2", "python/psycopg2", []string{"python3", "testdata/client.py", "psycopg2"}},
+	{"asyncpg", "python/asyncpg", []string{"python3", "testdata/client.py", "asyncpg"}},
+	{"node-postgres", "node_modules/pg", []string{"node", "testdata/client.js"}},
+	{"jdbc", "postgresql.jar", []string{"java", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8", "-Dstdout.encoding=UTF-8", "testdata/Client.java"}},
+}
+
+// drivers plays one phase of the script with each driver.
+func (w *world) drivers(t *testing.T, phase, want string) {
+	for _, p := range programs {
+		t.Run(p.name, func(t *testing.T) {
+			need(t, p.command[0])
+			if _, err := os.Stat(filepath.Join(installed, p.needs)); err != nil {
+				t.Skipf("%s is not installed: run make deps", p.name)
+			}
+			prints(t, want, func() string { return w.run(t, append(p.command, phase)) })
+		})
+	}
+	for _, d := range goDrivers {
+		t.Run(d.name, func(t *testing.T) {
+			prints(t, want, func() string { return w.play(t, d, phase) })
+		})
+	}
+}
+
+// prints compares what a script prints. On a busy machine a transaction can exceed the write
+// limit, or a living region the time of a query; the script then runs again, as an application would.
+func prints(t *testing.T, want string, script func() string) {
+	t.Helper()
+	got := script()
+	for try := 0; got != want && wasSlow(got) && try < 5; try++ {
+		got = script()
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("printed (-want +got):\n%s\n%s", diff, got)
+	}
+}
+
+func wasSlow(output string) bool {
+	return strings.Contains(output, "25P04") || strings.Contains(output, "write limit") || strings.Contains(output, "timeout")
+}
+
+// run returns the output of a script, and its errors if it fails.
+func (w *world) run(t *testing.T, command []string) string {
+	dir, err := filepath.Abs(installed)
+	must(t, err)
+	cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
+	cmd.Env = append(environment(),
+		"PYTHONPATH="+dir+"/python", "PYTHONUTF8=1", "NODE_PATH="+dir+"/node_modules", "CLASSPATH="+dir+"/postgresql.jar",
+		"NODE="+port(w.node), "ROUTER="+port(w.router), "TLS_ROUTER="+port(w.tlsRouter), "LIST_TABLES="+listTables,
+		"TOKEN="+token, "CA="+w.file("ca.pem"), "CERT="+w.file("tool.pem"), "KEY="+w.file("tool.key"))
+	r := exectest.Run(t, cmd)
+	if r.Code != 0 {
+		return r.String()
+	}
+	return r.Out
+}
+
+// environment returns that of this process, without the settings of PostgreSQL's clients.
+func environment() (env []string) {
+	for _, v := range os.Environ() {
+		if !strings.HasPrefix(v, "PG") {
+			env = append(env, v)
+		}
+	}
+	return env
+}
+
+func need(t *testing.T, program string) {
+	t.Helper()
+	if _, err := exec.LookPath(program); err != nil {
+		t.Skipf("%s is not installed: run make deps", program)
+	}
+}

@@ -1,0 +1,150 @@
+package postgres
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+)
+
+const token = "0fba11ed0fba11ed"
+
+var poll = exectest.Poll{Within: 2 * time.Minute, Every: 100 * time.Millisecond}
+
+// world is a fleet with one node in each of the regions ams, iad and syd, and two routers.
+type world struct {
+	*real.Fleet
+	binary string
+	certs  string // directory with ca.pem, and the certificates of the client "tool" and the operator "me"
+
+	node, router       lab.Node // of iad and the first router: no TLS and no token
+	tlsNode, tlsRouter lab.Node // of ams and the second router: TLS and the token
+	readOnly           string   // address of the read-only port of node
+}
+
+func start(t *testing.T) *world {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("builds the binary and starts nodes")
+	}
+	w := &world{certs: t.TempDir()}
+	var err error
+	w.binary, err = real.Build(t.Context(), "cmd/firebreak")
+	must(t, err)
+	w.readOnly, err = real.FreeAddress("")
+	must(t, err)
+	schema, err := filepath.Abs("testdata/schema.sql")
+	must(t, err)
+	must(t, os.WriteFile(w.file("token"), []byte(token+"\n"), 0o600))
+	w.Fleet, err = real.Open(real.Config{
+		Spec:      lab.Spec{Regions: []fleet.Region{"ams", "iad", "syd"}, Workers: 1, Globals: 1, Routers: 2},
+		Processes: true, Binary: w.binary, Schema: schema, Edit: w.configure,
+	})
+	must(t, err)
+	t.Cleanup(func() { must(t, w.Close()) })
+	plan := w.Plan()
+	w.node, w.tlsNode = plan.In("iad")[0], plan.In("ams")[0]
+	w.router, w.tlsRouter = plan.Of(lab.Router)[0], plan.Of(lab.Router)[1]
+	must(t, w.StartAll(t.Context()))
+
+	w.firebreak(t, "tls", "issue", "--dir", filepath.Join(w.Dir(), "ca"), "--out", w.certs, "--role", "client", "--name", "tool")
+	w.firebreak(t, "tls", "issue", "--dir", filepath.Join(w.Dir(), "ca"), "--out", w.certs, "--role", "operator", "--name", "me")
+	for _, n := range plan.Of(lab.Region) {
+		poll.Until(t, "pets in "+n.String(), func() error {
+			return exec.Command(w.binary, "exec", "--socket", w.Socket(n), "REPLACE INTO pets VALUES ('cat', 4, 4.5), ('hen', 2, 2.25)").Run()
+		})
+	}
+	for _, url := range []string{plain(w.router.Postgres), w.withToken(w.tlsRouter)} {
+		conn := connect(t, url)
+		poll.Until(t, "a router reaches all regions", func() error {
+			tag, err := conn.Exec(t.Context(), "SELECT name FROM pets")
+			if err == nil && tag.RowsAffected() != 6 {
+				err = fmt.Errorf("%d pets", tag.RowsAffected())
+			}
+			return err
+		})
+	}
+	return w
+}
+
+func (w *world) configure(n lab.Node, f config.File) {
+	secure := config.Postgres{Listen: n.Postgres, TLS: true, TokenFile: w.file("token")}
+	switch n {
+	case w.node:
+		f.(*config.Region).PostgresReadOnly.Listen = w.readOnly
+	case w.tlsNode:
+		f.(*config.Region).Postgres = secure
+	case w.tlsRouter:
+		f.(*config.Router).Postgres = secure
+	}
+}
+
+func (w *world) file(name string) string { return filepath.Join(w.certs, name) }
+
+func (w *world) firebreak(t *testing.T, args ...string) {
+	t.Helper()
+	if r := exectest.Run(t, exec.CommandContext(t.Context(), w.binary, args...)); r.Code != 0 {
+		t.Fatalf("firebreak %v: %v", args, r)
+	}
+}
+
+// plain returns the URL of a port without TLS.
+func plain(address string) string { return "postgres://me@" + address + "/fleet?sslmode=disable" }
+
+// verified returns the URL of a port with TLS, without credentials.
+func (w *world) verified(n lab.Node) string {
+	return "postgres://me@" + n.Postgres + "/fleet?sslmode=verify-full&sslrootcert=" + w.file("ca.pem")
+}
+
+func (w *world) withToken(n lab.Node) string { return w.verified(n) + "&password=" + token }
+
+func (w *world) withCertificate(n lab.Node, name string) string {
+	return w.verified(n) + "&sslcert=" + w.file(name+".pem") + "&sslkey=" + w.file(name+".key")
+}
+
+func port(n lab.Node) string {
+	_, port, _ := net.SplitHostPort(n.Postgres)
+	return port
+}
+
+func connect(t *testing.T, url string) *pgx.Conn {
+	t.Helper()
+	conn, err := pgx.Connect(t.Context(), url)
+	must(t, err)
+	t.Cleanup(func() { conn.PgConn().Conn().Close() })
+	return conn
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// All clients share one fleet: first whole, then without the region syd.
+func TestClients(t *testing.T) {
+	w := start(t)
+	t.Run("alive", func(t *testing.T) {
+		w.drivers(t, "alive", whileAlive)
+		t.Run("psql", w.psqlWhileAlive)
+		t.Run("grafana", w.grafanaWhileAlive)
+	})
+	must(t, w.Kill(t.Context(), w.Plan().In("syd")...))
+	t.Run("dead", func(t *testing.T) {
+		w.drivers(t, "dead", whileDead)
+		t.Run("psql", w.psqlWhileDead)
+		t.Run("grafana", w.grafanaWhileDead)
+	})
+}

@@ -1,0 +1,114 @@
+package postgres
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
+)
+
+// psql returns a psql that prints bare rows, and errors with their SQLSTATE. It goes on after errors.
+func psql(t *testing.T, url string, args ...string) *exec.Cmd {
+	need(t, "psql")
+	cmd := exec.CommandContext(t.Context(), "psql", append([]string{url, "--no-psqlrc", "--no-password", "-At", "-v", "VERBOSITY=verbose"}, args...)...)
+	cmd.Env = append(environment(), "LC_ALL=C.UTF-8")
+	return cmd
+}
+
+// session is what a person types into psql.
+type session struct {
+	name, url, input string
+	want             string // regular expression for the output, in which . also matches the end of a line
+}
+
+func (s session) check(t *testing.T) {
+	t.Run(s.name, func(t *testing.T) {
+		prints(t, s.want, func() string {
+			cmd := psql(t, s.url)
+			cmd.Stdin = strings.NewReader(s.input)
+			out, _ := cmd.CombinedOutput() // the output has the errors
+			if regexp.MustCompile("(?s)" + s.want).Match(out) {
+				return s.want
+			}
+			return string(out)
+		})
+	})
+}
+
+func (w *world) psqlWhileAlive(t *testing.T) {
+	const cats, threeCats = "SELECT name FROM pets WHERE legs = 4;", `ams\|cat\niad\|cat\nsyd\|cat\n$`
+	const write = "REPLACE INTO things (owner, id) VALUES ('psql', 'a');"
+	node, router := plain(w.node.Postgres), plain(w.router.Postgres)
+	for name, url := range map[string]string{"node": node, "router": router} {
+		session{name + " lists tables", url, `\dt`, `public\|fleet_machines\|table.*public\|things\|table`}.check(t)
+		session{name + " describes a table", url, `\d things`, `^owner\|text\|\|not null\|\nid\|text.*\nn\|bigint.*\ndata\|bytea.*\nnote\|text\|\|\|\n$`}.check(t)
+		session{name + " describes a view", url, `\dv \d fleet_current`, `^public\|fleet_current\|view.*\napp\|text`}.check(t)
+		session{name + " refuses COPY and goes on", url, "COPY pets TO STDOUT;\nLISTEN news;\nSELECT 'on';", `^ERROR:  0A000: [^\n]*COPY.*ERROR:  0A000: [^\n]*LISTEN.*\non\n$`}.check(t)
+		t.Run(name+" answers what tools say first", func(t *testing.T) {
+			if r := exectest.Run(t, psql(t, url, "-v", "ON_ERROR_STOP=1", "-f", "testdata/session.sql")); r.Code != 0 || r.Err != "" {
+				t.Error(r)
+			}
+		})
+	}
+	for _, s := range []session{
+		{"transaction", node, "BEGIN;" + write + "COMMIT; SELECT id FROM things WHERE owner = 'psql';", `^BEGIN\nINSERT 0 1\nCOMMIT\na\n$`},
+		{"reduce", router, "SET firebreak.reduce = 'SELECT count(*), min(region) FROM rows';" + cats, `^SET\n3\|ams\n$`},
+		{"regions as an option", router + "&options=-c%20firebreak.regions%3Diad", cats, `^iad\|cat\n$`},
+		{"a router does not write", router, write, "^ERROR:  25006"},
+		{"a read-only port reads", plain(w.readOnly), write + cats, "^ERROR:  25006.*\ncat\n$"},
+		{"token", w.withToken(w.tlsRouter), cats, "^" + threeCats},
+		{"certificate", w.withCertificate(w.tlsRouter, "tool"), cats, "^" + threeCats},
+		{"the token writes", w.withToken(w.tlsNode), write, "^INSERT 0 1\n$"},
+		{"an operator writes", w.withCertificate(w.tlsNode, "me"), write, "^INSERT 0 1\n$"},
+		{"a client does not write", w.withCertificate(w.tlsNode, "tool"), write, "^ERROR:  (25006|42501)"},
+		{"wrong token", w.withToken(w.tlsRouter) + "x", cats, "FATAL"},
+		{"no TLS", plain(w.tlsRouter.Postgres) + "&password=" + token, cats, "FATAL.*TLS"},
+	} {
+		s.check(t)
+	}
+	t.Run("Ctrl-C at a node", func(t *testing.T) { w.interrupt(t, node) })
+	t.Run("Ctrl-C at a router", func(t *testing.T) { w.interrupt(t, router+"&options=-c%20firebreak.regions%3Diad") })
+}
+
+// interrupt presses Ctrl-C while the node of iad runs an endless query.
+func (w *world) interrupt(t *testing.T, url string) {
+	prints(t, "canceled", func() string {
+		var out strings.Builder
+		cmd := psql(t, url, "-c", "WITH RECURSIVE up(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM up) SELECT count(*) FROM pets, up")
+		cmd.Stdout, cmd.Stderr = &out, &out
+		before := w.cpu(w.node)
+		must(t, cmd.Start())
+		poll.Until(t, "the query runs", func() error {
+			if w.cpu(w.node)-before < 300*time.Millisecond {
+				return errors.New("the node is idle")
+			}
+			return nil
+		})
+		_ = cmd.Process.Signal(os.Interrupt) // if psql has ended, its output says why
+		_ = cmd.Wait()
+		if regexp.MustCompile(`Cancel request sent\nERROR:  57014: [^\n]*canceled`).MatchString(out.String()) {
+			return "canceled"
+		}
+		return out.String()
+	})
+}
+
+func (w *world) cpu(n lab.Node) time.Duration {
+	used, _ := real.Usage(w.PID(n))
+	return used
+}
+
+func (w *world) psqlWhileDead(t *testing.T) {
+	const cats = "SELECT name FROM pets WHERE legs = 4;"
+	router := plain(w.router.Postgres)
+	session{"error", router, cats + "SELECT 'on';", `^ERROR:  58000: [^\n]*syd[^|]*\non\n$`}.check(t)
+	session{"warning", router, "SET firebreak.partial = on;" + cats, `^SET\nWARNING:  01000: [^\n]*syd.*\nams\|cat\niad\|cat\n$`}.check(t)
+	session{"other regions", router, "SET firebreak.regions = 'iad,ams';" + cats, `^SET\nams\|cat\niad\|cat\n$`}.check(t)
+}

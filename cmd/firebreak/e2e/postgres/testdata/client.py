@@ -1,0 +1,114 @@
+"""Plays the script of drivers_test.go with a Python driver: client.py DRIVER alive|dead"""
+
+import asyncio
+import importlib
+import os
+import re
+import ssl
+import sys
+
+name, phase = sys.argv[1:]
+driver, env = importlib.import_module(name), os.environ
+
+
+class DBAPI:
+    """psycopg and psycopg2. They begin a transaction before the first statement."""
+
+    def __init__(self, port, **tls):
+        self.conn = driver.connect(host="127.0.0.1", port=port, dbname="fleet", user=name, **tls)
+        self.warnings = []
+        if name == "psycopg":
+            self.conn.add_notice_handler(lambda notice: self.warnings.append(notice.message_primary))
+        else:
+            self.warnings = self.conn.notices
+
+    @classmethod
+    def secure(cls, port, password=None, cert=None, key=None):
+        return cls(port, sslmode="verify-full", sslrootcert=env["CA"], password=password, sslcert=cert, sslkey=key)
+
+    def query(self, sql, *args):
+        with self.conn.cursor() as cursor:
+            cursor.execute(re.sub(r"\$\d", "%s", sql), args)
+            return cursor.fetchall() if cursor.description else []
+
+    def write(self, sql, rows, commit):
+        with self.conn.cursor() as cursor:
+            cursor.executemany(re.sub(r"\$\d", "%s", sql), rows)
+        self.conn.commit() if commit else self.conn.rollback()
+
+    def recover(self):
+        self.conn.rollback()
+
+
+class Asyncpg:
+    def __init__(self, port, **tls):
+        self.run = asyncio.new_event_loop().run_until_complete
+        self.conn = self.run(driver.connect(host="127.0.0.1", port=port, database="fleet", user=name, **tls))
+        self.warnings = []
+        self.conn.add_log_listener(lambda _, notice: self.warnings.append(notice.message))
+
+    @classmethod
+    def secure(cls, port, password=None, cert=None, key=None):
+        context = ssl.create_default_context(cafile=env["CA"])
+        if cert:
+            context.load_cert_chain(cert, key)
+        return cls(port, ssl=context, password=password)
+
+    def query(self, sql, *args):
+        return self.run(self.conn.fetch(sql, *args))
+
+    def write(self, sql, rows, commit):
+        self.transaction = self.conn.transaction()
+        self.run(self.transaction.start())
+        self.run(self.conn.executemany(sql, rows))
+        self.run(self.transaction.commit() if commit else self.transaction.rollback())
+
+    def recover(self):
+        if self.conn.is_in_transaction():
+            self.run(self.transaction.rollback())
+
+
+def text(value):
+    if isinstance(value, (bytes, memoryview)):
+        return bytes(value).hex()
+    return "null" if value is None else str(value)
+
+
+def show(label, rows):
+    print(label + ":", ", ".join("|".join(map(text, row)) for row in rows))
+
+
+def fails(label, client, call):
+    try:
+        call()
+    except Exception as error:
+        print(label + ":", getattr(error, "sqlstate", None) or error.pgcode, *re.findall("syd", str(error))[:1])
+        client.recover()
+
+
+Client = Asyncpg if name == "asyncpg" else DBAPI
+router = Client(env["ROUTER"])
+CATS = "SELECT name FROM pets WHERE legs = $1"
+if phase == "dead":
+    fails("dead", router, lambda: router.query(CATS, 4))
+    router.query("SET firebreak.partial = on")
+    show("partial", router.query(CATS, 4))
+    print("warning:", *re.findall("syd", "".join(router.warnings))[:1])
+    sys.exit()
+
+node = Client(env["NODE"])
+INSERT = "INSERT INTO things (owner, id, n, data, note) VALUES ($1, $2, $3, $4, $5)"
+big, data = 2**53 + 1, b"\x00\xff'"
+show("tables", router.query(env["LIST_TABLES"]))
+node.write("DELETE FROM things WHERE owner = $1", [(name,)], True)
+node.write(INSERT, [(name, "a", big, data, None), (name, "b", -1, b"", "it's \\ \u00fc")], True)
+node.write(INSERT, [(name, "c", 0, None, None)], False)
+fails("duplicate", node, lambda: node.write(INSERT, [(name, "a", 0, None, None)], True))
+show("written", node.query("SELECT id, n, data, note FROM things WHERE owner = $1 ORDER BY id", name))
+for _ in range(7):  # psycopg prepares a statement after five runs
+    found = router.query("SELECT id, data FROM things WHERE owner = $1 AND n = $2 AND data = $3 AND note IS $4", name, big, data, None)
+show("found", found)
+show("texts", router.query("SELECT name, kilos FROM pets WHERE name = ANY($1)", ["cat", "o'x, \"y\""]))
+show("numbers", node.query("SELECT name FROM pets WHERE legs = ANY($1) ORDER BY name", [2, 4, 6]))
+show("token", Client.secure(env["TLS_ROUTER"], password=env["TOKEN"]).query(CATS, 4))
+show("certificate", Client.secure(env["TLS_ROUTER"], cert=env["CERT"], key=env["KEY"]).query(CATS, 4))
