@@ -285,14 +285,23 @@ func (e *Engine) markAffected(entries []store.Entry) {
 		key record.Key
 	}
 	var touched []touch
-	e.replanAll() // the changed rows may have other columns than the plans expect
+	blind := map[string]int{} // changes without their old row, by table; each affects all its watches
+	e.replanAll()             // the changed rows may have other columns than the plans expect
 	e.mu.Lock()
 	for _, entry := range entries {
 		for _, c := range entry.Changes {
 			if unchanged(c) {
 				continue // only its timestamp changed
 			}
-			e.index.affected(c, func(w *Watch) { touched = append(touched, touch{w, c.Key}) })
+			if !c.OldKnown {
+				blind[c.Table]++
+			}
+			switch n := blind[c.Table]; {
+			case n <= maxDirty:
+				e.index.affected(c, func(w *Watch) { touched = append(touched, touch{w, c.Key}) })
+			case n == maxDirty+1 && !c.OldKnown: // the whole queries are run, so further keys do not matter
+				e.index.affected(c, func(w *Watch) { touched = append(touched, touch{w: w}) })
+			}
 			for u := range e.updates[c.Table] {
 				u.add(c)
 			}

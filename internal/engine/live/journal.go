@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -288,17 +290,18 @@ func (j *journal) write(id uuid.UUID, s step) (progress, error) {
 			return fmt.Errorf("watch %v is not in the journal", id)
 		}
 		rows, log := b.Bucket(bucketRows), b.Bucket(bucketLog)
-		for identity, r := range s.initial {
-			if err := rows.Put([]byte(identity), appendRow(nil, *r)); err != nil {
+		if err := writeRows(rows, s); err != nil {
+			return err
+		}
+		for _, c := range s.changes {
+			if err := log.Put(binary.BigEndian.AppendUint64(nil, c.ID), appendChange(nil, c)); err != nil {
 				return err
 			}
 		}
-		for i, c := range s.changes {
-			if err := writeChange(rows, log, s.identity[i], c); err != nil {
-				return err
-			}
-		}
-		for ; p.last >= p.from+j.keep; p.from++ {
+		// Readers need time for a step with more changes than are kept. So its changes stay, and
+		// later steps delete them bit by bit.
+		n := uint64(len(s.changes))
+		for end := min(p.last+1-n, p.from+2*n); p.from < end && p.last >= p.from+j.keep; p.from++ {
 			if err := log.Delete(binary.BigEndian.AppendUint64(nil, p.from)); err != nil {
 				return err
 			}
@@ -316,14 +319,27 @@ func (j *journal) write(id uuid.UUID, s step) (progress, error) {
 	return p, nil
 }
 
-func writeChange(rows, log *bolt.Bucket, identity string, c Change) error {
-	if err := log.Put(binary.BigEndian.AppendUint64(nil, c.ID), appendChange(nil, c)); err != nil {
-		return err
+// writeRows stores the rows of a step in the order of their keys. In any other order, the time
+// that bbolt needs grows with the square of their number.
+func writeRows(rows *bolt.Bucket, s step) (err error) {
+	all := make(map[string]*Row, len(s.initial)+len(s.changes)) // nil for a deleted row
+	maps.Copy(all, s.initial)
+	for i, c := range s.changes {
+		if all[s.identity[i]] = &s.changes[i].Row; c.Kind == Delete {
+			all[s.identity[i]] = nil
+		}
 	}
-	if c.Kind == Delete {
-		return rows.Delete([]byte(identity))
+	for _, identity := range slices.Sorted(maps.Keys(all)) {
+		if r := all[identity]; r == nil {
+			err = rows.Delete([]byte(identity))
+		} else {
+			err = rows.Put([]byte(identity), appendRow(nil, *r))
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return rows.Put([]byte(identity), appendRow(nil, c.Row))
+	return nil
 }
 
 // rows returns the stored rows of a watch.

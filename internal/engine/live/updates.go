@@ -12,8 +12,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
-// maxUpdates limits the changes that wait for a reader of Updates.
-const maxUpdates = 10_000
+// maxUpdates limits the changes that wait for a reader of Updates. The largest transaction fits.
+const maxUpdates = store.MaxRows + 10_000
 
 // Updates reports the keys of changed rows in one table. A reader that is too slow gets
 // ErrBehind and no more changes, since missed changes are not stored.
@@ -22,7 +22,7 @@ type Updates struct {
 	table string
 
 	mu      sync.Mutex
-	waiting []KeyChange
+	waiting []waitingKey
 	err     error // why it ended; nil while it runs
 	more    chan struct{}
 }
@@ -31,6 +31,12 @@ type Updates struct {
 type KeyChange struct {
 	Key  []record.Value
 	Gone bool
+}
+
+// waitingKey is a KeyChange that is not decoded yet. All readers share the memory of its key.
+type waitingKey struct {
+	key  record.Key
+	gone bool
 }
 
 // Updates starts to report changes of a table. Upper and lower case in the name are the
@@ -64,17 +70,13 @@ func (u *Updates) Close() {
 }
 
 func (u *Updates) add(c store.Change) {
-	cols, err := c.Key.Columns()
-	if err != nil {
-		return // not a key of this store
-	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if len(u.waiting) >= maxUpdates {
 		u.waiting, u.err = nil, fmt.Errorf("%w: more than %d changes of %s waited to be read", ErrBehind, maxUpdates, u.table)
 	}
 	if u.err == nil {
-		u.waiting = append(u.waiting, KeyChange{cols, c.New == nil})
+		u.waiting = append(u.waiting, waitingKey{c.Key, c.New == nil})
 	}
 	wakeup.Send(u.more)
 }
@@ -87,18 +89,21 @@ func (u *Updates) end(err error) {
 	wakeup.Send(u.more)
 }
 
-// Next waits for changes and returns them.
+// Next waits for changes and returns some of them.
 func (u *Updates) Next(ctx context.Context) ([]KeyChange, error) {
 	for {
 		u.mu.Lock()
-		out, err := u.waiting, u.err
-		u.waiting = nil
+		n := min(len(u.waiting), maxRead)
+		keys, err := u.waiting[:n], u.err
+		if u.waiting = u.waiting[n:]; len(u.waiting) == 0 {
+			u.waiting = nil
+		}
 		u.mu.Unlock()
 		if err != nil {
 			return nil, err
 		}
-		if len(out) > 0 {
-			return out, nil
+		if len(keys) > 0 {
+			return decodeKeys(keys)
 		}
 		select {
 		case <-u.more:
@@ -108,4 +113,16 @@ func (u *Updates) Next(ctx context.Context) ([]KeyChange, error) {
 			return nil, ctx.Err()
 		}
 	}
+}
+
+func decodeKeys(keys []waitingKey) ([]KeyChange, error) {
+	out := make([]KeyChange, len(keys))
+	for i, k := range keys {
+		cols, err := k.key.Columns()
+		if err != nil {
+			return nil, err
+		}
+		out[i] = KeyChange{cols, k.gone}
+	}
+	return out, nil
 }
