@@ -93,3 +93,25 @@ func TestOnlyAFastWriterSendsChangesetsTogether(t *testing.T) {
 		})
 	}
 }
+
+func TestPeersGetADigestAfterChangesetsThatDidNotFitTheQueue(t *testing.T) {
+	db, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var last replica.Frame
+	r, err := New(Config{Node: "a", Store: db, Mesh: sending(func(frame []byte) { last, _ = replica.ReadFrame(frame, nil) })})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.PeerChanged(mesh.Peer{Node: "b", Boot: 1, State: mesh.Alive}, true)
+	records := make([]record.Record, record.MaxRecords)
+	for r.counts.pushDropped.Load() == 0 {
+		r.committed(record.Changeset{Incarnation: db.Incarnation(), Sequence: 2, Records: records})
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	stop()
+	if r.push(ctx); last.Digest == nil {
+		t.Error("the last frame is no digest")
+	}
+}

@@ -118,6 +118,7 @@ type Runner struct {
 	donor   donor
 	rests   repairRests
 	waits   atomic.Bool // see Waits
+	unsent  atomic.Bool // a changeset did not fit into a queue, and peers were not told yet
 
 	mu     sync.Mutex
 	begun  time.Time
@@ -276,7 +277,9 @@ func (r *Runner) logFailure(what string, n record.Node, err error) {
 func (r *Runner) committed(c record.Changeset) {
 	r.counts.written.Add(1)
 	if !r.out.put(c) {
-		r.counts.pushDropped.Add(1) // peers notice by the next one that it is missing
+		r.counts.pushDropped.Add(1)
+		r.unsent.Store(true)
+		wakeup.Send(r.out.ready)
 	}
 }
 
@@ -310,6 +313,18 @@ func (r *Runner) push(ctx context.Context) {
 			r.pushAll(cs[:n])
 			cs = cs[n:]
 		}
+		if r.unsent.Swap(false) {
+			r.tellAll()
+		}
+	}
+}
+
+// tellAll sends the digest to every connected peer. The last changesets of a large transaction
+// may be dropped, and then no later one shows that they are missing.
+func (r *Runner) tellAll() {
+	frame := replica.NewDigest(r.cfg.Store.Received().Digest())
+	for _, n := range *r.to.Load() {
+		r.send(n, mesh.Sync, frame)
 	}
 }
 

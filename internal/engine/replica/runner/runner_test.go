@@ -36,6 +36,7 @@ func tables() []schema.Table {
 type cluster struct {
 	ca    *certtest.Authority
 	seeds []string
+	took  func(*node) // called whenever a node has applied pages of an answer; may be nil
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -78,7 +79,7 @@ func start(t *testing.T, net *cluster, dir string, name record.Node, alone bool)
 		t.Fatal(err)
 	}
 	n.mesh = net.join(t, name, n.db.Incarnation())
-	if n.run, err = runner.New(runner.Config{Node: name, Store: n.db, Mesh: n.mesh, Start: true, Alone: alone, OnTaken: func() { n.taken.Add(1) }}); err != nil {
+	if n.run, err = runner.New(runner.Config{Node: name, Store: observed{n.db, n, net.took}, Mesh: n.mesh, Start: true, Alone: alone, OnTaken: func() { n.taken.Add(1) }}); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
