@@ -37,7 +37,7 @@ var (
 	ErrWithheld = errors.New("stays withheld")
 )
 
-// Limits of one transaction, which is kept in memory until it commits.
+// Limits of one transaction of SQL, which is kept in memory until it commits.
 const (
 	MaxRows  = 100_000  // rows that it touches
 	MaxBytes = 64 << 20 // size of these rows, both before and after it
@@ -191,8 +191,8 @@ type Store interface {
 	Incarnation() record.Incarnation
 	// Update runs fn as one transaction, and returns once it is durable. If fn returns an error,
 	// nothing is written. Rows that fn leaves as they were are not written; if there are no
-	// others, Commit.Point is zero. Rows that do not fit into one changeset become several, which
-	// peers apply one by one. Update waits for Begin.
+	// others, Commit.Point is zero. The rows must fit into one changeset, so peers see them at
+	// once. Update waits for Begin.
 	Update(ctx context.Context, fn func(Tx) error) (Commit, error)
 	// Snapshot opens a consistent view of all rows.
 	Snapshot(ctx context.Context) (Snapshot, error)

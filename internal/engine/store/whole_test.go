@@ -95,30 +95,3 @@ func overTheLimit(s *suite) {
 		s.Errorf("it showed %v rows, want 4 at once and then each as it comes", counts)
 	}
 }
-
-// A transaction over a limit of a changeset becomes several, which a peer accepts.
-func large(s *suite) {
-	a, b := s.node("a"), s.node("b")
-	b.sync(a)
-	for _, c := range []struct{ rows, size, parts int }{{1000, 10, 1}, {2001, 11, 3}, {40, 60_000, 3}} {
-		before := len(a.wrote)
-		commit, err := a.Update(s.Context(), func(tx store.Tx) (err error) {
-			for i := range c.rows {
-				id := fmt.Sprintf("%0*d", c.size, i)
-				if i%2 == 0 {
-					err = errors.Join(err, tx.Put("notes", row(id, i)))
-				} else {
-					err = errors.Join(err, tx.Put("things", row("a", id, i)))
-				}
-			}
-			return err
-		})
-		parts := a.wrote[before:]
-		if err != nil || len(parts) != c.parts || commit.Records != c.rows || commit.Point != parts[len(parts)-1].Position() {
-			s.Fatalf("%+v: commit %+v in %d parts: %v", c, commit, len(parts), err)
-		}
-		b.push(store.Applied, parts...)
-	}
-	a.sync(b)
-	s.same(a, b)
-}

@@ -62,14 +62,24 @@ func transaction(s *suite) {
 		"deletes a ranked row": func(tx store.Tx) error {
 			return errors.Join(tx.Put("marks", row("m", 1, 1)), tx.Delete("marks", record.Of("m")), stop)
 		},
+		"writes rows upon others": func(tx store.Tx) error { return many(tx, record.MaxRecords+1) },
 	} {
 		_, err := a.Update(s.Context(), fn)
 		var owner *store.NotOwnerError
-		if err == nil || strings.Contains(name, "another") != errors.As(err, &owner) || strings.Contains(name, "too large") != errors.Is(err, store.ErrTooLarge) {
+		if err == nil || strings.Contains(name, "another") != errors.As(err, &owner) || strings.Contains(name, "too large") != errors.Is(err, store.ErrTooLarge) && !strings.Contains(name, "upon") {
 			s.Errorf("a transaction that %s: %v", name, err)
 		}
 	}
 	a.shows(want...)
+}
+
+func many(tx store.Tx, n int) error {
+	for i := range n {
+		if err := tx.Put("things", row("a", i, i)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func ranks(s *suite) {

@@ -16,7 +16,7 @@ import (
 
 // Define implements [ddl.Database].
 func (k *catalogue) Define(ctx context.Context, all []definition.Definition, who string, files *ddl.Files) error {
-	_, err := k.db.update(ctx, mode{}, func(x *tx) error {
+	_, err := k.db.update(ctx, mode{large: true}, func(x *tx) error {
 		for _, d := range all {
 			d, err := x.signed(d, who)
 			if err == nil {

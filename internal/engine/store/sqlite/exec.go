@@ -48,7 +48,8 @@ func (e *StatementError) Unwrap() error { return e.Err }
 const maxStatements = store.MaxRows
 
 // Exec runs statements in one transaction: INSERT, REPLACE, UPDATE and DELETE, also with
-// RETURNING. Other statements are refused. The changed rows become changesets, as with Update.
+// RETURNING. Other statements are refused. Rows that do not fit into one changeset become
+// several, which commit together here and which peers apply one by one.
 func (db *DB) Exec(ctx context.Context, r Request) ([]Affected, store.Commit, error) {
 	out, commit, err := db.exec(ctx, r)
 	if err != nil {

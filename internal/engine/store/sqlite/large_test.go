@@ -35,6 +35,24 @@ func TestALargeTransactionCommitsWholeOrNotAtAll(t *testing.T) {
 		t.Errorf("commit %+v, and the peer is at %v", c, p.b.At("w1"))
 	}
 	p.shows("SELECT count(*) FROM t", "0")
+	for _, c := range []struct{ rows, size, parts int }{{1000, 1000, 1}, {1001, 1, 2}, {40, 60_000, 3}} {
+		_, before := p.write("DELETE FROM t", "INSERT INTO t (id) VALUES (0)")
+		if _, after := p.write(fill(c.rows, c.size)); int(after.Point.Sequence-before.Point.Sequence) != c.parts {
+			t.Errorf("%+v: it went from %v to %v", c, before.Point, after.Point)
+		}
+	}
+	p.agree()
+}
+
+func TestAnAnswerCreatesItsTablesBeforeItAppliesTheirRows(t *testing.T) {
+	r := newRegion(t, "w1", "w2")
+	r.load("w1", largeSchema)
+	r.exec("w1", fill(2000, 600)) // more than an answer takes from the log
+	pages := answer(t, r.nodes["w1"], store.Question{Have: r.nodes["w2"].Received()})
+	if err := r.nodes["w2"].Receive(store.Sync).Take(t.Context(), pages...); err != nil {
+		t.Fatal(err)
+	}
+	r.all("SELECT count(*) FROM t", "[[2000]]")
 }
 
 func TestATransactionOverTheLimitsIsRefusedAndTheRemedyWorks(t *testing.T) {

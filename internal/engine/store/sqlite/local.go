@@ -1,7 +1,6 @@
 package sqlite
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -59,12 +58,12 @@ func (w *work) local(how mode, fn func(*tx) error) (store.Commit, error) {
 	if err != nil {
 		return store.Commit{}, err
 	}
-	return x.commitLocal(touched)
+	return x.commitLocal(touched, how.sql || how.large)
 }
 
 // commitLocal makes the changesets of a transaction from the rows that it has touched, and logs
-// them. Rows that did not change are left out.
-func (x *tx) commitLocal(touched []*touch) (store.Commit, error) {
+// them. Rows that did not change are left out. Unless large is set, they must fit into one.
+func (x *tx) commitLocal(touched []*touch, large bool) (store.Commit, error) {
 	writes, err := x.changed(touched)
 	if err != nil {
 		return store.Commit{}, err
@@ -81,15 +80,20 @@ func (x *tx) commitLocal(touched []*touch) (store.Commit, error) {
 		return store.Commit{}, err
 	}
 	parts := whole.Split()
-	changes := make([][]store.Change, len(parts))
+	if len(parts) > 1 && !large {
+		return store.Commit{}, fmt.Errorf("%d rows are %w of one changeset, 1,000 rows and 1 MiB; write them in several transactions", len(writes), store.ErrTooLarge)
+	}
 	for i, c := range parts {
+		if i > 0 { // keeps the memory for the log small
+			if err := x.flushLog(); err != nil {
+				return store.Commit{}, err
+			}
+		}
 		if err := x.writePart(c, writes[:len(c.Records)]); err != nil {
 			return store.Commit{}, err
 		}
-		changes[i], x.changes, writes = x.changes, nil, writes[len(c.Records):]
-	}
-	for i, c := range parts {
-		x.logChangeset(c, x.st.selfID, changes[i])
+		x.logChangeset(c, x.st.selfID, x.changes)
+		x.changes, writes = nil, writes[len(c.Records):]
 	}
 	x.group.local = append(x.group.local, parts...)
 	return store.Commit{Point: parts[len(parts)-1].Position(), Records: len(whole.Records)}, nil
@@ -116,100 +120,6 @@ func (x *tx) writePart(c record.Changeset, writes []rowWrite) error {
 		writes = writes[n:]
 	}
 	return nil
-}
-
-// changed returns a write for each touched row that is not as it was before.
-func (x *tx) changed(touched []*touch) ([]rowWrite, error) {
-	writes, n, size := make([]rowWrite, len(touched)), 0, 0
-	for _, row := range touched {
-		changed, err := x.compare(row, &writes[n])
-		if err != nil {
-			return nil, err
-		}
-		if !changed {
-			continue
-		}
-		if size += sizeOfRow(writes[n].row); size > store.MaxBytes {
-			return nil, store.ErrTooManyBytes
-		}
-		n++
-	}
-	return writes[:n], nil
-}
-
-// compare fills r with a touched row as it is now, and with what the file has for its key. Changed
-// is false if the row is as it was before. It refuses rows of other nodes.
-func (x *tx) compare(row *touch, r *rowWrite) (changed bool, err error) {
-	t := x.db.tables().ByName[row.touchKey.table]
-	if owner := row.cols[0]; t.Kind == record.Owned && (owner.Type != record.Text || record.Node(owner.Data) != x.db.cfg.Node) {
-		return false, &store.NotOwnerError{Table: t.Name, Key: row.cols, Owner: owner.Data, Node: x.db.cfg.Node}
-	}
-	*r = rowWrite{Record: record.Record{Table: t.ID, Kind: t.Kind, Key: row.key}, table: t, key: row.cols, row: row.now}
-	if !row.known {
-		if r.row, err = x.c.Get(t.GetRow, row.cols); err != nil {
-			return false, err
-		}
-	}
-	if r.visible, err = metadataFor(x.c, t, row.cols); err != nil {
-		return false, err
-	}
-	if r.more, err = x.moreOf(row, r.visible); err != nil {
-		return false, err
-	}
-	if err := x.takeUp(r); err != nil {
-		return false, err
-	}
-	if err := x.lookUpWithheld(r); err != nil {
-		return false, err
-	}
-	if r.visible == nil {
-		r.visible = new(stored)
-	}
-	r.visible.row = row.old
-	same := (row.old == nil) == (r.row == nil) && slices.EqualFunc(row.old, r.row, record.Value.Equal) &&
-		(r.row == nil || bytes.Equal(r.visible.more, r.more))
-	if same && r.withheld == nil {
-		return false, nil
-	}
-	if r.row != nil {
-		r.more, err = t.Carry(r.row, r.more)
-	}
-	return true, err
-}
-
-// takeUp sets columns that were added to the table after the row was written: see
-// layout.Table.FillColumns.
-func (x *tx) takeUp(r *rowWrite) error {
-	if r.row == nil || len(r.more) == 0 {
-		return nil
-	}
-	old := slices.Clone(r.row)
-	changed, err := r.table.FillColumns(r.row, r.more)
-	if err != nil || !changed {
-		return err
-	}
-	return x.putRow(r.table, r.key, old, r.row)
-}
-
-// moreOf returns the cells of unknown columns that a touched row has now. If its key was changed,
-// they come from the row under the old key.
-func (x *tx) moreOf(row *touch, visible *stored) ([]byte, error) {
-	if row.more == "" {
-		return nil, nil
-	}
-	if row.more != row.key {
-		key, err := row.more.Columns()
-		if err != nil {
-			return nil, err
-		}
-		if visible, err = metadataFor(x.c, x.db.tables().ByName[row.touchKey.table], key); err != nil {
-			return nil, err
-		}
-	}
-	if visible == nil {
-		return nil, nil
-	}
-	return visible.more, nil
 }
 
 // changeset makes one changeset of all records of a transaction, which may be over the limits. Its

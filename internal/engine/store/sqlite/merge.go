@@ -32,6 +32,7 @@ type rowWrite struct {
 	visible   *stored         // row or tombstone in the table; nil if there is none, or it was not read
 	withheld  *withheldRecord // withheld record for the key; nil if there is none
 	here      merge.Existing  // ranks of both
+	unread    bool            // a statement of this node has written the row, which has to be read
 	completes bool            // withheld is a stub of this record
 	refusal   refusal
 	verdict   merge.Verdict

@@ -68,6 +68,7 @@ func open(ctx context.Context, cfg Config, lock *dbfile.FileLock) (*DB, error) {
 	db.writer = &writer{db: db, groupTime: groupTime, onCommit: func(record.Changeset) {}}
 	db.merger = merger{db: db, hasher: record.NewHasher(cfg.Fleet, cfg.Cluster), maxWithheld: cmp.Or(cfg.MaxWithheld, maxWithheld)}
 	db.tender = tender{db: db, kick: make(chan struct{}, 1)}
+	db.tender.logLimit.Store(maxLogBytes)
 	db.locals = localTables{db: db}
 	var tables []*layout.Table
 	for _, s := range cfg.Tables {

@@ -1,9 +1,12 @@
 package sqlite
 
 import (
+	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
@@ -11,6 +14,7 @@ const (
 	busyEvery   = time.Second      // from one round to the next while there are writes
 	idleEvery   = 10 * time.Second // and while there are none
 	trimEvery   = 1000             // entries between two deletions from the log
+	maxLogBytes = 256 << 20        // of the entries of the log; it is measured whenever it has grown by a quarter of that
 	lookCrashed = time.Minute      // between two attempts to merge records that ended the process
 )
 
@@ -18,6 +22,9 @@ const (
 type tender struct {
 	db   *DB
 	kick chan struct{} // of size 1: there is something to do
+
+	logLimit atomic.Int64 // maxLogBytes; tests set a lower one
+	logged   atomic.Int64 // bytes that were added to the log since it was measured
 
 	// Owned by tend.
 	looked time.Time // when records that ended the process were tried last
@@ -94,7 +101,7 @@ func (t *tender) nextSchema() time.Duration {
 // trim deletes old entries from the log. Before that it saves positions and vector, which
 // otherwise follow from the log.
 func (t *tender) trim() {
-	oldest, now := t.db.feed.trimmable(trimEvery), t.db.writer.commits.Load()
+	oldest, now := max(t.db.feed.trimmable(trimEvery), t.oldestThatFits()), t.db.writer.commits.Load()
 	if oldest == 0 && now < t.saved+trimEvery {
 		return
 	}
@@ -111,6 +118,27 @@ func (t *tender) trim() {
 	if t.saved = now; oldest > 0 {
 		t.db.feed.trimmed(oldest)
 	}
+}
+
+// oldestThatFits returns the number of the oldest entry with which the log is within its limit of
+// bytes. It returns zero if all fit, or if the log has grown too little to measure it.
+func (t *tender) oldestThatFits() (oldest uint64) {
+	limit := t.logLimit.Load()
+	if t.logged.Load() < limit/4 {
+		return 0
+	}
+	t.logged.Store(0)
+	err := t.db.file.Inside.With(context.Background(), func(c *dbfile.Conn) error {
+		r, err := c.Row(`SELECT n FROM (SELECT n, sum(length(data)) OVER (ORDER BY n DESC) AS size FROM _fb_log) WHERE size > ? LIMIT 1`, limit)
+		if r != nil {
+			oldest = uint64(r[0].Int) // this one stays too, so that the log is never empty
+		}
+		return err
+	})
+	if err != nil {
+		t.db.cfg.Logger.Warn("measure the log", "err", err)
+	}
+	return oldest
 }
 
 // retryCrashes regularly tries again to merge records that have ended the process.

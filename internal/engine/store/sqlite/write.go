@@ -51,6 +51,7 @@ const (
 // mode says how to run a write.
 type mode struct {
 	sql     bool // it runs users' SQL, so triggers are needed
+	large   bool // it may write several changesets, as SQL always may
 	alone   bool // in a transaction of its own
 	durable bool // return only after an fsync, if the store is configured so
 }

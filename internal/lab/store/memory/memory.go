@@ -7,7 +7,6 @@ package memory
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -236,14 +235,10 @@ func (s *Store) Update(ctx context.Context, fn func(store.Tx) error) (out store.
 		if err := x.records(&c); err != nil {
 			return err
 		}
-		for _, part := range c.Split() {
-			if err := part.Check(); err != nil {
-				return fmt.Errorf("%w: %w", store.ErrTooLarge, err)
-			}
-			s.commit(part)
-			out = store.Commit{Point: part.Position(), Records: len(c.Records)}
-		}
-		if len(c.Records) == 0 && touched {
+		if len(c.Records) > 0 {
+			s.commit(c)
+			out = store.Commit{Point: c.Position(), Records: len(c.Records)}
+		} else if touched {
 			out.Standing = []record.Position{at}
 		}
 		return nil

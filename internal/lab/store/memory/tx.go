@@ -79,9 +79,6 @@ func (x tx) records(c *record.Changeset) error {
 	st, stamp := x.s.st, hlc.Timestamp(0)
 	after, before := st.rows, x.s.before
 	st.rows, x.s.before = x.s.disk.now.rows, map[place]slot{}
-	if len(before) > store.MaxRows {
-		return store.ErrTooManyRows
-	}
 	for _, p := range sorted(before) {
 		t, was, now := st.table(p.table), before[p], after.get(p)
 		r := record.Record{Table: p.table, Kind: t.Kind, Key: p.key, Deleted: true}
@@ -108,6 +105,9 @@ func (x tx) records(c *record.Changeset) error {
 			return fmt.Errorf("table %s: row %q ranks at or below the record that is there: %w", t.Name, p.key, store.ErrOvertaken)
 		}
 		c.Records = append(c.Records, r)
+	}
+	if err := c.Check(); err != nil {
+		return fmt.Errorf("%w: %w", store.ErrTooLarge, err)
 	}
 	return nil
 }

@@ -2368,7 +2368,7 @@ func (x *SupersededInstruction) GetDestroyed() bool {
 // Written answers a write.
 type Written struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Points        []*v1.Point            `protobuf:"bytes,1,rep,name=points,proto3" json:"points,omitempty"`    // one per changeset; empty if nothing changed
+	Points        []*v1.Point            `protobuf:"bytes,1,rep,name=points,proto3" json:"points,omitempty"`    // the last changeset of each transaction; empty if nothing changed
 	Changed       uint64                 `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"` // rows that changed
 	Unchanged     uint64                 `protobuf:"varint,3,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	Standing      []*v1.Point            `protobuf:"bytes,4,rep,name=standing,proto3" json:"standing,omitempty"`                     // for rows that did not change: the changesets they stand in
