@@ -51,6 +51,7 @@ func (c *catalog) callbacks() map[string]reduce.Function {
 		"has_privilege":        c.callback(2, c.hasPrivilege),
 		"current_setting":      c.callback(1, c.setting),
 		"set_config":           c.callback(1, c.refuseSet),
+		"pg_get_viewdef":       c.callback(1, c.viewDefinition),
 		"pg_get_indexdef":      c.callback(1, c.indexDefinition),
 		"pg_get_constraintdef": c.callback(1, c.constraintDefinition),
 	}
@@ -212,6 +213,17 @@ func (c *catalog) constraintDefinition(a values) (any, error) {
 	}
 	if r := m.byOID[a[0].Int]; r != nil && r.constraint != "" {
 		return r.constraintDefinition(), nil
+	}
+	return nil, nil
+}
+
+func (c *catalog) viewDefinition(a values) (any, error) {
+	m, err := c.load()
+	if err != nil {
+		return nil, err
+	}
+	if r := m.byOID[a[0].Int]; r != nil && r.kind == "v" {
+		return r.condition, nil
 	}
 	return nil, nil
 }

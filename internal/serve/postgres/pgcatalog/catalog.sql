@@ -90,7 +90,8 @@ SELECT 'public' schemaname, name tablename, current_user tableowner, NULL tables
 FROM base.relation WHERE kind = 'r';
 
 CREATE VIEW pg_views AS
-SELECT 'public' schemaname, name viewname, current_user viewowner, NULL definition FROM base.relation WHERE kind = 'v';
+SELECT 'public' schemaname, name viewname, current_user viewowner, pg_get_viewdef(oid) definition
+FROM base.relation WHERE kind = 'v';
 
 CREATE VIEW pg_indexes AS
 SELECT 'public' schemaname, r.name tablename, p.name indexname, NULL tablespace, pg_get_indexdef(p.oid) indexdef
@@ -111,7 +112,8 @@ SELECT current_database() table_catalog, 'public' table_schema, name table_name,
 FROM base.relation WHERE kind <> 'i';
 
 CREATE VIEW information_schema.views AS
-SELECT table_catalog, table_schema, table_name, NULL view_definition, 'NONE' check_option, 'NO' is_updatable, is_insertable_into
+SELECT table_catalog, table_schema, table_name, pg_get_viewdef(quote_ident(table_name)) view_definition,
+	'NONE' check_option, 'NO' is_updatable, is_insertable_into
 FROM information_schema.tables WHERE table_type = 'VIEW';
 
 CREATE VIEW information_schema.columns AS

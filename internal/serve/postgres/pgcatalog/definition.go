@@ -83,6 +83,16 @@ func (r *relation) column(name string) *column {
 	return nil
 }
 
+// viewSelect returns the SELECT of a CREATE VIEW.
+func viewSelect(sql string) string {
+	for _, t := range lex(sql) {
+		if t.Is("AS") {
+			return strings.TrimSpace(sql[t.End:])
+		}
+	}
+	return ""
+}
+
 func lex(sql string) []sqltext.Token {
 	return slices.DeleteFunc(sqltext.Lex(sql), func(t sqltext.Token) bool { return t.Kind == sqltext.Comment })
 }

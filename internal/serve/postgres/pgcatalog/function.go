@@ -41,6 +41,7 @@ to_regtype(text) regtype = oid_of('regtype', $1)
 to_regnamespace(text) regnamespace = oid_of('regnamespace', $1)
 pg_get_indexdef(regclass, int, bool) text = %($*)
 pg_get_constraintdef(int, bool) text = %($1)
+pg_get_viewdef(regclass, text) text = %($1)
 pg_get_expr() text = $1
 pg_encoding_to_char() text = 'UTF8'
 pg_table_is_visible pg_type_is_visible pg_has_role() bool = 1
@@ -49,7 +50,7 @@ pg_is_in_recovery pg_is_other_temp_schema pg_relation_is_publishable() bool = 0
 pg_my_temp_schema() int = 0
 pg_table_size pg_relation_size pg_total_relation_size pg_indexes_size pg_database_size pg_stat_get_numscans pg_partition_ancestors() int = NULL
 pg_size_pretty(int) text = ($1 || ' bytes')
-obj_description col_description shobj_description pg_get_partkeydef pg_get_serial_sequence pg_get_viewdef pg_tablespace_location() text = NULL`
+obj_description col_description shobj_description pg_get_partkeydef pg_get_serial_sequence pg_tablespace_location() text = NULL`
 
 var functions = sync.OnceValue(func() map[string]pgselect.Function {
 	functions := map[string]pgselect.Function{}

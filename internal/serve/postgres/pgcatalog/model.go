@@ -28,7 +28,7 @@ type relation struct {
 	columns    []column
 	unique     bool
 	constraint string // p for a primary key, u for UNIQUE, c for CHECK; else empty
-	condition  string // of a partial index or a CHECK
+	condition  string // of a partial index or a CHECK; the SELECT of a view
 }
 
 // column is a column of a table or an index.
@@ -82,7 +82,7 @@ func readModel(ctx context.Context, s Session) (*model, error) {
 	for _, name := range slices.Sorted(maps.Keys(tables)) {
 		t := tables[name]
 		if strings.HasPrefix(t.sql, "CREATE VIEW") {
-			m.add(&relation{name: name, kind: "v", columns: t.columns})
+			m.add(&relation{name: name, kind: "v", columns: t.columns, condition: viewSelect(t.sql)})
 			continue
 		}
 		r := m.add(&relation{name: name, kind: "r", columns: t.columns})

@@ -46,6 +46,14 @@ func TestLocalTablesShowTheirUniqueKeys(t *testing.T) {
 		"_fbx_key1|u|{1}|UNIQUE (a)", "both_|u|{2,1}|UNIQUE (b, a)")
 }
 
+func TestViewsShowTheirSelect(t *testing.T) {
+	s := session(t)
+	s.Read = func(context.Context, string) ([][]record.Value, error) {
+		return [][]record.Value{{record.Of("V"), record.Of("CREATE VIEW V (a) AS\nSELECT 1 AS one"), record.Of(`[{"Name": "a"}]`), record.Of("{}")}}, nil
+	}
+	wantRows(t, s, `SELECT viewname, definition, view_definition FROM pg_views, information_schema.views`, "V|SELECT 1 AS one|SELECT 1 AS one")
+}
+
 func TestReadOnlySessionsHaveNoPrivilegeToWrite(t *testing.T) {
 	const sql = `SELECT has_table_privilege('t', 'insert'), has_table_privilege(user, 't', 'UPDATE, SELECT'), has_schema_privilege('public', 'CREATE')`
 	s := session(t)
