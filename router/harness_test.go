@@ -24,6 +24,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
@@ -96,6 +97,7 @@ func (w *world) router(data string, globals ...string) (routerv1.RouterServiceCl
 	r, err := router.New(w.t.Context(), router.Config{
 		Fleet: testFleet, Node: "r1", Data: data, Control: filepath.Join(data, "control.toml"), GRPC: "127.0.0.1:0", Globals: globals, Logger: logger(w.t),
 		Identity: w.source(identity.ID{Fleet: testFleet, Role: identity.Router, Name: "r1"}), Locality: "near", HTTP: "127.0.0.1:0", HTTPToken: w.token,
+		Postgres: postgres.Port{Listen: "127.0.0.1:0"},
 	})
 	if err != nil {
 		w.t.Fatal(err)
@@ -231,7 +233,9 @@ func (r *region) Query(req *regionv1.QueryRequest, stream regionv1.RegionService
 	}
 	var rows []*clusterv1.Row
 	columns := []string{"n"}
-	if len(req.GetArgs()) == 1 {
+	if strings.Contains(req.GetSql(), "sqlite_schema") {
+		columns = []string{"table", "column", "type"}
+	} else if len(req.GetArgs()) == 1 {
 		rows = append(rows, intRow(int64(len(r.apps[string(req.GetArgs()[0].GetText())]))))
 	} else {
 		columns = []string{"app", "n"}

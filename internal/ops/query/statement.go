@@ -41,33 +41,8 @@ func IsEmpty(text string) bool {
 // IsRead reports whether a statement looks like a read. The database decides:
 // it refuses writes in Query and reads in Exec.
 func IsRead(sql string) bool {
-	depth, first := 0, ""
-	for _, t := range sqltext.Lex(sql) {
-		switch {
-		case t.Kind == sqltext.Comment:
-		case t.Is("("):
-			depth++
-			if first == "" {
-				first = "(" // for example (SELECT 1), which is invalid; Query reports the error
-			}
-		case t.Is(")"):
-			depth--
-		case t.Kind != sqltext.Word || depth > 0:
-		case first == "":
-			first = strings.ToUpper(t.Text)
-			if first != "WITH" {
-				return isReadWord(first)
-			}
-		case t.Is("SELECT"), t.Is("VALUES"), t.Is("INSERT"), t.Is("REPLACE"), t.Is("UPDATE"), t.Is("DELETE"):
-			return isReadWord(strings.ToUpper(t.Text)) // the statement after the tables of a WITH
-		}
-	}
-	return true
-}
-
-func isReadWord(word string) bool {
-	switch word {
-	case "SELECT", "VALUES", "EXPLAIN", "PRAGMA":
+	switch sqltext.Verb(sqltext.Lex(sql)) {
+	case "SELECT", "VALUES", "EXPLAIN", "PRAGMA", "": // without a keyword it is invalid, and Query reports that
 		return true
 	}
 	return false

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -173,24 +174,36 @@ func (s *session) executePortal(ctx context.Context, m *pgproto3.Execute) error 
 	if err == nil && !p.ran {
 		err = s.execute(ctx, p)
 	}
+	if err == nil && p.statement.returnsRows() && !p.checked {
+		p.checked = true
+		err = s.checkColumns(ctx, p)
+	}
 	if err != nil {
 		return err
 	}
-	if st := p.statement; st.returnsRows() {
-		if p.columns == nil {
-			if st.columns == nil { // the client never asks
-				st.columns = p.result.describe()
-			}
-			p.columns = st.columns
-		}
-		if len(p.formats) > 1 && len(p.formats) != len(p.columns) {
-			return errChanged
-		}
-		if err := checkFit(p.columns, p.result); err != nil {
-			return err
+	return s.sendResult(ctx, p, m.MaxRows)
+}
+
+// checkColumns returns an error unless the result of a portal has the columns that its client expects.
+func (s *session) checkColumns(ctx context.Context, p *portal) error {
+	st := p.statement
+	if st.columns == nil { // the client never asks
+		st.columns = p.result.describe()
+	}
+	if p.columns == nil {
+		p.columns = st.columns
+	}
+	sameName := func(a, b pgvalue.Column) bool { return a.Name == b.Name }
+	if !slices.EqualFunc(st.columns, p.result.columns, sameName) {
+		// SQLite names a few expressions differently in the subquery that describe runs.
+		if again, err := s.describe(ctx, st); err != nil || !slices.EqualFunc(st.columns, again, sameName) {
+			return cmp.Or[error](err, errChanged)
 		}
 	}
-	return s.sendResult(ctx, p, m.MaxRows)
+	if len(p.formats) > 1 && len(p.formats) != len(p.columns) {
+		return errChanged
+	}
+	return checkFit(p.columns, p.result)
 }
 
 func (s *session) statement(name string) (*statement, error) {

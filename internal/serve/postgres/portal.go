@@ -22,6 +22,7 @@ type portal struct {
 	size      int64          // reserved of the session's memory
 
 	ran     bool
+	checked bool             // the result fits the columns
 	result  *Result          // nil for a command
 	tag     string           // empty for a read
 	columns []pgvalue.Column // as the client was told for this portal; nil if it was not

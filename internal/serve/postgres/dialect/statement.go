@@ -88,8 +88,9 @@ func ReadsTables(ts []Token) bool {
 // from what the client wrote.
 type translation struct {
 	*typer
-	edits  []edit // one for each token
-	params []pgvalue.Type
+	edits    []edit // one for each token
+	params   []pgvalue.Type
+	lastCast span // with its operand
 }
 
 // edit changes a token.
@@ -98,6 +99,8 @@ type edit struct {
 	text     string
 	replaced bool // by text
 }
+
+var removed = edit{replaced: true}
 
 func (x *translation) replace(i int, text string) { x.edits[i].text, x.edits[i].replaced = text, true }
 
@@ -110,7 +113,7 @@ func (x *translation) remove(s span) {
 func (x *translation) render(s span) string {
 	var b strings.Builder
 	for i := s.from; i < s.to; i++ {
-		if i > s.from && x.ts[i].Pos > x.ts[i-1].End {
+		if i > s.from && x.ts[i].Pos > x.ts[i-1].End && (x.edits[i] != removed || x.edits[i-1] != removed) {
 			b.WriteByte(' ')
 		}
 		b.WriteString(x.edits[i].before)
@@ -196,7 +199,13 @@ func (x *translation) cast(i int) error {
 	if !ok {
 		return sqlstate.NotSupported.Errorf("SQLite has no type %.40s", x.at(i+1).Text).WithHint("Use text, integer, real, numeric or blob.")
 	}
-	operand := span{x.operandStart(i - 1), i}
+	operand := span{x.lastCast.from, i}
+	if x.lastCast.to != i {
+		operand.from = x.operandStart(i - 1)
+	}
+	if x.lastCast = (span{operand.from, end}); len(x.edits[operand.from].before) > maxDepth {
+		return sqlstate.OverLimit.Errorf("the casts of one value are over the limit")
+	}
 	x.remove(span{i, end})
 	if name, ok := sqliteTypes[t]; ok && operand.from < i {
 		x.edits[operand.from].before = "CAST(" + x.edits[operand.from].before

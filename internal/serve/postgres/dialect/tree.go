@@ -24,7 +24,7 @@ type span struct{ from, to int }
 
 const (
 	maxDepth = 200 // of groups
-	maxChain = 200 // tokens of an expression that one look for its start or end passes
+	maxChain = 50  // tokens of an expression that one look for its start or end passes
 )
 
 func parse(ts []Token) (*tree, error) {
@@ -143,7 +143,7 @@ func (t *tree) target() int {
 // a call or a group, with its casts. It returns last+1 if no operand ends there.
 func (t *tree) operandStart(last int) int {
 	i := last
-	for range maxChain {
+	for range 8 { // casts, FILTER and OVER
 		switch token := t.at(i); {
 		case i < 0:
 			return last + 1

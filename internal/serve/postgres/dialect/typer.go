@@ -16,12 +16,13 @@ type typer struct {
 	tables   Schema            // those that the statement names, also by their aliases
 	aliases  map[string][]span // the expressions that stand before AS, by the name after it
 	inserted []pgvalue.Type    // of the columns of an INSERT
+	results  map[string][]span // the same for the statement's own columns, which a table's column hides
 	known    map[span]pgvalue.Type
 	depth    int // of the calls of the method of
 }
 
 func newTyper(t *tree, all Schema) *typer {
-	y := &typer{tree: t, tables: Schema{}, aliases: map[string][]span{}, known: map[span]pgvalue.Type{}}
+	y := &typer{tree: t, tables: Schema{}, aliases: map[string][]span{}, results: map[string][]span{}, known: map[span]pgvalue.Type{}}
 	for i := range t.ts {
 		if columns := all[t.name(i)]; columns != nil {
 			y.tables[t.name(i)] = columns
@@ -34,18 +35,19 @@ func newTyper(t *tree, all Schema) *typer {
 			}
 		}
 		if t.is(i, "SELECT") && t.parent[i] >= 0 {
-			y.addAliases(t.inside(t.parent[i]), i)
+			y.addAliases(y.aliases, span{i, t.match[t.parent[i]]})
 		}
 	}
+	y.addAliases(y.results, span{0, len(t.ts)})
 	y.inserted = y.insertedTypes()
 	return y
 }
 
-// addAliases notes the named columns of the SELECT at i, which is a part of s.
-func (y *typer) addAliases(s span, i int) {
-	for _, item := range y.selected(span{i, s.to}) {
-		if expr := y.withoutAlias(item); expr != item {
-			y.aliases[y.name(item.to-1)] = append(y.aliases[y.name(item.to-1)], expr)
+// addAliases adds the named columns of the first SELECT in s.
+func (y *typer) addAliases(aliases map[string][]span, s span) {
+	for _, item := range y.selected(s) {
+		if expr, name := y.withoutAlias(item), y.name(item.to-1); expr != item && len(aliases[name]) < maxChain {
+			aliases[name] = append(aliases[name], expr)
 		}
 	}
 }
@@ -115,12 +117,16 @@ func (y *typer) ofName(table, column string) pgvalue.Type {
 			types = append(types, t)
 		}
 	}
-	defined := y.aliases[column]
-	y.aliases[column] = nil // in "sum(n) AS n", the first n is the table's
-	for _, expr := range defined[:min(len(defined), maxChain)] {
+	aliases := y.aliases
+	if len(types) == 0 && len(aliases[column]) == 0 {
+		aliases = y.results
+	}
+	defined := aliases[column]
+	aliases[column] = nil // in "sum(n) AS n", the first n is the table's
+	for _, expr := range defined {
 		types = append(types, y.of(expr))
 	}
-	y.aliases[column] = defined
+	aliases[column] = defined
 	return common(types)
 }
 
