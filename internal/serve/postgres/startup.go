@@ -138,7 +138,7 @@ func (s *session) logIn() error {
 	}
 	switch {
 	case cfg.TLS && s.secure == nil:
-		return sqlstate.NotAuthorized.Errorf("this port requires TLS").WithHint("Connect with sslmode=verify-full, and the fleet's ca.crt as sslrootcert.")
+		return sqlstate.NotAuthorized.Errorf("this port requires TLS").WithHint("Connect with sslmode=verify-full, and the fleet's ca.pem as sslrootcert.")
 	case cfg.TLS && len(s.secure.PeerCertificates) > 0:
 		return s.checkRole()
 	case cfg.Token != "":
