@@ -107,6 +107,9 @@ func TestABundleHasEverythingButSecrets(t *testing.T) {
 				t.Errorf("%s lacks %q:\n%.500s", c.of+file, want, got[c.of+file])
 			}
 		}
+		if !regexp.MustCompile(`msg=started .* postgres=127.0.0.1:[1-9]`).MatchString(got[c.of+"log.txt"]) {
+			t.Errorf("the start of the %s does not name its PostgreSQL port", name)
+		}
 		for _, file := range c.more {
 			if !json.Valid([]byte(got[c.of+file])) {
 				t.Errorf("%s%s: %.100q", c.of, file, got[c.of+file])

@@ -45,6 +45,9 @@ func TestSpeedBesideGRPC(t *testing.T) {
 			INSERT INTO bulk SELECT n, printf('app-%%04d', n %% 1000), random(), hex(randomblob(88)) FROM up`, first))
 		must(t, err)
 	}
+	must(t, w.Stop(t.Context(), w.tlsNode)) // the writes have left it with a large heap
+	must(t, w.Start(t.Context(), w.tlsNode))
+	must(t, w.WaitReady(t.Context(), w.tlsNode))
 	compare(t, w, w.tlsNode, "", func() int {
 		stream, err := w.Region(w.tlsNode).Query(t.Context(), &regionv1.QueryRequest{Sql: selectAll})
 		must(t, err)
@@ -60,30 +63,32 @@ func TestSpeedBesideGRPC(t *testing.T) {
 
 // compare lets gRPC and both formats of the port take turns at one process.
 func compare(t *testing.T, w *world, at lab.Node, options string, overGRPC func() int) {
-	const rounds = 21
+	const rounds = 11
 	conn := connect(t, w.withCertificate(at, "me")+options)
 	ways := []way{
 		{"gRPC", overGRPC},
 		{"port, binary", func() int { return scan(t, conn, pgx.QueryExecModeCacheStatement) }},
 		{"port, text", func() int { return scan(t, conn, pgx.QueryExecModeSimpleProtocol) }},
 	}
-	took, peak := make([][]time.Duration, len(ways)), make([]int, len(ways))
-	rest := peakMemory(t, w.PID(at))
+	// A process keeps memory that it has used. So the port runs before gRPC has run at all.
+	t.Logf("%v: %d MiB at rest", at, peakMemory(t, w.PID(at), func() {}))
+	for _, way := range slices.Backward(ways) {
+		t.Logf("%v, %s: peak of %d MiB", at, way.name, peakMemory(t, w.PID(at), func() { way.read(); way.read() }))
+	}
+	took := make([][]time.Duration, len(ways))
 	for range rounds {
 		for i, way := range ways {
-			peakMemory(t, w.PID(at))
 			begun := time.Now()
 			if n := way.read(); n != bulkRows {
 				t.Fatalf("%s: %d rows", way.name, n)
 			}
-			took[i], peak[i] = append(took[i], time.Since(begun)), max(peak[i], peakMemory(t, w.PID(at)))
+			took[i] = append(took[i], time.Since(begun).Round(time.Millisecond))
 		}
 	}
 	for i, way := range ways {
 		slices.Sort(took[i])
 		median := took[i][rounds/2]
-		t.Logf("%v, %s: median %v, %.2f × gRPC; fastest %v; peak memory %d MiB, before %d", at, way.name,
-			median.Round(time.Millisecond), float64(median)/float64(took[0][rounds/2]), took[i][0].Round(time.Millisecond), peak[i], rest)
+		t.Logf("%v, %s: median %v, %.2f × gRPC; fastest %v", at, way.name, median, float64(median)/float64(took[0][rounds/2]), took[i][0])
 	}
 }
 
@@ -111,12 +116,13 @@ func count[M interface{ GetRows() []*clusterv1.Row }](t *testing.T, receive func
 	}
 }
 
-// peakMemory returns the most resident memory of a process since the last call, in MiB.
-func peakMemory(t *testing.T, pid int) int {
+// peakMemory returns the most resident memory of a process while f runs, in MiB.
+func peakMemory(t *testing.T, pid int, f func()) int {
+	must(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)) // resets the peak
+	f()
 	p, err := procfs.NewProc(pid)
 	must(t, err)
 	status, err := p.NewStatus()
 	must(t, err)
-	must(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)) // resets the peak
 	return int(status.VmHWM >> 20)
 }

@@ -4,7 +4,6 @@ import asyncio
 import importlib
 import os
 import re
-import ssl
 import sys
 
 name, phase = sys.argv[1:]
@@ -14,17 +13,13 @@ driver, env = importlib.import_module(name), os.environ
 class DBAPI:
     """psycopg and psycopg2. They begin a transaction before the first statement."""
 
-    def __init__(self, port, **tls):
-        self.conn = driver.connect(host="127.0.0.1", port=port, dbname="fleet", user=name, **tls)
+    def __init__(self, url):
+        self.conn = driver.connect(url)
         self.warnings = []
         if name == "psycopg":
             self.conn.add_notice_handler(lambda notice: self.warnings.append(notice.message_primary))
         else:
             self.warnings = self.conn.notices
-
-    @classmethod
-    def secure(cls, port, password=None, cert=None, key=None):
-        return cls(port, sslmode="verify-full", sslrootcert=env["CA"], password=password, sslcert=cert, sslkey=key)
 
     def query(self, sql, *args):
         with self.conn.cursor() as cursor:
@@ -41,18 +36,11 @@ class DBAPI:
 
 
 class Asyncpg:
-    def __init__(self, port, **tls):
+    def __init__(self, url):
         self.run = asyncio.new_event_loop().run_until_complete
-        self.conn = self.run(driver.connect(host="127.0.0.1", port=port, database="fleet", user=name, **tls))
+        self.conn = self.run(driver.connect(url))
         self.warnings = []
         self.conn.add_log_listener(lambda _, notice: self.warnings.append(notice.message))
-
-    @classmethod
-    def secure(cls, port, password=None, cert=None, key=None):
-        context = ssl.create_default_context(cafile=env["CA"])
-        if cert:
-            context.load_cert_chain(cert, key)
-        return cls(port, ssl=context, password=password)
 
     def query(self, sql, *args):
         return self.run(self.conn.fetch(sql, *args))
@@ -87,7 +75,7 @@ def fails(label, client, call):
 
 
 Client = Asyncpg if name == "asyncpg" else DBAPI
-router = Client(env["ROUTER"])
+router = Client(env["ROUTER_URL"])
 CATS = "SELECT name FROM pets WHERE legs = $1"
 if phase == "dead":
     fails("dead", router, lambda: router.query(CATS, 4))
@@ -96,7 +84,7 @@ if phase == "dead":
     print("warning:", *re.findall("syd", "".join(router.warnings))[:1])
     sys.exit()
 
-node = Client(env["NODE"])
+node = Client(env["NODE_URL"])
 INSERT = "INSERT INTO things (owner, id, n, data, note) VALUES ($1, $2, $3, $4, $5)"
 big, data = 2**53 + 1, b"\x00\xff'"
 show("tables", router.query(env["LIST_TABLES"]))
@@ -110,5 +98,5 @@ for _ in range(7):  # psycopg prepares a statement after five runs
 show("found", found)
 show("texts", router.query("SELECT name, kilos FROM pets WHERE name = ANY($1)", ["cat", "o'x, \"y\""]))
 show("numbers", node.query("SELECT name FROM pets WHERE legs = ANY($1) ORDER BY name", [2, 4, 6]))
-show("token", Client.secure(env["TLS_ROUTER"], password=env["TOKEN"]).query(CATS, 4))
-show("certificate", Client.secure(env["TLS_ROUTER"], cert=env["CERT"], key=env["KEY"]).query(CATS, 4))
+show("token", Client(env["TOKEN_URL"]).query(CATS, 4))
+show("certificate", Client(env["CERTIFICATE_URL"]).query(CATS, 4))
