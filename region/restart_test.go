@@ -88,9 +88,16 @@ func TestEmptyDiskWaitsForAPeerBeforeItWrites(t *testing.T) {
 		_, err := n.daemon.Publish(ctx, &regionv1.PublishRequest{Machines: []*regionv1.Machine{mach("m3", "web")}})
 		return err != nil && strings.Contains(err.Error(), "before a peer has given it its own rows")
 	})
+	exec := &regionv1.ExecRequest{Statements: []*regionv1.Statement{{Sql: "CREATE TABLE late (v)"}}, LocalTables: true, TimeoutMs: 50}
+	if _, err := n.daemon.Exec(minute(t), exec); status.Code(err) != codes.Unavailable {
+		t.Errorf("SQL meanwhile: %v", err)
+	}
 	c.start("w1")
 	if err := <-done; err != nil {
 		t.Fatal(err)
+	}
+	if has(n, "m3") {
+		t.Error("a write has committed after its caller had left")
 	}
 	for _, o := range c.nodes {
 		eventually(t, o.name+" has what was there and what was written", func() bool { return has(o, "m1") && has(o, "m2") })
