@@ -28,6 +28,9 @@ plain text. It is a number only if it would be printed the same way: 3.20 is tex
 which the type of a column may convert to a number. In a calculation such as price *
 2 > ?, convert it: CAST(? AS REAL).
 
+A transaction may write 100,000 rows. Other nodes see one of up to 1,000 rows and
+1 MiB whole, and a larger one in parts.
+
 The command prints the number of rows that each statement has changed, the rows of
 RETURNING, and the changesets that were written. 'firebreak wait' accepts these.`,
 		Example: `  firebreak exec --node iad/iad-1 "UPDATE parts SET stock = stock - 1 WHERE id = ?" a-12

@@ -7,9 +7,14 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -92,6 +97,10 @@ func (n Node) Write(ctx context.Context, statements ...Statement) (Executed, err
 	req := &regionpb.ExecRequest{LocalTables: n.Local}
 	for _, s := range statements {
 		req.Statements = append(req.Statements, &regionpb.Statement{Sql: s.SQL, Args: sqlvalue.ToRow(s.Args).GetValues()})
+	}
+	if size := proto.Size(req); size > rpc.MaxMessage {
+		return Executed{}, status.Errorf(codes.InvalidArgument,
+			"the statements have %d bytes, over the limit of %d MiB of one request: split them into several transactions", size, rpc.MaxMessage>>20)
 	}
 	reply, err := n.Conn.Region().Exec(ctx, req)
 	if err != nil {
