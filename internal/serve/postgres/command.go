@@ -65,6 +65,10 @@ func (s *session) command(ctx context.Context, st *statement) (tag string, err e
 		return "BEGIN", s.begin(ctx, w)
 	case "COMMIT", "END", "ROLLBACK", "ABORT":
 		return s.end(w, st.verb == "COMMIT" || st.verb == "END")
+	case "SAVEPOINT":
+		return "SAVEPOINT", s.setSavepoint(w)
+	case "RELEASE":
+		return "RELEASE", s.releaseSavepoint(w)
 	case "SET":
 		return "SET", s.set(w)
 	case "RESET":
@@ -124,8 +128,8 @@ func (s *session) setModes(w words, prefix string) (err error) {
 func (s *session) end(w words, commit bool) (tag string, err error) {
 	_ = w.skip("TRANSACTION") || w.skip("WORK")
 	w.skip("AND", "NO", "CHAIN")
-	if w.skip("TO") {
-		return "", refusal("SAVEPOINT")
+	if !commit && w.skip("TO") {
+		return "ROLLBACK", s.rollbackTo(w)
 	}
 	if err := w.end(); err != nil {
 		return "", err

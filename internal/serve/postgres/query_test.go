@@ -130,7 +130,7 @@ func TestErrorsHaveTheirCodesAndTheSessionGoesOn(t *testing.T) {
 			c.fails(e[0], e[1])
 			c.want("[1]", "SELECT count(*) FROM things")
 		}
-		for _, sql := range []string{"COPY things TO STDOUT", "LISTEN x", "CREATE TABLE t (a)", "TRUNCATE things", "SAVEPOINT a", "DECLARE c CURSOR FOR SELECT 1"} {
+		for _, sql := range []string{"COPY things TO STDOUT", "LISTEN x", "CREATE TABLE t (a)", "TRUNCATE things", "DECLARE c CURSOR FOR SELECT 1"} {
 			if e := c.fails("0A000", sql); !strings.HasPrefix(e.Message, strings.Fields(sql)[0]) || e.Hint == "" {
 				t.Errorf("%s: %q, with the hint %q", sql, e.Message, e.Hint)
 			}

@@ -72,7 +72,8 @@ func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Tok
 		return nil, errFailed
 	}
 	switch st.verb {
-	case "BEGIN", "START", "COMMIT", "END", "ROLLBACK", "ABORT", "SET", "RESET", "DEALLOCATE", "DISCARD", "CLOSE", "UNLISTEN":
+	case "BEGIN", "START", "COMMIT", "END", "ROLLBACK", "ABORT", "SAVEPOINT", "RELEASE",
+		"SET", "RESET", "DEALLOCATE", "DISCARD", "CLOSE", "UNLISTEN":
 		st.kind = command
 		return st, nil
 	case "SHOW":
@@ -116,8 +117,6 @@ func refusal(verb string) error {
 		return unsupported.WithHint("Tables come from schema files: see 'firebreak schema apply'.")
 	case "TRUNCATE":
 		return unsupported.WithHint("Use DELETE FROM.")
-	case "SAVEPOINT", "RELEASE":
-		return unsupported.WithHint("An error rolls back the whole transaction.")
 	case "DECLARE", "FETCH", "MOVE":
 		return unsupported.WithHint("To read in parts, set the fetch size of the driver.")
 	case "PREPARE", "EXECUTE":

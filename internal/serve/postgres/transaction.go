@@ -13,6 +13,8 @@ type transaction struct {
 	block  bool                // BEGIN has opened it
 	failed bool                // an error has rolled the block back, and the client has not ended it yet
 	writes *sqlite.Transaction // nil before the first write
+
+	savepoints []savepoint
 }
 
 // status returns the state as ReadyForQuery has it.
@@ -69,9 +71,9 @@ func (s *session) rollback() {
 
 // abort rolls back after an error. A block stays open until the client ends it.
 func (s *session) abort() {
-	block := s.transaction.block
+	was := s.transaction
 	s.rollback()
-	s.transaction = transaction{block: block, failed: block}
+	s.transaction = transaction{block: was.block, failed: was.block, savepoints: was.savepoints}
 }
 
 // endImplicit commits, unless a block is open.

@@ -38,6 +38,24 @@ func TestTransactionIsWholeAndSeesItsOwnWrites(t *testing.T) {
 	other.want("[a] [b] [c]", ids)
 }
 
+func TestOnlyASavepointBeforeTheFirstWriteCanBeReturnedTo(t *testing.T) {
+	c := serveNode(t).connect(simple)
+	c.run("BEGIN; SET LOCAL application_name = kept; SAVEPOINT a; INSERT INTO things (id) VALUES ('undone')")
+	c.fails("42P01", "SELECT * FROM nope")
+	c.run("ROLLBACK TO a")
+	c.want("[kept]", "SHOW application_name")
+	c.run("INSERT INTO things (id) VALUES ('a'); SAVEPOINT b; INSERT INTO things (id) VALUES ('b'); RELEASE SAVEPOINT a; COMMIT")
+	c.want("[a] [b]", ids)
+
+	c.run("BEGIN; DELETE FROM things WHERE id = 'a'; SAVEPOINT a; DELETE FROM things")
+	c.fails("0A000", "ROLLBACK TO SAVEPOINT a")
+	c.fails("3B001", "ROLLBACK TO b")
+	if tag := c.run("COMMIT"); tag != "ROLLBACK" {
+		t.Errorf("COMMIT answers %q", tag)
+	}
+	c.want("[a] [b]", ids)
+}
+
 func TestStatementsThatAreSentTogetherCommitTogether(t *testing.T) {
 	inEachMode(t, func(t *testing.T, c *client) {
 		var batch pgx.Batch

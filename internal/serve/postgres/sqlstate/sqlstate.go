@@ -30,6 +30,7 @@ const (
 	NotAuthorized       Code = "28000"
 	WrongPassword       Code = "28P01"
 	UnknownPortal       Code = "34000"
+	UnknownSavepoint    Code = "3B001"
 	InvalidStatement    Code = "42000"
 	NotPermitted        Code = "42501"
 	SyntaxError         Code = "42601"
