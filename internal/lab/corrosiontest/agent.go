@@ -1,7 +1,7 @@
-// Package corrosiontest is a mock of one Corrosion agent: its routes for queries,
-// transactions and subscriptions, on real SQLite and a real socket. It is as strict
-// as the agent, and has its known faults on request: restarts, a new disk, missed
-// changes, and streams that fall silent.
+// Package corrosiontest is a mock of Corrosion's agent: its routes for queries, transactions,
+// subscriptions and updates, on real SQLite and a real socket. It is as strict as the agent, and
+// prints schemas anew as that does. It has the agent's known faults on request: restarts, a new
+// disk, late and missed changes, streams that fall silent, and peers that are behind.
 package corrosiontest
 
 import (
@@ -15,6 +15,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/google/uuid"
+
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
@@ -26,6 +28,9 @@ type Config struct {
 	Schema string // tables that the agent replicates, and their indexes
 	Token  string // bearer token that it requires; empty for none
 	TLS    bool   // serve https
+	Lag    bool   // streams see a write at the next [Agent.Tick]; the real agent ticks every 600 ms
+
+	clustered bool // the agent keeps clocks, for [Agent.Pull]
 }
 
 // Agent is a running mock. Its methods fail the test if they cannot do their work, so
@@ -44,11 +49,14 @@ type Agent struct {
 	keys          map[string][]string      // quoted key columns of the replicated tables
 	subscriptions map[string]*subscription // by SQL
 	changed       chan struct{}            // closed and replaced after each transaction
-	version       int64
-	missing       bool // subscriptions do not notice changes
-	streams       int  // that were opened
-	silenced      int  // streams up to this number send nothing more
-	transactions  int  // that were requested over HTTP
+	pending       []change                 // since the last tick
+	clocks        map[rowID]clock
+	actor         uuid.UUID // a new disk has a new one
+	version       int64     // of the actor's last transaction
+	missing       bool      // subscriptions do not notice changes
+	streams       int       // that were opened
+	silenced      int       // streams up to this number send nothing more
+	transactions  int       // that were requested over HTTP
 }
 
 // Start starts an agent that stops with the test.
@@ -145,6 +153,8 @@ func (a *Agent) NewDisk() {
 	db, err := dbfile.OpenDSN(":memory:")
 	a.must(err)
 	a.must(db.Script(`CREATE TABLE crsql_master (key TEXT PRIMARY KEY, value ANY);
+		CREATE TABLE crsql_db_versions (site_id BLOB NOT NULL PRIMARY KEY, db_version INTEGER NOT NULL);
+		CREATE TABLE __corro_bookkeeping_gaps (actor_id BLOB NOT NULL, start INTEGER NOT NULL, end INTEGER NOT NULL);
 		CREATE TABLE __corro_changed (n INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT, old TEXT, new TEXT)`))
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -152,6 +162,7 @@ func (a *Agent) NewDisk() {
 		a.must(a.db.Close())
 	}
 	a.db, a.keys, a.subscriptions = db, map[string][]string{}, map[string]*subscription{}
+	a.pending, a.clocks, a.actor, a.version = nil, map[rowID]clock{}, uuid.New(), 0
 	a.must(a.migrate(a.cfg.Schema))
 }
 
@@ -165,7 +176,7 @@ func (a *Agent) migrate(sql string) error {
 	const keys = `SELECT t.name, c.name FROM sqlite_schema t, pragma_table_info(t.name) c
 		WHERE t.type = 'table' AND c.pk > 0 AND t.rowid > ? ORDER BY c.pk`
 	last, err := dbfile.Number(a.db, "SELECT max(rowid) FROM sqlite_schema")
-	if err := cmp.Or(err, a.db.Script(sql+"; SELECT 1")); err != nil {
+	if err := cmp.Or(err, a.db.Script(reprint(sql)+"; SELECT 1")); err != nil {
 		return err
 	}
 	_, rows, err := a.run(keys, record.Int(last))

@@ -1,6 +1,7 @@
 package corrosiontest
 
 import (
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,15 +9,15 @@ import (
 	"log"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/serve/jsonvalue"
 )
-
-const actor = "dbfcb954c8e9400fba2b29fc8fc29283"
 
 func (a *Agent) httpServer() *http.Server {
 	mux := http.NewServeMux()
@@ -24,6 +25,7 @@ func (a *Agent) httpServer() *http.Server {
 	mux.HandleFunc("POST /v1/queries", withBody(parseStatement, a.serveQuery))
 	mux.HandleFunc("POST /v1/subscriptions", withBody(parseStatement, a.serveSubscription))
 	mux.HandleFunc("GET /v1/subscriptions/{id}", a.serveKnownSubscription)
+	mux.HandleFunc("POST /v1/updates/{table}", a.serveUpdates)
 	quiet := log.New(io.Discard, "", 0)
 	return &http.Server{ErrorLog: quiet, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if a.cfg.Token != "" && r.Header.Get("Authorization") != "Bearer "+a.cfg.Token {
@@ -131,6 +133,13 @@ func appendRowLine(b []byte, id int, cells []record.Value) []byte {
 	return append(jsonvalue.AppendRow(fmt.Appendf(b, `{"row":[%d,`, id), cells), "]}\n"...)
 }
 
+// errNotUTF8 ends a result in place of a row with such text. It does not say which row that is.
+var errNotUTF8 = errors.New("invalid utf-8 sequence")
+
+func isUTF8(cells []record.Value) bool {
+	return !slices.ContainsFunc(cells, func(v record.Value) bool { return v.Type == record.Text && !utf8.ValidString(v.Data) })
+}
+
 func (a *Agent) serveQuery(w http.ResponseWriter, _ *http.Request, s statement) {
 	var columns []string
 	var rows [][]record.Value
@@ -154,6 +163,13 @@ func (a *Agent) serveQuery(w http.ResponseWriter, _ *http.Request, s statement) 
 	}
 	out := columnsLine(columns)
 	for i, r := range rows {
+		if !isUTF8(r) {
+			err = errNotUTF8
+			break
+		}
+		if at := slices.Index(columns, "sql"); at >= 0 {
+			r[at].Data = wrapper.ReplaceAllString(r[at].Data, "")
+		}
 		out = appendRowLine(out, i+1, r)
 	}
 	end := []byte(`{"eoq":{"time":1.8e-7}}` + "\n")
@@ -166,9 +182,10 @@ func (a *Agent) serveQuery(w http.ResponseWriter, _ *http.Request, s statement) 
 func (a *Agent) serveTransaction(w http.ResponseWriter, _ *http.Request, statements []statement) {
 	var affected []int64
 	var err error
-	answer := map[string]any{"time": 0.001, "version": nil, "actor_id": actor}
+	answer := map[string]any{"time": 0.001, "version": nil, "actor_id": nil}
 	a.locked(func() {
 		a.transactions++
+		answer["actor_id"] = hex.EncodeToString(a.actor[:])
 		before := a.version
 		if affected, err = a.transact(statements); a.version > before {
 			answer["version"] = a.version
@@ -208,5 +225,5 @@ func (a *Agent) transact(statements []statement) (affected []int64, err error) {
 	if err := a.db.Script("COMMIT"); err != nil {
 		return nil, err
 	}
-	return affected, a.announce()
+	return affected, a.announce(true)
 }

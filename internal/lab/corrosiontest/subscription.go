@@ -20,7 +20,8 @@ import (
 // subscription has its own copy of a query's result, and the changes of that copy.
 type subscription struct {
 	id, table string
-	sql       string // returns the key as literals, and then the cells; ends in a condition
+	sql       string // returns the key as literals, and then the cells; ends in a condition. Empty for /v1/updates
+	list      string // of the SELECT, as the client wrote it
 	columns   []string
 	rows      map[string]row // by key
 	lastRow   int
@@ -51,7 +52,7 @@ func (a *Agent) subscribe(sql string) (*subscription, error) {
 	if key == nil {
 		return nil, fmt.Errorf("table not found in schema: %s", parts[2])
 	}
-	s := &subscription{id: uuid.NewString(), table: parts[2], rows: map[string]row{}}
+	s := &subscription{id: uuid.NewString(), table: parts[2], list: parts[1], rows: map[string]row{}}
 	s.sql = fmt.Sprintf("SELECT %s, %s FROM %s WHERE (%s)", keySQL("", key), parts[1], s.table, cmp.Or(parts[3], "1"))
 	columns, rows, err := a.run(s.sql)
 	if err != nil {
@@ -65,31 +66,6 @@ func (a *Agent) subscribe(sql string) (*subscription, error) {
 	return s, nil
 }
 
-// announce tells the subscriptions which rows the last transaction has changed.
-func (a *Agent) announce() error {
-	_, changed, err := a.run("SELECT name, old, new FROM __corro_changed ORDER BY n")
-	if err != nil || len(changed) == 0 {
-		return err
-	}
-	a.version++
-	for sql, s := range a.subscriptions {
-		for _, c := range changed {
-			if c[0].Data != s.table || a.missing {
-				continue
-			}
-			_, now, err := a.run(fmt.Sprintf("%s AND (%s) = (%s)", s.sql, strings.Join(a.keys[s.table], ", "), c[2].Data))
-			if err != nil { // a column is gone: the subscription falls silent
-				delete(a.subscriptions, sql)
-				break
-			}
-			s.apply(c[1].Data, c[2].Data, now)
-		}
-	}
-	close(a.changed)
-	a.changed = make(chan struct{})
-	return a.db.Script("DELETE FROM __corro_changed")
-}
-
 // apply records the change of the row that had oldKey. Now is the result of the query for
 // newKey. A row keeps its id if its key changes.
 func (s *subscription) apply(oldKey, newKey string, now [][]record.Value) {
@@ -100,7 +76,7 @@ func (s *subscription) apply(oldKey, newKey string, now [][]record.Value) {
 	case len(now) == 0 && !known:
 		return
 	case len(now) == 0:
-	case known && slices.EqualFunc(r.cells, now[0][1:], record.Value.Equal):
+	case known && s.looksEqual(r.cells, now[0][1:]):
 		s.rows[newKey] = r
 		return
 	case known:
@@ -111,13 +87,30 @@ func (s *subscription) apply(oldKey, newKey string, now [][]record.Value) {
 		kind, r = "insert", row{s.lastRow, now[0][1:]}
 		s.rows[newKey] = r
 	}
+	if !isUTF8(r.cells) {
+		s.changes = append(s.changes, errorLine(errNotUTF8))
+		return
+	}
 	cells := jsonvalue.AppendRow(nil, r.cells)
 	s.changes = append(s.changes, fmt.Appendf(nil, "{\"change\":[%q,%d,%s,%d]}\n", kind, r.id, cells, len(s.changes)+1))
+}
+
+// looksEqual compares cells. Like the agent, it overlooks a column that the query names in quotes.
+func (s *subscription) looksEqual(a, b []record.Value) bool {
+	for i, name := range s.columns {
+		if !a[i].Equal(b[i]) && !strings.Contains(s.list, `"`+name+`"`) {
+			return false
+		}
+	}
+	return true
 }
 
 func (s *subscription) snapshot() []byte {
 	out := columnsLine(s.columns)
 	for _, r := range slices.SortedFunc(maps.Values(s.rows), func(a, b row) int { return a.id - b.id }) {
+		if !isUTF8(r.cells) {
+			return append(out, errorLine(errNotUTF8)...)
+		}
 		out = appendRowLine(out, r.id, r.cells)
 	}
 	return fmt.Appendf(out, "{\"eoq\":{\"time\":2.2e-6,\"change_id\":%d}}\n", len(s.changes))
@@ -165,7 +158,7 @@ func (a *Agent) stream(w http.ResponseWriter, r *http.Request, s *subscription) 
 		number = a.streams
 		if sent <= 0 {
 			sent = len(s.changes)
-			if r.URL.Query().Get("skip_rows") != "true" {
+			if r.URL.Query().Get("skip_rows") != "true" && s.sql != "" {
 				out = s.snapshot()
 			}
 		}
