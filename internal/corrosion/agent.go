@@ -133,7 +133,7 @@ func (a *Agent) query(ctx context.Context, s statement) (rows [][]record.Value, 
 			case err != nil:
 				return fmt.Errorf("query Corrosion: %w", err)
 			case l.kind == rowLine:
-				rows = append(rows, restoreInfinity(l.cells))
+				rows = append(rows, restoreValues(l.cells))
 			case l.kind == endLine:
 				_, _ = io.Copy(io.Discard, body) // so that the connection is used again
 				return nil
@@ -143,7 +143,7 @@ func (a *Agent) query(ctx context.Context, s statement) (rows [][]record.Value, 
 	return rows, err
 }
 
-func (a *Agent) exec(ctx context.Context, statements []statement) error {
+func (a *Agent) exec(ctx context.Context, statements []statement) (affected []int64, err error) {
 	request := []byte{'['}
 	for i, s := range statements {
 		if i > 0 {
@@ -151,13 +151,18 @@ func (a *Agent) exec(ctx context.Context, statements []statement) error {
 		}
 		request = appendStatement(request, s)
 	}
-	return a.limiter.do(ctx, func(ctx context.Context) error {
+	err = a.limiter.do(ctx, func(ctx context.Context) error {
 		body, err := a.post(ctx, "transactions", append(request, ']'))
 		if err != nil {
 			return err
 		}
 		defer body.Close()
-		var answer struct{ Results []struct{ Error string } }
+		var answer struct {
+			Results []struct {
+				Error string
+				Rows  int64 `json:"rows_affected"`
+			}
+		}
 		if err := json.NewDecoder(body).Decode(&answer); err != nil {
 			return fmt.Errorf("write to Corrosion: %w", err)
 		}
@@ -165,8 +170,10 @@ func (a *Agent) exec(ctx context.Context, statements []statement) error {
 			if r.Error != "" {
 				return &refusal{reason: r.Error}
 			}
+			affected = append(affected, r.Rows)
 		}
 		_, _ = io.Copy(io.Discard, body) // so that the connection is used again
 		return nil
 	})
+	return affected, err
 }

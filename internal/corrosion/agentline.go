@@ -35,7 +35,7 @@ type line struct {
 	change uint64 // id of the change; for endLine, of the last change that the result includes
 }
 
-// decoder reads the NDJSON of /v1/queries and /v1/subscriptions.
+// decoder reads the NDJSON of /v1/queries, /v1/subscriptions and /v1/updates.
 type decoder struct{ lines *bufio.Scanner }
 
 func newDecoder(r io.Reader) decoder {
@@ -49,6 +49,11 @@ func newDecoder(r io.Reader) decoder {
 	})
 	return decoder{s}
 }
+
+// lineError is an error that the agent has sent in place of a row.
+type lineError string
+
+func (e lineError) Error() string { return string(e) }
 
 var errStreamEnded = errors.New("the stream ended")
 
@@ -66,9 +71,9 @@ func (d decoder) next() (line, error) {
 
 func decodeLine(text []byte) (line, error) {
 	var in struct {
-		Row, Change json.RawMessage
-		Error       *string
-		EOQ         *struct {
+		Row, Change, Notify json.RawMessage
+		Error               *string
+		EOQ                 *struct {
 			Change uint64 `json:"change_id"`
 		}
 	}
@@ -76,7 +81,7 @@ func decodeLine(text []byte) (line, error) {
 	switch {
 	case err != nil:
 	case in.Error != nil:
-		return out, errors.New(*in.Error)
+		return out, lineError(*in.Error)
 	case in.EOQ != nil:
 		out = line{kind: endLine, change: in.EOQ.Change}
 	case in.Row != nil:
@@ -84,6 +89,8 @@ func decodeLine(text []byte) (line, error) {
 		out, err = decodeRow(rowLine, parts)
 	case in.Change != nil:
 		out, err = decodeChange(in.Change)
+	case in.Notify != nil:
+		out, err = decodeNotify(in.Notify)
 	}
 	if err != nil {
 		return line{}, fmt.Errorf("%.80q is no line of Corrosion's API: %w", text, err)
@@ -97,15 +104,27 @@ func decodeChange(raw json.RawMessage) (line, error) {
 	if len(parts) != 4 {
 		return line{}, errors.New("a change has four parts")
 	}
-	kind := upsertLine
-	if string(parts[0]) == `"delete"` {
-		kind = deletedLine
-	}
-	out, err := decodeRow(kind, parts[1:3])
+	out, err := decodeRow(changeKind(parts[0]), parts[1:3])
 	if err == nil {
 		out.change, err = strconv.ParseUint(string(parts[3]), 10, 64)
 	}
 	return out, err
+}
+
+// decodeNotify decodes [kind, key].
+func decodeNotify(raw json.RawMessage) (line, error) {
+	parts, _ := jsonvalue.Split(nil, raw)
+	if len(parts) != 2 {
+		return line{}, errors.New("a notification has two parts")
+	}
+	return decodeRow(changeKind(parts[0]), []json.RawMessage{[]byte("0"), parts[1]})
+}
+
+func changeKind(raw json.RawMessage) lineKind {
+	if string(raw) == `"delete"` {
+		return deletedLine
+	}
+	return upsertLine
 }
 
 // decodeRow decodes the id of a row and its cells.

@@ -56,6 +56,7 @@ func FuzzDecoder(f *testing.F) {
 	for _, seed := range []string{observed, `{"row":null}`, `{"row":[1,[{}]]}`, `{"row":[1,[[256]]]}`, `{"change":["x",-1,[],1e9]}`, `{"row":[1,[1e999]]}`, "<html>"} {
 		f.Add([]byte(seed + "\n"))
 	}
+	f.Add([]byte(`{"notify":["delete",["a",1]]}` + "\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for d := newDecoder(bytes.NewReader(data)); ; {
 			l, err := d.next()

@@ -4,56 +4,64 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"regexp"
 	"strings"
-
-	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 )
 
-// listen opens a new subscription. It never resumes one with from=: the sweep after
-// each connection finds what happened meanwhile, and also what Corrosion has missed.
+// listen opens a new stream. It never resumes one with from=: the sweep after each connection
+// finds what happened meanwhile, and also what Corrosion has missed.
+//
+// Corrosion parses the SQL of a subscription itself. It refuses some names and conditions, overlooks
+// changes of a column in quotes, and fails at text that is not UTF-8. Then listen reads the keys
+// of all changed rows instead, which only costs reads.
 func (a *Agent) listen(ctx context.Context, t *table, b *backlog) error {
-	var err error
-	for _, sql := range subscriptionSQL(t) {
-		err = a.subscribe(ctx, sql, t.keys, b)
-		if _, refused := errors.AsType[*refusal](err); !refused {
-			break
+	if sql := subscriptionSQL(t); sql != "" {
+		err := a.subscribe(ctx, sql, t.keys, b)
+		_, refused := errors.AsType[*refusal](err)
+		if _, failed := errors.AsType[lineError](err); !refused && !failed {
+			return err
 		}
 	}
-	return err
+	return a.readUpdates(ctx, t, b)
 }
 
 var plainName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
-// subscriptionSQL returns the statements to try. Corrosion parses them itself: it does
-// not find a quoted table, may not notice changes of a quoted column, and refuses some
-// conditions. The last statement also serves columns whose names are keywords. It has
-// no filter, which only costs reads.
-func subscriptionSQL(t *table) []string {
-	spell := func(name string) string {
-		if plainName.MatchString(name) {
-			return name
-		}
-		return schema.Quote(name)
-	}
-	var plain, quoted []string
-	for _, c := range t.columns {
-		plain = append(plain, spell(c))
-		if t.definition.column(c).quoted {
-			quoted = append(quoted, schema.Quote(c))
-		} else {
-			quoted = append(quoted, spell(c))
+// subscriptionSQL returns the SELECT of a table, or nothing if a name needs quotes.
+func subscriptionSQL(t *table) string {
+	for _, name := range append([]string{t.definition.name}, t.columns...) {
+		if !plainName.MatchString(name) {
+			return ""
 		}
 	}
-	from := " FROM " + spell(t.definition.name)
-	first := "SELECT " + strings.Join(plain, ", ") + from
+	sql := "SELECT " + strings.Join(t.columns, ", ") + " FROM " + t.definition.name
 	if t.filter != "" {
-		first += " WHERE " + t.filter
+		sql += " WHERE " + t.filter
 	}
-	if last := "SELECT " + strings.Join(quoted, ", ") + from; last != first {
-		return []string{first, last}
+	return sql
+}
+
+// readUpdates reads the keys of a table's changed rows from /v1/updates.
+func (a *Agent) readUpdates(ctx context.Context, t *table, b *backlog) error {
+	body, err := a.post(ctx, "updates/"+url.PathEscape(t.definition.name), nil)
+	if err != nil {
+		return err
 	}
-	return []string{first}
+	defer body.Close()
+	b.connected()
+	for d := newDecoder(body); ; {
+		l, err := d.next()
+		switch {
+		case err != nil:
+			return fmt.Errorf("updates: %w", err)
+		case l.kind != upsertLine && l.kind != deletedLine:
+		case len(l.cells) != t.keys:
+			return fmt.Errorf("updates: a key has %d cells, not %d", len(l.cells), t.keys)
+		default:
+			b.mark(keyOf(l.cells), l.kind == deletedLine)
+		}
+	}
 }
 
 // subscribe reads one subscription, whose first columns are the key.

@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/bits"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -20,18 +21,28 @@ const (
 	minusInfinity = "\x9c\x41\xe7\x0b\x5d\xf2\x86\x3a\xc8\x17\x6e\xb4\x29\xd0\x73-"
 )
 
-func (a *Agent) selectExpr(column string) string {
+// textMark begins the blob that a query returns in place of a text.
+const textMark = "\x9c\x41\xe7\x0b\x5d\xf2\x86\x3a\xc8\x17\x6e\xb4\x29\xd0\x73t"
+
+func (a *Agent) selectExpr(column string, anyText bool) string {
+	other := quote(column)
+	if anyText {
+		other = fmt.Sprintf("iif(typeof(%s) = 'text', CAST(x'%x' || %[1]s AS BLOB), %[1]s)", other, textMark)
+	}
 	// The plus sign removes the column's affinity, under which the text 'Inf' is equal to infinity.
-	return fmt.Sprintf("CASE +%s WHEN 9e999 THEN x'%x' WHEN -9e999 THEN x'%x' ELSE %[1]s END",
-		quote(column), plusInfinity, minusInfinity)
+	return fmt.Sprintf("CASE +%s WHEN 9e999 THEN x'%x' WHEN -9e999 THEN x'%x' ELSE %s END",
+		quote(column), plusInfinity, minusInfinity, other)
 }
 
-func restoreInfinity(cells []record.Value) []record.Value {
+// restoreValues undoes selectExpr.
+func restoreValues(cells []record.Value) []record.Value {
 	for i, v := range cells {
 		if v.Type == record.Blob && v.Data == plusInfinity {
 			cells[i] = record.Of(math.Inf(1))
 		} else if v.Type == record.Blob && v.Data == minusInfinity {
 			cells[i] = record.Of(math.Inf(-1))
+		} else if v.Type == record.Blob && strings.HasPrefix(v.Data, textMark) {
+			cells[i] = record.Of(v.Data[len(textMark):])
 		}
 	}
 	return cells
@@ -43,6 +54,8 @@ func (a *Agent) bind(s *statement, v record.Value) {
 		s.add(schema.Literal(v))
 	case v.Type == record.Real && !isShort(v.Real):
 		bindProduct(s, v.Real)
+	case isBrokenText(v):
+		s.add("CAST(? AS TEXT)", record.Value{Type: record.Blob, Data: v.Data})
 	default:
 		s.add("?", v)
 	}
@@ -69,13 +82,6 @@ func bindProduct(s *statement, f float64) {
 	s.add(")")
 }
 
-// hasBrokenText reports whether a row has text that is not UTF-8. Corrosion could
-// not return such a row, and so no query of its table.
-func hasBrokenText(row []record.Value) bool {
-	for _, v := range row {
-		if v.Type == record.Text && !utf8.ValidString(v.Data) {
-			return true
-		}
-	}
-	return false
-}
+// isBrokenText reports whether a value is text that is not UTF-8. Such a value ends every result
+// of Corrosion that has it, also for Corrosion's own clients.
+func isBrokenText(v record.Value) bool { return v.Type == record.Text && !utf8.ValidString(v.Data) }

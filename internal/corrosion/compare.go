@@ -18,14 +18,16 @@ const readsPerGrace = 10
 
 // Comparison is the result of one round. Scripts rely on its keys.
 type Comparison struct {
-	Equal    bool            `json:"equal"` // there is no lasting difference and no problem
-	Tables   []ComparedTable `json:"tables"`
-	Problems []Problem       `json:"problems"`
+	Equal       bool            `json:"equal"` // there is no lasting difference and no problem
+	Tables      []ComparedTable `json:"tables"`
+	Problems    []Problem       `json:"problems"`
+	NotCompared []Problem       `json:"not_compared"` // all that Equal says nothing about
 }
 
 // ComparedTable is the result for one table.
 type ComparedTable struct {
 	Table         string       `json:"table"`
+	Agent         string       `json:"agent,omitempty"` // its URL, if there are several
 	KeyColumns    []string     `json:"key_columns"`
 	CorrosionRows int          `json:"corrosion_rows"`
 	FirebreakRows int          `json:"firebreak_rows"`
@@ -90,45 +92,58 @@ type comparer struct {
 // round compares all tables, and lists at most limit rows of each. If rows differ, it
 // looks at them repeatedly for the grace period.
 func (c *comparer) round(ctx context.Context, limit int) (Comparison, error) {
-	l, err := readLayout(ctx, c.cfg, false)
-	if err == nil && c.suspects == nil {
-		err = l.check(ctx, c.cfg)
-	}
+	out := Comparison{Tables: []ComparedTable{}, Problems: []Problem{}}
+	pairs, err := c.readLayouts(ctx, &out)
 	if err != nil {
 		return Comparison{}, err
 	}
-	out := Comparison{Equal: len(l.problems) == 0, Tables: []ComparedTable{}, Problems: append([]Problem{}, l.problems...)}
 	suspects := map[string]map[key]suspect{}
-	for _, p := range l.pairs {
-		d, err := p.diff(ctx, func() error { return nil })
+	for _, p := range pairs {
+		t, rows, err := c.scan(ctx, p)
+		if err == nil {
+			err = c.countUnselected(ctx, p, &out)
+		}
 		if err != nil {
 			return Comparison{}, fmt.Errorf("table %s: %w", p.name.Agent, err)
 		}
-		rows, before := map[key]suspect{}, c.suspects[p.identity()]
-		for _, k := range slices.Concat(d.stale, d.extra) {
-			rows[k] = before[k]
-		}
-		suspects[p.identity()] = rows
-		t := ComparedTable{
-			Table: p.name.Agent, KeyColumns: p.from.columns[:p.from.keys],
-			CorrosionRows: d.sourceRows, FirebreakRows: d.targetRows, InFlight: len(rows),
-		}
-		if c.cfg.Back {
-			t.CorrosionRows, t.FirebreakRows = t.FirebreakRows, t.CorrosionRows
-		}
-		out.Tables = append(out.Tables, t)
+		out.Tables, suspects[p.identity()] = append(out.Tables, t), rows
 	}
 	c.suspects = suspects
-	now, err := c.observe(ctx, l.pairs)
+	now, err := c.observe(ctx, pairs)
 	if err != nil {
 		return Comparison{}, err
 	}
-	for i, p := range l.pairs {
+	out.Equal = len(out.Problems) == 0
+	for i, p := range pairs {
 		t, lasting := &out.Tables[i], c.lasting(p, now)
 		t.Lasting, t.InFlight, t.Differences = len(lasting), t.InFlight-len(lasting), lasting[:min(len(lasting), limit)]
 		out.Equal = out.Equal && t.Lasting == 0
+		if n := len(suspects[p.identity()]) - t.Lasting; n > 0 {
+			c.add(&out.NotCompared, p.agent().db, Problem{p.name.Agent, fmt.Sprintf("%d rows that kept changing, and were never seen equal", n), n})
+		}
 	}
 	return out, nil
+}
+
+// scan reads a table on both sides, and returns the rows to look at again.
+func (c *comparer) scan(ctx context.Context, p pair) (ComparedTable, map[key]suspect, error) {
+	d, err := p.diff(ctx, func() error { return nil })
+	rows, before := map[key]suspect{}, c.suspects[p.identity()]
+	for _, k := range slices.Concat(d.stale, d.extra) {
+		rows[k] = before[k]
+	}
+	t := ComparedTable{
+		Table: p.name.Agent, Agent: c.agentName(p.agent().db), KeyColumns: p.from.columns[:p.from.keys],
+		CorrosionRows: d.sourceRows, FirebreakRows: d.targetRows,
+	}
+	if p.back {
+		t.CorrosionRows, t.FirebreakRows = t.FirebreakRows, t.CorrosionRows
+		for _, k := range d.outside {
+			rows[k] = before[k]
+		}
+	}
+	t.InFlight = len(rows)
+	return t, rows, err
 }
 
 // observe reads the suspects again until none is left or the grace period is over. It
@@ -139,17 +154,17 @@ func (c *comparer) observe(ctx context.Context, pairs []pair) (time.Time, error)
 		left := 0
 		for _, p := range pairs {
 			rows := c.suspects[p.identity()]
-			err := p.readRows(ctx, slices.Sorted(maps.Keys(rows)), func(current []rowPair) error {
+			for batch := range keyBatches(slices.Sorted(maps.Keys(rows))) {
+				current, err := p.read(ctx, batch, nil)
+				if err != nil {
+					return now, fmt.Errorf("table %s: %w", p.name.Agent, err)
+				}
 				for _, row := range current {
 					rows[row.key] = rows[row.key].update(c.mismatches(row), now)
 					if len(rows[row.key]) == 0 {
 						delete(rows, row.key)
 					}
 				}
-				return nil
-			})
-			if err != nil {
-				return now, fmt.Errorf("table %s: %w", p.name.Agent, err)
 			}
 			left += len(rows)
 		}
@@ -164,13 +179,15 @@ func (c *comparer) observe(ctx context.Context, pairs []pair) (time.Time, error)
 
 // mismatches returns what differs in a row now.
 func (c *comparer) mismatches(row rowPair) (out suspect) {
+	// No follower copies a write of the node that is outside of the filter on both sides.
+	stranded := c.cfg.Back && !row.selected() && row.source.cells != nil && !row.agreed.has(row.source.digest)
 	switch {
-	case row.extra():
-		return suspect{{column: notInSource}}
-	case row.source.inFilter && !row.target.inFilter:
-		return suspect{{column: notInTarget}}
-	case !row.stale():
+	case !row.selected() && !stranded:
 		return nil
+	case row.target.inFilter && !row.source.inFilter:
+		return suspect{{column: notInSource}}
+	case row.source.inFilter && !row.target.inFilter, row.target.cells == nil:
+		return suspect{{column: notInTarget}}
 	}
 	hash := func(v record.Value) uint64 { return maphash.Comparable(c.seed, v) }
 	for i, v := range row.source.cells {
@@ -211,40 +228,4 @@ func (c *comparer) lasting(p pair, now time.Time) []Difference {
 	}
 	slices.SortStableFunc(out, func(a, b Difference) int { return cmp.Compare(b.ForMs, a.ForMs) })
 	return out
-}
-
-// suspect is what differs in one row.
-type suspect []mismatch
-
-// Columns of a mismatch that stand for the whole row.
-const (
-	notInSource = -1
-	notInTarget = -2
-)
-
-// mismatch is a column that has differed at every read since some time.
-type mismatch struct {
-	column int
-	values [2]uint64    // hashes of the source's and the target's value
-	since  [2]time.Time // when each value was first seen
-}
-
-// age is how long one side has kept its value. A column that changes on both sides
-// all the time never grows old: its writes are in flight, however often it differs.
-func (m mismatch) age(now time.Time) time.Duration {
-	return max(now.Sub(m.since[0]), now.Sub(m.since[1]))
-}
-
-// update returns the mismatches of a new read, with the times of values that s had too.
-func (s suspect) update(next suspect, now time.Time) suspect {
-	for i := range next {
-		at := slices.IndexFunc(s, func(m mismatch) bool { return m.column == next[i].column })
-		for j := range 2 {
-			next[i].since[j] = now
-			if at >= 0 && s[at].values[j] == next[i].values[j] {
-				next[i].since[j] = s[at].since[j]
-			}
-		}
-	}
-	return next
 }

@@ -40,7 +40,7 @@ func TestCompareDoesNotCountRowsInFlight(t *testing.T) {
 		m.agent.Exec(fmt.Sprintf("UPDATE hosts SET seen = %d", n))
 	}
 	step()
-	m.compare(grace(time.Second, step)).ends(0)
+	m.compare(grace(time.Second, step)).ends(0, "1 rows that kept changing")
 	m.agent.Exec("UPDATE hosts SET region = 'ams'")
 	m.compare(grace(time.Second, step)).ends(1, `"columns":["region"]`)
 }
@@ -74,4 +74,36 @@ func TestRepeatedComparisonsAddUpTheAgeAndOutlastAFailedRound(t *testing.T) {
 	if err != nil || !last.Equal || failed != 1 || !slices.Equal(ages, []int64{1000, 62000, 123000}) {
 		t.Errorf("ages %v, %d failed rounds, and at last %+v, %v", ages, failed, last, err)
 	}
+}
+
+func TestCompareSaysWhatItHasNotLookedAt(t *testing.T) {
+	t.Parallel()
+	m := startMove(t, `CREATE TABLE hosts (id TEXT NOT NULL PRIMARY KEY, region TEXT);
+		CREATE TABLE users (name TEXT NOT NULL COLLATE NOCASE PRIMARY KEY);
+		CREATE TABLE loads (id TEXT NOT NULL PRIMARY KEY, r REAL, s TEXT AS (r))`)
+	m.agent.Exec("INSERT INTO hosts VALUES ('a', 'iad'), ('b', 'ams'), ('c', NULL)")
+	m.agent.Exec("INSERT INTO loads VALUES ('a', 1.0 / 3)")
+	m.once(where("hosts: region = 'iad'")).ends(1, "key-collation")
+	for _, direction := range []option{forward, back} {
+		for _, filter := range []string{"hosts: region = 'iad'", "hosts: region <> 'ams'"} {
+			m.compare(direction, tables("hosts"), where(filter)).ends(1, "--where is NULL for 1 rows of Corrosion")
+		}
+		m.compare(direction, tables("hosts"), where("hosts: region = 'iad' AND region IS NOT NULL")).ends(0,
+			`"2 rows of Corrosion outside of --where","rows":2`, `{"table":"users","text":"the table, because --tables`,
+			`{"table":"pairs","text":"the table, because Corrosion has no such`, "agents other than "+m.agent.URL())
+		m.compare(direction, tables("loads")).ends(1, `"columns":["s"]`)
+	}
+	m.agent.Exec("UPDATE loads SET r = 0.5")
+	m.once().ends(1)
+	m.compare(back, tables("hosts", "loads")).ends(0)
+	m.compare(back).ends(1, "the node has no table users")
+}
+
+func TestAGeneratedColumnThatTheNodeStoresIsCopied(t *testing.T) {
+	t.Parallel()
+	m := startMove(t, "CREATE TABLE loads (id TEXT NOT NULL PRIMARY KEY, r REAL, s TEXT AS (r))")
+	m.loadFile("CREATE TABLE loads (id TEXT NOT NULL PRIMARY KEY, r REAL, s TEXT);")
+	m.agent.Exec("INSERT INTO loads VALUES ('a', 1.0 / 3)")
+	m.once().ends(0)
+	m.compare().ends(0)
 }

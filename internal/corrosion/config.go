@@ -1,14 +1,16 @@
-// Package corrosion keeps tables of a region node equal to those of a Corrosion
-// agent, in either direction, and compares the two.
+// Package corrosion copies tables between a region node and a Corrosion agent, in either
+// direction, and compares the two.
 //
 // One side is the source and the other the target. A follower never applies the
-// values of a change event. An event only marks a key. The follower then reads that
-// row on both sides, and writes the source's row if they differ. So late, repeated
-// and reordered events are harmless, and a follower needs no state file.
+// values of a change event. An event only marks a key, and the follower then reads that
+// row on both sides. So late, repeated and reordered events are harmless. A sweep reads a
+// whole table on both sides, and finds the keys that a stream has missed.
 //
-// A sweep reads a whole table on both sides and marks the keys that differ. It runs
-// after each connection and then periodically, so it repairs what a stream has missed.
-// A sweep refuses to delete a large part of a table: its source may be on a new disk.
+// The node remembers a hash of each row as both sides last agreed on it. A follower
+// replaces a row of the target only while it is that agreed row, with a conditional write.
+// It keeps and names any other row. Followers at one node share the agreements, so both
+// directions can run at once. A sweep saves each row to the undo file before it replaces it.
+// docs/adr/0026-a-follower-replaces-only-agreed-rows.md has the reasons.
 //
 // Tables are followed independently, and transactions are not kept together. Memory
 // grows with the number of keys, not with the size of rows.
@@ -37,12 +39,15 @@ type Config struct {
 	Where  map[string]string // filters, as ParseFilters returns them
 
 	Every       time.Duration // pause between two sweeps of a table; zero means 30 s
-	AllowShrink bool          // for Once: the sweep may delete any number of rows
+	AllowShrink bool          // for Once: the sweep may delete any number of rows, and the agent may be behind
+	Overwrite   bool          // for Once: the source's row also replaces one that may be newer
+	UndoFile    string        // gets the rows that sweeps replace; empty fails such a sweep
 	Report      func(Event)   // gets progress, one event at a time; nil discards
 
-	Grace time.Duration                              // a difference of this age is lasting; zero means 5 s
-	Now   func() time.Time                           // clock of a comparison; nil means time.Now
-	Pause func(context.Context, time.Duration) error // waits between the reads of a comparison; nil sleeps
+	Others []*Agent                                   // a comparison also compares the node with these agents
+	Grace  time.Duration                              // a difference of this age is lasting; zero means 5 s
+	Now    func() time.Time                           // clock of a comparison; nil means time.Now
+	Pause  func(context.Context, time.Duration) error // waits between the reads of a comparison; nil sleeps
 }
 
 func (c Config) withDefaults() Config {
@@ -56,6 +61,8 @@ func (c Config) withDefaults() Config {
 	}
 	return c
 }
+
+func (c Config) undo() undoFile { return undoFile{c.UndoFile, undoBytes} }
 
 // oneAtATime serializes the calls of report, because each table reports from its own goroutines.
 func oneAtATime(report func(Event)) func(Event) {
@@ -93,7 +100,7 @@ type Counts struct {
 	Written int `json:"written"`
 	Deleted int `json:"deleted"`
 	Refused int `json:"refused"` // rows that the target still refuses
-	Spared  int `json:"held"`    // rows that the last sweep kept, because the source may have lost them
+	Held    int `json:"held"`    // rows that the last sweep kept, because they may be newer or the source may have lost them
 }
 
 // Name is the name of a table on each side.

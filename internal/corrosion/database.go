@@ -15,12 +15,14 @@ type database interface {
 	String() string
 	// query returns all rows of a SELECT. A *refusal says that the statement is wrong.
 	query(context.Context, statement) ([][]record.Value, error)
-	// exec runs one transaction. After a *refusal, parts of it may succeed.
-	exec(context.Context, []statement) error
+	// exec runs one transaction, and returns how many rows each statement has changed. After
+	// a *refusal, parts of it may succeed.
+	exec(context.Context, []statement) ([]int64, error)
 	// listen marks the keys of a table that change, until the stream fails.
 	listen(context.Context, *table, *backlog) error
 	// selectExpr returns the expression with which query returns a column without loss.
-	selectExpr(column string) string
+	// AnyText asks for a slower one that also returns text that is not UTF-8.
+	selectExpr(column string, anyText bool) string
 	// bind adds a value to a statement so that it arrives without loss.
 	bind(*statement, record.Value)
 }
@@ -37,6 +39,8 @@ func sqlOf(text string, args ...record.Value) statement { return statement{[]byt
 func (s *statement) add(text string, args ...record.Value) {
 	s.sql, s.args = append(s.sql, text...), append(s.args, args...)
 }
+
+func (s *statement) join(other statement) { s.add(string(other.sql), other.args...) }
 
 // size estimates the bytes of a statement in a JSON request, which is the larger form.
 func (s statement) size() int {

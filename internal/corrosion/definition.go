@@ -27,7 +27,6 @@ type column struct {
 	name      string // empty if there is no such column
 	affinity  schema.Affinity
 	generated bool
-	quoted    bool // its declaration has the name in quotes
 }
 
 // readDefinitions returns the users' tables of a side, by name in lower case.
@@ -88,12 +87,17 @@ func listIn(tokens []sqltext.Token) [][]sqltext.Token {
 	return slices.DeleteFunc(sqltext.Split(inside, ","), func(item []sqltext.Token) bool { return len(item) == 0 })
 }
 
+// isConstraint reports whether an item of a CREATE TABLE is a constraint, and not a column.
+func isConstraint(item []sqltext.Token) bool {
+	return find(item, "CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN") == 0
+}
+
 // parseDefinition finds the columns and the key in a CREATE TABLE statement.
 func parseDefinition(name, sql string) *definition {
 	d := &definition{name: name, sql: sql, indexes: map[string]string{}}
 	for _, item := range listIn(withoutComments(sqltext.Lex(sql))) {
 		primary := find(item, "PRIMARY")
-		if find(item, "CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN") == 0 {
+		if isConstraint(item) {
 			for _, term := range listIn(item[primary:]) {
 				d.key = append(d.key, term[0].Ident())
 			}
@@ -105,7 +109,7 @@ func parseDefinition(name, sql string) *definition {
 			"REFERENCES", "GENERATED", "AS")]
 		d.columns = append(d.columns, column{
 			name: item[0].Ident(), affinity: schema.Table{}.Affinity(schema.Upper(sqltext.Text(declared))),
-			generated: find(rest, "AS") < len(rest), quoted: item[0].Kind != sqltext.Word,
+			generated: find(rest, "AS") < len(rest),
 		})
 		if primary < len(item) {
 			d.key = []string{item[0].Ident()}
@@ -135,22 +139,36 @@ func (d *definition) indexName(index, as string) string {
 	return as + "_" + index
 }
 
-// source returns a schema file that makes the table and its indexes under a name.
-func (d *definition) source(as string) string {
-	body := func(sql string) string { // from the first parenthesis on
-		tokens := withoutComments(sqltext.Lex(sql))
-		return " " + sqltext.Text(tokens[find(tokens, "("):]) + ";\n"
-	}
+// body returns the tokens of a CREATE statement from its first parenthesis on.
+func body(sql string) []sqltext.Token {
+	tokens := withoutComments(sqltext.Lex(sql))
+	return tokens[find(tokens, "("):]
+}
+
+// source returns a schema file that makes the table under a name, with the given indexes. It leaves
+// out the columns in without, and the constraints of the table that mention them.
+func (d *definition) source(as string, without, indexes []string) string {
 	if sameName(as, d.name) {
 		as = d.name
 	}
-	out := "CREATE TABLE " + schema.Quote(as) + body(d.sql)
-	for _, name := range slices.Sorted(maps.Keys(d.indexes)) {
+	tokens := body(d.sql)
+	var items []string
+	for _, item := range listIn(tokens) {
+		text := sqltext.Text(item)
+		if !slices.ContainsFunc(without, func(c string) bool {
+			return isConstraint(item) && sqltext.Mentions(text, c) || !isConstraint(item) && sameName(item[0].Ident(), c)
+		}) {
+			items = append(items, text)
+		}
+	}
+	options := tokens[min(sqltext.Closing(tokens, 0)+1, len(tokens)):]
+	out := "CREATE TABLE " + schema.Quote(as) + " (" + strings.Join(items, ", ") + ") " + sqltext.Text(options) + ";\n"
+	for _, name := range indexes {
 		create := "CREATE INDEX "
 		if strings.HasPrefix(d.indexes[name], "CREATE UNIQUE") { // SQLite stores these words in upper case
 			create = "CREATE UNIQUE INDEX "
 		}
-		out += create + schema.Quote(d.indexName(name, as)) + " ON " + schema.Quote(as) + body(d.indexes[name])
+		out += create + schema.Quote(d.indexName(name, as)) + " ON " + schema.Quote(as) + " " + sqltext.Text(body(d.indexes[name])) + ";\n"
 	}
 	return out
 }

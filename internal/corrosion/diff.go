@@ -16,14 +16,30 @@ type diff struct {
 	sourceRows, targetRows int
 	stale                  []key // the target lacks them, or has other values
 	extra                  []key // the source lacks them
+
+	unrecorded []key             // they do not differ within the filter, but their agreement may be outdated
+	outside    []key             // the node has them outside of the filter, and they are not the agreed rows
+	expired    map[key]agreement // tombstones
 }
 
-// diff reads the table on both sides, and calls between after each page. It keeps the
-// key and a hash of each row.
+// diff reads the table on both sides and its agreements, and calls between after each page. It
+// keeps the key and hashes of each row.
 func (p pair) diff(ctx context.Context, between func() error) (d diff, err error) {
 	// While the source is down, each attempt would read the whole target for nothing.
 	if _, err := p.from.db.query(ctx, sqlOf("SELECT 1")); err != nil {
 		return d, err
+	}
+	agreed, err := p.agreed.all(ctx)
+	if err != nil {
+		return d, err
+	}
+	scan := func(t *table, fn func(key, []record.Value)) error {
+		return t.scan(ctx, func(rows [][]record.Value) error {
+			for _, r := range rows {
+				fn(keyOf(r[:t.keys]), r)
+			}
+			return between()
+		})
 	}
 	seed, buffer := maphash.MakeSeed(), []byte(nil)
 	hash := func(row []record.Value) uint64 {
@@ -31,28 +47,40 @@ func (p pair) diff(ctx context.Context, between func() error) (d diff, err error
 		return maphash.Bytes(seed, buffer)
 	}
 	target := map[key]uint64{}
-	err = p.to.scan(ctx, func(rows [][]record.Value) error {
-		for _, r := range rows {
-			target[keyOf(r[:p.to.keys])] = hash(r)
-		}
-		return between()
-	})
-	if err != nil {
+	if err := scan(p.to, func(k key, row []record.Value) { target[k] = hash(row) }); err != nil {
 		return d, err
 	}
 	d.targetRows = len(target)
-	err = p.from.scan(ctx, func(rows [][]record.Value) error {
-		d.sourceRows += len(rows)
-		for _, r := range rows {
-			k := keyOf(r[:p.from.keys])
-			if h, there := target[k]; !there || h != hash(r) {
-				d.stale = append(d.stale, k)
-			}
-			delete(target, k)
+	err = scan(p.from, func(k key, row []record.Value) {
+		d.sourceRows++
+		if h, there := target[k]; !there || h != hash(row) {
+			d.stale = append(d.stale, k)
+		} else if a := agreed[k]; a.sending || a.row != p.hasher.digest(row) {
+			d.unrecorded = append(d.unrecorded, k)
 		}
-		return between()
+		delete(target, k)
+		delete(agreed, k)
 	})
-	d.extra = slices.Sorted(maps.Keys(target))
+	if err == nil && p.from.filter != "" {
+		err = scan(p.node().complement(), func(k key, row []record.Value) {
+			if !agreed[k].has(p.hasher.digest(row)) {
+				d.outside = append(d.outside, k)
+			}
+			if !agreed[k].sending {
+				delete(agreed, k)
+			}
+		})
+	}
+	d.extra, d.expired = slices.Sorted(maps.Keys(target)), map[key]agreement{}
+	for _, k := range slices.Sorted(maps.Keys(agreed)) { // of rows that are gone, or were in doubt
+		if _, extra := target[k]; extra {
+			continue
+		} else if a := agreed[k]; a.expired() {
+			d.expired[k] = a
+		} else if a.row != 0 || a.sending {
+			d.unrecorded = append(d.unrecorded, k)
+		}
+	}
 	return d, err
 }
 
@@ -82,41 +110,31 @@ func batches[T any](items []T, size func(T) int) iter.Seq[[]T] {
 	}
 }
 
-// rowPair is one row as both sides have it now.
-type rowPair struct {
-	key            key
-	source, target storedRow
-}
+func keyBatches(keys []key) iter.Seq[[]key] { return batches(keys, func(k key) int { return len(k) }) }
 
-// readRows reads rows on both sides, and calls fn with each batch.
-func (p pair) readRows(ctx context.Context, keys []key, fn func([]rowPair) error) error {
-	for batch := range batches(keys, func(k key) int { return len(k) }) {
-		source, err := p.from.lookup(ctx, batch)
-		if err != nil {
-			return err
-		}
-		target, err := p.to.lookup(ctx, batch)
-		if err != nil {
-			return err
-		}
-		current := make([]rowPair, len(batch))
-		for i, k := range batch {
-			current[i] = rowPair{k, source[k], target[k]}
-		}
-		if err := fn(current); err != nil {
-			return err
-		}
+// read reads a batch of rows. It reads their agreements first, so that no agreement is newer than
+// the rows. It then calls before, which may be nil, and reads both sides.
+func (p pair) read(ctx context.Context, keys []key, before func() error) ([]rowPair, error) {
+	agreed, err := p.agreed.some(ctx, keys)
+	if err == nil && before != nil {
+		err = before()
 	}
-	return nil
+	if err != nil {
+		return nil, err
+	}
+	source, err := p.from.lookup(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
+	target, err := p.to.lookup(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
+	current := make([]rowPair, len(keys))
+	for i, k := range keys {
+		row := rowPair{k, source[k], target[k], agreed[k]}
+		row.source.digest, row.target.digest = p.hasher.digest(row.source.cells), p.hasher.digest(row.target.cells)
+		current[i] = row
+	}
+	return current, nil
 }
-
-// stale reports whether the target lacks the row of the source, or has other values.
-func (r rowPair) stale() bool {
-	return r.source.inFilter && !slices.EqualFunc(r.source.cells, r.target.cells, record.Value.Equal)
-}
-
-// extra reports whether only the target has the row within the filter.
-func (r rowPair) extra() bool { return r.target.inFilter && !r.source.inFilter }
-
-// movedOut reports whether the source still has an extra row, but outside of the filter.
-func (r rowPair) movedOut() bool { return r.extra() && r.source.cells != nil }

@@ -9,26 +9,32 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
-// A node that got a table through a filter lacks the rows of other regions. Copying it back
-// without a filter would delete those in Corrosion. So a local table of the node records
-// the filters.
-const createFollowed = "CREATE TABLE IF NOT EXISTS _followed (name TEXT PRIMARY KEY, filter TEXT)"
+// The local table _followed has the filter through which the node last got each table. Under the
+// table's name with backSuffix, it has the filter through which it was last copied back.
+const (
+	createFollowed = "CREATE TABLE IF NOT EXISTS _followed (name TEXT PRIMARY KEY, filter TEXT)"
+	backSuffix     = " --to"
+)
 
-// recordFilters remembers through which filters the node gets its tables.
-func recordFilters(ctx context.Context, node *Node, pairs []pair) error {
-	statements := []statement{sqlOf(createFollowed)}
-	for _, p := range pairs {
-		statements = append(statements, sqlOf("REPLACE INTO _followed VALUES (?, ?)", record.Of(p.name.Node), record.Of(p.from.filter)))
+// recordFilter returns the statement that remembers the filter of a follower.
+func (p pair) recordFilter() statement {
+	name := p.name.Node
+	if p.back {
+		name += backSuffix
 	}
-	_, err := node.transact(ctx, statements, true)
-	return nodeError(err)
+	return sqlOf("REPLACE INTO _followed VALUES (?, ?)", record.Of(name), record.Of(p.from.filter))
 }
 
-// checkFiltersBack refuses to copy a table back without a filter if it came through one.
+// othersCopiedBack reports whether the table is copied back through another filter than that of p.
+func (p pair) othersCopiedBack(ctx context.Context) (bool, error) {
+	rows, err := p.node().db.query(ctx, sqlOf("SELECT 1 FROM _followed WHERE name = ? AND filter <> ?",
+		record.Of(p.name.Node+backSuffix), record.Of(p.from.filter)))
+	return len(rows) > 0, err
+}
+
+// checkFiltersBack refuses to copy a table back without a filter if it came through one. The node
+// lacks the rows of other regions, and --overwrite would delete those in Corrosion.
 func checkFiltersBack(ctx context.Context, node *Node, pairs []pair) error {
-	if _, err := node.transact(ctx, []statement{sqlOf(createFollowed)}, true); err != nil {
-		return nodeError(err)
-	}
 	rows, err := node.query(ctx, sqlOf("SELECT name, filter FROM _followed WHERE filter <> ''"))
 	if err != nil {
 		return err
@@ -37,8 +43,7 @@ func checkFiltersBack(ctx context.Context, node *Node, pairs []pair) error {
 		for _, r := range rows {
 			if r[0].Data == p.name.Node && p.from.filter == "" {
 				err = errors.Join(err, fmt.Errorf(
-					`table %s: the node got only some of its rows, and --to would delete the others in Corrosion: `+
-						`add --where "%[1]s: %s", or --where "%[1]s: true" for all rows`,
+					`table %s: the node got only some of its rows: add --where "%[1]s: %s", or --where "%[1]s: true" for all rows`,
 					p.name.Agent, r[1].Data))
 			}
 		}

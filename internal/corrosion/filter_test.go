@@ -1,6 +1,11 @@
 package corrosion_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+)
 
 func TestTheWayBackWithoutAFilterSparesRowsOfOtherRegions(t *testing.T) {
 	t.Parallel()
@@ -14,7 +19,8 @@ func TestTheWayBackWithoutAFilterSparesRowsOfOtherRegions(t *testing.T) {
 	m.agentHas(hostList, "a1:ams h1:iad h2:iad")
 	m.once(back, tables("hosts"), own).ends(0)
 	m.agentHas(hostList, "a1:ams h1:iad")
-	m.once(back, tables("hosts"), where("hosts: true")).ends(0)
+	m.once(back, tables("hosts"), where("hosts: true")).ends(1, "keeps the row id=a1")
+	m.once(back, tables("hosts"), where("hosts: true"), overwrite).ends(0)
 	m.agentHas(hostList, "h1:iad")
 }
 
@@ -47,7 +53,8 @@ func TestFilterSelectsRowsAndProtectsTheOthers(t *testing.T) {
 
 	f = m.follow(back, tables("hosts"), filter).says("wrote 0 and deleted 0")
 	m.node.Exec("INSERT INTO hosts (id, region) VALUES ('b', 'iad'), ('d', 'lhr'), ('e', 'iad'), ('f', 'ams')")
-	f.says("id=b: its row with this key is outside of --where")
+	m.agentHas(hostCount, "5")
+	m.once(back, tables("hosts"), filter, overwrite).ends(1, "id=b: it is outside of --where there")
 	m.agentHas(hostList, "a:iad b:ams c:iad d:fra e:iad")
 	m.node.Exec("DELETE FROM hosts WHERE id = 'b'")
 	m.once(back, tables("hosts"), filter).ends(0)
@@ -55,16 +62,38 @@ func TestFilterSelectsRowsAndProtectsTheOthers(t *testing.T) {
 	m.agentHas(hostList, "b:ams d:fra")
 }
 
-func TestFollowersInOppositeDirectionsExcludeEachOther(t *testing.T) {
+// A sweep sees such a row before the stream of the other follower announces it.
+func TestASweepDoesNotSetBackARowThatHasEnteredItsFilter(t *testing.T) {
 	t.Parallel()
-	m := startMove(t, corrosionSchema)
-	f := m.follow(tables("hosts"), where("hosts: region = 'ams'")).says("0 rows")
-	m.once(back).ends(2, "table hosts: another follower", "stop that one first")
-	m.once(back, where("hosts: region = 'iad'")).ends(0)
-	f.stop()
-	m.once().ends(0)
-	m.once(back).ends(0)
-	m.node.Exec(`CREATE TABLE _followers (id, name, back, filter, until);
-		INSERT INTO _followers VALUES ('killed', 'hosts', 0, '', unixepoch() - 1)`)
-	m.once(back).ends(0)
+	m := newMove(t, corrosiontest.Start(t, corrosiontest.Config{Schema: corrosionSchema, Lag: true}), fleettest.StartDatabase(t))
+	m.agent.Exec("INSERT INTO hosts (id, region) VALUES ('a', 'ams')")
+	m.agent.Tick()
+	m.follow(tables("hosts"), where("hosts: region <> 'iad'")).says("wrote 1")
+	m.follow(back, tables("hosts"), where("hosts: region = 'iad'")).says("0 rows")
+	m.agent.Exec("UPDATE hosts SET region = 'iad'")
+	m.once(back, tables("hosts"), where("hosts: region = 'iad'"))
+	m.agentHas(hostList, "a:iad")
+	m.agent.Tick()
+	m.nodeHas(hostList, "a:iad")
+}
+
+func TestARowThatMovesBetweenTwoRegionsArrives(t *testing.T) {
+	t.Parallel()
+	iad := startMove(t, corrosionSchema)
+	ord := newMove(t, iad.agent, fleettest.StartDatabase(t))
+	atIAD, atORD := where("hosts: region = 'iad'"), where("hosts: region = 'ord'")
+	iad.addHosts(1)
+	iad.agent.Exec("INSERT INTO hosts (id, region) VALUES ('o1', 'ord')")
+	iad.once(atIAD).ends(0)
+	ord.once(atORD).ends(0)
+	iad.node.Exec("UPDATE hosts SET region = 'ord'")
+	iad.once(back, atIAD).ends(0)
+	ord.once(back, atORD).ends(1, "Corrosion keeps the row id=h1: it was inserted there. --from copies that to Firebreak")
+	ord.compare(back, atORD).ends(1, `"missing_in":"firebreak"`)
+	ord.once(atORD).ends(0)
+	ord.nodeHas(hostList, "h1:ord o1:ord")
+	iad.compare(back, atIAD).ends(0, "1 rows of Firebreak outside of --where")
+
+	iad.node.Exec("INSERT INTO hosts (id, region) VALUES ('x', 'ord')") // no follower copies it
+	iad.compare(back, atIAD).ends(1, `"key":["x"],"missing_in":"corrosion"`)
 }

@@ -1,47 +1,64 @@
 package corrosion
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
-// schemaEvery is the longest pause between two reads of the schemas. Each read also
-// renews the lease.
+// schemaEvery is the longest pause between two reads of the schemas.
 const schemaEvery = 5 * time.Second
 
 // follower runs a mirror for each table, and keeps that set in line with the schemas.
 type follower struct {
 	cfg      Config
-	lease    lease
 	running  map[string]func() // stops a mirror and waits for it; by the identity of its pair
 	reported []Event           // the events about the last layout
 }
 
-// begin reads and checks the layout, and takes the lease.
-func (f *follower) begin(ctx context.Context) (layout, error) {
-	l, err := readLayout(ctx, f.cfg, !f.cfg.Back)
+// begin reads and checks the layout. If lasting is set, it records the filters.
+func (f *follower) begin(ctx context.Context, lasting bool) (layout, error) {
+	l, err := readLayout(ctx, f.cfg, copying)
 	if err == nil {
 		err = l.check(ctx, f.cfg)
 	}
 	if err == nil {
-		err = f.lease.renew(ctx, l.pairs)
+		err = f.createTables(ctx, l.pairs)
 	}
 	if err == nil && f.cfg.Back {
 		err = checkFiltersBack(ctx, f.cfg.Node, l.pairs)
-	} else if err == nil {
-		err = recordFilters(ctx, f.cfg.Node, l.pairs)
+	}
+	if err == nil && lasting && len(l.pairs) > 0 {
+		var statements []statement
+		for _, p := range l.pairs {
+			statements = append(statements, p.recordFilter())
+		}
+		_, err = f.cfg.Node.transact(ctx, statements, false)
 	}
 	if err == nil {
 		f.reportNew(l.events())
 	}
-	return l, err
+	return l, nodeError(err)
+}
+
+// createTables gives the pairs their agreements, and creates the local tables that the node lacks.
+func (f *follower) createTables(ctx context.Context, pairs []pair) error {
+	for i, p := range pairs {
+		if p.agreed != nil {
+			continue
+		}
+		pairs[i].agreed = newAgreements(f.cfg.Node, p.name.Node)
+		_, err := f.cfg.Node.transact(ctx, []statement{sqlOf(createFollowed), sqlOf(createVersions), pairs[i].agreed.create()}, true)
+		if err != nil {
+			return nodeError(err)
+		}
+	}
+	return nil
 }
 
 func (l layout) events() []Event {
@@ -63,12 +80,11 @@ func (f *follower) reportNew(events []Event) {
 }
 
 // Run follows until ctx ends, and then returns nil. Both sides must answer at the
-// start. Later it waits for them, and only a follower in the opposite direction ends it.
+// start. Later it waits for them.
 func Run(ctx context.Context, cfg Config) error {
-	f := &follower{cfg: cfg.withDefaults(), lease: newLease(cfg), running: map[string]func(){}}
-	defer f.lease.release(ctx)
+	f := &follower{cfg: cfg.withDefaults(), running: map[string]func(){}}
 	defer f.reconcile(ctx, nil)
-	l, err := f.begin(ctx)
+	l, err := f.begin(ctx, true)
 	if ctx.Err() != nil {
 		return nil
 	} else if err != nil {
@@ -76,15 +92,10 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	f.reconcile(ctx, l.pairs)
 	for backoff.Wait(ctx, min(f.cfg.Every, schemaEvery)) == nil {
-		next, err := readLayout(ctx, f.cfg, !f.cfg.Back)
+		next, err := readLayout(ctx, f.cfg, copying)
 		if err == nil {
-			l = next
+			l, err = next, f.createTables(ctx, next.pairs)
 		}
-		leaseErr := f.lease.renew(ctx, l.pairs) // also while Corrosion is down
-		if errors.Is(leaseErr, errOpposite) {
-			return leaseErr
-		}
-		err = errors.Join(err, leaseErr)
 		if err == nil {
 			f.reportNew(l.events())
 			f.reconcile(ctx, l.pairs)
@@ -121,31 +132,40 @@ func (f *follower) reconcile(ctx context.Context, pairs []pair) {
 	}
 }
 
-// Once sweeps each table once. It returns an error if it had to leave a difference.
+// Once sweeps each table once. It returns an error if it had to leave a difference. A table that
+// fails does not stop the others, unless a side does not answer.
 func Once(ctx context.Context, cfg Config) error {
-	f := &follower{cfg: cfg.withDefaults(), lease: newLease(cfg)}
-	defer f.lease.release(ctx)
-	l, err := f.begin(ctx)
+	f := &follower{cfg: cfg.withDefaults()}
+	l, err := f.begin(ctx, !cfg.Back && !cfg.Overwrite)
 	if err != nil {
 		return err
 	}
-	ctx, end := context.WithCancelCause(ctx)
-	var keeping sync.WaitGroup
-	defer keeping.Wait()
-	defer end(nil)
-	keeping.Go(func() { f.lease.keepAlive(ctx, l.pairs, end) })
-	refused, spared := 0, 0
+	var errs []error
+	refused, held := 0, 0
 	for _, p := range l.pairs {
 		m := newMirror(f.cfg, p)
-		m.allowShrink = cfg.AllowShrink
-		if _, err := m.sweep(ctx); err != nil {
-			return fmt.Errorf("table %s: %w", p.name.Agent, cmp.Or(context.Cause(ctx), err))
+		if err := m.sweepOnce(ctx, cfg); err != nil {
+			errs = append(errs, fmt.Errorf("table %s: %w", p.name.Agent, err))
+			if ctx.Err() != nil || exit.Code(err) == exit.Unanswered {
+				break
+			}
 		}
-		refused, spared = refused+len(m.refused), spared+m.spared
+		refused, held = refused+len(m.refused), held+m.held()
 	}
-	if refused+spared+len(l.problems) > 0 {
-		return fmt.Errorf("the sides still differ: rows refused %d, rows not deleted %d, problems with the schema %d",
-			refused, spared, len(l.problems))
+	if refused+held+len(l.problems) > 0 {
+		errs = append(errs, fmt.Errorf("the sides still differ: rows refused %d, rows kept %d, problems with the schema %d",
+			refused, held, len(l.problems)))
 	}
-	return nil
+	return errors.Join(errs...)
+}
+
+func (m *mirror) sweepOnce(ctx context.Context, cfg Config) error {
+	m.allowShrink, m.overwrite = cfg.AllowShrink, cfg.Overwrite
+	if cfg.AllowShrink {
+		if err := m.forgetVersions(ctx); err != nil {
+			return err
+		}
+	}
+	_, err := m.sweep(ctx)
+	return err
 }

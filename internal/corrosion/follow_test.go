@@ -34,7 +34,6 @@ func TestFollowTakesSchemaRowsAndChanges(t *testing.T) {
 	m.nodeHas("SELECT quote(host) || quote(v) FROM ports", "X'00FF'2.0")
 	f.stop()
 	f.says("hosts: followed changes; wrote 3 and")
-	m.nodeHas("SELECT count(*) FROM sqlite_schema WHERE name = '_followers'", "0")
 }
 
 func TestFollowGoesOnAfterRestartsOfEitherSideAndItself(t *testing.T) {
@@ -123,12 +122,12 @@ func TestEveryValueGoesToFirebreakAndBackExactly(t *testing.T) {
 	m.once().ends(0, fmt.Sprintf("wrote %d ", len(values)))
 	m.nodeHas("SELECT count(*) FROM ports WHERE typeof(v) = 'real' AND abs(v) = 9e999", "2")
 	m.agent.NewDisk()
-	m.once(back).ends(0)
+	m.once(back, overwrite, allowShrink, tables("ports")).ends(0)
 	if diff := cmp.Diff(want, m.agent.Rows(all)); diff != "" {
 		t.Errorf("(-before +after):\n%s", diff)
 	}
 	before := m.agent.Transactions()
-	if m.once(back).ends(0); m.agent.Transactions() != before {
+	if m.once(back, tables("ports")).ends(0); m.agent.Transactions() != before {
 		t.Error("a second run has written again")
 	}
 }
@@ -140,8 +139,8 @@ func TestFollowCopiesMoreThanAPageAndAChangeset(t *testing.T) {
 		INSERT INTO ports SELECT CAST(i % 7 AS BLOB), i, iif(i % 100 = 0, CAST(printf('%.60000c', 'x') AS BLOB), i) FROM n`)
 	m.once().ends(0, "4100 rows in Corrosion; wrote 4100")
 	m.agent.NewDisk()
-	m.once(back).ends(0, "4100 rows in Firebreak; wrote 4100")
-	m.compare().ends(0)
+	m.once(back, overwrite, allowShrink, tables("ports")).ends(0, "4100 rows in Firebreak; wrote 4100")
+	m.compare(back).ends(0)
 }
 
 func TestRefusedRowsAreNamedAndStopNoOthers(t *testing.T) {
@@ -174,12 +173,55 @@ func TestAgentOnANewDiskDoesNotWipeTheRegion(t *testing.T) {
 	m.agent.Stop()
 	m.agent.NewDisk()
 	m.agent.Resume()
-	f.says("lacks 200 of the 200 rows", "lacks 1 of the 1 rows", "--once --allow-shrink")
+	f.says("hosts: the agent lacks transactions", "ports: the agent lacks transactions", "--once --allow-shrink")
 	m.addHosts(150)
-	m.agent.Exec("INSERT INTO hosts (id) VALUES ('new')")
-	f.says("50 not deleted")
-	m.nodeHas(hostCount, "201")
-	m.once().ends(1, "rows not deleted 51")
+	m.agent.Exec("UPDATE hosts SET region = 'old'")
+	m.once().ends(1, "the agent lacks transactions")
+	f.stop()
+	m.nodeHas(hostCount+" WHERE region = 'iad'", "200")
 	m.once(allowShrink).ends(0)
-	m.nodeHas(hostCount, "151")
+	m.nodeHas(hostCount, "150")
+	m.once().ends(0)
+}
+
+func TestAnAgentWithAGapIsBehind(t *testing.T) {
+	t.Parallel()
+	m := startMove(t, corrosionSchema)
+	m.addHosts(1)
+	m.agent.Exec("UPDATE hosts SET seen = 1")
+	m.once().ends(0)
+	m.agent.Exec("INSERT INTO __corro_bookkeeping_gaps SELECT site_id, 1, 1 FROM crsql_db_versions")
+	m.once().ends(1, "the agent lacks transactions")
+	m.agent.Exec("DROP TABLE crsql_db_versions")
+	m.once().ends(0, "cannot notice if it falls behind")
+}
+
+func TestTextThatIsNotUTF8IsCopied(t *testing.T) {
+	t.Parallel()
+	m := startMove(t, corrosionSchema)
+	m.addHosts(2)
+	m.agent.Exec("INSERT INTO hosts (id, region) VALUES ('bad', CAST(x'ff00fe' AS TEXT))")
+	m.agent.Exec("INSERT INTO ports VALUES (CAST(x'ff' AS TEXT), 1, '')")
+	m.once().ends(0, "hosts: 3 rows in Corrosion; wrote 3", "ports: 1 rows in Corrosion; wrote 1")
+	m.nodeHas("SELECT typeof(region) || hex(region) || hex(host) || quote(v) FROM hosts, ports WHERE id = 'bad'", "textFF00FEFF''")
+	m.compare().ends(0)
+	m.follow(tables("hosts")).says("3 rows")
+	m.agent.Exec("DELETE FROM hosts WHERE id = 'h1'")
+	m.nodeHas(hostCount, "2")
+	m.node.Exec("UPDATE hosts SET region = 'good' WHERE id = 'bad'")
+	m.once(back).ends(0)
+	m.agentHas(hostList, "bad:good h2:iad")
+}
+
+func TestAChangeOfAColumnInQuotesComesByTheStream(t *testing.T) {
+	t.Parallel()
+	m := startMove(t, `CREATE TABLE jobs (id TEXT NOT NULL PRIMARY KEY, "order" INTEGER)`)
+	m.agent.Exec("INSERT INTO jobs VALUES ('a', 1)")
+	m.follow().says("wrote 1")
+	for _, n := range []string{"2", "3"} {
+		m.agent.Exec(`UPDATE jobs SET "order" = ` + n)
+		m.nodeHas(`SELECT "order" FROM jobs`, n)
+	}
+	m.agent.Exec("DELETE FROM jobs")
+	m.nodeHas("SELECT count(*) FROM jobs", "0")
 }

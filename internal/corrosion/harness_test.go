@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -41,14 +42,20 @@ const (
 
 // move is an agent and a node.
 type move struct {
-	t     *testing.T
-	agent *corrosiontest.Agent
-	node  *fleettest.Database
+	t      *testing.T
+	agent  *corrosiontest.Agent
+	node   *fleettest.Database
+	client regionpb.RegionServiceClient
+	undo   string // path of the undo file
+}
+
+func newMove(t *testing.T, agent *corrosiontest.Agent, node *fleettest.Database) move {
+	return move{t, agent, node, dial(t, node), filepath.Join(t.TempDir(), "undo")}
 }
 
 func startMove(t *testing.T, schema string) move {
 	t.Helper()
-	return move{t, corrosiontest.Start(t, corrosiontest.Config{Schema: schema}), fleettest.StartDatabase(t)}
+	return newMove(t, corrosiontest.Start(t, corrosiontest.Config{Schema: schema}), fleettest.StartDatabase(t))
 }
 
 func dial(t *testing.T, node *fleettest.Database) regionpb.RegionServiceClient {
@@ -68,6 +75,15 @@ func forward(*corrosion.Config) error         { return nil }
 func back(cfg *corrosion.Config) error        { cfg.Back = true; return nil }
 func often(cfg *corrosion.Config) error       { cfg.Every = 50 * time.Millisecond; return nil }
 func allowShrink(cfg *corrosion.Config) error { cfg.AllowShrink = true; return nil }
+func overwrite(cfg *corrosion.Config) error   { cfg.Overwrite = true; return nil }
+
+func others(agent *corrosiontest.Agent) option {
+	return func(cfg *corrosion.Config) error {
+		a, err := corrosion.NewAgent(corrosion.AgentConfig{URL: agent.URL(), Timeout: time.Minute})
+		cfg.Others = append(cfg.Others, a)
+		return err
+	}
+}
 
 func tables(names ...string) option {
 	return func(cfg *corrosion.Config) (err error) {
@@ -93,7 +109,7 @@ func (m move) config(l *log, options ...option) corrosion.Config {
 	}
 	m.t.Cleanup(agent.Close)
 	cfg := corrosion.Config{
-		Agent: agent, Node: corrosion.NewNode(dial(m.t, m.node), time.Minute),
+		Agent: agent, Node: corrosion.NewNode(m.client, time.Minute), UndoFile: m.undo,
 		Every: time.Hour, Grace: time.Millisecond, Report: func(e corrosion.Event) { l.add(e.String()) },
 	}
 	for _, apply := range options {
@@ -165,6 +181,16 @@ func (m move) compare(options ...option) outcome {
 	}
 	text, jsonErr := json.Marshal(c)
 	return outcome{m.t, string(text), cmp.Or(err, jsonErr)}
+}
+
+// stepper returns a follower of the table hosts that the test drives.
+func (m move) stepper(hook corrosion.Hook, options ...option) corrosion.Stepper {
+	m.t.Helper()
+	s, err := corrosion.NewStepper(m.t.Context(), m.config(new(log), append(options, tables("hosts"))...), hook)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return s
 }
 
 // follower runs until it is stopped.

@@ -16,12 +16,39 @@ import (
 type pair struct {
 	name     Name
 	from, to *table
+	back     bool        // the node is the source
+	agreed   *agreements // nil if no follower has run
+	hasher   hasher      // set by the user of the pair, because it takes time
 }
+
+func (p pair) node() *table {
+	if p.back {
+		return p.from
+	}
+	return p.to
+}
+
+func (p pair) agent() *table {
+	if p.back {
+		return p.to
+	}
+	return p.from
+}
+
+// purpose says what a layout is for.
+type purpose int
+
+const (
+	copying purpose = iota
+	comparing
+)
 
 // layout is what the schemas of both sides mean for a follower.
 type layout struct {
+	purpose  purpose
 	pairs    []pair
 	problems []Problem // tables and columns that cannot be copied
+	omitted  []Problem // tables and columns that a comparison need not look at
 	notes    []Event
 }
 
@@ -29,19 +56,27 @@ type layout struct {
 type Problem struct {
 	Table string `json:"table"`
 	Text  string `json:"text"`
+	Rows  int    `json:"rows,omitempty"` // if it is about rows
 }
 
 func (l *layout) problem(n Name, format string, args ...any) {
-	l.problems = append(l.problems, Problem{n.Agent, fmt.Sprintf(format, args...)})
+	l.problems = append(l.problems, Problem{Table: n.Agent, Text: fmt.Sprintf(format, args...)})
 }
 
 func (l *layout) note(table, text string) {
 	l.notes = append(l.notes, Event{Kind: "note", Table: table, Text: text})
 }
 
-// readLayout reads both schemas and pairs their tables. If extend is set, it first
-// gives the node the tables, columns and indexes that it lacks.
-func readLayout(ctx context.Context, cfg Config, extend bool) (l layout, err error) {
+// omit notes a table that is left out.
+func (l *layout) omit(table, why string) {
+	l.note(table, "left out, because "+why)
+	l.omitted = append(l.omitted, Problem{Table: table, Text: "the table, because " + why})
+}
+
+// readLayout reads both schemas and pairs their tables. For copying to the node, it
+// first gives the node the tables, columns and indexes that it lacks.
+func readLayout(ctx context.Context, cfg Config, purpose purpose) (l layout, err error) {
+	l.purpose = purpose
 	agent, err := readDefinitions(ctx, cfg.Agent)
 	if err != nil {
 		return l, err
@@ -50,12 +85,9 @@ func readLayout(ctx context.Context, cfg Config, extend bool) (l layout, err err
 	if err != nil {
 		return l, err
 	}
-	names := cfg.Tables
-	if len(names) == 0 {
-		names = l.allNames(cfg, agent, node)
-	}
+	names := l.chooseTables(cfg, agent, node)
 	refused := map[Name]string{}
-	if extend {
+	if purpose == copying && !cfg.Back {
 		if node, err = l.extendNode(ctx, cfg, names, agent, node, refused); err != nil {
 			return l, err
 		}
@@ -63,24 +95,33 @@ func readLayout(ctx context.Context, cfg Config, extend bool) (l layout, err err
 	for _, n := range names {
 		l.match(cfg, n, agent[n.Agent], node[n.Node], refused[n])
 	}
+	for i, p := range l.pairs {
+		if node[agreedPrefix+p.name.Node] != nil && node["_followed"] != nil && node["_followed_versions"] != nil {
+			l.pairs[i].agreed = newAgreements(cfg.Node, p.name.Node)
+		}
+	}
 	return l, nil
 }
 
-// allNames returns the tables to follow if the user has named none.
-func (l *layout) allNames(cfg Config, agent, node map[string]*definition) (names []Name) {
+// chooseTables returns the tables that the user has named, or else all that Corrosion replicates.
+func (l *layout) chooseTables(cfg Config, agent, node map[string]*definition) []Name {
+	names := slices.Clone(cfg.Tables)
 	for _, name := range slices.Sorted(maps.Keys(agent)) {
 		switch {
+		case slices.ContainsFunc(cfg.Tables, func(n Name) bool { return n.Agent == name }):
+		case len(cfg.Tables) > 0:
+			l.omitted = append(l.omitted, Problem{Table: name, Text: "the table, because --tables does not name it"})
 		case !agent[name].replicated:
-			l.note(name, "left out, because Corrosion does not replicate it: name it in --tables to copy it")
-		case cfg.Back && node[name] == nil:
-			l.note(name, "left out, because Firebreak has no such table")
+			l.omit(name, "Corrosion does not replicate it: name it in --tables to copy it")
 		default:
 			names = append(names, Name{name, name})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(node)) {
-		if cfg.Back && agent[name] == nil && name != "_followers" && name != "_followed" {
-			l.note(name, "left out, because Corrosion has no such table")
+		own := strings.HasPrefix(name, agreedPrefix) || slices.Contains([]string{"_followed", "_followed_versions", "_followers"}, name)
+		named := slices.ContainsFunc(names, func(n Name) bool { return n.Node == name })
+		if agent[name] == nil && !own && !named && (l.purpose == comparing || cfg.Back && len(cfg.Tables) == 0) {
+			l.omit(name, "Corrosion has no such table")
 		}
 	}
 	return names
@@ -108,13 +149,11 @@ func (l *layout) match(cfg Config, n Name, agent, node *definition, refused stri
 			"if these are different tables, choose another name with --tables %s=my_%[3]s",
 			strings.Join(agent.key, ", "), strings.Join(node.key, ", "), n.Agent)
 	default:
-		p := pair{n, &table{db: cfg.Agent, definition: agent}, &table{db: cfg.Node, definition: node}}
+		p := pair{name: n, from: &table{db: cfg.Agent, definition: agent}, to: &table{db: cfg.Node, definition: node}, back: cfg.Back}
 		if cfg.Back {
 			p.from, p.to = p.to, p.from
 		}
-		for _, c := range p.chooseColumns(agent, cfg.Where[n.Agent]) {
-			l.problem(n, "column %s is left out, because %v lacks it; %s", c, p.to.db, remedy)
-		}
+		l.chooseColumns(p, cfg.Where[n.Agent], remedy)
 		l.pairs = append(l.pairs, p)
 	}
 }
@@ -126,16 +165,29 @@ func sameKey(a, b *definition) bool {
 	})
 }
 
-// chooseColumns sets the columns to copy: the key, then the columns of the source
-// that the target stores. It returns the stored columns that the target lacks.
-func (p pair) chooseColumns(agent *definition, filter string) (lacking []string) {
+// chooseColumns sets the columns of a pair: the key, then the columns of the source that the
+// target stores. A comparison also gets those that the target generates.
+func (l *layout) chooseColumns(p pair, filter, remedy string) {
+	agent := p.agent().definition
 	names := slices.Clone(agent.key)
+	lacks := func(t, other *table, c column) {
+		if !c.generated && (t == p.to || l.purpose == comparing && t == p.node()) {
+			l.problem(p.name, "column %s is left out, because %v lacks it; %s", c.name, t.db, remedy)
+		} else {
+			l.omitted = append(l.omitted, Problem{Table: p.name.Agent, Text: fmt.Sprintf("column %s, which only %v has", c.name, other.db)})
+		}
+	}
 	for _, c := range p.from.definition.columns {
 		switch there := p.to.definition.column(c.name); {
-		case there.name == "" && !c.generated:
-			lacking = append(lacking, c.name)
-		case there.name != "" && !there.generated && !agent.inKey(c.name):
+		case there.name == "":
+			lacks(p.to, p.from, c)
+		case !agent.inKey(c.name) && (!there.generated || l.purpose == comparing):
 			names = append(names, c.name)
+		}
+	}
+	for _, c := range p.to.definition.columns {
+		if p.from.definition.column(c.name).name == "" {
+			lacks(p.from, p.to, c)
 		}
 	}
 	for _, t := range []*table{p.from, p.to} {
@@ -144,12 +196,11 @@ func (p pair) chooseColumns(agent *definition, filter string) (lacking []string)
 			t.columns = append(t.columns, t.definition.column(name).name)
 		}
 	}
-	return lacking
 }
 
-// identity is equal for pairs that copy the same columns.
+// identity is equal for pairs that copy the same columns of the same agent.
 func (p pair) identity() string {
-	return schema.Lower(fmt.Sprintf("%q %d %q", p.name, p.from.keys, p.from.columns))
+	return schema.Lower(fmt.Sprintf("%p %q %d %q", p.agent().db, p.name, p.from.keys, p.from.columns))
 }
 
 // check returns an error for what the user must correct before the start: a table or
@@ -166,7 +217,7 @@ func (l layout) check(ctx context.Context, cfg Config) error {
 	}
 	if len(l.pairs)+len(l.problems) == 0 {
 		errs = append(errs, errors.New("there is no table to copy: "+
-			"Corrosion replicates none, or with --to the node has none of them; --tables names others"))
+			"Corrosion replicates none; --tables names others"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(cfg.Where)) {
 		if !paired(name) && !slices.ContainsFunc(l.problems, func(p Problem) bool { return p.Table == name }) {

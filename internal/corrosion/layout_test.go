@@ -28,7 +28,8 @@ func TestFollowedTablesAndSchemaFilesDoNotDropEachOther(t *testing.T) {
 	m.addHosts(1)
 	m.node.Exec("INSERT INTO machines (id, port) VALUES ('m1', 80)")
 	m.agent.Exec("INSERT INTO machines VALUES ('m1', 'web', 'iad')")
-	m.once().ends(0, "machines: in Firebreak: add column region")
+	m.once().ends(1, "machines: in Firebreak: add column region", "keeps the row id=m1")
+	m.once(overwrite).ends(0)
 	m.loadFile(corrosionSchema) // the files take the tables over
 	m.nodeHas(hostList, "h1:iad")
 	m.nodeHas("SELECT app || port || region || (SELECT count(*) FROM pairs) FROM machines", "web80iad0")
@@ -65,8 +66,23 @@ func TestFollowTakesTablesColumnsAndIndexesThatComeLater(t *testing.T) {
 	f.says("add column cpus", "create index by_v")
 
 	m.agent.Migrate("ALTER TABLE hosts DROP cpus")
+	f.stop()
+	m.follow(tables("hosts")).says("1 rows") // it agrees on the rows without that column
 	m.agent.Exec("UPDATE hosts SET region = 'ams'")
 	m.nodeHas("SELECT region || cpus FROM hosts", "ams8")
+}
+
+func TestEachNewColumnAndIndexComesByItself(t *testing.T) {
+	t.Parallel()
+	m := startMove(t, corrosionSchema)
+	m.addHosts(1)
+	m.once().ends(0)
+	m.agent.Migrate(`ALTER TABLE hosts ADD cpus INTEGER CHECK (cpus > 0); ALTER TABLE hosts ADD zone TEXT NOT NULL DEFAULT 'a';
+		CREATE INDEX by_cpus ON hosts (cpus); DROP INDEX hosts_region; CREATE INDEX hosts_region ON hosts (zone, lower(region))`)
+	m.agent.Exec("UPDATE hosts SET cpus = 1, zone = 'b'")
+	m.once().ends(1, "add column zone", "column cpus is left out", "check-change", "an index of Corrosion is left out", "wrote 1 ")
+	m.nodeHas("SELECT zone || (sql LIKE '%zone%') FROM hosts, sqlite_schema WHERE name = 'hosts_region'", "b1")
+	m.compare(back).ends(1, "column cpus is left out, because Firebreak lacks it")
 }
 
 func TestTablesThatFirebreakCannotTakeHaveRemedies(t *testing.T) {

@@ -29,16 +29,21 @@ type mirror struct {
 	// Owned by the goroutine that sweeps and repairs.
 	repairer
 	allowShrink bool
-	swept       bool // a sweep has finished
-	rows        int  // of the source, at the last sweep
-	spared      int  // extra rows that the last sweep did not delete; if positive, the next sweep deletes none either
-	lastRefused int  // number of refused rows in the last report
+	swept       bool            // a sweep has finished
+	rows        int             // of the source, at the last sweep
+	spared      int             // extra rows that the last sweep did not delete; if positive, the next sweep deletes none either
+	kept        map[key]keptRow // by the last sweep
+	lastRefused int             // number of refused rows in the last report
 }
 
 func newMirror(cfg Config, p pair) *mirror {
+	p.hasher = newHasher(p)
 	return &mirror{
 		every: cfg.Every, backlog: newBacklog(), reconnect: make(chan struct{}, 1),
-		repairer: repairer{pair: p, back: cfg.Back, report: cfg.Report, refused: map[key]bool{}},
+		repairer: repairer{
+			sender: sender{pair: p, report: cfg.Report, refused: map[key]bool{}},
+			undo:   cfg.undo(), saved: map[key]digest{},
+		},
 	}
 }
 
@@ -55,7 +60,7 @@ func (m *mirror) run(ctx context.Context) {
 	timer := time.NewTimer(streamWait)
 	defer timer.Stop()
 	var silence silence
-	retry, failing := newRetry(), false
+	retry, failing := newRetry(), error(nil)
 	for {
 		periodic := false
 		select {
@@ -75,14 +80,16 @@ func (m *mirror) run(ctx context.Context) {
 		}
 		switch {
 		case err != nil && ctx.Err() == nil:
-			if !failing {
+			if errors.Is(err, errBehind) && !errors.Is(failing, errBehind) {
+				m.reportf("held", "%v", err)
+			} else if failing == nil {
 				m.reportf("retry", "trying again: %v", err)
 			}
-			failing = true
+			failing = err
 			m.backlog.askSweep() // a side may come back with other rows
 			_ = backoff.Wait(ctx, retry.Next())
-		case err == nil && failing:
-			failing = false
+		case err == nil && failing != nil:
+			failing = nil
 			retry.Reset()
 			m.reportf("note", "both sides answer again")
 		}

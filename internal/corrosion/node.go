@@ -35,7 +35,7 @@ func NewNode(client regionpb.RegionServiceClient, timeout time.Duration) *Node {
 
 func (n *Node) String() string { return "Firebreak" }
 
-func (n *Node) selectExpr(column string) string { return quote(column) }
+func (n *Node) selectExpr(column string, _ bool) string { return quote(column) }
 
 func (n *Node) bind(s *statement, v record.Value) { s.add("?", v) }
 
@@ -69,12 +69,15 @@ func (n *Node) query(ctx context.Context, s statement) (rows [][]record.Value, e
 	return rows, nodeError(err)
 }
 
-func (n *Node) exec(ctx context.Context, statements []statement) error {
-	_, err := n.transact(ctx, statements, false)
-	if s := status.Convert(err); s.Code() == codes.PermissionDenied { // the lease has shown that we may write
-		return &refusal{reason: s.Message() + "; run a follower on each owner, with --where for its rows"}
+func (n *Node) exec(ctx context.Context, statements []statement) (affected []int64, err error) {
+	answer, err := n.transact(ctx, statements, false)
+	if s := status.Convert(err); s.Code() == codes.PermissionDenied {
+		return nil, &refusal{reason: s.Message() + "; run a follower on each owner, with --where for its rows"}
 	}
-	return nodeError(err)
+	for _, r := range answer.GetResults() {
+		affected = append(affected, int64(r.GetRowsAffected()))
+	}
+	return affected, nodeError(err)
 }
 
 // transact runs one transaction, and returns gRPC's error. Local allows it to create

@@ -2,140 +2,219 @@ package corrosion
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
-
-	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
 
-// maxNamed limits how many refused rows are named between two sweeps.
-const maxNamed = 100
+// repairAttempts is how often a repair reads a row that changes between its read and its write.
+const repairAttempts = 3
 
-// repairer writes the source's rows to the target. It belongs to one goroutine, so
-// two writes of a row never overtake each other.
+// repairer writes the source's rows to the target. It belongs to one goroutine.
 type repairer struct {
-	pair
-	back   bool
-	report func(Event)
+	sender
+	overwrite bool
+	undo      undoFile
 
-	written, deleted int          // since they were last reported
-	refused          map[key]bool // rows that the target refused when it was last asked
-	named            int          // refusals that were reported since the last sweep
+	written, deleted int            // since they were last reported
+	saved            map[key]digest // rows in the undo file that a write has not replaced yet
 }
 
-// write is the statement that repairs one row.
-type write struct {
-	statement
-	key     key
-	deletes bool
+// occasion says why rows are repaired.
+type occasion struct {
+	// MayDelete says whether a row that the source lacks may go.
+	mayDelete func(key) bool
+	// Kept gets the rows that stay different. Only a sweep has it, and only a sweep saves rows.
+	kept func(rowPair)
 }
 
-// repair makes rows of the target equal to the source's. It deletes a row that the
-// source lacks only if mayDelete allows it: the source may have lost its disk since the
-// key was marked.
-func (r *repairer) repair(ctx context.Context, current []rowPair, mayDelete func(key) bool) error {
-	keepMoved, err := r.keepsMovedRows(ctx, current)
+// repair makes rows of the target equal to the source's, as far as rowPair.judge allows. The
+// keys fit into one request.
+func (r *repairer) repair(ctx context.Context, keys []key, o occasion) error {
+	for attempt := 1; len(keys) > 0; attempt++ {
+		missed, err := r.repairOnce(ctx, keys, o)
+		if err != nil {
+			return err
+		}
+		keys = nil
+		for _, row := range missed {
+			if attempt < repairAttempts {
+				keys = append(keys, row.key)
+			} else if o.kept != nil {
+				o.kept(row)
+			}
+		}
+	}
+	return nil
+}
+
+// repairOnce returns the rows that have changed between its read and its write.
+func (r *repairer) repairOnce(ctx context.Context, keys []key, o occasion) (missed []rowPair, err error) {
+	// The agent may be replaced during the read, so its versions are checked before and after.
+	var known versions
+	current, err := r.read(ctx, keys, func() (err error) {
+		if known, err = r.knownVersions(ctx); err == nil {
+			_, err = r.agentVersions(ctx, known)
+		}
+		return err
+	})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var deletes, upserts []write
+	agreed, copied, err := r.sort(ctx, current, o)
+	if err != nil || len(agreed)+len(copied) == 0 {
+		return nil, err
+	}
+	now, err := r.agentVersions(ctx, known)
+	if err == nil && o.kept != nil {
+		err = r.save(ctx, copied)
+	}
+	if err != nil {
+		return nil, err
+	}
+	writes := []write{{statements: r.raiseVersions(known, now)}}
+	for _, row := range agreed {
+		writes = append(writes, r.recording(row.key, row.agreed, row.agreed.next(row.source.digest)))
+	}
+	var results map[key]result
+	if r.back {
+		results, err = r.copyToAgent(ctx, writes, copied, now)
+	} else {
+		results, err = r.copyToNode(ctx, writes, copied)
+	}
+	for _, row := range copied {
+		if results[row.key] == unmet {
+			missed = append(missed, row)
+		} else if results[row.key] == applied {
+			r.count(row)
+		}
+	}
+	return missed, err
+}
+
+func (r *repairer) count(row rowPair) {
+	delete(r.refused, row.key)
+	delete(r.saved, row.key)
+	if row.source.cells == nil {
+		r.deleted++
+	} else {
+		r.written++
+	}
+}
+
+// sort returns the rows to record as agreed, and those to copy. A row to delete has no source.
+func (r *repairer) sort(ctx context.Context, current []rowPair, o occasion) (agreed, copied []rowPair, err error) {
+	// A row that leaves the filter stays in Corrosion, because it belongs to another region. It
+	// leaves the node, unless another follower there may select it.
+	movedOut := func(row rowPair) bool { return row.target.inFilter && !row.source.inFilter && row.source.cells != nil }
+	keepMoved := r.back
+	if !r.back && slices.ContainsFunc(current, movedOut) {
+		if keepMoved, err = r.othersCopiedBack(ctx); err != nil {
+			return nil, nil, err
+		}
+	}
 	for _, row := range current {
-		switch {
-		case row.movedOut() && keepMoved:
-			upserts = append(upserts, write{r.to.upsert(row.source.cells, true), row.key, false})
-		case row.movedOut() || row.extra() && mayDelete(row.key):
-			deletes = append(deletes, write{r.to.remove(row.key), row.key, true})
-		case !row.stale():
+		v := row.judge(r.back, r.overwrite)
+		if v != copyRow {
 			delete(r.refused, row.key)
-		case r.back && row.target.cells != nil && !row.target.inFilter:
-			r.refuse(row.key,
-				"its row with this key is outside of --where, and so belongs to another writer: delete one of the two")
-		case r.back && hasBrokenText(row.source.cells):
+		}
+		switch {
+		case v == agreeRow:
+			agreed = append(agreed, row)
+		case v == keepRow && o.kept != nil:
+			o.kept(row)
+		case v != copyRow, row.source.cells == nil && !o.mayDelete(row.key):
+		case r.back && slices.ContainsFunc(row.source.cells, isBrokenText):
 			r.refuse(row.key, "it has text that is not UTF-8: store that as a blob")
+		case movedOut(row) && !keepMoved:
+			row.source = storedRow{}
+			fallthrough
 		default:
-			upserts = append(upserts, write{r.to.upsert(row.source.cells, r.back), row.key, false})
+			copied = append(copied, row)
 		}
 	}
-	for batch := range batches(append(deletes, upserts...), write.size) {
-		if err := r.send(ctx, batch); err != nil {
-			return err
-		}
-	}
-	return nil
+	return agreed, copied, nil
 }
 
-// keepsMovedRows reports whether rows that have left the filter stay in the target, with their
-// new values. Corrosion keeps them, because they belong to another region now. A node keeps
-// them if a follower copies from it: that one would repeat a delete in Corrosion.
-func (r *repairer) keepsMovedRows(ctx context.Context, current []rowPair) (bool, error) {
-	if r.back || !slices.ContainsFunc(current, rowPair.movedOut) {
-		return r.back, nil
-	}
-	return copiedBack(ctx, r.to.db, r.name)
-}
-
-// send writes a batch. If the target refuses it, send halves it until it has found
-// the rows that are the cause.
-func (r *repairer) send(ctx context.Context, batch []write) error {
-	statements := make([]statement, len(batch))
-	for i, w := range batch {
-		statements[i] = w.statement
-	}
-	err := r.to.db.exec(ctx, statements)
-	cause, refused := errors.AsType[*refusal](err)
-	if refused && !cause.timedOut {
-		// A locked database refuses every transaction in the same way as a bad row.
-		if err := r.to.db.exec(ctx, []statement{sqlOf("DELETE FROM " + r.to.name() + " WHERE 0")}); err != nil {
-			return fmt.Errorf("%v takes no writes: %w", r.to.db, err)
+// save appends the rows of the target that are about to be replaced to the undo file.
+func (r *repairer) save(ctx context.Context, copied []rowPair) error {
+	var keys []key
+	for _, row := range copied {
+		if row.target.cells != nil && r.saved[row.key] != row.target.digest {
+			keys = append(keys, row.key)
 		}
 	}
-	switch {
-	case refused && len(batch) > 1:
-		if err := r.send(ctx, batch[:len(batch)/2]); err != nil {
-			return err
-		}
-		return r.send(ctx, batch[len(batch)/2:])
-	case refused && !cause.timedOut:
-		r.refuse(batch[0].key, cause.reason)
-		return nil
-	case err != nil:
+	if err := r.undo.save(ctx, r.to, keys); err != nil {
 		return err
 	}
-	for _, w := range batch {
-		delete(r.refused, w.key)
-		if w.deletes {
-			r.deleted++
-		} else {
-			r.written++
-		}
+	for _, row := range copied {
+		r.saved[row.key] = row.target.digest
 	}
 	return nil
 }
 
-func (r *repairer) refuse(k key, reason string) {
-	if r.refused[k] {
-		return
-	}
-	r.refused[k] = true
-	r.named++
-	if r.named <= maxNamed {
-		r.reportf("refused", "%v refuses the row %s: %s", r.to.db, KeyText(r.from.columns, k.values()), reason)
-	} else if r.named == maxNamed+1 {
-		r.reportf("note", "more rows are refused: --compare lists them")
-	}
+func (r *repairer) recording(k key, old, next agreement) write {
+	return write{k, []statement{r.agreed.replace(k, old, next)}}
 }
 
-func (r *repairer) reportf(kind, format string, args ...any) {
-	r.report(Event{Kind: kind, Table: r.name.Agent, Text: fmt.Sprintf(format, args...)})
+// copyToNode writes each row in one transaction with its agreement, after the given writes.
+func (r *repairer) copyToNode(ctx context.Context, writes []write, rows []rowPair) (map[key]result, error) {
+	for _, row := range rows {
+		next := row.agreed.next(row.source.digest)
+		w := r.recording(row.key, row.agreed, next)
+		w.statements[0].add(" AND ")
+		w.statements[0].join(r.to.holds(row.key, row.target.cells))
+		w.statements = append(w.statements, r.to.change(row.key, row.target.cells, row.source.cells, r.agreed.holds(row.key, next)))
+		writes = append(writes, w)
+	}
+	return r.send(ctx, r.to, writes)
 }
 
-// KeyText names a row for people. Columns begins with those of the key.
-func KeyText(columns []string, key sqlvalue.Row) string {
-	parts := make([]string, len(key))
-	for i, v := range key {
-		parts[i] = fmt.Sprintf("%s=%.80s", columns[i], sqlvalue.Text(v))
+// copyToAgent announces the rows at the node, after the given writes. It then writes them to
+// Corrosion, and records the outcome at the node.
+func (r *repairer) copyToAgent(ctx context.Context, writes []write, rows []rowPair, known versions) (map[key]result, error) {
+	ctx = context.WithoutCancel(ctx) // a follower that is asked to stop leaves no write in doubt
+	announced := map[key]agreement{}
+	for _, row := range rows {
+		a := row.agreed.next(row.target.digest)
+		a.sending, a.sent = true, row.source.digest
+		announced[row.key] = a
+		writes = append(writes, r.recording(row.key, row.agreed, a))
 	}
-	return strings.Join(parts, ", ")
+	results, err := r.send(ctx, &r.agreed.table, writes)
+	if err != nil {
+		return nil, err
+	}
+	rows, writes = slices.DeleteFunc(slices.Clone(rows), func(row rowPair) bool { return results[row.key] != applied }), nil
+	if len(rows) == 0 {
+		return results, nil
+	}
+	for _, row := range rows {
+		unchanged := r.to.holds(row.key, row.target.cells)
+		if row.target.cells != nil {
+			unchanged.add(" AND " + r.to.condition())
+		}
+		writes = append(writes, write{row.key, []statement{r.to.change(row.key, row.target.cells, row.source.cells, unchanged)}})
+	}
+	sent, err := r.send(ctx, r.to, writes)
+	if err != nil {
+		return nil, err
+	}
+	now, err := r.agentVersions(ctx, known)
+	if err != nil {
+		return nil, err
+	}
+	writes = []write{{statements: r.raiseVersions(known, now)}}
+	for _, row := range rows {
+		a := announced[row.key]
+		next := row.agreed // nothing was written, so the record from before is right
+		if results[row.key] = sent[row.key]; sent[row.key] == applied {
+			next = agreement{row: a.sent}
+		}
+		next.stamp = a.next(0).stamp
+		writes = append(writes, r.recording(row.key, a, next))
+	}
+	if _, err := r.send(ctx, &r.agreed.table, writes); err != nil {
+		return results, fmt.Errorf("record what Corrosion has taken: %w", err)
+	}
+	return results, nil
 }

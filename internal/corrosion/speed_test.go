@@ -3,6 +3,7 @@ package corrosion_test
 import (
 	"flag"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -10,6 +11,14 @@ import (
 )
 
 var measure = flag.Bool("measure", false, "measure the speed of follow corrosion")
+
+func cpuTime(t *testing.T) time.Duration {
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		t.Fatal(err)
+	}
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
 
 // The figures of docs/guides/from-corrosion.md. Mock, follower and node share the process.
 func TestSpeedOfFollow(t *testing.T) {
@@ -20,9 +29,9 @@ func TestSpeedOfFollow(t *testing.T) {
 	m.agent.Exec(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000)
 		INSERT INTO hosts SELECT hex(randomblob(7)), 'iad', json_object('label', hex(randomblob(70))), i FROM n`)
 	for _, what := range []string{"copy", "sweep without differences"} {
-		began := time.Now()
+		began, used := time.Now(), cpuTime(t)
 		m.once().ends(0)
-		t.Logf("%s: %v", what, time.Since(began))
+		t.Logf("%s: %v, with %v of CPU time", what, time.Since(began), cpuTime(t)-used)
 	}
 	m.follow().says("100000 rows")
 	lags := make([]time.Duration, 200)

@@ -21,77 +21,131 @@ const (
 func (m *mirror) sweep(ctx context.Context) (changed int, err error) {
 	m.reportChanges()
 	m.named = 0
+	if err := m.checkAgent(ctx); err != nil {
+		return 0, err
+	}
 	d, err := m.diff(ctx, func() error { return m.drain(ctx) })
 	if err != nil {
 		return 0, err
 	}
-	extra, spared, err := m.checkDeletes(ctx, d)
+	deletable, spared, err := m.checkDeletes(ctx, d)
 	if err != nil {
 		return 0, err
 	}
-	deletable := map[key]bool{}
-	for _, k := range extra {
-		deletable[k] = true
+	kept := map[key]keptRow{}
+	o := occasion{
+		mayDelete: func(k key) bool { return deletable[k] },
+		kept:      func(row rowPair) { kept[row.key] = m.keep(row) },
 	}
-	keys := m.limitRetries(slices.Concat(extra, d.stale))
+	keys := m.limitRetries(slices.Concat(d.extra, d.stale, d.unrecorded))
 	done, reported, untried := 0, time.Now(), len(m.refused)-retriedRows
-	err = m.readRows(ctx, keys, func(current []rowPair) error {
+	for batch := range keyBatches(keys) {
 		before := m.written + m.deleted
-		if err := m.repair(ctx, current, func(k key) bool { return deletable[k] }); err != nil {
-			return err
+		if err := m.repair(ctx, batch, o); err != nil {
+			return changed, err
 		}
 		changed += m.written + m.deleted - before
-		done += len(current)
+		done += len(batch)
 		if time.Since(reported) > progressEvery {
 			reported = time.Now()
-			m.reportf("progress", "copied %d of %d rows that differ", done, len(keys))
+			m.reportf("progress", "copied or checked %d of %d rows", done, len(keys))
 		}
-		return m.drain(ctx)
-	})
-	if err != nil {
-		return changed, err
+		if err := m.drain(ctx); err != nil {
+			return changed, err
+		}
 	}
 	if spared > 0 && m.spared == 0 {
 		m.reportf("held", "%v lacks %d of the %d rows that %v has, and they are not deleted: "+
-			"%[1]v may be on a new disk. If they are to go, run this command with --once --allow-shrink",
+			"%[1]v may have lost them. If they are to go, run this command with --once --allow-shrink",
 			m.from.db, spared, d.targetRows, m.to.db)
 	}
 	if waiting := len(m.refused); waiting > 0 && waiting == untried {
 		clear(m.refused) // the target accepted every retried row, so it may accept all
 		m.backlog.askSweep()
 	}
-	worthReporting := !m.swept || changed > 0 || spared != m.spared || len(m.refused) != m.lastRefused
-	m.rows, m.spared, m.swept = d.sourceRows, spared, true
-	if worthReporting {
+	first, held := !m.swept, m.held()
+	m.rows, m.spared, m.kept, m.swept = d.sourceRows, spared, kept, true
+	if first || changed > 0 || held != m.held() || len(m.refused) != m.lastRefused {
 		m.reportCounts("swept", fmt.Sprintf("%d rows in %v; ", m.rows, m.from.db))
 	}
-	return changed, nil
+	return changed, m.forget(ctx, d.expired)
+}
+
+// checkAgent returns errBehind before a sweep reads whole tables for nothing.
+func (m *mirror) checkAgent(ctx context.Context) error {
+	known, err := m.knownVersions(ctx)
+	if err != nil {
+		return err
+	}
+	now, err := m.agentVersions(ctx, known)
+	if now == nil && err == nil && !m.swept {
+		m.reportf("note", "the agent has no crsql_db_versions, so the follower cannot notice if it falls behind its cluster")
+	}
+	return err
+}
+
+// keptRow is a row of the target that a sweep has not replaced.
+type keptRow struct {
+	stamp int64 // of its agreement
+	named bool
+}
+
+// keep names a kept row once. A follower in the opposite direction may be about to copy it. So
+// after the first sweep, keep waits until two sweeps have found the same agreement.
+func (m *mirror) keep(row rowPair) keptRow {
+	before, seen := m.kept[row.key]
+	seen = seen && before.stamp == row.agreed.stamp
+	now := keptRow{row.agreed.stamp, seen || !m.swept}
+	if now.named && !(seen && before.named) {
+		m.nameRow("held", "keeps", row.key, m.whyKept(row))
+	}
+	return now
+}
+
+// held returns how many rows the last sweep has named as kept, or has not deleted.
+func (m *mirror) held() int {
+	n := m.spared
+	for _, row := range m.kept {
+		if row.named {
+			n++
+		}
+	}
+	return n
 }
 
 // checkDeletes returns the extra rows of the target if the sweep may delete them, and
 // otherwise their number.
-func (m *mirror) checkDeletes(ctx context.Context, d diff) (extra []key, spared int, err error) {
-	if m.allowShrink || !m.suspectsLoss(len(d.extra), d) {
-		return d.extra, 0, nil
-	}
-	// The stream may have announced these deletes during the scan.
-	err = m.readRows(ctx, d.extra, func(current []rowPair) error {
-		for _, row := range current {
-			if row.extra() {
-				extra = append(extra, row.key)
+func (m *mirror) checkDeletes(ctx context.Context, d diff) (deletable map[key]bool, spared int, err error) {
+	if !m.allowShrink && m.suspectsLoss(len(d.extra), d) {
+		// The stream may have announced these deletes during the scan, and others are kept anyway.
+		for batch := range keyBatches(d.extra) {
+			if err := m.drain(ctx); err != nil {
+				return nil, 0, err
+			}
+			current, err := m.read(ctx, batch, nil)
+			if err != nil {
+				return nil, 0, err
+			}
+			for _, row := range current {
+				if row.source.cells == nil && row.judge(m.back, m.overwrite) == copyRow {
+					spared++
+				}
 			}
 		}
-		return m.drain(ctx)
-	})
-	if m.suspectsLoss(len(extra), d) {
-		return nil, len(extra), err
+		if m.suspectsLoss(spared, d) {
+			return nil, spared, nil
+		}
 	}
-	return extra, 0, err
+	deletable = map[key]bool{}
+	for _, k := range d.extra {
+		deletable[k] = true
+	}
+	return deletable, 0, nil
 }
 
-// suspectsLoss reports whether a source that lacks n rows may have lost them: it is empty,
-// or lacks more than ten rows and a tenth. The suspicion then lasts until the source lacks
-// none, because an agent on a new disk gets its rows back bit by bit.
+// suspectsLoss reports whether a source that lacks n rows may have lost them, for example with
+// a table that was made anew: it is empty, or lacks more than ten rows and a tenth. The suspicion
+// then lasts until the source lacks none, because it may get its rows back bit by bit.
 func (m *mirror) suspectsLoss(n int, d diff) bool {
 	return n > 0 && (d.sourceRows == 0 || n > 10 && n > d.targetRows/10 || m.spared > 0)
 }
@@ -107,20 +161,31 @@ func (m *mirror) limitRetries(keys []key) []key {
 		return m.refused[k]
 	})
 	m.refused = still
+	maps.DeleteFunc(m.saved, func(k key, _ digest) bool { return !still[k] })
 	again := slices.Collect(maps.Keys(still)) // in random order, so that each gets its turn
 	return append(keys, again[:min(len(again), retriedRows)]...)
+}
+
+// forget deletes agreements that have not changed since they were read.
+func (m *mirror) forget(ctx context.Context, expired map[key]agreement) error {
+	var writes []write
+	for k, a := range expired {
+		writes = append(writes, write{k, []statement{m.agreed.forget(k, a)}})
+	}
+	_, err := m.send(ctx, &m.agreed.table, writes)
+	return err
 }
 
 // drain repairs the rows that the stream has marked.
 func (m *mirror) drain(ctx context.Context) error {
 	marks := m.backlog.takeMarks()
-	err := m.readRows(ctx, slices.Sorted(maps.Keys(marks)), func(current []rowPair) error {
-		return m.repair(ctx, current, func(k key) bool { return marks[k] })
-	})
-	if err != nil {
-		m.backlog.putBack(marks)
+	for batch := range keyBatches(slices.Sorted(maps.Keys(marks))) {
+		if err := m.repair(ctx, batch, occasion{mayDelete: func(k key) bool { return marks[k] }}); err != nil {
+			m.backlog.putBack(marks)
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // reportChanges reports what the stream has caused since the last report.
@@ -131,13 +196,13 @@ func (m *mirror) reportChanges() {
 }
 
 func (m *mirror) reportCounts(kind, text string) {
-	c := &Counts{Rows: m.rows, Written: m.written, Deleted: m.deleted, Refused: len(m.refused), Spared: m.spared}
+	c := &Counts{Rows: m.rows, Written: m.written, Deleted: m.deleted, Refused: len(m.refused), Held: m.held()}
 	text += fmt.Sprintf("wrote %d and deleted %d in %v", c.Written, c.Deleted, m.to.db)
 	if c.Refused > 0 {
 		text += fmt.Sprintf("; %d refused", c.Refused)
 	}
-	if c.Spared > 0 {
-		text += fmt.Sprintf("; %d not deleted", c.Spared)
+	if c.Held > 0 {
+		text += fmt.Sprintf("; %d kept", c.Held)
 	}
 	m.written, m.deleted, m.lastRefused = 0, 0, c.Refused
 	m.report(Event{Kind: kind, Table: m.name.Agent, Text: text, Counts: c})

@@ -3,6 +3,7 @@ package corrosion
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -31,14 +32,35 @@ func mockTable(t *testing.T, rows int) (*corrosiontest.Agent, *table) {
 	return mock, &table{db: a, definition: all["services"], columns: []string{"node", "id", "region"}, keys: 2}
 }
 
+// mockMirror returns a mirror whose target is a mock too, in place of a node.
+func mockMirror(t *testing.T, from, to *table) *mirror {
+	t.Helper()
+	p := pair{from: from, to: to, agreed: newAgreements(to.db, "services")}
+	if _, err := to.db.exec(t.Context(), []statement{p.agreed.create(), sqlOf(createVersions)}); err != nil {
+		t.Fatal(err)
+	}
+	return newMirror(Config{UndoFile: filepath.Join(t.TempDir(), "undo")}.withDefaults(), p)
+}
+
+// agreedMirror returns a mirror that has copied some rows, which its source has then lost.
+func agreedMirror(t *testing.T, rows int) (m *mirror, source, target *corrosiontest.Agent) {
+	t.Helper()
+	source, from := mockTable(t, rows)
+	target, to := mockTable(t, 0)
+	m = mockMirror(t, from, to)
+	if _, err := m.sweep(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	source.Exec("DELETE FROM services")
+	return m, source, target
+}
+
 func fill(mock *corrosiontest.Agent, rows int) {
 	mock.Exec("INSERT OR IGNORE INTO services WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ?) SELECT 'n', i, 'iad' FROM n", record.Of(rows))
 }
 
 func TestSweepWaitsWhileASourceGetsItsRowsBack(t *testing.T) {
-	source, from := mockTable(t, 0)
-	_, to := mockTable(t, 200)
-	m := newMirror(Config{}.withDefaults(), pair{from: from, to: to})
+	m, source, _ := agreedMirror(t, 200)
 	for _, step := range []struct{ rows, spared int }{{0, 200}, {100, 100}, {100, 100}, {190, 10}, {195, 5}, {195, 5}, {200, 0}} {
 		fill(source, step.rows)
 		changed, err := m.sweep(t.Context())
@@ -49,9 +71,7 @@ func TestSweepWaitsWhileASourceGetsItsRowsBack(t *testing.T) {
 }
 
 func TestOnlyAnAnnouncedDeleteRemovesAMarkedRow(t *testing.T) {
-	_, from := mockTable(t, 0) // it has lost its disk since the events
-	target, to := mockTable(t, 2)
-	m := newMirror(Config{}.withDefaults(), pair{from: from, to: to})
+	m, _, target := agreedMirror(t, 2)
 	m.backlog.mark(keyOf(values("n", 1)), false)
 	m.backlog.mark(keyOf(values("n", 2)), true)
 	err := m.drain(t.Context())
@@ -60,13 +80,25 @@ func TestOnlyAnAnnouncedDeleteRemovesAMarkedRow(t *testing.T) {
 	}
 }
 
-// Another writer may take a row over between a follower's read and its write.
-func TestStatementsSpareARowOutsideOfTheFilter(t *testing.T) {
-	mock, to := mockTable(t, 1)
-	to.filter = "region = 'ams' OR region = 'fra'"
-	err := to.db.exec(t.Context(), []statement{to.upsert(values("n", 1, "ams"), true), to.remove(keyOf(values("n", 1)))})
-	if left := fmt.Sprint(mock.Rows("SELECT region FROM services")); err != nil || left != `[["iad"]]` {
-		t.Errorf("%s are left, %v", left, err)
+func TestOnlyOldTombstonesAreForgotten(t *testing.T) {
+	m, _, target := agreedMirror(t, 2)
+	m.allowShrink = true
+	for _, want := range []int64{2, 1} {
+		if _, err := m.sweep(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got := target.Rows("SELECT count(*) FROM _agreed_services")[0][0].Int; got != want {
+			t.Errorf("%d tombstones, want %d", got, want)
+		}
+		target.Exec("UPDATE _agreed_services SET stamp = 1 WHERE key = (SELECT min(key) FROM _agreed_services)")
+	}
+}
+
+// Nodes store digests, so a later release must compute the same ones.
+func TestDigestIsStable(t *testing.T) {
+	h := hasher{{record.Of("id"), 0, record.Value{}}, {record.Of("n"), 1, record.Int(7)}}
+	if got := fmt.Sprint(h.digest(values("a", 1.5)), h.digest(values("a", 7)) == h[:1].digest(values("a"))); got != "-414347693602002555 true" {
+		t.Errorf("got %s", got)
 	}
 }
 
@@ -94,7 +126,7 @@ func TestLookupUsesTheWholeKey(t *testing.T) {
 func TestDefinitionFindsKeyAndComputedColumns(t *testing.T) {
 	d := parseDefinition("t", `CREATE TABLE "t" ([a b] NUMERIC(10, 2) DEFAULT (CAST(1 AS TEXT)), -- PRIMARY KEY (x),
 		"check" INT GENERATED ALWAYS AS (1) STORED, c VARCHAR(3) CHECK (c <> 'as'), CONSTRAINT k PRIMARY KEY (c DESC, "a b"), CHECK (c > 0))`)
-	if got, want := fmt.Sprintf("%q %v", d.key, d.columns), `["c" "a b"] [{a b 2 false true} {check 2 true true} {c 1 false false}]`; got != want {
+	if got, want := fmt.Sprintf("%q %v", d.key, d.columns), `["c" "a b"] [{a b 2 false} {check 2 true} {c 1 false}]`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
@@ -103,7 +135,7 @@ func FuzzDefinition(f *testing.F) {
 	for _, seed := range []string{services, "", "(", "(,)", "(PRIMARY KEY", "(PRIMARY KEY (,", "(a", "CREATE VIRTUAL TABLE t USING m"} {
 		f.Add(seed)
 	}
-	f.Fuzz(func(_ *testing.T, sql string) { parseDefinition("t", sql).source("u") })
+	f.Fuzz(func(_ *testing.T, sql string) { parseDefinition("t", sql).source("u", []string{"id"}, nil) })
 }
 
 // refusing is a database that refuses the transactions for which refuses returns true.
@@ -112,9 +144,9 @@ type refusing struct {
 	refuses func([]statement) bool
 }
 
-func (r refusing) exec(ctx context.Context, statements []statement) error {
+func (r refusing) exec(ctx context.Context, statements []statement) ([]int64, error) {
 	if r.refuses(statements) {
-		return &refusal{reason: "not now"}
+		return nil, &refusal{reason: "not now"}
 	}
 	return r.database.exec(ctx, statements)
 }
@@ -123,8 +155,8 @@ func TestATargetThatTakesNoWritesRefusesNoRow(t *testing.T) {
 	_, from := mockTable(t, 50)
 	_, to := mockTable(t, 0)
 	requests := 0
+	m := mockMirror(t, from, to)
 	to.db = refusing{to.db, func([]statement) bool { requests++; return true }}
-	m := newMirror(Config{}.withDefaults(), pair{from: from, to: to})
 	if _, err := m.sweep(t.Context()); err == nil || len(m.refused) > 0 || requests > 2 {
 		t.Errorf("%d rows are refused after %d requests, %v", len(m.refused), requests, err)
 	}
@@ -134,8 +166,10 @@ func TestAllRefusedRowsFollowOnceTheTargetTakesSome(t *testing.T) {
 	_, from := mockTable(t, 3*retriedRows)
 	target, to := mockTable(t, 0)
 	full := true
-	to.db = refusing{to.db, func(s []statement) bool { return full && len(s[0].args) > 0 }}
-	m := newMirror(Config{}.withDefaults(), pair{from: from, to: to})
+	m := mockMirror(t, from, to)
+	to.db = refusing{to.db, func(s []statement) bool {
+		return full && strings.HasPrefix(string(s[len(s)-1].sql), "INSERT INTO `services`")
+	}}
 	if _, err := m.sweep(t.Context()); err != nil || len(m.refused) != 3*retriedRows {
 		t.Fatalf("%d rows are refused, %v", len(m.refused), err)
 	}

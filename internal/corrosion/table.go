@@ -2,6 +2,7 @@ package corrosion
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -62,13 +63,20 @@ func (t *table) condition() string {
 	return "(" + t.filter + ")"
 }
 
+// complement returns the table with the rows that the filter does not select.
+func (t *table) complement() *table {
+	out := *t
+	out.filter = t.condition() + " IS NOT TRUE"
+	return &out
+}
+
 // results returns the list of a SELECT that reads all columns.
-func (t *table) results() string {
-	out := quoteAll(t.columns[:t.keys])
-	for _, c := range t.columns[t.keys:] {
-		out += ", " + t.db.selectExpr(c)
+func (t *table) results(anyText bool) string {
+	out := make([]string, len(t.columns))
+	for i, c := range t.columns {
+		out[i] = t.db.selectExpr(c, anyText)
 	}
-	return out
+	return strings.Join(out, ", ")
 }
 
 // addList adds values in parentheses.
@@ -83,9 +91,12 @@ func (t *table) addList(s *statement, values []record.Value) {
 	s.add(")")
 }
 
-// query runs a SELECT whose rows must have width cells.
-func (t *table) query(ctx context.Context, s statement, width int) ([][]record.Value, error) {
-	rows, err := t.db.query(ctx, s)
+// query runs a SELECT of all columns, which rest continues. Its rows must have width cells.
+func (t *table) query(ctx context.Context, rest statement, width int) ([][]record.Value, error) {
+	rows, err := t.db.query(ctx, sqlOf("SELECT "+t.results(false)+string(rest.sql), rest.args...))
+	if _, failed := errors.AsType[lineError](err); failed {
+		rows, err = t.db.query(ctx, sqlOf("SELECT "+t.results(true)+string(rest.sql), rest.args...))
+	}
 	if slices.ContainsFunc(rows, func(r []record.Value) bool { return len(r) != width }) {
 		return nil, fmt.Errorf("a row from %v does not have %d cells", t.db, width)
 	}
@@ -102,7 +113,7 @@ func (t *table) scan(ctx context.Context, fn func([][]record.Value) error) error
 	order := quoteAll(t.definition.key)
 	var after []record.Value
 	for {
-		s := sqlOf("SELECT " + t.results() + " FROM " + t.name() + " WHERE " + t.condition())
+		s := sqlOf(" FROM " + t.name() + " WHERE " + t.condition())
 		if after != nil {
 			s.add(" AND (" + order + ") > ")
 			t.addList(&s, after)
@@ -126,14 +137,15 @@ func (t *table) scan(ctx context.Context, fn func([][]record.Value) error) error
 // storedRow is the result of a lookup for one key. The zero value means no row.
 type storedRow struct {
 	cells    []record.Value
-	inFilter bool // the row passes the filter
+	inFilter bool   // the row passes the filter
+	digest   digest // set by pair.read
 }
 
 // lookup reads the rows with the given keys, also those outside of the filter.
 func (t *table) lookup(ctx context.Context, keys []key) (map[key]storedRow, error) {
 	// With a plain VALUES list, older versions of SQLite read the whole table.
-	s := sqlOf(fmt.Sprintf("SELECT %s, CASE WHEN %s THEN 1 ELSE 0 END FROM %s WHERE (%s) IN (SELECT * FROM (VALUES ",
-		t.results(), t.condition(), t.name(), quoteAll(t.columns[:t.keys])))
+	s := sqlOf(fmt.Sprintf(", CASE WHEN %s THEN 1 ELSE 0 END FROM %s WHERE (%s) IN (SELECT * FROM (VALUES ",
+		t.condition(), t.name(), quoteAll(t.columns[:t.keys])))
 	for i, k := range keys {
 		if i > 0 {
 			s.add(", ")
@@ -144,14 +156,57 @@ func (t *table) lookup(ctx context.Context, keys []key) (map[key]storedRow, erro
 	rows, err := t.query(ctx, s, len(t.columns)+1)
 	out := make(map[key]storedRow, len(rows))
 	for _, r := range rows {
-		out[keyOf(r[:t.keys])] = storedRow{r[:len(t.columns)], r[len(t.columns)].Int == 1}
+		out[keyOf(r[:t.keys])] = storedRow{cells: r[:len(t.columns)], inFilter: r[len(t.columns)].Int == 1}
 	}
 	return out, err
 }
 
-// upsert returns the statement that writes a row. It keeps columns that are not
-// copied. If guarded is set, it does not change a row outside of the filter.
-func (t *table) upsert(row []record.Value, guarded bool) statement {
+// addKey adds the condition that selects a row by its key.
+func (t *table) addKey(s *statement, k key) {
+	s.add("(" + quoteAll(t.columns[:t.keys]) + ") = ")
+	t.addList(s, k.values())
+}
+
+// holds returns the condition that the table has exactly this row, or none if row is nil.
+func (t *table) holds(k key, row []record.Value) statement {
+	s := sqlOf("EXISTS (SELECT 1 FROM " + t.name() + " WHERE ")
+	if row == nil {
+		s = sqlOf("NOT " + string(s.sql))
+	}
+	t.addKey(&s, k)
+	for i := t.keys; i < len(row); i++ {
+		s.add(" AND +" + quote(t.columns[i]) + " COLLATE BINARY IS ")
+		t.db.bind(&s, row[i])
+	}
+	s.add(")")
+	return s
+}
+
+// change returns the statement that turns the row old into next if a condition holds. Nil stands for
+// no row. Columns that are not copied keep their values.
+func (t *table) change(k key, old, next []record.Value, condition statement) (s statement) {
+	switch {
+	case old == nil:
+		s.add("INSERT INTO " + t.name() + " (" + quoteAll(t.columns) + ") SELECT * FROM (VALUES ")
+		t.addList(&s, next)
+		s.add(") WHERE ")
+		s.join(condition)
+		return s
+	case next == nil:
+		s.add("DELETE FROM " + t.name())
+	default:
+		s.add("UPDATE " + t.name() + " SET (" + quoteAll(t.columns[t.keys:]) + ") = ")
+		t.addList(&s, next[t.keys:])
+	}
+	s.add(" WHERE ")
+	t.addKey(&s, k)
+	s.add(" AND ")
+	s.join(condition)
+	return s
+}
+
+// upsert returns the statement that writes a row, whatever the table has.
+func (t *table) upsert(row []record.Value) statement {
 	s := sqlOf("INSERT INTO " + t.name() + " (" + quoteAll(t.columns) + ") VALUES ")
 	t.addList(&s, row)
 	s.add(" ON CONFLICT (" + quoteAll(t.columns[:t.keys]) + ") DO ")
@@ -164,16 +219,5 @@ func (t *table) upsert(row []record.Value, guarded bool) statement {
 		s.add(separator + quote(c) + " = excluded." + quote(c))
 		separator = ", "
 	}
-	if guarded {
-		s.add(" WHERE " + t.condition())
-	}
-	return s
-}
-
-// remove returns the statement that deletes a row, unless it has left the filter.
-func (t *table) remove(k key) statement {
-	s := sqlOf("DELETE FROM " + t.name() + " WHERE (" + quoteAll(t.columns[:t.keys]) + ") = ")
-	t.addList(&s, k.values())
-	s.add(" AND " + t.condition())
 	return s
 }

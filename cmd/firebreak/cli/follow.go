@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -22,30 +23,35 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/textfile"
 )
 
-const followHelp = `Keep tables of a region equal to those of a Corrosion agent (--from), or the agent's
-equal to the region's (--to), until Ctrl-C. The command keeps no state, writes only
-rows that differ, and goes on after a restart of either side. It overwrites and
-deletes what others write to the target.
+const followHelp = `Copy the rows of a Corrosion agent to a region (--from), or the region's rows to the
+agent (--to), and follow their changes until Ctrl-C. Both directions can run at once,
+at the same node. The command goes on after a restart of either side.
+
+The node remembers each row as both sides last agreed on it. The command replaces only
+that row. A row that someone else has written at the target is kept and named;
+--once --overwrite lets the source win.
 
 --from also adds the tables, columns and indexes that the region lacks, and drops
 none. For --to, Corrosion's schema files must have the tables.
 
 Changes come from the source's stream. A sweep compares all rows after each connection
-and then periodically, and repairs what the stream has missed. A sweep deletes nothing if
-the source's table is empty, or lacks more than ten rows and a tenth of the target's.
+and then periodically, and repairs what the stream has missed. It first saves each row
+that it deletes or overwrites to --undo-file; --restore writes such rows back. A sweep
+deletes nothing if the source's table is empty, or lacks more than ten rows and a tenth
+of the target's.
 
---compare writes nothing. It lists the rows that still differ after --grace, and
-exits with 0 if there is none, else with 1.
+--compare writes nothing. It lists the rows that still differ after --grace, and exits
+with 0 if there is none, else with 1. It also lists all that it has not compared.
 
-This was tested against a mock of Corrosion's API. See docs/guides/from-corrosion.md.`
+docs/guides/from-corrosion.md has the steps of a move, and says how this was tested.`
 
 // followFlags are the flags of follow corrosion that need parsing or choose its mode.
 type followFlags struct {
-	from, to, tokenFile, caFile string
-	tables, where               []string
-	once, compare               bool
-	period                      time.Duration
-	limit                       uint
+	from, to, tokenFile, caFile, restore string
+	tables, where, agents                []string
+	once, compare                        bool
+	period                               time.Duration
+	limit                                uint
 }
 
 func followCommand(e *env) *cobra.Command {
@@ -63,7 +69,9 @@ func followCommand(e *env) *cobra.Command {
 			if err := errors.Join(in.checkMode(c), in.fill(&cfg, e.client.Timeout())); err != nil {
 				return exit.With(exit.Usage, err)
 			}
-			defer cfg.Agent.Close()
+			for _, agent := range append(cfg.Others, cfg.Agent) {
+				defer agent.Close()
+			}
 			return follow(c.Context(), e, in, cfg)
 		},
 	})
@@ -77,8 +85,12 @@ func followCommand(e *env) *cobra.Command {
 	f.StringArrayVar(&in.where, "where", nil, `only these rows of a table, on both sides: "TABLE: CONDITION" (repeatable)`)
 	cmdflag.Positive(f, &cfg.Every, "every", 30*time.Second, "pause between two sweeps, or two comparisons")
 	f.BoolVar(&in.once, "once", false, "sweep once and exit; with 1 if a difference is left")
-	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false, "with --once: let the sweep delete any number of rows")
+	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false, "with --once: let the sweep delete any number of rows, and accept an agent that has lost data")
+	f.BoolVar(&cfg.Overwrite, "overwrite", false, "with --once: also replace rows that someone else has written at the target")
+	f.StringVar(&cfg.UndoFile, "undo-file", "", "file for the rows that sweeps replace (default: firebreak/follow-undo.ndjson in $XDG_STATE_HOME)")
+	f.StringVar(&in.restore, "restore", "", "write the rows in this file, which has lines of an undo file, back to the target and exit")
 	f.BoolVar(&in.compare, "compare", false, "list the rows that differ, and write nothing")
+	f.StringSliceVar(&in.agents, "agents", nil, "with --compare: URLs of the cluster's other agents, to compare with each")
 	cmdflag.Positive(f, &cfg.Grace, "grace", 5*time.Second, "with --compare: how long a row may differ")
 	f.DurationVar(&in.period, "for", 0, "with --compare: repeat it for this long, and add up the time that rows differ")
 	f.UintVar(&in.limit, "limit", 100, "with --compare: how many rows of a table to list")
@@ -90,12 +102,16 @@ func followCommand(e *env) *cobra.Command {
 func (f followFlags) checkMode(c *cobra.Command) error {
 	changed := c.Flags().Changed
 	switch {
-	case f.compare && (changed("once") || changed("allow-shrink")):
-		return errors.New("--compare writes nothing: leave out --once and --allow-shrink")
+	case changed("restore") && (f.restore == "" || f.compare || f.once || changed("tables") || changed("where")):
+		return errors.New("--restore writes all rows of a file: choose its lines with grep, and leave out --once, --compare, --tables and --where")
+	case f.compare && (changed("once") || changed("allow-shrink") || changed("overwrite")):
+		return errors.New("--compare writes nothing: leave out --once, --allow-shrink and --overwrite")
+	case !f.once && changed("overwrite"):
+		return errors.New("--overwrite would apply at every restart: add --once, or leave it out")
 	case !f.once && changed("allow-shrink"):
 		return errors.New("--allow-shrink would apply at every restart: add --once, or leave it out")
-	case !f.compare && (changed("grace") || changed("for") || changed("limit")):
-		return errors.New("--grace, --for and --limit belong to --compare: add it, or leave them out")
+	case !f.compare && (changed("grace") || changed("for") || changed("limit") || changed("agents")):
+		return errors.New("--agents, --grace, --for and --limit belong to --compare: add it, or leave them out")
 	}
 	return nil
 }
@@ -127,6 +143,18 @@ func (f followFlags) fill(cfg *corrosion.Config, timeout time.Duration) (err err
 			return fmt.Errorf("--corrosion-ca: %s holds no certificate in PEM format", f.caFile)
 		}
 	}
+	if history := historyPath(); cfg.UndoFile == "" && history != "" {
+		cfg.UndoFile = filepath.Join(filepath.Dir(history), "follow-undo.ndjson")
+	}
+	for _, url := range f.agents {
+		other := agent
+		other.URL = url
+		a, err := corrosion.NewAgent(other)
+		if err != nil {
+			return fmt.Errorf("--agents %q: %w", url, err)
+		}
+		cfg.Others = append(cfg.Others, a)
+	}
 	var errs [3]error
 	cfg.Agent, errs[0] = corrosion.NewAgent(agent)
 	cfg.Tables, errs[1] = corrosion.ParseNames(f.tables)
@@ -144,6 +172,8 @@ func follow(ctx context.Context, e *env, in followFlags, cfg corrosion.Config) e
 		switch {
 		case in.compare:
 			result = compareSides(ctx, &e.printer, in, cfg)
+		case in.restore != "":
+			result = restoreRows(ctx, cfg, in.restore)
 		case in.once:
 			result = corrosion.Once(ctx, cfg)
 		default:
@@ -155,6 +185,15 @@ func follow(ctx context.Context, e *env, in followFlags, cfg corrosion.Config) e
 		return errors.New("interrupted before the end")
 	}
 	return cmp.Or(err, result)
+}
+
+func restoreRows(ctx context.Context, cfg corrosion.Config, path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return exit.With(exit.Usage, fmt.Errorf("--restore: %w", err))
+	}
+	defer file.Close()
+	return corrosion.Restore(ctx, cfg, file)
 }
 
 // printFollowEvent prints one line of progress. A follower goes on if nobody reads it.
@@ -185,6 +224,9 @@ func compareSides(ctx context.Context, p *printer, in followFlags, cfg corrosion
 func printComparison(p *printer, c corrosion.Comparison) error {
 	var tables, rows [][]string
 	for _, t := range c.Tables {
+		if t.Agent != "" {
+			t.Table += " at " + t.Agent
+		}
 		tables = append(tables, []string{t.Table, strconv.Itoa(t.CorrosionRows), strconv.Itoa(t.FirebreakRows),
 			strconv.Itoa(t.InFlight), strconv.Itoa(t.Lasting)})
 		for _, d := range t.Differences {
@@ -206,6 +248,9 @@ func printComparison(p *printer, c corrosion.Comparison) error {
 	}
 	for _, problem := range c.Problems {
 		fmt.Fprintln(p.out, printable.Line(problem.Table+": "+problem.Text))
+	}
+	for _, omitted := range c.NotCompared {
+		fmt.Fprintln(p.out, "not compared:", printable.Line(strings.TrimPrefix(omitted.Table+": "+omitted.Text, ": ")))
 	}
 	return err
 }

@@ -1,6 +1,8 @@
 package cli_test
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -59,16 +61,28 @@ func TestFollowPrintsItsProgressAndObeysItsFlags(t *testing.T) {
 		t.Errorf("the node's files would drop what the follower has added:\n%s", plan)
 	}
 	m.agent.Exec("DELETE FROM hosts")
-	m.run(1, "--from", words("--once -o ndjson"), `{"event":"held","table":"hosts"`, "rows not deleted 1")
+	m.run(1, "--from", words("--once -o ndjson"), `{"event":"held","table":"hosts"`, "rows kept 1")
 	m.run(0, "--from", words("--once --allow-shrink"), "deleted 1 in Firebreak")
 	m.node.Exec("INSERT INTO hosts (id) VALUES ('h5')")
 	m.run(0, "--to", words("--once"), "wrote 1 and deleted 0 in Corrosion")
+
+	m.agent.Exec("UPDATE hosts SET region = 'ams'")
+	m.run(1, "--to", words("--once -o ndjson"), `{"event":"held","table":"hosts","text":"Corrosion keeps the row id=h5`, `"held":1`)
+	m.run(0, "--to", words("--once --overwrite"), "wrote 1 ")
+	undo := filepath.Join(os.Getenv("XDG_STATE_HOME"), "firebreak", "follow-undo.ndjson")
+	m.run(0, "--to", words("--restore", undo), "restored 1 rows in Corrosion")
+	if got := m.agent.Rows("SELECT region FROM hosts")[0][0].Data; got != "ams" {
+		t.Errorf("after the restore, the region is %q", got)
+	}
 }
 
 func TestCompareNamesRowsAndColumnsAndWritesNothing(t *testing.T) {
 	m := startMove(t, corrosiontest.Config{})
 	m.run(0, "--from", words("--once"))
 	m.run(0, "--from", words("--compare --grace 1h"), "DIFFER") // equal sides do not wait
+	other := corrosiontest.Start(t, corrosiontest.Config{Schema: corrosionSchema})
+	m.run(1, "--from", words("--compare --grace 10ms --tables hosts --agents", other.URL()),
+		"hosts at "+other.URL(), "missing in corrosion", "not compared: ports: the table", "not compared: agents other than")
 
 	m.agent.Exec("DELETE FROM hosts WHERE id = 'h1'")
 	m.agent.Exec("UPDATE hosts SET region = 'ams', seen = 1 WHERE id = 'h3'")
@@ -76,10 +90,10 @@ func TestCompareNamesRowsAndColumnsAndWritesNothing(t *testing.T) {
 	m.run(1, "--from", words("--compare --grace 10ms"), "id=h1  missing in corrosion", "id=h2  missing in firebreak", "id=h3  columns region, seen")
 	m.run(1, "--from", words("--compare --grace 10ms --limit 1"), "2 more rows differ: --limit 3")
 	const want = `{"equal":false,"tables":[{"table":"hosts","key_columns":["id"],"corrosion_rows":3,"firebreak_rows":3,"in_flight":0,"lasting":3,"differences":[` +
-		`{"key":["h1"],"missing_in":"corrosion"},{"key":["h2"],"missing_in":"firebreak"},{"key":["h3"],"columns":["region","seen"]}]}],"problems":[]}` + "\n"
+		`{"key":["h1"],"missing_in":"corrosion"},{"key":["h2"],"missing_in":"firebreak"},{"key":["h3"],"columns":["region","seen"]}]}],"problems":[],"not_compared":[{"table":"ports",`
 	for _, direction := range []string{"--from", "--to"} {
 		got := m.run(1, direction, words("--compare --grace 10ms --tables hosts --limit 3 -o json"))
-		if text := regexp.MustCompile(`,"for_ms":\d+`).ReplaceAllString(got.out, ""); text != want {
+		if text := regexp.MustCompile(`,"for_ms":\d+`).ReplaceAllString(got.out, ""); !strings.HasPrefix(text, want) {
 			t.Errorf("%s:\n%swant\n%s", direction, text, want)
 		}
 	}
@@ -92,7 +106,7 @@ func TestCompareNamesRowsAndColumnsAndWritesNothing(t *testing.T) {
 
 	f := m.node.background(m.arguments("--from", words("--compare --grace 10ms --every 1ms --for 1h -o ndjson")...)...)
 	f.says(`"equal":false`)
-	m.run(0, "--from", words("--once"))
+	m.run(0, "--from", words("--once --overwrite"))
 	f.says(`"equal":true`)
 	if code := f.stop(); code != 0 {
 		t.Errorf("the last comparison does not decide the exit code: %d", code)
@@ -119,6 +133,10 @@ func TestFollowExplainsWrongUsage(t *testing.T) {
 		"join both with AND":          {"--where", "hosts: 1", "--where", "hosts: 2"},
 		"--compare writes nothing":    {"--compare", "--once"},
 		"belong to --compare":         {"--grace", "1s"},
+		"--overwrite would apply":     {"--overwrite"},
+		"choose its lines":            {"--restore", "f", "--once"},
+		"--restore: open":             {"--restore", "nosuch"},
+		`--agents "b"`:                {"--compare", "--agents", "b"},
 		"add --once":                  {"--allow-shrink"},
 	} {
 		m.run(2, "--from", flags, want)

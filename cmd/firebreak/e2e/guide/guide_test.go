@@ -175,12 +175,32 @@ func TestCorrosionGuideWorksAsPasted(t *testing.T) {
 		id TEXT NOT NULL PRIMARY KEY, app TEXT NOT NULL DEFAULT '', region TEXT NOT NULL DEFAULT '')`})
 	agent.Exec("INSERT INTO machines VALUES ('m1', 'web', 'iad'), ('m2', 'web', 'ams')")
 	text := "trap 'kill $(jobs -p); wait' EXIT\n" + script(t, []page{{name: "first-region.md"}, {name: "from-corrosion.md"}})
-	text = strings.NewReplacer("127.0.0.1", loopback.Host(), "--for 1s", "--for 5s", "--grace 5s", "--grace 1m", "http://corrosion.internal:8080", agent.URL()).Replace(text)
+	text = strings.NewReplacer("127.0.0.1", loopback.Host(), "--for 1s", "--for 5s", "--grace 5s", "--grace 1m",
+		"http://corrosion.internal:8080", agent.URL(), "http://corrosion-2.internal:8080", agent.URL(), "http://corrosion-3.internal:8080", agent.URL(),
+		"# Let Firebreak's m1 win.", `curl -s $corrosion/v1/transactions -H 'content-type: application/json' -d "[\"UPDATE machines SET app = 'api' WHERE id = 'm1'\"]" #`,
+	).Replace(text)
 	cmd := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c", text)
 	cmd.Dir, cmd.Env = dir, patient(t, dir)
-	run(t, cmd, "machines: 1 rows in Corrosion; wrote 1", "\nm1|web|iad\n", `{"row":[1,["m4","web","iad"]]}`)
-	if got := agent.Rows("SELECT group_concat(id, ' ' ORDER BY id) FROM machines")[0][0].Data; got != "m1 m2 m3" {
+	run(t, cmd, "machines: 1 rows in Corrosion; wrote 1", "\nm1|web|iad\n", "restored 1 rows in Corrosion", `{"row":[1,["m4","web","iad"]]}`)
+	if got := agent.Rows("SELECT group_concat(id || app, ' ' ORDER BY id) FROM machines")[0][0].Data; got != "m1api m2web m3web" {
 		t.Errorf("Corrosion has the machines %s", got)
+	}
+}
+
+// A reader's shell goes on after a command has failed, so the blocks must stop by themselves.
+func TestCorrosionGuideStopsAtAFailedComparison(t *testing.T) {
+	need(t, "bash")
+	text, err := os.ReadFile(filepath.Join(guides, "from-corrosion.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const failing = `firebreak() { echo "ran $*"; return 1; }; curl() { echo ran; }; kill() { echo ran; }; `
+	for _, day := range []string{"## Day 4", "## Day 5"} {
+		_, section, _ := strings.Cut(string(text), day)
+		out, _ := exec.CommandContext(t.Context(), "bash", "-c", failing+shellBlock.FindStringSubmatch(section)[1]+"wait").CombinedOutput()
+		if strings.Count(string(out), "ran") != 1 || !strings.Contains(string(out), "--compare --agents") {
+			t.Errorf("%s:\n%s", day, out)
+		}
 	}
 }
 

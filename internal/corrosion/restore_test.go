@@ -1,0 +1,70 @@
+package corrosion_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/corrosion"
+)
+
+func (m move) restore(lines string, options ...option) outcome {
+	return m.call(func(ctx context.Context, cfg corrosion.Config) error {
+		return corrosion.Restore(ctx, cfg, strings.NewReader(lines))
+	}, options)
+}
+
+func (m move) saved() string {
+	text, _ := os.ReadFile(m.undo) // an absent file is empty
+	return string(text)
+}
+
+func TestWhatASweepReplacesCanBeRestoredExactly(t *testing.T) {
+	t.Parallel()
+	m := startMove(t, corrosionSchema)
+	m.agent.Exec(`INSERT INTO ports VALUES (x'00', 1, 1.0 / 3), (x'00', 2, 9e999), (x'00', 3, CAST(x'ff' AS TEXT)), (x'', 4, '{"blob":"00"}'), (x'', 5, 2.0)`)
+	m.once().ends(0)
+	m.agent.Migrate("ALTER TABLE ports ADD extra TEXT") // no follower copies it
+	m.agent.Exec("UPDATE ports SET extra = 'x'")
+	const all = "SELECT *, typeof(v) FROM ports ORDER BY 2"
+	inAgent, inNode := fmt.Sprint(m.agent.Rows(all)), m.node.Rows(all)
+	change := []string{`DELETE FROM ports WHERE "order" < 4`, "UPDATE ports SET v = 0"}
+
+	m.node.Exec(strings.Join(change, ";"))
+	m.once(back).ends(0, "wrote 2 and deleted 3")
+	lines := m.saved()
+	m.restore(lines).ends(2, "--to rows of Corrosion")
+	m.restore(lines+`{"time":"20`, back).ends(2, "line 6 is no whole line")
+	m.restore(lines, back).ends(0, "restored 5 rows in Corrosion")
+	if got := fmt.Sprint(m.agent.Rows(all)); got != inAgent {
+		t.Errorf("Corrosion has %s, want %s", got, inAgent)
+	}
+	if n := strings.Count(m.saved(), "\n"); n != 7 {
+		t.Errorf("%d lines: the restore has not saved the two rows that it has overwritten", n)
+	}
+
+	m.agent.Migrate("ALTER TABLE ports DROP extra")
+	m.once().ends(0, "wrote 5") // the restore is a write like any other
+	for _, sql := range change {
+		m.agent.Exec(sql)
+	}
+	m.once().ends(0, "wrote 2 and deleted 3")
+	m.restore(m.saved()).ends(0, "restored 5 rows in Firebreak")
+	if got := m.node.Rows(all); got != inNode {
+		t.Errorf("the node has %s, want %s", got, inNode)
+	}
+}
+
+func TestASweepThatCannotSaveReplacesNothingAndGoesOn(t *testing.T) {
+	t.Parallel()
+	m := startMove(t, corrosionSchema)
+	m.addHosts(1)
+	m.undo = t.TempDir()
+	m.once().ends(0)
+	m.agent.Exec("UPDATE hosts SET region = 'ams'")
+	m.agent.Exec("INSERT INTO ports VALUES (x'00', 1, 1)")
+	m.once().ends(1, "--undo-file", "ports: 1 rows in Corrosion; wrote 1")
+	m.nodeHas(hostList, "h1:iad")
+}
