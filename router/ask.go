@@ -31,6 +31,7 @@ type answer struct {
 	newestEnd time.Time // when the newest ended machine of the app ended there; zero for none
 	message   any       // response to another call than Query: see askStatus
 	code      codes.Code
+	gaveUp    bool // the gateway itself has said that the request takes too long
 }
 
 // rank orders answers that are not live, the most useful first: rows, then an error in the
@@ -73,6 +74,8 @@ func (c *regionClient) ask(ctx context.Context, try request) (a answer) {
 		c.recordOutcome(true) // the caller stopped waiting, which says nothing about the region
 	case a.part.State == coverage.Timeout && c.now().Since(begun) < time.Second:
 		c.recordOutcome(true) // the caller's deadline was too short to blame the region
+	case a.gaveUp:
+		c.recordOutcome(true) // a slow statement must not take the region from other callers
 	default:
 		c.recordOutcome(a.part.State != coverage.Timeout && a.part.State != coverage.Unreachable)
 	}
@@ -138,6 +141,8 @@ func (c *regionClient) askGateway(ctx context.Context, g gateway, ask request) a
 	a, err := ask(ctx, g)
 	if err != nil {
 		a = c.classify(err)
+		deadline, _ := ctx.Deadline()
+		a.gaveUp = a.code == codes.DeadlineExceeded && time.Until(deadline) > 0
 	}
 	switch a.part.State {
 	case coverage.Timeout, coverage.Unreachable:

@@ -102,5 +102,5 @@ func partialAnswer(code sqlstate.Code, end *routerv1.QueryEnd) *sqlstate.Error {
 		return code.Errorf("the answer may be partial: no global node has confirmed the list of regions")
 	}
 	slices.Sort(missing)
-	return code.Errorf("the answer is partial: it lacks %s", strings.Join(missing, ", "))
+	return code.Errorf("the answer is partial: it does not cover %s", strings.Join(missing, ", "))
 }

@@ -53,11 +53,11 @@ func TestPostgresPortIsNeverSilentlyPartial(t *testing.T) {
 	ams, nrt := w.regions["ams"], w.regions["nrt"]
 	ams.change(func() { ams.mode = "refuse" })
 	nrt.change(func() { nrt.mode = "cut" })
-	const partial = "the answer is partial: it lacks ams (refused: go away), nrt (refused: the answer was cut: it has no end)"
+	const partial = "the answer is partial: it does not cover ams (refused: go away), nrt (refused: the answer was cut: it has no end)"
 	want("", "[] 58000 "+partial)
 	want("SET LOCAL firebreak.partial = on", "[[iad web 1]] "+partial)
 	want("SET LOCAL firebreak.regions = iad", "[[iad web 1]]")
-	want("SET LOCAL firebreak.partial = on; SET LOCAL firebreak.regions = ams", "[] 58000 the answer is partial: it lacks ams (refused: go away)")
+	want("SET LOCAL firebreak.partial = on; SET LOCAL firebreak.regions = ams", "[] 58000 the answer is partial: it does not cover ams (refused: go away)")
 	want("SET LOCAL firebreak.regions = iad; SET LOCAL firebreak.app = web", "[] 22023 both firebreak.app and firebreak.regions are set")
 
 	// A region that hangs delays no statement about the others.

@@ -149,6 +149,7 @@ func (s *session) set(w words) error {
 		return s.setModes(w, "default_transaction_")
 	}
 	local := !w.skip("SESSION") && w.skip("LOCAL")
+	s.transaction.unusedLocal = local
 	var name string
 	switch {
 	case w.skip("TRANSACTION"):

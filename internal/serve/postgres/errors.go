@@ -39,6 +39,7 @@ var sqliteErrors = [...]struct {
 	{"malformed JSON", sqlstate.BadData, ""},
 	{"integer overflow", sqlstate.BadData, ""},
 	{"over the limit", sqlstate.OverLimit, ""},
+	{"too big", sqlstate.OverLimit, ""},
 	{"disk is full", sqlstate.OutOfResources, ""},
 	{"disk I/O error", sqlstate.Internal, ""},
 }

@@ -75,6 +75,9 @@ func (s *session) simpleStatement(ctx context.Context, st *statement, last bool)
 		err = checkFit(p.columns, p.result)
 	}
 	if err == nil && last { // before the tag, which clients take for success
+		if s.transaction.writes != nil && !s.transaction.block {
+			ctx = context.WithoutCancel(ctx) // an error would say that the writes are undone
+		}
 		err = s.endImplicit()
 	}
 	if err != nil {
@@ -162,10 +165,7 @@ func (s *session) sendRows(ctx context.Context, p *portal, limit int) (sent int,
 			}
 			message.Values[i] = cells[i]
 		}
-		if p.statement.kind != write { // its transaction may be committed already
-			err = cmp.Or(err, ctx.Err())
-		}
-		if err = cmp.Or(err, s.broken); err != nil {
+		if err = cmp.Or(err, ctx.Err(), s.broken); err != nil {
 			return sent, false, err
 		}
 		s.send(message)

@@ -45,6 +45,9 @@ func TestParametersGetTheTypeOfTheirPlace(t *testing.T) {
 		c.want("[3]", "SELECT count(*) FROM things HAVING count(*) > $1", 2)
 		c.want("[c]", "SELECT id FROM things WHERE n > $2 ORDER BY n DESC LIMIT $1", 1, 0)
 		c.want("[1]", "SELECT id FROM things WHERE doc ->> 'n' = $1::int", 5)
+		c.want("[1]", "SELECT id FROM things WHERE doc ->> 'n' = $1", "5")
+		c.want("[true false]", `SELECT 'a' = ANY(value), 'a' <> ALL(value) FROM (SELECT '["a"]' AS value)`)
+		c.want("[[255]]", "UPDATE things SET b = coalesce($1, b) WHERE n = 1 RETURNING b", []byte{255})
 		c.want(`[1] [2]`, "SELECT n FROM things WHERE id = ANY($1) ORDER BY n", []string{"1", `a,"b`})
 		c.want(`[1] [3]`, "SELECT n FROM things WHERE n <> ALL($1) ORDER BY n", []int64{2})
 		c.want(`[2]`, "SELECT n FROM things WHERE b = ANY($1)", [][]byte{{2}})
@@ -110,6 +113,7 @@ func TestErrorsHaveTheirCodesAndTheSessionGoesOn(t *testing.T) {
 		for _, e := range [][2]string{
 			{"42P01", "SELECT * FROM nope"},
 			{"42703", "SELECT nope FROM things"},
+			{"42703", `DELETE FROM things WHERE "nope" <> 1`},
 			{"42883", "SELECT nope(1) FROM things"},
 			{"42601", "SELEC 1"},
 			{"42601", "SELECT (1"},
@@ -125,6 +129,7 @@ func TestErrorsHaveTheirCodesAndTheSessionGoesOn(t *testing.T) {
 			{"0A000", "SET client_encoding = 'LATIN1'"},
 			{"0A000", "SELECT 1::interval"},
 			{"22023", "SET statement_timeout = 'soon'"},
+			{"54000", "INSERT INTO things (id) SELECT value FROM generate_series(1, 70) RETURNING zeroblob(1000000)"},
 			{"54000", "SELECT 1 -- " + strings.Repeat("x", 1<<20)},
 		} {
 			c.fails(e[0], e[1])
@@ -147,11 +152,12 @@ func TestSettingsFollowTransactions(t *testing.T) {
 	c.run("BEGIN; SET application_name = 'undone'; ROLLBACK")
 	c.run("SET LOCAL application_name = 'short'; SELECT 1")
 	c.want("[my tool]", "SHOW application_name")
+	c.run("SET LOCAL application_name = 'useless'")
 	c.run("SET application_name TO kept; SET extra_float_digits = 3; SET lock_timeout = 5")
 	if got := c.PgConn().ParameterStatus("application_name"); got != "kept" {
 		t.Errorf("the client was told %q", got)
 	}
-	if diff := cmp.Diff([]string{"the setting lock_timeout has no effect"}, c.warnings); diff != "" {
+	if diff := cmp.Diff([]string{"SET LOCAL has no effect outside of a transaction", "the setting lock_timeout has no effect"}, c.warnings); diff != "" {
 		t.Error(diff)
 	}
 	c.run("CLOSE ALL; UNLISTEN *; DISCARD ALL")

@@ -65,6 +65,7 @@ func TestRouterPutsTheRegionFirst(t *testing.T) {
 		c.run("RESET ALL; SET firebreak.app = web")
 		c.wantColumns("region n", "SELECT n FROM things")
 		c.want("", "PRAGMA table_info(things)")
+		c.fails("42703", `SELECT id FROM things WHERE "region" = 'ams'`)
 		c.fails("42704", "SET firebreak.region = 'nrt'")
 		c.fails("22023", "SET firebreak.regions = 'no/name'")
 		c.fails("25006", "DELETE FROM things")

@@ -37,7 +37,7 @@ func (s *session) execute(ctx context.Context, p *portal) (err error) {
 		p.tag, err = s.command(ctx, st)
 		return err
 	}
-	p.result = s.newResult()
+	p.result, s.transaction.unusedLocal = s.newResult(), false
 	if st.kind == write {
 		p.tag, err = s.write(ctx, st, p.args, p.result)
 	} else {
@@ -78,10 +78,10 @@ func (s *session) read(ctx context.Context, st *statement, args []record.Value, 
 	if args == nil {
 		q = columnsOf(st, q)
 	}
-	regional := s.server.cfg.Router && (dialect.ReadsTables(st.tokens) || st.verb == "PRAGMA" || st.verb == "EXPLAIN")
+	regional := s.server.cfg.Router && (dialect.ReadsTables(st.tokens) || st.readsSchema())
 	var err error
 	switch {
-	case s.transaction.writes != nil:
+	case s.transaction.writes != nil && !st.readsSchema():
 		err = s.transaction.writes.Query(ctx, sqlite.Statement{SQL: q.SQL, Args: q.Args}, out.addFromStore)
 	case s.server.cfg.Router && !regional: // so that SELECT 1 tests a connection, and gives one row
 		err = s.compute(ctx, q, []string{"none"}, nil, out)
@@ -122,7 +122,7 @@ func columnsOf(st *statement, q Query) Query {
 		q.SQL = st.sqlite.Returning
 		count = len(sqltext.Parameters(q.SQL))
 	}
-	if st.verb != "PRAGMA" && st.verb != "EXPLAIN" {
+	if !st.readsSchema() {
 		q.SQL = "SELECT * FROM (" + q.SQL + ") LIMIT 0"
 	}
 	q.Args, q.Scope = slices.Repeat([]record.Value{record.Int(0)}, count), Scope{Regions: q.Scope.Regions, Any: true}

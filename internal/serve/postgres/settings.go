@@ -54,6 +54,9 @@ func splitOptions(options string) []string {
 	return words
 }
 
+// isMode reports whether a setting belongs to one transaction.
+func isMode(name string) bool { return strings.HasPrefix(name, "transaction_") }
+
 func isOurs(name string) bool { return strings.HasPrefix(name, "firebreak.") }
 
 func (s *settings) get(name string) string {
@@ -107,7 +110,7 @@ func (s *settings) set(name, value string, local bool) (err error) {
 			return errorOf(err).In(name)
 		}
 	}
-	if local || strings.HasPrefix(name, "transaction_") {
+	if local || isMode(name) {
 		s.local[name] = value
 	} else {
 		s.current[name] = value
@@ -123,7 +126,7 @@ func (s *settings) atStart(name string) string {
 
 func (s *settings) resetAll() {
 	s.current = maps.Clone(s.startup)
-	clear(s.local)
+	maps.DeleteFunc(s.local, func(name, _ string) bool { return !isMode(name) })
 }
 
 func (s *settings) commit() {

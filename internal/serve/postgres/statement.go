@@ -44,6 +44,9 @@ func (st *statement) returnsRows() bool {
 	return st.kind == show || st.kind == catalog || st.kind == read || st.kind == write && st.sqlite.Returning != ""
 }
 
+// readsSchema reports whether the statement is about tables, and not about their rows.
+func (st *statement) readsSchema() bool { return st.verb == "PRAGMA" || st.verb == "EXPLAIN" }
+
 // endsTransaction reports whether the statement may run in a failed transaction.
 func (st *statement) endsTransaction() bool {
 	return len(st.tokens) == 0 || st.verb == "COMMIT" || st.verb == "END" || st.verb == "ROLLBACK" || st.verb == "ABORT"

@@ -14,7 +14,8 @@ type transaction struct {
 	failed bool                // an error has rolled the block back, and the client has not ended it yet
 	writes *sqlite.Transaction // nil before the first write
 
-	savepoints []savepoint
+	savepoints  []savepoint
+	unusedLocal bool // no statement has followed SET LOCAL
 }
 
 // status returns the state as ReadyForQuery has it.
@@ -80,6 +81,9 @@ func (s *session) abort() {
 func (s *session) endImplicit() error {
 	if s.transaction.block {
 		return nil
+	}
+	if s.transaction.unusedLocal {
+		s.warn(sqlstate.NoTransaction.Errorf("SET LOCAL has no effect outside of a transaction").WithHint("Send BEGIN first, or use SET."))
 	}
 	return s.commit()
 }

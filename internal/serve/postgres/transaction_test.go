@@ -20,6 +20,7 @@ func TestTransactionIsWholeAndSeesItsOwnWrites(t *testing.T) {
 	other.run("INSERT INTO things (id) VALUES ('a')") // a transaction that has only read holds nothing
 	c.run("INSERT INTO things (id) VALUES ($1)", "b")
 	c.want("[a] [b]", ids)
+	c.run("PRAGMA table_info(things)")
 	other.want("[a]", ids)
 	c.run("COMMIT")
 	other.want("[a] [b]", ids)
@@ -69,6 +70,20 @@ func TestStatementsThatAreSentTogetherCommitTogether(t *testing.T) {
 	})
 }
 
+func TestCancelAfterTheCommitIsNoError(t *testing.T) {
+	c := serveNode(t).connect(simple)
+	results := c.PgConn().Exec(t.Context(), "INSERT INTO things (id) VALUES ('a'); "+manyRows(30_000, 1000))
+	results.NextResult()
+	results.ResultReader().Close()
+	results.NextResult() // the rows have begun, and fill the connection
+	if err := c.PgConn().CancelRequest(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := results.Close(); err != nil {
+		t.Errorf("the row is written, and the client gets %v", err)
+	}
+}
+
 func TestWriteThatFailsAtItsCommitIsAnError(t *testing.T) {
 	inEachMode(t, func(t *testing.T, c *client) {
 		c.fails("54000", "INSERT INTO things (id, b) VALUES ('a', zeroblob(100000))")
@@ -109,7 +124,7 @@ func TestReadOnlyRefusesEveryWrite(t *testing.T) {
 	cfg := nodeOf(openDB(t, 0))
 	writable := serve(t, cfg).connect()
 	writable.run("INSERT INTO things (id) VALUES ('a')")
-	writable.run("BEGIN READ ONLY")
+	writable.run("BEGIN READ ONLY; RESET ALL")
 	writable.fails("25006", "DELETE FROM things")
 	writable.run("ROLLBACK; SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY")
 	writable.fails("25006", "DELETE FROM things")

@@ -44,6 +44,9 @@ func (e *StatementError) Error() string {
 
 func (e *StatementError) Unwrap() error { return e.Err }
 
+// maxReturned limits the rows of one RETURNING, in bytes.
+const maxReturned = 64 << 20
+
 // maxStatements is the most statements of one request.
 const maxStatements = store.MaxRows
 
@@ -166,7 +169,7 @@ func (x *tx) runUser(ctx context.Context, u *dbfile.UserStatement, s dbfile.Stat
 	if err != nil {
 		return err
 	}
-	limit := x.db.cfg.Limits.Rows
+	limit, size := x.db.cfg.Limits.Rows, 0
 	err = dbfile.ReadRows(ctx, u.Stmt, dbfile.ToDriver(args), func(names []string) error {
 		if len(names) > 0 {
 			out.Columns = slices.Clone(names)
@@ -175,6 +178,9 @@ func (x *tx) runUser(ctx context.Context, u *dbfile.UserStatement, s dbfile.Stat
 	}, func(r []record.Value) error {
 		if len(out.Result) == limit {
 			return &LimitError{"rows", fmt.Sprint(limit)}
+		}
+		if size += sizeOfRow(r); size > maxReturned {
+			return &LimitError{"bytes", fmt.Sprint(maxReturned)}
 		}
 		out.Result = append(out.Result, r)
 		return nil

@@ -14,8 +14,8 @@ import (
 )
 
 // Transaction is a transaction whose statements come one by one. It holds the write lock from its
-// start. It is rolled back after any error, after the time limit of Exec, and once its pauses add up
-// to Limits.Exec. Not safe for concurrent use.
+// start. It is rolled back after any error, after the time limit of Exec, and after a pause of
+// Limits.Exec. Not safe for concurrent use.
 type Transaction struct {
 	steps chan txStep   // to the goroutine that holds the lock; a nil step commits
 	done  chan struct{} // closed when the transaction has ended
@@ -78,15 +78,14 @@ func (t *Transaction) runSteps(x *tx) error {
 	defer stop()
 	defer x.c.LimitUser()()
 	x.db.writer.capture.setRowID(0)
-	for left := x.db.cfg.Limits.Exec; ; { // for pauses
-		paused := time.Now()
+	for {
 		select {
 		case <-limit.Done():
 			return whyEnded(limit)
-		case <-time.After(left):
+		case <-time.After(x.db.cfg.Limits.Exec):
 			return &TimeoutError{x.db.cfg.Limits.Exec.String()}
 		case step := <-t.steps:
-			if left -= time.Since(paused); step == nil {
+			if step == nil {
 				return nil
 			}
 			if err := step(limit, x); err != nil {

@@ -25,7 +25,7 @@ func translate(sql string) (*dialect.Statement, error) {
 }
 
 var translations = [][2]string{
-	{"SELECT $2, $1, '$1', \"$1\" -- $3", `SELECT ?2, ?1, '$1', "$1"`},
+	{"SELECT $2, $1, '$1', \"$1\" -- $3", "SELECT ?2, ?1, '$1', `$1`"},
 	{"SELECT a/**/b, [my col], x'ff', a->>'$.b', - -1, 1<<2 FROM t", "SELECT a b, [my col], x'ff', a->>'$.b', - -1, 1<<2 FROM t"},
 	{`SELECT E'a\'b\\\n\u00e4', $$it's$$, $q$ $$ $q$`, "SELECT 'a''b\\\nä', 'it''s', ' $$ '"},
 	{"SELECT 1 + t.n::text, count(*)::double precision::int, (n)::varchar(5)", "SELECT 1 + CAST(t.n AS TEXT), CAST(CAST(count(*) AS REAL) AS INTEGER), CAST((n) AS TEXT)"},
@@ -33,7 +33,9 @@ var translations = [][2]string{
 	{"SELECT '2020-01-02T03:04:05+01:00'::timestamptz, '2020-01-02'::date, $1::jsonb", "SELECT '2020-01-02 02:04:05', '2020-01-02', ?1"},
 	{"SELECT * FROM public.t, \"public\".u", "SELECT * FROM t, u"},
 	{"SELECT 1 FROM t WHERE n=ANY(ARRAY[1,$1]) AND id!=ALL(SELECT 1)", "SELECT 1 FROM t WHERE n IN (1,?1) AND id NOT IN (SELECT 1)"},
-	{"SELECT 1 FROM t WHERE n=ANY('{1,NULL}'::int[])", "SELECT 1 FROM t WHERE n IN (" + pgvalue.Elements + "'[1,null]'))"},
+	{"SELECT 1 FROM t WHERE n=ANY('{1,NULL}'::int[])", "SELECT 1 FROM t WHERE n IN (" + pgvalue.ElementsBefore + "'[1,null]'" + pgvalue.ElementsAfter + ")"},
+	{"WITH v(n) AS (VALUES ('007')) SELECT 1 FROM v, t WHERE v.n = '007'", "WITH v(n) AS (VALUES ('007')) SELECT 1 FROM v, t WHERE v.n = '007'"},
+	{"SELECT '2026-01-01T10:00+02'::timestamp, '2026-01-01 10:00:00'::date", "SELECT '2026-01-01 08:00:00', '2026-01-01'"},
 	{"SELECT ARRAY[1, 2]", "SELECT json_array(1, 2)"},
 	{"SELECT 1 FROM t HAVING count(*) > '5' AND id = '5' AND x = '5' AND id || n = '5'", "SELECT 1 FROM t HAVING count(*) > 5 AND id = '5' AND x = '5' AND id || n = '5'"},
 	{`INSERT INTO t VALUES ('\x41', 'two', '1', '\x41', 't', 't')`, `INSERT INTO t VALUES ('\x41', 'two', 1.0, x'41', 1, 't')`},
@@ -53,7 +55,7 @@ func TestTranslate(t *testing.T) {
 func TestTranslateRefusesWhatItWouldGetWrong(t *testing.T) {
 	for _, sql := range []string{
 		"SELECT id::bool FROM t", "SELECT n::timestamp FROM t", "SELECT 1::point", "SELECT :a", "SELECT $0", "SELECT $40000", "SELECT $$a", `SELECT E'\000'`,
-		"SELECT 1 WHERE 1 = ANY('1,2')", "SELECT " + strings.Repeat("(", 300),
+		"SELECT 'now'::timestamptz", "SELECT 'maybe'::bool", "SELECT x ->> 'port'::int", "SELECT 'NaN'::float", "SELECT 1 WHERE 1 = ANY('1,2')", "SELECT " + strings.Repeat("(", 300),
 	} {
 		if s, err := translate(sql); err == nil {
 			t.Errorf("%.60s gives %s", sql, s.SQL)
@@ -82,6 +84,8 @@ func TestTypesOfParameters(t *testing.T) {
 		"SELECT 1 FROM t WHERE x ->> 'a' = $1 AND n + 1 > $2 AND n = $3 || 'a' AND n = CAST($4 AS REAL)":         "?itf",
 		"SELECT count(*) AS c FROM t GROUP BY id HAVING c > $1":                                                  "i",
 		"INSERT OR REPLACE INTO public.t (b, \"N\") VALUES ($1, $2), ($3, $4) ON CONFLICT DO UPDATE SET ok = $5": "bibio",
+		"UPDATE t SET b = coalesce($1, b), ok = CASE WHEN n THEN iif($2, $3, 0) END":                             "b?o",
+		"INSERT INTO t (n, id, b) SELECT $1, $1, $2 AS b":                                                        "tb",
 		"UPDATE t SET r = r * $1, ok = $2 WHERE id = $3":                                                         "not",
 	} {
 		if s, err := translate(sql); err != nil || spell(s.Params) != want {
@@ -114,6 +118,9 @@ func TestLargeStatementsAreTranslated(t *testing.T) {
 		{"SELECT '1'", " + '1' = '1'", ""},
 		{"SELECT (SELECT 1 AS a", " UNION SELECT a + '1' AS a", ") = '1'"},
 		{"SELECT '1'", "::int", ""},
+		{"SELECT CAST($1", ",$1", ")"},
+		{"SELECT coalesce($1", ",$1", ")"},
+		{"SELECT " + strings.Repeat("a.", 50_000) + "a IN (''", ",''", ")"},
 	} {
 		sql := c[0] + strings.Repeat(c[1], sqltext.MaxStatement/4/len(c[1])) + c[2]
 		if s, err := translate(sql); err == nil {

@@ -1,7 +1,6 @@
 package dialect
 
 import (
-	"cmp"
 	"strconv"
 	"strings"
 
@@ -51,7 +50,7 @@ func Translate(ts []Token, schema Schema) (*Statement, error) {
 	}
 	s := &Statement{SQL: x.render(span{0, len(ts)}), Params: x.params, types: x.typer}
 	if at, table := t.find(span{0, len(ts)}, "RETURNING"), t.target(); at >= 0 && table >= 0 {
-		s.Returning = "SELECT " + x.render(span{at + 1, len(ts)}) + " FROM " + ts[table].Text
+		s.Returning = "SELECT " + x.render(span{at + 1, len(ts)}) + " FROM " + x.render(span{table, table + 1})
 	}
 	return s, nil
 }
@@ -144,6 +143,9 @@ func (x *translation) token(i int) error {
 		x.replace(x.match[i+1], ")")
 	case x.name(i) == "public" && x.at(i+1).Is(".") && !x.at(i-1).Is("."):
 		x.remove(span{i, i + 2})
+	case t.Kind == sqltext.Name && t.Text[0] == '"':
+		// SQLite would take an unknown name in double quotes for a string.
+		x.replace(i, "`"+strings.ReplaceAll(t.Ident(), "`", "``")+"`")
 	}
 	return nil
 }
@@ -159,9 +161,22 @@ func (x *translation) parameter(i int) error {
 	if n > len(x.params) {
 		x.params = append(x.params, make([]pgvalue.Type, n-len(x.params))...)
 	}
-	x.params[n-1] = cmp.Or(x.params[n-1], x.expected(i))
-	x.replace(i, "?"+text[1:])
+	if t := x.expected(span{i, i + 1}, 0); t == pgvalue.Text || x.params[n-1] == pgvalue.Unknown {
+		x.params[n-1] = t // of several uses text wins, because it loses nothing
+	}
+	x.setValue(i, "?"+text[1:])
 	return nil
+}
+
+// setValue replaces the parameter or string at i. A value that is tested for equality with a part
+// of a JSON text matches both 80 and "80", as in PostgreSQL, where ->> gives text.
+func (x *translation) setValue(i int, sql string) {
+	if x.is(i-1, "=", "==", "<>", "!=") && !x.is(i+1, "::") && !x.is(i+1, binders...) {
+		if side := x.sideBefore(i - 1); x.find(side, "->>") >= 0 || x.is(side.from, "json_extract") {
+			sql = "CAST(" + sql + " AS TEXT)"
+		}
+	}
+	x.replace(i, sql)
 }
 
 // literal gives a string the type that its place expects, as PostgreSQL does. Drivers that put
@@ -170,18 +185,16 @@ func (x *translation) literal(i int) error {
 	if x.ts[i].End-x.ts[i].Pos < 2 || !strings.HasSuffix(x.ts[i].Text, "'") {
 		return errOpenString
 	}
-	t, text := x.expected(i), x.ts[i].Ident()
-	switch {
-	case t == pgvalue.Unknown, t == pgvalue.Text:
+	t, text, cast := x.expected(span{i, i + 1}, 0), x.ts[i].Ident(), x.is(i+1, "::")
+	if t == pgvalue.Unknown || t == pgvalue.Text || t == pgvalue.Bytea && !cast && !strings.HasPrefix(text, `\x`) {
+		x.setValue(i, x.ts[i].Text)
 		return nil
-	case t == pgvalue.Bytea && x.at(i+1).Is("::") && !strings.HasPrefix(text, `\x`):
-		return nil // CAST makes the bytes
 	}
 	v, err := pgvalue.FromText(t, text)
-	if err != nil {
+	if err != nil && (cast || v.Type != record.Text) { // without a cast it stays text, as a column of SQLite allows
 		return err
 	}
-	if literal := pgvalue.Literal(v); v.Type != record.Text && literal[0] == '-' {
+	if literal := pgvalue.Literal(v); literal[0] == '-' {
 		x.replace(i, "("+literal+")") // two minus signs would begin a comment
 	} else {
 		x.replace(i, literal)
@@ -233,7 +246,7 @@ func (x *translation) quantifier(i int) {
 		x.remove(span{first, first + 2})
 		x.replace(x.match[first+1], "")
 	default:
-		x.replace(i+1, "("+pgvalue.Elements)
-		x.replace(x.match[i+1], "))")
+		x.replace(i+1, "("+pgvalue.ElementsBefore)
+		x.replace(x.match[i+1], pgvalue.ElementsAfter+")")
 	}
 }

@@ -157,7 +157,7 @@ func (t *tree) operandStart(last int) int {
 				i--
 			}
 		case t.name(i) != "":
-			for t.is(i-1, ".") && t.name(i-2) != "" {
+			for n := 0; n < 2 && t.is(i-1, ".") && t.name(i-2) != ""; n++ {
 				i -= 2
 			}
 		case token.Kind == sqltext.Other || token.Kind == sqltext.Word:

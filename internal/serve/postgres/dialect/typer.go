@@ -13,34 +13,68 @@ import (
 // if all the statement's tables and subqueries that have this name agree on it.
 type typer struct {
 	*tree
-	tables   Schema            // those that the statement names, also by their aliases
-	aliases  map[string][]span // the expressions that stand before AS, by the name after it
-	inserted []pgvalue.Type    // of the columns of an INSERT
-	results  map[string][]span // the same for the statement's own columns, which a table's column hides
-	known    map[span]pgvalue.Type
-	depth    int // of the calls of the method of
+	tables  Schema                    // those that the statement names, also by their aliases
+	columns map[string][]pgvalue.Type // the types that a name has in these tables, each once
+	aliases map[string][]span         // the expressions of the columns of subqueries, by their names
+	results map[string][]span         // the same for the statement's own columns, which all others hide
+
+	inserted      []pgvalue.Type // of the columns of an INSERT
+	insertedItems []span         // the columns of its SELECT
+
+	known map[span]pgvalue.Type
+	depth int // of the calls of the method of
 }
 
 func newTyper(t *tree, all Schema) *typer {
-	y := &typer{tree: t, tables: Schema{}, aliases: map[string][]span{}, results: map[string][]span{}, known: map[span]pgvalue.Type{}}
+	y := &typer{
+		tree: t, tables: Schema{}, columns: map[string][]pgvalue.Type{},
+		aliases: map[string][]span{}, results: map[string][]span{}, known: map[span]pgvalue.Type{},
+	}
 	for i := range t.ts {
-		if columns := all[t.name(i)]; columns != nil {
-			y.tables[t.name(i)] = columns
-			alias := i + 1
-			if t.is(alias, "AS") {
-				alias++
+		switch name := t.name(i); {
+		case all[name] != nil:
+			y.addTable(i, all[name])
+		case name == "json_each", name == "json_tree":
+			y.addColumn("key", pgvalue.Unknown)
+			y.addColumn("value", pgvalue.Unknown)
+		case t.is(i, "(") && t.is(t.match[i]+1, "AS") && t.is(t.match[i]+2, "(", "NOT", "MATERIALIZED"): // WITH t(a, b) AS (…)
+			for _, item := range t.split(t.inside(i), ",") {
+				y.addColumn(t.name(item.from), pgvalue.Unknown)
 			}
-			if t.name(alias) != "" && len(y.tables) < maxChain {
-				y.tables[t.name(alias)] = columns
-			}
-		}
-		if t.is(i, "SELECT") && t.parent[i] >= 0 {
+		case t.is(i, "SELECT") && t.parent[i] >= 0:
 			y.addAliases(y.aliases, span{i, t.match[t.parent[i]]})
 		}
 	}
 	y.addAliases(y.results, span{0, len(t.ts)})
-	y.inserted = y.insertedTypes()
+	if y.inserted = y.insertedTypes(); y.inserted != nil {
+		items := y.selected(span{0, len(t.ts)})
+		for _, item := range items[:min(len(items), len(y.inserted))] {
+			y.insertedItems = append(y.insertedItems, y.withoutAlias(item))
+		}
+	}
 	return y
+}
+
+// addTable adds the table whose name is at i.
+func (y *typer) addTable(i int, columns []pgvalue.Column) {
+	if y.tables[y.name(i)] == nil {
+		for _, c := range columns {
+			y.addColumn(c.Name, c.Type)
+		}
+	}
+	y.tables[y.name(i)] = columns
+	if y.is(i+1, "AS") {
+		i++
+	}
+	if alias := y.name(i + 1); alias != "" {
+		y.tables[alias] = columns
+	}
+}
+
+func (y *typer) addColumn(name string, t pgvalue.Type) {
+	if !slices.Contains(y.columns[name], t) {
+		y.columns[name] = append(y.columns[name], t)
+	}
 }
 
 // addAliases adds the named columns of the first SELECT in s.
@@ -111,12 +145,7 @@ func (y *typer) ofName(table, column string) pgvalue.Type {
 	if t, ok := y.tables.typeOf(table, column); ok {
 		return t
 	}
-	var types []pgvalue.Type
-	for table := range y.tables {
-		if t, ok := y.tables.typeOf(table, column); ok {
-			types = append(types, t)
-		}
-	}
+	types := slices.Clone(y.columns[column])
 	aliases := y.aliases
 	if len(types) == 0 && len(aliases[column]) == 0 {
 		aliases = y.results
@@ -236,56 +265,6 @@ func (y *typer) ofOperand(s span) pgvalue.Type {
 		return y.ofName(y.name(s.from), y.name(s.from+2))
 	default:
 		return y.ofName("", y.name(s.from))
-	}
-	return pgvalue.Unknown
-}
-
-// The functions of SQLite whose results have one type.
-var (
-	integerFunctions = setOf("changes count dense_rank instr json_array_length json_valid last_insert_rowid length ntile octet_length " +
-		"random rank row_number sign unicode")
-	realFunctions = setOf("avg cume_dist exp julianday ln log log10 log2 percent_rank pi pow power round sqrt total")
-	textFunctions = setOf("char concat concat_ws date datetime format group_concat hex json json_array json_group_array json_group_object " +
-		"json_object json_type lower ltrim printf quote replace rtrim strftime string_agg time trim typeof upper")
-	blobFunctions = setOf("randomblob unhex zeroblob")
-)
-
-func (y *typer) ofCall(function string, inside span) pgvalue.Type {
-	if y.is(inside.from, "DISTINCT") {
-		inside.from++
-	}
-	args := y.split(inside, ",")
-	switch function {
-	case "cast":
-		if t := pgvalue.OfDeclared(y.at(y.find(inside, "AS") + 1).Text); t != pgvalue.Bool {
-			return t
-		}
-	case "sum", "abs", "ceil", "ceiling", "floor", "trunc":
-		return arithmetic(y.ofAll(args))
-	case "min", "max", "coalesce", "ifnull":
-		return common(y.ofAll(args))
-	case "iif", "if":
-		return common(y.ofAll(args[1:]))
-	case "nullif", "substr", "substring", "lag", "lead", "first_value", "last_value":
-		if t := y.of(args[0]); !strings.HasPrefix(function, "substr") || t == pgvalue.Bytea {
-			return t
-		}
-		return pgvalue.Text
-	case "unixepoch":
-		if strings.Contains(strings.ToLower(y.at(inside.to-1).Text), "subsec") {
-			return pgvalue.Float8
-		}
-		return pgvalue.Int8
-	}
-	switch {
-	case integerFunctions[function]:
-		return pgvalue.Int8
-	case realFunctions[function]:
-		return pgvalue.Float8
-	case textFunctions[function]:
-		return pgvalue.Text
-	case blobFunctions[function]:
-		return pgvalue.Bytea
 	}
 	return pgvalue.Unknown
 }

@@ -32,16 +32,15 @@ func (t Type) element() (Type, bool) {
 	return Unknown, t == anyArray
 }
 
-// FromText returns the value of a parameter in text form. What is no value of type t stays text,
-// as in a column of SQLite. A value of unknown type is a number if it looks like one. An array
-// becomes JSON: see [Elements].
-func FromText(t Type, s string) (record.Value, error) {
+// FromText returns the value of a parameter in text form. A value of unknown type is a number if it
+// looks like one. An array becomes JSON: see [ElementsBefore].
+func FromText(t Type, s string) (v record.Value, err error) {
 	if !utf8.ValidString(s) {
 		return record.Value{}, errNotUTF8
 	}
 	element, ok := t.element()
 	if !ok {
-		return scalarFromText(t, s), nil
+		return scalarFromText(t, s)
 	}
 	var texts pgtype.FlatArray[*string]
 	// An array may begin with its bounds, for which the library would allocate unchecked.
@@ -50,39 +49,64 @@ func FromText(t Type, s string) (record.Value, error) {
 	}
 	values := make([]record.Value, len(texts))
 	for i, text := range texts {
-		if text != nil {
-			values[i] = scalarFromText(element, *text)
+		if text != nil && err == nil {
+			values[i], err = scalarFromText(element, *text)
 		}
 	}
-	return arrayOf(values), nil
+	return arrayOf(values), err
 }
 
 var errNotUTF8 = sqlstate.BadEncoding.Errorf("text is not UTF-8").WithHint("Send bytes as bytea.")
 
-func scalarFromText(t Type, s string) record.Value {
+// scalarFromText returns the text itself with an error.
+func scalarFromText(t Type, s string) (record.Value, error) {
+	var what string
 	switch t {
 	case Unknown:
-		return sqlvalue.ParsePlain(s)
-	case Int8, Float8, Numeric, pgtype.Int2OID, pgtype.Int4OID, pgtype.Float4OID:
+		return sqlvalue.ParsePlain(s), nil
+	case Int8, Float8, Numeric, pgtype.Int2OID, pgtype.Int4OID, pgtype.OIDOID, pgtype.Float4OID:
 		if i, err := strconv.ParseInt(s, 10, 64); err == nil && t != Float8 && t != pgtype.Float4OID {
-			return record.Int(i)
+			return record.Int(i), nil
 		}
-		if f, err := strconv.ParseFloat(s, 64); err == nil && !strings.ContainsAny(s, "xX_") {
-			return record.Of(f)
+		if f, err := strconv.ParseFloat(s, 64); err == nil && !math.IsNaN(f) && !strings.ContainsAny(s, "xX_") {
+			return record.Of(f), nil
 		}
-		if s == "true" || s == "false" { // SQLite's tables keep these in INTEGER columns
-			return record.Of(s == "true")
+		if t == Int8 && (s == "t" || s == "true" || s == "f" || s == "false") { // SQLite's tables keep these as integers
+			return record.Of(s[0] == 't'), nil
 		}
-	case pgtype.TimestampOID, pgtype.TimestamptzOID:
-		if v, err := decode(t, pgtype.TextFormatCode, []byte(strings.Replace(s, "T", " ", 1))); err == nil {
-			return v
+		what = "number"
+	case pgtype.DateOID, pgtype.TimestampOID, pgtype.TimestamptzOID:
+		if at, ok := parseTime(s); ok {
+			return fromGo(t, at)
 		}
-	case Bool, Bytea, pgtype.OIDOID:
+		what = "time, such as 2006-01-02 15:04:05"
+	case Bytea:
+		if !strings.Contains(s, `\`) {
+			return record.Value{Type: record.Blob, Data: s}, nil
+		}
+		fallthrough
+	case Bool:
 		if v, err := decode(t, pgtype.TextFormatCode, []byte(s)); err == nil {
-			return v
+			return v, nil
+		}
+		what = t.String()
+	default:
+		return record.Of(s), nil
+	}
+	return record.Of(s), sqlstate.BadText.Errorf("%.40q is no %s", s, what).WithHint("If it is text, cast it: $1::text.")
+}
+
+// parseTime reads a time in the forms of ISO 8601 that drivers write. One without a zone is in UTC.
+func parseTime(s string) (time.Time, bool) {
+	s = strings.Replace(s, "T", " ", 1)
+	for _, clock := range [...]string{time.DateTime, "2006-01-02 15:04", time.DateOnly} {
+		for _, zone := range [...]string{"", "Z07:00", "Z07", "Z0700", " Z07:00", " Z07"} {
+			if at, err := time.Parse(clock+zone, s); err == nil {
+				return at, true
+			}
 		}
 	}
-	return record.Of(s)
+	return time.Time{}, false
 }
 
 // FromBinary returns the value of a parameter in binary form. One of unknown type is a blob.
@@ -130,11 +154,17 @@ func decodable(t Type) bool {
 	return false
 }
 
+const maxExponent = 400 // no real number has a larger one
+
 // fromGo converts what the library has decoded. Times become texts in UTC, as SQLite writes them.
 func fromGo(t Type, v any) (record.Value, error) {
 	switch v := v.(type) {
-	case nil, bool, int64, float64:
+	case nil, bool, int64:
 		return record.Of(v), nil
+	case float64:
+		if !math.IsNaN(v) {
+			return record.Of(v), nil
+		}
 	case []byte:
 		return record.Value{Type: record.Blob, Data: string(v)}, nil
 	case string:
@@ -149,7 +179,7 @@ func fromGo(t Type, v any) (record.Value, error) {
 	case uint32:
 		return record.Int(int64(v)), nil
 	case float32:
-		return record.Of(float64(v)), nil
+		return fromGo(t, float64(v))
 	case [16]byte:
 		return record.Of(uuid.UUID(v).String()), nil
 	case time.Time:
@@ -158,8 +188,11 @@ func fromGo(t Type, v any) (record.Value, error) {
 		}
 		return record.Of(v.UTC().Format(time.DateTime + ".999999")), nil
 	case pgtype.Numeric:
-		digits, err := v.Value()
-		return scalarFromText(Numeric, fmt.Sprint(digits)), err
+		if v.Exp < -maxExponent || v.Exp > maxExponent {
+			return record.Value{}, sqlstate.BadData.Errorf("a number is out of range")
+		}
+		digits, _ := v.Value() // never fails
+		return scalarFromText(Numeric, fmt.Sprint(digits))
 	case []any:
 		element, _ := t.element()
 		values := make([]record.Value, len(v))
@@ -174,9 +207,13 @@ func fromGo(t Type, v any) (record.Value, error) {
 	return record.Value{}, sqlstate.NotSupported.Errorf("SQLite has no such value: %.40s", fmt.Sprint(v))
 }
 
-// Elements, followed by an array and a closing parenthesis, is a SELECT of the array's elements.
-// JSON has no blobs, so the array has each blob as a list with its hex digits.
-const Elements = "SELECT iif(type = 'array', unhex(value ->> 0), value) FROM json_each("
+// These texts around an array are a SELECT of its elements. JSON has no blobs, so the array has each
+// blob as a list with its hex digits. The subquery keeps the columns of json_each from hiding a
+// column that is the array.
+const (
+	ElementsBefore = "SELECT iif(type = 'array', unhex(value ->> 0), value) FROM (SELECT "
+	ElementsAfter  = " AS list), json_each(list)"
+)
 
 func arrayOf(values []record.Value) record.Value {
 	list := make([]any, len(values))
