@@ -91,6 +91,7 @@ func TestCompareSaysWhatItHasNotLookedAt(t *testing.T) {
 		m.compare(direction, tables("hosts"), where("hosts: region = 'iad' AND region IS NOT NULL")).ends(0,
 			`"2 rows of Corrosion outside of --where","rows":2`, `{"table":"users","text":"the table, because --tables`,
 			`{"table":"pairs","text":"the table, because Corrosion has no such`, "agents other than "+m.agent.URL())
+		m.compare(direction, tables("hosts"), where("hosts: region = 'iad' OR region IS NULL")).ends(1, `"key":["c"]`, `"problems":[]`)
 		m.compare(direction, tables("loads")).ends(1, `"columns":["s"]`)
 	}
 	m.agent.Exec("UPDATE loads SET r = 0.5")

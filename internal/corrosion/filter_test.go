@@ -51,7 +51,7 @@ func TestFilterSelectsRowsAndProtectsTheOthers(t *testing.T) {
 	m.nodeHas(hostList, "a:iad c:iad")
 	f.stop()
 
-	f = m.follow(back, tables("hosts"), filter).says("wrote 0 and deleted 0")
+	m.follow(back, tables("hosts"), filter).says("wrote 0 and deleted 0")
 	m.node.Exec("INSERT INTO hosts (id, region) VALUES ('b', 'iad'), ('d', 'lhr'), ('e', 'iad'), ('f', 'ams')")
 	m.agentHas(hostCount, "5")
 	m.once(back, tables("hosts"), filter, overwrite).ends(1, "id=b: it is outside of --where there")
