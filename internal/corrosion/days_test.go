@@ -143,6 +143,11 @@ func (w *world) between(point string) error {
 		if !r.busy[0] && !r.busy[1] {
 			continue
 		}
+		if r.moved && strings.HasPrefix(point, "write") && w.random.IntN(5) == 0 { // a race for the row
+			target := map[string]place{"write Corrosion": w.agent, "write Firebreak": nodePlace{r.node}}[point]
+			w.writeAt(target, r, func(id string) bool { return id == w.last && !w.away[id] })
+			return nil
+		}
 		if r.busy[0] && w.random.IntN(2) == 0 {
 			w.follow(r, 2)
 		}
