@@ -262,9 +262,12 @@ func TestThousandsOfIdleSubscriptions(t *testing.T) {
 		for range many {
 			idle = append(idle, s.stream(h2, "POST", "/v1/subscriptions", `["SELECT id, port FROM machines WHERE app = 'web'"]`))
 		}
+		for _, l := range idle { // the header may come before the server has read the rows
+			l.expect(`{"columns":["id","port"]}`, `{"eoq":{"time":T,"change_id":0}}`)
+		}
 		s.write(`["INSERT INTO machines (id, app, port) VALUES ('m1', 'web', 80)"]`)
 		for _, l := range idle {
-			l.expect(`{"columns":["id","port"]}`, `{"eoq":{"time":T,"change_id":0}}`, `{"change":["insert",1,["m1",80],1]}`)
+			l.expect(`{"change":["insert",1,["m1",80],1]}`)
 			l.res.Body.Close()
 		}
 	})
