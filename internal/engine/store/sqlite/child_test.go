@@ -26,7 +26,7 @@ const (
 	childSync = "FIREBREAK_TEST_CHILD_OS"   // set: without fsync
 )
 
-var children = map[string]func(context.Context, *sqlite.DB){"write": writeUntilKilled, "serve": serveLines}
+var children = map[string]func(context.Context, *sqlite.DB){"write": writeUntilKilled, "serve": serveLines, "large": dieInLargeCommit}
 
 func TestMain(m *testing.M) {
 	if path := os.Getenv(crashPath); path != "" {
@@ -52,6 +52,7 @@ func beChild(path string) {
 	if os.Getenv(childSync) != "" {
 		cfg.Durability = sqlite.OS
 	}
+	cfg.Progress = countDown
 	db, err := sqlite.Open(ctx, cfg)
 	dieOf(err)
 	go func() {
