@@ -18,7 +18,7 @@ const MaxWhole = 32 << 20
 // answer breaks off, they are dropped. Not safe for concurrent use.
 type Collector struct {
 	Into  Receiver
-	Limit int // bytes of pages to keep, normally MaxWhole; beyond it, pages are applied as they come
+	Limit int // bytes of pages to keep, normally MaxWhole; beyond it, pages are applied one by one
 
 	pages []Page
 	size  int // of all pages that were kept
@@ -32,9 +32,22 @@ func (c *Collector) Add(ctx context.Context, p Page, last bool) error {
 			return nil
 		}
 	}
-	pages := c.pages
-	c.pages = nil
-	return c.Into.Take(ctx, pages...)
+	if c.size <= c.Limit {
+		pages := c.pages
+		c.pages = nil
+		return c.Into.Take(ctx, pages...)
+	}
+	// The answer is too large to appear at once. Applying all kept pages now would take seconds, and
+	// the peer ends an answer that nobody reads. So each call applies two pages, and the last call all.
+	for n := 0; len(c.pages) > 0 && (n < 2 || last); n++ {
+		next := c.pages[0]
+		c.pages[0] = Page{} // frees its memory
+		c.pages = c.pages[1:]
+		if err := c.Into.Take(ctx, next); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // size returns about how many bytes p has; at least one.

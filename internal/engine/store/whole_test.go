@@ -91,7 +91,7 @@ func overTheLimit(s *suite) {
 	}
 	var counts []int
 	b.collect(s.node("d").copy(a), 300, func() { counts = append(counts, len(b.rows())) })
-	if counts = slices.Compact(counts); !slices.Equal(counts, []int{0, 4, 5, 6, 7, 8, 9, 10}) {
-		s.Errorf("it showed %v rows, want 4 at once and then each as it comes", counts)
+	if counts = slices.Compact(counts); !slices.Equal(counts, []int{0, 2, 4, 6, 7, 8, 9, 10}) {
+		s.Errorf("it showed %v rows, want two for each page until none is kept", counts)
 	}
 }

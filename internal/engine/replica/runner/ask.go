@@ -38,6 +38,10 @@ const (
 // asking others.
 const syncTime = time.Hour
 
+// maxCut is how many answers in a row may break off before a node applies pages as they come. On a
+// link that never lasts for a whole answer, it would otherwise apply nothing.
+const maxCut = 3
+
 // Report is the answer of one peer to Survey.
 type Report struct {
 	Node       record.Node
@@ -137,6 +141,9 @@ func (r *Runner) sync(ctx context.Context, n record.Node, q store.Question, why 
 	began := time.Now()
 	id := uint64(began.UnixNano())
 	into := store.Collector{Into: r.cfg.Store.Receive(why), Limit: store.MaxWhole}
+	if !q.Repairs() && r.cut.Load() >= maxCut {
+		into.Limit = 0
+	}
 	ask := func(number uint64) <-chan pageResult {
 		out := make(chan pageResult, 1)
 		go func() { out <- r.page(ctx, n, id, number, q) }()
@@ -145,6 +152,9 @@ func (r *Runner) sync(ctx context.Context, n record.Node, q store.Question, why 
 	for number, next := uint64(0), ask(0); ; number++ {
 		a := <-next
 		if a.err != nil {
+			if !q.Repairs() && number > 0 && r.cut.Add(1) == maxCut {
+				r.cfg.Logger.Warn("answers of peers keep breaking off: readers may see part of a transaction until a sync completes", "peer", n, "err", a.err)
+			}
 			return a.err
 		}
 		if !a.last && time.Since(began) > syncTime {
@@ -157,6 +167,9 @@ func (r *Runner) sync(ctx context.Context, n record.Node, q store.Question, why 
 			return err
 		}
 		if a.last {
+			if !q.Repairs() {
+				r.cut.Store(0)
+			}
 			if number > 0 {
 				r.counts.listings.Add(1)
 			}

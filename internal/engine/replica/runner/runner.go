@@ -117,8 +117,9 @@ type Runner struct {
 	counts  counts
 	donor   donor
 	rests   repairRests
-	waits   atomic.Bool // see Waits
-	unsent  atomic.Bool // a changeset did not fit into a queue, and peers were not told yet
+	waits   atomic.Bool  // see Waits
+	unsent  atomic.Bool  // a changeset did not fit into a queue, and peers were not told yet
+	cut     atomic.Int64 // answers that broke off since the last complete sync: see maxCut
 
 	mu     sync.Mutex
 	begun  time.Time

@@ -54,3 +54,55 @@ func TestAPageThatCannotBeTakenEndsTheSync(t *testing.T) {
 		t.Errorf("the second page was refused, and the sync ended with %v after pages %v", err, s.took)
 	}
 }
+
+// flaky is a peer whose answer begins with the shared part. Unless it is stable, the link fails
+// before the last page.
+type flaky struct {
+	threePages
+	stable bool
+}
+
+func (f *flaky) Ask(ctx context.Context, to record.Node, question []byte) ([]byte, error) {
+	_, n := binary.Uvarint(question[2:])
+	switch number, _ := binary.Uvarint(question[2+n:]); {
+	case number == 0:
+		return replica.NewAnswer(store.Page{Covered: &store.Covered{}}, false), nil
+	case number == 2 && !f.stable:
+		return nil, errors.New("link lost")
+	}
+	return f.threePages.Ask(ctx, to, question)
+}
+
+// counting is a store that notes how many pages it gets at a time.
+type counting struct {
+	store.Store
+	took []int
+}
+
+func (s *counting) Receive(store.Purpose) store.Receiver { return s }
+
+func (s *counting) Take(_ context.Context, p ...store.Page) error {
+	s.took = append(s.took, len(p))
+	return nil
+}
+
+func TestANodeMakesProgressThoughEveryAnswerBreaksOff(t *testing.T) {
+	db, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, peer := &counting{Store: db}, &flaky{threePages: threePages{func([]byte) {}}}
+	r, err := New(Config{Node: "a", Store: s, Mesh: peer})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, c := range []struct {
+		stable bool
+		took   []int
+	}{{}, {}, {}, {false, []int{1, 1}}, {true, []int{1, 1, 1}}, {}, {true, []int{3}}} {
+		s.took, peer.stable = nil, c.stable
+		if err := r.sync(t.Context(), "b", store.Question{}, store.Sync); (err == nil) != c.stable || !slices.Equal(s.took, c.took) {
+			t.Errorf("sync %d applied %v pages and ended with %v, want %v", i, s.took, err, c.took)
+		}
+	}
+}
