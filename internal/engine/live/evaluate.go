@@ -2,6 +2,7 @@ package live
 
 import (
 	"context"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 )
@@ -27,7 +28,9 @@ func (w *Watch) evaluate(ctx context.Context, keys map[record.Key]struct{}, all 
 	var err error
 	if all || first || c.plan.rows == nil {
 		w.e.metrics.looks.WithLabelValues("query").Inc()
+		start := w.e.cfg.Now()
 		err = c.compareAll(ctx)
+		w.pauseAfter(start)
 	} else {
 		w.e.metrics.looks.WithLabelValues("rows").Inc()
 		err = c.compareKeys(ctx, keys)
@@ -53,6 +56,16 @@ func (w *Watch) evaluate(ctx context.Context, keys map[record.Key]struct{}, all 
 	w.e.metrics.changes.Add(float64(len(s.changes)))
 	w.publish(s)
 	return nil
+}
+
+// pauseAfter delays the next run of the whole query, so that it uses at most a tenth of one
+// processor. The time to store its changes does not count: a large transaction would otherwise delay
+// the changes after it by up to maxPause.
+func (w *Watch) pauseAfter(start time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := w.e.cfg.Now()
+	w.nextQuery = now.Add(min(9*now.Sub(start), maxPause))
 }
 
 // load reads the rows that the watch had before it rested.

@@ -2,12 +2,14 @@ package live
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
+	bolt "go.etcd.io/bbolt"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
@@ -15,6 +17,26 @@ import (
 
 // Sweep does at once what sweepLoop does every few seconds.
 func Sweep(e *Engine) { e.sweep() }
+
+// StallJournal calls write, and blocks the journal until a watch has found the new rows and
+// meanwhile has returned.
+func StallJournal(e *Engine, write, meanwhile func()) error {
+	return e.currentJournal().update(func(*bolt.Tx) error {
+		before := e.bytes.Load()
+		for write(); e.bytes.Load() == before; {
+			runtime.Gosched()
+		}
+		meanwhile()
+		return nil
+	})
+}
+
+// Pause returns how long the whole query of a watch must wait.
+func Pause(w *Watch) time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return max(w.nextQuery.Sub(w.e.cfg.Now()), 0)
+}
 
 // Looks returns how often results were checked.
 func Looks(e *Engine) float64 {

@@ -3,6 +3,7 @@ package live_test
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/live"
 )
@@ -40,5 +41,21 @@ func TestUpdatesWaitForAReaderOfALargeTransaction(t *testing.T) {
 			t.Fatal(err)
 		}
 		got += len(keys)
+	}
+}
+
+func TestTheTimeToStoreALargeStepDoesNotDelayTheNext(t *testing.T) {
+	clock := newClock()
+	n := newNode(t, live.Config{Now: clock.now})
+	const sql = "SELECT id, port FROM m"
+	r := n.watch(sql)
+	n.quiet()
+	if err := live.StallJournal(n.e, func() { n.exec(manyRows, 500) }, func() { clock.forward(5 * time.Second) }); err != nil {
+		t.Fatal(err)
+	}
+	r.settle(sql)
+	n.quiet()
+	if pause := live.Pause(r.w); pause != 0 {
+		t.Errorf("the query took no time, and the next run waits for %v", pause)
 	}
 }

@@ -39,7 +39,7 @@ type Watch struct {
 	running   bool          // an evaluator has the watch, or it is queued for one
 	timedOut  bool          // the last run exceeded the time limit
 	nextQuery time.Time     // the whole query must not be run earlier
-	cost      time.Duration // duration of the last such run
+	cost      time.Duration // duration of the last such run, with its changes
 
 	tableIndexed bool // indexed by table, not by value; guarded by Engine.mu
 }
@@ -222,8 +222,7 @@ func (w *Watch) refresh(ctx context.Context) {
 		return
 	}
 	if todo.all {
-		// Use at most a tenth of one processor per query.
-		w.cost, w.nextQuery = cost, w.e.cfg.Now().Add(min(9*cost, maxPause))
+		w.cost = cost
 	}
 	if w.unchecked.all || len(w.unchecked.keys) > 0 {
 		w.schedule()
