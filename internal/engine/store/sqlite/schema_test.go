@@ -411,8 +411,8 @@ func TestPlanWarnsOfTypesThatAreNone(t *testing.T) {
 	r := newRegion(t, "w1")
 	for _, c := range []struct{ files, want string }{
 		{"CREATE TABLE docs (id TEXT NOT NULL PRIMARY KEY, j JSON)", "column j: JSON is no type"},
-		{"CREATE TABLE docs (id TEXT NOT NULL PRIMARY KEY, j JSON, Seen TIMESTAMP)", "column seen: TIMESTAMP is no type"},
-		{"CREATE TABLE docs (id TEXT NOT NULL PRIMARY KEY, j JSON, Seen TIMESTAMP, n INTEGER)", ""},
+		{"CREATE TABLE docs (id TEXT NOT NULL PRIMARY KEY, j JSON, Ref UUID)", "column ref: UUID is no type"},
+		{"CREATE TABLE docs (id TEXT NOT NULL PRIMARY KEY, j JSON, Ref UUID, n INTEGER)", ""},
 	} {
 		files := parse(t, c.files)
 		p, err := r.nodes["w1"].PlanSchema(t.Context(), ddl.Load{Tables: files})

@@ -166,7 +166,7 @@ func query(ctx context.Context, conn *sqlite3.SQLiteConn, sql string, args []rec
 		return nil, nil, errors.New("want one SELECT")
 	}
 	conn.SetLimit(sqlite3.SQLITE_LIMIT_LENGTH, max(maxBytes/len(columns), 2*record.MaxRow)) // a row is in memory before it is counted
-	clear(got.DeclTypes()) // so that values come out as stored
+	clear(got.DeclTypes())                                                                  // so that values come out as stored
 	var out [][]record.Value
 	dest, size := make([]driver.Value, len(columns)), 0
 	for {
