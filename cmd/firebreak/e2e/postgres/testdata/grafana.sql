@@ -1,4 +1,4 @@
--- Statements as Grafana's PostgreSQL data source sends them. After each comes a regular
+-- Statements as Grafana's PostgreSQL data source (github.com/grafana/grafana) sends them. After each comes a regular
 -- expression for its result at a router: the names of the columns, then the rows.
 
 SELECT current_setting('server_version_num')::int/100 as version
