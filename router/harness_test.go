@@ -252,6 +252,8 @@ func (r *region) Query(req *regionv1.QueryRequest, stream regionv1.RegionService
 		return stream.Context().Err()
 	case "refuse":
 		return status.Error(codes.PermissionDenied, "go away")
+	case "no column":
+		return status.Error(codes.InvalidArgument, "query: no such column: region")
 	case "bad SQL":
 		return status.Error(codes.InvalidArgument, "syntax error")
 	case "bad SQL, not fit":

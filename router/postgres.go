@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
@@ -36,71 +37,119 @@ type postgresReader struct{ service *service }
 
 // Read implements [postgres.Reader].
 func (p postgresReader) Read(ctx context.Context, q postgres.Query, out *postgres.Result) error {
+	req, err := p.request(q)
+	if err != nil {
+		return err
+	}
+	answer := &postgresAnswer{out: out, oneRegion: q.Scope.Any}
+	err = p.service.query(ctx, req, answer.add)
+	switch st, isStatus := status.FromError(err); {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case st.Code() == codes.InvalidArgument:
+		return statementError(st.Message())
+	case err != nil && isStatus:
+		return sqlstate.Partial.Errorf("%s", st.Message())
+	case err != nil, answer.end.GetComplete(), q.Scope.Any && answer.answered:
+		return err
+	}
+	return answer.incomplete(q.Scope.Partial)
+}
+
+func (p postgresReader) request(q postgres.Query) (*routerv1.QueryRequest, error) {
 	req := &routerv1.QueryRequest{Sql: q.SQL, Args: sqlvalue.ToRow(q.Args).GetValues(), TimeoutMs: max(1, q.Timeout.Milliseconds())}
+	if q.Scope.Any {
+		req.Policy = routerv1.Policy_POLICY_ANY
+	}
 	switch scope := q.Scope; {
 	case scope.App != "" && len(scope.Regions) > 0:
-		return sqlstate.BadSetting.Errorf("both firebreak.app and firebreak.regions are set").WithHint("RESET one of them.")
+		return nil, sqlstate.BadSetting.Errorf("both firebreak.app and firebreak.regions are set").WithHint("RESET one of them.")
 	case scope.App != "":
 		req.Where = &routerv1.QueryRequest_App{App: scope.App}
 	case len(scope.Regions) > 0:
 		req.Where = &routerv1.QueryRequest_Regions{Regions: &routerv1.Regions{Regions: scope.Regions}}
 	}
-	if q.Scope.Any {
-		req.Policy = routerv1.Policy_POLICY_ANY
+	known := p.service.directory.names()
+	for _, name := range q.Scope.Regions {
+		if len(known) > 0 && !slices.Contains(known, fleet.Region(name)) {
+			return nil, sqlstate.BadSetting.Errorf("firebreak.regions: there is no region %q", name).
+				WithHint("The regions are %v. RESET firebreak.regions asks all.", known)
+		}
 	}
-	var end *routerv1.QueryEnd
-	var answered bool
-	var row []record.Value
-	var first string // region
-	err := p.service.query(ctx, req, func(m *routerv1.QueryResponse) error {
-		if len(m.GetColumns()) > 0 {
-			out.SetColumns(m.GetColumns())
-			answered = true
-		}
-		end, first = m.GetEnd(), cmp.Or(first, m.GetRegion())
-		if q.Scope.Any && m.GetRegion() != first {
-			return nil
-		}
-		for _, r := range m.GetRows() {
-			row = row[:0]
-			for _, v := range r.GetValues() {
-				row = append(row, sqlvalue.FromProto(v))
-			}
-			if err := out.Add(m.GetRegion(), row); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	switch st, isStatus := status.FromError(err); {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case st.Code() == codes.InvalidArgument:
-		return errors.New(strings.TrimPrefix(st.Message(), "query: "))
-	case err != nil && isStatus:
-		return sqlstate.Partial.Errorf("%s", st.Message())
-	case err != nil, end.GetComplete(), q.Scope.Any && answered:
-		return err
-	case !answered:
-		return partialAnswer(sqlstate.Partial, end)
-	case q.Scope.Partial:
-		out.Warn(partialAnswer(sqlstate.Warning, end))
-		return nil
-	}
-	return partialAnswer(sqlstate.Partial, end).WithHint("SET firebreak.partial = on accepts the rows of the other regions.")
+	return req, nil
 }
 
-// partialAnswer names the regions that an answer does not cover.
-func partialAnswer(code sqlstate.Code, end *routerv1.QueryEnd) *sqlstate.Error {
-	var missing []string
-	for _, c := range end.GetCoverage() {
-		if part := coverage.FromProto(c); !part.State.Covered() {
-			missing = append(missing, fmt.Sprintf("%s (%s)", c.GetRegion(), strings.TrimSuffix(part.State.String()+": "+part.Detail, ": ")))
+// refusedStatement begins the error of a region that cannot run a statement.
+const refusedStatement = "query: "
+
+// statementError returns a region's error for a statement.
+func statementError(message string) error {
+	switch message = strings.TrimPrefix(message, refusedStatement); message {
+	case "no such column: region":
+		return sqlstate.UnknownColumn.Errorf("%s", message).
+			WithHint("The router adds that column afterwards. Choose regions with SET firebreak.regions, or use it in firebreak.reduce.")
+	case "no such table: rows":
+		return sqlstate.UnknownTable.Errorf("%s", message).WithHint("Only the SELECT in the setting firebreak.reduce has that table.")
+	}
+	return errors.New(message)
+}
+
+// postgresAnswer adds the messages of an answer to a result.
+type postgresAnswer struct {
+	out       *postgres.Result
+	oneRegion bool // only the rows of the first region count
+
+	answered bool   // a region has sent its columns
+	first    string // region of the first rows
+	row      []record.Value
+	end      *routerv1.QueryEnd
+}
+
+func (a *postgresAnswer) add(m *routerv1.QueryResponse) error {
+	if len(m.GetColumns()) > 0 {
+		a.out.SetColumns(m.GetColumns())
+		a.answered = true
+	}
+	a.end, a.first = m.GetEnd(), cmp.Or(a.first, m.GetRegion())
+	if a.oneRegion && m.GetRegion() != a.first {
+		return nil
+	}
+	for _, r := range m.GetRows() {
+		a.row = a.row[:0]
+		for _, v := range r.GetValues() {
+			a.row = append(a.row, sqlvalue.FromProto(v))
+		}
+		if err := a.out.Add(m.GetRegion(), a.row); err != nil {
+			return err
 		}
 	}
-	if len(missing) == 0 {
-		return code.Errorf("the answer may be partial: no global node has confirmed the list of regions")
+	return nil
+}
+
+// incomplete returns the error for an answer that does not cover all regions. If that is allowed,
+// it only warns.
+func (a *postgresAnswer) incomplete(allowed bool) error {
+	var missing []string
+	for _, part := range coverage.FromProtos(a.end.GetCoverage()) {
+		if !a.answered && strings.HasPrefix(part.Detail, refusedStatement) {
+			return statementError(part.Detail) // more likely the cause than a region that is down
+		}
+		if !part.State.Covered() {
+			missing = append(missing, fmt.Sprintf("%s (%s)", part.Region, strings.TrimSuffix(part.State.String()+": "+part.Detail, ": ")))
+		}
 	}
 	slices.Sort(missing)
-	return code.Errorf("the answer is partial: it does not cover %s", strings.Join(missing, ", "))
+	text, hint := "the answer is partial: it does not cover "+strings.Join(missing, ", "), "SET firebreak.partial = on accepts the rows of the other regions."
+	switch {
+	case len(missing) == 0:
+		text, hint = "the answer may be partial: no global node has confirmed the list of regions", "Try again, or SET firebreak.partial = on."
+	case !a.answered:
+		return sqlstate.Partial.Errorf("no region has answered: %s", strings.Join(missing, ", ")).
+			WithHint("If they are up, the SELECT is too slow or its result too large: add a WHERE or a LIMIT.")
+	}
+	if !allowed {
+		return sqlstate.Partial.Errorf("%s", text).WithHint("%s", hint)
+	}
+	a.out.Warn(sqlstate.Warning.Errorf("%s", text))
+	return nil
 }

@@ -57,8 +57,14 @@ func TestPostgresPortIsNeverSilentlyPartial(t *testing.T) {
 	want("", "[] 58000 "+partial)
 	want("SET LOCAL firebreak.partial = on", "[[iad web 1]] "+partial)
 	want("SET LOCAL firebreak.regions = iad", "[[iad web 1]]")
-	want("SET LOCAL firebreak.partial = on; SET LOCAL firebreak.regions = ams", "[] 58000 the answer is partial: it does not cover ams (refused: go away)")
+	want("SET LOCAL firebreak.partial = on; SET LOCAL firebreak.regions = ams", "[] 58000 no region has answered: ams (refused: go away)")
+	want("SET LOCAL firebreak.regions = all", `[] 22023 firebreak.regions: there is no region "all"`)
 	want("SET LOCAL firebreak.regions = iad; SET LOCAL firebreak.app = web", "[] 22023 both firebreak.app and firebreak.regions are set")
+
+	iad := w.regions["iad"]
+	iad.change(func() { iad.mode = "no column" })
+	want("", "[] 42703 no such column: region")
+	iad.change(func() { iad.mode = "" })
 
 	// A region that hangs delays no statement about the others.
 	nrt.change(func() { nrt.mode = "hang" })

@@ -29,6 +29,7 @@ var sqliteErrors = [...]struct {
 	{"no such column", sqlstate.UnknownColumn, ""},
 	{"has no column named", sqlstate.UnknownColumn, ""},
 	{"ambiguous column name", sqlstate.AmbiguousColumn, ""},
+	{"no such function: now", sqlstate.UnknownFunction, "SQLite has datetime('now') and unixepoch()."},
 	{"no such function", sqlstate.UnknownFunction, dialectHint},
 	{"syntax error", sqlstate.SyntaxError, dialectHint},
 	{"unrecognized token", sqlstate.SyntaxError, dialectHint},
@@ -60,11 +61,11 @@ func errorOf(err error) *sqlstate.Error {
 	case errors.Is(err, context.Canceled):
 		return sqlstate.Canceled.Errorf("the statement was canceled")
 	case errors.As(err, &idle):
-		return sqlstate.TransactionTimeout.Errorf("%s", text).WithHint("Send a transaction's writes and its COMMIT without a pause.")
+		return sqlstate.TransactionTimeout.Errorf("%s", text).WithHint("Send BEGIN … COMMIT at once, as psql -c does. Split a transaction that needs longer.")
 	case errors.As(err, &waiting), errors.Is(err, store.ErrClosed), errors.Is(err, store.ErrFenced):
 		return sqlstate.NotReady.Errorf("%s", text)
 	case errors.As(err, &limit) && limit.What == "time", errors.Is(err, context.DeadlineExceeded):
-		return sqlstate.Canceled.Errorf("the statement took too long").WithHint("SET statement_timeout allows up to %v.", maxTimeout)
+		return sqlstate.Canceled.Errorf("the statement took too long").WithHint("SET statement_timeout allows up to %.0f s.", maxTimeout.Seconds())
 	case errors.As(err, &limit), errors.Is(err, store.ErrTooLarge):
 		return sqlstate.OverLimit.Errorf("%s", text)
 	case errors.As(err, &owner):

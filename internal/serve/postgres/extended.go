@@ -65,6 +65,9 @@ func (s *session) parse(ctx context.Context, m *pgproto3.Parse) error {
 	}
 	st.params = append(slices.Clone(st.params), make([]pgvalue.Type, max(0, len(m.ParameterOIDs)-len(st.params)))...)
 	for i, oid := range m.ParameterOIDs {
+		if pgvalue.Type(oid).IsTime() && st.params[i] == pgvalue.Int8 {
+			return pgvalue.ErrTimeForInteger.In("parameter $" + strconv.Itoa(i+1))
+		}
 		if oid != 0 && oid != pgtype.UnknownOID {
 			st.params[i] = pgvalue.Type(oid)
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/jackc/pgx/v5/pgtype"
 )
 
 // exchange sends messages and Sync, and returns a word for each answer.
@@ -69,6 +70,7 @@ func TestErrorSkipsMessagesUntilSync(t *testing.T) {
 	c.want("", ids)
 	c.wantAnswers("08P01", &pgproto3.Parse{Query: "SELECT $1"}, &pgproto3.Bind{})
 	c.wantAnswers("22P03", &pgproto3.Parse{Query: "SELECT $1::int"}, &pgproto3.Bind{ParameterFormatCodes: []int16{1}, Parameters: [][]byte{{1}}})
+	c.wantAnswers("42804", &pgproto3.Parse{Query: "SELECT id FROM things WHERE n > $1", ParameterOIDs: []uint32{pgtype.TimestampOID}})
 	c.wantAnswers("42601", &pgproto3.Parse{Query: "SELECT 1; SELECT 2"})
 }
 

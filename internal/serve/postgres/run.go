@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -176,7 +177,8 @@ func (s *session) reduce(ctx context.Context, sql string, out *Result) error {
 		err = s.compute(ctx, Query{SQL: st.SQL}, all.names(), rows, out)
 	}
 	if err != nil {
-		return errorOf(err).In(settingReduce)
+		e := errorOf(err).In(settingReduce)
+		return e.WithHint("%s", cmp.Or(e.Hint, "It applies to every SELECT until RESET "+settingReduce+"."))
 	}
 	expect(st, out, false)
 	return nil

@@ -92,7 +92,7 @@ func boolean(v string) (string, error) {
 func isolation(v string) (string, error) {
 	if v = strings.ToLower(v); v != "read committed" && v != "read uncommitted" {
 		return "", sqlstate.NotSupported.Errorf("only read committed is supported").
-			WithHint("At a region node, BEGIN IMMEDIATE keeps all other writes out until COMMIT.")
+			WithHint("One SELECT sees one snapshot. To read a row and then change it, use BEGIN IMMEDIATE.")
 	}
 	return v, nil
 }

@@ -178,7 +178,7 @@ func (s *session) checkPassword() error {
 	}
 	m, ok := message.(*pgproto3.PasswordMessage)
 	if !ok || subtle.ConstantTimeCompare([]byte(m.Password), []byte(s.server.cfg.Token)) != 1 {
-		return sqlstate.WrongPassword.Errorf("wrong password").WithHint("The password is the content of the file %s.token_file.", s.server.cfg.Name)
+		return sqlstate.WrongPassword.Errorf("wrong password").WithHint("The password is the token that %s.token_file had when the process started, without the line end.", s.server.cfg.Name)
 	}
 	return nil
 }

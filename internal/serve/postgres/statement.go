@@ -59,7 +59,7 @@ func split(text string) ([][]dialect.Token, error) {
 			WithHint("Send the rows in several statements.")
 	}
 	if !utf8.ValidString(text) {
-		return nil, sqlstate.BadEncoding.Errorf("the SQL is not UTF-8").WithHint("Convert it, or set the terminal to UTF-8.")
+		return nil, sqlstate.BadEncoding.Errorf("the SQL is not UTF-8").WithHint("Save the file as UTF-8, or set the terminal to it. No other client_encoding is supported.")
 	}
 	tokens, err := dialect.Lex(text)
 	return dialect.Split(tokens), err
@@ -121,7 +121,7 @@ func refusal(verb string) error {
 	case "TRUNCATE":
 		return unsupported.WithHint("Use DELETE FROM.")
 	case "DECLARE", "FETCH", "MOVE":
-		return unsupported.WithHint("To read in parts, set the fetch size of the driver.")
+		return unsupported.WithHint("Run the SELECT without a cursor. The server keeps its rows until you have read them.")
 	case "PREPARE", "EXECUTE":
 		return unsupported.WithHint("Use the prepared statements of the driver.")
 	case "ANALYZE", "CALL", "CHECKPOINT", "CLUSTER", "DO", "GRANT", "LOCK", "MERGE", "REFRESH", "REINDEX", "REVOKE", "TABLE", "VACUUM":

@@ -36,6 +36,8 @@ var translations = [][2]string{
 	{"SELECT 1 FROM t WHERE n=ANY('{1,NULL}'::int[])", "SELECT 1 FROM t WHERE n IN (" + pgvalue.ElementsBefore + "'[1,null]'" + pgvalue.ElementsAfter + ")"},
 	{"WITH v(n) AS (VALUES ('007')) SELECT 1 FROM v, t WHERE v.n = '007'", "WITH v(n) AS (VALUES ('007')) SELECT 1 FROM v, t WHERE v.n = '007'"},
 	{"SELECT '2026-01-01T10:00+02'::timestamp, '2026-01-01 10:00:00'::date", "SELECT '2026-01-01 08:00:00', '2026-01-01'"},
+	{"SELECT CAST('2024-01-05 10:00' AS timestamp), CAST('true' AS boolean), CAST($1 AS jsonb)", "SELECT ('2024-01-05 10:00:00' ), (1 ), (?1 )"},
+	{"SELECT CAST(id AS bytea), CAST('1x' AS integer) FROM t LIMIT ALL", "SELECT CAST(id AS BLOB ), CAST('1x' AS integer) FROM t LIMIT -1"},
 	{"SELECT ARRAY[1, 2]", "SELECT json_array(1, 2)"},
 	{"SELECT 1 FROM t HAVING count(*) > '5' AND id = '5' AND x = '5' AND id || n = '5'", "SELECT 1 FROM t HAVING count(*) > 5 AND id = '5' AND x = '5' AND id || n = '5'"},
 	{`INSERT INTO t VALUES ('\x41', 'two', '1', '\x41', 't', 't')`, `INSERT INTO t VALUES ('\x41', 'two', 1.0, x'41', 1, 't')`},
@@ -55,6 +57,7 @@ func TestTranslate(t *testing.T) {
 func TestTranslateRefusesWhatItWouldGetWrong(t *testing.T) {
 	for _, sql := range []string{
 		"SELECT id::bool FROM t", "SELECT n::timestamp FROM t", "SELECT 1::point", "SELECT :a", "SELECT $0", "SELECT $40000", "SELECT $$a", `SELECT E'\000'`,
+		"SELECT CAST(id AS date) FROM t", "SELECT CAST(id || '1' AS date) FROM t", "SELECT 1 FROM t WHERE n > '2020-01-01'::timestamp",
 		"SELECT 'now'::timestamptz", "SELECT 'maybe'::bool", "SELECT x ->> 'port'::int", "SELECT 'NaN'::float", "SELECT 1 WHERE 1 = ANY('1,2')", "SELECT " + strings.Repeat("(", 300),
 	} {
 		if s, err := translate(sql); err == nil {

@@ -15,7 +15,7 @@ const maxWrappers = 4
 func (y *typer) expected(s span, wrappers int) pgvalue.Type {
 	before, after := s.from-1, s.to
 	switch {
-	case y.is(after, "::"):
+	case y.casts(after):
 		t, _, _ := y.castType(after)
 		return t
 	case y.is(before, "||", "LIKE", "GLOB"), y.is(after, "||", "LIKE", "GLOB", "->", "->>"):
@@ -65,7 +65,7 @@ func (y *typer) expectedIn(open int, item span, wrappers int) pgvalue.Type {
 	case y.is(open-1, "ARRAY") && y.quantifies(open-3):
 		return y.ofSideBefore(open - 4)
 	case y.is(open-1, "CAST") && y.is(item.to, "AS") && y.at(item.from).Kind == sqltext.Parameter:
-		return castTo(y.at(item.to + 1))
+		return pgvalue.OfDeclared(y.at(item.to + 1).Text)
 	case y.parent[open] < 0 && y.is(open-1, "VALUES", ",") && place < len(y.inserted):
 		return y.inserted[place]
 	case wrappers == maxWrappers:

@@ -16,14 +16,6 @@ var (
 	blobFunctions = setOf("randomblob unhex zeroblob")
 )
 
-// castTo returns the type of CAST(… AS name). SQLite has no cast to a boolean.
-func castTo(name Token) pgvalue.Type {
-	if t := pgvalue.OfDeclared(name.Text); t != pgvalue.Bool {
-		return t
-	}
-	return pgvalue.Unknown
-}
-
 func (y *typer) ofCall(function string, inside span) pgvalue.Type {
 	if y.is(inside.from, "DISTINCT") {
 		inside.from++
@@ -31,7 +23,7 @@ func (y *typer) ofCall(function string, inside span) pgvalue.Type {
 	args := y.split(inside, ",")
 	switch function {
 	case "cast":
-		return castTo(y.at(y.find(inside, "AS") + 1))
+		return pgvalue.OfDeclared(y.at(y.find(inside, "AS") + 1).Text)
 	case "sum", "abs", "ceil", "ceiling", "floor", "trunc":
 		return arithmetic(y.ofAll(args))
 	case "min", "max", "coalesce", "ifnull":

@@ -133,7 +133,9 @@ func (x *translation) token(i int) error {
 		return x.parameter(i)
 	case isText(t):
 		return x.literal(i)
-	case t.Is("::"):
+	case t.Is("ALL") && x.is(i-1, "LIMIT"):
+		x.replace(i, "-1")
+	case x.casts(i):
 		return x.cast(i)
 	case x.quantifies(i):
 		x.quantifier(i)
@@ -185,7 +187,7 @@ func (x *translation) literal(i int) error {
 	if x.ts[i].End-x.ts[i].Pos < 2 || !strings.HasSuffix(x.ts[i].Text, "'") {
 		return errOpenString
 	}
-	t, text, cast := x.expected(span{i, i + 1}, 0), x.ts[i].Ident(), x.is(i+1, "::")
+	t, text, cast := x.expected(span{i, i + 1}, 0), x.ts[i].Ident(), x.casts(i+1)
 	if t == pgvalue.Unknown || t == pgvalue.Text || t == pgvalue.Bytea && !cast && !strings.HasPrefix(text, `\x`) {
 		x.setValue(i, x.ts[i].Text)
 		return nil
@@ -200,36 +202,6 @@ func (x *translation) literal(i int) error {
 		x.replace(i, literal)
 	}
 	return nil
-}
-
-var sqliteTypes = map[pgvalue.Type]string{
-	pgvalue.Int8: "INTEGER", pgvalue.Float8: "REAL", pgvalue.Numeric: "NUMERIC", pgvalue.Text: "TEXT", pgvalue.Bytea: "BLOB",
-}
-
-// cast translates the operator :: at i.
-func (x *translation) cast(i int) error {
-	t, end, ok := x.castType(i)
-	if !ok {
-		return sqlstate.NotSupported.Errorf("SQLite has no type %.40s", x.at(i+1).Text).WithHint("Use text, integer, real, numeric or blob.")
-	}
-	operand := span{x.lastCast.from, i}
-	if x.lastCast.to != i {
-		operand.from = x.operandStart(i - 1)
-	}
-	if x.lastCast = (span{operand.from, end}); len(x.edits[operand.from].before) > maxDepth {
-		return sqlstate.OverLimit.Errorf("the casts of one value are over the limit")
-	}
-	x.remove(span{i, end})
-	if name, ok := sqliteTypes[t]; ok && operand.from < i {
-		x.edits[operand.from].before = "CAST(" + x.edits[operand.from].before
-		x.replace(i, " AS "+name+")")
-		return nil
-	}
-	if last := x.at(i - 1); last.Kind == sqltext.Parameter || isText(last) || last.Is("]") || last.Is("NULL") {
-		return nil // the value gets the type when it is decoded
-	}
-	return sqlstate.NotSupported.Errorf("only a string or a parameter can be cast to %.40s", x.at(i+1).Text).
-		WithHint("Use SQLite's functions, such as datetime() or json().")
 }
 
 // quantifier translates = ANY (…) and <> ALL (…), whose keyword is at i.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
-	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
 )
 
@@ -194,22 +193,4 @@ func (t *tree) sideAfter(i int) span {
 		to = t.match[to] + 1
 	}
 	return span{i + 1, to}
-}
-
-// castType returns the type that follows the operator :: at i, and the index after it.
-func (t *tree) castType(i int) (typ pgvalue.Type, end int, ok bool) {
-	name := ""
-	for n := 1; n <= 4 && isName(t.at(i+n)); n++ { // "timestamp with time zone"
-		name += " " + t.at(i+n).Ident()
-		if named, known := pgvalue.Named(name[1:]); known {
-			typ, end, ok = named, i+n+1, true
-		}
-	}
-	if ok && t.is(end, "(") { // a length, which SQLite ignores
-		end = t.match[end] + 1
-	}
-	if ok && t.is(end, "[") {
-		typ, end = typ.Array(), t.match[end]+1
-	}
-	return typ, end, ok
 }

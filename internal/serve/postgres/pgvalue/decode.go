@@ -93,8 +93,18 @@ func scalarFromText(t Type, s string) (record.Value, error) {
 	default:
 		return record.Of(s), nil
 	}
-	return record.Of(s), sqlstate.BadText.Errorf("%.40q is no %s", s, what).WithHint("If it is text, cast it: $1::text.")
+	return record.Of(s), sqlstate.BadText.Errorf("%.40q is no %s", s, what)
 }
+
+// IsTime reports whether t is a date or a timestamp.
+func (t Type) IsTime() bool {
+	return t == pgtype.DateOID || t == pgtype.TimestampOID || t == pgtype.TimestamptzOID
+}
+
+// ErrTimeForInteger refuses a time in the place of an integer. It would be text, which SQLite sorts
+// after every number.
+var ErrTimeForInteger = sqlstate.TypeMismatch.Errorf("a time is given for an integer").
+	WithHint("Give a number. The built-in tables have Unix milliseconds, such as unixepoch('2026-01-31') * 1000.")
 
 // parseTime reads a time in the forms of ISO 8601 that drivers write. One without a zone is in UTC.
 func parseTime(s string) (time.Time, bool) {
