@@ -52,10 +52,10 @@ func (s *shell) dot(ctx context.Context, line string) error {
 	return all[i].run(s, ctx, words[1:])
 }
 
-// notInternal is an SQL condition that excludes internal tables of SQLite and
-// the engine.
+// notInternal is an SQL condition that excludes internal tables of SQLite,
+// the engine and follow corrosion.
 const notInternal = ` name NOT LIKE 'sqlite\_%' ESCAPE '\' AND name NOT LIKE '\_fb\_%' ESCAPE '\'` +
-	` AND name NOT LIKE '\_litestream\_%' ESCAPE '\'`
+	` AND name NOT LIKE '\_litestream\_%' ESCAPE '\' AND name NOT GLOB '_agreed_*' AND name NOT GLOB '_followe[dr]*'`
 
 // tablesSQL lists tables and views.
 const tablesSQL = "SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') AND" + notInternal +

@@ -55,3 +55,11 @@ func run(t *testing.T, node *fleettest.Database, script string) string {
 	}
 	return out.String()
 }
+
+func TestTheTablesOfAFollowerAreNotListed(t *testing.T) {
+	db := fleettest.StartDatabase(t)
+	db.Exec("CREATE TABLE _agreed_machines (a); CREATE TABLE _followed (a)")
+	if got := run(t, db, ".tables\n"); strings.Contains(got, "\n_") || !strings.Contains(got, "machines") {
+		t.Error(got)
+	}
+}

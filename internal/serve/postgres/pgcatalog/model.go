@@ -52,6 +52,7 @@ const schemaQuery = `SELECT t.tbl_name, max(t.sql) FILTER (WHERE t.type <> 'inde
 		FROM pragma_table_xinfo(t.tbl_name)),
 	json_group_object(t.name, t.sql) FILTER (WHERE t.type = 'index')
 FROM sqlite_schema t WHERE t.type IN ('table', 'view', 'index') AND t.name NOT GLOB '_fb_*' AND t.tbl_name NOT GLOB '_fb_*' AND t.name NOT GLOB 'sqlite_*'
+	AND t.tbl_name NOT GLOB '_agreed_*' AND t.tbl_name NOT GLOB '_followe[dr]*'
 GROUP BY t.tbl_name`
 
 // readModel reads the schema. If regions differ about a table, the one with the most columns counts.

@@ -46,6 +46,11 @@ func TestLocalTablesShowTheirUniqueKeys(t *testing.T) {
 		"_fbx_key1|u|{1}|UNIQUE (a)", "both_|u|{2,1}|UNIQUE (b, a)")
 }
 
+func TestTheTablesOfAFollowerAreNotListed(t *testing.T) {
+	s := session(t, "-- firebreak: local\nCREATE TABLE _agreed_t (a);\n-- firebreak: local\nCREATE TABLE _followed (a);")
+	wantRows(t, s, `SELECT count(*) FROM pg_tables WHERE tablename IN ('_agreed_t', '_followed')`, "0")
+}
+
 func TestViewsShowTheirSelect(t *testing.T) {
 	s := session(t)
 	s.Read = func(context.Context, string) ([][]record.Value, error) {
