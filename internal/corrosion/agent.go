@@ -85,10 +85,10 @@ func (a *Agent) post(ctx context.Context, route string, body []byte) (io.ReadClo
 		return resp.Body, nil
 	}
 	defer resp.Body.Close()
-	return nil, a.statusError(resp)
+	return nil, a.statusError(route, resp)
 }
 
-func (a *Agent) statusError(resp *http.Response) error {
+func (a *Agent) statusError(route string, resp *http.Response) error {
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // the status is enough if the body is cut
 	var body struct {
 		Error   string
@@ -106,6 +106,8 @@ func (a *Agent) statusError(resp *http.Response) error {
 	case code == http.StatusBadRequest, code == http.StatusRequestEntityTooLarge, code == http.StatusUnprocessableEntity,
 		code == http.StatusInternalServerError && len(body.Results) > 0:
 		return &refusal{reason: reason}
+	case code == http.StatusNotFound && strings.HasPrefix(route, "updates/"):
+		return &refusal{reason: "its release has no /v1/updates"}
 	case code >= http.StatusInternalServerError:
 		return exit.With(exit.Unanswered, fmt.Errorf("status %d from Corrosion at %s: %s", code, a.url, reason))
 	}

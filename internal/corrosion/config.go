@@ -62,7 +62,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-func (c Config) undo() undoFile { return undoFile{c.UndoFile, undoBytes} }
+func (c Config) undo() undoFile { return undoFile{path: c.UndoFile, limit: undoBytes} }
 
 // oneAtATime serializes the calls of report, because each table reports from its own goroutines.
 func oneAtATime(report func(Event)) func(Event) {

@@ -47,15 +47,17 @@ func readDefinitions(ctx context.Context, s database) (map[string]*definition, e
 			d.indexes[name] = r[3].Data
 		}
 	}
-	for name, d := range all {
-		d.replicated = all[name+ClockSuffix] != nil
+	for name := range all {
+		if table, ok := ClockOf(name); ok && all[table] != nil {
+			all[table].replicated = true
+		}
 	}
 	maps.DeleteFunc(all, func(name string, _ *definition) bool {
 		_, isAgent := s.(*Agent)
 		if isAgent && strings.HasPrefix(name, "fleet_") { // reserved in Firebreak only
 			return strings.Contains(name, "__crsql_")
 		}
-		return IsInternal(name) || strings.HasPrefix(name, "sqlite_") || strings.Contains(name, "__crsql_")
+		return IsInternal(name) || strings.HasPrefix(name, "sqlite_")
 	})
 	return all, nil
 }
@@ -173,17 +175,23 @@ func (d *definition) source(as string, without, indexes []string) string {
 	return out
 }
 
-// ClockSuffix is the suffix of cr-sqlite's table of metadata for a replicated table.
-const ClockSuffix = "__crsql_clock"
+// ClockOf returns the replicated table for which cr-sqlite keeps a clock under this name, in either
+// format of its metadata.
+func ClockOf(name string) (table string, isClock bool) {
+	if table, ok := strings.CutSuffix(name, "__crsql_v2_clock"); ok {
+		return table, true
+	}
+	return strings.CutSuffix(name, "__crsql_clock")
+}
 
 // IsInternal reports whether a table belongs to a database engine or to
 // Firebreak's own API, and not to users.
 func IsInternal(name string) bool {
 	name = strings.ToLower(name)
-	for _, p := range []string{"crsql_", "__crsql_", "__corro_", "_fb_", "_litestream_", "fleet_"} {
+	for _, p := range []string{"crsql_", "__corro_", "_fb_", "_litestream_", "fleet_"} {
 		if strings.HasPrefix(name, p) {
 			return true
 		}
 	}
-	return strings.HasSuffix(name, ClockSuffix) || strings.HasSuffix(name, "__crsql_pks")
+	return strings.Contains(name, "__crsql_")
 }

@@ -16,13 +16,21 @@ const (
 	backSuffix     = " --to"
 )
 
-// recordFilter returns the statement that remembers the filter of a follower.
-func (p pair) recordFilter() statement {
-	name := p.name.Node
-	if p.back {
-		name += backSuffix
+// recordFilters remembers the filters of a follower. Conflict is REPLACE or IGNORE.
+func recordFilters(ctx context.Context, node *Node, pairs []pair, conflict string) error {
+	if len(pairs) == 0 {
+		return nil
 	}
-	return sqlOf("REPLACE INTO _followed VALUES (?, ?)", record.Of(name), record.Of(p.from.filter))
+	var statements []statement
+	for _, p := range pairs {
+		name := p.name.Node
+		if p.back {
+			name += backSuffix
+		}
+		statements = append(statements, sqlOf("INSERT OR "+conflict+" INTO _followed VALUES (?, ?)", record.Of(name), record.Of(p.from.filter)))
+	}
+	_, err := node.transact(ctx, statements, false)
+	return nodeError(err)
 }
 
 // othersCopiedBack reports whether the table is copied back through another filter than that of p.

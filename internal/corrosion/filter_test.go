@@ -97,3 +97,30 @@ func TestARowThatMovesBetweenTwoRegionsArrives(t *testing.T) {
 	iad.node.Exec("INSERT INTO hosts (id, region) VALUES ('x', 'ord')") // no follower copies it
 	iad.compare(back, atIAD).ends(1, `"key":["x"],"missing_in":"corrosion"`)
 }
+
+func TestAFollowerGoesOnAfterAReseedHasEmptiedTheLocalTables(t *testing.T) {
+	t.Parallel()
+	m := startMove(t, corrosionSchema)
+	m.addHosts(2)
+	f := m.follow(tables("hosts"), where("hosts: region = 'iad'"), often).says("wrote 2")
+	m.node.Exec(`DELETE FROM _agreed_hosts; DELETE FROM _followed; DELETE FROM _followed_versions;
+		DELETE FROM hosts WHERE id = 'h1'; UPDATE hosts SET seen = 'old'`)
+	f.says("keeps the row id=h2")
+	m.nodeHas(hostList, "h1:iad h2:iad")
+	m.nodeHas("SELECT count(*) FROM _followed", "1")
+	m.once(back, tables("hosts")).ends(2, "the node got only some of its rows")
+}
+
+func TestATableThatIsMadeAnewDeletesNothingInCorrosion(t *testing.T) {
+	t.Parallel()
+	m := startMove(t, corrosionSchema)
+	const create = "CREATE TABLE copy (id TEXT NOT NULL PRIMARY KEY, region TEXT, doc JSON, seen TIMESTAMP)"
+	m.node.Exec(create)
+	m.addHosts(2)
+	name := tables("hosts=copy")
+	m.once(name).ends(0)
+	m.node.Exec("DROP TABLE copy; " + create)
+	m.once(back, name).ends(1, "Firebreak lacks 2 of the 2 rows")
+	m.once(name).ends(1, "it was deleted there", "--once --overwrite undoes it")
+	m.once(name, overwrite).ends(0, "wrote 2")
+}

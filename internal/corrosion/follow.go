@@ -33,12 +33,11 @@ func (f *follower) begin(ctx context.Context, lasting bool) (layout, error) {
 	if err == nil && f.cfg.Back {
 		err = checkFiltersBack(ctx, f.cfg.Node, l.pairs)
 	}
-	if err == nil && lasting && len(l.pairs) > 0 {
-		var statements []statement
-		for _, p := range l.pairs {
-			statements = append(statements, p.recordFilter())
-		}
-		_, err = f.cfg.Node.transact(ctx, statements, false)
+	for i := 0; err == nil && i < len(l.pairs); i++ {
+		err = l.pairs[i].takeOver(ctx)
+	}
+	if err == nil && lasting {
+		err = recordFilters(ctx, f.cfg.Node, l.pairs, "REPLACE")
 	}
 	if err == nil {
 		f.reportNew(l.events())
@@ -53,8 +52,8 @@ func (f *follower) createTables(ctx context.Context, pairs []pair) error {
 			continue
 		}
 		pairs[i].agreed = newAgreements(f.cfg.Node, p.name.Node)
-		_, err := f.cfg.Node.transact(ctx, []statement{sqlOf(createFollowed), sqlOf(createVersions), pairs[i].agreed.create()}, true)
-		if err != nil {
+		statements := []statement{sqlOf(createFollowed), sqlOf(markInherited), sqlOf(createVersions), pairs[i].agreed.create()}
+		if _, err := f.cfg.Node.transact(ctx, statements, true); err != nil {
 			return nodeError(err)
 		}
 	}
@@ -95,6 +94,9 @@ func Run(ctx context.Context, cfg Config) error {
 		next, err := readLayout(ctx, f.cfg, copying)
 		if err == nil {
 			l, err = next, f.createTables(ctx, next.pairs)
+		}
+		if err == nil { // for a new table, and after a reseed, which empties local tables
+			err = recordFilters(ctx, f.cfg.Node, l.pairs, "IGNORE")
 		}
 		if err == nil {
 			f.reportNew(l.events())
@@ -162,7 +164,7 @@ func Once(ctx context.Context, cfg Config) error {
 func (m *mirror) sweepOnce(ctx context.Context, cfg Config) error {
 	m.allowShrink, m.overwrite = cfg.AllowShrink, cfg.Overwrite
 	if cfg.AllowShrink {
-		if err := m.forgetVersions(ctx); err != nil {
+		if err := m.acceptAgent(ctx); err != nil {
 			return err
 		}
 	}

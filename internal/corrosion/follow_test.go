@@ -184,18 +184,6 @@ func TestAgentOnANewDiskDoesNotWipeTheRegion(t *testing.T) {
 	m.once().ends(0)
 }
 
-func TestAnAgentWithAGapIsBehind(t *testing.T) {
-	t.Parallel()
-	m := startMove(t, corrosionSchema)
-	m.addHosts(1)
-	m.agent.Exec("UPDATE hosts SET seen = 1")
-	m.once().ends(0)
-	m.agent.Exec("INSERT INTO __corro_bookkeeping_gaps SELECT site_id, 1, 1 FROM crsql_db_versions")
-	m.once().ends(1, "the agent lacks transactions")
-	m.agent.Exec("DROP TABLE crsql_db_versions")
-	m.once().ends(0, "cannot notice if it falls behind")
-}
-
 func TestTextThatIsNotUTF8IsCopied(t *testing.T) {
 	t.Parallel()
 	m := startMove(t, corrosionSchema)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -131,4 +132,37 @@ func TestATableOrFilterThatCannotWorkIsAUsageError(t *testing.T) {
 	m.run(tables("nosuch")).ends(2, "Corrosion has no such table")
 	m.run(where("host: region = 'iad'")).ends(2, "use Corrosion's name")
 	m.run(where("hosts: regoin = 'iad'")).ends(2, "no such column: regoin")
+}
+
+func TestATableWithAClockOfTheSecondFormatIsReplicated(t *testing.T) {
+	t.Parallel()
+	m := startMove(t, corrosionSchema)
+	m.addHosts(1)
+	m.agent.Exec("ALTER TABLE hosts__crsql_clock RENAME TO hosts__crsql_v2_clock")
+	m.once().ends(0, "hosts: 1 rows")
+}
+
+func TestAnAgentWithoutUpdatesIsFollowedBySweeps(t *testing.T) {
+	t.Parallel()
+	m := newMove(t, corrosiontest.Start(t, corrosiontest.Config{Schema: corrosionSchema, Old: true}), fleettest.StartDatabase(t))
+	m.follow(tables("ports"), often).says("so they are copied every 50ms")
+	m.agent.Exec("INSERT INTO ports VALUES (x'01', 1, 1)")
+	m.nodeHas("SELECT count(*) FROM ports", "1")
+}
+
+func TestOddKeysUnderAnotherNameWithAFilterOnAGeneratedColumn(t *testing.T) {
+	t.Parallel()
+	m := startMove(t, `CREATE TABLE odd (r INTEGER NOT NULL, b BLOB NOT NULL, doc TEXT, region TEXT AS (doc ->> 'r'), PRIMARY KEY (b, r))`)
+	m.agent.Exec(`INSERT INTO odd SELECT column1, column2, '{"r":"iad"}' FROM (VALUES (9223372036854775807, x''), (1, x'00'), (2, x'ff'), (3, 'a'), (0, 1))`)
+	name, filter := tables("odd=even"), where("odd: region = 'iad'")
+	m.once(name, filter).ends(0, "wrote 5")
+	m.node.Exec(`UPDATE even SET doc = '{"r":"iad","n":1}'`)
+	m.once(name, filter).ends(1, "rows kept 5")
+	m.once(back, name, filter).ends(0, "wrote 5")
+	m.agent.Exec(`UPDATE odd SET doc = '{"r":"ams"}' WHERE r > 0`)
+	m.once(back, name, filter).ends(1, "rows kept 4")
+	m.once(name, filter).ends(0, "deleted 4")
+	m.compare(back, name, filter).ends(0, "4 rows of Corrosion outside")
+	m.restore(m.saved()).ends(0, "restored 4 rows")
+	m.nodeHas("SELECT count(*) FROM even", "5")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/textfile"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
 
@@ -20,8 +21,8 @@ import (
 const maxRestore = 4 * undoBytes
 
 // Restore writes lines of an undo file back to the target, and skips those of the other side.
-// Of several lines for a row, the last one counts. It saves the rows that it overwrites, and writes
-// nothing if a line is damaged.
+// It saves the rows that it changes, and writes nothing if a line is damaged. Of several lines for a
+// row, the last one of a sweep counts, so a repeated restore does not undo the first.
 func Restore(ctx context.Context, cfg Config, lines io.Reader) error {
 	cfg = cfg.withDefaults()
 	var target database = cfg.Node
@@ -38,14 +39,15 @@ func Restore(ctx context.Context, cfg Config, lines io.Reader) error {
 	}
 	refused := 0
 	for _, name := range slices.Sorted(maps.Keys(tables)) {
-		writes, t := tables[name], keyTable(target, definitions[name])
+		writes, t, undo := tables[name], keyTable(target, definitions[name]), cfg.undo()
+		undo.restoring = writes
 		s := sender{pair: pair{name: Name{name, name}, to: t}, report: cfg.Report, refused: map[key]bool{}}
 		for keys := range keyBatches(slices.Sorted(maps.Keys(writes))) {
 			var batch []write
 			for _, k := range keys {
-				batch = append(batch, write{k, []statement{writes[k]}})
+				batch = append(batch, write{k, []statement{writes[k].upsert}})
 			}
-			if err := cfg.undo().save(ctx, t, keys); err != nil {
+			if err := undo.save(ctx, t, keys); err != nil {
 				return err
 			}
 			if _, err := s.send(ctx, t, batch); err != nil {
@@ -66,32 +68,54 @@ func keyTable(db database, d *definition) *table {
 	return &table{db: db, definition: d, columns: slices.Clone(d.key), keys: len(d.key)}
 }
 
-// parseSaved returns the statements that write the saved rows of a side, by table and key.
-func parseSaved(lines io.Reader, db database, definitions map[string]*definition) (map[string]map[key]statement, error) {
-	text, err := io.ReadAll(io.LimitReader(lines, maxRestore+1))
+// restoredRow is a parsed line of the undo file.
+type restoredRow struct {
+	values  map[string]record.Value // by the column's name in lower case
+	upsert  statement
+	ofSweep bool
+}
+
+// changes reports whether the restore changes a value of the current row.
+func (r restoredRow) changes(columns []string, current []record.Value) bool {
+	for i, name := range columns {
+		if v, ok := r.values[schema.Lower(name)]; ok && !v.Equal(current[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+// parseSaved returns the saved rows of a side, by table and key.
+func parseSaved(lines io.Reader, db database, definitions map[string]*definition) (map[string]map[key]restoredRow, error) {
+	text, err := io.ReadAll(io.LimitReader(textfile.Reader(lines), maxRestore+1))
 	if err != nil {
 		return nil, err
 	} else if len(text) > maxRestore {
 		return nil, fmt.Errorf("the input is over %d MiB: restore one file at a time", maxRestore>>20)
 	}
-	out, number := map[string]map[key]statement{}, 0
+	out, number := map[string]map[key]restoredRow{}, 0
 	for line := range bytes.Lines(text) {
 		number++
+		if len(bytes.TrimSpace(line)) == 0 {
+			continue
+		}
 		var saved savedRow
 		if err := json.Unmarshal(line, &saved); err != nil || saved.Side == "" {
-			return nil, fmt.Errorf("line %d is no whole line of an undo file: leave it out", number)
+			return nil, fmt.Errorf("line %d is no whole line of an undo file: leave it out, as with sed %[1]dd", number)
 		} else if saved.Side != sideName(db) {
 			continue
 		}
 		name := schema.Lower(saved.Table)
-		k, s, err := saved.upsert(db, definitions[name])
+		k, row, err := saved.parse(db, definitions[name])
 		if err != nil {
 			return nil, fmt.Errorf("line %d: table %s in %v: %w: correct the line, or leave it out", number, saved.Table, db, err)
 		}
 		if out[name] == nil {
-			out[name] = map[key]statement{}
+			out[name] = map[key]restoredRow{}
 		}
-		out[name][k] = s
+		if row.ofSweep || !out[name][k].ofSweep {
+			out[name][k] = row
+		}
 	}
 	if len(out) == 0 {
 		return nil, fmt.Errorf("no line has a row of %v: --from restores rows of Firebreak, and --to rows of Corrosion", db)
@@ -99,16 +123,16 @@ func parseSaved(lines io.Reader, db database, definitions map[string]*definition
 	return out, nil
 }
 
-func (s savedRow) upsert(db database, d *definition) (key, statement, error) {
+func (s savedRow) parse(db database, d *definition) (key, restoredRow, error) {
 	if d == nil || len(d.key) == 0 {
-		return "", statement{}, errors.New("there is no such table")
+		return "", restoredRow{}, errors.New("there is no such table")
 	}
 	values := map[string]record.Value{}
 	t := keyTable(db, d)
 	for _, name := range slices.Sorted(maps.Keys(s.Row)) {
 		v, err := sqlvalue.ParseJSON(s.Row[name])
 		if err != nil {
-			return "", statement{}, fmt.Errorf("column %s: %w", name, err)
+			return "", restoredRow{}, fmt.Errorf("column %s: %w", name, err)
 		}
 		if values[schema.Lower(name)] = v; !d.inKey(name) {
 			t.columns = append(t.columns, name)
@@ -117,8 +141,8 @@ func (s savedRow) upsert(db database, d *definition) (key, statement, error) {
 	row := make([]record.Value, len(t.columns))
 	for i, name := range t.columns {
 		if row[i] = values[schema.Lower(name)]; i < t.keys && row[i].Type == record.Null {
-			return "", statement{}, fmt.Errorf("the key column %s is missing", name)
+			return "", restoredRow{}, fmt.Errorf("the key column %s is missing", name)
 		}
 	}
-	return keyOf(row[:t.keys]), t.upsert(row), nil
+	return keyOf(row[:t.keys]), restoredRow{values, t.upsert(row), s.By == ""}, nil
 }

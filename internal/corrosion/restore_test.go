@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -37,13 +38,20 @@ func TestWhatASweepReplacesCanBeRestoredExactly(t *testing.T) {
 	lines := m.saved()
 	m.restore(lines).ends(2, "--to rows of Corrosion")
 	m.restore(lines+`{"time":"20`, back).ends(2, "line 6 is no whole line")
-	m.restore(lines, back).ends(0, "restored 5 rows in Corrosion")
-	if got := fmt.Sprint(m.agent.Rows(all)); got != inAgent {
-		t.Errorf("Corrosion has %s, want %s", got, inAgent)
+	for range 2 { // the second time, the file also has the rows that the first restore has overwritten
+		edited := "\ufeff" + strings.ReplaceAll(m.saved(), "\n", "\r\n") + "\r\n"
+		m.restore(edited, back).ends(0, "restored 5 rows in Corrosion")
+		if got := fmt.Sprint(m.agent.Rows(all)); got != inAgent {
+			t.Errorf("Corrosion has %s, want %s", got, inAgent)
+		}
 	}
-	if n := strings.Count(m.saved(), "\n"); n != 7 {
-		t.Errorf("%d lines: the restore has not saved the two rows that it has overwritten", n)
+	overwritten := strings.TrimPrefix(m.saved(), lines)
+	if strings.Count(overwritten, `"by":"restore"`) != 2 {
+		t.Errorf("the restores have overwritten two rows, and saved\n%s", overwritten)
 	}
+	m.restore(overwritten, back).ends(0)
+	m.agentHas("SELECT count(*) FROM ports WHERE v = 0", "2")
+	m.restore(lines, back).ends(0)
 
 	m.agent.Migrate("ALTER TABLE ports DROP extra")
 	m.once().ends(0, "wrote 5") // the restore is a write like any other
@@ -67,4 +75,20 @@ func TestASweepThatCannotSaveReplacesNothingAndGoesOn(t *testing.T) {
 	m.agent.Exec("INSERT INTO ports VALUES (x'00', 1, 1)")
 	m.once().ends(1, "--undo-file", "ports: 1 rows in Corrosion; wrote 1")
 	m.nodeHas(hostList, "h1:iad")
+}
+
+func TestTheStreamGoesOnWhileTheDiskOfTheUndoFileIsFull(t *testing.T) {
+	t.Parallel()
+	m := startMove(t, corrosionSchema)
+	m.addHosts(2)
+	m.once().ends(0)
+	m.undo = filepath.Join(t.TempDir(), "undo")
+	if _, err := os.Stat("/dev/full"); err != nil || os.Symlink("/dev/full", m.undo) != nil {
+		t.Skip("this system has no /dev/full")
+	}
+	m.agent.Exec("DELETE FROM hosts WHERE id = 'h1'")
+	m.follow(tables("hosts")).says("no space left on device", "--undo-file")
+	m.agent.Exec("UPDATE hosts SET region = 'ams'")
+	m.agent.Exec("INSERT INTO hosts (id) VALUES ('h3')")
+	m.nodeHas(hostList, "h1:iad h2:ams h3:")
 }

@@ -29,13 +29,16 @@ const (
 type undoFile struct {
 	path  string
 	limit int64 // in bytes
+
+	restoring map[key]restoredRow // the rows that a restore is about to write; nil for a sweep
 }
 
 // savedRow is a line of the undo file.
 type savedRow struct {
 	Time  string                     `json:"time"`
-	Side  string                     `json:"side"`  // "corrosion" or "firebreak"
-	Table string                     `json:"table"` // as that side calls it
+	By    string                     `json:"by,omitempty"` // "restore", or empty for a sweep
+	Side  string                     `json:"side"`         // "corrosion" or "firebreak"
+	Table string                     `json:"table"`        // as that side calls it
 	Row   map[string]json.RawMessage `json:"row"`
 }
 
@@ -53,20 +56,29 @@ func (u undoFile) save(ctx context.Context, t *table, keys []key) error {
 		}
 	}
 	rows, err := whole.lookup(ctx, keys)
-	if err != nil || len(rows) == 0 {
+	if err != nil {
 		return err
 	}
 	var lines []byte
 	for _, k := range slices.Sorted(maps.Keys(rows)) {
-		saved := savedRow{time.Now().UTC().Format(time.RFC3339), sideName(t.db), t.definition.name, map[string]json.RawMessage{}}
+		saved := savedRow{Time: time.Now().UTC().Format(time.RFC3339), Side: sideName(t.db), Table: t.definition.name, Row: map[string]json.RawMessage{}}
 		for i, name := range whole.columns {
 			saved.Row[name] = sqlvalue.AppendJSON(nil, rows[k].cells[i])
+		}
+		if next, ok := u.restoring[k]; ok {
+			if !next.changes(whole.columns, rows[k].cells) {
+				continue
+			}
+			saved.By = "restore"
 		}
 		line, err := json.Marshal(saved)
 		if err != nil {
 			return err
 		}
 		lines = append(append(lines, line...), '\n')
+	}
+	if len(lines) == 0 {
+		return nil
 	}
 	if err := u.append(lines); err != nil {
 		return fmt.Errorf("save rows before replacing them: %w: name a file that can be written with --undo-file", err)
@@ -77,7 +89,7 @@ func (u undoFile) save(ctx context.Context, t *table, keys []key) error {
 // append returns when the lines are on the disk.
 func (u undoFile) append(lines []byte) error {
 	if u.path == "" {
-		return errors.New("there is no home directory")
+		return errors.New("there is no home directory and no temporary one")
 	}
 	if err := os.MkdirAll(filepath.Dir(u.path), 0o700); err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 )
 
 func TestUndoFileIsRotatedAndSurvivesACutLine(t *testing.T) {
-	u := undoFile{filepath.Join(t.TempDir(), "new", "undo"), 5}
+	u := undoFile{path: filepath.Join(t.TempDir(), "new", "undo"), limit: 5}
 	for i := range undoFiles + 3 {
 		if err := u.append(fmt.Appendf(nil, "line %d\n", i)); err != nil {
 			t.Fatal(err)

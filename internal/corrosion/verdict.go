@@ -52,6 +52,9 @@ func (r rowPair) judge(back, overwrite bool) verdict {
 // foreign reports whether the target has the row outside of the filter.
 func (r rowPair) foreign() bool { return r.target.cells != nil && !r.target.inFilter }
 
+// onlyThisRow ends advice to use --overwrite, which would also undo writes that are still on their way.
+const onlyThisRow = ". With --overwrite, select only this row with --tables and --where"
+
 // whyKept explains a keepRow, and names the remedy.
 func (p pair) whyKept(r rowPair) string {
 	source, target, opposite := p.from.db, p.to.db, "--to"
@@ -69,8 +72,8 @@ func (p pair) whyKept(r rowPair) string {
 	case p.back && r.foreign():
 		return fmt.Sprintf("it is outside of --where there, and so belongs to another writer. Delete it in %v, or let that writer move it", source)
 	case r.source.digest == r.agreed.row && !r.agreed.sending:
-		return fmt.Sprintf("it was %s there. %s copies that to %v, and --once --overwrite undoes it", what, opposite, source)
+		return fmt.Sprintf("it was %s there. %s copies that to %v, and --once --overwrite undoes it%s", what, opposite, source, onlyThisRow)
 	}
-	return fmt.Sprintf("it may be newer than the row of %v. Make the two equal, or let %[1]v win with --once --overwrite (%s lets %v win)",
-		source, opposite, target)
+	return fmt.Sprintf("it may be newer than the row of %v. Make the two equal, or let %[1]v win with --once --overwrite (%s lets %v win)%s",
+		source, opposite, target, onlyThisRow)
 }

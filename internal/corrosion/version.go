@@ -16,10 +16,13 @@ type versions map[string]int64
 const createVersions = `CREATE TABLE IF NOT EXISTS _followed_versions
 	(name TEXT NOT NULL, actor TEXT NOT NULL, version INTEGER NOT NULL, PRIMARY KEY (name, actor)) WITHOUT ROWID`
 
+// A large transaction arrives in parts. Until the agent has applied it, __corro_seq_bookkeeping lists
+// it, and __corro_bookkeeping_gaps does not.
 const selectAgentVersions = `SELECT hex(site_id), db_version FROM crsql_db_versions UNION ALL
-	SELECT hex(site_id) || ' without gaps',
-		min(db_version, coalesce((SELECT min(start) - 1 FROM __corro_bookkeeping_gaps WHERE actor_id = site_id), db_version))
-	FROM crsql_db_versions`
+	SELECT hex(v.site_id) || ' without gaps', min(v.db_version,
+		coalesce((SELECT min(g.start) - 1 FROM __corro_bookkeeping_gaps g WHERE g.actor_id = v.site_id), v.db_version),
+		coalesce((SELECT min(s.db_version) - 1 FROM __corro_seq_bookkeeping s WHERE s.site_id = v.site_id), v.db_version))
+	FROM crsql_db_versions v`
 
 func readVersions(ctx context.Context, db database, s statement) (versions, error) {
 	rows, err := db.query(ctx, s)
@@ -45,12 +48,15 @@ var errBehind = errors.New("the agent lacks transactions that Corrosion had befo
 	"caught up: it may be on a new disk. If they are gone for good, run this command with --once --allow-shrink")
 
 // agentVersions returns the agent's versions, or errBehind if it lacks known ones. It returns nil
-// for an agent of a release that has no crsql_db_versions.
+// for an agent of a release that has no crsql_db_versions, unless versions are known.
 func (p pair) agentVersions(ctx context.Context, known versions) (versions, error) {
 	now, err := readVersions(ctx, p.agent().db, sqlOf(selectAgentVersions))
-	if _, refused := errors.AsType[*refusal](err); refused {
+	switch _, refused := errors.AsType[*refusal](err); {
+	case refused && len(known) > 0: // an agent also refuses queries while its database is locked
+		return nil, fmt.Errorf("%w (its versions cannot be read: %v)", errBehind, err)
+	case refused:
 		return nil, nil
-	} else if err != nil {
+	case err != nil:
 		return nil, err
 	}
 	for actor, version := range known {
@@ -73,7 +79,20 @@ func (p pair) raiseVersions(known, now versions) (out []statement) {
 	return out
 }
 
-func (p pair) forgetVersions(ctx context.Context) error {
-	_, err := p.node().db.exec(ctx, []statement{sqlOf("DELETE FROM _followed_versions WHERE name = ?", record.Of(p.name.Node))})
+// acceptAgent makes the followers accept an agent that is behind. Its rows may be older than the agreed
+// ones. If the node has writers, its rows must not go back to those, so the agreements are forgotten too.
+func (p pair) acceptAgent(ctx context.Context) error {
+	known, err := p.knownVersions(ctx)
+	if err == nil {
+		_, err = p.agentVersions(ctx, known)
+	}
+	if !errors.Is(err, errBehind) {
+		return err
+	}
+	agreed := sqlOf("DELETE FROM " + p.agreed.name())
+	if !p.back {
+		agreed.add(" WHERE EXISTS (SELECT 1 FROM _followed WHERE name = ?)", record.Of(p.name.Node+backSuffix))
+	}
+	_, err = p.node().db.exec(ctx, []statement{agreed, sqlOf("DELETE FROM _followed_versions WHERE name = ?", record.Of(p.name.Node))})
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/client"
@@ -143,9 +144,6 @@ func (f followFlags) fill(cfg *corrosion.Config, timeout time.Duration) (err err
 			return fmt.Errorf("--corrosion-ca: %s holds no certificate in PEM format", f.caFile)
 		}
 	}
-	if history := historyPath(); cfg.UndoFile == "" && history != "" {
-		cfg.UndoFile = filepath.Join(filepath.Dir(history), "follow-undo.ndjson")
-	}
 	for _, url := range f.agents {
 		other := agent
 		other.URL = url
@@ -166,6 +164,9 @@ func (f followFlags) fill(cfg *corrosion.Config, timeout time.Duration) (err err
 func follow(ctx context.Context, e *env, in followFlags, cfg corrosion.Config) error {
 	cfg.Pause = e.pause
 	cfg.Report = func(ev corrosion.Event) { printFollowEvent(&e.printer, ev) }
+	if cfg.UndoFile == "" && !in.compare {
+		cfg.UndoFile = defaultUndoFile(&e.printer)
+	}
 	var result error // not returned to the session, which would name the node as its cause
 	err := e.client.Session(ctx, func(ctx context.Context, conn *client.Conn) error {
 		cfg.Node = corrosion.NewNode(conn.Region(), e.client.Timeout())
@@ -185,6 +186,22 @@ func follow(ctx context.Context, e *env, in followFlags, cfg corrosion.Config) e
 		return errors.New("interrupted before the end")
 	}
 	return cmp.Or(err, result)
+}
+
+// defaultUndoFile returns a path in the user's state directory. A service often has none that it can write, and
+// then gets a temporary directory.
+func defaultUndoFile(p *printer) string {
+	const name = "follow-undo.ndjson"
+	history := historyPath()
+	if dir := filepath.Dir(history); history != "" && os.MkdirAll(dir, 0o700) == nil && unix.Access(dir, unix.W_OK) == nil {
+		return filepath.Join(dir, name)
+	}
+	dir, err := os.MkdirTemp("", "firebreak-follow-")
+	if err != nil {
+		return ""
+	}
+	p.note("$XDG_STATE_HOME cannot be written, so sweeps save rows in %s: name a lasting file with --undo-file", filepath.Join(dir, name))
+	return filepath.Join(dir, name)
 }
 
 func restoreRows(ctx context.Context, cfg corrosion.Config, path string) error {

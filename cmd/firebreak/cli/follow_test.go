@@ -145,3 +145,14 @@ func TestFollowExplainsWrongUsage(t *testing.T) {
 	m.agent.Stop()
 	m.run(5, "--from", nil, "no answer from Corrosion")
 }
+
+func TestFollowWithoutAHomeSavesRowsInATemporaryDirectory(t *testing.T) {
+	m := startMove(t, corrosiontest.Config{})
+	m.run(0, "--from", words("--once"))
+	m.agent.Exec("DELETE FROM hosts WHERE id = 'h1'")
+	dir := t.TempDir()
+	for name, value := range map[string]string{"HOME": "", "XDG_STATE_HOME": "", "TMPDIR": dir} {
+		t.Setenv(name, value)
+	}
+	m.run(0, "--from", words("--once"), "deleted 1 in Firebreak", "save rows in "+dir)
+}

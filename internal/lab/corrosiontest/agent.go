@@ -29,6 +29,7 @@ type Config struct {
 	Token  string // bearer token that it requires; empty for none
 	TLS    bool   // serve https
 	Lag    bool   // streams see a write at the next [Agent.Tick]; the real agent ticks every 600 ms
+	Old    bool   // an early release, without /v1/updates
 
 	clustered bool // the agent keeps clocks, for [Agent.Pull]
 }
@@ -155,6 +156,7 @@ func (a *Agent) NewDisk() {
 	a.must(db.Script(`CREATE TABLE crsql_master (key TEXT PRIMARY KEY, value ANY);
 		CREATE TABLE crsql_db_versions (site_id BLOB NOT NULL PRIMARY KEY, db_version INTEGER NOT NULL);
 		CREATE TABLE __corro_bookkeeping_gaps (actor_id BLOB NOT NULL, start INTEGER NOT NULL, end INTEGER NOT NULL);
+		CREATE TABLE __corro_seq_bookkeeping (site_id BLOB NOT NULL, db_version INTEGER NOT NULL);
 		CREATE TABLE __corro_changed (n INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT, old TEXT, new TEXT)`))
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -1,6 +1,7 @@
 package corrosiontest
 
 import (
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -25,7 +26,9 @@ func (a *Agent) httpServer() *http.Server {
 	mux.HandleFunc("POST /v1/queries", withBody(parseStatement, a.serveQuery))
 	mux.HandleFunc("POST /v1/subscriptions", withBody(parseStatement, a.serveSubscription))
 	mux.HandleFunc("GET /v1/subscriptions/{id}", a.serveKnownSubscription)
-	mux.HandleFunc("POST /v1/updates/{table}", a.serveUpdates)
+	if !a.cfg.Old {
+		mux.HandleFunc("POST /v1/updates/{table}", a.serveUpdates)
+	}
 	quiet := log.New(io.Discard, "", 0)
 	return &http.Server{ErrorLog: quiet, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if a.cfg.Token != "" && r.Header.Get("Authorization") != "Bearer "+a.cfg.Token {
@@ -150,6 +153,7 @@ func (a *Agent) serveQuery(w http.ResponseWriter, _ *http.Request, s statement) 
 			Close() error
 		}
 		if prepared, err = a.db.Prepare(s.sql); err != nil {
+			err = cmp.Or(errors.Unwrap(err), err) // the agent sends only SQLite's words
 			return
 		}
 		defer prepared.Close()

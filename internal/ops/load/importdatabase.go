@@ -45,7 +45,7 @@ func (im *Importer) Corrosion(ctx context.Context, path string, only []string) e
 func splitCorrosion(tables []sqlite.ForeignTable) (replicated, local []sqlite.ForeignTable) {
 	clocks := map[string]bool{}
 	for _, t := range tables {
-		if name, ok := strings.CutSuffix(t.Name, corrosion.ClockSuffix); ok {
+		if name, ok := corrosion.ClockOf(t.Name); ok {
 			clocks[name] = true
 		}
 	}
