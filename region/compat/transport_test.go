@@ -157,8 +157,8 @@ func TestCompressedBodies(t *testing.T) {
 	}
 }
 
-// A transaction has the maximum number of statements, and then one more. On a slow
-// machine it may exceed its time limit of one second; then nothing is written.
+// A transaction of 10,000 statements commits. On a slow machine it may exceed its time
+// limit of one second; then nothing is written. More than 100,000 are refused.
 func TestTenThousandStatements(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs 10,000 statements in one request")
@@ -176,8 +176,8 @@ func TestTenThousandStatements(t *testing.T) {
 	if !kept && !over {
 		t.Errorf("%d, %d results, then %s: %.200s", status, n, after, text)
 	}
-	if status, text := s.ask("POST", "/v1/transactions", list(10_001)); status != http.StatusInternalServerError || !strings.Contains(text, "10001 statements are over the limit") {
-		t.Errorf("one more: %d %.200s", status, text)
+	if status, text := s.ask("POST", "/v1/transactions", list(100_001)); status != http.StatusInternalServerError || !strings.Contains(text, "100001 statements are over the limit") {
+		t.Errorf("over the limit: %d %.200s", status, text)
 	}
 	s.write(`["INSERT INTO machines (id) VALUES ('after')"]`)
 }
