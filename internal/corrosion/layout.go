@@ -142,6 +142,9 @@ func (l *layout) match(cfg Config, n Name, agent, node *definition, refused stri
 		l.problem(n, "Corrosion has no such table")
 	case strings.HasPrefix(n.Node, "fleet_"):
 		l.problem(n, "Firebreak reserves names that begin with fleet_: choose another with --tables %s=my_%[1]s", n.Agent)
+	case slices.ContainsFunc(agent.key, func(k string) bool { return agent.column(k).affinity == schema.AffinityReal }):
+		l.problem(n, "Firebreak has no keys of type REAL: in Corrosion, move the rows to a table with an INTEGER or TEXT key, "+
+			"and leave this table out with --tables")
 	case node == nil:
 		l.problem(n, "the node has no table %s; %s", n.Node, remedy)
 	case !sameKey(agent, node):

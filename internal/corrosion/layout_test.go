@@ -109,6 +109,19 @@ func TestTablesThatFirebreakCannotTakeHaveRemedies(t *testing.T) {
 	m.agentHas("SELECT app FROM fleet_machines", "web")
 }
 
+// No corrected table at the node helps here: it would store the keys in another way.
+func TestTableWithRealKeyIsMovedInCorrosion(t *testing.T) {
+	t.Parallel()
+	m := startMove(t, `CREATE TABLE loads (at REAL NOT NULL PRIMARY KEY);
+		CREATE TABLE loads2 (at TEXT NOT NULL PRIMARY KEY)`)
+	m.agent.Exec("INSERT INTO loads VALUES (1.5)")
+	m.once().ends(1, "loads: Firebreak has no keys of type REAL: in Corrosion, move the rows")
+
+	m.agent.Exec("INSERT INTO loads2 SELECT at FROM loads")
+	m.once(tables("loads2")).ends(0)
+	m.nodeHas("SELECT at FROM loads2", "1.5")
+}
+
 func TestWhatCorrosionCannotStreamIsStillFollowed(t *testing.T) {
 	t.Parallel()
 	m := startMove(t, corrosionSchema+"CREATE TABLE near (region TEXT NOT NULL PRIMARY KEY)")
