@@ -104,7 +104,7 @@ func (c *Client) dial(ctx context.Context, p Endpoint, limit time.Duration) (*Co
 		return nil, &endpointError{p, err}
 	}
 	if p.Socket {
-		conn, err := rpc.DialSocket(p.Address)
+		conn, err := rpc.DialSocket(p.Address, rpc.Patient())
 		return &Conn{ClientConn: conn, At: p}, err
 	}
 	server, err := health.TargetOf(id)
@@ -118,7 +118,7 @@ func (c *Client) dial(ctx context.Context, p Endpoint, limit time.Duration) (*Co
 		}
 		return nil
 	}
-	conn, err := rpc.Dial(p.Address, source, same)
+	conn, err := rpc.Dial(p.Address, source, same, rpc.Patient())
 	web := &http.Transport{TLSClientConfig: source.Client(same, "http/1.1"), TLSHandshakeTimeout: DefaultTimeout}
 	return &Conn{ClientConn: conn, At: p, web: web}, err
 }

@@ -85,3 +85,23 @@ func TestACallerHearsWhatItsCallWaitedFor(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyAPatientClientWaitsForAnOverloadedServer(t *testing.T) {
+	for want, options := range map[codes.Code][]grpc.DialOption{codes.Unavailable: nil, codes.Unimplemented: {rpc.Patient()}} {
+		synctest.Test(t, func(t *testing.T) {
+			lis := bufconn.Listen(1 << 16)
+			srv := grpc.NewServer()
+			defer srv.Stop()
+			defer time.AfterFunc(10*time.Second, func() { _ = srv.Serve(lis) }).Stop()
+			dialer := grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return lis.DialContext(ctx) })
+			conn, err := rpc.DialSocket("node", append(options, dialer)...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			if _, err := regionpb.NewRegionServiceClient(conn).Status(t.Context(), &regionpb.StatusRequest{}); status.Code(err) != want {
+				t.Errorf("got %v, want %v", err, want)
+			}
+		})
+	}
+}

@@ -24,13 +24,19 @@ var reconnect = grpc.ConnectParams{
 	MinConnectTimeout: 3 * time.Second,
 }
 
+// Patient gives a handshake 20 s instead of 3. It suits a caller that has no other server to
+// try, and knows that this one answers: an overloaded host needs that time.
+func Patient() grpc.DialOption {
+	return grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect.Backoff, MinConnectTimeout: 20 * time.Second})
+}
+
 // Dial returns a connection to host:port. expect decides on the server's
 // identity. Dial does not connect yet.
-func Dial(addr string, id *identity.Source, expect func(identity.ID) error) (*grpc.ClientConn, error) {
+func Dial(addr string, id *identity.Source, expect func(identity.ID) error, more ...grpc.DialOption) (*grpc.ClientConn, error) {
 	if _, _, err := net.SplitHostPort(addr); err != nil {
 		return nil, fmt.Errorf("dial: %w", err)
 	}
-	return dial("dns:///"+addr, guardedTLS{credentials.NewTLS(id.Client(expect)), id})
+	return dial("dns:///"+addr, guardedTLS{credentials.NewTLS(id.Client(expect)), id}, more...)
 }
 
 // DialVia does the same over the network via.
@@ -42,8 +48,8 @@ func DialVia(via network.Network, addr string, id *identity.Source, expect func(
 }
 
 // DialSocket returns a connection to a unix socket of this host.
-func DialSocket(path string) (*grpc.ClientConn, error) {
-	return dial("unix:"+path, insecure.NewCredentials())
+func DialSocket(path string, more ...grpc.DialOption) (*grpc.ClientConn, error) {
+	return dial("unix:"+path, insecure.NewCredentials(), more...)
 }
 
 // Over returns a gRPC connection over one that is open and authenticated. It cannot connect again.
