@@ -59,7 +59,7 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 	remedy := commandAfter(t, err.Error(), "a token from: ")
 	f.ends(0, remedy, "w3 is revoked")
 	f.check(f.enroll(successor, f.ends(0, remedy, "one host named w3").out))
-	got := f.sees(says("Revoked, and still runs: iad/w3"), "status")
+	got := f.sees(says("Revoked, and still runs: iad/w3", "gone for good: "), "status")
 	f.ends(0, commandAfter(t, got.out, "gone for good: "), "iad/w3 has left")
 
 	// A worker that runs leaves only once its machines may go with it.

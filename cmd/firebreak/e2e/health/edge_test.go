@@ -41,9 +41,12 @@ func killWithTrouble(f *fleet, edge *process) {
 	}
 	before := f.await("the edge is gone, and its template still fails", f.router, isWorse)
 	f.restartRouter()
-	after := f.status()
-	if err := isWorse(after); err != nil || after.Attention[0].SinceMS != before.Attention[0].SinceMS {
-		f.t.Fatalf("after the router's restart: %v; status says:%v", err, after)
+	if first := f.status(); errors.Join(has("e1", trouble.EdgeGone)(first), has("e1", trouble.TemplateFails)(first)) != nil {
+		f.t.Fatalf("the router's first status after its restart lacks a trouble of the edge:%v", first)
+	}
+	after := f.await("the router has found a global node", f.router, isWorse)
+	if after.Attention[0].SinceMS != before.Attention[0].SinceMS {
+		f.t.Fatalf("the trouble has another start after the router's restart:%v", after)
 	}
 	repair()
 	start()
