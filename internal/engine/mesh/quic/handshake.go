@@ -68,7 +68,7 @@ func (c *connector) connect(running context.Context, addr netip.AddrPort) (*link
 		return nil, err
 	}
 	// The peer counts this node as alive once it has its hello, which is before there is a link here.
-	stop := context.AfterFunc(running, func() { hangUp(conn, closeLeaving, "this node stops") })
+	stop := context.AfterFunc(running, func() { hangUp(conn, closeLeaving, c.self.leaveReason()) })
 	defer stop()
 	l, err := c.dialerHandshake(ctx, conn)
 	if err == nil {

@@ -200,6 +200,9 @@ func (t *peerTable) remove(l *link, cause error) bool {
 	p.link = nil
 	if app, ok := errors.AsType[*quicgo.ApplicationError](cause); ok && app.Remote && app.ErrorCode == closeLeaving && p.leaveIncarnation != p.info.incarnation {
 		p.leaveState, p.leaveIncarnation = mesh.Restarting, p.info.incarnation // its announcement was lost
+		if app.ErrorMessage == reasonDraining {
+			p.leaveState = mesh.Draining
+		}
 	}
 	if p.doubted == l {
 		p.doubted, p.unresponsive = nil, nil

@@ -219,7 +219,7 @@ func (m *Mesh) Run(ctx context.Context, h mesh.Handler) error {
 	}
 	stop()
 	for _, l := range m.peers.stop() {
-		l.close(closeLeaving, "this node stops")
+		l.close(closeLeaving, m.self.leaveReason())
 	}
 	dialers.Wait() // they need the port to close the connections that are no links yet
 	err = errors.Join(err, m.port.close())

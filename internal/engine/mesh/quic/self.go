@@ -34,6 +34,20 @@ func (n *localNode) state() mesh.State {
 	return mesh.Alive
 }
 
+// Reasons with which a leaving node closes its connections. They repeat its announcement, which
+// the close may overtake.
+const (
+	reasonRestarting = "this node stops"
+	reasonDraining   = "this node drains"
+)
+
+func (n *localNode) leaveReason() string {
+	if mesh.State(n.leaveAs.Load()) == mesh.Draining {
+		return reasonDraining
+	}
+	return reasonRestarting
+}
+
 // update changes the node's data, and has it announced. change may be called more than once.
 func (n *localNode) update(change func(*nodeInfo)) {
 	for {
