@@ -200,7 +200,7 @@ func (w *world) grafanaWhileAlive(t *testing.T) {
 	})
 }
 
-// editor sends what the page of the data source and the query editor send, and expanded macros.
+// editor asks for the version, tables and columns, as the query editor does, and sends expanded macros.
 func editor(t *testing.T, query source) {
 	text, err := os.ReadFile("testdata/grafana.sql")
 	must(t, err)
