@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -27,7 +26,7 @@ const (
 type answer struct {
 	part      coverage.Part
 	columns   []string
-	rows      []*clusterv1.Row
+	rows      encodedRows
 	newestEnd time.Time // when the newest ended machine of the app ended there; zero for none
 	message   any       // response to another call than Query: see askStatus
 	code      codes.Code
@@ -172,9 +171,8 @@ func (c *regionClient) readAnswer(ctx context.Context, g gateway, req *regionv1.
 	if err != nil {
 		return answer{}, err
 	}
-	size := 0
 	for {
-		resp, err := stream.Recv()
+		resp, err := a.rows.receive(stream)
 		switch {
 		case errors.Is(err, io.EOF):
 			return answer{}, status.Error(codes.DataLoss, "the answer was cut: it has no end")
@@ -189,14 +187,12 @@ func (c *regionClient) readAnswer(ctx context.Context, g gateway, req *regionv1.
 				return answer{}, status.Errorf(codes.DataLoss, "a row of %d values under %d columns", len(row.GetValues()), len(a.columns))
 			}
 		}
-		a.rows = append(a.rows, resp.GetRows()...)
-		size += proto.Size(resp)
-		if len(a.rows) > maxAnswerRows || size > maxAnswerBytes {
+		if a.rows.count > maxAnswerRows || a.rows.size > maxAnswerBytes {
 			return answer{}, status.Errorf(codes.ResourceExhausted, "the answer is over the router's limit of %d rows or %d bytes", maxAnswerRows, maxAnswerBytes)
 		}
 		if end := resp.GetEnd(); end != nil {
-			if end.GetRows() != uint64(len(a.rows)) {
-				return answer{}, status.Errorf(codes.DataLoss, "the answer has %d rows and says %d", len(a.rows), end.GetRows())
+			if end.GetRows() != uint64(a.rows.count) {
+				return answer{}, status.Errorf(codes.DataLoss, "the answer has %d rows and says %d", a.rows.count, end.GetRows())
 			}
 			a.part = fromRegion(end.GetCoverage(), sent)
 			if ms := end.GetNewestEndAgeMs(); ms >= 0 {

@@ -114,8 +114,8 @@ func (s *service) askOneUnproven(ctx context.Context, app fleet.App, region flee
 		Args: []*clusterv1.Value{{Kind: &clusterv1.Value_Text{Text: []byte(app)}}}, TimeoutMs: lookupTime.Milliseconds(),
 	})
 	a := plan.LookupAnswer{Part: got.part, NewestEnd: got.newestEnd}
-	if len(got.rows) == 1 && len(got.rows[0].GetValues()) == 1 {
-		a.Machines = int(got.rows[0].GetValues()[0].GetInteger())
+	if count := got.rows.single(); count != nil {
+		a.Machines = int(count.GetInteger())
 	} else if got.part.State.Covered() || got.part.State == coverage.Stale {
 		a.Part.State, a.Part.Detail = coverage.Refused, "its answer is no count"
 	}

@@ -196,26 +196,28 @@ func (u *queryResult) add(a answer) error {
 		}
 		if !slices.Equal(u.columns, a.columns) {
 			a.part.State, a.part.Detail = coverage.Refused, "its columns differ from those of the regions before it"
-			a.rows, a.newestEnd = nil, time.Time{}
+			a.rows, a.newestEnd = encodedRows{}, time.Time{}
 		}
 	} else {
-		a.rows = nil
+		a.rows = encodedRows{}
 	}
 	if a.code == codes.InvalidArgument || a.code == codes.FailedPrecondition { // the latter from a gateway that is not fit
 		u.invalid = append(u.invalid, a)
 	}
-	if u.reduce != "" && len(u.rows)+len(a.rows) > reduce.MaxRows {
-		a.part.State, a.part.Detail, a.rows = coverage.Refused, "with its rows the union is over the limit of what can be reduced", nil
+	if u.reduce != "" && len(u.rows)+a.rows.count > reduce.MaxRows {
+		a.part.State, a.part.Detail, a.rows = coverage.Refused, "with its rows the union is over the limit of what can be reduced", encodedRows{}
 	}
 	u.parts = append(u.parts, a.part)
 	if a.newestEnd.After(u.newestEnd) {
 		u.newestEnd = a.newestEnd
 	}
-	if u.reduce != "" {
-		u.rows = append(u.rows, a.rows...)
-		return nil
-	}
-	return u.send(string(a.part.Region), a.rows)
+	return a.rows.each(func(rows []*clusterv1.Row) error {
+		if u.reduce != "" {
+			u.rows = append(u.rows, rows...)
+			return nil
+		}
+		return u.send(string(a.part.Region), rows)
+	})
 }
 
 // send sends rows in messages of limited size.
