@@ -73,16 +73,6 @@ func (w *world) untilRefused(n lab.Node, want bool) {
 	})
 }
 
-func (w *world) reportsWritten() float64 {
-	w.t.Helper()
-	all, err := w.Metrics(w.t.Context(), w.Plan().Of(lab.Global)[0])
-	written, ok := all[`firebreak_global_reports_total{outcome="written"}`]
-	if err != nil || !ok {
-		w.t.Fatalf("no count of written reports: %v", err)
-	}
-	return written
-}
-
 func TestGatewayWithoutUDPIsEvictedOnlyWhileUnreachableAndThenRefused(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 3, "iad")
@@ -101,12 +91,11 @@ func TestGatewayWithoutUDPIsEvictedOnlyWhileUnreachableAndThenRefused(t *testing
 	w.until("it is evicted", func(ctx context.Context) error { return w.evict(ctx, by, deaf) })
 	w.untilListed("web", false)
 
-	before := w.reportsWritten()
 	w.HealNetwork()
 	w.deafen(deaf, by, nodes[2])
 	w.untilRefused(deaf, true)
-	if written := w.reportsWritten() - before; written != 0 {
-		t.Errorf("global wrote %v reports after the evicted gateway got its TCP back", written)
+	if found, err := w.Lookup(t.Context(), w.Plan().Of(lab.Global)[0], "web"); err != nil || len(found.Regions) > 0 {
+		t.Errorf("after the evicted gateway got its TCP back, the lookup of its app gives %+v, %v", found, err)
 	}
 
 	w.HealNetwork()

@@ -25,6 +25,9 @@ func TestJoinedHostsGoBackToThePreviousReleaseAndForwardAgain(t *testing.T) {
 		f.restart(p, dir+"/firebreak")
 	}
 	f.restart(f.global, f.program) // it must catch up with a peer that has no issuer
+	// Before that, a sync that began while the peer had an issuer may have reached the older release.
+	earlier, err := os.ReadFile(f.global.Log)
+	f.check(err)
 	b := f.join(f.token("--region", "iad"), "region", "b")
 	f.logs("joined and ready", b)
 	f.publish(b, "m-2", "api", "192.0.2.2")
@@ -40,7 +43,7 @@ func TestJoinedHostsGoBackToThePreviousReleaseAndForwardAgain(t *testing.T) {
 	for _, p := range []*process{f.global, second} {
 		log, err := os.ReadFile(p.Log)
 		f.check(err)
-		for line := range strings.Lines(string(log)) {
+		for line := range strings.Lines(strings.TrimPrefix(string(log), string(earlier))) {
 			// When two nodes dial each other at once, the sync of every lane is cut short.
 			if strings.Contains(line, "_issuer") && !strings.Contains(line, "another connection of this pair replaced it") {
 				t.Errorf("%s complains about the issuer's lane: %s", p.name, line)
