@@ -24,6 +24,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/cpus"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/memory"
 	"github.com/firebreak-dev/firebreak/internal/host/mount"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -237,6 +238,7 @@ func serve(ctx context.Context, n role, s process, follow, answer func(context.C
 	}
 	g.Go(func() error { return heartbeat(ctx, s.log) })
 	g.Go(func() error { cpus.Fit(ctx); return nil })
+	g.Go(func() error { memory.Release(ctx); return nil })
 	g.Go(func() error { return follow(ctx) })
 	g.Go(func() error { return answer(ctx) })
 	about := []any{"identity", s.identity.ID().String(), "version", s.version, "data", s.Data}

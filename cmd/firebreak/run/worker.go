@@ -10,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/cpus"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/memory"
 	"github.com/firebreak-dev/firebreak/internal/ops/source"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -36,6 +37,7 @@ func runWorker(ctx context.Context, f *config.Worker, o options) error {
 	g.Go(func() error { return s.serveWorkerAdmin(ctx, daemon) })
 	g.Go(func() error { return heartbeat(ctx, s.log) })
 	g.Go(func() error { cpus.Fit(ctx); return nil })
+	g.Go(func() error { memory.Release(ctx); return nil })
 	s.log.Info("started", "sources", f.Sources(), "version", o.version, "socket", f.Socket)
 	onHangup(ctx, hangups, func() { s.checkConfig(daemon, f, o.reload) })
 	err = g.Wait()

@@ -1,0 +1,65 @@
+// Package memory gives the memory that a burst of work took back to the system, once the burst is
+// over.
+//
+// Go collects garbage when its heap has doubled, so a process that falls quiet keeps up to twice its
+// largest heap for minutes. The C library keeps what SQLite has freed for ever.
+package memory
+
+import (
+	"context"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/beat"
+)
+
+// period is the time from one look at the heap to the next.
+const period = 5 * time.Second
+
+// leastGarbage is how many bytes a small process allocates before a release is worth its cost.
+const leastGarbage = 8 << 20
+
+// Release returns unused memory to the system whenever this process has become quiet, until ctx
+// ends.
+func Release(ctx context.Context) {
+	run(ctx, readHeap, func() {
+		debug.FreeOSMemory()
+		trimC()
+	})
+}
+
+// heap describes Go's heap, in bytes.
+type heap struct {
+	allocated uint64 // since the start of the process
+	live      uint64 // at the last collection
+}
+
+// run is Release with the source of figures and the release as arguments.
+//
+// A release costs a collection, whose time grows with the live heap. So it waits until the process
+// has allocated half of that, and for a period in which it allocates little. Under a steady load
+// there are at least four periods between two releases.
+func run(ctx context.Context, read func() heap, release func()) {
+	var released, before uint64 // heap.allocated at the last release, and a period ago
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-beat.Next(period):
+		}
+		now := read()
+		worth := max(now.live/2, leastGarbage)
+		if now.allocated-released >= worth && now.allocated-before < worth/4 {
+			release()
+			released = now.allocated
+		}
+		before = now.allocated
+	}
+}
+
+func readHeap() heap {
+	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
+	metrics.Read(samples)
+	return heap{allocated: samples[0].Value.Uint64(), live: samples[1].Value.Uint64()}
+}
