@@ -27,11 +27,11 @@ func (k Key) Compare(o Key) int {
 
 // Roster is the index. Create it with New. Not safe for concurrent use.
 type Roster struct {
-	rows      map[fleet.MachineID][]claim.Row // one row per worker at most
-	apps      map[fleet.App]map[Key]struct{}  // including ended rows
-	workers   map[fleet.Worker]map[fleet.MachineID]struct{}
-	removable map[fleet.Worker]map[fleet.MachineID]struct{} // machines with removable ends; see RemovableEnds
-	counts    map[fleet.App]int                             // current claims; apps without any are absent
+	rows      map[fleet.MachineID]*entry // the first of the machine's rows, one per worker at most
+	apps      groups[fleet.App]          // including ended rows
+	workers   groups[fleet.Worker]
+	removable groups[fleet.Worker] // see RemovableEnds
+	counts    map[fleet.App]int    // current claims; apps without any are absent
 	states    map[claim.State]int
 	handovers map[fleet.MachineID][]claim.Verdict // see OpenHandovers
 }
@@ -39,10 +39,10 @@ type Roster struct {
 // New returns an empty roster.
 func New() *Roster {
 	return &Roster{
-		rows:      map[fleet.MachineID][]claim.Row{},
-		apps:      map[fleet.App]map[Key]struct{}{},
-		workers:   map[fleet.Worker]map[fleet.MachineID]struct{}{},
-		removable: map[fleet.Worker]map[fleet.MachineID]struct{}{},
+		rows:      map[fleet.MachineID]*entry{},
+		apps:      groups[fleet.App]{},
+		workers:   groups[fleet.Worker]{},
+		removable: groups[fleet.Worker]{},
 		counts:    map[fleet.App]int{},
 		states:    map[claim.State]int{},
 		handovers: map[fleet.MachineID][]claim.Verdict{},
@@ -60,15 +60,10 @@ type Effect struct {
 
 // Set adds or replaces a row of fleet_machines.
 func (r *Roster) Set(row claim.Row) Effect {
-	return r.change(row.ID, func() {
-		r.remove(Key{row.Location.Worker, row.ID})
-		r.rows[row.ID] = append(r.rows[row.ID], row)
-		add(r.apps, row.App, Key{row.Location.Worker, row.ID})
-		add(r.workers, row.Location.Worker, row.ID)
-		if isRemovable(row) {
-			add(r.removable, row.Location.Worker, row.ID)
-		}
-		r.states[row.State]++
+	e := newEntry(row)
+	return r.change(e.id, func() {
+		r.remove(e.key())
+		r.add(e)
 	})
 }
 
@@ -82,22 +77,23 @@ func (r *Roster) Delete(k Key) Effect {
 }
 
 func (r *Roster) change(id fleet.MachineID, do func()) Effect {
-	before := slices.Clone(r.rows[id])
-	shown, _ := r.judge(id)
+	before := r.MachineRows(id)
+	shown, _ := judge(before)
 	r.addCounts(shown, -1)
 	do()
-	now, open := r.judge(id)
+	after := r.MachineRows(id)
+	now, open := judge(after)
 	r.addCounts(now, +1)
 	t := Effect{CountsChanged: !maps.Equal(shown, now), Handover: len(r.handovers[id])+len(open) > 0}
 	if delete(r.handovers, id); len(open) > 0 {
 		r.handovers[id] = open
 	}
 	for _, row := range before {
-		if row.IsClaim() && !r.stillClaims(row) {
+		if row.IsClaim() && !stillClaims(after, row) {
 			t.EndedApps = append(t.EndedApps, row.App)
 		}
 	}
-	for _, row := range slices.Concat(before, r.rows[id]) {
+	for _, row := range slices.Concat(before, after) {
 		t.Keys = append(t.Keys, Key{row.Location.Worker, id})
 		t.Apps = append(t.Apps, row.App)
 	}
@@ -107,33 +103,61 @@ func (r *Roster) change(id fleet.MachineID, do func()) Effect {
 
 // stillClaims reports whether the worker of `row` still claims the machine for the same
 // app.
-func (r *Roster) stillClaims(row claim.Row) bool {
-	return slices.ContainsFunc(r.rows[row.ID], func(o claim.Row) bool {
+func stillClaims(rows []claim.Row, row claim.Row) bool {
+	return slices.ContainsFunc(rows, func(o claim.Row) bool {
 		return o.Location == row.Location && o.App == row.App && o.IsClaim()
 	})
 }
 
+// add adds a row. The roster has none with its key.
+func (r *Roster) add(e *entry) {
+	row := e.row()
+	e.next, r.rows[e.id] = r.rows[e.id], e
+	r.apps.add(row.App, e)
+	r.workers.add(row.Location.Worker, e)
+	if isRemovable(row) {
+		r.removable.add(row.Location.Worker, e)
+	}
+	r.states[row.State]++
+}
+
 func (r *Roster) remove(k Key) {
-	i := slices.IndexFunc(r.rows[k.ID], func(o claim.Row) bool { return o.Location.Worker == k.Worker })
-	if i < 0 {
+	first := r.rows[k.ID]
+	link := &first
+	for *link != nil && (*link).key() != k {
+		link = &(*link).next
+	}
+	e := *link
+	if e == nil {
 		return
 	}
-	old := r.rows[k.ID][i]
-	if r.rows[k.ID] = slices.Delete(r.rows[k.ID], i, i+1); len(r.rows[k.ID]) == 0 {
+	if *link = e.next; first == nil {
 		delete(r.rows, k.ID)
+	} else {
+		r.rows[first.id] = first
 	}
+	old := e.row()
 	if r.states[old.State]--; r.states[old.State] == 0 {
 		delete(r.states, old.State)
 	}
-	del(r.apps, old.App, k)
-	del(r.workers, k.Worker, k.ID)
-	del(r.removable, k.Worker, k.ID)
+	r.apps.remove(old.App, e)
+	r.workers.remove(k.Worker, e)
+	r.removable.remove(k.Worker, e)
+}
+
+// find returns the row with a key, if there is one.
+func (r *Roster) find(k Key) (claim.Row, bool) {
+	for e := r.rows[k.ID]; e != nil; e = e.next {
+		if e.key() == k {
+			return e.row(), true
+		}
+	}
+	return claim.Row{}, false
 }
 
 // judge counts the current claims of a machine by app. It also returns the verdicts on
 // all its rows if the machine has an open hand-over.
-func (r *Roster) judge(id fleet.MachineID) (apps map[fleet.App]int, open []claim.Verdict) {
-	rows := r.rows[id]
+func judge(rows []claim.Row) (apps map[fleet.App]int, open []claim.Verdict) {
 	if len(rows) == 0 {
 		return nil, nil
 	}
@@ -166,66 +190,58 @@ func (r *Roster) addCounts(shown map[fleet.App]int, sign int) {
 	}
 }
 
-// MachineRows returns the rows of one machine.
-func (r *Roster) MachineRows(id fleet.MachineID) []claim.Row { return slices.Clone(r.rows[id]) }
+// MachineRows returns the rows of one machine, in the order in which they were set.
+func (r *Roster) MachineRows(id fleet.MachineID) (out []claim.Row) {
+	for e := r.rows[id]; e != nil; e = e.next {
+		out = append(out, e.row())
+	}
+	slices.Reverse(out)
+	return out
+}
 
 // MachineKeys returns the sorted keys of all rows of one machine.
 func (r *Roster) MachineKeys(id fleet.MachineID) []Key {
-	out := make([]Key, 0, len(r.rows[id]))
-	for _, row := range r.rows[id] {
-		out = append(out, Key{row.Location.Worker, id})
+	out := []Key{}
+	for e := r.rows[id]; e != nil; e = e.next {
+		out = append(out, e.key())
 	}
 	slices.SortFunc(out, Key.Compare)
 	return out
 }
 
 // AppKeys returns the sorted keys of an app's rows, including ended ones.
-func (r *Roster) AppKeys(app fleet.App) []Key {
-	return slices.SortedFunc(maps.Keys(r.apps[app]), Key.Compare)
-}
+func (r *Roster) AppKeys(app fleet.App) []Key { return r.apps.keys(app) }
 
 // Apps returns the apps that have rows, in no particular order.
 func (r *Roster) Apps() []fleet.App { return slices.Collect(maps.Keys(r.apps)) }
 
 // AppOf returns the app of a row.
 func (r *Roster) AppOf(k Key) (fleet.App, bool) {
-	for _, row := range r.rows[k.ID] {
-		if row.Location.Worker == k.Worker {
-			return row.App, true
-		}
-	}
-	return "", false
+	row, ok := r.find(k)
+	return row.App, ok
 }
 
 // IsClaim reports whether the row k exists and is a claim.
 func (r *Roster) IsClaim(k Key) bool {
-	for _, row := range r.rows[k.ID] {
-		if row.Location.Worker == k.Worker {
-			return row.IsClaim()
-		}
-	}
-	return false
+	row, ok := r.find(k)
+	return ok && row.IsClaim()
 }
 
 // WorkerKeys returns the sorted keys of a worker's rows, including ended ones.
-func (r *Roster) WorkerKeys(w fleet.Worker) []Key {
-	out := make([]Key, 0, len(r.workers[w]))
-	for id := range r.workers[w] {
-		out = append(out, Key{w, id})
-	}
-	slices.SortFunc(out, Key.Compare)
-	return out
-}
+func (r *Roster) WorkerKeys(w fleet.Worker) []Key { return r.workers.keys(w) }
 
 // ClaimsOf returns the number of machines that a worker claims.
 func (r *Roster) ClaimsOf(w fleet.Worker) (n int) {
-	for id := range r.workers[w] {
-		if r.IsClaim(Key{w, id}) {
+	for e := range r.workers[w] {
+		if e.row().IsClaim() {
 			n++
 		}
 	}
 	return n
 }
+
+// Ends returns the sorted ids of all ended machines of a worker.
+func (r *Roster) Ends(w fleet.Worker) []fleet.MachineID { return r.workers.ends(w) }
 
 // isRemovable reports whether a row is an end that may be deleted once every node has
 // received it. Rows of destroyed machines stay longer, so that their ids cannot start
@@ -234,9 +250,7 @@ func isRemovable(row claim.Row) bool { return !row.IsClaim() && row.EndReason !=
 
 // RemovableEnds returns the sorted ids of a worker's ended machines whose rows may be
 // deleted once every node has received them.
-func (r *Roster) RemovableEnds(w fleet.Worker) []fleet.MachineID {
-	return slices.Sorted(maps.Keys(r.removable[w]))
-}
+func (r *Roster) RemovableEnds(w fleet.Worker) []fleet.MachineID { return r.removable.ends(w) }
 
 // Workers returns the workers that have rows, sorted.
 func (r *Roster) Workers() []fleet.Worker { return slices.Sorted(maps.Keys(r.workers)) }
@@ -244,9 +258,9 @@ func (r *Roster) Workers() []fleet.Worker { return slices.Sorted(maps.Keys(r.wor
 // AllKeys returns the sorted keys of all rows.
 func (r *Roster) AllKeys() []Key {
 	var out []Key
-	for id, rows := range r.rows {
-		for _, row := range rows {
-			out = append(out, Key{row.Location.Worker, id})
+	for _, rows := range r.workers {
+		for e := range rows {
+			out = append(out, e.key())
 		}
 	}
 	slices.SortFunc(out, Key.Compare)
@@ -269,19 +283,6 @@ func (r *Roster) Claims() int {
 
 // States returns the number of rows in each state.
 func (r *Roster) States() map[claim.State]int { return maps.Clone(r.states) }
-
-func add[K, V comparable](m map[K]map[V]struct{}, k K, v V) {
-	if m[k] == nil {
-		m[k] = map[V]struct{}{}
-	}
-	m[k][v] = struct{}{}
-}
-
-func del[K, V comparable](m map[K]map[V]struct{}, k K, v V) {
-	if delete(m[k], v); len(m[k]) == 0 {
-		delete(m, k)
-	}
-}
 
 func distinct[T comparable](in []T) []T {
 	var out []T

@@ -1,6 +1,9 @@
 package roster_test
 
 import (
+	"fmt"
+	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -152,8 +155,31 @@ func TestRemovableEndsOmitDestroyedMachines(t *testing.T) {
 	if diff := cmp.Diff([]fleet.MachineID{"over"}, r.RemovableEnds("a")); diff != "" {
 		t.Errorf("passing ends (-want +got):\n%s", diff)
 	}
+	if diff := cmp.Diff([]fleet.MachineID{"destroyed", "over"}, r.Ends("a")); diff != "" {
+		t.Errorf("all ends (-want +got):\n%s", diff)
+	}
 	r.Delete(roster.Key{Worker: "a", ID: "over"})
 	if got := r.RemovableEnds("a"); len(got) > 0 {
 		t.Errorf("%v are passing after their rows went", got)
 	}
+}
+
+func TestAMachineTakesLittleMemory(t *testing.T) {
+	const machines, most = 24_000, 200
+	live := func() int {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	before, r := live(), roster.New()
+	for i := range machines {
+		record := strings.Fields(fmt.Sprintf("worker-%d machine-%d app-%d %0300d", i%4, i, i%900, 0))
+		r.Set(row(record[0], record[1], record[2], claim.Started))
+	}
+	each := (live() - before) / r.Claims()
+	if t.Logf("%d bytes a machine", each); each > most {
+		t.Errorf("want at most %d", most)
+	}
+	runtime.KeepAlive(r)
 }
