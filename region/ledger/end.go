@@ -229,15 +229,37 @@ func (l *Ledger) CheckAddressesKept(ctx context.Context, list []machine.Input) e
 	return nil
 }
 
-// CountSourced returns how many of this worker's machines name a source in their traits.
-func (l *Ledger) CountSourced(ctx context.Context) (n int, err error) {
-	had, err := l.ownClaims(ctx)
-	for _, m := range had {
-		if trait.Of(m.Metadata).Source != "" {
-			n++
-		}
+// sourcedCount is a result of CountSourced, with the state of the rows that it is for.
+type sourcedCount struct {
+	n      int
+	writes uint64             // see Ledger.writes
+	of     record.Incarnation // only the ledger changes the rows of one incarnation
+}
+
+// CountSourced returns how many of this worker's machines name a source in their traits. It reads
+// them only if they may have changed since the last call.
+func (l *Ledger) CountSourced(ctx context.Context) (int, error) {
+	now := sourcedCount{writes: l.writes.Load(), of: l.cfg.Store.Received().At(record.Node(l.cfg.Worker)).Incarnation}
+	if last := l.sourced.Load(); last != nil && last.writes == now.writes && last.of == now.of {
+		return last.n, nil
 	}
-	return n, err
+	snap, err := l.cfg.Store.Snapshot(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer snap.Close()
+	err = snap.Scan(table.Machines, store.Row{record.Of(string(l.cfg.Worker))}, func(row store.Row, _ record.Position, _ int64) error {
+		c, err := table.ClaimOf(l.cfg.Region, row)
+		if err == nil && c.IsClaim() && trait.Of(table.MetadataOf(row)).Source != "" {
+			now.n++
+		}
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	l.sourced.Store(&now)
+	return now.n, nil
 }
 
 // ownClaims returns the machines that this worker claims, and waits until the index

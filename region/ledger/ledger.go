@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -33,6 +34,8 @@ type Index interface {
 	MachineKeys(id fleet.MachineID) []roster.Key
 	// MachineRows returns the rows of one machine.
 	MachineRows(id fleet.MachineID) []claim.Row
+	// Ends returns all ended machines of a worker.
+	Ends(w fleet.Worker) []fleet.MachineID
 	// RemovableEnds returns the ended machines of a worker whose rows may be deleted
 	// once every node has received them.
 	RemovableEnds(w fleet.Worker) []fleet.MachineID
@@ -78,6 +81,9 @@ type Ledger struct {
 	cfg       Config
 	self      claim.Location
 	writeLock chan struct{} // capacity 1; holding a token is the write lock of this worker's rows
+
+	writes  atomic.Uint64                // how often the write lock was released
+	sourced atomic.Pointer[sourcedCount] // the last result of CountSourced
 
 	mu           sync.Mutex
 	stopRequired []fleet.MachineID // destroyed machines that still run, according to the daemon
@@ -143,7 +149,10 @@ func (l *Ledger) lockWrites(ctx context.Context) (unlock func(), err error) {
 	}
 	select {
 	case l.writeLock <- struct{}{}:
-		return func() { <-l.writeLock }, nil
+		return func() {
+			l.writes.Add(1)
+			<-l.writeLock
+		}, nil
 	case <-ctx.Done():
 		return nil, fmt.Errorf("wait for other writes of worker %s: %w", l.cfg.Worker, ctx.Err())
 	}
@@ -203,13 +212,10 @@ func (f machineRows) ownHidden() bool {
 	})
 }
 
-// scan calls fn with this worker's rows of ids, or with all of them if ids is nil.
+// scan calls fn with this worker's rows of ids.
 func (l *Ledger) scan(snap store.Snapshot, ids []fleet.MachineID, fn func(store.Row) error) error {
 	worker := record.Of(string(l.cfg.Worker))
 	tell := func(row store.Row, _ record.Position, _ int64) error { return fn(row) }
-	if ids == nil {
-		return snap.Scan(table.Machines, store.Row{worker}, tell)
-	}
 	for _, id := range ids {
 		if err := snap.Scan(table.Machines, store.Row{worker, record.Of(string(id))}, tell); err != nil {
 			return err

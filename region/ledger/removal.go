@@ -24,7 +24,7 @@ import (
 // cannot start again.
 const keepDestroyedFor = 24 * time.Hour
 
-// All rows are scanned once per fullRoundInterval to find destroyed machines that may
+// All ended rows are read once per fullRoundInterval to find destroyed machines that may
 // be deleted. A host that runs jobs has many of them.
 const fullRoundInterval = time.Minute
 
@@ -130,6 +130,13 @@ func (r *Remover) removableEnds(ctx context.Context, ids []fleet.MachineID) (out
 	if err != nil {
 		return nil, at, fmt.Errorf("look for withheld machines: %w", err)
 	}
+	all := ids == nil
+	if all {
+		if err := r.cfg.Index.WaitPosition(ctx, snap.Position()); err != nil {
+			return nil, at, fmt.Errorf("look for ended machines: %w", err)
+		}
+		ids = r.cfg.Index.Ends(r.cfg.Worker)
+	}
 	there := map[fleet.MachineID]bool{}
 	err = r.ledger.scan(snap, ids, func(row store.Row) error {
 		m, err := table.MachineOf(row)
@@ -145,7 +152,7 @@ func (r *Remover) removableEnds(ctx context.Context, ids []fleet.MachineID) (out
 		}
 		return nil
 	})
-	if ids == nil {
+	if all {
 		maps.DeleteFunc(r.ends, func(id fleet.MachineID, _ endedRow) bool { return !there[id] })
 	}
 	if err != nil || len(out) == 0 {

@@ -22,7 +22,7 @@ import (
 const (
 	outageInterval        = time.Second
 	outageAppsPerRound    = 100 // apps that changed; at the start all are checked
-	outageMachinesPerRead = 16  // machines read from the store at once; for most apps the first one gets traffic
+	outageMachinesPerRead = 16  // machines read from the store at once
 
 	outageAlarmAfter   = time.Minute      // an app without traffic raises an alarm after this time
 	startingAlarmAfter = 10 * time.Minute // the same, for an app with a machine that is starting
@@ -104,8 +104,10 @@ func (m *Monitor) record(app fleet.App, now outage) {
 // ignores machines that stop or have weight 0: they are meant to get none.
 func (m *Monitor) checkApp(ctx context.Context, app fleet.App) (outage, error) {
 	reasons, starts := map[string]int{}, false
-	for part := range slices.Chunk(m.cfg.Index.ClaimsFor(app), outageMachinesPerRead) {
-		machines, err := m.cfg.Machines(ctx, part)
+	// The first machine is read alone, because in most apps it gets traffic.
+	for keys, n := m.cfg.Index.ClaimsFor(app), 1; len(keys) > 0; n = min(len(keys), outageMachinesPerRead) {
+		machines, err := m.cfg.Machines(ctx, keys[:n])
+		keys = keys[n:]
 		if err != nil {
 			return outage{}, err
 		}

@@ -3,6 +3,7 @@ package outage
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -58,6 +59,26 @@ func TestAMachineOfWeight0NeitherCausesNorHidesAnOutage(t *testing.T) {
 		read := func(context.Context, []roster.Key) ([]*regionv1.Machine, error) { return machines, nil }
 		if got, _ := New(Config{Index: oneRead{}, Machines: read}).checkApp(t.Context(), "web"); got.reason != want {
 			t.Errorf("got %q, want %q", got.reason, want)
+		}
+	}
+}
+
+// claims is an index in which every app has so many machines.
+type claims int
+
+func (claims) TakeChangedApps(int) []fleet.App { return nil }
+
+func (n claims) ClaimsFor(fleet.App) []roster.Key { return make([]roster.Key, n) }
+
+func TestMachinesAreReadUntilOneGetsTraffic(t *testing.T) {
+	for routable, want := range map[bool]int{true: 1, false: 40} {
+		read := 0
+		m := New(Config{Index: claims(40), Machines: func(_ context.Context, keys []roster.Key) ([]*regionv1.Machine, error) {
+			read += len(keys)
+			return slices.Repeat([]*regionv1.Machine{{Routable: routable}}, len(keys)), nil
+		}})
+		if _, err := m.checkApp(t.Context(), "web"); err != nil || read != want {
+			t.Errorf("routable %v: %d machines were read, want %d: %v", routable, read, want, err)
 		}
 	}
 }

@@ -72,6 +72,9 @@ func ClaimOf(region fleet.Region, r store.Row) (claim.Row, error) {
 	}, nil
 }
 
+// MetadataOf returns the metadata in a row that ClaimOf accepts.
+func MetadataOf(r store.Row) string { return r[9].Data }
+
 // MachineOf decodes a row of fleet_machines. Invalid values, written by another version
 // or forged, are decoded so that the machine gets no traffic, but its row is still
 // shown.
@@ -82,7 +85,7 @@ func MachineOf(r store.Row) (Machine, error) {
 	}
 	m := Machine{
 		Worker: c.Location.Worker, ID: c.ID, App: c.App, State: c.State, Why: c.EndReason,
-		Image: r[7].Data, Resources: r[8].Data, Metadata: r[9].Data, Epoch: c.Epoch, MovedTo: c.MovedTo,
+		Image: r[7].Data, Resources: r[8].Data, Metadata: MetadataOf(r), Epoch: c.Epoch, MovedTo: c.MovedTo,
 	}
 	m.Services, _ = decodeList[Service](r[5])
 	var ok bool

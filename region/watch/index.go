@@ -89,6 +89,13 @@ func (x *index) Owners() []fleet.Worker {
 	return x.roster.Workers()
 }
 
+// Ends returns all ended machines of a worker.
+func (x *index) Ends(w fleet.Worker) []fleet.MachineID {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.roster.Ends(w)
+}
+
 // RemovableEnds returns the ended machines of a worker whose rows may be deleted once
 // every node has received them.
 func (x *index) RemovableEnds(w fleet.Worker) []fleet.MachineID {
