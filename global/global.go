@@ -57,6 +57,10 @@ import (
 // reports it. Writes may wait for a slow disk.
 const loopTimeout = 30 * time.Second
 
+// laneCache limits each cache of a lane's store, in bytes. Reads are answered from the
+// directories in memory, and a node has up to 64 lanes.
+const laneCache = 64 << 10
+
 // Node is one global node. It builds, wires, runs and closes its parts, none of which has a
 // pointer to it. Safe for concurrent use.
 type Node struct {
@@ -208,7 +212,7 @@ func (n *Node) openStore(ctx context.Context, laneName string, tables []schema.T
 	db, err := sqlite.Open(ctx, sqlite.Config{
 		Path: n.dbPath(laneName), Fleet: n.cfg.Fleet, Cluster: "global", Lane: laneName,
 		Node: record.Node(n.cfg.Node), Tables: tables, Durability: n.cfg.Durability, Budget: n.cfg.Budget,
-		SetAside: true, Program: n.cfg.Version, Progress: loop.Mark,
+		Cache: laneCache, SetAside: true, Program: n.cfg.Version, Progress: loop.Mark,
 		Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
 	})
 	if err != nil {

@@ -20,6 +20,7 @@ type Config struct {
 	Readers      int                 // queries of users at once
 	Temp         int64               // bytes that one query may sort and materialise on disk
 	MaxLog       int64               // bytes of the log from which on peers' records wait
+	Cache        int                 // bytes of pages that one connection keeps; zero leaves its default
 }
 
 const (
@@ -67,11 +68,28 @@ func (f *File) OpenWriter() (err error) {
 // OpenReaders prepares the log and the pools. Call it once all tables exist.
 func (f *File) OpenReaders() (err error) {
 	pool := func(n int, guarded bool) *Pool {
-		return NewPool(n, func() (*Conn, error) { return OpenReader(f.cfg.Path, f.cfg.Temp, guarded) })
+		return NewPool(n, func() (*Conn, error) {
+			c, err := OpenReader(f.cfg.Path, f.cfg.Temp, guarded)
+			if err != nil || guarded { // a guard refuses pragmas
+				return c, err
+			}
+			if err := f.LimitCache(c); err != nil {
+				return nil, errors.Join(err, c.Close())
+			}
+			return c, nil
+		})
 	}
 	f.Users, f.Watches, f.Inside = pool(f.cfg.Readers, true), pool(watchReaders, true), pool(maxSnapshots, false)
 	f.Log, err = newLog(f)
 	return err
+}
+
+// LimitCache applies Config.Cache to a connection.
+func (f *File) LimitCache(c *Conn) error {
+	if f.cfg.Cache == 0 {
+		return nil
+	}
+	return c.Script(fmt.Sprintf("PRAGMA cache_size = -%d", f.cfg.Cache>>10))
 }
 
 // Stop ends all reads in progress, and everything that waits for the file.

@@ -62,6 +62,10 @@ type Config struct {
 	FeedKeep    int                   // entries of the log to keep; zero means 100,000
 	Program     string                // version of the program; a new version tries again to merge records that ended the process
 
+	// Cache limits each cache, in bytes: the pages that one connection keeps, and the newest entries
+	// of the feed. It is for a process with many stores. Zero means the sizes for a process with one.
+	Cache int
+
 	// MaxWithheld limits the withheld records of one node, in bytes; zero means 64 MiB.
 	MaxWithheld int64
 

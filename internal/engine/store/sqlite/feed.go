@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -24,6 +25,7 @@ const (
 type feedLine struct {
 	node record.Node // constant
 	keep int         // how many entries stay on disk; constant
+	room int         // bytes of memory for entries; constant
 
 	mu      sync.Mutex
 	spans   []feedSpan
@@ -39,7 +41,7 @@ type feedLine struct {
 
 // loadFeed returns the feed of a database that was just opened.
 func loadFeed(c *dbfile.Conn, cfg Config, st *state) (*feedLine, error) {
-	l := &feedLine{node: cfg.Node, keep: cfg.FeedKeep, more: make(chan struct{}), last: st.last, oldest: st.last + 1, spans: st.spans}
+	l := &feedLine{node: cfg.Node, keep: cfg.FeedKeep, room: cmp.Or(cfg.Cache, maxRingSize), more: make(chan struct{}), last: st.last, oldest: st.last + 1, spans: st.spans}
 	oldest, err := c.Row(`SELECT min(n) FROM _fb_log`)
 	if err == nil && oldest[0].Type != record.Null {
 		l.oldest = uint64(oldest[0].Int)
@@ -67,7 +69,7 @@ func (l *feedLine) publish(entries []store.Entry, spans []feedSpan) {
 		l.last = e.Position.Sequence
 	}
 	drop := 0
-	for len(l.entries)-drop > maxRing || l.size > maxRingSize && len(l.entries)-drop > 1 {
+	for len(l.entries)-drop > maxRing || l.size > l.room && len(l.entries)-drop > 1 {
 		l.size -= l.sizes[drop]
 		drop++
 	}
@@ -149,6 +151,9 @@ func (l *feedLine) after(seq uint64) (entries []store.Entry, onDisk bool, more <
 	case l.closed:
 		return nil, false, nil, store.ErrClosed
 	case seq >= l.last:
+		if l.size > l.room { // one large entry, which stayed until a feed had read it
+			l.entries, l.sizes, l.size = nil, nil, 0
+		}
 		l.waited = true
 		return nil, false, l.more, nil
 	case seq+1 < l.oldest:

@@ -83,7 +83,7 @@ func open(ctx context.Context, cfg Config, lock *dbfile.FileLock) (*DB, error) {
 	db.metrics = newMetrics(cfg.Metrics, db)
 	db.file = dbfile.New(lock, dbfile.Config{
 		Path: cfg.Path, Logger: cfg.Logger, Checkpointed: db.metrics.checkpoints.Inc, Synced: db.metrics.synced,
-		Readers: cfg.Limits.Readers, Temp: cfg.Limits.Temp, MaxLog: cfg.Limits.WAL,
+		Readers: cfg.Limits.Readers, Temp: cfg.Limits.Temp, MaxLog: cfg.Limits.WAL, Cache: cfg.Cache,
 	})
 	err := db.file.Check()
 	if err == nil {
@@ -190,6 +190,9 @@ func (db *DB) openWriter(ctx context.Context) error {
 	if err := c.Script(`PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0; PRAGMA journal_size_limit = 67108864; PRAGMA recursive_triggers = ON;
 		PRAGMA synchronous = NORMAL; PRAGMA temp_store = MEMORY; PRAGMA cache_size = -32768; PRAGMA trusted_schema = ON;
 		CREATE TEMP TABLE _fb_probe (one INTEGER PRIMARY KEY, t TEXT, n NUMERIC, r REAL)`); err != nil {
+		return err
+	}
+	if err := db.file.LimitCache(c); err != nil {
 		return err
 	}
 	// This comes after the pragmas, as one of them removes the hook on commits.
