@@ -91,6 +91,9 @@ func (h *Hub) applyWorker(c store.Change, wake wakeups) {
 }
 
 func (h *Hub) queueEffect(t roster.Effect, wake wakeups) {
+	for _, app := range t.Apps {
+		h.lastChanges.note(app, h.position.Sequence)
+	}
 	for _, name := range t.Keys {
 		k := rowKey(name)
 		h.machineCache.invalidateLocked(k)

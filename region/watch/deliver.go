@@ -14,39 +14,97 @@ import (
 	"github.com/firebreak-dev/firebreak/region/roster"
 )
 
-// sendPending sends one batch to every interest with pending changes. Interests with
-// more to send stay in s.pending, so that requests and status are handled in between.
+// sendPending sends one round of changes, and then one round of the backlog. Rounds are
+// short, so that requests and status are handled in between.
 func (s *session) sendPending(ctx context.Context) error {
-	subs := append(s.pending, s.Hub.takeDirty(s.inbox)...)
-	s.pending = nil
-	for _, sub := range subs {
-		in, ok := s.subscriptions[sub]
-		if !ok {
-			continue // the client removed it meanwhile
+	for _, sub := range s.Hub.takeDirty(s.inbox) {
+		if in := sub.owner; in.place.waits() {
+			s.backlog.put(in, s.Hub.recency(sub.target.App))
+		} else {
+			s.addPending(in)
 		}
-		more, err := s.sendBatch(ctx, in)
-		if err != nil {
+	}
+	if err := s.sendRound(ctx, s.nextPending); err != nil {
+		return err
+	}
+	return s.sendRound(ctx, s.backlog.next)
+}
+
+func (s *session) addPending(in *interest) {
+	if !in.isPending {
+		in.isPending, s.pending = true, append(s.pending, in)
+	}
+}
+
+// nextPending takes the interest whose turn it is, or returns nil.
+func (s *session) nextPending() *interest {
+	for len(s.pending) > 0 {
+		in := s.pending[0]
+		s.pending[0], in.isPending = nil, false
+		if s.pending = s.pending[1:]; !in.removed {
+			return in
+		}
+	}
+	s.pending = nil
+	return nil
+}
+
+// turn is the batch of one interest in a round.
+type turn struct {
+	*interest
+	batch
+}
+
+// sendRound sends one batch to each interest that next returns, until these have batchSize
+// rows. It reads all their machines at once.
+func (s *session) sendRound(ctx context.Context, next func() *interest) error {
+	var turns []turn
+	var machines []record.Key
+	for rows := 0; rows < batchSize; {
+		in := next()
+		if in == nil {
+			break
+		}
+		if err := s.begin(ctx, in); err != nil {
 			return err
 		}
-		if more {
-			s.pending = append(s.pending, sub)
+		b := s.Hub.nextBatch(in.subscription, batchSize)
+		turns, rows = append(turns, turn{in, b}), rows+max(len(b.keys), 1)
+		if in.subscription.target.App != "" {
+			machines = append(machines, b.keys...)
+		}
+	}
+	if len(turns) == 0 {
+		return nil
+	}
+	answers, err := s.Hub.machineCache.get(ctx, machines, s.readMachines)
+	if err != nil {
+		return err
+	}
+	for _, t := range turns {
+		var events []*regionv1.WatchResponse
+		if what := t.subscription.target; what.App != "" {
+			events, answers = machineEvents(t.interest, t.batch, answers[:len(t.keys)]), answers[len(t.keys):]
+		} else if len(t.keys) > 0 {
+			if events, err = s.rowEvents(ctx, what.Table, t.keys); err != nil {
+				return err
+			}
+		}
+		if err := s.sendBatch(ctx, t.interest, t.batch, events); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// sendBatch sends up to batchSize pending changes of one interest, and reports whether
-// more are pending.
-func (s *session) sendBatch(ctx context.Context, in *interest) (more bool, err error) {
-	b := s.Hub.nextBatch(in.subscription, batchSize)
+// sendBatch sends the events of a batch. An interest with more changes gets another turn.
+func (s *session) sendBatch(ctx context.Context, in *interest, b batch, events []*regionv1.WatchResponse) error {
 	if b.overflowed {
-		return true, s.resync(ctx, in, "this node read everything again, or the stream was too slow")
+		return s.resync(ctx, in, "this node read everything again, or the stream was too slow")
 	}
-	events, err := s.events(ctx, in, b)
-	if err != nil {
-		return false, err
-	}
-	if b.last && in.syncing {
+	if !b.last {
+		s.addPending(in)
+	} else if in.syncing {
 		events = append(events, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}})
 		in.syncing = false
 	}
@@ -56,33 +114,20 @@ func (s *session) sendBatch(ctx context.Context, in *interest) (more bool, err e
 			p = in.positionAfter(b)
 		}
 		if err := s.sendEvent(in, p, ev); err != nil {
-			return false, err
+			return err
 		}
 	}
-	return !b.last, nil
+	return nil
 }
 
-func (s *session) events(ctx context.Context, in *interest, b batch) ([]*regionv1.WatchResponse, error) {
-	if len(b.keys) == 0 {
-		return nil, nil
-	}
-	if in.subscription.target.App != "" {
-		return s.machineEvents(ctx, in, b.keys, b.timed)
-	}
-	return s.rowEvents(ctx, in.subscription.target.Table, b.keys)
-}
-
-// machineEvents returns the events for changed machines of an app. It omits a machine
-// if the client has already received the same content.
-func (s *session) machineEvents(ctx context.Context, in *interest, keys []record.Key, timed commitTime) ([]*regionv1.WatchResponse, error) {
-	answers, err := s.Hub.machineCache.get(ctx, keys, s.readMachines)
-	if err != nil {
-		return nil, err
-	}
+// machineEvents returns the events for a batch of an app, given the answer for each of its
+// keys. It omits a machine if the client has already received the same content.
+func machineEvents(in *interest, b batch, answers []machineAnswer) []*regionv1.WatchResponse {
+	keys, timed := b.keys, b.timed
 	var out []*regionv1.WatchResponse
 	for i, a := range answers {
 		m := a.machine
-		told, known := in.known[keys[i]]
+		told, known := in.known[knownKeyOf(keys[i])]
 		mine := m != nil && fleet.App(m.GetApp()) == in.subscription.target.App
 		if !mine || m.GetState() == regionv1.MachineState_MACHINE_STATE_ENDED {
 			if known {
@@ -102,7 +147,7 @@ func (s *session) machineEvents(ctx context.Context, in *interest, keys []record
 			out = append(out, ev)
 		}
 	}
-	return out, nil
+	return out
 }
 
 // machineAnswer is a machine as readers see it, with a hash of its content.
@@ -146,15 +191,29 @@ func hash(m *regionv1.Machine) (uint64, error) {
 }
 
 // An interest whose position is more than bookmarkDistance feed entries old gets a
-// bookmark with a newer position.
-const bookmarkDistance = 1024
+// bookmark with a newer position. At most maxBookmarks are sent at once: the old position
+// of a quiet app stays valid as long as the node runs.
+const (
+	bookmarkDistance = 1024
+	maxBookmarks     = 1024
+)
 
 // sendBookmarks sends new positions for interests without changes.
 func (s *session) sendBookmarks() error {
-	for _, in := range s.interests {
-		b := s.Hub.nextBatch(in.subscription, 0)
-		if b.overflowed || !b.last || in.syncing || b.position.Sequence < in.sentPosition.Feed.Sequence+bookmarkDistance {
+	s.Hub.mu.Lock()
+	now := s.Hub.position.Sequence
+	s.Hub.mu.Unlock()
+	sent := 0
+	for _, in := range s.interests { // in another order each time
+		if in.syncing || now < in.sentSequence+bookmarkDistance {
 			continue
+		}
+		b := s.Hub.nextBatch(in.subscription, 0)
+		if b.overflowed || !b.last {
+			continue
+		}
+		if sent++; sent > maxBookmarks {
+			break
 		}
 		err := s.sendEvent(in, in.positionAfter(b), &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Bookmark{Bookmark: &regionv1.WatchBookmark{}}})
 		if err != nil {
@@ -167,7 +226,7 @@ func (s *session) sendBookmarks() error {
 // sendStatus sends the coverage of this node's answers if it has changed, or if `due`
 // is set.
 func (s *session) sendStatus(due bool) error {
-	st := &regionv1.WatchStatus{Coverage: s.Coverage(), NewestEndAgeMs: -1}
+	st := &regionv1.WatchStatus{Coverage: s.Coverage(), NewestEndAgeMs: -1, MaxInterests: MaxInterests}
 	st.Reconcile = s.MustReconcile != nil && s.MustReconcile()
 	same := s.status != nil && s.status.GetReconcile() == st.GetReconcile() && s.status.GetCoverage().GetState() == st.GetCoverage().GetState() &&
 		s.status.GetCoverage().GetWithheld() == st.GetCoverage().GetWithheld()

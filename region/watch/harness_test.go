@@ -38,11 +38,17 @@ func start(t *testing.T, disk *memory.Disk) *node {
 // startWith starts a node whose hub calls onEntry.
 func startWith(t *testing.T, disk *memory.Disk, onEntry func(store.Entry)) *node {
 	t.Helper()
+	return startOver(t, disk, onEntry, func(s store.Store) store.Store { return s })
+}
+
+// startOver starts a node whose hub reads the store through wrap.
+func startOver(t *testing.T, disk *memory.Disk, onEntry func(store.Entry), wrap func(store.Store) store.Store) *node {
+	t.Helper()
 	st, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/iad", Node: "w1", Tables: table.All(), Disk: disk})
 	if err != nil {
 		t.Fatal(err)
 	}
-	hub, err := watch.New(watch.Config{Region: "iad", Store: st, OnEntry: onEntry})
+	hub, err := watch.New(watch.Config{Region: "iad", Store: wrap(st), OnEntry: onEntry})
 	if err != nil {
 		t.Fatal(err)
 	}

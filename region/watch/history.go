@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -31,6 +32,8 @@ const maxHistory = 16 << 10
 type history struct {
 	from    uint64
 	changes []pastChange
+	trimmed bool         // changes were dropped for lack of room, so no older ones are read from the store
+	index   historyIndex // built when a watch resumes
 }
 
 // add appends a change. If the history is full, it first drops the oldest quarter.
@@ -42,31 +45,20 @@ func (h *history) add(m pastChange) {
 			cut++
 		}
 		h.from = h.changes[cut-1].seq
-		h.changes = slices.Delete(h.changes, 0, cut)
+		h.changes, h.trimmed, h.index = slices.Delete(h.changes, 0, cut), true, historyIndex{}
 	}
 	h.changes = append(h.changes, m)
 }
 
-// since returns the changes after seq. They are valid until the next add. It returns false if
-// the history begins later.
-func (h *history) since(seq uint64) ([]pastChange, bool) {
-	if seq < h.from {
-		return nil, false
-	}
-	i, _ := slices.BinarySearchFunc(h.changes, seq+1, func(m pastChange, s uint64) int {
-		switch {
-		case m.seq < s:
-			return -1
-		case m.seq > s:
-			return 1
-		}
-		return 0
-	})
-	return h.changes[i:], true
+// after returns the index of the first change after seq.
+func (h *history) after(seq uint64) int {
+	i, _ := slices.BinarySearchFunc(h.changes, seq+1, func(m pastChange, s uint64) int { return cmp.Compare(m.seq, s) })
+	return i
 }
 
 // extendHistory reads older changes from the store until the history contains all
-// changes after p. An error tells why a client at p needs a snapshot.
+// changes after p, or is full. It reads no change twice, however many clients resume. An
+// error tells why a client at p needs a snapshot.
 func (h *Hub) extendHistory(ctx context.Context, p store.Position) error {
 	feed, err := h.cfg.Store.Feed(p) // fails if p is of another store or no longer kept
 	if err != nil {
@@ -80,12 +72,12 @@ func (h *Hub) extendHistory(ctx context.Context, p store.Position) error {
 		return ctx.Err()
 	}
 	h.mu.Lock()
-	from := h.history.from
+	from, full := h.history.from, h.history.trimmed || len(h.history.changes) >= maxHistory
 	h.mu.Unlock()
-	if p.Sequence >= from {
+	if p.Sequence >= from || full {
 		return nil
 	}
-	var older []pastChange
+	older := history{from: p.Sequence}
 	for done := false; !done; {
 		entries, err := feed.Next(ctx)
 		if err != nil {
@@ -95,26 +87,15 @@ func (h *Hub) extendHistory(ctx context.Context, p store.Position) error {
 			if done = e.Position.Sequence >= from; e.Position.Sequence > from {
 				break
 			}
-			older = append(older, pastChanges(e)...)
-		}
-		if len(older) > maxHistory {
-			return errTooOld
+			for _, c := range e.Changes { // the store does not keep the app before the change
+				older.add(pastChange{seq: e.Position.Sequence, table: c.Table, key: c.Key})
+			}
 		}
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.history.from == from {
-		h.history = history{from: p.Sequence, changes: slices.Concat(older, h.history.changes)}
+		h.history = history{from: older.from, changes: slices.Concat(older.changes, h.history.changes), trimmed: older.trimmed}
 	}
 	return nil
-}
-
-// pastChanges returns the changes of an entry that was read from the store. They lack
-// the app before the change, which the store does not keep.
-func pastChanges(e store.Entry) []pastChange {
-	var out []pastChange
-	for _, c := range e.Changes {
-		out = append(out, pastChange{seq: e.Position.Sequence, table: c.Table, key: c.Key})
-	}
-	return out
 }

@@ -9,6 +9,9 @@
 // may be sent twice. A slow client only fills its own bounded queue; if that overflows,
 // it gets a new snapshot. A position remains valid after a restart of the node. A
 // position of another store requires a snapshot.
+//
+// A client that adds thousands of apps at once gets new changes before old snapshots: the
+// apps that changed last are sent first, and changes of the apps that it has do not wait.
 package watch
 
 import (
@@ -55,6 +58,8 @@ type Hub struct {
 	// Guarded by mu.
 	position     store.Position
 	history      history
+	lastChanges  lastChanges
+	suspectsSum  uint64 // see Position.Suspects
 	interests    interests
 	machineCache readCache[record.Key, machineAnswer] // machines as readers see them, by row key
 	rowCache     readCache[Target, tableRow]
@@ -159,6 +164,7 @@ func (h *Hub) load(ctx context.Context) error {
 		}
 	}
 	h.history = history{from: h.position.Sequence}
+	h.lastChanges.restart(h.position.Sequence)
 	h.machineCache.clearLocked()
 	h.rowCache.clearLocked()
 	wake := h.interests.overflowAll()
@@ -274,8 +280,13 @@ func (h *Hub) SetSuspects(now map[fleet.Worker]bool) {
 func (h *Hub) setSuspect(w fleet.Worker, suspect bool) {
 	wake := wakeups{}
 	h.mu.Lock()
-	if delete(h.suspects, w); suspect {
+	if h.suspects[w] {
+		delete(h.suspects, w)
+		h.suspectsSum -= hashWorker(w)
+	}
+	if suspect {
 		h.suspects[w] = true
+		h.suspectsSum += hashWorker(w)
 	}
 	h.queueWorker(w, wake)
 	h.mu.Unlock()

@@ -1,8 +1,6 @@
 package watch
 
 import (
-	"context"
-	"errors"
 	"slices"
 
 	"github.com/zeebo/xxh3"
@@ -10,8 +8,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/region/roster"
-	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // Target is what an interest watches: the machines of an app, a table, or one row of a
@@ -26,9 +22,10 @@ type Target struct {
 type Subscription struct {
 	target Target
 	inbox  *inbox
+	owner  *interest // only its session follows this pointer
 
 	// Guarded by the hub's mu.
-	queue *queue
+	queue queue
 	dirty bool       // listed in inbox.dirty
 	timed commitTime // of one of the queued keys; zero for none
 }
@@ -64,16 +61,16 @@ const queueLimit = 64 << 10
 
 // interests finds the subscriptions that a change concerns. Guarded by the hub's mu.
 type interests struct {
-	apps   map[fleet.App]map[*Subscription]struct{}
-	tables map[string]map[*Subscription]struct{}
-	keys   map[Target]map[*Subscription]struct{}
+	apps   map[fleet.App][]*Subscription
+	tables map[string][]*Subscription
+	keys   map[Target][]*Subscription
 }
 
 func newInterests() interests {
 	return interests{
-		apps:   map[fleet.App]map[*Subscription]struct{}{},
-		tables: map[string]map[*Subscription]struct{}{},
-		keys:   map[Target]map[*Subscription]struct{}{},
+		apps:   map[fleet.App][]*Subscription{},
+		tables: map[string][]*Subscription{},
+		keys:   map[Target][]*Subscription{},
 	}
 }
 
@@ -114,16 +111,16 @@ func (i *interests) queueMachine(app fleet.App, k record.Key, wake wakeups) int 
 // timeMachine notes the commit of a queued machine in the subscriptions to an app, unless they
 // have one already.
 func (i *interests) timeMachine(app fleet.App, t commitTime) {
-	for s := range i.apps[app] {
+	for _, s := range i.apps[app] {
 		if _, queued := s.queue.has[t.key]; queued && s.timed.wall == 0 {
 			s.timed = t
 		}
 	}
 }
 
-func queueKey(subs map[*Subscription]struct{}, k record.Key, wake wakeups) int {
+func queueKey(subs []*Subscription, k record.Key, wake wakeups) int {
 	lost := 0
-	for s := range subs {
+	for _, s := range subs {
 		if s.queue.add(k) {
 			lost++
 		}
@@ -136,8 +133,8 @@ func queueKey(subs map[*Subscription]struct{}, k record.Key, wake wakeups) int {
 // snapshot.
 func (i *interests) overflowAll() wakeups {
 	wake := wakeups{}
-	lose := func(subs map[*Subscription]struct{}) {
-		for s := range subs {
+	lose := func(subs []*Subscription) {
+		for _, s := range subs {
 			s.queue.overflowed = true
 			s.inbox.add(s, wake)
 		}
@@ -154,22 +151,20 @@ func (i *interests) overflowAll() wakeups {
 	return wake
 }
 
-func addTo[K comparable](m map[K]map[*Subscription]struct{}, k K, s *Subscription) {
-	if m[k] == nil {
-		m[k] = map[*Subscription]struct{}{}
-	}
-	m[k][s] = struct{}{}
-}
+func addTo[K comparable](m map[K][]*Subscription, k K, s *Subscription) { m[k] = append(m[k], s) }
 
-func removeFrom[K comparable](m map[K]map[*Subscription]struct{}, k K, s *Subscription) {
-	if delete(m[k], s); len(m[k]) == 0 {
+func removeFrom[K comparable](m map[K][]*Subscription, k K, s *Subscription) {
+	if i := slices.Index(m[k], s); i >= 0 {
+		m[k] = slices.Delete(m[k], i, i+1)
+	}
+	if len(m[k]) == 0 {
 		delete(m, k)
 	}
 }
 
 // subscribe registers a subscription. Its changes are queued from now on.
-func (h *Hub) subscribe(what Target, in *inbox) *Subscription {
-	s := &Subscription{target: what, inbox: in, queue: newQueue(queueLimit)}
+func (h *Hub) subscribe(what Target, in *inbox, owner *interest) *Subscription {
+	s := &Subscription{target: what, inbox: in, owner: owner, queue: queue{limit: queueLimit}}
 	h.mu.Lock()
 	h.interests.add(s)
 	h.mu.Unlock()
@@ -216,7 +211,7 @@ func (h *Hub) nextBatch(s *Subscription, n int) batch {
 		return batch{overflowed: true}
 	}
 	keys := s.queue.takeFirst(n)
-	b := batch{keys: keys, last: len(s.queue.order) == 0, position: h.position, suspects: sumWorkers(h.suspects)}
+	b := batch{keys: keys, last: len(s.queue.order) == 0, position: h.position, suspects: h.suspectsSum}
 	if _, waits := s.queue.has[s.timed.key]; !waits {
 		b.timed, s.timed = s.timed, commitTime{}
 	}
@@ -226,7 +221,7 @@ func (h *Hub) nextBatch(s *Subscription, n int) batch {
 // queueKeys queues the keys of a snapshot before all pending changes.
 func (h *Hub) queueKeys(s *Subscription, keys []record.Key) {
 	h.mu.Lock()
-	h.queueKeysLocked(s, keys)
+	s.queue.restart(keys, queueLimit)
 	h.mu.Unlock()
 }
 
@@ -238,94 +233,7 @@ func (h *Hub) queueApp(s *Subscription) {
 	for _, k := range h.roster.AppKeys(s.target.App) {
 		keys = append(keys, rowKey(k))
 	}
-	h.queueKeysLocked(s, keys)
-}
-
-// queueKeysLocked is queueKeys for callers that hold h.mu. It wakes nobody, because the
-// session itself calls it.
-func (h *Hub) queueKeysLocked(s *Subscription, keys []record.Key) {
 	s.queue.restart(keys, queueLimit)
-	s.inbox.add(s, wakeups{})
-}
-
-var errMembers = errors.New("machines of the app came and went since that position: a snapshot is needed to say which")
-
-// resume queues the changes that s has missed since p, and returns the machines that
-// the client had then. An error tells why the client needs a snapshot instead.
-func (h *Hub) resume(ctx context.Context, s *Subscription, p Position) (known []record.Key, err error) {
-	if err := h.extendHistory(ctx, p.Feed); err != nil {
-		return nil, err
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	marks, ok := h.history.since(p.Feed.Sequence)
-	if !ok {
-		return nil, errTooOld
-	}
-	var keys []record.Key
-	if s.target.App != "" {
-		if keys, known, err = h.changedMachines(s.target.App, marks, p); err != nil {
-			return nil, err
-		}
-	} else {
-		for _, m := range marks {
-			if m.table == s.target.Table && (s.target.Key == "" || s.target.Key == m.key) {
-				keys = append(keys, m.key)
-			}
-		}
-	}
-	h.queueKeysLocked(s, keys)
-	return known, nil
-}
-
-// changedMachines returns the machines of an app that may have changed, and the
-// machines that a client at p had.
-func (h *Hub) changedMachines(app fleet.App, marks []pastChange, p Position) (keys, known []record.Key, err error) {
-	now := h.appClaims(app)
-	known = slices.Clone(now)
-	have := make(map[record.Key]bool, len(now))
-	for _, k := range now {
-		have[k] = true
-	}
-	doubt := false
-	note := func(ks ...roster.Key) {
-		for _, k := range ks {
-			if a, ok := h.roster.AppOf(k); ok && a == app {
-				keys = append(keys, rowKey(k))
-			}
-		}
-	}
-	for _, m := range marks {
-		switch m.table {
-		case table.Machines:
-			k, err := machineKey(m.key)
-			if err != nil {
-				continue
-			}
-			note(h.roster.MachineKeys(k.ID)...)
-			switch {
-			case m.appKnown && m.appBefore == app:
-				keys, known = append(keys, m.key), append(known, m.key)
-			case !m.appKnown && !have[m.key]:
-				doubt = true
-			}
-		case table.Health:
-			if k, err := machineKey(m.key); err == nil {
-				note(k)
-			}
-		case table.Workers:
-			if cols, err := m.key.Columns(); err == nil {
-				note(h.roster.WorkerKeys(fleet.Worker(cols[0].Data))...)
-			}
-		}
-	}
-	if doubt && sumKeys(now) != p.Known {
-		return nil, nil, errMembers
-	}
-	if sumWorkers(h.suspects) != p.Suspects {
-		keys = append(keys, now...)
-	}
-	return keys, known, nil
 }
 
 // appClaims returns the claims of an app. An up-to-date client has exactly these
@@ -351,12 +259,4 @@ func sumKeys(keys []record.Key) uint64 {
 
 func hashKey(k record.Key) uint64 { return xxh3.HashString(string(k)) }
 
-func sumWorkers(ws map[fleet.Worker]bool) uint64 {
-	var sum uint64
-	for w, yes := range ws {
-		if yes {
-			sum += xxh3.HashString(string(w))
-		}
-	}
-	return sum
-}
+func hashWorker(w fleet.Worker) uint64 { return xxh3.HashString(string(w)) }

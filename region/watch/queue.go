@@ -7,12 +7,10 @@ import "github.com/firebreak-dev/firebreak/internal/engine/record"
 // overflowed, and the client gets a new snapshot.
 type queue struct {
 	order      []record.Key
-	has        map[record.Key]struct{}
+	has        map[record.Key]struct{} // nil while the queue is empty, as most are
 	limit      int
 	overflowed bool
 }
-
-func newQueue(limit int) *queue { return &queue{has: map[record.Key]struct{}{}, limit: limit} }
 
 // add queues k. It reports whether the queue overflowed just now.
 func (q *queue) add(k record.Key) bool {
@@ -20,8 +18,11 @@ func (q *queue) add(k record.Key) bool {
 		return false
 	}
 	if len(q.order) >= q.limit {
-		q.order, q.has, q.overflowed = nil, map[record.Key]struct{}{}, true
+		q.order, q.has, q.overflowed = nil, nil, true
 		return true
+	}
+	if q.has == nil {
+		q.has = map[record.Key]struct{}{}
 	}
 	q.order = append(q.order, k)
 	q.has[k] = struct{}{}
@@ -32,7 +33,7 @@ func (q *queue) add(k record.Key) bool {
 // overflow, and raises the limit by len(keys).
 func (q *queue) restart(keys []record.Key, limit int) {
 	waiting := q.order
-	*q = *newQueue(limit + len(keys))
+	*q = queue{limit: limit + len(keys)}
 	for _, k := range keys {
 		q.add(k)
 	}
@@ -49,7 +50,7 @@ func (q *queue) takeFirst(n int) []record.Key {
 		delete(q.has, k)
 	}
 	if q.order = q.order[n:]; len(q.order) == 0 {
-		q.order = nil
+		q.order, q.has = nil, nil
 	}
 	return out
 }

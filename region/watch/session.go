@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -18,7 +20,7 @@ import (
 
 // MaxInterests limits the interests of one stream. A client with more apps opens
 // another stream.
-const MaxInterests = 20_000
+const MaxInterests = 100_000
 
 // Stream is the server's end of a client's gRPC stream.
 type Stream interface {
@@ -53,7 +55,15 @@ var (
 type request struct {
 	*regionv1.WatchRequest
 	refused error
+	taken   chan struct{} // of a large request: closed when the session takes it
 }
+
+// The session reads requests ahead, so that it knows a burst of interests before it has
+// sent many of their snapshots. If the queue is full, the client has to wait.
+const (
+	requestsAhead = 1024
+	smallRequest  = 512 // bytes; nothing is read after a larger request until the session has taken it
+)
 
 // Serve serves one stream until it ends. It returns nil if the client ended it.
 func (s *Server) Serve(stream Stream) error {
@@ -70,68 +80,94 @@ func (s *Server) Serve(stream Stream) error {
 	s.Hub.metrics.sessions.Inc()
 	defer s.Hub.metrics.sessions.Dec()
 	g, ctx := errgroup.WithContext(stream.Context())
-	requests := make(chan request) // unbuffered: the client waits while a request is handled
-	g.Go(func() error {
-		defer close(requests)
-		for {
-			req, err := stream.Recv()
-			if err != nil {
-				return err
-			}
-			r := request{WatchRequest: req}
-			if after := req.GetAdd().GetAfter(); len(after.GetPoints()) > 0 {
-				r.refused = s.WaitAfter(ctx, after) // waiting here does not delay the other interests of the stream
-			}
-			select {
-			case requests <- r:
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
-	})
-	ses := &session{Server: s, send: stream.Send, inbox: newInbox(), interests: map[uint64]*interest{}, subscriptions: map[*Subscription]*interest{}}
+	requests := make(chan *request, requestsAhead)
+	g.Go(func() error { return s.receive(ctx, stream, requests) })
+	ses := &session{Server: s, send: stream.Send, inbox: newInbox(), interests: map[uint64]*interest{}}
 	defer ses.unsubscribeAll()
 	g.Go(func() error { return ses.run(ctx, requests) })
 	return g.Wait()
 }
 
+// receive queues the client's requests until the stream ends.
+func (s *Server) receive(ctx context.Context, stream Stream, requests chan<- *request) error {
+	defer close(requests)
+	for {
+		req, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		r := &request{WatchRequest: req}
+		if after := req.GetAdd().GetAfter(); len(after.GetPoints()) > 0 {
+			r.refused = s.WaitAfter(ctx, after) // waiting here does not delay the other interests of the stream
+		}
+		if proto.Size(req) > smallRequest {
+			r.taken = make(chan struct{})
+		}
+		select {
+		case requests <- r:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if r.taken != nil {
+			select {
+			case <-r.taken:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+	}
+}
+
 // session serves one stream. The goroutine of run owns all its fields.
 type session struct {
 	*Server
-	send          func(*regionv1.WatchResponse) error
-	inbox         *inbox
-	interests     map[uint64]*interest
-	subscriptions map[*Subscription]*interest
-	pending       []*Subscription // subscriptions with more changes than their last batch could contain
-	status        *regionv1.WatchStatus
+	send      func(*regionv1.WatchResponse) error
+	inbox     *inbox
+	interests map[uint64]*interest
+	backlog   backlog     // interests that have not begun
+	pending   []*interest // interests that have begun and have something to send, in the order of their turns
+	status    *regionv1.WatchStatus
 }
 
-// interest is the state of one interest of a session.
+// interest is the state of one interest of a session. It is in the backlog, in
+// session.pending, or in neither.
 type interest struct {
 	id           uint64
 	subscription *Subscription
-	known        map[record.Key]uint64 // app: the machines that the client has, with the hash of the content sent; 0 if unknown
-	knownSum     uint64                // sumKeys of the keys of known
-	syncing      bool                  // the Synced event was not sent yet
-	sentPosition Position
+	known        map[knownKey]uint64 // app: the machines that the client has, with the hash of the content sent; 0 if unknown
+	knownSum     uint64              // sumKeys of the keys of these machines
+	sentSequence uint64              // of the last position that was sent
+	place        backlogPlace
+
+	needsSnapshot bool // it begins with a snapshot
+	syncing       bool // the Synced event was not sent yet
+	isPending     bool // it is in session.pending
+	removed       bool
 }
 
-// clearKnown is called when the client starts with a new snapshot.
-func (in *interest) clearKnown() { in.known, in.knownSum = map[record.Key]uint64{}, 0 }
+// knownKey is a hash of a machine's key, which takes a third of the key's memory. Its seed
+// is random, so nobody can choose keys that collide.
+type knownKey uint64
+
+var knownSeed = maphash.MakeSeed()
+
+func knownKeyOf(k record.Key) knownKey { return knownKey(maphash.String(knownSeed, string(k))) }
 
 // setKnown records that the client has a machine, with the hash of the content sent.
 func (in *interest) setKnown(k record.Key, told uint64) {
-	if _, ok := in.known[k]; !ok {
+	if in.known == nil {
+		in.known = map[knownKey]uint64{}
+	}
+	if _, ok := in.known[knownKeyOf(k)]; !ok {
 		in.knownSum += hashKey(k)
 	}
-	in.known[k] = told
+	in.known[knownKeyOf(k)] = told
 }
 
+// removeKnown records that the client no longer has a machine that it had.
 func (in *interest) removeKnown(k record.Key) {
-	if _, ok := in.known[k]; ok {
-		in.knownSum -= hashKey(k)
-	}
-	delete(in.known, k)
+	in.knownSum -= hashKey(k)
+	delete(in.known, knownKeyOf(k))
 }
 
 // positionAfter returns the client's position after it has received a batch.
@@ -139,11 +175,11 @@ func (in *interest) positionAfter(b batch) *Position {
 	return &Position{Feed: b.position, Known: in.knownSum, Suspects: b.suspects}
 }
 
-// batchSize limits the rows that are read at once and kept in memory while they are
-// sent.
+// batchSize limits the rows of one interest that are read at once and kept in memory while
+// they are sent. Interests with fewer rows are read together, until they have so many.
 const batchSize = 256
 
-func (s *session) run(ctx context.Context, requests <-chan request) error {
+func (s *session) run(ctx context.Context, requests <-chan *request) error {
 	every := s.StatusInterval
 	if every == 0 {
 		every = 5 * time.Second
@@ -163,11 +199,16 @@ func (s *session) run(ctx context.Context, requests <-chan request) error {
 		if err := s.sendStatus(false); err != nil {
 			return err
 		}
+		for range len(requests) {
+			if err := s.request(ctx, <-requests); err != nil {
+				return err
+			}
+		}
 		if err := s.sendPending(ctx); err != nil {
 			return err
 		}
 		var more <-chan struct{}
-		if len(s.pending) > 0 {
+		if len(s.pending)+s.backlog.Len() > 0 {
 			more = ready
 		}
 		select {
@@ -197,7 +238,10 @@ func (s *session) unsubscribeAll() {
 	}
 }
 
-func (s *session) request(ctx context.Context, req request) error {
+func (s *session) request(ctx context.Context, req *request) error {
+	if req.taken != nil {
+		close(req.taken)
+	}
 	switch part := req.GetPart().(type) {
 	case *regionv1.WatchRequest_Add:
 		if req.refused != nil {
@@ -206,12 +250,17 @@ func (s *session) request(ctx context.Context, req request) error {
 		return s.add(ctx, part.Add)
 	case *regionv1.WatchRequest_Remove:
 		if in, ok := s.interests[part.Remove]; ok {
-			s.Hub.unsubscribe(in.subscription)
-			delete(s.interests, part.Remove)
-			delete(s.subscriptions, in.subscription)
+			s.remove(in)
 		}
 	}
 	return nil // acknowledgements are ignored; routers of other versions send them
+}
+
+func (s *session) remove(in *interest) {
+	s.Hub.unsubscribe(in.subscription)
+	s.backlog.remove(in)
+	delete(s.interests, in.id)
+	in.removed = true
 }
 
 // add starts an interest at the client's position if possible, otherwise with a
@@ -228,28 +277,51 @@ func (s *session) add(ctx context.Context, req *regionv1.WatchInterest) error {
 			return err
 		}
 	}
-	in := &interest{id: req.GetId(), subscription: s.Hub.subscribe(what, s.inbox), syncing: true}
+	in := &interest{id: req.GetId(), syncing: true, needsSnapshot: true}
+	in.subscription = s.Hub.subscribe(what, s.inbox, in)
 	s.interests[in.id] = in
-	s.subscriptions[in.subscription] = in
 	if len(req.GetPosition()) == 0 {
-		return s.snapshot(ctx, in)
+		return s.schedule(ctx, in)
 	}
-	p, err := DecodePosition(req.GetPosition())
-	if err == nil {
-		var known []record.Key
-		if known, err = s.Hub.resume(ctx, in.subscription, p); err == nil {
-			in.clearKnown()
-			for _, k := range known {
-				in.setKnown(k, 0)
-			}
-			s.Hub.metrics.resumes.Inc()
-			return nil
-		}
-	}
-	if ctx.Err() != nil {
+	lost := s.resume(ctx, in, req.GetPosition())
+	switch {
+	case lost == nil:
+		return s.schedule(ctx, in)
+	case ctx.Err() != nil:
 		return ctx.Err()
+	case req.GetChangesOnly():
+		s.remove(in)
+		return s.sendResync(in, lost.Error())
 	}
-	return s.resync(ctx, in, err.Error())
+	return s.resync(ctx, in, lost.Error())
+}
+
+// resume queues the changes since a position. An error tells why the position is lost.
+func (s *session) resume(ctx context.Context, in *interest, position []byte) error {
+	p, err := DecodePosition(position)
+	if err != nil {
+		return err
+	}
+	known, err := s.Hub.resume(ctx, in.subscription, p)
+	if err != nil {
+		return err
+	}
+	for _, k := range known {
+		in.setKnown(k, 0)
+	}
+	in.needsSnapshot = false
+	s.Hub.metrics.resumes.Inc()
+	return nil
+}
+
+// schedule puts an app into the backlog. A table or a row begins at once.
+func (s *session) schedule(ctx context.Context, in *interest) error {
+	if app := in.subscription.target.App; app != "" {
+		s.backlog.put(in, s.Hub.recency(app))
+		return nil
+	}
+	s.addPending(in)
+	return s.begin(ctx, in)
 }
 
 func (s *session) refuse(req *regionv1.WatchInterest, why error) error {
@@ -307,11 +379,13 @@ func (s *session) checkTable(name string, key []*clusterv1.Value) (Target, error
 	return Target{}, fmt.Errorf("there is no replicated table %q; there are %q", name, names)
 }
 
-// snapshot starts an interest with all current rows.
-func (s *session) snapshot(ctx context.Context, in *interest) error {
+// begin queues all current rows of an interest that needs a snapshot.
+func (s *session) begin(ctx context.Context, in *interest) error {
+	if !in.needsSnapshot {
+		return nil
+	}
 	s.Hub.metrics.snapshots.Inc()
-	in.clearKnown()
-	in.syncing = true
+	in.known, in.knownSum, in.needsSnapshot = nil, 0, false
 	if err := s.sendEvent(in, nil, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}}); err != nil {
 		return err
 	}
@@ -330,12 +404,17 @@ func (s *session) snapshot(ctx context.Context, in *interest) error {
 	return nil
 }
 
+// resync tells the client that a new snapshot follows, and schedules it.
 func (s *session) resync(ctx context.Context, in *interest, reason string) error {
-	err := s.sendEvent(in, nil, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Resync{Resync: &regionv1.WatchResync{Reason: reason}}})
-	if err != nil {
+	if err := s.sendResync(in, reason); err != nil {
 		return err
 	}
-	return s.snapshot(ctx, in)
+	in.needsSnapshot, in.syncing = true, true
+	return s.schedule(ctx, in)
+}
+
+func (s *session) sendResync(in *interest, reason string) error {
+	return s.sendEvent(in, nil, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Resync{Resync: &regionv1.WatchResync{Reason: reason}}})
 }
 
 // sendEvent sends an event of an interest. p is the client's position after the event;
@@ -344,7 +423,7 @@ func (s *session) sendEvent(in *interest, p *Position, ev *regionv1.WatchRespons
 	ev.Interest = in.id
 	if p != nil {
 		ev.Position = p.Encode()
-		in.sentPosition = *p
+		in.sentSequence = p.Feed.Sequence
 	}
 	s.Hub.metrics.events.Inc()
 	return s.send(ev)

@@ -3925,8 +3925,9 @@ type WatchInterest struct {
 	//	*WatchInterest_Table
 	//	*WatchInterest_Key
 	What          isWatchInterest_What `protobuf_oneof:"what"`
-	Position      []byte               `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"` // resume after this position; empty means from a snapshot
-	After         *After               `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"`       // begin once this node has these points; else it is refused
+	Position      []byte               `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`                           // resume after this position; empty means from a snapshot
+	After         *After               `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"`                                 // begin once this node has these points; else it is refused
+	ChangesOnly   bool                 `protobuf:"varint,7,opt,name=changes_only,json=changesOnly,proto3" json:"changes_only,omitempty"` // if the position is lost, the interest ends with its resync; older nodes send a snapshot
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4014,6 +4015,13 @@ func (x *WatchInterest) GetAfter() *After {
 		return x.After
 	}
 	return nil
+}
+
+func (x *WatchInterest) GetChangesOnly() bool {
+	if x != nil {
+		return x.ChangesOnly
+	}
+	return false
 }
 
 type isWatchInterest_What interface {
@@ -4711,6 +4719,7 @@ type WatchStatus struct {
 	Coverage       *v1.Coverage           `protobuf:"bytes,1,opt,name=coverage,proto3" json:"coverage,omitempty"`                                        // LIVE if the node is fit, else STALE
 	NewestEndAgeMs int64                  `protobuf:"varint,2,opt,name=newest_end_age_ms,json=newestEndAgeMs,proto3" json:"newest_end_age_ms,omitempty"` // age of the newest end of the watched apps, negative for none
 	Reconcile      bool                   `protobuf:"varint,3,opt,name=reconcile,proto3" json:"reconcile,omitempty"`                                     // rows of this node's worker changed without its daemon: it must call Reconcile
+	MaxInterests   uint32                 `protobuf:"varint,4,opt,name=max_interests,json=maxInterests,proto3" json:"max_interests,omitempty"`           // of this stream; older nodes leave it zero, and take 20,000
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -4764,6 +4773,13 @@ func (x *WatchStatus) GetReconcile() bool {
 		return x.Reconcile
 	}
 	return false
+}
+
+func (x *WatchStatus) GetMaxInterests() uint32 {
+	if x != nil {
+		return x.MaxInterests
+	}
+	return 0
 }
 
 type WatchRefused struct {
@@ -6505,14 +6521,15 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\n" +
 	"WatchHello\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
-	"\x04ring\x18\x02 \x01(\tR\x04ring\"\xd4\x01\n" +
+	"\x04ring\x18\x02 \x01(\tR\x04ring\"\xf7\x01\n" +
 	"\rWatchInterest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x03app\x18\x02 \x01(\tH\x00R\x03app\x12\x16\n" +
 	"\x05table\x18\x03 \x01(\tH\x00R\x05table\x121\n" +
 	"\x03key\x18\x04 \x01(\v2\x1d.firebreak.region.v1.WatchKeyH\x00R\x03key\x12\x1a\n" +
 	"\bposition\x18\x05 \x01(\fR\bposition\x120\n" +
-	"\x05after\x18\x06 \x01(\v2\x1a.firebreak.region.v1.AfterR\x05afterB\x06\n" +
+	"\x05after\x18\x06 \x01(\v2\x1a.firebreak.region.v1.AfterR\x05after\x12!\n" +
+	"\fchanges_only\x18\a \x01(\bR\vchangesOnlyB\x06\n" +
 	"\x04what\"O\n" +
 	"\bWatchKey\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12-\n" +
@@ -6552,11 +6569,12 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\acolumns\x18\x02 \x03(\tR\acolumns\x12+\n" +
 	"\x03row\x18\x03 \x01(\v2\x19.firebreak.cluster.v1.RowR\x03row\"%\n" +
 	"\vWatchResync\x12\x16\n" +
-	"\x06reason\x18\x01 \x01(\tR\x06reason\"\x92\x01\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\"\xb7\x01\n" +
 	"\vWatchStatus\x12:\n" +
 	"\bcoverage\x18\x01 \x01(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12)\n" +
 	"\x11newest_end_age_ms\x18\x02 \x01(\x03R\x0enewestEndAgeMs\x12\x1c\n" +
-	"\treconcile\x18\x03 \x01(\bR\treconcile\"&\n" +
+	"\treconcile\x18\x03 \x01(\bR\treconcile\x12#\n" +
+	"\rmax_interests\x18\x04 \x01(\rR\fmaxInterests\"&\n" +
 	"\fWatchRefused\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\"X\n" +
 	"\x14PrepareReseedRequest\x12\x12\n" +
