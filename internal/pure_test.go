@@ -40,6 +40,7 @@ var pure = []string{
 	"router/canary",
 	"router/directory",
 	"router/hub",
+	"router/packed",
 	"router/plan",
 	"router/watch",
 	"router/position",

@@ -9,6 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/hub"
 )
 
 // catalog runs a catalog of the client edge-7.
@@ -91,12 +92,12 @@ func TestTheListOfAllAppsIsNotCoveredWhileARegionOnlyReports(t *testing.T) {
 
 func TestARegionThatInventsAppsCrowdsOutNoOther(t *testing.T) {
 	if testing.Short() {
-		t.Skip("watches 10,000 apps")
+		t.Skip("its directory has 50,000 apps")
 	}
 	w := newWorld(t, "iad", "ams")
 	ams := w.regions["ams"]
 	ams.change(func() {
-		for i := range 10_001 {
+		for i := range hub.MaxAppsOfRegion + 1 {
 			app := fmt.Sprint("junk-", i)
 			ams.apps[app] = append(ams.apps[app], ams.machine(app, "m"))
 			w.global.classes[[2]string{"ams", app}] = 1 // no router asks it yet
@@ -107,7 +108,7 @@ func TestARegionThatInventsAppsCrowdsOutNoOther(t *testing.T) {
 		s, _ := client.Status(t.Context(), &routerv1.StatusRequest{})
 		return s
 	}
-	eventually(t, "the directory", func() bool { return status().GetEdges() == 10_001 })
+	eventually(t, "the directory", func() bool { return status().GetEdges() == hub.MaxAppsOfRegion+1 })
 	c, _ := w.catalog(catalog.Config{Routers: []string{r.Addresses().GRPC}, AllApps: true})
 	w.runs("iad", "web", 1)
 	c.Watch("junk-7") // the remedy of the alarm

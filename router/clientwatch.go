@@ -166,16 +166,16 @@ func watchError(err error) error {
 
 // appLimitAlarms returns an alarm if a client that watches all apps does not get all.
 func (s *service) appLimitAlarms() (out trouble.Alarms) {
-	regions, inFleet := s.hub.TooManyApps()
+	limit, regions := s.hub.TooManyApps()
 	var names []string
 	for _, region := range regions {
 		names = append(names, string(region))
 	}
 	switch {
 	case len(names) > 0:
-		out.Raise(trouble.RegionOverAppLimit, trouble.Args{"limit": strconv.Itoa(hub.MaxAppsOfRegion), "regions": trouble.JoinNames(names)})
-	case inFleet:
-		out.Raise(trouble.FleetOverAppLimit, trouble.Args{"limit": strconv.Itoa(hub.MaxAllApps)})
+		out.Raise(trouble.RegionOverAppLimit, trouble.Args{"limit": strconv.Itoa(limit), "regions": trouble.JoinNames(names)})
+	case limit > 0:
+		out.Raise(trouble.FleetOverAppLimit, trouble.Args{"limit": strconv.Itoa(limit)})
 	}
 	return out
 }

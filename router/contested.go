@@ -37,7 +37,7 @@ func (c *contestFinder) list(clients *regions) []contestedMachine {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(c.foundAt) > contestCacheTime {
-		c.found, c.foundAt = findContests(clients.running()), time.Now()
+		c.found, c.foundAt = findContests(clients.runningTwice()), time.Now()
 	}
 	return c.found
 }

@@ -12,14 +12,13 @@ import (
 	"time"
 
 	"github.com/zeebo/xxh3"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/packed"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
@@ -59,9 +58,13 @@ func readLastMachines(dir, fleetName string, now instant.Instant, log *slog.Logg
 }
 
 func encodeMachines(fleetName string, regions map[fleet.Region][]watch.LastKnown) []byte {
-	b := varint.AppendString([]byte(machinesMagic), fleetName)
-	b = binary.AppendUvarint(b, uint64(len(regions)))
 	room := min(maxSaved, maxFileBytes/max(1, len(regions))) // keeps the whole file below the limit for reading
+	size := 0
+	for _, lasts := range regions {
+		size += min(room, encodedSize(lasts))
+	}
+	b := varint.AppendString(append(make([]byte, 0, 1024+size), machinesMagic...), fleetName)
+	b = binary.AppendUvarint(b, uint64(len(regions)))
 	for _, name := range slices.Sorted(maps.Keys(regions)) {
 		lasts := newestApps(regions[name], room)
 		b = binary.AppendUvarint(varint.AppendString(b, string(name)), uint64(len(lasts)))
@@ -70,12 +73,23 @@ func encodeMachines(fleetName string, regions map[fleet.Region][]watch.LastKnown
 			b = binary.AppendVarint(varint.AppendString(b, string(l.App)), at)
 			b = binary.AppendUvarint(b, uint64(len(l.Machines)))
 			for _, m := range l.Machines {
-				data, _ := proto.Marshal(m) // cannot fail: it was received as protobuf
-				b = append(binary.AppendUvarint(b, uint64(len(data))), data...)
+				b = varint.AppendString(b, string(m))
 			}
 		}
 	}
 	return binary.BigEndian.AppendUint64(b, xxh3.Hash(b))
+}
+
+// encodedSize estimates the bytes of a region in the file, so that its buffer need not grow.
+func encodedSize(lasts []watch.LastKnown) int {
+	size := 64
+	for _, l := range lasts {
+		size += len(l.App) + 16
+		for _, m := range l.Machines {
+			size += len(m) + 2
+		}
+	}
+	return size
 }
 
 // newestApps returns the last elements of lasts, as many as fit into room bytes.
@@ -108,11 +122,7 @@ func decodeMachines(data []byte, fleetName string, now instant.Instant) (map[fle
 		for apps := d.Uvarint(); apps > 0 && d.Err == nil; apps-- {
 			l := watch.LastKnown{App: fleet.App(d.String()), At: directory.FromFile(d.Varint(), now)}
 			for machines := d.Uvarint(); machines > 0 && d.Err == nil; machines-- {
-				m := &regionv1.Machine{}
-				if err := proto.Unmarshal(d.Bytes(d.Uvarint()), m); err != nil {
-					d.Fail(err)
-				}
-				l.Machines = append(l.Machines, m)
+				l.Machines = append(l.Machines, packed.Machine(d.String())) // the checksum vouches for its content
 			}
 			out[name] = append(out[name], l)
 		}

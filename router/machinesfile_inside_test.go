@@ -9,8 +9,8 @@ import (
 )
 
 func TestARegionFillsNoMoreThanItsPartOfTheFile(t *testing.T) {
-	big := watch.LastKnown{App: "big", Machines: []*regionv1.Machine{{Id: "m1", Metadata: strings.Repeat("x", 1000)}}}
-	small := watch.LastKnown{App: "small", Machines: []*regionv1.Machine{{Id: "m2"}}}
+	big := watch.LastKnown{App: "big", Machines: packAll(&regionv1.Machine{Id: "m1", Metadata: strings.Repeat("x", 1000)})}
+	small := watch.LastKnown{App: "small", Machines: packAll(&regionv1.Machine{Id: "m2"})}
 	for _, c := range []struct {
 		room int
 		want string

@@ -11,12 +11,21 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/packed"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
+func packAll(machines ...*regionv1.Machine) (out []packed.Machine) {
+	for _, m := range machines {
+		p, _ := packed.Pack(m) // the machines of these tests are valid
+		out = append(out, p)
+	}
+	return out
+}
+
 // machinesBody returns a file of three apps, without its checksum.
 func machinesBody() []byte {
-	two := []*regionv1.Machine{{Id: "m1"}, {Id: "m2"}}
+	two := packAll(&regionv1.Machine{Id: "m1"}, &regionv1.Machine{Id: "m2"})
 	file := encodeMachines("test", map[fleet.Region][]watch.LastKnown{
 		"iad": {{App: "web", Machines: two}, {App: "api", Machines: two}},
 		"ams": {{App: "web", Machines: two}},
@@ -33,7 +42,7 @@ func TestTheFileOfMachinesKeepsItsBytes(t *testing.T) {
 	const want = "66697265627265616b206d616368696e657320310a04746573740103696164010377656280e091e1b1bece972f010412" +
 		"026d31612551d8945bdea8"
 	at := instant.Of(time.Unix(1_700_000_000, 0), 0)
-	known := map[fleet.Region][]watch.LastKnown{"iad": {{App: "web", At: at, Machines: []*regionv1.Machine{{Id: "m1"}}}}}
+	known := map[fleet.Region][]watch.LastKnown{"iad": {{App: "web", At: at, Machines: packAll(&regionv1.Machine{Id: "m1"})}}}
 	if got := hex.EncodeToString(encodeMachines("test", known)); got != want {
 		t.Errorf("got %s", got)
 	}

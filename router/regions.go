@@ -8,15 +8,18 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zeebo/xxh3"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/hub"
+	"github.com/firebreak-dev/firebreak/router/packed"
 	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
@@ -146,17 +149,52 @@ func (r *regions) allLastKnown() map[fleet.Region][]watch.LastKnown {
 	return out
 }
 
-// running returns the started machines of the watched apps, by region. Regions whose watch
-// is not live have none.
-func (r *regions) running() map[fleet.Region][]*regionv1.Machine {
+// runningTwice returns the current and started machines of the watched apps, by region, whose id
+// may occur more than once. Regions whose watch is not live have none. It decodes no other machine.
+func (r *regions) runningTwice() map[fleet.Region][]*regionv1.Machine {
 	r.mu.Lock()
 	watches := slices.Collect(maps.Values(r.watches))
 	r.mu.Unlock()
+	if len(watches) < 2 {
+		return nil
+	}
+	twice := repeatedIDs(watches)
+	if len(twice) == 0 {
+		return nil
+	}
 	out := map[fleet.Region][]*regionv1.Machine{}
 	for _, h := range watches {
-		out[h.name] = h.running()
+		h.eachLiveMachine(func(p packed.Machine) {
+			if !twice[hashID(p)] {
+				return
+			}
+			if m := p.Unpack(); m.GetCurrent() && claim.StateOf(m) == claim.Started {
+				out[h.name] = append(out[h.name], m)
+			}
+		})
 	}
 	return out
+}
+
+// repeatedIDs returns the hashes of the ids that several machines have.
+func repeatedIDs(watches []*regionWatch) map[uint64]bool {
+	var all []uint64
+	for _, h := range watches {
+		h.eachLiveMachine(func(m packed.Machine) { all = append(all, hashID(m)) })
+	}
+	slices.Sort(all)
+	twice := map[uint64]bool{}
+	for i := 1; i < len(all); i++ {
+		if all[i] == all[i-1] {
+			twice[all[i]] = true
+		}
+	}
+	return twice
+}
+
+func hashID(m packed.Machine) uint64 {
+	_, id := m.Name()
+	return xxh3.HashString(string(id))
 }
 
 func (r *regions) closeAll() {

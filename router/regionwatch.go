@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/hub"
+	"github.com/firebreak-dev/firebreak/router/packed"
 	"github.com/firebreak-dev/firebreak/router/position"
 	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
@@ -48,15 +49,20 @@ type regionWatch struct {
 
 func newRegionWatch(name fleet.Region, client *regionClient, of *hub.Hub, known []watch.LastKnown, meter *transit.Meter) *regionWatch {
 	h := &regionWatch{name: name, client: client, transit: meter, requestsReady: make(chan struct{}, 1)}
-	var counted watch.ResumeCounts // guarded by the feed's lock
+	var counted watch.ResumeCounts // guarded by the feed's lock, like apps
+	var apps int
 	interests := client.metrics.interests.WithLabelValues(string(name))
 	h.feed = of.NewFeed(name, known, func() {
+		var wake bool
 		h.feed.Read(func(core *watch.Region) {
 			client.metrics.resumed(name, counted, core.Resumes())
-			counted = core.Resumes()
-			interests.Set(float64(core.AppCount()))
+			wake = core.HasRequests() || apps != core.AppCount()
+			counted, apps = core.Resumes(), core.AppCount()
+			interests.Set(float64(apps))
 		})
-		wakeup.Send(h.requestsReady)
+		if wake {
+			wakeup.Send(h.requestsReady)
+		}
 	})
 	return h
 }
@@ -72,15 +78,16 @@ func (h *regionWatch) appCount() (n int) {
 	return n
 }
 
-// running returns the started machines of all watched apps, or none while the region is not
-// live.
-func (h *regionWatch) running() (out []*regionv1.Machine) {
+// eachLiveMachine calls fn for the machines of all watched apps, unless the region is not live.
+// fn runs under the region's lock.
+func (h *regionWatch) eachLiveMachine(fn func(packed.Machine)) {
 	h.feed.Read(func(core *watch.Region) {
 		if core.Live() {
-			out = core.Running()
+			for m := range core.Machines() {
+				fn(m)
+			}
 		}
 	})
-	return out
 }
 
 func (h *regionWatch) takeRequests() (out []*regionv1.WatchRequest) {

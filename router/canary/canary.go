@@ -32,7 +32,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/packed"
 )
 
 // Watcher identifies one connection to the router.
@@ -54,9 +54,9 @@ type Row struct {
 // Change is one version of a row.
 type Change struct {
 	Row
-	Version uint64            // rises with each change in the region; never 0
-	Machine *regionv1.Machine // nil if the machine is gone; shared, must not be modified
-	Ended   bool              // it is gone because its owner ended it
+	Version uint64         // rises with each change in the region; never 0
+	Machine packed.Machine // None if the machine is gone
+	Ended   bool           // it is gone because its owner ended it
 }
 
 // Note is a report of a region. Notes about a topic have only Change.Topic.

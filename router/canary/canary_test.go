@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
 )
 
@@ -61,7 +60,7 @@ func (b *bench) do(step string) {
 	verb, name, _ := strings.Cut(step, ":")
 	switch verb {
 	case "change":
-		b.Note(canary.Note{Kind: canary.Changed, Change: canary.Change{Row: row, Version: 1, Machine: &regionv1.Machine{}}})
+		b.Note(canary.Note{Kind: canary.Changed, Change: canary.Change{Row: row, Version: 1, Machine: "a machine"}})
 	case "answer":
 		b.Answer(b.ids[name], b.batches[name], "")
 	case "fail":

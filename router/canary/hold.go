@@ -6,9 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/router/packed"
 )
 
 // TroubleAfter is the time after which a wait needs an operator's attention, if other proxies answer.
@@ -131,7 +130,7 @@ func (c *Core) Release(region fleet.Region, worker fleet.Worker, id fleet.Machin
 // of a machine only if it finds no other row, because an end never changes.
 func (c *Core) Deny(region fleet.Region, worker fleet.Worker, id fleet.MachineID) []Hold {
 	holds := c.find(region, worker, id)
-	if runs := slices.DeleteFunc(slices.Clone(holds), func(h Hold) bool { return h.Machine == nil }); len(runs) > 0 {
+	if runs := slices.DeleteFunc(slices.Clone(holds), func(h Hold) bool { return h.Machine == packed.None }); len(runs) > 0 {
 		holds = runs
 	}
 	for _, h := range holds {
@@ -149,7 +148,7 @@ func (c *Core) deny(t *topic, h Hold) {
 		w.has = slices.DeleteFunc(w.has, func(one try) bool { return one.topic == t }) // a late answer must not pass the row
 	}
 	ch, ok := t.rows[h.Row]
-	if !ok || !proto.Equal(ch.Machine, h.Machine) { // it has changed since, and may be fixed
+	if !ok || ch.Machine != h.Machine { // it has changed since, and may be fixed
 		return
 	}
 	if t.denied == nil {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
+	"github.com/firebreak-dev/firebreak/router/packed"
 )
 
 // topic holds the watchers of an app in a region, and its changes that have not passed.
@@ -64,7 +64,7 @@ func (c *Core) note(t *topic, n Note) {
 		// A client ignores the machines of an app that it has removed, so its answer says nothing
 		// of them. After the end of an app's last machine, the router itself ends the watch.
 		w.has = slices.DeleteFunc(w.has, func(one try) bool {
-			return one.topic == t && slices.ContainsFunc(one.rows, func(ch Change) bool { return ch.Machine != nil })
+			return one.topic == t && slices.ContainsFunc(one.rows, func(ch Change) bool { return ch.Machine != packed.None })
 		})
 	case n.Kind == Dropped:
 		t.rows, t.forgot, t.waits, t.since = nil, true, false, c.now
@@ -75,7 +75,7 @@ func (c *Core) note(t *topic, n Note) {
 }
 
 func (c *Core) change(t *topic, ch Change) {
-	if h := t.denied[ch.Row]; h != nil && proto.Equal(h.Machine, ch.Machine) { // its region has only numbered it anew
+	if h := t.denied[ch.Row]; h != nil && h.Machine == ch.Machine { // its region has only numbered it anew
 		h.Change = ch
 		c.order(Order{Kind: Deny, Change: ch})
 		return

@@ -1,21 +1,25 @@
 package hub
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
 // Limits of a client that watches all apps. The one for a region keeps a region that
 // invents apps from crowding out the others, and leaves room at its gateway for apps that
 // clients watch by name.
 const (
-	MaxAppsOfRegion = 10_000
-	MaxAllApps      = 50_000
+	MaxAppsOfRegion = 50_000
+	MaxAllApps      = 250_000
 )
+
+// appsOfAnyGateway replaces MaxAppsOfRegion for a gateway of an older release, which takes twice as
+// many interests. Until a gateway has said which kind it is, only so many apps are added.
+const appsOfAnyGateway = 10_000
 
 // addNewApps starts to watch the apps that a change has brought into the directory, if the
 // client watches all apps.
@@ -23,7 +27,7 @@ func (c *Client) addNewApps(p directoryChange) {
 	if !c.inbox.allApps {
 		return
 	}
-	if c.hub.hasTooManyApps(p.region) {
+	if c.hub.exceededLimit(p.region) > 0 {
 		c.leftOut[p.region] = true
 		return
 	}
@@ -37,7 +41,7 @@ func (c *Client) addNewApps(p directoryChange) {
 		if c.session.Watches(app) {
 			continue
 		}
-		if c.session.AppCount() >= MaxAllApps {
+		if !c.hasRoom(p.region) {
 			c.leftOut[p.region] = true
 			return
 		}
@@ -56,9 +60,9 @@ func (c *Client) updateAllApps() {
 	}
 	complete := coverage.Complete(nil, c.hub.cfg.Directory.ListAge())
 	for _, region := range regions {
-		if c.hub.hasTooManyApps(region) {
+		if c.hub.exceededLimit(region) > 0 {
 			c.leftOut[region] = true
-		} else if c.leftOut[region] && c.session.AppCount() < MaxAllApps {
+		} else if c.leftOut[region] && c.hasRoom(region) {
 			delete(c.leftOut, region)
 			c.addNewApps(directoryChange{region: region})
 		}
@@ -87,26 +91,54 @@ func (c *Client) makeImplicit(app fleet.App) error {
 // machine and the directory has it in no region. It does not wait until every region is
 // covered: such apps would pile up while a region is silent.
 func (c *Client) dropIfLeft(app fleet.App) {
-	runs := func(st directory.AppStatus) bool { return st.Class > 0 }
-	if !c.implicit[app] || !c.session.IsEmpty(app) || slices.ContainsFunc(c.appStatuses(app), runs) {
+	runs := func(region fleet.Region) bool { return c.appStatus(region, app).Class > 0 }
+	if !c.implicit[app] || !c.session.IsEmpty(app) || slices.ContainsFunc(c.hub.cfg.Directory.Regions(), runs) {
 		return
 	}
 	c.remove(app)
 	c.session.SendLeft(app)
 }
 
-func (h *Hub) hasTooManyApps(region fleet.Region) bool {
-	return h.cfg.Directory.AppCount(region) > MaxAppsOfRegion
+// hasRoom reports whether a client that watches all apps may get a further one of a region.
+func (c *Client) hasRoom(region fleet.Region) bool {
+	if c.session.AppCount() >= MaxAllApps {
+		return false
+	}
+	if c.hub.cfg.Directory.AppCount(region) <= appsOfAnyGateway {
+		return true
+	}
+	watched, limit := c.hub.cfg.Feed(region).interests()
+	return watched < appsOfAnyGateway || limit > 0
+}
+
+// exceededLimit returns the limit of apps that a region exceeds, or zero.
+func (h *Hub) exceededLimit(region fleet.Region) int {
+	apps := h.cfg.Directory.AppCount(region)
+	if apps > MaxAppsOfRegion {
+		return MaxAppsOfRegion
+	}
+	if apps > appsOfAnyGateway {
+		if _, limit := h.cfg.Feed(region).interests(); limit > 0 && limit < 2*MaxAppsOfRegion {
+			return appsOfAnyGateway
+		}
+	}
+	return 0
 }
 
 // TooManyApps says why a client that watches all apps does not get all: some regions have more
-// than MaxAppsOfRegion, or the fleet has more than MaxAllApps.
-func (h *Hub) TooManyApps() (regions []fleet.Region, inFleet bool) {
+// than limit, or else the fleet has. limit is zero if no client lacks an app.
+func (h *Hub) TooManyApps() (limit int, regions []fleet.Region) {
 	clients := slices.DeleteFunc(h.Clients(), func(c *Client) bool { return !c.inbox.allApps })
+	if len(clients) == 0 {
+		return 0, nil
+	}
 	for _, region := range h.cfg.Directory.Regions() {
-		if len(clients) > 0 && h.hasTooManyApps(region) {
-			regions = append(regions, region)
+		if exceeded := h.exceededLimit(region); exceeded > 0 {
+			limit, regions = min(cmp.Or(limit, exceeded), exceeded), append(regions, region)
 		}
 	}
-	return regions, slices.ContainsFunc(clients, func(c *Client) bool { return c.inbox.appCount() >= MaxAllApps })
+	if limit == 0 && slices.ContainsFunc(clients, func(c *Client) bool { return c.inbox.appCount() >= MaxAllApps }) {
+		limit = MaxAllApps
+	}
+	return limit, regions
 }

@@ -164,15 +164,23 @@ func (c *Client) Step() (messages []*routerv1.WatchResponse, more bool) {
 	}
 	batch := c.tryBatch()
 	more = c.drainRegions()
+	c.announce()
+	if c.session.AnnounceAllApps(); batch != 0 {
+		c.session.EndBatch(batch)
+	}
+	return c.session.TakeResponses(), more
+}
+
+// announce sends AppSynced for the apps that are ready for it.
+func (c *Client) announce() {
+	if !c.session.HasWaitingApps() {
+		return
+	}
 	dir := c.hub.cfg.Directory
 	for _, app := range c.session.Announce(dir.Regions(), dir.ListAge(), c.appStatus, c.hub.cfg.Now()) {
 		delete(c.resumeFrom, app) // positions of regions that were not subscribed are of no use any more
 		c.dropIfLeft(app)
 	}
-	if c.session.AnnounceAllApps(); batch != 0 {
-		c.session.EndBatch(batch)
-	}
-	return c.session.TakeResponses(), more
 }
 
 // tryBatch sends the changes for which the client is a canary. It returns the number of the
@@ -195,13 +203,16 @@ func (c *Client) tryBatch() uint64 {
 // drainRegions takes a limited number of events of each region, and reports whether there
 // are more.
 func (c *Client) drainRegions() (more bool) {
-	for _, region := range slices.Sorted(maps.Keys(c.feeds)) {
+	for _, region := range c.inbox.takeRegions() {
 		var events []watch.Event
 		var again bool
 		now := c.hub.cfg.Now()
 		c.feeds[region].Read(func(core *watch.Region) { events, again = core.Drain(c.id, eventsPerRegion, now) })
 		c.session.Handle(region, events)
-		more = more || again
+		if again {
+			c.inbox.addRegion(region)
+			more = true
+		}
 		c.recheckGone(region, events)
 	}
 	return more

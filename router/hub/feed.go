@@ -12,7 +12,6 @@ import (
 const (
 	unprovenRate  = 100 // a second
 	unprovenBurst = 200
-	maxUnproven   = 10_000 // watched apps of the region; a gateway accepts twice as many
 )
 
 // Feed is the watch of one region, for all clients. The caller keeps a stream to a gateway, and
@@ -80,6 +79,7 @@ func (f *Feed) exchange(fn func(*watch.Region)) {
 	})
 	f.hub.carryOut(e)
 	for _, in := range toWake {
+		in.addRegion(f.name)
 		in.wake()
 	}
 }
@@ -116,12 +116,19 @@ func (f *Feed) leave(sub watch.Subscriber) {
 	})
 }
 
+// interests returns the number of watched apps, and watch.Region.MaxInterests.
+func (f *Feed) interests() (watched, limit int) {
+	f.Read(func(core *watch.Region) { watched, limit = core.AppCount(), core.MaxInterests() })
+	return watched, limit
+}
+
 // mayWatchUnproven reports whether the region may be asked to watch an app that the directory
 // does not have there but cannot rule out. If the app is watched there already, that costs nothing.
 func (f *Feed) mayWatchUnproven(app fleet.App) (may bool) {
 	now := f.hub.cfg.Now()
 	f.Read(func(core *watch.Region) {
-		may = core.Watches(app) || core.AppCount() < maxUnproven && f.unproven.AllowN(now.MonoTime(), 1)
+		room := max(core.MaxInterests()/2, appsOfAnyGateway) // the rest is for apps that the directory has there
+		may = core.Watches(app) || core.AppCount() < room && f.unproven.AllowN(now.MonoTime(), 1)
 	})
 	return may
 }

@@ -29,7 +29,8 @@ type inbox struct {
 	mu      Locker // guards the fields below
 	apps    map[fleet.App]struct{}
 	changes map[directoryChange]struct{}
-	batch   bool // the canaries have one for the client
+	regions []fleet.Region // that have events for the client, sorted
+	batch   bool           // the canaries have one for the client
 }
 
 func (in *inbox) addApp(app fleet.App) {
@@ -77,6 +78,22 @@ func (in *inbox) takeChanges() []directoryChange {
 	return slices.SortedFunc(maps.Keys(in.changes), func(a, b directoryChange) int {
 		return cmp.Or(cmp.Compare(a.region, b.region), cmp.Compare(a.app, b.app))
 	})
+}
+
+// addRegion notes that a region has events.
+func (in *inbox) addRegion(region fleet.Region) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if i, ok := slices.BinarySearch(in.regions, region); !ok {
+		in.regions = slices.Insert(in.regions, i, region)
+	}
+}
+
+func (in *inbox) takeRegions() (regions []fleet.Region) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	regions, in.regions = in.regions, nil
+	return regions
 }
 
 func (in *inbox) addBatch() {

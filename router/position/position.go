@@ -9,6 +9,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/zeebo/xxh3"
 
@@ -55,6 +56,7 @@ func (p Position) Append(b []byte) []byte {
 	body = binary.BigEndian.AppendUint64(body, p.Gateway)
 	body = append(body, p.Token...)
 	begin := len(b)
+	b = slices.Grow(b, 1+2+len(body)+sumSize) // the length of a body takes two bytes at most
 	b = append(b, version)
 	b = binary.AppendUvarint(b, uint64(len(body)))
 	b = append(b, body...)
@@ -95,6 +97,15 @@ func DecodeAll(b []byte) (out []Position, bad int) {
 		out = append(out, p)
 	}
 	return out, bad
+}
+
+// Decode decodes the first position in b.
+func Decode(b []byte) (Position, error) {
+	if len(b) == 0 {
+		return Position{}, ErrPosition
+	}
+	p, _, err := decode(b)
+	return p, err
 }
 
 // decode decodes one position. size is its length, also if it is invalid, or 0 if the

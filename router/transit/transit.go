@@ -16,6 +16,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -49,10 +51,15 @@ type timed struct {
 	left, received time.Time // when the gateway sent it, and when the router had it
 }
 
+type machineKey struct {
+	region fleet.Region
+	id     string
+}
+
 // Meter has the timed changes and the samples of a router. The zero value is empty. Safe for
 // concurrent use.
 type Meter struct {
-	byMachine sync.Map // *regionv1.Machine → *timed; all clients get the same message of a change
+	byMachine sync.Map // machineKey → *timed: the latest timed change of a machine
 	clients   atomic.Int64
 
 	mu      sync.Mutex
@@ -90,13 +97,13 @@ func (m *Meter) Received(region fleet.Region, msg *regionv1.WatchResponse, now t
 		return
 	}
 	if len(r.timed) == maxTimed {
-		m.byMachine.Delete(r.timed[0].machine)
+		m.byMachine.CompareAndDelete(machineKey{region, r.timed[0].machine.GetId()}, r.timed[0])
 		r.timed = slices.Delete(r.timed, 0, 1)
 	}
 	left := time.UnixMicro(times.GetSentUnixUs())
 	t := &timed{region, msg.GetMachine(), share(time.UnixMicro(times.GetCommittedUnixUs()), left), left, now}
 	r.timed = append(r.timed, t)
-	m.byMachine.Store(t.machine, t)
+	m.byMachine.Store(machineKey{region, t.machine.GetId()}, t)
 }
 
 // share returns the time between two readings, which may be of different clocks.
@@ -165,9 +172,9 @@ func (c *Client) Sending(resp *routerv1.WatchResponse, now func() time.Time) {
 	if c.asked != nil || resp.GetMachine() == nil {
 		return
 	}
-	found, _ := c.meter.byMachine.Load(resp.GetMachine())
+	found, _ := c.meter.byMachine.Load(machineKey{fleet.Region(resp.GetRegion()), resp.GetMachine().GetId()})
 	t, ok := found.(*timed)
-	if !ok || t == c.last || t.received.Before(c.subscribed) {
+	if !ok || t == c.last || t.received.Before(c.subscribed) || !proto.Equal(t.machine, resp.GetMachine()) {
 		return
 	}
 	c.last = t

@@ -13,9 +13,9 @@ import (
 // ms returns a moment of the tests.
 func ms(n int) time.Time { return time.UnixMilli(1e12 + int64(n)) }
 
-// receive passes a change to the meter, and returns its machine.
+// receive passes a change to the meter, and returns its machine, whose worker is named like the region.
 func receive(m *Meter, region fleet.Region, committed, sent, received time.Time) *regionv1.Machine {
-	machine := &regionv1.Machine{Id: "m"}
+	machine := &regionv1.Machine{Id: fmt.Sprint("m", received.UnixMilli()), Worker: string(region)}
 	m.Received(region, &regionv1.WatchResponse{
 		Event: &regionv1.WatchResponse_Machine{Machine: machine},
 		Times: &regionv1.ChangeTimes{CommittedUnixUs: committed.UnixMicro(), SentUnixUs: sent.UnixMicro()},
@@ -25,7 +25,7 @@ func receive(m *Meter, region fleet.Region, committed, sent, received time.Time)
 
 // asks reports whether a client has to confirm a machine.
 func asks(c *Client, m *regionv1.Machine, at time.Time) bool {
-	resp := &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Machine{Machine: m}}
+	resp := &routerv1.WatchResponse{Region: m.GetWorker(), Event: &routerv1.WatchResponse_Machine{Machine: m}}
 	c.Sending(resp, func() time.Time { return at })
 	return resp.GetConfirm()
 }
@@ -67,7 +67,7 @@ func TestAChangeThatWasNotOnItsWayToAClientIsNotTimed(t *testing.T) {
 		"in a snapshot":    asks(newcomer, machine, ms(4)),
 		"a second time":    asks(twice, machine, ms(5)),
 		"a minute later":   asks(m.NewClient(), machine, ms(60_000)),
-		"of other changes": asks(m.NewClient(), &regionv1.Machine{Id: "m"}, ms(5)),
+		"of other changes": asks(m.NewClient(), &regionv1.Machine{Id: machine.GetId(), Worker: "iad", Image: "next"}, ms(5)),
 	} {
 		if asked {
 			t.Errorf("a machine %s is timed", why)

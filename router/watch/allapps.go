@@ -33,7 +33,7 @@ func (s *Session) UpdateAllApps(complete bool, now instant.Instant) {
 // and the apps that were added until then are announced. Later apps do not delay it, so it
 // is sent also while new apps come all the time.
 func (s *Session) AnnounceAllApps() {
-	earlier := func(app fleet.App) bool { return s.apps[app].added.Mono <= s.all.since.Mono }
+	earlier := func(j *watchedApp) bool { return j.waits && j.added <= s.all.since.Mono }
 	if !s.all.due || slices.ContainsFunc(s.waiting, earlier) {
 		return
 	}
@@ -48,7 +48,7 @@ func (s *Session) Watches(app fleet.App) bool { return s.apps[app] != nil }
 // of it now.
 func (s *Session) IsEmpty(app fleet.App) bool {
 	j := s.apps[app]
-	return j != nil && j.announced && len(j.claims) == 0
+	return j != nil && j.announced && len(j.claims.chunks) == 0
 }
 
 // SendLeft tells the client that an app is not watched any more.

@@ -9,6 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
+	"github.com/firebreak-dev/firebreak/router/packed"
 	"github.com/firebreak-dev/firebreak/router/position"
 )
 
@@ -90,7 +91,7 @@ func (r *Region) advanceCatchups(it *interest, now instant.Instant) {
 			r.failCatchup(c, now)
 		case !it.complete || !r.Live():
 			r.cancelCatchup(c)
-		case c.done || c.id == 0 && it.atPosition && string(it.position) == c.from.Token:
+		case c.done || c.id == 0 && it.atPosition && it.decodedPosition() == c.from:
 			r.finishCatchup(c)
 		case c.id == 0:
 			r.requestCatchup(c)
@@ -110,7 +111,9 @@ func (r *Region) requestCatchup(c *catchup) {
 	r.nextID++
 	c.id, c.changed = r.nextID, map[Key]keyChange{}
 	r.activeCatchups[c.id] = c
-	r.requests = append(r.requests, addRequest(c.id, c.interest.app, []byte(c.from.Token)))
+	req := addRequest(c.id, c.interest.app, c.from.Token)
+	req.GetAdd().ChangesOnly = true
+	r.requests = append(r.requests, req)
 }
 
 // handleCatchup processes a message that answers the request of a catch-up.
@@ -154,7 +157,7 @@ func (r *Region) requestQueued(now instant.Instant) {
 func (r *Region) finishCatchup(c *catchup) {
 	it, since, subs := c.interest, c.changed, c.subscribers
 	r.removeCatchup(c)
-	keys := append(slices.SortedFunc(maps.Keys(it.machines), compareKeys), slices.SortedFunc(maps.Keys(since), compareKeys)...)
+	keys := append(it.keys(), slices.SortedFunc(maps.Keys(since), compareKeys)...)
 	for _, sub := range subs {
 		r.resumes.Resumed++
 		it.subscribers, it.unsynced = append(it.subscribers, sub), append(it.unsynced, sub)
@@ -165,7 +168,7 @@ func (r *Region) finishCatchup(c *catchup) {
 		}
 		d := r.outboxes[sub].app(it.app)
 		for _, k := range keys {
-			if it.machines[k].machine == nil || r.machineFor(it, k, sub) != nil { // otherwise it keeps what it has
+			if it.machine(k) == packed.None || r.machineFor(it, k, sub) != packed.None { // otherwise it keeps what it has
 				d.add(k, since[k]) // the zero value is unchanged
 			}
 		}
@@ -197,14 +200,17 @@ func (r *Region) removeCatchup(c *catchup) {
 	r.cancelCatchup(c)
 	c.removed = true
 	c.interest.catchups = slices.DeleteFunc(c.interest.catchups, func(o *catchup) bool { return o == c })
+	if len(c.interest.catchups) == 0 {
+		c.interest.catchups = nil
+	}
 }
 
 // resetCatchups marks all catch-ups as not requested, because their stream has ended.
 func (r *Region) resetCatchups(now instant.Instant) {
 	clear(r.activeCatchups)
 	r.queuedCatchups = nil
-	for _, app := range slices.Sorted(maps.Keys(r.interests)) {
-		for _, c := range r.interests[app].catchups {
+	for _, it := range r.interests { // in any order
+		for _, c := range it.catchups {
 			c.id, c.done, c.changed, c.queued, c.startedAt = 0, false, nil, false, now
 		}
 	}

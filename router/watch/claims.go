@@ -1,79 +1,98 @@
 package watch
 
 import (
-	"slices"
+	"cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/packed"
 )
+
+// clientClaim is one claim as the client has it.
+type clientClaim struct {
+	machine packed.Machine // as the region sent it
+	share   *regionShare
+
+	// The marks that the client was told differ from those that the region sent.
+	otherCurrent, otherContested bool
+}
+
+func (c *clientClaim) adjusted() bool { return c.otherCurrent || c.otherContested }
+
+// claimPlace is the place of a claim in watchedApp.claims.
+type claimPlace struct {
+	Key
+	region fleet.Region
+}
+
+func (p claimPlace) compare(c *clientClaim) int {
+	k := keyOf(c.machine)
+	if k.ID != p.ID {
+		return cmp.Compare(k.ID, p.ID)
+	}
+	return cmp.Or(cmp.Compare(c.share.region, p.region), cmp.Compare(k.Worker, p.Worker))
+}
 
 // upsert stores a claim with the marks that its region gave it, and compares it with the
 // machine's claims in other regions.
-func (s *Session) upsert(j *watchedApp, e Event, region fleet.Region) {
-	refs := j.claims[e.Key.ID]
-	i := slices.IndexFunc(refs, func(r *clientClaim) bool { return r.region == region && r.worker == e.Key.Worker })
-	if i < 0 {
-		refs = append(refs, &clientClaim{region: region, worker: e.Key.Worker})
-		i = len(refs) - 1
-		j.claims[e.Key.ID] = refs
-		j.regions[region].machines++
+func (s *Session) upsert(j *watchedApp, sh *regionShare, e Event) {
+	c := j.claims.insert(claimPlace{e.Key, sh.region}.compare)
+	first := c.share == nil
+	if c.machine, c.share = e.Machine, sh; first {
+		sh.machines++
 	}
-	r, first := refs[i], refs[i].machine == nil
-	r.machine = e.Machine
 	if e.Kind == Unchanged && first { // the client already has the claim with the region's marks
-		r.current, r.contested = e.Machine.GetCurrent(), e.Machine.GetContested()
-		r = nil
+		c = nil
 	} else {
-		j.regions[region].position = nil
+		sh.position = nil
 	}
-	s.resolveClaims(j, e.App, e.Key.ID, r)
+	s.resolveClaims(j, e.Key.ID, c)
 }
 
-func (s *Session) gone(j *watchedApp, app fleet.App, region fleet.Region, k Key, ended bool) {
-	sh, was := j.regions[region], false
-	refs := slices.DeleteFunc(j.claims[k.ID], func(r *clientClaim) bool {
-		mine := r.region == region && r.worker == k.Worker
-		if mine {
-			sh.machines--
-			was = r.adjusted
-		}
-		return mine
-	})
-	if len(refs) == 0 {
-		delete(j.claims, k.ID)
-	} else {
-		j.claims[k.ID] = refs
+func (s *Session) gone(j *watchedApp, sh *regionShare, k Key, ended bool) {
+	place, was := claimPlace{k, sh.region}, false
+	if c := j.claims.find(place.compare); c != nil {
+		sh.machines--
+		was = c.adjusted()
+		j.claims.delete(place.compare)
 	}
-	s.send(app, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Gone{
+	s.send(j.name, sh.region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Gone{
 		Gone: &regionv1.MachineGone{Worker: string(k.Worker), Id: string(k.ID), Ended: ended},
 	}})
 	sh.position = nil
-	s.countAdjusted(app, region, sh, was, false)
-	s.resolveClaims(j, app, k.ID, nil)
+	s.countAdjusted(j.name, sh, was, false)
+	s.resolveClaims(j, k.ID, nil)
 }
 
 // resolveClaims recomputes the marks of a machine's claims. It sends the claim that
 // changed, and the others whose marks changed.
-func (s *Session) resolveClaims(j *watchedApp, app fleet.App, id fleet.MachineID, changed *clientClaim) {
-	refs := j.claims[id]
-	rows := make([]claim.Row, len(refs))
-	for i, r := range refs {
-		rows[i] = claim.RowOf(r.region, r.machine)
+func (s *Session) resolveClaims(j *watchedApp, id fleet.MachineID, changed *clientClaim) {
+	claims := j.claims.appendAll(make([]*clientClaim, 0, 2), func(c *clientClaim) int { return cmp.Compare(keyOf(c.machine).ID, id) })
+	if len(claims) == 1 && !claims[0].adjusted() { // as nearly always: the region's marks hold
+		if changed != nil {
+			s.sendMachine(j.name, changed.share.region, changed.machine.Unpack())
+		}
+		return
+	}
+	machines, rows := make([]*regionv1.Machine, len(claims)), make([]claim.Row, len(claims))
+	for i, c := range claims {
+		machines[i] = c.machine.Unpack()
+		rows[i] = claim.RowOf(c.share.region, machines[i])
 	}
 	for i, v := range claim.Across(rows) {
-		r := refs[i]
-		if r != changed && v.Current == r.current && v.Contested == r.contested {
-			continue
+		c, m, was := claims[i], machines[i], *claims[i]
+		c.otherCurrent, c.otherContested = v.Current != m.GetCurrent(), v.Contested != m.GetContested()
+		if c == changed || *c != was {
+			s.sendMachine(j.name, c.share.region, v.Mark(m, movedAway))
+			s.countAdjusted(j.name, c.share, was.adjusted(), c.adjusted())
 		}
-		r.current, r.contested = v.Current, v.Contested
-		marked := v.Mark(r.machine, movedAway)
-		s.send(app, r.region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Machine{Machine: marked}})
-		was := r.adjusted
-		r.adjusted = marked != r.machine
-		s.countAdjusted(app, r.region, j.regions[r.region], was, r.adjusted)
 	}
+}
+
+func (s *Session) sendMachine(app fleet.App, region fleet.Region, m *regionv1.Machine) {
+	s.send(app, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Machine{Machine: m}})
 }
 
 // movedAway is why a claim that another region hides gets no traffic.

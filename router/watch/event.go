@@ -24,12 +24,12 @@
 package watch
 
 import (
-	"cmp"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
+	"github.com/firebreak-dev/firebreak/router/packed"
 )
 
 // Subscriber identifies one subscriber of a Region.
@@ -41,8 +41,16 @@ type Key struct {
 	ID     fleet.MachineID
 }
 
+func keyOf(m packed.Machine) Key {
+	worker, id := m.Name()
+	return Key{worker, id}
+}
+
 func compareKeys(a, b Key) int {
-	return cmp.Or(cmp.Compare(a.Worker, b.Worker), cmp.Compare(a.ID, b.ID))
+	if a.Worker != b.Worker {
+		return strings.Compare(string(a.Worker), string(b.Worker))
+	}
+	return strings.Compare(string(a.ID), string(b.ID))
 }
 
 // Kind is the kind of an Event.
@@ -64,12 +72,12 @@ const (
 type Event struct {
 	App      fleet.App
 	Kind     Kind
-	Key      Key               // Upsert, Unchanged, Gone, Kept
-	Machine  *regionv1.Machine // Upsert, Unchanged; shared, must not be modified
-	Ended    bool              // Gone: the machine's owner ended it
-	Part     coverage.Part     // Status
-	Pending  bool              // Status: the region's first answer is still on its way
-	Held     int               // Status: machines that the canaries keep out of the list
-	Waits    bool              // Status: it is stale only because the router keeps changes back
-	Position []byte            // Bookmark: an encoded position; shared, must not be modified
+	Key      Key            // Upsert, Unchanged, Gone, Kept
+	Machine  packed.Machine // Upsert, Unchanged
+	Ended    bool           // Gone: the machine's owner ended it
+	Part     coverage.Part  // Status
+	Pending  bool           // Status: the region's first answer is still on its way
+	Held     int            // Status: machines that the canaries keep out of the list
+	Waits    bool           // Status: it is stale only because the router keeps changes back
+	Position []byte         // Bookmark: an encoded position; shared, must not be modified
 }

@@ -42,13 +42,13 @@ func setup(t *testing.T) (*Region, func(...*regionv1.WatchResponse)) {
 func afterSnapshot(r *Region, h func(...*regionv1.WatchResponse)) bool {
 	h(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Snapshot{}},
 		&regionv1.WatchResponse{Position: []byte("p4"), Event: &regionv1.WatchResponse_Synced{}})
-	return len(r.interests["web"].machines) > 0
+	return r.interests["web"].machines.len() > 0
 }
 
 func TestAMachineThatAnUnfitGatewayLostIsJudgedOnceItIsFit(t *testing.T) {
 	r, h := setup(t)
 	was := r.interests["web"].id
-	if h(status(stale)); len(r.interests["web"].machines) != 1 {
+	if h(status(stale)); r.interests["web"].machines.len() != 1 {
 		t.Fatal("the word of an unfit gateway took a machine away")
 	}
 	h(status(live))

@@ -2,34 +2,31 @@ package watch
 
 import (
 	"container/list"
-	"maps"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/packed"
 )
 
 // MaxLastKnown limits the memory for the machines of apps that nobody watches, in bytes as
-// Size counts them. That is enough for about 100,000 machines.
+// Size counts them. That is enough for 250,000 machines of 350 bytes.
 const MaxLastKnown = 100 << 20
 
 // LastKnown holds the last known machines of an app in a region. Clients get them if the
 // region does not answer.
 type LastKnown struct {
 	App      fleet.App
-	At       instant.Instant // when they were last confirmed
-	Machines []*regionv1.Machine
+	At       instant.Instant  // when they were last confirmed
+	Machines []packed.Machine // sorted by worker and id
 }
 
-// Size estimates the memory of the machines in bytes: their fields and 512 bytes each. They
-// take less in a file.
+// Size estimates the memory of the app in bytes. It takes less in a file.
 func (l LastKnown) Size() int {
-	size := 512 * len(l.Machines)
+	const perApp, perMachine = 256, 32
+	size := perApp
 	for _, m := range l.Machines {
-		size += proto.Size(m)
+		size += perMachine + len(m)
 	}
 	return size
 }
@@ -59,27 +56,24 @@ func (m *lastKnownCache) take(app fleet.App) LastKnown {
 	if e == nil {
 		return LastKnown{}
 	}
-	delete(m.apps, app)
+	if delete(m.apps, app); len(m.apps) == 0 {
+		m.apps = map[fleet.App]*list.Element{} // after a restart it had every app, and a map never shrinks
+	}
 	l := m.order.Remove(e).(LastKnown)
 	m.size -= l.Size()
 	return l
 }
 
-// machinesOf returns the machines of an app.
-func (m *lastKnownCache) machinesOf(app fleet.App) map[Key]*regionv1.Machine {
-	e := m.apps[app]
+// wasLastKnown reports whether m is among the last known machines of an app, which need no trial.
+// The first complete snapshot drops them.
+func (r *Region) wasLastKnown(it *interest, m packed.Machine) bool {
+	e := r.lastKnown.apps[it.app]
 	if e == nil {
-		return nil
+		return false
 	}
-	out := map[Key]*regionv1.Machine{}
-	for _, machine := range e.Value.(LastKnown).Machines {
-		out[keyOf(machine)] = machine
-	}
-	return out
-}
-
-func keyOf(m *regionv1.Machine) Key {
-	return Key{fleet.Worker(m.GetWorker()), fleet.MachineID(m.GetId())}
+	known := e.Value.(LastKnown).Machines
+	i, ok := slices.BinarySearchFunc(known, keyOf(m), func(m packed.Machine, k Key) int { return compareKeys(keyOf(m), k) })
+	return ok && known[i] == m
 }
 
 // LoadLastKnown adds the last known machines of a previous run, the oldest first.
@@ -93,15 +87,15 @@ func (r *Region) LoadLastKnown(lasts []LastKnown) {
 // app left the region.
 func (r *Region) ForgetLastKnown(app fleet.App) { r.lastKnown.take(app) }
 
-// LastKnown returns the last known machines of every app, the oldest first. The machines
+// LastKnown returns the last known machines of every app, the oldest first. The lists
 // are shared and must not be modified.
 func (r *Region) LastKnown() []LastKnown {
-	var out []LastKnown
+	out := make([]LastKnown, 0, len(r.lastKnown.apps)+len(r.interests))
 	for e := r.lastKnown.order.Front(); e != nil; e = e.Next() {
 		out = append(out, e.Value.(LastKnown))
 	}
-	for _, app := range slices.Sorted(maps.Keys(r.interests)) {
-		if l := r.interests[app].lastMachines(); len(l.Machines) > 0 {
+	for _, it := range r.selectApps(everyApp) {
+		if l := it.lastMachines(); len(l.Machines) > 0 {
 			out = append(out, l)
 		}
 	}
@@ -115,12 +109,19 @@ func (it *interest) lastMachines() LastKnown {
 	if !it.everComplete {
 		return l
 	}
+	l.Machines = make([]packed.Machine, 0, it.machines.len())
+	if len(it.untried) == 0 {
+		for e := range it.machines.all() {
+			l.Machines = append(l.Machines, e.machine)
+		}
+		return l
+	}
 	for _, k := range it.allKeys() {
-		m := it.machines[k].machine
+		m := it.machine(k)
 		if u := it.untried[k]; u != nil {
 			m = u.passed.machine
 		}
-		if m != nil {
+		if m != packed.None {
 			l.Machines = append(l.Machines, m)
 		}
 	}
@@ -134,14 +135,13 @@ func (r *Region) restoreLastKnown(it *interest) {
 		return
 	}
 	l := r.lastKnown.take(it.app)
-	it.cached = nil
 	for _, m := range l.Machines {
 		k := keyOf(m)
-		if _, ok := it.machines[k]; ok || it.untried[k] != nil {
+		if it.machine(k) != packed.None || it.untried[k] != nil {
 			continue
 		}
 		r.queueChange(it, k, changed)
-		it.machines[k] = entry{machine: m} // in no snapshot
+		*it.machines.insert(k.compareEntry) = entry{machine: m} // in no snapshot
 	}
 	if len(l.Machines) > 0 {
 		it.everComplete, it.liveAt, it.complete, it.fit = true, l.At, false, false

@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/packed"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
@@ -112,7 +113,7 @@ func TestAnAppThatLeftIsForgotten(t *testing.T) {
 
 func TestTheOldestAreForgottenFirst(t *testing.T) {
 	r := watch.NewRegion("iad")
-	machines := []*regionv1.Machine{{Metadata: strings.Repeat("x", watch.MaxLastKnown/3)}}
+	machines := []packed.Machine{pack(&regionv1.Machine{Metadata: strings.Repeat("x", watch.MaxLastKnown/3)})}
 	for _, app := range []fleet.App{"old", "web", "api"} {
 		r.LoadLastKnown([]watch.LastKnown{{App: app, Machines: machines}})
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/packed"
 )
 
 // outbox holds the events that wait for one subscriber. It holds at most one per machine,
@@ -16,6 +16,7 @@ type outbox struct {
 	apps  map[fleet.App]*pendingApp
 	order []fleet.App // in the order in which they got their first event
 	role  Role
+	large bool // apps has had many entries, and a map never shrinks
 }
 
 // pendingApp holds the events of one app.
@@ -44,14 +45,17 @@ func goneChange(byOwner bool) keyChange {
 func (c *outbox) app(app fleet.App) *pendingApp {
 	d := c.apps[app]
 	if d == nil {
-		d = &pendingApp{changes: map[Key]keyChange{}}
+		d = &pendingApp{}
 		c.apps[app] = d
-		c.order = append(c.order, app)
+		c.order, c.large = append(c.order, app), c.large || len(c.apps) > 64
 	}
 	return d
 }
 
 func (d *pendingApp) add(k Key, w keyChange) {
+	if d.changes == nil {
+		d.changes = map[Key]keyChange{}
+	}
 	if _, ok := d.changes[k]; !ok {
 		d.keys = append(d.keys, k)
 	}
@@ -108,6 +112,9 @@ func (r *Region) Drain(sub Subscriber, limit int, now instant.Instant) (events [
 	}
 	if len(c.order) == 0 {
 		c.order = nil
+		if c.large {
+			c.apps, c.large = map[fleet.App]*pendingApp{}, false
+		}
 	}
 	return events, len(c.order) > 0
 }
@@ -130,9 +137,9 @@ func (r *Region) drainMachines(events []Event, sub Subscriber, d *pendingApp, it
 	return events
 }
 
-func machineEvent(app fleet.App, k Key, m *regionv1.Machine, w keyChange) Event {
+func machineEvent(app fleet.App, k Key, m packed.Machine, w keyChange) Event {
 	switch {
-	case m == nil:
+	case m == packed.None:
 		return Event{App: app, Kind: Gone, Key: k, Ended: w == endedByOwner}
 	case w == unchanged:
 		return Event{App: app, Kind: Unchanged, Key: k, Machine: m}

@@ -15,13 +15,12 @@ const bookmarkEvery = 20 * time.Second
 // setPosition stores the gateway's position for an app. quiet is set if no change came with
 // it.
 func (r *Region) setPosition(it *interest, at []byte, quiet bool, now instant.Instant) {
-	it.position, it.gateway, it.atPosition = at, r.gateway, true
 	p := position.Position{Region: r.name, App: it.app, Gateway: r.gateway, Token: string(at)}
-	it.encodedPosition = p.Append(nil)
-	if quiet && now.Since(it.bookmarkedAt) < bookmarkEvery {
+	it.position, it.atPosition = p.Append(nil), true
+	if quiet && now.Mono-it.bookmarkedAt < bookmarkEvery {
 		return
 	}
-	it.bookmarkedAt = now
+	it.bookmarkedAt = now.Mono
 	for _, sub := range it.subscribers {
 		if r.isCurrent(it, sub) {
 			r.touch(it, sub) // subscribers without other events get the position too
@@ -30,7 +29,13 @@ func (r *Region) setPosition(it *interest, at []byte, quiet bool, now instant.In
 }
 
 // clearPosition makes the next stream start from a new snapshot.
-func (it *interest) clearPosition() { it.position, it.encodedPosition, it.atPosition = nil, nil, false }
+func (it *interest) clearPosition() { it.position, it.atPosition = nil, false }
+
+// decodedPosition returns the last position that a gateway sent; the zero value for none.
+func (it *interest) decodedPosition() position.Position {
+	p, _ := position.Decode(it.position)
+	return p
+}
 
 // currentPosition returns the position of a subscriber that has exactly the machines stored
 // here, or nil if there is none.
@@ -38,7 +43,7 @@ func (it *interest) currentPosition() []byte {
 	if !it.complete || !it.atPosition || it.fault != "" {
 		return nil
 	}
-	return it.encodedPosition
+	return it.position
 }
 
 // upToDate reports whether sub, once its outbox is empty, has exactly the machines stored

@@ -1,18 +1,19 @@
 package watch
 
 import (
+	"cmp"
 	"container/list"
 	"fmt"
-	"maps"
+	"iter"
 	"slices"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
+	"github.com/firebreak-dev/firebreak/router/packed"
 )
 
 // Region is the state of one region's watch. Not safe for concurrent use.
@@ -30,6 +31,7 @@ type Region struct {
 	gatewayStatus coverage.Part // the gateway's last status of itself
 	statusAt      instant.Instant
 	hasStatus     bool
+	maxInterests  int
 
 	requests []*regionv1.WatchRequest
 	toWake   map[Subscriber]struct{}
@@ -45,42 +47,51 @@ type Region struct {
 	notes       []canary.Note
 }
 
-// interest is the watch of one app in this region, shared by all its subscribers.
+// interest is the watch of one app in this region, shared by all its subscribers. A router may
+// have a million, so the flags of each group are at its end, where they need little padding.
 type interest struct {
 	app         fleet.App
 	id          uint64
 	subscribers []Subscriber  // in the order in which they subscribed
 	unsynced    []Subscriber  // those of them that have not got Synced yet
-	machines    map[Key]entry // the newest versions
+	machines    sorted[entry] // the newest versions, by key
 	round       uint64        // number of the current snapshot; each snapshot increases it
 	catchups    []*catchup
 
 	untried    map[Key]*untried
-	unreported bool                      // the canaries have not got the changes of the current snapshot
-	cached     map[Key]*regionv1.Machine // until the first complete snapshot: last known machines, which need no trial
-	waits      bool                      // the canaries keep its changes back
-	waitsSince time.Duration             // of the monotonic clock
+	waitsSince time.Duration // of the monotonic clock
+	waits      bool          // the canaries keep its changes back
+	unreported bool          // the canaries have not got the changes of the current snapshot
 
-	position        []byte // last position that the gateway sent
-	gateway         uint64 // gateway that sent it
-	encodedPosition []byte // the same position, encoded for subscribers
-	atPosition      bool   // nothing changed since position
-	bookmarkedAt    instant.Instant
+	position     []byte        // last position that the gateway sent, encoded for subscribers
+	bookmarkedAt time.Duration // of the monotonic clock
+	atPosition   bool          // nothing changed since position
 
-	synced       bool            // the snapshot or the resumed stream is complete
-	fit          bool            // the gateway was fit when the snapshot began
-	complete     bool            // machines are exactly those that a fit gateway has
-	everComplete bool            // complete was true once
 	liveAt       instant.Instant // when the machines were last confirmed as complete
 	fault        string          // why this app's data cannot be trusted; empty if it can
-	toldState    coverage.State  // state that subscribers were last told
 	toldDetail   string
-	toldPending  bool // Pending that subscribers were last told
+	toldState    coverage.State // state that subscribers were last told
+	toldPending  bool           // Pending that subscribers were last told
+	synced       bool           // the snapshot or the resumed stream is complete
+	fit          bool           // the gateway was fit when the snapshot began
+	complete     bool           // machines are exactly those that a fit gateway has
+	everComplete bool           // complete was true once
 }
 
 type entry struct {
-	machine *regionv1.Machine
+	machine packed.Machine
 	round   uint64 // the last snapshot that contained it; 0 if an unfit gateway said that it is gone
+}
+
+// compareEntry is the place of k in interest.machines.
+func (k Key) compareEntry(e *entry) int { return compareKeys(keyOf(e.machine), k) }
+
+// machine returns the newest version of a machine.
+func (it *interest) machine(k Key) packed.Machine {
+	if e := it.machines.find(k.compareEntry); e != nil {
+		return e.machine
+	}
+	return packed.None
 }
 
 // NewRegion returns a Region without a stream or subscribers.
@@ -99,18 +110,39 @@ func (r *Region) AppCount() int { return len(r.interests) }
 // Watches reports whether anyone watches the app.
 func (r *Region) Watches(app fleet.App) bool { return r.interests[app] != nil }
 
-// Running returns the machines of all watched apps that are current and started, in no
-// order. They are shared and must not be modified.
-func (r *Region) Running() (out []*regionv1.Machine) {
-	for _, it := range r.interests { // in any order
-		for _, e := range it.machines { // in any order
-			if e.machine.GetCurrent() && claim.StateOf(e.machine) == claim.Started {
-				out = append(out, e.machine)
+// Machines returns the newest version of the machines of all watched apps, in no order. The caller
+// must not use the Region otherwise while it reads them.
+func (r *Region) Machines() iter.Seq[packed.Machine] {
+	return func(yield func(packed.Machine) bool) {
+		for _, it := range r.interests { // in any order
+			for e := range it.machines.all() {
+				if !yield(e.machine) {
+					return
+				}
 			}
 		}
 	}
+}
+
+// MaxInterests returns how many interests the last gateway takes on a stream, or zero until one has
+// sent its status.
+func (r *Region) MaxInterests() int { return r.maxInterests }
+
+// olderMaxInterests is the limit of gateways that do not name theirs.
+const olderMaxInterests = 20_000
+
+// selectApps returns the watched apps for which keep returns true, sorted.
+func (r *Region) selectApps(keep func(*interest) bool) (out []*interest) {
+	for _, it := range r.interests { // in any order
+		if keep(it) {
+			out = append(out, it)
+		}
+	}
+	slices.SortFunc(out, func(a, b *interest) int { return cmp.Compare(a.app, b.app) })
 	return out
 }
+
+func everyApp(*interest) bool { return true }
 
 // Add subscribes sub to an app. The subscriber gets all known machines, in place of what it
 // had.
@@ -127,7 +159,7 @@ func (r *Region) Add(sub Subscriber, app fleet.App, now instant.Instant) {
 	d := r.outbox(sub).app(app)
 	d.reset, d.status, d.synced = true, true, it.complete && r.Live()
 	for _, k := range it.allKeys() {
-		if r.machineFor(it, k, sub) != nil {
+		if r.machineFor(it, k, sub) != packed.None {
 			d.add(k, changed)
 		}
 	}
@@ -140,11 +172,8 @@ func (r *Region) interest(app fleet.App) *interest {
 	it := r.interests[app]
 	if it == nil {
 		r.nextID++
-		it = &interest{app: app, id: r.nextID, machines: map[Key]entry{}, round: 1}
+		it = &interest{app: app, id: r.nextID, round: 1}
 		r.interests[app], r.byID[it.id] = it, it
-		if r.useCanaries {
-			it.cached = r.lastKnown.machinesOf(app)
-		}
 		if r.connected {
 			r.sendInterest(it)
 		}
@@ -164,8 +193,7 @@ func (r *Region) outbox(sub Subscriber) *outbox {
 // Remove ends sub's subscription to an app.
 func (r *Region) Remove(sub Subscriber, app fleet.App) {
 	if c := r.outboxes[sub]; c != nil {
-		delete(c.apps, app)
-		c.order = slices.DeleteFunc(c.order, func(a fleet.App) bool { return a == app })
+		delete(c.apps, app) // Drain skips it in c.order
 	}
 	it := r.interests[app]
 	if it == nil {
@@ -201,6 +229,9 @@ func (r *Region) Remove(sub Subscriber, app fleet.App) {
 
 func (it *interest) markSynced(sub Subscriber) {
 	it.unsynced = slices.DeleteFunc(it.unsynced, func(s Subscriber) bool { return s == sub })
+	if len(it.unsynced) == 0 {
+		it.unsynced = nil
+	}
 }
 
 func removeRequest(id uint64) *regionv1.WatchRequest {
@@ -209,10 +240,8 @@ func removeRequest(id uint64) *regionv1.WatchRequest {
 
 // Leave ends all subscriptions of sub.
 func (r *Region) Leave(sub Subscriber) {
-	for _, app := range slices.Sorted(maps.Keys(r.interests)) {
-		if r.interests[app].has(sub) {
-			r.Remove(sub, app)
-		}
+	for _, it := range r.selectApps(func(it *interest) bool { return it.has(sub) }) {
+		r.Remove(sub, it.app)
 	}
 	delete(r.outboxes, sub)
 	delete(r.toWake, sub)
@@ -225,10 +254,9 @@ func (r *Region) Connected(gateway uint64, now instant.Instant) {
 	r.connected, r.hasStatus, r.lostReason, r.gateway = true, false, "", gateway
 	r.requests = nil
 	r.resetCatchups(now)
-	for _, app := range slices.Sorted(maps.Keys(r.interests)) {
-		it := r.interests[app]
+	for _, it := range r.selectApps(everyApp) {
 		it.synced, it.complete, it.fault = false, false, ""
-		if it.gateway != gateway || !it.atPosition {
+		if it.decodedPosition().Gateway != gateway || !it.atPosition {
 			it.clearPosition()
 		}
 		r.sendInterest(it)
@@ -251,13 +279,15 @@ func (r *Region) Lost(why string, now instant.Instant) {
 }
 
 func (r *Region) sendInterest(it *interest) {
-	r.requests = append(r.requests, addRequest(it.id, it.app, it.position))
+	r.requests = append(r.requests, addRequest(it.id, it.app, it.decodedPosition().Token))
 }
 
-func addRequest(id uint64, app fleet.App, from []byte) *regionv1.WatchRequest {
-	return &regionv1.WatchRequest{Part: &regionv1.WatchRequest_Add{Add: &regionv1.WatchInterest{
-		Id: id, What: &regionv1.WatchInterest_App{App: string(app)}, Position: from,
-	}}}
+func addRequest(id uint64, app fleet.App, from string) *regionv1.WatchRequest {
+	add := &regionv1.WatchInterest{Id: id, What: &regionv1.WatchInterest_App{App: string(app)}}
+	if from != "" {
+		add.Position = []byte(from)
+	}
+	return &regionv1.WatchRequest{Part: &regionv1.WatchRequest_Add{Add: add}}
 }
 
 // Handle processes one message of the stream. It returns an error if the message was
@@ -265,6 +295,7 @@ func addRequest(id uint64, app fleet.App, from []byte) *regionv1.WatchRequest {
 func (r *Region) Handle(msg *regionv1.WatchResponse, now instant.Instant) error {
 	if st := msg.GetStatus(); st != nil {
 		r.gatewayStatus, r.statusAt, r.hasStatus = coverage.FromProto(st.GetCoverage()), now, true
+		r.maxInterests = int(cmp.Or(st.GetMaxInterests(), olderMaxInterests))
 		r.Tick(now)
 		return nil
 	}
@@ -285,9 +316,6 @@ func (r *Region) Handle(msg *regionv1.WatchResponse, now instant.Instant) error 
 		it.fit, it.synced, it.complete, it.fault = r.Live(), false, false, ""
 	case *regionv1.WatchResponse_Synced:
 		it.synced = true
-		r.requests = append(r.requests, &regionv1.WatchRequest{Part: &regionv1.WatchRequest_Ack{Ack: &regionv1.WatchAck{
-			Interest: it.id, Position: msg.GetPosition(),
-		}}})
 	case *regionv1.WatchResponse_Machine:
 		err = r.upsert(it, e.Machine)
 	case *regionv1.WatchResponse_Gone:
@@ -311,18 +339,22 @@ func (r *Region) Handle(msg *regionv1.WatchResponse, now instant.Instant) error 
 }
 
 func (r *Region) upsert(it *interest, m *regionv1.Machine) error {
-	k := keyOf(m)
+	k := Key{fleet.Worker(m.GetWorker()), fleet.MachineID(m.GetId())}
 	switch {
 	case k.Worker.Check() != nil || k.ID.Check() != nil:
 		return fmt.Errorf("it sent a machine without a proper name: %q of worker %q", m.GetId(), m.GetWorker())
 	case m.GetApp() != string(it.app):
 		return fmt.Errorf("it sent a machine of app %q to the watch of %q", m.GetApp(), it.app)
 	}
+	received, err := packed.Pack(m)
+	if err != nil {
+		return err
+	}
 	it.atPosition = false
-	if old := it.machines[k].machine; same(old, m) {
-		it.store(k, old)
+	if e := it.machines.find(k.compareEntry); e != nil && e.machine == received {
+		e.round = it.round
 	} else {
-		r.change(it, k, m, false)
+		r.change(it, k, received, false)
 	}
 	return nil
 }
@@ -331,15 +363,14 @@ func (r *Region) upsert(it *interest, m *regionv1.Machine) error {
 // belongs to the app.
 func (r *Region) gone(it *interest, g *regionv1.MachineGone) {
 	k := Key{fleet.Worker(g.GetWorker()), fleet.MachineID(g.GetId())}
-	e, ok := it.machines[k]
+	e := it.machines.find(k.compareEntry)
 	it.atPosition = false
 	switch {
-	case !ok:
+	case e == nil:
 	case g.GetEnded() || r.Live():
-		r.change(it, k, nil, g.GetEnded())
+		r.change(it, k, packed.None, g.GetEnded())
 	default:
 		e.round = 0 // keep it until a snapshot of a fit gateway lacks it
-		it.machines[k] = e
 		it.complete, it.fit = false, false
 	}
 }
@@ -363,9 +394,9 @@ func (r *Region) reconcile(it *interest, now instant.Instant) {
 			return
 		}
 		for _, k := range left {
-			r.change(it, k, nil, true)
+			r.change(it, k, packed.None, true)
 		}
-		it.complete, it.everComplete, it.cached = true, true, nil
+		it.complete, it.everComplete = true, true
 		r.lastKnown.take(it.app)
 		for _, sub := range it.subscribers {
 			r.outboxes[sub].app(it.app).synced = true
@@ -387,12 +418,11 @@ func (r *Region) reconcile(it *interest, now instant.Instant) {
 // notInSnapshot returns the machines that the current snapshot does not contain.
 func (r *Region) notInSnapshot(it *interest) []Key {
 	var out []Key
-	for k := range maps.Keys(it.machines) {
-		if it.machines[k].round != it.round {
-			out = append(out, k)
+	for e := range it.machines.all() {
+		if e.round != it.round {
+			out = append(out, keyOf(e.machine))
 		}
 	}
-	slices.SortFunc(out, compareKeys)
 	return out
 }
 
@@ -406,6 +436,9 @@ func (r *Region) restartInterest(it *interest) {
 	r.byID[it.id] = it
 	r.sendInterest(it)
 }
+
+// HasRequests reports whether TakeRequests would return any.
+func (r *Region) HasRequests() bool { return len(r.requests) > 0 }
 
 // TakeRequests returns the requests to send to the gateway, and clears them.
 func (r *Region) TakeRequests() []*regionv1.WatchRequest {

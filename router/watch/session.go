@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -8,7 +9,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
@@ -19,12 +19,16 @@ import (
 const (
 	quietTimeout    = 2 * time.Second
 	maxAnnounceWait = time.Minute
+	timeoutsEvery   = 100 * time.Millisecond // between two searches for apps that have had their time
 )
 
 // Session is the watch of one client. Not safe for concurrent use.
 type Session struct {
 	apps        map[fleet.App]*watchedApp
-	waiting     []fleet.App // apps without AppSynced so far
+	waiting     []*watchedApp                   // has all apps that wait for AppSynced
+	toCheck     []*watchedApp                   // those of them that may have become ready since the last Announce
+	timeoutsAt  time.Duration                   // when Announce looks at all of them again, by the monotonic clock
+	lastParts   map[fleet.Region]*coverage.Part // for sharedPart
 	unproven    *Unproven
 	listCurrent bool        // whether the list of regions is current, as the client was told
 	reannounce  []fleet.App // apps that get AppSynced again once the list is current
@@ -34,40 +38,56 @@ type Session struct {
 
 // watchedApp is one app in all its regions.
 type watchedApp struct {
-	regions  map[fleet.Region]*regionShare // the subscribed regions
-	claims   map[fleet.MachineID][]*clientClaim
-	added    instant.Instant
-	lastNews instant.Instant // when a region without Synced last sent an event
-	hasNews  bool            // such an event came since lastNews was set
+	name     fleet.App
+	regions  []*regionShare      // the subscribed regions, sorted
+	claims   sorted[clientClaim] // by id, region and worker
+	added    time.Duration       // of the monotonic clock
+	lastNews time.Duration       // when a region without Synced last sent an event
+	hasNews  bool                // such an event came since lastNews was set
 
+	waits     bool // AppSynced is due
+	isToCheck bool // it is in Session.toCheck
 	announced bool // the client got AppSynced
 }
 
 // regionShare is one region's share of an app.
 type regionShare struct {
-	part     coverage.Part
-	pending  bool // the region's first answer is still on its way
+	region   fleet.Region
+	part     *coverage.Part // shared, must not be modified
+	position []byte         // from which the client could resume in this region; nil if it cannot
+	missing  uint32         // see Event.Held
+	machines int32          // claims that the client has
+	adjusted int32          // claims whose marks the client got differ from those that the region sent
+	pending  bool           // the region's first answer is still on its way
 	synced   bool
-	braked   bool   // the brake holds the region's withdrawal of the app
-	missing  int    // see Event.Held
-	waits    bool   // see Event.Waits
-	machines int    // claims that the client has
-	position []byte // from which the client could resume in this region; nil if it cannot
-	adjusted int    // claims whose marks the client got differ from those that the region sent
+	braked   bool // the brake holds the region's withdrawal of the app
+	waits    bool // see Event.Waits
 }
 
-// clientClaim is one claim as the client has it.
-type clientClaim struct {
-	region             fleet.Region
-	worker             fleet.Worker
-	machine            *regionv1.Machine // as region sent it
-	current, contested bool              // as the client was told
-	adjusted           bool              // these differ from the marks that the region sent
+func (j *watchedApp) find(region fleet.Region) (int, bool) {
+	return slices.BinarySearchFunc(j.regions, region, func(sh *regionShare, r fleet.Region) int { return cmp.Compare(sh.region, r) })
+}
+
+// share returns the share of a region, or nil if the app is not subscribed there.
+func (j *watchedApp) share(region fleet.Region) *regionShare {
+	if i, ok := j.find(region); ok {
+		return j.regions[i]
+	}
+	return nil
+}
+
+// sharedPart returns a pointer to p. The apps of a region mostly have the same coverage, and
+// then share its memory.
+func (s *Session) sharedPart(p coverage.Part) *coverage.Part {
+	if last := s.lastParts[p.Region]; last == nil || *last != p {
+		s.lastParts[p.Region] = new(p)
+	}
+	return s.lastParts[p.Region]
 }
 
 // NewSession returns a Session without apps.
 func NewSession() *Session {
-	return &Session{apps: map[fleet.App]*watchedApp{}, unproven: newUnproven(), listCurrent: true}
+	return &Session{apps: map[fleet.App]*watchedApp{}, lastParts: map[fleet.Region]*coverage.Part{}, unproven: newUnproven(), listCurrent: true}
 }
 
 // Apps returns the watched apps, sorted.
@@ -79,10 +99,23 @@ func (s *Session) AppCount() int { return len(s.apps) }
 // AddApp starts to watch an app. Call UpdateStatus for each region afterwards.
 func (s *Session) AddApp(app fleet.App, now instant.Instant) {
 	if s.apps[app] == nil {
-		s.apps[app] = &watchedApp{
-			regions: map[fleet.Region]*regionShare{}, claims: map[fleet.MachineID][]*clientClaim{}, added: now, lastNews: now,
-		}
-		s.waiting = append(s.waiting, app)
+		s.apps[app] = &watchedApp{name: app, added: now.Mono, lastNews: now.Mono}
+		s.await(s.apps[app])
+	}
+}
+
+// await makes AppSynced due for an app.
+func (s *Session) await(j *watchedApp) {
+	if !j.waits {
+		j.waits, s.waiting = true, append(s.waiting, j)
+	}
+	s.check(j)
+}
+
+// check makes the next Announce look at an app.
+func (s *Session) check(j *watchedApp) {
+	if j.waits && !j.isToCheck {
+		j.isToCheck, s.toCheck = true, append(s.toCheck, j)
 	}
 }
 
@@ -93,12 +126,16 @@ func (s *Session) RemoveApp(app fleet.App) []fleet.Region {
 		return nil
 	}
 	delete(s.apps, app)
-	s.waiting = slices.DeleteFunc(s.waiting, func(a fleet.App) bool { return a == app })
+	j.waits = false
 	s.reannounce = slices.DeleteFunc(s.reannounce, func(a fleet.App) bool { return a == app })
 	for _, region := range s.unproven.Regions() {
 		s.unproven.remove(app, region)
 	}
-	return slices.Sorted(maps.Keys(j.regions))
+	regions := make([]fleet.Region, len(j.regions))
+	for i, sh := range j.regions {
+		regions[i] = sh.region
+	}
+	return regions
 }
 
 // Action tells the caller of UpdateStatus what to do.
@@ -122,30 +159,30 @@ func (s *Session) UpdateStatus(app fleet.App, st directory.AppStatus, may func()
 	if j == nil {
 		return NoAction
 	}
-	sh := j.regions[st.Region]
+	sh := j.share(st.Region)
 	if sh != nil && sh.braked != st.Braked {
 		sh.braked = st.Braked
-		s.sendShareStatus(app, st.Region, sh)
+		s.sendShareStatus(app, sh)
 	}
 	switch {
 	case st.Class > 0:
 		s.unproven.remove(app, st.Region)
 		if sh == nil {
-			change := s.subscribe(j, st.Region)
-			j.regions[st.Region].braked = st.Braked
-			return change
+			s.subscribe(j, st.Region).braked = st.Braked
+			return Subscribe
 		}
 	case !st.MayPrune():
 		s.unproven.add(app, st.Region)
 		if sh == nil && st.Part.State == coverage.PrunedStale {
 			if may() {
-				return s.subscribe(j, st.Region)
+				s.subscribe(j, st.Region)
+				return Subscribe
 			}
 			s.unproven.enqueue(app, st.Region)
 		}
 	case sh != nil && (sh.machines == 0 || sh.part.State != coverage.Live):
 		s.unproven.remove(app, st.Region)
-		s.dropRegion(j, app, st)
+		s.dropRegion(j, sh, st.Part)
 		return Unsubscribe
 	case s.unproven.remove(app, st.Region) && sh == nil:
 		s.sendStatus(app, st.Part)
@@ -154,53 +191,62 @@ func (s *Session) UpdateStatus(app fleet.App, st directory.AppStatus, may func()
 }
 
 // reportedPart returns the region's coverage as the client is told it.
-func (sh *regionShare) reportedPart(region fleet.Region) coverage.Part {
-	return directory.AppStatus{Region: region, Braked: sh.braked}.Cover(sh.part)
+func (sh *regionShare) reportedPart() coverage.Part {
+	return directory.AppStatus{Region: sh.region, Braked: sh.braked}.Cover(*sh.part)
 }
 
-func (s *Session) subscribe(j *watchedApp, region fleet.Region) Action {
-	j.regions[region] = &regionShare{pending: true, part: coverage.Part{Region: region, State: coverage.Unreachable, Age: -1}}
-	return Subscribe
+func (s *Session) subscribe(j *watchedApp, region fleet.Region) *regionShare {
+	sh := &regionShare{region: region, pending: true, part: s.sharedPart(coverage.Part{Region: region, State: coverage.Unreachable, Age: -1})}
+	i, _ := j.find(region)
+	j.regions = slices.Insert(j.regions, i, sh)
+	return sh
 }
 
 // dropRegion removes an app's machines in a region that withdrew it.
-func (s *Session) dropRegion(j *watchedApp, app fleet.App, st directory.AppStatus) {
-	for _, id := range slices.Sorted(maps.Keys(j.claims)) {
-		for _, r := range slices.Clone(j.claims[id]) {
-			if r.region == st.Region {
-				s.gone(j, app, st.Region, Key{r.worker, id}, true)
-			}
+func (s *Session) dropRegion(j *watchedApp, sh *regionShare, proof coverage.Part) {
+	var keys []Key
+	for c := range j.claims.all() {
+		if c.share == sh {
+			keys = append(keys, keyOf(c.machine))
 		}
 	}
-	delete(j.regions, st.Region)
-	s.sendStatus(app, st.Part)
+	for _, k := range keys {
+		s.gone(j, sh, k, true)
+	}
+	j.regions = slices.DeleteFunc(j.regions, func(o *regionShare) bool { return o == sh })
+	s.sendStatus(j.name, proof)
+	s.check(j)
 }
 
 // Handle processes events of a region.
 func (s *Session) Handle(region fleet.Region, events []Event) {
 	for _, e := range events {
 		j := s.apps[e.App]
-		if j == nil || j.regions[region] == nil {
+		if j == nil {
 			continue // removed a moment ago
 		}
-		j.hasNews = j.hasNews || j.regions[region].pending && !j.regions[region].synced
+		sh := j.share(region)
+		if sh == nil {
+			continue
+		}
+		j.hasNews = j.hasNews || sh.pending && !sh.synced
+		s.check(j)
 		switch e.Kind {
 		case Reset:
 			s.send(e.App, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Reset_{Reset_: &routerv1.RegionReset{}}})
 		case Upsert, Unchanged:
-			s.upsert(j, e, region)
+			s.upsert(j, sh, e)
 		case Bookmark:
-			s.setPosition(e.App, region, j.regions[region], e.Position)
+			s.setPosition(e.App, sh, e.Position)
 		case Gone:
-			s.gone(j, e.App, region, e.Key, e.Ended)
+			s.gone(j, sh, e.Key, e.Ended)
 		case Synced:
-			j.regions[region].synced = true
+			sh.synced = true
 			s.send(e.App, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Synced{Synced: &routerv1.RegionSynced{}}})
 		case Status:
-			sh := j.regions[region]
-			sh.part, sh.pending, sh.missing, sh.waits = e.Part, e.Pending, e.Held, e.Waits
+			sh.part, sh.pending, sh.missing, sh.waits = s.sharedPart(e.Part), e.Pending, uint32(e.Held), e.Waits
 			if !e.Pending || sh.synced { // otherwise its first answer is still on its way
-				s.sendShareStatus(e.App, region, sh)
+				s.sendShareStatus(e.App, sh)
 			}
 		case Kept:
 			s.send(e.App, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Held{
@@ -227,16 +273,16 @@ func (s *Session) EndBatch(batch uint64) {
 // setPosition stores the position from which the client could resume, and sends it. It does
 // not send it while the client has marks that follow from another region's claims: a
 // gateway could not tell which of them changed.
-func (s *Session) setPosition(app fleet.App, region fleet.Region, sh *regionShare, at []byte) {
+func (s *Session) setPosition(app fleet.App, sh *regionShare, at []byte) {
 	sh.position = at
 	if sh.adjusted == 0 && at != nil {
-		s.sendPosition(app, region, at)
+		s.sendPosition(app, sh.region, at)
 	}
 }
 
 // countAdjusted updates the number of claims whose marks differ from those that their
 // region sent. When it becomes zero, the client can resume again and gets the position.
-func (s *Session) countAdjusted(app fleet.App, region fleet.Region, sh *regionShare, before, after bool) {
+func (s *Session) countAdjusted(app fleet.App, sh *regionShare, before, after bool) {
 	n := sh.adjusted
 	if before {
 		sh.adjusted--
@@ -245,7 +291,7 @@ func (s *Session) countAdjusted(app fleet.App, region fleet.Region, sh *regionSh
 		sh.adjusted++
 	}
 	if n > 0 && sh.adjusted == 0 && sh.position != nil {
-		s.sendPosition(app, region, sh.position)
+		s.sendPosition(app, sh.region, sh.position)
 	}
 }
 
@@ -265,24 +311,33 @@ func (s *Session) sendPosition(app fleet.App, region fleet.Region, at []byte) {
 // regions have all answered or have had their time. status returns the status of regions in
 // which the app is not subscribed. It returns the announced apps.
 func (s *Session) Announce(known []fleet.Region, listAge time.Duration, status func(fleet.Region, fleet.App) directory.AppStatus, now instant.Instant) (announced []fleet.App) {
+	if now.Mono >= s.timeoutsAt {
+		s.timeoutsAt = now.Mono + timeoutsEvery
+		s.waiting = slices.DeleteFunc(s.waiting, func(j *watchedApp) bool { return !j.waits })
+		s.toCheck = slices.DeleteFunc(s.toCheck, func(j *watchedApp) bool { return !j.waits })
+		for _, j := range s.waiting {
+			if j.hasHadItsTime(now) {
+				s.check(j)
+			}
+		}
+	}
 	if len(known) == 0 {
 		return nil // without the list of regions nothing can be said
 	}
-	waiting := s.waiting
-	s.waiting = nil
-	for _, app := range waiting {
-		j := s.apps[app]
-		if j.hasNews {
-			j.lastNews, j.hasNews = now, false
+	toCheck := s.toCheck
+	s.toCheck = nil
+	for _, j := range toCheck {
+		app := j.name
+		if j.isToCheck = false; j.hasNews {
+			j.lastNews, j.hasNews = now.Mono, false
 		}
-		if !j.ready() && now.Since(j.lastNews) < quietTimeout && now.Since(j.added) < maxAnnounceWait {
-			s.waiting = append(s.waiting, app)
+		if !j.waits || !j.ready() && !j.hasHadItsTime(now) {
 			continue
 		}
 		parts := make([]coverage.Part, 0, len(known))
 		for _, region := range known {
-			if sh := j.regions[region]; sh != nil {
-				parts = append(parts, sh.reportedPart(region))
+			if sh := j.share(region); sh != nil {
+				parts = append(parts, sh.reportedPart())
 				continue
 			}
 			st := status(region, app)
@@ -294,8 +349,11 @@ func (s *Session) Announce(known []fleet.Region, listAge time.Duration, status f
 		s.send(app, "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_AppSynced{AppSynced: &routerv1.AppSynced{
 			Complete: coverage.Complete(parts, listAge), Coverage: coverage.Protos(parts),
 		}}})
-		j.announced = true
+		j.waits, j.announced = false, true
 		announced = append(announced, app)
+	}
+	for len(s.waiting) > 0 && !s.waiting[0].waits { // AnnounceAllApps then mostly looks at one app only
+		s.waiting[0], s.waiting = nil, s.waiting[1:]
 	}
 	if !coverage.Complete(nil, listAge) {
 		s.reannounce = append(s.reannounce, announced...)
@@ -303,13 +361,15 @@ func (s *Session) Announce(known []fleet.Region, listAge time.Duration, status f
 	return announced
 }
 
+// HasWaitingApps reports whether Announce may have something to do.
+func (s *Session) HasWaitingApps() bool { return len(s.waiting) > 0 }
+
 func (j *watchedApp) ready() bool {
-	for _, region := range slices.Collect(maps.Keys(j.regions)) {
-		if sh := j.regions[region]; !sh.synced && sh.pending {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(j.regions, func(sh *regionShare) bool { return !sh.synced && sh.pending })
+}
+
+func (j *watchedApp) hasHadItsTime(now instant.Instant) bool {
+	return now.Mono-j.lastNews >= quietTimeout || now.Mono-j.added >= maxAnnounceWait
 }
 
 // Unproven returns the apps and regions that the directory cannot rule out.
@@ -322,10 +382,10 @@ func (s *Session) sendStatus(app fleet.App, p coverage.Part) {
 	s.send(app, p.Region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Status{Status: &routerv1.RegionStatus{Coverage: p.Proto()}}})
 }
 
-func (s *Session) sendShareStatus(app fleet.App, region fleet.Region, sh *regionShare) {
-	s.sendStatus(app, sh.reportedPart(region))
+func (s *Session) sendShareStatus(app fleet.App, sh *regionShare) {
+	s.sendStatus(app, sh.reportedPart())
 	status := s.out[len(s.out)-1].GetStatus()
-	status.Held, status.Waits = uint32(sh.missing), sh.waits
+	status.Held, status.Waits = sh.missing, sh.waits
 }
 
 func (s *Session) send(app fleet.App, region fleet.Region, resp *routerv1.WatchResponse) {
@@ -339,7 +399,9 @@ func (s *Session) UpdateListAge(age time.Duration) {
 	if current := coverage.Complete(nil, age); current != s.listCurrent {
 		s.listCurrent = current
 		if current {
-			s.waiting = append(s.waiting, s.reannounce...)
+			for _, app := range s.reannounce {
+				s.await(s.apps[app])
+			}
 			s.reannounce = nil
 		}
 		ms := age.Milliseconds()

@@ -3,8 +3,6 @@ package watch
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
@@ -12,10 +10,24 @@ import (
 
 // Tick updates what depends on the time. Call it about once a second.
 func (r *Region) Tick(now instant.Instant) {
-	for _, app := range slices.Sorted(maps.Keys(r.interests)) {
-		r.reconcile(r.interests[app], now)
+	live := r.Live() && now.Since(r.statusAt) <= coverage.MaxAge
+	needsWork := func(it *interest) bool {
+		if live && it.isSettled() {
+			it.liveAt = r.statusAt
+			return false
+		}
+		return true
+	}
+	for _, it := range r.selectApps(needsWork) {
+		r.reconcile(it, now)
 	}
 	r.requestQueued(now)
+}
+
+// isSettled reports whether all subscribers have the app's complete list and know that it is live.
+// Time changes nothing for such an app, as long as its gateway is fit.
+func (it *interest) isSettled() bool {
+	return it.complete && it.fault == "" && it.toldState == coverage.Live && !it.unreported && len(it.unsynced)+len(it.catchups) == 0
 }
 
 // updateStatus queues the app's status for all subscribers if it changed.

@@ -6,13 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
+	"github.com/firebreak-dev/firebreak/router/packed"
 )
 
 // untried is a machine whose newest version has not passed a canary. A subscriber has the passed
@@ -29,8 +27,8 @@ type untried struct {
 // version is a state of one machine.
 type version struct {
 	number  uint64
-	machine *regionv1.Machine // nil if it is gone
-	brought bool              // the subscriber had it before this watch, so it is never taken back
+	machine packed.Machine // None if it is gone
+	brought bool           // the subscriber had it before this watch, so it is never taken back
 }
 
 // of returns the version that a subscriber gets, unless it asks for the newest.
@@ -94,10 +92,10 @@ func (r *Region) row(it *interest, k Key) canary.Row {
 	return canary.Row{Topic: canary.Topic{Region: r.name, App: it.app}, Worker: k.Worker, ID: k.ID}
 }
 
-// change replaces the newest version of a machine; nil means that it is gone.
-func (r *Region) change(it *interest, k Key, m *regionv1.Machine, ended bool) {
+// change replaces the newest version of a machine; None means that it is gone.
+func (r *Region) change(it *interest, k Key, m packed.Machine, ended bool) {
 	r.lastVersion++
-	ch, before := canary.Change{Row: r.row(it, k), Version: r.lastVersion, Machine: m, Ended: ended}, it.machines[k].machine
+	ch, before := canary.Change{Row: r.row(it, k), Version: r.lastVersion, Machine: m, Ended: ended}, it.machine(k)
 	for _, c := range it.catchups {
 		if c.id != 0 {
 			c.changed[k] = goneChange(ended)
@@ -105,7 +103,7 @@ func (r *Region) change(it *interest, k Key, m *regionv1.Machine, ended bool) {
 	}
 	it.store(k, m)
 	u := it.untried[k]
-	if u == nil && (!r.useCanaries || before == nil && same(it.cached[k], m)) {
+	if u == nil && (!r.useCanaries || before == packed.None && r.wasLastKnown(it, m)) {
 		r.queueChange(it, k, goneChange(ended))
 		return
 	}
@@ -113,8 +111,8 @@ func (r *Region) change(it *interest, k Key, m *regionv1.Machine, ended bool) {
 		if it.untried == nil {
 			it.untried = map[Key]*untried{}
 		}
-		u = &untried{passed: version{number: ch.Version - 1, machine: before}, listed: before == nil && !it.synced}
-		it.untried[k], u.only = u, before == nil && it.synced && len(it.machines) == 1
+		u = &untried{passed: version{number: ch.Version - 1, machine: before}, listed: before == packed.None && !it.synced}
+		it.untried[k], u.only = u, before == packed.None && it.synced && it.machines.len() == 1
 		r.announce(it, u)
 	}
 	for _, sub := range it.subscribers {
@@ -124,9 +122,7 @@ func (r *Region) change(it *interest, k Key, m *regionv1.Machine, ended bool) {
 	}
 	r.setDenied(it, u, false)
 	switch u.newest = ch; {
-	case same(u.passed.machine, m):
-		ch.Machine = u.passed.machine
-		it.store(k, ch.Machine)
+	case u.passed.machine == m:
 		r.pass(it, k, u, ch)
 		r.notes = append(r.notes, canary.Note{Kind: canary.Reverted, Change: ch})
 	case it.synced:
@@ -147,14 +143,12 @@ func (r *Region) reportSnapshot(it *interest) {
 	}
 }
 
-func same(a, b *regionv1.Machine) bool { return a == b || a != nil && b != nil && proto.Equal(a, b) }
-
 // store sets the newest version of a machine.
-func (it *interest) store(k Key, m *regionv1.Machine) {
-	if m == nil {
-		delete(it.machines, k)
+func (it *interest) store(k Key, m packed.Machine) {
+	if m == packed.None {
+		it.machines.delete(k.compareEntry)
 	} else {
-		it.machines[k] = entry{m, it.round}
+		*it.machines.insert(k.compareEntry) = entry{m, it.round}
 	}
 }
 
@@ -199,7 +193,7 @@ func (r *Region) pass(it *interest, k Key, u *untried, ch canary.Change) {
 	for _, sub := range it.subscribers {
 		has := u.of(sub)
 		// A subscriber may have a machine from another router, so it always hears of an end.
-		if r.outboxes[sub].role != Exposed && has.number < ch.Version && (has.machine != ch.Machine || ch.Machine == nil) {
+		if r.outboxes[sub].role != Exposed && has.number < ch.Version && (has.machine != ch.Machine || ch.Machine == packed.None) {
 			r.touch(it, sub).add(k, goneChange(ch.Ended))
 		} else if len(it.untried) == 0 {
 			r.touch(it, sub) // for the position
@@ -271,12 +265,12 @@ func (r *Region) Try(sub Subscriber, changes []canary.Change) (events []Event) {
 	return events
 }
 
-// machineFor returns the version of a machine that a subscriber gets, or nil.
-func (r *Region) machineFor(it *interest, k Key, sub Subscriber) *regionv1.Machine {
+// machineFor returns the version of a machine that a subscriber gets, or None.
+func (r *Region) machineFor(it *interest, k Key, sub Subscriber) packed.Machine {
 	if u := it.untried[k]; u != nil && r.outboxes[sub].role != Exposed {
 		return u.of(sub).machine
 	}
-	return it.machines[k].machine
+	return it.machine(k)
 }
 
 // isCurrent reports whether a subscriber gets the newest version of every machine of an app.
@@ -287,7 +281,7 @@ func (r *Region) isCurrent(it *interest, sub Subscriber) bool {
 // missing returns the machines of which a subscriber gets no version, sorted.
 func (r *Region) missing(it *interest, sub Subscriber) (keys []Key) {
 	for k, u := range it.untried { // in any order
-		if u.newest.Machine != nil && r.machineFor(it, k, sub) == nil {
+		if u.newest.Machine != packed.None && r.machineFor(it, k, sub) == packed.None {
 			keys = append(keys, k)
 		}
 	}
@@ -325,9 +319,18 @@ func (r *Region) statusFor(it *interest, sub Subscriber, missing []Key, now inst
 	return e
 }
 
+// keys returns the machines that exist, sorted.
+func (it *interest) keys() []Key {
+	keys := make([]Key, 0, it.machines.len())
+	for e := range it.machines.all() {
+		keys = append(keys, keyOf(e.machine))
+	}
+	return keys
+}
+
 // allKeys returns the machines that exist or are untried, sorted.
 func (it *interest) allKeys() []Key {
-	keys := slices.AppendSeq(slices.Collect(maps.Keys(it.machines)), maps.Keys(it.untried))
+	keys := slices.AppendSeq(it.keys(), maps.Keys(it.untried))
 	slices.SortFunc(keys, compareKeys)
 	return slices.Compact(keys)
 }

@@ -17,6 +17,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/packed"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
@@ -39,6 +40,11 @@ func begin(id uint64) *regionv1.WatchResponse {
 
 func synced(id uint64) *regionv1.WatchResponse {
 	return &regionv1.WatchResponse{Interest: id, Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}}
+}
+
+func pack(m *regionv1.Machine) packed.Machine {
+	p, _ := packed.Pack(m) // the machines of these tests are valid
+	return p
 }
 
 func machine(id uint64, name string, epoch uint64) *regionv1.WatchResponse {
@@ -82,7 +88,7 @@ func (c *reader) read(r *watch.Region, sub watch.Subscriber, limit int) {
 			c.paid++
 			switch e.Kind {
 			case watch.Upsert:
-				c.machines[string(e.Key.ID)] = e.Machine.GetEpoch()
+				c.machines[string(e.Key.ID)] = e.Machine.Unpack().GetEpoch()
 			case watch.Gone:
 				delete(c.machines, string(e.Key.ID))
 			case watch.Status:
@@ -364,7 +370,7 @@ func told(s *watch.Session) []string {
 }
 
 func TestWithdrawnRegionIsLeftOnceItsOwnWordAllows(t *testing.T) {
-	m := machine(1, "a", 1).GetMachine()
+	m := pack(machine(1, "a", 1).GetMachine())
 	key := watch.Key{Worker: "w1", ID: "a"}
 	up := []watch.Event{{App: "web", Kind: watch.Upsert, Key: key, Machine: m}, {App: "web", Kind: watch.Status, Part: coverage.Part{Region: "iad", State: coverage.Live}}}
 	lost := []watch.Event{{App: "web", Kind: watch.Status, Part: coverage.Part{Region: "iad", State: coverage.Stale}}}
@@ -429,7 +435,7 @@ func TestEndOfOneClaimIsToldToTheOther(t *testing.T) {
 	s.AddApp("web", at(0))
 	for _, r := range []fleet.Region{"ams", "iad"} {
 		s.UpdateStatus("web", marks(r, 1, coverage.Live), yes)
-		s.Handle(r, []watch.Event{{App: "web", Kind: watch.Upsert, Key: watch.Key{Worker: "w1", ID: "a"}, Machine: machine(1, "a", 1).GetMachine()}})
+		s.Handle(r, []watch.Event{{App: "web", Kind: watch.Upsert, Key: watch.Key{Worker: "w1", ID: "a"}, Machine: pack(machine(1, "a", 1).GetMachine())}})
 	}
 	if diff := cmp.Diff([]string{"ams machine a", "ams machine a", "iad machine a"}, told(s)); diff != "" {
 		t.Errorf("the first claim is told again, as contested: %s", diff)

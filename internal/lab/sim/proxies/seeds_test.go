@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/router/canary"
+	"github.com/firebreak-dev/firebreak/router/packed"
 )
 
 var (
@@ -182,8 +183,8 @@ func (l *life) decide(r *routerLife, release bool) {
 	if !release {
 		r.hub.Canaries(func(c *canary.Core) { c.Deny(h.Region, h.Worker, h.ID) })
 		for _, h := range r.holds() {
-			if h.Denied && h.Machine != nil {
-				l.valueOf(h.Machine).denied = true
+			if h.Denied && h.Machine != packed.None {
+				l.valueOf(h.Machine.Unpack()).denied = true
 			}
 		}
 		return

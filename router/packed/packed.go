@@ -1,0 +1,66 @@
+// Package packed holds a machine as its protobuf encoding. A router keeps every watched machine,
+// and the encoding takes a fifth of the memory of the message, in one object without pointers.
+package packed
+
+import (
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// Machine is an encoded regionv1.Machine. Machines with the same content are equal.
+type Machine string
+
+// None stands for no machine.
+const None Machine = ""
+
+// Pack encodes m. It fails only if m has text that is not UTF-8, which no received message has.
+func Pack(m *regionv1.Machine) (Machine, error) {
+	var room [512]byte
+	b, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(room[:0], m)
+	if err != nil {
+		return None, fmt.Errorf("pack machine %q: %w", m.GetId(), err)
+	}
+	return Machine(b), nil
+}
+
+// Unpack returns a new message, or nil for None and for bytes that Pack has not made.
+func (m Machine) Unpack() *regionv1.Machine {
+	out := &regionv1.Machine{}
+	if m == None || proto.Unmarshal([]byte(m), out) != nil {
+		return nil
+	}
+	return out
+}
+
+// The tags of the fields 1 and 2, with which the encoding begins.
+const (
+	workerTag = 1<<3 | 2
+	idTag     = 2<<3 | 2
+)
+
+// Name returns the machine's worker and id without decoding the rest. They share m's memory.
+func (m Machine) Name() (fleet.Worker, fleet.MachineID) {
+	worker, rest := cutField(string(m), workerTag)
+	id, _ := cutField(rest, idTag)
+	return fleet.Worker(worker), fleet.MachineID(id)
+}
+
+// cutField returns the text at the start of s, if it has this tag. The length of a valid name
+// takes one or two bytes.
+func cutField(s string, tag byte) (value, rest string) {
+	if len(s) < 3 || s[0] != tag {
+		return "", s
+	}
+	start, size := 2, int(s[1])
+	if size >= 0x80 {
+		start, size = 3, size&0x7f|int(s[2])<<7
+	}
+	if start+size > len(s) {
+		return "", ""
+	}
+	return s[start : start+size], s[start+size:]
+}
