@@ -27,7 +27,7 @@ const (
 func runBench(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 	s := bench.Suite{All: slices.Concat(fleetbench.Benches(), enginebench.Benches())}
 	s.Say = func(format string, args ...any) { fmt.Fprintf(flags.Output(), format+"\n", args...) }
-	flags.Func("only", "names of benches, separated by commas (default all)", func(names string) error {
+	flags.Func("only", "names of benches, separated by commas (default all but the large ones)", func(names string) error {
 		s.Only = strings.Split(names, ",")
 		return nil
 	})
@@ -36,6 +36,7 @@ func runBench(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 	flags.StringVar(&s.Memory, "memory", "/dev/shm", "directory on tmpfs, for what is judged by CPU time")
 	flags.StringVar(&s.Disk, "disk", os.TempDir(), "directory on a disk, for what waits for it")
 	flags.Uint64Var(&s.Seed, "seed", 1, "of everything random")
+	flags.Float64Var(&s.Scale, "scale", 1, "share of their size at which large benches run, such as 0.1")
 	flags.StringVar(&s.Incumbent, "incumbent", "", `program of Corrosion, which the bench "region" then measures too`)
 	output := flags.String("o", "table", "table or json")
 	profile := flags.String("cpuprofile", "", "file for a CPU profile of this process")
@@ -52,10 +53,18 @@ func runBench(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 		return usageError("-o %s: want table or json", *output)
 	case s.Keep && s.File == "":
 		return usageError("-keep: want a file in -results")
+	case !(s.Scale > 0 && s.Scale <= 10):
+		return usageError("-scale %v: want more than 0, and at most 10", s.Scale)
 	case *docs:
 		return bench.WriteDocument(document, s.File)
 	case *list:
+		if len(s.Only) == 0 {
+			chosen = s.All
+		}
 		for _, b := range chosen {
+			if b.Large {
+				b.About += " Runs only with -only."
+			}
 			fmt.Fprintf(stdout, "%-10s %s\n", b.Name, b.About)
 		}
 		return nil

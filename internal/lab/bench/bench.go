@@ -11,6 +11,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,17 +24,22 @@ import (
 type Bench struct {
 	Name  string
 	About string // the workload, in a sentence or two
+	Large bool   // it runs only when it is named, and Config.Scale applies to it
 	Run   func(context.Context, *Run) error
 }
 
-// Config of a run. All but Incumbent is required.
+// Config of a run. All but Incumbent and Scale is required.
 type Config struct {
 	Memory    string                           // directory on tmpfs, for what is judged by CPU time
 	Disk      string                           // directory on a disk, for what waits for it
 	Seed      uint64                           // of everything random
 	Incumbent string                           // program of Corrosion; empty if it is not measured
+	Scale     float64                          // share of their size at which large benches run; zero means 1
 	Say       func(format string, args ...any) // reports progress
 }
+
+// Scaled returns a size of a large bench at Scale. It is at least 1.
+func (c Config) Scaled(size int) int { return max(1, int(float64(size)*cmp.Or(c.Scale, 1)+0.5)) }
 
 // Run is one run of a bench. The bench adds figures to it.
 type Run struct {

@@ -20,7 +20,7 @@ import (
 type Suite struct {
 	Config
 	All  []Bench  // every bench that exists
-	Only []string // names of those that run; none means all
+	Only []string // names of those that run; none means all but the large ones
 	File string   // keeps the results of a run without Only; empty keeps none
 	Keep bool     // with Only, replaces the results of those benches in File
 }
@@ -29,7 +29,7 @@ type Suite struct {
 // lists the known ones.
 func (s Suite) Chosen() ([]Bench, error) {
 	if len(s.Only) == 0 {
-		return s.All, nil
+		return slices.DeleteFunc(slices.Clone(s.All), func(b Bench) bool { return b.Large }), nil
 	}
 	var known []string
 	for _, b := range s.All {

@@ -49,8 +49,8 @@ func (f *Fleet) until(ctx context.Context, ok func(context.Context) error) error
 	}
 }
 
-// addRegions makes every region known at a global node.
-func (f *Fleet) addRegions(ctx context.Context, global lab.Node) error {
+// AddRegions makes every region known at a global node.
+func (f *Fleet) AddRegions(ctx context.Context, global lab.Node) error {
 	operator := globalv1.NewOperatorServiceClient(f.Conn(global))
 	for _, r := range f.plan.Spec.Regions {
 		g := f.plan.Generations[r]

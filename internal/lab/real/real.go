@@ -239,7 +239,7 @@ func (f *Fleet) StartAll(ctx context.Context) error {
 			return err
 		}
 		if tier == lab.Global && len(nodes) > 0 {
-			if err := f.addRegions(ctx, nodes[0]); err != nil {
+			if err := f.AddRegions(ctx, nodes[0]); err != nil {
 				return err
 			}
 		}

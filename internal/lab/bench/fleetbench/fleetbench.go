@@ -37,6 +37,10 @@ func Benches() []bench.Bench {
 			About: "From the write of a machine to the first request that a real proxy sends there."},
 		{Name: "edge", Run: edgeCost,
 			About: "What 1,000 apps with 10,000 machines cost an edge, beside a bare catalog; its DNS answers."},
+		{Name: "directory", Run: millionPairs, Large: true,
+			About: "A million (app, region) pairs at a global node, and at a router that watches none of them."},
+		{Name: "crowd", Run: thousandProxies, Large: true,
+			About: "1,000 proxies at one router get 100 changes a second, each for 100 of them; then it restarts."},
 	}
 }
 
@@ -137,14 +141,19 @@ const timeout = time.Minute
 
 // await calls ok until it returns nil.
 func await(ctx context.Context, what string, ok func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	return awaitFor(ctx, timeout, 20*time.Millisecond, what, ok)
+}
+
+// awaitFor is await with a time limit, and with the pause between two calls.
+func awaitFor(ctx context.Context, limit, every time.Duration, what string, ok func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
 		err := ok()
 		if err == nil {
 			return nil
 		}
-		if stop := backoff.Wait(ctx, 20*time.Millisecond); stop != nil {
+		if stop := backoff.Wait(ctx, every); stop != nil {
 			return fmt.Errorf("wait for %s: %w", what, errors.Join(stop, err))
 		}
 	}

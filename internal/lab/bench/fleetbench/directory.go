@@ -1,0 +1,214 @@
+package fleetbench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/bench"
+	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// directorySize is the size of the bench "directory".
+type directorySize struct {
+	regions, apps int           // apps of each region
+	steady        time.Duration // how long new apps keep coming
+}
+
+const (
+	regionsOfApp = 4 // each app runs in so many regions
+	newAppRate   = 5 // a second, in the whole fleet
+)
+
+func millionPairs(ctx context.Context, r *bench.Run) error {
+	return directory(ctx, r, directorySize{regions: 64, apps: r.Scaled(15_625), steady: 30 * time.Second})
+}
+
+// directoryFleet is a global node and a router, with gateways that this process plays.
+type directoryFleet struct {
+	processes
+	run            *bench.Run
+	global, router lab.Node
+	gateways       []*playedGateway
+	pairs          int
+	globalMB       float64 // the most memory that was read
+	routerMB       float64
+}
+
+// directory measures a global node, and a router that only copies the directory.
+func directory(ctx context.Context, r *bench.Run, size directorySize) (err error) {
+	spec := lab.Spec{Workers: 1, Globals: 1, Routers: 1}
+	for i := range size.regions {
+		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
+	}
+	f := &directoryFleet{run: r}
+	if f.processes, err = open(ctx, r, real.Config{Spec: spec, Portable: true}); err != nil {
+		return err
+	}
+	f.global, f.router = f.Plan().Of(lab.Global)[0], f.Plan().Of(lab.Router)[0]
+	if err := f.fill(ctx, size.apps); err != nil {
+		return err
+	}
+	if err := f.addApps(ctx, size.steady); err != nil {
+		return err
+	}
+	if err := f.askQuestions(ctx); err != nil {
+		return err
+	}
+	for _, n := range []lab.Node{f.router, f.global} {
+		if err := f.restart(ctx, n); err != nil {
+			return err
+		}
+	}
+	r.Count(fmt.Sprintf("%d pairs: memory of the global node", size.regions*size.apps), f.globalMB, "MB", bench.AtMost(500))
+	r.Count("memory of the router", f.routerMB, "MB", bench.AtMost(300))
+	return nil
+}
+
+// usages reads the usage of the global node and of the router.
+func (f *directoryFleet) usages() (global, router usage, err error) {
+	global, err = usageOf(f.PID(f.global))
+	router, routerErr := usageOf(f.PID(f.router))
+	f.globalMB, f.routerMB = max(f.globalMB, global.memoryMB), max(f.routerMB, router.memoryMB)
+	return global, router, errors.Join(err, routerErr)
+}
+
+// fill starts the fleet. All regions report all their apps at once.
+func (f *directoryFleet) fill(ctx context.Context, apps int) error {
+	if err := f.Start(ctx, f.global, f.router); err != nil {
+		return err
+	}
+	if err := f.AddRegions(ctx, f.global); err != nil {
+		return err
+	}
+	begun := time.Now()
+	for i, node := range f.Plan().Of(lab.Region) {
+		counts := make(map[fleet.App]int, apps)
+		for n := range apps {
+			counts[fleet.App(fmt.Sprintf("customer-%02d-%07d", i/regionsOfApp, n))] = 1 + n%5
+		}
+		g, err := playGateway(ctx, f.run, f.processes, node, counts)
+		if err != nil {
+			return err
+		}
+		f.gateways, f.pairs = append(f.gateways, g), f.pairs+apps
+	}
+	if err := f.awaitProven(ctx); err != nil {
+		return err
+	}
+	global, router, err := f.usages()
+	f.run.Note("all regions report at once: %.0f s; global node %s; router %s", time.Since(begun).Seconds(), global.total(), router.total())
+	return err
+}
+
+// awaitProven waits until the router has all pairs, and each region has confirmed its own to the
+// global node and to the router.
+func (f *directoryFleet) awaitProven(ctx context.Context) error {
+	return awaitFor(ctx, 5*timeout, 250*time.Millisecond, "the whole directory", func() error {
+		list, err := f.Global(f.global).ListRegions(ctx, &globalv1.ListRegionsRequest{})
+		for _, region := range list.GetRegions() {
+			if len(region.GetReporters()) == 0 {
+				return fmt.Errorf("region %s has not confirmed its apps", region.GetRegion())
+			}
+		}
+		if err != nil {
+			return err
+		}
+		s, err := f.Router(f.router).Status(ctx, &routerv1.StatusRequest{})
+		if err != nil || s.GetEdges() != uint64(f.pairs) || s.GetGlobalNode() == "" {
+			return errors.Join(err, fmt.Errorf("the router has %d of %d pairs, and follows %q", s.GetEdges(), f.pairs, s.GetGlobalNode()))
+		}
+		for _, region := range s.GetRegions() {
+			if state := region.GetCoverage().GetState(); state != clusterv1.CoverageState_COVERAGE_STATE_PRUNED {
+				return fmt.Errorf("region %s is %v at the router", region.GetRegion(), state)
+			}
+		}
+		return nil
+	})
+}
+
+// addApps gives the regions new apps in turn, and waits for each at the router.
+func (f *directoryFleet) addApps(ctx context.Context, d time.Duration) error {
+	globalBefore, routerBefore, err := f.usages()
+	if err != nil {
+		return err
+	}
+	report, err := load.Run(ctx, load.Config{Rate: newAppRate, Duration: d}, func(ctx context.Context, i uint64, _ time.Time) error {
+		app := fmt.Sprint("new-", i)
+		f.gateways[int(i)%len(f.gateways)].add(fleet.App(app))
+		return await(ctx, "a new app", func() error {
+			found, err := f.Router(f.router).Lookup(ctx, &routerv1.LookupRequest{App: app})
+			if err == nil && len(found.GetRegions()) == 0 {
+				err = errors.New("the router does not know it")
+			}
+			return err
+		})
+	})
+	if err != nil {
+		return err
+	}
+	f.pairs += int(report.Sent)
+	global, router, err := f.usages()
+	f.run.Count("a new app is known at the router: p99", 1000*report.Latency.Quantile(0.99).Seconds(), "ms", bench.AtMost(1000))
+	f.run.Note("%d new apps a second: global node %s; router %s", newAppRate, global.rates(globalBefore), router.rates(routerBefore))
+	return errors.Join(err, report.First)
+}
+
+// askQuestions asks what the page asks.
+func (f *directoryFleet) askQuestions(ctx context.Context) error {
+	var slowest time.Duration
+	for _, path := range []string{"status", "fleet", "apps", "apps?name=17", "apps?lost=true", "changes"} {
+		begun := time.Now()
+		if err := fetch(ctx, "http://"+f.router.HTTP+"/api/v1/"+path); err != nil {
+			return err
+		}
+		f.run.Say("  %s: %v", path, time.Since(begun).Round(time.Millisecond))
+		slowest = max(slowest, time.Since(begun))
+	}
+	f.run.Count("slowest answer to the page", 1000*slowest.Seconds(), "ms", bench.AtMost(1000))
+	_, _, err := f.usages()
+	return err
+}
+
+func fetch(ctx context.Context, url string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if _, err = io.Copy(io.Discard, resp.Body); err == nil && resp.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: %s", url, resp.Status)
+	}
+	return err
+}
+
+// restart kills a node and starts it again.
+func (f *directoryFleet) restart(ctx context.Context, n lab.Node) error {
+	if err := f.Kill(ctx, n); err != nil {
+		return err
+	}
+	begun := time.Now()
+	if err := f.Start(ctx, n); err != nil {
+		return err
+	}
+	if err := f.awaitProven(ctx); err != nil {
+		return err
+	}
+	f.run.Count(fmt.Sprintf("%s is killed and started: all is confirmed again", n.Role), time.Since(begun).Seconds(), "s", bench.AtMost(30))
+	global, router, err := f.usages()
+	f.run.Note("after the restart of the %s: global node %s; router %s", n.Role, global.total(), router.total())
+	return err
+}
