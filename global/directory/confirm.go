@@ -120,5 +120,11 @@ func (c *Core) BrakedApps() []fleet.App {
 	if c.braked == 0 {
 		return nil
 	}
-	return slices.DeleteFunc(c.apps(), func(app fleet.App) bool { return c.rows[app].BrakedSince == 0 })
+	var out []fleet.App
+	for _, w := range c.rowsByChange() {
+		if w.isBraked() {
+			out = append(out, w.app)
+		}
+	}
+	return out
 }

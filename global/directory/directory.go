@@ -14,6 +14,7 @@ package directory
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -61,12 +62,6 @@ type Core struct {
 	letThroughAt     time.Duration  // when an observing brake last let a withdrawal through
 }
 
-type row struct {
-	presence.Record
-	rank string
-	seq  uint64
-}
-
 type rankedValue[T any] struct {
 	value T
 	rank  string
@@ -75,18 +70,9 @@ type rankedValue[T any] struct {
 
 // change is an entry of the change log.
 type change struct {
-	seq  uint64
-	kind kind
-	app  fleet.App
+	seq uint64
+	row *row // nil for a change of the region's record or generation
 }
-
-type kind uint8
-
-const (
-	ofPresence kind = iota
-	ofRecord
-	ofGeneration
-)
 
 // Entry is a record of the directory with its current content.
 type Entry struct {
@@ -113,31 +99,31 @@ func New(cfg Config) *Core {
 // than the current one.
 func (c *Core) Put(r presence.Record, rank string) {
 	have := c.rows[r.App]
-	if r.Region != c.cfg.Region || have != nil && rank <= have.rank {
+	if r.Region != c.cfg.Region || have != nil && rank <= have.rank.String() {
 		return
 	}
 	if have == nil {
-		have = &row{}
-		c.rows[r.App] = have
+		have = &row{app: fleet.App(strings.Clone(string(r.App)))} // the name may be part of a large changeset
+		c.rows[have.app] = have
 	} else {
-		c.counts.remove(have.Record)
-		if have.Class > 0 {
+		c.counts.remove(*have.record())
+		if have.class > 0 {
 			c.present--
 		}
-		if have.BrakedSince > 0 {
+		if have.isBraked() {
 			c.braked--
 		}
 	}
-	have.Record, have.rank = r, rank
-	c.counts.add(r)
-	if r.Class > 0 {
+	have.set(r, rank)
+	c.counts.add(*have.record())
+	if have.class > 0 {
 		c.present++
 	}
-	if r.BrakedSince > 0 {
+	if have.isBraked() {
 		c.braked++
 	}
 	c.observeStamp(r.Rank)
-	have.seq = c.append(ofPresence, r.App)
+	have.seq = c.append(have)
 }
 
 // PutRegion applies the stored record that the region has reported about itself.
@@ -146,7 +132,7 @@ func (c *Core) PutRegion(r presence.Region, rank string) {
 		return
 	}
 	c.observeStamp(r.Rank)
-	c.record = rankedValue[presence.Region]{r, rank, c.append(ofRecord, "")}
+	c.record = rankedValue[presence.Region]{r, rank, c.append(nil)}
 }
 
 // PutGeneration applies the region's row in the list of regions.
@@ -157,13 +143,11 @@ func (c *Core) PutGeneration(g presence.Generation, rank string) {
 	if c.generation.seq > 0 && c.generation.value != g {
 		c.confirmations = nil
 	}
-	c.generation = rankedValue[presence.Generation]{g, rank, c.append(ofGeneration, "")}
+	c.generation = rankedValue[presence.Generation]{g, rank, c.append(nil)}
 	c.maxStamp = 0
 	c.observeStamp(c.record.value.Rank)
-	for _, s := range c.changes {
-		if s.kind == ofPresence && !c.stale(s) {
-			c.observeStamp(c.rows[s.app].Rank)
-		}
+	for _, w := range c.rowsByChange() {
+		c.observeStamp(w.record().Rank)
 	}
 	c.bumpConfirmedVersion()
 }
@@ -174,24 +158,21 @@ func (c *Core) observeStamp(r presence.Rank) {
 	}
 }
 
-func (c *Core) append(k kind, app fleet.App) uint64 {
+// append logs a change and returns its sequence, which the caller stores with what has changed.
+func (c *Core) append(w *row) uint64 {
 	c.seq++
-	if len(c.changes) > 2*len(c.rows)+64 {
+	if len(c.changes) > len(c.rows)*5/4+64 {
 		c.changes = slices.DeleteFunc(c.changes, c.stale)
 	}
-	c.changes = append(c.changes, change{c.seq, k, app})
+	c.changes = append(c.changes, change{c.seq, w})
 	return c.seq
 }
 
 func (c *Core) stale(s change) bool {
-	switch s.kind {
-	case ofRecord:
-		return c.record.seq != s.seq
-	case ofGeneration:
-		return c.generation.seq != s.seq
+	if s.row != nil {
+		return s.row.seq != s.seq
 	}
-	r := c.rows[s.app]
-	return r == nil || r.seq != s.seq
+	return c.record.seq != s.seq && c.generation.seq != s.seq
 }
 
 // Generation returns the region's generation, and false if the region is unknown.
@@ -206,13 +187,13 @@ func (c *Core) Region() (presence.Region, bool) { return c.record.value, c.recor
 // Class returns the class of an app in this region; 0 if it has no machines here.
 func (c *Core) Class(app fleet.App) presence.Class {
 	if r := c.rows[app]; r != nil {
-		return r.Class
+		return r.class
 	}
 	return 0
 }
 
 // Braked reports whether the brake holds the withdrawal of an app back.
-func (c *Core) Braked(app fleet.App) bool { return c.rows[app] != nil && c.rows[app].BrakedSince > 0 }
+func (c *Core) Braked(app fleet.App) bool { return c.rows[app].isBraked() }
 
 // Present returns the number of apps with a class above 0.
 func (c *Core) Present() int { return c.present }
@@ -237,19 +218,19 @@ func (c *Core) ChangesSince(seq uint64, limit int) []Entry {
 		if len(out) >= limit {
 			break
 		}
-		if !c.stale(s) && (s.kind == ofGeneration || !c.Removed()) {
+		if !c.stale(s) && (s.seq == c.generation.seq || !c.Removed()) {
 			out = append(out, c.entry(s))
 		}
 	}
 	return out
 }
 
-// apps returns the apps of all records in the order of their last change.
-func (c *Core) apps() []fleet.App {
-	var out []fleet.App
+// rowsByChange returns all rows in the order of their last change.
+func (c *Core) rowsByChange() []*row {
+	var out []*row
 	for _, s := range c.changes {
-		if s.kind == ofPresence && !c.stale(s) {
-			out = append(out, s.app)
+		if s.row != nil && !c.stale(s) {
+			out = append(out, s.row)
 		}
 	}
 	return out
@@ -262,24 +243,24 @@ func (c *Core) forget(now instant.Instant) {
 		return
 	}
 	c.forgotAt = now.Mono
-	for _, app := range c.apps() {
-		if r := c.rows[app]; r.Class == 0 && r.WithdrawnSince < now.UnixMilli()-presence.ForgetAfter.Milliseconds() {
-			c.counts.remove(r.Record)
-			delete(c.rows, app)
+	for _, w := range c.rowsByChange() {
+		if w.class == 0 && w.since < now.UnixMilli()-presence.ForgetAfter.Milliseconds() {
+			c.counts.remove(*w.record())
+			delete(c.rows, w.app)
+			w.seq = 0
 		}
 	}
 }
 
+// entry returns the entry of a change that is not stale.
 func (c *Core) entry(s change) Entry {
-	switch s.kind {
-	case ofRecord:
+	switch s.seq {
+	case c.record.seq:
 		v := c.record.value
 		return Entry{Seq: s.seq, Region: &v, Rank: c.record.rank}
-	case ofGeneration:
+	case c.generation.seq:
 		v := c.generation.value
 		return Entry{Seq: s.seq, Generation: &v, Rank: c.listRank(), Removed: c.Removed(), Drained: c.overrides[Drain].Until}
 	}
-	r := c.rows[s.app]
-	v := r.Record
-	return Entry{Seq: s.seq, Presence: &v, Rank: r.rank, Braked: r.BrakedSince > 0}
+	return Entry{Seq: s.seq, Presence: s.row.record(), Rank: s.row.rank.String(), Braked: s.row.isBraked()}
 }

@@ -72,7 +72,7 @@ func (c *Core) Judge(now instant.Instant, reporter fleet.Worker, offers []presen
 			continue
 		}
 		r.BrakedSince, r.Arrived = 0, int64(r.Rank.Stamp) // set by global nodes, not by reporters
-		have := c.rows[r.App]
+		have := c.rows[r.App].record()
 		if !c.judgeRank(now, &v, r.App, reporter, r.Rank) || c.needsNoWrite(&v, r, have) {
 			continue
 		}
@@ -90,7 +90,7 @@ func (c *Core) Judge(now instant.Instant, reporter fleet.Worker, offers []presen
 }
 
 // needsNoWrite reports whether a record is unchanged, or refused because it lost.
-func (c *Core) needsNoWrite(v *Verdict, r presence.Record, have *row) bool {
+func (c *Core) needsNoWrite(v *Verdict, r presence.Record, have *presence.Record) bool {
 	switch {
 	case have == nil:
 		if r.Class == 0 {
@@ -168,7 +168,7 @@ func (c *Core) judgeWithdrawals(now instant.Instant, v *Verdict, down []presence
 	brake := c.counts.brake(now.UnixMilli())
 	released := c.Released(now)
 	for _, r := range down {
-		have := c.rows[r.App]
+		have := c.rows[r.App].record()
 		r.Arrived = have.Arrived
 		if have.BrakedSince > 0 {
 			r.WithdrawnSince = min(r.WithdrawnSince, have.BrakedSince)

@@ -35,13 +35,13 @@ func (c *Core) PutOverride(k OverrideKind, o Override) {
 	if k == Release || c.generation.seq == 0 {
 		return
 	}
-	c.generation.seq = c.append(ofGeneration, "")
+	c.generation.seq = c.append(nil)
 	if was && !c.Removed() { // readers have dropped these records when the region was removed
 		if c.record.seq > 0 {
-			c.record.seq = c.append(ofRecord, "")
+			c.record.seq = c.append(nil)
 		}
-		for _, app := range c.apps() {
-			c.rows[app].seq = c.append(ofPresence, app)
+		for _, w := range c.rowsByChange() {
+			w.seq = c.append(w)
 		}
 	}
 }

@@ -1,0 +1,42 @@
+package global
+
+import (
+	"fmt"
+	"runtime"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/global/directory"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+)
+
+func liveBytes() int {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int(m.HeapAlloc)
+}
+
+// Each record has a stamp and a changeset of its own, as when apps come one by one. The ranks are
+// those of the store, so the test also fails if presence.EntryRank expects another layout.
+func TestAPairTakesLittleMemory(t *testing.T) {
+	const pairs = 15_625
+	l := &laneStore{tables: map[string]schema.Table{tablePresence: laneTables("iad")[0]}}
+	before, c := liveBytes(), directory.New(directory.Config{Fleet: "test", Region: "iad"})
+	for i := range uint64(pairs) {
+		r := presence.Record{
+			Region: "iad", App: fleet.App(fmt.Sprintf("customer-%010d", i)), Class: 1,
+			Rank: presence.Rank{Generation: presence.Generation{Number: 1, Bits: 7}, Stamp: i*0x0101010101 + 1, Reporter: "worker-1"},
+		}
+		rank, err := l.rank(tablePresence, presenceRow(r), record.Position{Incarnation: record.Incarnation{Node: "global-1", Boot: 1}, Sequence: record.Sequence(i + 1)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Put(r, string(rank))
+	}
+	if each := (liveBytes() - before) / pairs; each > 220 || c.Rows() != pairs {
+		t.Errorf("%d pairs of %d bytes each", c.Rows(), each)
+	}
+}
