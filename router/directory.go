@@ -33,7 +33,8 @@ type directoryCopy struct {
 	now        func() instant.Instant
 	onAppMoved func(region fleet.Region, app fleet.App, there bool) // called when an app came to a region or left it; may be nil
 
-	regions atomic.Pointer[map[fleet.Region]*lockedRegion] // replaced as a whole, never modified
+	regions   atomic.Pointer[map[fleet.Region]*lockedRegion] // replaced as a whole, never modified
+	exclusive atomic.Pointer[exclusiveCounts]                // the last result of exclusiveApps; nil before the first
 
 	mu           sync.Mutex      // guards the fields below; held only briefly
 	answeredAt   instant.Instant // when a global node last answered
@@ -310,7 +311,7 @@ func (c *directoryCopy) missingApps() int {
 	n := 0
 	for _, name := range c.names() {
 		if h, ok := c.get(name); ok {
-			h.with(func(r *directory.Region) { n += len(r.MissingApps()) })
+			h.with(func(r *directory.Region) { n += r.MissingCount() })
 		}
 	}
 	return n
@@ -323,24 +324,6 @@ func (c *directoryCopy) trim() {
 			h.with(func(r *directory.Region) { r.Trim(c.now()) })
 		}
 	}
-}
-
-// exclusiveApps counts for each region the apps that run in no other region.
-func (c *directoryCopy) exclusiveApps() map[string]int {
-	at := map[fleet.App]fleet.Region{}
-	out := map[string]int{}
-	c.eachApp(func(region fleet.Region, app fleet.App, _ presence.Class) {
-		first, seen := at[app]
-		switch {
-		case !seen:
-			at[app] = region
-			out[string(region)]++
-		case first != "":
-			at[app] = ""
-			out[string(first)]--
-		}
-	})
-	return out
 }
 
 // hubDirectory is a directoryCopy as a hub.Directory.

@@ -2,11 +2,15 @@ package router
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 	"github.com/firebreak-dev/firebreak/router/directory"
@@ -17,7 +21,7 @@ const LastGood = "directory.last-good"
 
 const (
 	saveEvery        = 2 * time.Second // shortest time between two writes
-	saveAtLeastEvery = time.Minute     // longest time between two writes: the file contains the age of the copy
+	saveAtLeastEvery = time.Minute     // the file contains the age of the copy; one of over 60 MB is written less often
 	maxFileBytes     = 1 << 30
 )
 
@@ -65,16 +69,16 @@ func lastGoodFile(cfg Config, m *metrics, name, failure string) statefile.File {
 
 // newDirectorySaver returns the saver of the last-good file. It also trims the copy.
 func newDirectorySaver(cfg Config, m *metrics, c *directoryCopy) *statefile.Saver {
-	content := func(due bool) []byte {
+	content := func(due bool) func(io.WriterAt) (int64, error) {
 		c.trim()
 		if !c.clearDirty() && !due {
 			return nil
 		}
-		return c.encode()
+		return c.fileWriter()
 	}
 	return &statefile.Saver{
-		File:    lastGoodFile(cfg, m, LastGood, "last-good file not written"),
-		Content: content, Every: saveEvery, MaxAge: saveAtLeastEvery,
+		File:  lastGoodFile(cfg, m, LastGood, "last-good file not written"),
+		Large: content, Every: saveEvery, MaxAge: saveAtLeastEvery,
 	}
 }
 
@@ -86,9 +90,9 @@ func (c *directoryCopy) clearDirty() bool {
 	return was
 }
 
-// encode returns the content of the last-good file. It returns nil until a global node has
-// answered this process: until then the file on disk is better.
-func (c *directoryCopy) encode() []byte {
+// fileWriter returns a function that writes the last-good file. It returns nil until a global
+// node has answered this process: until then the file on disk is better.
+func (c *directoryCopy) fileWriter() func(io.WriterAt) (int64, error) {
 	c.mu.Lock()
 	f := directory.File{Fleet: c.fleet, Written: c.now().UnixNano, Heard: c.answeredAt.UnixNano}
 	answered := c.answeredHere
@@ -96,13 +100,11 @@ func (c *directoryCopy) encode() []byte {
 	if !answered {
 		return nil
 	}
-	var sections []directory.Section
-	for _, name := range c.names() {
-		if h, ok := c.get(name); ok {
-			h.with(func(r *directory.Region) {
-				sections = append(sections, directory.Section{Region: name, Data: r.Section()})
-			})
-		}
+	regions := *c.regions.Load()
+	return func(w io.WriterAt) (int64, error) {
+		return directory.WriteFile(w, f, slices.Sorted(maps.Keys(regions)), func(b []byte, name fleet.Region) []byte {
+			regions[name].with(func(r *directory.Region) { b = r.AppendSection(b) })
+			return b
+		})
 	}
-	return directory.AppendFile(nil, f, sections)
 }

@@ -160,25 +160,22 @@ func (v webRouter) Apps(text, after string, most int, lost bool) web.Apps {
 		}
 	}
 	out.Complete = coverage.Complete(out.Coverage, ever)
-	regions, answers := map[fleet.App]map[string]int{}, map[fleet.App]bool{}
-	v.directory.eachApp(func(region fleet.Region, app fleet.App, class presence.Class) {
-		if !strings.Contains(string(app), text) || after != "" && overview.CompareNames(string(app), after) <= 0 {
-			return
-		}
-		if regions[app] == nil {
-			regions[app] = map[string]int{}
-		}
-		low, _ := class.Bounds()
-		regions[app][string(region)] = low
-		answers[app] = answers[app] || covered[region]
-	})
+	var lostApps map[fleet.App]bool
 	if lost {
-		maps.DeleteFunc(regions, func(app fleet.App, _ map[string]int) bool { return answers[app] })
+		lostApps = v.directory.appsOnlyIn(func(region fleet.Region) bool { return !covered[region] })
 	}
-	names := slices.SortedFunc(maps.Keys(regions), func(a, b fleet.App) int { return overview.CompareNames(string(a), string(b)) })
+	names := v.directory.firstApps(most+1, func(app fleet.App) bool {
+		return (!lost || lostApps[app]) && strings.Contains(string(app), text) && (after == "" || overview.CompareNames(string(app), after) > 0)
+	})
 	out.More = len(names) > most
 	for _, app := range names[:min(len(names), most)] {
-		out.Apps = append(out.Apps, web.App{Name: string(app), AtLeast: regions[app]})
+		one := web.App{Name: string(app), AtLeast: map[string]int{}}
+		for _, st := range v.directory.appStatuses(app) {
+			if st.Class > 0 {
+				one.AtLeast[string(st.Region)], _ = st.Class.Bounds()
+			}
+		}
+		out.Apps = append(out.Apps, one)
 	}
 	if out.More {
 		out.After = string(names[most-1])

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"time"
@@ -32,14 +33,15 @@ type File struct {
 	Regions []*Region
 }
 
-// Section returns the region's section of the last-good file.
-func (r *Region) Section() []byte {
-	b := appendGeneration(nil, r.generation)
+// AppendSection appends the region's section of the last-good file.
+func (r *Region) AppendSection(b []byte) []byte {
+	b = appendGeneration(b, r.generation)
 	b = varint.AppendString(b, r.generationRank)
 	b = varint.AppendString(b, r.recordRank)
 	b = appendRecord(b, r.record)
 	b = binary.AppendVarint(b, confirmedWall(r))
 	b = binary.AppendUvarint(b, uint64(len(r.rows)))
+	var rank []byte
 	for _, app := range slices.Sorted(maps.Keys(r.rows)) {
 		w := r.rows[app]
 		flags := uint64(w.class) << 1
@@ -48,8 +50,9 @@ func (r *Region) Section() []byte {
 		}
 		b = varint.AppendString(b, string(app))
 		b = binary.AppendUvarint(b, flags)
-		b = binary.AppendVarint(b, w.withdrawnAt)
-		b = varint.AppendString(b, w.rank)
+		b = binary.AppendVarint(b, r.withdrawn[app].at)
+		rank = w.rank.Append(rank[:0])
+		b = append(binary.AppendUvarint(b, uint64(len(rank))), rank...)
 	}
 	return b
 }
@@ -61,35 +64,49 @@ func confirmedWall(r *Region) int64 {
 	return r.confirmedAt.UnixNano
 }
 
-// Section is one region's part of a file.
-type Section struct {
+// section is one region's part of a file.
+type section struct {
 	Region fleet.Region
 	Data   []byte
 }
 
-// AppendFile appends a last-good file to b.
-func AppendFile(b []byte, f File, sections []Section) []byte {
+// WriteFile writes a last-good file with a section for each of the regions, and returns its size.
+// It keeps one section in memory at a time, so it writes the header last.
+func WriteFile(w io.WriterAt, f File, regions []fleet.Region, appendSection func([]byte, fleet.Region) []byte) (size int64, err error) {
+	lengths, sums := make([]int, len(regions)), make([]uint64, len(regions))
+	size = int64(len(header(f, regions, lengths, sums)))
+	var data []byte
+	for i, name := range regions {
+		data = appendSection(data[:0], name)
+		lengths[i], sums[i] = len(data), sectionSum(section{name, data})
+		if _, err := w.WriteAt(data, size); err != nil {
+			return 0, err
+		}
+		size += int64(len(data))
+	}
+	_, err = w.WriteAt(header(f, regions, lengths, sums), 0)
+	return size, err
+}
+
+// header returns the file up to its first section. Its size does not depend on lengths and sums.
+func header(f File, regions []fleet.Region, lengths []int, sums []uint64) []byte {
 	head := varint.AppendString(nil, f.Fleet)
 	head = binary.AppendVarint(head, f.Written)
 	head = binary.AppendVarint(head, f.Heard)
-	head = binary.AppendUvarint(head, uint64(len(sections)))
-	for _, s := range sections {
-		head = varint.AppendString(head, string(s.Region))
-		head = binary.AppendUvarint(head, uint64(len(s.Data)))
-		head = binary.BigEndian.AppendUint64(head, sectionSum(s))
+	head = binary.AppendUvarint(head, uint64(len(regions)))
+	for i, name := range regions {
+		head = varint.AppendString(head, string(name))
+		for shift := 0; shift < 35; shift += 7 { // a varint that is padded to six bytes
+			head = append(head, byte(lengths[i]>>shift)|0x80)
+		}
+		head = binary.BigEndian.AppendUint64(append(head, 0), sums[i])
 	}
-	b = append(b, fileMagic...)
-	b = binary.AppendUvarint(b, uint64(len(head)))
-	b = append(b, head...)
-	b = binary.BigEndian.AppendUint64(b, xxh3.Hash(head))
-	for _, s := range sections {
-		b = append(b, s.Data...)
-	}
-	return b
+	b := binary.AppendUvarint([]byte(fileMagic), uint64(len(head)))
+	return binary.BigEndian.AppendUint64(append(b, head...), xxh3.Hash(head))
 }
 
 // sectionSum includes the name, so that swapped sections are detected.
-func sectionSum(s Section) uint64 {
+func sectionSum(s section) uint64 {
 	h := xxh3.New()
 	_, _ = h.WriteString(string(s.Region) + "\x00")
 	_, _ = h.Write(s.Data)
@@ -129,7 +146,7 @@ func ReadFile(data []byte, fleetName string, now instant.Instant) (f File, refus
 		if h.Err != nil {
 			return File{}, nil, fmt.Errorf("%w: bad header", ErrFile)
 		}
-		s := Section{name, d.Bytes(size)}
+		s := section{name, d.Bytes(size)}
 		switch {
 		case d.Err != nil:
 			refused = append(refused, fmt.Errorf("region %q: the file ends within its section", name))
@@ -147,7 +164,7 @@ func ReadFile(data []byte, fleetName string, now instant.Instant) (f File, refus
 	return f, refused, nil
 }
 
-func readRegion(s Section, fleetName string, now instant.Instant) (*Region, error) {
+func readRegion(s section, fleetName string, now instant.Instant) (*Region, error) {
 	if err := s.Region.Check(); err != nil {
 		return nil, err
 	}
@@ -169,15 +186,15 @@ func readRegion(s Section, fleetName string, now instant.Instant) (*Region, erro
 	}
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
 		app := fleet.App(d.String())
-		flags := d.Uvarint()
-		w := row{class: presence.Class(min(flags>>1, uint64(presence.MaxClass))), braked: flags&1 != 0, withdrawnAt: d.Varint(), rank: d.String()}
+		flags, withdrawnAt := d.Uvarint(), d.Varint()
+		w := row{class: presence.Class(min(flags>>1, uint64(presence.MaxClass))), braked: flags&1 != 0, rank: presence.NewEntryRank(d.String())}
 		if d.Err != nil {
 			break
 		}
 		if err := app.Check(); err != nil {
 			return nil, err
 		}
-		r.putRow(app, w, now)
+		r.putRow(app, w, withdrawnAt, now)
 	}
 	if d.Err == nil && len(d.Rest) > 0 {
 		d.Err = errors.New("bytes are left over")

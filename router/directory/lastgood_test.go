@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/hex"
 	"errors"
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -27,20 +29,47 @@ func full(name fleet.Region) *directory.Region {
 	return r
 }
 
-func file(regions ...*directory.Region) []byte {
-	var sections []directory.Section
-	for _, r := range regions {
-		sections = append(sections, directory.Section{Region: r.Name(), Data: r.Section()})
-	}
-	return directory.AppendFile(nil, directory.File{Fleet: "test", Written: at(0).UnixNano, Heard: at(0).UnixNano}, sections)
+// buffer is a file in memory.
+type buffer []byte
+
+func (b *buffer) WriteAt(p []byte, off int64) (int, error) {
+	*b = append(*b, make([]byte, max(0, int(off)+len(p)-len(*b)))...)
+	return copy((*b)[off:], p), nil
 }
 
-// Other releases read the file.
+func file(regions ...*directory.Region) []byte {
+	var names []fleet.Region
+	for _, r := range regions {
+		names = append(names, r.Name())
+	}
+	return fileOf(names, func(b []byte, name fleet.Region) []byte { return regions[slices.Index(names, name)].AppendSection(b) })
+}
+
+func fileOf(names []fleet.Region, section func([]byte, fleet.Region) []byte) []byte {
+	var b buffer
+	f := directory.File{Fleet: "test", Written: at(0).UnixNano, Heard: at(0).UnixNano}
+	if size, err := directory.WriteFile(&b, f, names, section); err != nil || size != int64(len(b)) {
+		panic(fmt.Sprint(size, " of ", len(b), " bytes: ", err))
+	}
+	return b
+}
+
+// Other releases read the file. Earlier ones do not pad the length of a section.
 func TestFileKeepsItsBytes(t *testing.T) {
-	const want = "66697265627265616b206469726563746f727920310a2504746573748080d0e2c6bfce972f8080d0e2c6bfce972f0103" +
-		"69616458b475988badb95c96b749ff5a6f022db801000000000000000701310132026575000000000000000901000000" +
-		"000000000705027731010277310d31302e302e302e313a37303030000204676f6e650000083030303030303032037765" +
-		"620600083030303030303031"
+	const (
+		magic   = "66697265627265616b206469726563746f727920310a"
+		begin   = "04746573748080d0e2c6bfce972f8080d0e2c6bfce972f0103696164"
+		section = "01000000000000000701310132026575000000000000000901000000" +
+			"000000000705027731010277310d31302e302e302e313a37303030000204676f6e650000083030303030303032037765" +
+			"620600083030303030303031"
+		earlier = magic + "25" + begin + "58" + "b475988badb95c96" + "b749ff5a6f022db8" + section
+		want    = magic + "2a" + begin + "d88080808000" + "b475988badb95c96" + "83f2c62fea1d966c" + section
+	)
+	data, _ := hex.DecodeString(earlier)
+	f, refused, err := directory.ReadFile(data, "test", at(0))
+	if err != nil || len(refused) > 0 || hex.EncodeToString(file(f.Regions...)) != want {
+		t.Errorf("the file of an earlier release: %v, %v", err, refused)
+	}
 	if got := hex.EncodeToString(file(full("iad"))); got != want {
 		t.Errorf("got %s", got)
 	}
@@ -114,10 +143,10 @@ func FuzzReadFile(f *testing.F) {
 // A section with a valid checksum can still be invalid, for example if a later version
 // wrote it.
 func FuzzSection(f *testing.F) {
-	f.Add(full("iad").Section())
+	f.Add(full("iad").AppendSection(nil))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, data []byte) {
-		sealed := directory.AppendFile(nil, directory.File{Fleet: "test"}, []directory.Section{{Region: "iad", Data: data}})
+		sealed := fileOf([]fleet.Region{"iad"}, func([]byte, fleet.Region) []byte { return data })
 		got, refused, err := directory.ReadFile(sealed, "test", at(0))
 		if err != nil || len(got.Regions)+len(refused) != 1 {
 			t.Fatalf("err %v, regions %d, refused %v", err, len(got.Regions), refused)

@@ -59,7 +59,7 @@ func (r *Region) acceptLosses(c Confirmation, now instant.Instant) bool {
 func (r *Region) digestWithoutMissing() presence.Digest {
 	d := r.digest
 	for _, app := range r.MissingApps() {
-		d = d.Sub(r.rows[app].hash)
+		d = d.Sub(r.hasher.App(app))
 	}
 	return d
 }
@@ -74,7 +74,7 @@ func (r *Region) digestWithOutranked() presence.Digest {
 		case is && !was:
 			d = d.Add(r.hasher.App(app))
 		case was && !is:
-			d = d.Sub(old.hash)
+			d = d.Sub(r.hasher.App(app))
 		}
 	}
 	if e := r.outranked.record; e != nil {
@@ -86,7 +86,7 @@ func (r *Region) digestWithOutranked() presence.Digest {
 // adoptOutranked replaces the copy's rows by the outranked entries.
 func (r *Region) adoptOutranked(now instant.Instant) {
 	for _, app := range slices.Sorted(maps.Keys(r.outranked.rows)) {
-		r.putRow(app, rowOf(r.outranked.rows[app], r.rows[app]), now)
+		r.putEntry(r.outranked.rows[app], now)
 	}
 	if e := r.outranked.record; e != nil {
 		r.putRecord(*e, now)
@@ -100,17 +100,14 @@ func (r *Region) MissingApps() []fleet.App {
 	if r.missing == 0 {
 		return nil
 	}
-	var out []fleet.App
-	for _, app := range slices.Sorted(maps.Keys(r.rows)) {
-		if r.rows[app].missing {
-			out = append(out, app)
-		}
-	}
-	return out
+	return r.appsWhere(func(w row) bool { return w.missing })
 }
+
+// MissingCount returns the number of MissingApps.
+func (r *Region) MissingCount() int { return r.missing }
 
 // drop removes an app without a withdrawal, so that an entry of any rank brings it back.
 func (r *Region) drop(app fleet.App, now instant.Instant) {
 	r.clearMissing(app)
-	r.putRow(app, row{withdrawnAt: now.Time().UnixMilli()}, now)
+	r.putRow(app, row{}, now.Time().UnixMilli(), now)
 }

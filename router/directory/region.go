@@ -1,7 +1,6 @@
 package directory
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -21,10 +20,10 @@ type Region struct {
 	name   fleet.Region
 	hasher *presence.Hasher
 
-	rows    map[fleet.App]row
-	present int // number of apps with a class above 0
-	missing int // how many of them the last snapshot lacked
-	braked  int // how many of them have a withdrawal that the brake holds
+	rows      map[fleet.App]row
+	withdrawn map[fleet.App]withdrawal // of each row in class 0
+	missing   int                      // number of apps with machines that the last snapshot lacked
+	braked    int                      // number of apps with machines whose withdrawal the brake holds
 
 	record     presence.Region
 	recordRank string
@@ -46,19 +45,27 @@ type Region struct {
 	everConfirmed bool
 
 	snapshot  *snapshot        // in progress, or nil
+	snapshots uint32           // number of the last one that began
 	outranked outrankedEntries // entries of the followed global node that rank below this copy
 }
 
 // row is the copy's row of one app. Class 0 is a withdrawal; it is kept so that an older
-// entry cannot bring the app back.
+// entry cannot bring the app back. A router has a million rows, so they are small.
 type row struct {
-	class       presence.Class
-	braked      bool
-	withdrawnAt int64 // class 0: Unix milliseconds
-	rank        string
-	hash        presence.Digest
-	missing     bool   // the last snapshot lacked it
-	changedAt   uint64 // sequence number in history at which the app came or went
+	rank    presence.EntryRank
+	namedIn uint32 // number of the last snapshot that contained it
+	class   presence.Class
+	braked  bool
+	missing bool // the last snapshot lacked it
+}
+
+// isDropped reports whether the app was removed without a withdrawal: see Region.drop.
+func (w row) isDropped() bool { return w.rank == presence.EntryRank{} }
+
+// withdrawal says when an app has left the region.
+type withdrawal struct {
+	at       int64  // Unix milliseconds
+	sequence uint64 // number in history from which on the app is absent; 0 if this copy never had it
 }
 
 type digestPeriod struct {
@@ -70,8 +77,7 @@ type digestPeriod struct {
 type snapshot struct {
 	source  string
 	replace bool // it replaces all rows, whatever their rank
-	named   map[fleet.App]struct{}
-	listed  bool // it contained the region's record or generation
+	listed  bool // it contained any entry of the region
 	record  bool
 	gen     bool
 }
@@ -80,7 +86,7 @@ type snapshot struct {
 func NewRegion(fleetName string, name fleet.Region, now instant.Instant) *Region {
 	return &Region{
 		name: name, hasher: presence.NewHasher(fleetName, name),
-		rows: map[fleet.App]row{}, history: []digestPeriod{{from: now}},
+		rows: map[fleet.App]row{}, withdrawn: map[fleet.App]withdrawal{}, history: []digestPeriod{{from: now}},
 	}
 }
 
@@ -91,7 +97,8 @@ func (r *Region) Name() fleet.Region { return r.name }
 // set, the snapshot replaces all rows, whatever their rank.
 func (r *Region) BeginSnapshot(source string, replace bool) {
 	r.outranked = outrankedEntries{}
-	r.snapshot = &snapshot{source: source, replace: replace, named: map[fleet.App]struct{}{}}
+	r.snapshot = &snapshot{source: source, replace: replace}
+	r.snapshots++
 }
 
 // Merge merges an entry of this region, from a snapshot or a later change. It reports
@@ -133,29 +140,35 @@ func (r *Region) Merge(e Entry, now instant.Instant) bool {
 
 func (r *Region) mergePresence(e Entry, now instant.Instant) bool {
 	app := e.Presence.App
-	old := r.rows[app]
-	fresh := false
-	if r.snapshot != nil {
-		_, named := r.snapshot.named[app]
-		fresh = r.snapshot.replace && !named
-		r.snapshot.named[app] = struct{}{}
-	}
 	changed := r.clearMissing(app)
+	old, fresh := r.rows[app], false
+	if s := r.snapshot; s != nil {
+		fresh, s.listed = s.replace && old.namedIn != r.snapshots, true
+		defer r.markNamed(app)
+	}
 	delete(r.outranked.rows, app)
-	switch {
-	case e.Rank < old.rank && !fresh:
+	switch rank := old.rank.String(); {
+	case e.Rank < rank && !fresh:
 		r.outranked.add(e)
 		return changed
-	case e.Rank == old.rank && e.Braked == old.braked:
+	case e.Rank == rank && e.Braked == old.braked:
 		return changed
 	}
-	r.putRow(app, rowOf(e, old), now)
+	r.putEntry(e, now)
 	return true
 }
 
-// rowOf returns the row for an entry that replaces old.
-func rowOf(e Entry, old row) row {
-	return row{class: e.Presence.Class, braked: e.Braked, withdrawnAt: e.Presence.WithdrawnSince, rank: e.Rank, hash: old.hash}
+// markNamed notes that the snapshot in progress contains an app.
+func (r *Region) markNamed(app fleet.App) {
+	if w, ok := r.rows[app]; ok {
+		w.namedIn = r.snapshots
+		r.rows[app] = w
+	}
+}
+
+func (r *Region) putEntry(e Entry, now instant.Instant) {
+	next := row{class: e.Presence.Class, braked: e.Braked, rank: presence.NewEntryRank(e.Rank)}
+	r.putRow(e.Presence.App, next, e.Presence.WithdrawnSince, now)
 }
 
 func (r *Region) putRecord(e Entry, now instant.Instant) {
@@ -165,21 +178,20 @@ func (r *Region) putRecord(e Entry, now instant.Instant) {
 	r.recordHash = term
 }
 
-// putRow replaces the row of an app and updates digest and counts.
-func (r *Region) putRow(app fleet.App, next row, now instant.Instant) {
+// putRow replaces the row of an app and updates digest and counts. withdrawnAt is for class 0.
+func (r *Region) putRow(app fleet.App, next row, withdrawnAt int64, now instant.Instant) {
 	old := r.rows[app]
-	next.changedAt = old.changedAt
+	next.namedIn = old.namedIn
 	was, is := old.class > 0, next.class > 0
 	switch {
 	case is && !was:
-		next.hash = r.hasher.App(app)
-		r.present++
-		r.setDigest(r.digest.Add(next.hash), now)
-		next.changedAt = r.sequence()
+		r.setDigest(r.digest.Add(r.hasher.App(app)), now)
+		delete(r.withdrawn, app)
 	case was && !is:
-		r.present--
-		r.setDigest(r.digest.Sub(old.hash), now)
-		next.changedAt = r.sequence()
+		r.setDigest(r.digest.Sub(r.hasher.App(app)), now)
+		r.withdrawn[app] = withdrawal{withdrawnAt, r.sequence()}
+	case !is:
+		r.withdrawn[app] = withdrawal{withdrawnAt, r.withdrawn[app].sequence}
 	}
 	if was && old.braked {
 		r.braked--
@@ -211,14 +223,13 @@ func (r *Region) EndSnapshot(now instant.Instant) bool {
 		return false
 	}
 	r.snapshot = nil
-	r.unlisted = !s.listed && len(s.named) == 0
+	r.unlisted = !s.listed
 	changed := false
-	for _, app := range slices.Sorted(maps.Keys(r.rows)) {
-		_, named := s.named[app]
+	for _, app := range r.appsWhere(func(w row) bool { return w.namedIn != r.snapshots }) {
 		replace := s.replace && !r.unlisted
 		old := r.rows[app]
 		switch {
-		case named || old.class == 0 && !replace:
+		case old.class == 0 && !replace:
 			continue
 		case replace:
 			r.drop(app, now)
@@ -271,13 +282,13 @@ func (r *Region) Trim(now instant.Instant) {
 	limit := now.Time().Add(-MaxAge).UnixMilli()
 	recent := now.Time().Add(-2 * coverage.MaxAge).UnixMilli()
 	r.trimHistory(now)
-	for _, app := range slices.Sorted(maps.Keys(r.rows)) {
-		w := r.rows[app]
-		if w.class > 0 || w.changedAt > r.first {
-			continue // present, or still needed for the digest history
+	for app, w := range r.withdrawn { // in any order
+		if w.sequence > r.first {
+			continue // still needed for the digest history
 		}
-		if dropped := w.rank == ""; w.withdrawnAt < limit || dropped && w.withdrawnAt < recent {
+		if w.at < limit || w.at < recent && r.rows[app].isDropped() {
 			delete(r.rows, app)
+			delete(r.withdrawn, app)
 			delete(r.outranked.rows, app)
 		}
 	}
@@ -315,19 +326,25 @@ func (r *Region) Record() presence.Region { return r.record }
 func (r *Region) Generation() presence.Generation { return r.generation }
 
 // AppCount returns the number of apps with machines in the region.
-func (r *Region) AppCount() int { return r.present }
+func (r *Region) AppCount() int { return len(r.rows) - len(r.withdrawn) }
 
 // BrakedApps returns the number of apps whose withdrawal the brake holds.
 func (r *Region) BrakedApps() int { return r.braked }
 
 // Apps returns the apps with machines in the region, sorted.
 func (r *Region) Apps() []fleet.App {
-	out := make([]fleet.App, 0, r.present)
-	for _, app := range slices.Sorted(maps.Keys(r.rows)) {
-		if r.rows[app].class > 0 {
+	return r.appsWhere(func(w row) bool { return w.class > 0 })
+}
+
+// appsWhere returns the apps of some rows, sorted.
+func (r *Region) appsWhere(is func(row) bool) []fleet.App {
+	out := []fleet.App{}
+	for app, w := range r.rows { // in any order
+		if is(w) {
 			out = append(out, app)
 		}
 	}
+	slices.Sort(out)
 	return out
 }
 

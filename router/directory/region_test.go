@@ -145,7 +145,7 @@ func TestMergeIsByRankInAnyOrder(t *testing.T) {
 			for _, e := range entries { // each entry is delivered at least once
 				r.Merge(e, at(0))
 			}
-			got := r.Section()
+			got := r.AppendSection(nil)
 			if i == 0 {
 				want = got
 			} else if diff := cmp.Diff(want, got); diff != "" {

@@ -38,7 +38,7 @@ func (r *Region) AppStatus(app fleet.App, now instant.Instant) AppStatus {
 	if w.class > 0 {
 		s.Part.State = coverage.Stale
 	}
-	best, fenced := r.proof(w, now)
+	best, fenced := r.proof(r.withdrawn[app], now)
 	switch {
 	case best != nil:
 		s.Part.State = coverage.Pruned
@@ -69,11 +69,11 @@ func (s AppStatus) Cover(p coverage.Part) coverage.Part {
 	return p
 }
 
-// proof returns the newest confirmation that proves the row w. It must be fresh, and its
-// digest must match the copy's rows at some time in the last 15 s; if w is absent, it must
-// have been absent then too. fenced is a fresh confirmation of another generation, if there
+// proof returns the newest confirmation that proves a row. It must be fresh, and its digest must
+// match the copy's rows at some time in the last 15 s, but not before the withdrawal w, which is
+// zero for a row that has none. fenced is a fresh confirmation of another generation, if there
 // is one.
-func (r *Region) proof(w row, now instant.Instant) (best, fenced *Confirmation) {
+func (r *Region) proof(w withdrawal, now instant.Instant) (best, fenced *Confirmation) {
 	for i := range r.confirmations {
 		c := &r.confirmations[i]
 		switch {
@@ -87,14 +87,14 @@ func (r *Region) proof(w row, now instant.Instant) (best, fenced *Confirmation) 
 	return best, fenced
 }
 
-// hadDigest reports whether the copy had the digest d at some time in the last 15 s. If w
-// is absent now, it must have been absent then too.
-func (r *Region) hadDigest(d presence.Digest, w row, now instant.Instant) bool {
+// hadDigest reports whether the copy had the digest d at some time in the last 15 s, and
+// not before the withdrawal w.
+func (r *Region) hadDigest(d presence.Digest, w withdrawal, now instant.Instant) bool {
 	for i := len(r.history) - 1; i >= 0; i-- {
 		if i+1 < len(r.history) && now.Since(r.history[i+1].from) > coverage.MaxAge {
 			return false // this period, and all earlier ones, ended too long ago
 		}
-		if w.class == 0 && r.first+uint64(i) < w.changedAt {
+		if r.first+uint64(i) < w.sequence {
 			return false // the app was present then
 		}
 		if r.history[i].digest == d {
@@ -112,6 +112,6 @@ func (r *Region) fenced(c Confirmation) bool {
 // Confirmed returns the age of the newest confirmation, negative for none, and whether a
 // fresh one matches the copy's rows.
 func (r *Region) Confirmed(now instant.Instant) (age time.Duration, proven bool) {
-	best, _ := r.proof(row{}, now)
+	best, _ := r.proof(withdrawal{}, now)
 	return r.age(now), best != nil
 }

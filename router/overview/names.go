@@ -27,4 +27,9 @@ func CompareNames(a, b string) int {
 }
 
 // digits returns the number of leading digits.
-func digits(s string) int { return len(s) - len(strings.TrimLeft(s, "0123456789")) }
+func digits(s string) (n int) {
+	for n < len(s) && '0' <= s[n] && s[n] <= '9' {
+		n++
+	}
+	return n
+}

@@ -2,10 +2,14 @@ package statefile
 
 import (
 	"context"
+	"io"
 	"time"
 
 	"github.com/zeebo/xxh3"
 )
+
+// LargeRate is the number of bytes that a Saver with Large writes in a second, at most.
+const LargeRate = 1 << 20
 
 // Saver keeps a file up to date. Set its fields, then call Run.
 type Saver struct {
@@ -16,6 +20,11 @@ type Saver struct {
 	// after a failed write, after MaxAge, and at the end.
 	Content func(due bool) []byte
 
+	// Large replaces Content for a file that is too large to be kept in memory. It returns a
+	// function that writes the file and returns its size, or nil as Content does. The pause after
+	// a write is so long that at most LargeRate bytes are written a second.
+	Large func(due bool) (write func(io.WriterAt) (size int64, err error))
+
 	Every  time.Duration   // pause between two saves; zero means only on Wake
 	Costly bool            // the pause grows with the time that a save takes: see Pause
 	Wake   <-chan struct{} // asks for a save; may be nil
@@ -23,6 +32,7 @@ type Saver struct {
 
 	// Owned by Run.
 	written uint64    // hash of the last content that was written
+	size    int64     // of what Large wrote in the last save; zero if it wrote nothing
 	savedAt time.Time // when the file was last known to be current; zero after a failed write
 }
 
@@ -32,7 +42,7 @@ func (s *Saver) Run(ctx context.Context) error {
 	for cost := time.Duration(0); ; {
 		var next <-chan time.Time
 		if s.Every > 0 {
-			next = time.After(Pause(s.Every, cost))
+			next = time.After(max(Pause(s.Every, cost), time.Duration(s.size)*time.Second/LargeRate))
 		}
 		select {
 		case <-ctx.Done():
@@ -51,6 +61,10 @@ func (s *Saver) Run(ctx context.Context) error {
 
 // save writes the content, unless the file has the same bytes.
 func (s *Saver) save(due bool) {
+	if s.Large != nil {
+		s.saveLarge(due)
+		return
+	}
 	data := s.Content(due)
 	if data == nil {
 		return
@@ -61,4 +75,20 @@ func (s *Saver) save(due bool) {
 		return
 	}
 	s.written, s.savedAt = hash, time.Now()
+}
+
+func (s *Saver) saveLarge(due bool) {
+	s.size = 0
+	write := s.Large(due)
+	if write == nil {
+		return
+	}
+	err := s.replace(func(w io.WriterAt) (err error) {
+		s.size, err = write(w)
+		return err
+	})
+	s.Report(err)
+	if s.savedAt = time.Now(); err != nil {
+		s.savedAt = time.Time{}
+	}
 }

@@ -1,4 +1,4 @@
-// Package statefile keeps the small files in which a process remembers its state over a
+// Package statefile keeps the files in which a process remembers its state over a
 // restart. A write replaces the whole file atomically, so a crash leaves the old content or
 // the new one.
 //
@@ -9,6 +9,7 @@ package statefile
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -26,6 +27,19 @@ func (f File) Write(data []byte) bool {
 	err := renameio.WriteFile(f.Path, data, 0o600)
 	f.Report(err)
 	return err == nil
+}
+
+// replace replaces the content of the file by what write writes, unless that fails.
+func (f File) replace(write func(io.WriterAt) error) error {
+	next, err := renameio.NewPendingFile(f.Path, renameio.WithPermissions(0o600), renameio.WithExistingPermissions())
+	if err != nil {
+		return err
+	}
+	defer func() { _ = next.Cleanup() }() // does nothing after the rename
+	if err := write(next); err != nil {
+		return err
+	}
+	return next.CloseAtomicallyReplace()
 }
 
 // Read returns the content of a file. It refuses one of more than limit bytes.

@@ -2,6 +2,8 @@ package statefile_test
 
 import (
 	"context"
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -138,5 +140,26 @@ func TestWriterSkipsToTheLastOfferWhileTheDiskHangs(t *testing.T) {
 		close(works)
 		<-w.Idle()
 		d.expect(t, "a", "c")
+	})
+}
+
+func TestALargeFileIsWrittenAtABoundedRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisk(t)
+		results := []error{nil, errors.New("disk full"), nil}
+		stop := run(t, &statefile.Saver{File: d.File, Every: time.Second, Large: func(bool) func(io.WriterAt) (int64, error) {
+			return func(w io.WriterAt) (int64, error) {
+				_, _ = w.WriteAt([]byte("large"), 0)
+				err := results[0]
+				results = results[1:]
+				return 30 * statefile.LargeRate, err
+			}
+		}})
+		time.Sleep(30 * time.Second)
+		d.expect(t, "large")
+		time.Sleep(time.Second)
+		d.expect(t, "failed")
+		stop()
+		d.expect(t, "large")
 	})
 }
