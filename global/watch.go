@@ -19,6 +19,9 @@ import (
 // region follows.
 const entriesPerRegion = 256
 
+// minPacked is the number of entries from which on compressing them is worth its time.
+const minPacked = 8
+
 // Watch implements globalv1.DirectoryServiceServer.
 func (s *directoryService) Watch(stream globalv1.DirectoryService_WatchServer) error {
 	first, err := stream.Recv()
@@ -35,7 +38,7 @@ func (s *directoryService) Watch(stream globalv1.DirectoryService_WatchServer) e
 	s.metrics.watches.Inc()
 	defer s.metrics.watches.Dec()
 	w := &watch{
-		service: s, stream: stream,
+		service: s, stream: stream, packs: first.GetPacked(),
 		tokens: make(chan uint64, 1), closed: make(chan error, 1), seqs: map[fleet.Region]uint64{},
 	}
 	if t := first.GetToken(); t != 0 {
@@ -51,6 +54,7 @@ func (s *directoryService) Watch(stream globalv1.DirectoryService_WatchServer) e
 type watch struct {
 	service *directoryService
 	stream  globalv1.DirectoryService_WatchServer
+	packs   bool        // the router reads packed entries
 	tokens  chan uint64 // capacity 1; has the newest unanswered token
 	closed  chan error  // capacity 1; the error that ended receiving
 
@@ -125,13 +129,13 @@ func (w *watch) sendEntries() (more bool, err error) {
 	for _, l := range w.service.lanes.sorted() {
 		var entries []directory.Entry
 		l.withDirectory(func(c *directory.Core) { entries = c.ChangesSince(w.seqs[l.region], entriesPerRegion) })
-		for _, e := range entries {
-			m := &globalv1.WatchResponse{Part: &globalv1.WatchResponse_Entry{Entry: entryMessage(l.region, e)}}
-			if err := w.stream.Send(m); err != nil {
-				return false, err
-			}
-			w.seqs[l.region] = e.Seq
+		if len(entries) == 0 {
+			continue
 		}
+		if err := w.send(l.region, entries); err != nil {
+			return false, err
+		}
+		w.seqs[l.region] = entries[len(entries)-1].Seq
 		w.service.metrics.entries.Add(float64(len(entries)))
 		more = more || len(entries) == entriesPerRegion
 	}
@@ -140,6 +144,27 @@ func (w *watch) sendEntries() (more bool, err error) {
 	}
 	w.synced = true
 	return false, w.stream.Send(&globalv1.WatchResponse{Part: &globalv1.WatchResponse_Synced{Synced: &globalv1.DirectorySynced{}}})
+}
+
+// send sends entries of a region, in one message if the router reads that.
+func (w *watch) send(region fleet.Region, entries []directory.Entry) error {
+	messages := make([]*globalv1.DirectoryEntry, len(entries))
+	for i, e := range entries {
+		messages[i] = entryMessage(region, e)
+	}
+	if w.packs && len(messages) >= minPacked {
+		packed, err := wire.PackEntries(messages)
+		if err != nil {
+			return err
+		}
+		return w.stream.Send(&globalv1.WatchResponse{Part: &globalv1.WatchResponse_PackedEntries{PackedEntries: packed}})
+	}
+	for _, m := range messages {
+		if err := w.stream.Send(&globalv1.WatchResponse{Part: &globalv1.WatchResponse_Entry{Entry: m}}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func entryMessage(region fleet.Region, e directory.Entry) *globalv1.DirectoryEntry {

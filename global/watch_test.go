@@ -220,3 +220,34 @@ func TestARestartedNodeCatchesUpBeforeItServes(t *testing.T) {
 	w.wantClass([]*running{again}, "far", "nrt", 2)
 	w.wantClass([]*running{again}, "old", "iad", 0)
 }
+
+func TestARouterThatAsksForItGetsPackedEntries(t *testing.T) {
+	const apps = 600
+	w := newWorld(t)
+	n := w.start("g1")
+	w.addRegion(n, "iad")
+	g := w.report(n, "iad", "iad-1", nil)
+	var records []presence.Record
+	for i := range apps {
+		records = append(records, g.record(fmt.Sprintf("app-%d", i), 1, nowMs()))
+	}
+	g.presence(records...)
+	g.accepted()
+	w.router(n) // returns once the node serves
+
+	stream, err := globalv1.NewDirectoryServiceClient(w.dial(n, identity.ID{Role: identity.Router, Name: "r2"})).Watch(t.Context())
+	if err == nil {
+		err = stream.Send(&globalv1.WatchRequest{Router: "r2", Packed: true})
+	}
+	entries, bytes := 0, 0
+	for m := (*globalv1.WatchResponse)(nil); err == nil && !synced(m); {
+		if m, err = stream.Recv(); m.GetPackedEntries() != nil {
+			var some []*globalv1.DirectoryEntry
+			some, err = wire.UnpackEntries(m.GetPackedEntries())
+			entries, bytes = entries+len(some), bytes+len(m.GetPackedEntries())
+		}
+	}
+	if err != nil || entries != apps+1 || bytes > 20*apps { // one is the generation
+		t.Errorf("%d packed entries in %d bytes: %v", entries, bytes, err)
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
@@ -157,7 +158,7 @@ func (s *globalSession) send(ctx context.Context, stream grpc.BidiStreamingClien
 	for {
 		req := &globalv1.WatchRequest{Token: uint64(s.directory.now().Mono)}
 		if first {
-			req.Router, req.Address, first = s.router, s.address, false
+			req.Router, req.Address, req.Packed, first = s.router, s.address, true, false
 		}
 		if err := stream.Send(req); err != nil {
 			return fmt.Errorf("send token: %w", err)
@@ -194,6 +195,12 @@ func (s *globalSession) handle(resp *globalv1.WatchResponse) (answered bool, err
 		return false, s.begin(resp.GetSnapshot())
 	case resp.GetEntry() != nil:
 		s.handleEntry(resp.GetEntry())
+	case resp.GetPackedEntries() != nil:
+		entries, err := wire.UnpackEntries(resp.GetPackedEntries())
+		for _, e := range entries {
+			s.handleEntry(e)
+		}
+		return false, err
 	case resp.GetSynced() != nil:
 		if s.source == "" {
 			return false, errors.New("a snapshot ended that did not begin")

@@ -1167,6 +1167,7 @@ type WatchRequest struct {
 	Router        string                 `protobuf:"bytes,1,opt,name=router,proto3" json:"router,omitempty"`   // in the first request
 	Token         uint64                 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`    // every 2 s
 	Address       string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"` // in the first request: host:port of the router's gRPC; an unspecified host means the caller's
+	Packed        bool                   `protobuf:"varint,4,opt,name=packed,proto3" json:"packed,omitempty"`  // in the first request: the router reads packed_entries
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1222,6 +1223,13 @@ func (x *WatchRequest) GetAddress() string {
 	return ""
 }
 
+func (x *WatchRequest) GetPacked() bool {
+	if x != nil {
+		return x.Packed
+	}
+	return false
+}
+
 type WatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Part:
@@ -1230,6 +1238,7 @@ type WatchResponse struct {
 	//	*WatchResponse_Entry
 	//	*WatchResponse_Synced
 	//	*WatchResponse_Confirmations
+	//	*WatchResponse_PackedEntries
 	Part          isWatchResponse_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1308,6 +1317,15 @@ func (x *WatchResponse) GetConfirmations() *Confirmations {
 	return nil
 }
 
+func (x *WatchResponse) GetPackedEntries() []byte {
+	if x != nil {
+		if x, ok := x.Part.(*WatchResponse_PackedEntries); ok {
+			return x.PackedEntries
+		}
+	}
+	return nil
+}
+
 type isWatchResponse_Part interface {
 	isWatchResponse_Part()
 }
@@ -1328,6 +1346,10 @@ type WatchResponse_Confirmations struct {
 	Confirmations *Confirmations `protobuf:"bytes,4,opt,name=confirmations,proto3,oneof"` // answers a token
 }
 
+type WatchResponse_PackedEntries struct {
+	PackedEntries []byte `protobuf:"bytes,5,opt,name=packed_entries,json=packedEntries,proto3,oneof"` // a DirectoryEntries of at most 1 MiB, compressed with Zstandard
+}
+
 func (*WatchResponse_Snapshot) isWatchResponse_Part() {}
 
 func (*WatchResponse_Entry) isWatchResponse_Part() {}
@@ -1335,6 +1357,53 @@ func (*WatchResponse_Entry) isWatchResponse_Part() {}
 func (*WatchResponse_Synced) isWatchResponse_Part() {}
 
 func (*WatchResponse_Confirmations) isWatchResponse_Part() {}
+
+func (*WatchResponse_PackedEntries) isWatchResponse_Part() {}
+
+// DirectoryEntries stands for so many messages with one entry each.
+type DirectoryEntries struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entries       []*DirectoryEntry      `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DirectoryEntries) Reset() {
+	*x = DirectoryEntries{}
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DirectoryEntries) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DirectoryEntries) ProtoMessage() {}
+
+func (x *DirectoryEntries) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DirectoryEntries.ProtoReflect.Descriptor instead.
+func (*DirectoryEntries) Descriptor() ([]byte, []int) {
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *DirectoryEntries) GetEntries() []*DirectoryEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
 
 type DirectorySnapshot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1346,7 +1415,7 @@ type DirectorySnapshot struct {
 
 func (x *DirectorySnapshot) Reset() {
 	*x = DirectorySnapshot{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[16]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1427,7 @@ func (x *DirectorySnapshot) String() string {
 func (*DirectorySnapshot) ProtoMessage() {}
 
 func (x *DirectorySnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[16]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1440,7 @@ func (x *DirectorySnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectorySnapshot.ProtoReflect.Descriptor instead.
 func (*DirectorySnapshot) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{16}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DirectorySnapshot) GetFleet() string {
@@ -1396,7 +1465,7 @@ type DirectorySynced struct {
 
 func (x *DirectorySynced) Reset() {
 	*x = DirectorySynced{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[17]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1408,7 +1477,7 @@ func (x *DirectorySynced) String() string {
 func (*DirectorySynced) ProtoMessage() {}
 
 func (x *DirectorySynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[17]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1421,7 +1490,7 @@ func (x *DirectorySynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectorySynced.ProtoReflect.Descriptor instead.
 func (*DirectorySynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{17}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{18}
 }
 
 // DirectoryEntry is one record, with its rank: the higher wins.
@@ -1439,7 +1508,7 @@ type DirectoryEntry struct {
 
 func (x *DirectoryEntry) Reset() {
 	*x = DirectoryEntry{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[18]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1451,7 +1520,7 @@ func (x *DirectoryEntry) String() string {
 func (*DirectoryEntry) ProtoMessage() {}
 
 func (x *DirectoryEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[18]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1464,7 +1533,7 @@ func (x *DirectoryEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryEntry.ProtoReflect.Descriptor instead.
 func (*DirectoryEntry) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{18}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DirectoryEntry) GetRegion() string {
@@ -1522,7 +1591,7 @@ type RegionGeneration struct {
 
 func (x *RegionGeneration) Reset() {
 	*x = RegionGeneration{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[19]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1534,7 +1603,7 @@ func (x *RegionGeneration) String() string {
 func (*RegionGeneration) ProtoMessage() {}
 
 func (x *RegionGeneration) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[19]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1547,7 +1616,7 @@ func (x *RegionGeneration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionGeneration.ProtoReflect.Descriptor instead.
 func (*RegionGeneration) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{19}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RegionGeneration) GetRegion() string {
@@ -1588,7 +1657,7 @@ type Confirmations struct {
 
 func (x *Confirmations) Reset() {
 	*x = Confirmations{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[20]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1600,7 +1669,7 @@ func (x *Confirmations) String() string {
 func (*Confirmations) ProtoMessage() {}
 
 func (x *Confirmations) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[20]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1613,7 +1682,7 @@ func (x *Confirmations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmations.ProtoReflect.Descriptor instead.
 func (*Confirmations) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{20}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Confirmations) GetToken() uint64 {
@@ -1639,7 +1708,7 @@ type LookupRequest struct {
 
 func (x *LookupRequest) Reset() {
 	*x = LookupRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[21]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1720,7 @@ func (x *LookupRequest) String() string {
 func (*LookupRequest) ProtoMessage() {}
 
 func (x *LookupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[21]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1733,7 @@ func (x *LookupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupRequest.ProtoReflect.Descriptor instead.
 func (*LookupRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{21}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LookupRequest) GetApp() string {
@@ -1683,7 +1752,7 @@ type LookupResponse struct {
 
 func (x *LookupResponse) Reset() {
 	*x = LookupResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[22]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1695,7 +1764,7 @@ func (x *LookupResponse) String() string {
 func (*LookupResponse) ProtoMessage() {}
 
 func (x *LookupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[22]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1708,7 +1777,7 @@ func (x *LookupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupResponse.ProtoReflect.Descriptor instead.
 func (*LookupResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{22}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LookupResponse) GetRegions() []*Found {
@@ -1731,7 +1800,7 @@ type Found struct {
 
 func (x *Found) Reset() {
 	*x = Found{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[23]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1812,7 @@ func (x *Found) String() string {
 func (*Found) ProtoMessage() {}
 
 func (x *Found) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[23]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1825,7 @@ func (x *Found) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Found.ProtoReflect.Descriptor instead.
 func (*Found) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{23}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Found) GetRegion() string {
@@ -1802,7 +1871,7 @@ type ListRegionsRequest struct {
 
 func (x *ListRegionsRequest) Reset() {
 	*x = ListRegionsRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[24]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1814,7 +1883,7 @@ func (x *ListRegionsRequest) String() string {
 func (*ListRegionsRequest) ProtoMessage() {}
 
 func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[24]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1827,7 +1896,7 @@ func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{24}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{25}
 }
 
 type ListRegionsResponse struct {
@@ -1839,7 +1908,7 @@ type ListRegionsResponse struct {
 
 func (x *ListRegionsResponse) Reset() {
 	*x = ListRegionsResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[25]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1851,7 +1920,7 @@ func (x *ListRegionsResponse) String() string {
 func (*ListRegionsResponse) ProtoMessage() {}
 
 func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[25]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1864,7 +1933,7 @@ func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{25}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListRegionsResponse) GetRegions() []*RegionInfo {
@@ -1891,7 +1960,7 @@ type RegionInfo struct {
 
 func (x *RegionInfo) Reset() {
 	*x = RegionInfo{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[26]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1903,7 +1972,7 @@ func (x *RegionInfo) String() string {
 func (*RegionInfo) ProtoMessage() {}
 
 func (x *RegionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[26]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1916,7 +1985,7 @@ func (x *RegionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionInfo.ProtoReflect.Descriptor instead.
 func (*RegionInfo) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{26}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RegionInfo) GetRegion() string {
@@ -1990,7 +2059,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[27]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2002,7 +2071,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[27]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2015,7 +2084,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{28}
 }
 
 type StatusResponse struct {
@@ -2043,7 +2112,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[28]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2055,7 +2124,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[28]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2068,7 +2137,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{28}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -2201,7 +2270,7 @@ type Follower struct {
 
 func (x *Follower) Reset() {
 	*x = Follower{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[29]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2213,7 +2282,7 @@ func (x *Follower) String() string {
 func (*Follower) ProtoMessage() {}
 
 func (x *Follower) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[29]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2226,7 +2295,7 @@ func (x *Follower) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Follower.ProtoReflect.Descriptor instead.
 func (*Follower) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{29}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Follower) GetName() string {
@@ -2258,7 +2327,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2270,7 +2339,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2283,7 +2352,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Member) GetNode() string {
@@ -2348,7 +2417,7 @@ type LaneStatus struct {
 
 func (x *LaneStatus) Reset() {
 	*x = LaneStatus{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2360,7 +2429,7 @@ func (x *LaneStatus) String() string {
 func (*LaneStatus) ProtoMessage() {}
 
 func (x *LaneStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2373,7 +2442,7 @@ func (x *LaneStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneStatus.ProtoReflect.Descriptor instead.
 func (*LaneStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LaneStatus) GetRegion() string {
@@ -2421,7 +2490,7 @@ type RaiseGenerationRequest struct {
 
 func (x *RaiseGenerationRequest) Reset() {
 	*x = RaiseGenerationRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2433,7 +2502,7 @@ func (x *RaiseGenerationRequest) String() string {
 func (*RaiseGenerationRequest) ProtoMessage() {}
 
 func (x *RaiseGenerationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2446,7 +2515,7 @@ func (x *RaiseGenerationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGenerationRequest.ProtoReflect.Descriptor instead.
 func (*RaiseGenerationRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RaiseGenerationRequest) GetRegion() string {
@@ -2471,7 +2540,7 @@ type RaiseGenerationResponse struct {
 
 func (x *RaiseGenerationResponse) Reset() {
 	*x = RaiseGenerationResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2483,7 +2552,7 @@ func (x *RaiseGenerationResponse) String() string {
 func (*RaiseGenerationResponse) ProtoMessage() {}
 
 func (x *RaiseGenerationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2496,7 +2565,7 @@ func (x *RaiseGenerationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGenerationResponse.ProtoReflect.Descriptor instead.
 func (*RaiseGenerationResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{34}
 }
 
 type AddRegionRequest struct {
@@ -2509,7 +2578,7 @@ type AddRegionRequest struct {
 
 func (x *AddRegionRequest) Reset() {
 	*x = AddRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2521,7 +2590,7 @@ func (x *AddRegionRequest) String() string {
 func (*AddRegionRequest) ProtoMessage() {}
 
 func (x *AddRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2534,7 +2603,7 @@ func (x *AddRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddRegionRequest.ProtoReflect.Descriptor instead.
 func (*AddRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AddRegionRequest) GetRegion() string {
@@ -2561,7 +2630,7 @@ type AddRegionResponse struct {
 
 func (x *AddRegionResponse) Reset() {
 	*x = AddRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2573,7 +2642,7 @@ func (x *AddRegionResponse) String() string {
 func (*AddRegionResponse) ProtoMessage() {}
 
 func (x *AddRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2586,7 +2655,7 @@ func (x *AddRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddRegionResponse.ProtoReflect.Descriptor instead.
 func (*AddRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AddRegionResponse) GetGeneration() *v1.Generation {
@@ -2613,7 +2682,7 @@ type RemoveRegionRequest struct {
 
 func (x *RemoveRegionRequest) Reset() {
 	*x = RemoveRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2625,7 +2694,7 @@ func (x *RemoveRegionRequest) String() string {
 func (*RemoveRegionRequest) ProtoMessage() {}
 
 func (x *RemoveRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2638,7 +2707,7 @@ func (x *RemoveRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRegionRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RemoveRegionRequest) GetRegion() string {
@@ -2664,7 +2733,7 @@ type RemoveRegionResponse struct {
 
 func (x *RemoveRegionResponse) Reset() {
 	*x = RemoveRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2676,7 +2745,7 @@ func (x *RemoveRegionResponse) String() string {
 func (*RemoveRegionResponse) ProtoMessage() {}
 
 func (x *RemoveRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2689,7 +2758,7 @@ func (x *RemoveRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRegionResponse.ProtoReflect.Descriptor instead.
 func (*RemoveRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RemoveRegionResponse) GetApps() uint64 {
@@ -2709,7 +2778,7 @@ type ReleaseRegionRequest struct {
 
 func (x *ReleaseRegionRequest) Reset() {
 	*x = ReleaseRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +2790,7 @@ func (x *ReleaseRegionRequest) String() string {
 func (*ReleaseRegionRequest) ProtoMessage() {}
 
 func (x *ReleaseRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +2803,7 @@ func (x *ReleaseRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRegionRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReleaseRegionRequest) GetRegion() string {
@@ -2761,7 +2830,7 @@ type ReleaseRegionResponse struct {
 
 func (x *ReleaseRegionResponse) Reset() {
 	*x = ReleaseRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2773,7 +2842,7 @@ func (x *ReleaseRegionResponse) String() string {
 func (*ReleaseRegionResponse) ProtoMessage() {}
 
 func (x *ReleaseRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2786,7 +2855,7 @@ func (x *ReleaseRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRegionResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReleaseRegionResponse) GetHeld() uint64 {
@@ -2814,7 +2883,7 @@ type DrainRegionRequest struct {
 
 func (x *DrainRegionRequest) Reset() {
 	*x = DrainRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2826,7 +2895,7 @@ func (x *DrainRegionRequest) String() string {
 func (*DrainRegionRequest) ProtoMessage() {}
 
 func (x *DrainRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2839,7 +2908,7 @@ func (x *DrainRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRegionRequest.ProtoReflect.Descriptor instead.
 func (*DrainRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DrainRegionRequest) GetRegion() string {
@@ -2872,7 +2941,7 @@ type DrainRegionResponse struct {
 
 func (x *DrainRegionResponse) Reset() {
 	*x = DrainRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2884,7 +2953,7 @@ func (x *DrainRegionResponse) String() string {
 func (*DrainRegionResponse) ProtoMessage() {}
 
 func (x *DrainRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2897,7 +2966,7 @@ func (x *DrainRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRegionResponse.ProtoReflect.Descriptor instead.
 func (*DrainRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DrainRegionResponse) GetApps() uint64 {
@@ -2999,17 +3068,21 @@ const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"\x0eReportAccepted\x12\x1a\n" +
 	"\bpresence\x18\x01 \x01(\x04R\bpresence\x12\x1d\n" +
 	"\n" +
-	"delayed_ms\x18\x02 \x01(\x04R\tdelayedMs\"V\n" +
+	"delayed_ms\x18\x02 \x01(\x04R\tdelayedMs\"n\n" +
 	"\fWatchRequest\x12\x16\n" +
 	"\x06router\x18\x01 \x01(\tR\x06router\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x18\n" +
-	"\aaddress\x18\x03 \x01(\tR\aaddress\"\xa6\x02\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x16\n" +
+	"\x06packed\x18\x04 \x01(\bR\x06packed\"\xcf\x02\n" +
 	"\rWatchResponse\x12D\n" +
 	"\bsnapshot\x18\x01 \x01(\v2&.firebreak.global.v1.DirectorySnapshotH\x00R\bsnapshot\x12;\n" +
 	"\x05entry\x18\x02 \x01(\v2#.firebreak.global.v1.DirectoryEntryH\x00R\x05entry\x12>\n" +
 	"\x06synced\x18\x03 \x01(\v2$.firebreak.global.v1.DirectorySyncedH\x00R\x06synced\x12J\n" +
-	"\rconfirmations\x18\x04 \x01(\v2\".firebreak.global.v1.ConfirmationsH\x00R\rconfirmationsB\x06\n" +
-	"\x04part\"=\n" +
+	"\rconfirmations\x18\x04 \x01(\v2\".firebreak.global.v1.ConfirmationsH\x00R\rconfirmations\x12'\n" +
+	"\x0epacked_entries\x18\x05 \x01(\fH\x00R\rpackedEntriesB\x06\n" +
+	"\x04part\"Q\n" +
+	"\x10DirectoryEntries\x12=\n" +
+	"\aentries\x18\x01 \x03(\v2#.firebreak.global.v1.DirectoryEntryR\aentries\"=\n" +
 	"\x11DirectorySnapshot\x12\x14\n" +
 	"\x05fleet\x18\x01 \x01(\tR\x05fleet\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"\x11\n" +
@@ -3164,7 +3237,7 @@ func file_firebreak_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_firebreak_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_firebreak_directory_v1_directory_proto_goTypes = []any{
 	(RefusalCode)(0),                // 0: firebreak.global.v1.RefusalCode
 	(*ReportRequest)(nil),           // 1: firebreak.global.v1.ReportRequest
@@ -3183,35 +3256,36 @@ var file_firebreak_directory_v1_directory_proto_goTypes = []any{
 	(*ReportAccepted)(nil),          // 14: firebreak.global.v1.ReportAccepted
 	(*WatchRequest)(nil),            // 15: firebreak.global.v1.WatchRequest
 	(*WatchResponse)(nil),           // 16: firebreak.global.v1.WatchResponse
-	(*DirectorySnapshot)(nil),       // 17: firebreak.global.v1.DirectorySnapshot
-	(*DirectorySynced)(nil),         // 18: firebreak.global.v1.DirectorySynced
-	(*DirectoryEntry)(nil),          // 19: firebreak.global.v1.DirectoryEntry
-	(*RegionGeneration)(nil),        // 20: firebreak.global.v1.RegionGeneration
-	(*Confirmations)(nil),           // 21: firebreak.global.v1.Confirmations
-	(*LookupRequest)(nil),           // 22: firebreak.global.v1.LookupRequest
-	(*LookupResponse)(nil),          // 23: firebreak.global.v1.LookupResponse
-	(*Found)(nil),                   // 24: firebreak.global.v1.Found
-	(*ListRegionsRequest)(nil),      // 25: firebreak.global.v1.ListRegionsRequest
-	(*ListRegionsResponse)(nil),     // 26: firebreak.global.v1.ListRegionsResponse
-	(*RegionInfo)(nil),              // 27: firebreak.global.v1.RegionInfo
-	(*StatusRequest)(nil),           // 28: firebreak.global.v1.StatusRequest
-	(*StatusResponse)(nil),          // 29: firebreak.global.v1.StatusResponse
-	(*Follower)(nil),                // 30: firebreak.global.v1.Follower
-	(*Member)(nil),                  // 31: firebreak.global.v1.Member
-	(*LaneStatus)(nil),              // 32: firebreak.global.v1.LaneStatus
-	(*RaiseGenerationRequest)(nil),  // 33: firebreak.global.v1.RaiseGenerationRequest
-	(*RaiseGenerationResponse)(nil), // 34: firebreak.global.v1.RaiseGenerationResponse
-	(*AddRegionRequest)(nil),        // 35: firebreak.global.v1.AddRegionRequest
-	(*AddRegionResponse)(nil),       // 36: firebreak.global.v1.AddRegionResponse
-	(*RemoveRegionRequest)(nil),     // 37: firebreak.global.v1.RemoveRegionRequest
-	(*RemoveRegionResponse)(nil),    // 38: firebreak.global.v1.RemoveRegionResponse
-	(*ReleaseRegionRequest)(nil),    // 39: firebreak.global.v1.ReleaseRegionRequest
-	(*ReleaseRegionResponse)(nil),   // 40: firebreak.global.v1.ReleaseRegionResponse
-	(*DrainRegionRequest)(nil),      // 41: firebreak.global.v1.DrainRegionRequest
-	(*DrainRegionResponse)(nil),     // 42: firebreak.global.v1.DrainRegionResponse
-	(*v1.Generation)(nil),           // 43: firebreak.cluster.v1.Generation
-	(*v1.Checkpoints)(nil),          // 44: firebreak.cluster.v1.Checkpoints
-	(*v1.Facts)(nil),                // 45: firebreak.cluster.v1.Facts
+	(*DirectoryEntries)(nil),        // 17: firebreak.global.v1.DirectoryEntries
+	(*DirectorySnapshot)(nil),       // 18: firebreak.global.v1.DirectorySnapshot
+	(*DirectorySynced)(nil),         // 19: firebreak.global.v1.DirectorySynced
+	(*DirectoryEntry)(nil),          // 20: firebreak.global.v1.DirectoryEntry
+	(*RegionGeneration)(nil),        // 21: firebreak.global.v1.RegionGeneration
+	(*Confirmations)(nil),           // 22: firebreak.global.v1.Confirmations
+	(*LookupRequest)(nil),           // 23: firebreak.global.v1.LookupRequest
+	(*LookupResponse)(nil),          // 24: firebreak.global.v1.LookupResponse
+	(*Found)(nil),                   // 25: firebreak.global.v1.Found
+	(*ListRegionsRequest)(nil),      // 26: firebreak.global.v1.ListRegionsRequest
+	(*ListRegionsResponse)(nil),     // 27: firebreak.global.v1.ListRegionsResponse
+	(*RegionInfo)(nil),              // 28: firebreak.global.v1.RegionInfo
+	(*StatusRequest)(nil),           // 29: firebreak.global.v1.StatusRequest
+	(*StatusResponse)(nil),          // 30: firebreak.global.v1.StatusResponse
+	(*Follower)(nil),                // 31: firebreak.global.v1.Follower
+	(*Member)(nil),                  // 32: firebreak.global.v1.Member
+	(*LaneStatus)(nil),              // 33: firebreak.global.v1.LaneStatus
+	(*RaiseGenerationRequest)(nil),  // 34: firebreak.global.v1.RaiseGenerationRequest
+	(*RaiseGenerationResponse)(nil), // 35: firebreak.global.v1.RaiseGenerationResponse
+	(*AddRegionRequest)(nil),        // 36: firebreak.global.v1.AddRegionRequest
+	(*AddRegionResponse)(nil),       // 37: firebreak.global.v1.AddRegionResponse
+	(*RemoveRegionRequest)(nil),     // 38: firebreak.global.v1.RemoveRegionRequest
+	(*RemoveRegionResponse)(nil),    // 39: firebreak.global.v1.RemoveRegionResponse
+	(*ReleaseRegionRequest)(nil),    // 40: firebreak.global.v1.ReleaseRegionRequest
+	(*ReleaseRegionResponse)(nil),   // 41: firebreak.global.v1.ReleaseRegionResponse
+	(*DrainRegionRequest)(nil),      // 42: firebreak.global.v1.DrainRegionRequest
+	(*DrainRegionResponse)(nil),     // 43: firebreak.global.v1.DrainRegionResponse
+	(*v1.Generation)(nil),           // 44: firebreak.cluster.v1.Generation
+	(*v1.Checkpoints)(nil),          // 45: firebreak.cluster.v1.Checkpoints
+	(*v1.Facts)(nil),                // 46: firebreak.cluster.v1.Facts
 }
 var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	2,  // 0: firebreak.global.v1.ReportRequest.hello:type_name -> firebreak.global.v1.ReportHello
@@ -3219,13 +3293,13 @@ var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	7,  // 2: firebreak.global.v1.ReportRequest.region:type_name -> firebreak.global.v1.RegionRecord
 	9,  // 3: firebreak.global.v1.ReportRequest.confirmation:type_name -> firebreak.global.v1.Confirmation
 	4,  // 4: firebreak.global.v1.ReportRequest.evicted:type_name -> firebreak.global.v1.EvictedGateways
-	43, // 5: firebreak.global.v1.ReportHello.generation:type_name -> firebreak.cluster.v1.Generation
+	44, // 5: firebreak.global.v1.ReportHello.generation:type_name -> firebreak.cluster.v1.Generation
 	3,  // 6: firebreak.global.v1.EvictedGateways.gateways:type_name -> firebreak.global.v1.GatewayStart
-	43, // 7: firebreak.global.v1.Presence.generation:type_name -> firebreak.cluster.v1.Generation
+	44, // 7: firebreak.global.v1.Presence.generation:type_name -> firebreak.cluster.v1.Generation
 	5,  // 8: firebreak.global.v1.PresenceBatch.presence:type_name -> firebreak.global.v1.Presence
-	43, // 9: firebreak.global.v1.RegionRecord.generation:type_name -> firebreak.cluster.v1.Generation
+	44, // 9: firebreak.global.v1.RegionRecord.generation:type_name -> firebreak.cluster.v1.Generation
 	8,  // 10: firebreak.global.v1.RegionRecord.gateways:type_name -> firebreak.global.v1.Gateway
-	43, // 11: firebreak.global.v1.Confirmation.generation:type_name -> firebreak.cluster.v1.Generation
+	44, // 11: firebreak.global.v1.Confirmation.generation:type_name -> firebreak.cluster.v1.Generation
 	11, // 12: firebreak.global.v1.ReportResponse.token:type_name -> firebreak.global.v1.Token
 	12, // 13: firebreak.global.v1.ReportResponse.own:type_name -> firebreak.global.v1.OwnReport
 	13, // 14: firebreak.global.v1.ReportResponse.refused:type_name -> firebreak.global.v1.ReportRefused
@@ -3233,54 +3307,55 @@ var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	3,  // 16: firebreak.global.v1.Token.gateways:type_name -> firebreak.global.v1.GatewayStart
 	5,  // 17: firebreak.global.v1.OwnReport.presence:type_name -> firebreak.global.v1.Presence
 	7,  // 18: firebreak.global.v1.OwnReport.region:type_name -> firebreak.global.v1.RegionRecord
-	43, // 19: firebreak.global.v1.OwnReport.generation:type_name -> firebreak.cluster.v1.Generation
+	44, // 19: firebreak.global.v1.OwnReport.generation:type_name -> firebreak.cluster.v1.Generation
 	0,  // 20: firebreak.global.v1.ReportRefused.code:type_name -> firebreak.global.v1.RefusalCode
-	17, // 21: firebreak.global.v1.WatchResponse.snapshot:type_name -> firebreak.global.v1.DirectorySnapshot
-	19, // 22: firebreak.global.v1.WatchResponse.entry:type_name -> firebreak.global.v1.DirectoryEntry
-	18, // 23: firebreak.global.v1.WatchResponse.synced:type_name -> firebreak.global.v1.DirectorySynced
-	21, // 24: firebreak.global.v1.WatchResponse.confirmations:type_name -> firebreak.global.v1.Confirmations
-	5,  // 25: firebreak.global.v1.DirectoryEntry.presence:type_name -> firebreak.global.v1.Presence
-	7,  // 26: firebreak.global.v1.DirectoryEntry.record:type_name -> firebreak.global.v1.RegionRecord
-	20, // 27: firebreak.global.v1.DirectoryEntry.generation:type_name -> firebreak.global.v1.RegionGeneration
-	43, // 28: firebreak.global.v1.RegionGeneration.generation:type_name -> firebreak.cluster.v1.Generation
-	9,  // 29: firebreak.global.v1.Confirmations.confirmations:type_name -> firebreak.global.v1.Confirmation
-	24, // 30: firebreak.global.v1.LookupResponse.regions:type_name -> firebreak.global.v1.Found
-	27, // 31: firebreak.global.v1.ListRegionsResponse.regions:type_name -> firebreak.global.v1.RegionInfo
-	43, // 32: firebreak.global.v1.RegionInfo.generation:type_name -> firebreak.cluster.v1.Generation
-	7,  // 33: firebreak.global.v1.RegionInfo.record:type_name -> firebreak.global.v1.RegionRecord
-	31, // 34: firebreak.global.v1.StatusResponse.members:type_name -> firebreak.global.v1.Member
-	32, // 35: firebreak.global.v1.StatusResponse.lanes:type_name -> firebreak.global.v1.LaneStatus
-	44, // 36: firebreak.global.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	45, // 37: firebreak.global.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	30, // 38: firebreak.global.v1.StatusResponse.followers:type_name -> firebreak.global.v1.Follower
-	43, // 39: firebreak.global.v1.RaiseGenerationRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	43, // 40: firebreak.global.v1.AddRegionRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	43, // 41: firebreak.global.v1.AddRegionResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	1,  // 42: firebreak.global.v1.ReportService.Report:input_type -> firebreak.global.v1.ReportRequest
-	15, // 43: firebreak.global.v1.DirectoryService.Watch:input_type -> firebreak.global.v1.WatchRequest
-	22, // 44: firebreak.global.v1.DirectoryService.Lookup:input_type -> firebreak.global.v1.LookupRequest
-	25, // 45: firebreak.global.v1.DirectoryService.ListRegions:input_type -> firebreak.global.v1.ListRegionsRequest
-	28, // 46: firebreak.global.v1.DirectoryService.Status:input_type -> firebreak.global.v1.StatusRequest
-	35, // 47: firebreak.global.v1.OperatorService.AddRegion:input_type -> firebreak.global.v1.AddRegionRequest
-	37, // 48: firebreak.global.v1.OperatorService.RemoveRegion:input_type -> firebreak.global.v1.RemoveRegionRequest
-	39, // 49: firebreak.global.v1.OperatorService.ReleaseRegion:input_type -> firebreak.global.v1.ReleaseRegionRequest
-	41, // 50: firebreak.global.v1.OperatorService.DrainRegion:input_type -> firebreak.global.v1.DrainRegionRequest
-	33, // 51: firebreak.global.v1.OperatorService.RaiseGeneration:input_type -> firebreak.global.v1.RaiseGenerationRequest
-	10, // 52: firebreak.global.v1.ReportService.Report:output_type -> firebreak.global.v1.ReportResponse
-	16, // 53: firebreak.global.v1.DirectoryService.Watch:output_type -> firebreak.global.v1.WatchResponse
-	23, // 54: firebreak.global.v1.DirectoryService.Lookup:output_type -> firebreak.global.v1.LookupResponse
-	26, // 55: firebreak.global.v1.DirectoryService.ListRegions:output_type -> firebreak.global.v1.ListRegionsResponse
-	29, // 56: firebreak.global.v1.DirectoryService.Status:output_type -> firebreak.global.v1.StatusResponse
-	36, // 57: firebreak.global.v1.OperatorService.AddRegion:output_type -> firebreak.global.v1.AddRegionResponse
-	38, // 58: firebreak.global.v1.OperatorService.RemoveRegion:output_type -> firebreak.global.v1.RemoveRegionResponse
-	40, // 59: firebreak.global.v1.OperatorService.ReleaseRegion:output_type -> firebreak.global.v1.ReleaseRegionResponse
-	42, // 60: firebreak.global.v1.OperatorService.DrainRegion:output_type -> firebreak.global.v1.DrainRegionResponse
-	34, // 61: firebreak.global.v1.OperatorService.RaiseGeneration:output_type -> firebreak.global.v1.RaiseGenerationResponse
-	52, // [52:62] is the sub-list for method output_type
-	42, // [42:52] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	18, // 21: firebreak.global.v1.WatchResponse.snapshot:type_name -> firebreak.global.v1.DirectorySnapshot
+	20, // 22: firebreak.global.v1.WatchResponse.entry:type_name -> firebreak.global.v1.DirectoryEntry
+	19, // 23: firebreak.global.v1.WatchResponse.synced:type_name -> firebreak.global.v1.DirectorySynced
+	22, // 24: firebreak.global.v1.WatchResponse.confirmations:type_name -> firebreak.global.v1.Confirmations
+	20, // 25: firebreak.global.v1.DirectoryEntries.entries:type_name -> firebreak.global.v1.DirectoryEntry
+	5,  // 26: firebreak.global.v1.DirectoryEntry.presence:type_name -> firebreak.global.v1.Presence
+	7,  // 27: firebreak.global.v1.DirectoryEntry.record:type_name -> firebreak.global.v1.RegionRecord
+	21, // 28: firebreak.global.v1.DirectoryEntry.generation:type_name -> firebreak.global.v1.RegionGeneration
+	44, // 29: firebreak.global.v1.RegionGeneration.generation:type_name -> firebreak.cluster.v1.Generation
+	9,  // 30: firebreak.global.v1.Confirmations.confirmations:type_name -> firebreak.global.v1.Confirmation
+	25, // 31: firebreak.global.v1.LookupResponse.regions:type_name -> firebreak.global.v1.Found
+	28, // 32: firebreak.global.v1.ListRegionsResponse.regions:type_name -> firebreak.global.v1.RegionInfo
+	44, // 33: firebreak.global.v1.RegionInfo.generation:type_name -> firebreak.cluster.v1.Generation
+	7,  // 34: firebreak.global.v1.RegionInfo.record:type_name -> firebreak.global.v1.RegionRecord
+	32, // 35: firebreak.global.v1.StatusResponse.members:type_name -> firebreak.global.v1.Member
+	33, // 36: firebreak.global.v1.StatusResponse.lanes:type_name -> firebreak.global.v1.LaneStatus
+	45, // 37: firebreak.global.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	46, // 38: firebreak.global.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	31, // 39: firebreak.global.v1.StatusResponse.followers:type_name -> firebreak.global.v1.Follower
+	44, // 40: firebreak.global.v1.RaiseGenerationRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	44, // 41: firebreak.global.v1.AddRegionRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	44, // 42: firebreak.global.v1.AddRegionResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	1,  // 43: firebreak.global.v1.ReportService.Report:input_type -> firebreak.global.v1.ReportRequest
+	15, // 44: firebreak.global.v1.DirectoryService.Watch:input_type -> firebreak.global.v1.WatchRequest
+	23, // 45: firebreak.global.v1.DirectoryService.Lookup:input_type -> firebreak.global.v1.LookupRequest
+	26, // 46: firebreak.global.v1.DirectoryService.ListRegions:input_type -> firebreak.global.v1.ListRegionsRequest
+	29, // 47: firebreak.global.v1.DirectoryService.Status:input_type -> firebreak.global.v1.StatusRequest
+	36, // 48: firebreak.global.v1.OperatorService.AddRegion:input_type -> firebreak.global.v1.AddRegionRequest
+	38, // 49: firebreak.global.v1.OperatorService.RemoveRegion:input_type -> firebreak.global.v1.RemoveRegionRequest
+	40, // 50: firebreak.global.v1.OperatorService.ReleaseRegion:input_type -> firebreak.global.v1.ReleaseRegionRequest
+	42, // 51: firebreak.global.v1.OperatorService.DrainRegion:input_type -> firebreak.global.v1.DrainRegionRequest
+	34, // 52: firebreak.global.v1.OperatorService.RaiseGeneration:input_type -> firebreak.global.v1.RaiseGenerationRequest
+	10, // 53: firebreak.global.v1.ReportService.Report:output_type -> firebreak.global.v1.ReportResponse
+	16, // 54: firebreak.global.v1.DirectoryService.Watch:output_type -> firebreak.global.v1.WatchResponse
+	24, // 55: firebreak.global.v1.DirectoryService.Lookup:output_type -> firebreak.global.v1.LookupResponse
+	27, // 56: firebreak.global.v1.DirectoryService.ListRegions:output_type -> firebreak.global.v1.ListRegionsResponse
+	30, // 57: firebreak.global.v1.DirectoryService.Status:output_type -> firebreak.global.v1.StatusResponse
+	37, // 58: firebreak.global.v1.OperatorService.AddRegion:output_type -> firebreak.global.v1.AddRegionResponse
+	39, // 59: firebreak.global.v1.OperatorService.RemoveRegion:output_type -> firebreak.global.v1.RemoveRegionResponse
+	41, // 60: firebreak.global.v1.OperatorService.ReleaseRegion:output_type -> firebreak.global.v1.ReleaseRegionResponse
+	43, // 61: firebreak.global.v1.OperatorService.DrainRegion:output_type -> firebreak.global.v1.DrainRegionResponse
+	35, // 62: firebreak.global.v1.OperatorService.RaiseGeneration:output_type -> firebreak.global.v1.RaiseGenerationResponse
+	53, // [53:63] is the sub-list for method output_type
+	43, // [43:53] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_directory_v1_directory_proto_init() }
@@ -3306,6 +3381,7 @@ func file_firebreak_directory_v1_directory_proto_init() {
 		(*WatchResponse_Entry)(nil),
 		(*WatchResponse_Synced)(nil),
 		(*WatchResponse_Confirmations)(nil),
+		(*WatchResponse_PackedEntries)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3313,7 +3389,7 @@ func file_firebreak_directory_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_directory_v1_directory_proto_rawDesc), len(file_firebreak_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   42,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   3,
 		},
