@@ -26,6 +26,10 @@ type checker struct {
 	batch   uint64 // of the last check; 0 until the router has asked
 	saveDue bool   // the next check decides about a save
 	file    []byte // the content at the start of the running check, if it decides about a save
+
+	// The last save that waited for no check.
+	saved      Cursor    // the changes that it has
+	freshUntil time.Time // without a further change, no save is needed before
 }
 
 func newChecker(c *Client, nextSave *time.Timer) *checker {
@@ -72,23 +76,26 @@ func (ch *checker) finish(err error) *routerv1.BatchAnswer {
 
 // save writes the last-good file: at once, or after the next check if a change is on trial.
 func (ch *checker) save() {
-	ch.saveDue = ch.catalog.core.OnTrial()
-	if !ch.saveDue {
+	c := ch.catalog
+	ch.saveDue = c.core.OnTrial()
+	switch changes := c.changes.last(); {
+	case !ch.saveDue && (changes != ch.saved || !time.Now().Before(ch.freshUntil)):
 		ch.file = nil // it is older
-		ch.catalog.file.Offer(ch.encode())
+		data := ch.encode()
+		ch.saved, ch.freshUntil = changes, time.Now().Add(time.Duration(len(data))*time.Second/idleSaveRate)
+		c.file.Offer(data)
 		return
-	}
-	if ch.batch == 0 { // the change came from another router, and this one may never ask
-		ch.catalog.core.AskCheck()
+	case ch.saveDue && ch.batch == 0: // the change came from another router, and this one may never ask
+		c.core.AskCheck()
 	}
 	ch.nextSave.Reset(saveEvery)
 }
 
-// encode returns the content of the file. The time until the next save grows with its cost.
+// encode returns the content of the file. The time until the next save grows with its cost and size.
 func (ch *checker) encode() []byte {
 	begun := time.Now()
 	data := ch.catalog.encode()
 	ch.saveDue = false
-	ch.nextSave.Reset(statefile.Pause(saveEvery, time.Since(begun)))
+	ch.nextSave.Reset(max(statefile.Pause(saveEvery, time.Since(begun)), time.Duration(len(data))*time.Second/statefile.LargeRate))
 	return data
 }

@@ -32,6 +32,13 @@ func (l *changeLog) add(apps iter.Seq[string]) {
 	}
 }
 
+// last returns the cursor after all changes so far.
+func (l *changeLog) last() Cursor {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.count
+}
+
 func (l *changeLog) since(after Cursor) (apps []string, all bool, next Cursor) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -198,6 +198,7 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 	expire, save := time.NewTicker(expireEvery), time.NewTimer(saveEvery)
 	renewed := c.identityChanged()
 	r, checks := newRequester(c), newChecker(c, save)
+	var pace pacer
 	defer expire.Stop()
 	defer save.Stop()
 	for {
@@ -238,8 +239,14 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 			c.step(r, msg, messages)
 		case <-save.C:
 			checks.save()
+		case <-pace.over:
+			pace.over = nil
+		}
+		if pace.over != nil && !c.core.CheckIsDue() {
+			continue
 		}
 		c.install()
+		pace.spend(c.core.Work(), time.Now())
 		r.installed()
 		if batch, asked := c.core.BeginCheck(); asked {
 			checks.start(ctx, batch)

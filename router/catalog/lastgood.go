@@ -14,6 +14,7 @@ const LastGood = "catalog.last-good"
 
 const (
 	saveEvery    = 2 * time.Second // shortest time between two writes; longer for a large catalog
+	idleSaveRate = 100 << 10       // bytes a second that are written while only the time in the file changes
 	maxFileBytes = 2 << 30
 )
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
-	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -148,6 +147,7 @@ func (p *part) put(key string, c claim) (changed bool) {
 		p.claims[i].listNumber = c.listNumber
 		return false
 	}
+	p.isChosen = false
 	return true
 }
 
@@ -195,14 +195,27 @@ func (f *fields) strings(last []string) []string {
 	return out
 }
 
+// stringsIn decodes a list into the spare capacity of room, if it fits there.
+func (f *fields) stringsIn(room *[]string) []string {
+	ahead := *f
+	n := int(ahead.number())
+	if n == 0 || n > cap(*room)-len(*room) {
+		return f.strings(nil)
+	}
+	for range n {
+		*room = append(*room, ahead.string())
+	}
+	*f = ahead
+	return slices.Clip((*room)[len(*room)-n:])
+}
+
 // endpoints appends an endpoint for each claim that can take traffic, and counts the other
 // current machines. common has what the region decides for all. Machines with the same services
-// share one slice of them.
-func (p *part) endpoints(out []Endpoint, common Endpoint) (_ []Endpoint, idle uint32) {
+// share one slice of them. The addresses of all are kept in the spare capacity of room.
+func (p *part) endpoints(out []Endpoint, common Endpoint, room *[]string) (_ []Endpoint, idle uint32) {
 	var services []Service
 	var tags []string
 	var said fields // the encoded form of services
-	common.Silent = p.state != clusterv1.CoverageState_COVERAGE_STATE_UNSPECIFIED && !covered(p.state) && !p.waits
 	for _, c := range p.claims {
 		f, e := fields(c.data), common
 		e.Worker, e.Machine = f.string(), f.string()
@@ -222,7 +235,7 @@ func (p *part) endpoints(out []Endpoint, common Endpoint) (_ []Endpoint, idle ui
 		}
 		e.Failing = flags&flagFailing != 0
 		e.Warning, e.Suspect, e.Contested, e.Moving = flags&flagWarning != 0, e.Suspect || flags&flagSuspect != 0, flags&flagContested != 0, flags&flagMoving != 0
-		e.Addresses = f.strings(nil)
+		e.Addresses = f.stringsIn(room)
 		if flags&flagMetadata != 0 {
 			e.Metadata = f.string()
 		}

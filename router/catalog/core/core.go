@@ -57,6 +57,8 @@ type Core struct {
 	uncoveredSince    map[string]time.Time               // since when a region is not covered for such apps
 	listOutdatedSince time.Time                          // zero while the list of regions is current
 	dirty             map[string]struct{}                // apps that changed since the last call of Ready
+	regionsVersion    uint32                             // rises when localities or drained change
+	work              int                                // see Work
 	trial             trial
 }
 
@@ -67,6 +69,16 @@ type app struct {
 	wasCovered        bool     // see App.WasCovered
 	announcedComplete bool     // Complete of the last AppSynced
 	regions           []string // regions in the last AppSynced
+	chosen            choice
+}
+
+// choice is what was last chosen from the claims of an app. It is kept, because most messages
+// change no endpoint, as when a stream resumes. Results share its slices.
+type choice struct {
+	endpoints, unhealthy, candidates []Endpoint
+	idle                             uint32
+	regionsVersion                   uint32
+	claims                           int // how many there were
 }
 
 // part holds the machines of an app in one region.
@@ -77,6 +89,8 @@ type part struct {
 	listNumber   uint32    // number of the last list that the region began
 	listed       bool      // that list began on this stream
 	waits        bool      // it is stale only because the router keeps changes back
+	isChosen     bool      // the app's choice has seen each of its claims
+	wasSilent    bool      // isSilent at the time of that choice
 	held         uint32    // machines that the router keeps out of the list
 	heldSince    time.Time // when held last rose from zero
 	awaitedSince time.Time // when the region appeared in an announced app; zero once its first list has come or failed
@@ -102,13 +116,11 @@ func (c *Core) Connected() {
 
 // Lost must be called when the stream ended. All data counts as outdated from now on.
 func (c *Core) Lost(now time.Time) {
-	for _, name := range slices.Sorted(maps.Keys(c.apps)) {
-		a := c.apps[name]
+	for name, a := range c.apps { // in any order
 		if a.announced {
 			a.announced, c.dirty[name] = false, struct{}{}
 		}
-		for _, region := range slices.Sorted(maps.Keys(a.parts)) {
-			p := a.parts[region]
+		for _, p := range a.parts { // in any order
 			p.listed, p.waits, p.awaitedSince, p.heldSince = false, false, time.Time{}, time.Time{}
 			if p.staleSince.IsZero() {
 				p.staleSince = now
@@ -342,20 +354,25 @@ func (c *Core) complete(a *app, mayWait bool) bool {
 // Ready returns the apps that changed since the last call. The value is nil if nothing is
 // known of the app any more.
 func (c *Core) Ready() map[string]*App {
-	if len(c.dirty) == 0 {
+	if c.work = 0; len(c.dirty) == 0 {
 		return nil
 	}
 	out := make(map[string]*App, len(c.dirty))
-	for _, name := range slices.Sorted(maps.Keys(c.dirty)) {
+	for name := range c.dirty { // in any order
 		out[name] = c.build(name)
 	}
-	clear(c.dirty)
+	if clear(c.dirty); len(out) > 8 {
+		c.dirty = map[string]struct{}{} // a map keeps its size, and each later call would read all of it
+	}
 	if all := c.apps[fleet.AllApps]; all != nil && !all.wasCovered && all.announced && all.announcedComplete && c.everyAppWasCovered() {
 		all.wasCovered = true
 		out[fleet.AllApps] = c.build(fleet.AllApps)
 	}
 	return out
 }
+
+// Work returns how many apps, parts of apps and claims the last call of Ready has read.
+func (c *Core) Work() int { return c.work }
 
 // everyAppWasCovered reports whether every announced app has had an answer of all regions.
 // The list of all apps counts as covered only from then on: a region may report its apps to
@@ -375,26 +392,18 @@ func (c *Core) build(name string) *App {
 		return nil
 	}
 	out := &App{Whole: a.everAnnounced}
-	regions, claims := slices.Sorted(maps.Keys(a.parts)), 0
-	for _, region := range regions {
-		p := a.parts[region]
-		out.StaleSince = earlier(out.StaleSince, p.staleSince)
-		p.claims = shrink(p.claims)
+	claims, current := 0, a.chosen.regionsVersion == c.regionsVersion
+	for _, p := range a.parts { // in any order
+		out.StaleSince, out.Idle = earlier(out.StaleSince, p.staleSince), out.Idle+p.held
 		claims += len(p.claims)
+		current = current && (len(p.claims) == 0 || p.isChosen && p.wasSilent == p.isSilent())
 	}
-	candidates := slices.Grow([]Endpoint(nil), claims)
-	for _, region := range regions {
-		var idle uint32
-		candidates, idle = a.parts[region].endpoints(candidates, Endpoint{App: name, Region: region, Locality: c.localities[region], Suspect: c.drained[region]})
-		out.Idle += idle + a.parts[region].held
+	c.work += 1 + len(a.parts)
+	if !current || claims != a.chosen.claims { // without a new claim, only their number shows that one has gone
+		a.chosen = c.choose(name, a, claims)
 	}
-	candidates = shrink(candidates)
-	endpoint.Sort(candidates, c.locality)
-	out.Endpoints, out.Unhealthy = endpoint.Offered(candidates)
-	out.Idle += uint32(len(candidates) - len(out.Endpoints))
-	if len(out.Endpoints) < len(candidates) || len(candidates) > 0 && &out.Endpoints[0] != &candidates[0] {
-		out.Candidates = candidates
-	}
+	out.Endpoints, out.Unhealthy, out.Candidates = a.chosen.endpoints, a.chosen.unhealthy, a.chosen.candidates
+	out.Idle += a.chosen.idle
 	out.Covered = c.complete(a, false) || name == fleet.AllApps && a.wasCovered && a.announced && a.announcedComplete
 	if len(out.Endpoints) == 0 && name != fleet.AllApps {
 		out.ComingSince = a.comingSince()
@@ -405,6 +414,34 @@ func (c *Core) build(name string) *App {
 	a.wasCovered = a.wasCovered || out.Covered || c.complete(a, true) // one app's wait must not keep a new edge from starting
 	out.WasCovered, out.Complete = a.wasCovered, out.Covered && (len(out.Endpoints) > 0 || out.Idle == 0)
 	return out
+}
+
+// choose makes the endpoints of an app that has so many claims.
+func (c *Core) choose(name string, a *app, claims int) choice {
+	c.work += claims
+	out := choice{claims: claims, regionsVersion: c.regionsVersion}
+	candidates, addresses := slices.Grow([]Endpoint(nil), claims), make([]string, 0, claims)
+	for _, region := range slices.Sorted(maps.Keys(a.parts)) {
+		p := a.parts[region]
+		p.claims, p.isChosen, p.wasSilent = shrink(p.claims), true, p.isSilent()
+		common := Endpoint{App: name, Region: region, Locality: c.localities[region], Suspect: c.drained[region], Silent: p.wasSilent}
+		var idle uint32
+		candidates, idle = p.endpoints(candidates, common, &addresses)
+		out.idle += idle
+	}
+	candidates = shrink(candidates)
+	endpoint.Sort(candidates, c.locality)
+	out.endpoints, out.unhealthy = endpoint.Offered(candidates)
+	out.idle += uint32(len(candidates) - len(out.endpoints))
+	if len(out.endpoints) < len(candidates) || len(candidates) > 0 && &out.endpoints[0] != &candidates[0] {
+		out.candidates = candidates
+	}
+	return out
+}
+
+// isSilent reports whether the region does not answer for the app.
+func (p *part) isSilent() bool {
+	return p.state != clusterv1.CoverageState_COVERAGE_STATE_UNSPECIFIED && !covered(p.state) && !p.waits
 }
 
 // comingSince returns when the router last showed that a machine is on its way: it began to

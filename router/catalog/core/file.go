@@ -26,7 +26,7 @@ var ErrFile = errors.New("last-good file refused")
 // machines.
 func (c *Core) Append(b []byte, fleet string, current time.Time) []byte {
 	begin := len(b)
-	b = append(b, magic...)
+	b = append(slices.Grow(b, c.fileSize()), magic...)
 	b = varint.AppendString(b, fleet)
 	b = binary.AppendVarint(b, current.UnixMilli())
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(c.apps)), func(name string) bool { return !c.apps[name].worthSaving() })
@@ -42,8 +42,27 @@ func (c *Core) Append(b []byte, fleet string, current time.Time) []byte {
 	return binary.BigEndian.AppendUint64(b, xxh3.Hash(b[begin:]))
 }
 
+// fileSize returns about the size of the last-good file. Growing a buffer step by step would take
+// five times the memory.
+func (c *Core) fileSize() int {
+	size := 128
+	for name, a := range c.apps { // in any order
+		size += len(name) + 2
+		for region, p := range a.parts { // in any order
+			size += len(region) + len(c.localities[region]) + 5
+			for _, cl := range p.claims {
+				size += len(cl.data)
+			}
+		}
+	}
+	return size
+}
+
 func (a *app) worthSaving() bool {
-	hasClaims := slices.ContainsFunc(slices.Collect(maps.Values(a.parts)), func(p *part) bool { return len(p.claims) > 0 })
+	hasClaims := false
+	for _, p := range a.parts { // in any order
+		hasClaims = hasClaims || len(p.claims) > 0
+	}
 	return a.everAnnounced && (a.wasCovered || hasClaims)
 }
 

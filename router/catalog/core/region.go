@@ -12,6 +12,7 @@ func (c *Core) Localities(m map[string]string) {
 		return
 	}
 	c.localities = maps.Clone(m)
+	c.regionsVersion++
 	c.changeAll()
 }
 
@@ -25,6 +26,7 @@ func (c *Core) Regions(list []*routerv1.RegionInfo) {
 	}
 	if c.Localities(localities); !maps.Equal(c.drained, drained) {
 		c.drained = drained
+		c.regionsVersion++
 		c.changeAll()
 	}
 }

@@ -22,11 +22,14 @@ func (t *trial) step(resp *routerv1.WatchResponse) {
 // AskCheck asks for a check although no batch has ended. BeginCheck returns batch 0 for it.
 func (c *Core) AskCheck() { c.trial.own = c.trial.own || !c.trial.checking }
 
+// CheckIsDue reports whether BeginCheck would begin a check.
+func (c *Core) CheckIsDue() bool { return (c.trial.asked != 0 || c.trial.own) && !c.trial.checking }
+
 // BeginCheck returns a batch that the router wants an answer to, unless a check is running.
 // The caller checks the proxy with the result of Ready, and then calls EndCheck.
 func (c *Core) BeginCheck() (batch uint64, asked bool) {
 	t := &c.trial
-	if t.asked == 0 && !t.own || t.checking {
+	if !c.CheckIsDue() {
 		return 0, false
 	}
 	batch = t.asked

@@ -1,0 +1,78 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"github.com/firebreak-dev/firebreak/internal/host/statefile"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
+)
+
+// driven is a catalog in a bubble, whose stream is a channel.
+type driven struct {
+	*Client
+	messages chan *routerv1.WatchResponse
+	saves    chan struct{}
+}
+
+func drivenCatalog(t *testing.T, machines int) driven {
+	d := driven{messages: make(chan *routerv1.WatchResponse), saves: make(chan struct{}, 1000), Client: &Client{
+		cfg: Config{Dir: "unused", Fleet: "test"}.withDefaults(), metrics: newMetrics(nil), table: newTable(), wanted: newWanted(), core: core.New(""), answered: true,
+	}}
+	d.file = &statefile.Writer{Write: func([]byte) bool { d.saves <- struct{}{}; return true }}
+	d.changed.Store(new(make(chan struct{})))
+	for i := range machines {
+		d.core.Step(machineMessage(i), time.Now())
+	}
+	d.core.Step(&routerv1.WatchResponse{App: "web", Event: &routerv1.WatchResponse_AppSynced{AppSynced: &routerv1.AppSynced{}}}, time.Now())
+	d.install()
+	ctx, stop := context.WithCancel(context.Background())
+	t.Cleanup(stop)
+	go func() { _ = d.drive(ctx, make(chan []*routerv1.WatchRequest, 1000), d.messages, nil) }()
+	return d
+}
+
+func machineMessage(i int) *routerv1.WatchResponse {
+	m := &regionv1.Machine{Worker: "w1", Id: fmt.Sprintf("m%07d", i), Addresses: []string{fmt.Sprintf("10.0.%d.%d", i>>8, i&255)}, Current: true, Routable: true}
+	return &routerv1.WatchResponse{App: "web", Region: "iad", Event: &routerv1.WatchResponse_Machine{Machine: m}}
+}
+
+func TestOnlyCostlyInstallsArePaced(t *testing.T) {
+	const changes = 100 // one each millisecond
+	for machines, want := range map[int]float64{10: changes, 10_000: 5} {
+		synctest.Test(t, func(t *testing.T) {
+			d := drivenCatalog(t, machines)
+			synctest.Wait()
+			before := testutil.ToFloat64(d.metrics.installs)
+			for i := range changes {
+				d.messages <- machineMessage(machines + i)
+				time.Sleep(time.Millisecond)
+			}
+			time.Sleep(maxPause)
+			view, _ := d.Lookup("web")
+			if got := testutil.ToFloat64(d.metrics.installs) - before; got != want || len(view.Endpoints) != machines+changes {
+				t.Errorf("%d machines: %v installs, want %v; %d endpoints", machines, got, want, len(view.Endpoints))
+			}
+		})
+	}
+}
+
+func TestALargeFileThatDoesNotChangeIsSavedLessOften(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := drivenCatalog(t, 40_000) // a file of 1 MB
+		time.Sleep(5*saveEvery + time.Second)
+		unchanged := len(d.saves)
+		d.messages <- machineMessage(40_000)
+		time.Sleep(saveEvery)
+		if unchanged != 1 || len(d.saves) != 2 {
+			t.Errorf("%d saves without a change, and %d after one", unchanged, len(d.saves)-unchanged)
+		}
+	})
+}
