@@ -239,6 +239,7 @@ func serve(ctx context.Context, n role, s process, follow, answer func(context.C
 	g.Go(func() error { return heartbeat(ctx, s.log) })
 	g.Go(func() error { cpus.Fit(ctx); return nil })
 	g.Go(func() error { memory.Release(ctx); return nil })
+	g.Go(func() error { memory.Tighten(ctx); return nil })
 	g.Go(func() error { return follow(ctx) })
 	g.Go(func() error { return answer(ctx) })
 	about := []any{"identity", s.identity.ID().String(), "version", s.version, "data", s.Data}
