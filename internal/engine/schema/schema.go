@@ -157,7 +157,19 @@ func (t Table) SameRows(u Table) bool {
 }
 
 // Index returns the position of a column in a row, or -1.
-func (t Table) Index(name string) int { return slices.Index(t.Names(), name) }
+func (t Table) Index(name string) int {
+	for i := range t.Key {
+		if t.Key[i].Name == name {
+			return i
+		}
+	}
+	for i := range t.Columns {
+		if t.Columns[i].Name == name {
+			return len(t.Key) + i
+		}
+	}
+	return -1
+}
 
 // ColumnOrder returns the names of all columns in the order of SELECT *.
 func (t Table) ColumnOrder() []string {
