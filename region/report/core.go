@@ -27,6 +27,7 @@ type Core struct {
 	// The global nodes.
 	globals []global
 	ingress int // index in globals of the node that receives the reports; -1 for none
+	settled bool // the ingress has the wanted class of every app, so a Tick need not look at them
 
 	// The role of this node.
 	tookOver        bool // took over as reporter, and no better placed gateway has replaced it
@@ -211,6 +212,7 @@ func (c *Core) setCounts(now instant.Instant, counts Counts) {
 		}
 		if want := presence.ClassOf(a.count); want != a.wanted {
 			a.wanted, a.wantedSince, a.wantedAbove = want, now.Mono, c.stamps.highest
+			c.settled = false
 		}
 	}
 }
@@ -240,6 +242,7 @@ func (c *Core) setGlobalRows(now instant.Instant, in GlobalRows) {
 	if g == nil || !g.connected {
 		return
 	}
+	c.settled = false
 	if in.Full && g.incoming == nil {
 		g.incoming, g.incomingRegion = map[fleet.App]presence.Record{}, nil
 	}

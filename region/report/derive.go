@@ -15,6 +15,10 @@ func (c *Core) sendDifferences(now instant.Instant, m mode) {
 	disputed := c.disputed()
 	lower := m == reporting && !disputed
 	c.sendRegion(now, g, lower || m == reporting && c.mayCorrectGateways(g))
+	if c.settled {
+		return
+	}
+	c.settled = true
 	var up, down []*app
 	for _, a := range c.sortedApps {
 		stored, ours := c.storedClass(g, a)
@@ -61,6 +65,7 @@ func (c *Core) mustSend(now instant.Instant, a *app, stored presence.Class, ours
 		a.differsSince, a.firstOffer, a.sent = -1, 0, sentRecord{}
 		return false
 	}
+	c.settled = false
 	if a.differsSince < 0 {
 		a.differsSince = now.Mono
 	}

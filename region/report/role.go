@@ -139,7 +139,7 @@ func (c *Core) leaveIngress() {
 	if c.ingress < 0 {
 		return
 	}
-	c.ingress = -1
+	c.ingress, c.settled = -1, false
 	for _, a := range c.sortedApps {
 		a.sent, a.differsSince = sentRecord{}, -1
 	}
