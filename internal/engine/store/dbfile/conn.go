@@ -78,7 +78,10 @@ type OwnStatement struct {
 
 // options are those of every connection. A connection has one user at a time, so SQLite need not
 // lock it for each call.
-const options = "&_busy_timeout=5000&_mutex=no"
+const options = "&_busy_timeout=" + busyTimeout + "&_mutex=no"
+
+// busyTimeout is how long a connection waits for a lock of another one, in milliseconds.
+const busyTimeout = "5000"
 
 // OpenConn opens the database at path. Mode is rwc, rw or ro.
 func OpenConn(path, mode string) (*Conn, error) { return openVia(path, mode, native.Temp{}) }

@@ -18,6 +18,7 @@ const (
 	walStep   = 16 << 20  // growth of the log from one checkpoint to the next
 	WaitAbove = 48 << 20  // peers' records wait while the log is longer and a checkpoint runs
 	walLocal  = 128 << 20 // so do local writes
+	walIdle   = 4 << 20   // a longer file is truncated when writes have stopped
 )
 
 const (
@@ -45,6 +46,7 @@ type Log struct {
 	pins   atomic.Pointer[[]string]
 
 	dirty  atomic.Bool  // there were commits since the last checkpoint
+	shrink atomic.Bool  // the next checkpoint truncates the file
 	kicked atomic.Int64 // value of used when the last checkpoint began
 
 	// Sizes in bytes: above Max, peers' records wait; above Alarm, a log message names the
@@ -137,9 +139,10 @@ func (k *Log) WaitLocal() {
 	}
 }
 
-// Idle begins a checkpoint if there were commits since the last one.
+// Idle begins a checkpoint if there were commits since the last one, or if the file is large.
 func (k *Log) Idle() {
-	if k.dirty.Load() {
+	large := k.Size() > walIdle
+	if k.shrink.Store(large); large || k.dirty.Load() {
 		k.kick()
 	}
 }
@@ -197,6 +200,9 @@ func (k *Log) checkpoint() {
 		pages, moved = r[1].Int, r[2].Int
 		return nil
 	})
+	if k.shrink.Swap(false) && err == nil && moved == pages && !k.dirty.Load() {
+		err = k.truncate()
+	}
 	k.f.cfg.Checkpointed()
 	if err = k.f.FailRead(err); err != nil {
 		k.f.cfg.Logger.Warn("WAL checkpoint", "err", err)
@@ -206,6 +212,12 @@ func (k *Log) checkpoint() {
 	close(k.done)
 	k.done = nil
 	k.mu.Unlock()
+}
+
+// truncate empties the file of the log, unless somebody reads or writes it. It does not wait for
+// them, because it holds SQLite's write lock meanwhile.
+func (k *Log) truncate() error {
+	return errors.Join(k.c.Script("PRAGMA busy_timeout = 0; PRAGMA wal_checkpoint(TRUNCATE)"), k.c.Script("PRAGMA busy_timeout = "+busyTimeout))
 }
 
 // Size returns the size of the log's file in bytes.

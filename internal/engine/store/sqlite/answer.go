@@ -94,7 +94,7 @@ func (a *answer) tails(ctx context.Context, c *dbfile.Conn) (from int64, tails *
 	if tails.Done() {
 		return 0, tails, nil
 	}
-	size, err := c.Row(`SELECT page_count * page_size FROM pragma_page_count, pragma_page_size`)
+	size, err := c.Row(sqlFileSize)
 	if err != nil {
 		return 0, nil, err
 	}

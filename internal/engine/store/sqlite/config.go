@@ -59,7 +59,7 @@ type Config struct {
 	Metrics     prometheus.Registerer // nil leaves metrics unregistered
 	SetAside    bool                  // rename a damaged file and start with an empty one; else Open returns an error
 	Progress    func()                // called before each statement of the writing connection, and regularly while there is none, for a watchdog; nil for none
-	FeedKeep    int                   // entries of the log to keep; zero means 100,000
+	FeedKeep    int                   // entries of the log to keep at most; zero means 100,000
 	Program     string                // version of the program; a new version tries again to merge records that ended the process
 
 	// Cache limits each cache, in bytes: the pages that one connection keeps, and the newest entries

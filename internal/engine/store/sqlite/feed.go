@@ -32,8 +32,9 @@ type feedLine struct {
 	entries []store.Entry // the newest entries, without gaps
 	sizes   []int
 	size    int
-	last    uint64 // number of the newest entry
-	oldest  uint64 // number of the oldest entry on disk
+	open    map[*feed]uint64 // for each open feed, the number up to which it has read
+	last    uint64           // number of the newest entry
+	oldest  uint64           // number of the oldest entry on disk
 	more    chan struct{}
 	waited  bool // a feed waits for the next entry
 	closed  bool
@@ -41,7 +42,10 @@ type feedLine struct {
 
 // loadFeed returns the feed of a database that was just opened.
 func loadFeed(c *dbfile.Conn, cfg Config, st *state) (*feedLine, error) {
-	l := &feedLine{node: cfg.Node, keep: cfg.FeedKeep, room: cmp.Or(cfg.Cache, maxRingSize), more: make(chan struct{}), last: st.last, oldest: st.last + 1, spans: st.spans}
+	l := &feedLine{
+		node: cfg.Node, keep: cfg.FeedKeep, room: cmp.Or(cfg.Cache, maxRingSize),
+		spans: st.spans, open: map[*feed]uint64{}, last: st.last, oldest: st.last + 1, more: make(chan struct{}),
+	}
 	oldest, err := c.Row(`SELECT min(n) FROM _fb_log`)
 	if err == nil && oldest[0].Type != record.Null {
 		l.oldest = uint64(oldest[0].Int)
@@ -68,19 +72,42 @@ func (l *feedLine) publish(entries []store.Entry, spans []feedSpan) {
 		l.entries, l.sizes, l.size = append(l.entries, e), append(l.sizes, n), l.size+n
 		l.last = e.Position.Sequence
 	}
-	drop := 0
-	for len(l.entries)-drop > maxRing || l.size > l.room && len(l.entries)-drop > 1 {
-		l.size -= l.sizes[drop]
-		drop++
-	}
-	if drop > 0 {
-		clear(l.entries[:drop])
-		l.entries, l.sizes = l.entries[drop:], l.sizes[drop:]
+	for len(l.entries) > maxRing || l.size > l.room && len(l.entries) > 1 {
+		l.dropOldest()
 	}
 	if l.waited {
 		close(l.more)
 		l.more, l.waited = make(chan struct{}), false
 	}
+}
+
+// dropOldest drops an entry from memory. The caller holds mu.
+func (l *feedLine) dropOldest() {
+	l.entries[0], l.size = store.Entry{}, l.size-l.sizes[0]
+	l.entries, l.sizes = l.entries[1:], l.sizes[1:]
+}
+
+// release drops the entries up to a number from memory.
+func (l *feedLine) release(seq uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for len(l.entries) > 0 && l.entries[0].Position.Sequence <= seq {
+		l.dropOldest()
+	}
+	if len(l.entries) == 0 {
+		l.entries, l.sizes = nil, nil
+	}
+}
+
+// readByAll returns the number up to which all open feeds have read.
+func (l *feedLine) readByAll() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	seq := l.last
+	for _, at := range l.open {
+		seq = min(seq, at)
+	}
+	return seq
 }
 
 // reach waits until the feed has a position that a snapshot has seen. A commit is visible to
@@ -142,14 +169,17 @@ func (l *feedLine) check(p store.Position) error {
 	return store.ErrResync
 }
 
-// after returns the entries in memory after a number. If those are only on disk, onDisk is true.
+// after returns the next entries of a feed from memory. If those are only on disk, onDisk is true.
 // If there are none yet, more is closed when there are.
-func (l *feedLine) after(seq uint64) (entries []store.Entry, onDisk bool, more <-chan struct{}, err error) {
+func (l *feedLine) after(f *feed) (entries []store.Entry, onDisk bool, more <-chan struct{}, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case l.closed:
+	if _, open := l.open[f]; !open || l.closed {
 		return nil, false, nil, store.ErrClosed
+	}
+	seq := f.seq
+	l.open[f] = seq
+	switch {
 	case seq >= l.last:
 		if l.size > l.room { // one large entry, which stayed until a feed had read it
 			l.entries, l.sizes, l.size = nil, nil, 0
@@ -194,7 +224,7 @@ func (l *feedLine) trimmable(step uint64) uint64 {
 func (l *feedLine) trimmed(oldest uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.oldest = oldest
+	l.oldest = max(l.oldest, oldest)
 }
 
 func (l *feedLine) close() {
@@ -210,7 +240,11 @@ func (db *DB) Feed(from store.Position) (store.Feed, error) {
 	if err := db.feed.check(from); err != nil {
 		return nil, err
 	}
-	return &feed{db: db, seq: from.Sequence, quit: make(chan struct{})}, nil
+	f := &feed{db: db, seq: from.Sequence, quit: make(chan struct{})}
+	db.feed.mu.Lock()
+	defer db.feed.mu.Unlock()
+	db.feed.open[f] = f.seq
+	return f, nil
 }
 
 // feed implements store.Feed.
@@ -218,17 +252,11 @@ type feed struct {
 	db   *DB
 	seq  uint64 // number of the last entry that was returned; owned by the caller of Next
 	quit chan struct{}
-	once sync.Once
 }
 
 func (f *feed) Next(ctx context.Context) ([]store.Entry, error) {
 	for {
-		select {
-		case <-f.quit:
-			return nil, store.ErrClosed
-		default:
-		}
-		entries, onDisk, more, err := f.db.feed.after(f.seq)
+		entries, onDisk, more, err := f.db.feed.after(f)
 		if err == nil && onDisk {
 			entries, err = f.db.feedFromDisk(ctx, f.seq)
 		}
@@ -250,7 +278,13 @@ func (f *feed) Next(ctx context.Context) ([]store.Entry, error) {
 }
 
 func (f *feed) Close() error {
-	f.once.Do(func() { close(f.quit) })
+	l := f.db.feed
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, open := l.open[f]; open {
+		delete(l.open, f)
+		close(f.quit)
+	}
 	return nil
 }
 

@@ -56,6 +56,7 @@ const (
 
 const (
 	sqlPutValue = `INSERT INTO _fb_local_values (name, value) VALUES (?, ?) ON CONFLICT (name) DO UPDATE SET value = excluded.value`
+	sqlFileSize = `SELECT page_count * page_size FROM pragma_page_count, pragma_page_size`
 	sqlValue    = `SELECT value FROM _fb_local_values WHERE name = ?`
 )
 

@@ -68,7 +68,9 @@ func open(ctx context.Context, cfg Config, lock *dbfile.FileLock) (*DB, error) {
 	db.writer = &writer{db: db, groupTime: groupTime, onCommit: func(record.Changeset) {}}
 	db.merger = merger{db: db, hasher: record.NewHasher(cfg.Fleet, cfg.Cluster), maxWithheld: cmp.Or(cfg.MaxWithheld, maxWithheld)}
 	db.tender = tender{db: db, kick: make(chan struct{}, 1)}
-	db.tender.logLimit.Store(maxLogBytes)
+	db.tender.minLog.Store(minLogBytes)
+	db.tender.maxLog.Store(maxLogBytes)
+	db.tender.logRoom.Store(minLogBytes / 4)
 	db.locals = localTables{db: db}
 	var tables []*layout.Table
 	for _, s := range cfg.Tables {
@@ -188,7 +190,7 @@ func (db *DB) openWriter(ctx context.Context) error {
 	// A commit does not wait for the disk. Writes that need it call fsync afterwards: see
 	// dbfile.File.Sync.
 	if err := c.Script(`PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0; PRAGMA journal_size_limit = 67108864; PRAGMA recursive_triggers = ON;
-		PRAGMA synchronous = NORMAL; PRAGMA temp_store = MEMORY; PRAGMA cache_size = -32768; PRAGMA trusted_schema = ON;
+		PRAGMA synchronous = NORMAL; PRAGMA temp_store = MEMORY; PRAGMA cache_size = -8192; PRAGMA trusted_schema = ON;
 		CREATE TEMP TABLE _fb_probe (one INTEGER PRIMARY KEY, t TEXT, n NUMERIC, r REAL)`); err != nil {
 		return err
 	}
@@ -254,7 +256,7 @@ func (db *DB) checkUnclean(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	size, err := db.writer.c.Row(`SELECT page_count * page_size FROM pragma_page_count, pragma_page_size`)
+	size, err := db.writer.c.Row(sqlFileSize)
 	if err != nil {
 		return err
 	}

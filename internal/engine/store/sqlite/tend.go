@@ -14,8 +14,17 @@ const (
 	busyEvery   = time.Second      // from one round to the next while there are writes
 	idleEvery   = 10 * time.Second // and while there are none
 	trimEvery   = 1000             // entries between two deletions from the log
-	maxLogBytes = 256 << 20        // of the entries of the log; it is measured whenever it has grown by a quarter of that
+	keepRead    = 10 * time.Second // how long entries that all feeds have read stay in memory, at least
 	lookCrashed = time.Minute      // between two attempts to merge records that ended the process
+)
+
+// The log has the size of one part in maxLogShare of the file, within these limits in bytes: to a
+// reader that is further behind, the rows themselves cost less. Entries that an open feed has not
+// read stay until the upper limit.
+const (
+	minLogBytes = 16 << 20
+	maxLogBytes = 256 << 20
+	logOverhead = 32 // what an entry takes on disk besides its data
 )
 
 // tender does the regular maintenance of a store, in a goroutine of its own.
@@ -23,18 +32,28 @@ type tender struct {
 	db   *DB
 	kick chan struct{} // of size 1: there is something to do
 
-	logLimit atomic.Int64 // maxLogBytes; tests set a lower one
-	logged   atomic.Int64 // bytes that were added to the log since it was measured
+	minLog, maxLog atomic.Int64 // minLogBytes and maxLogBytes; tests set lower ones
+	logRoom        atomic.Int64 // bytes by which the log may grow until it is measured again
 
 	// Owned by tend.
 	looked time.Time // when records that ended the process were tried last
 	saved  uint64    // number of commits when positions and vector were saved last
+	read   uint64    // number up to which all feeds had read at readAt
+	readAt time.Time
 }
 
 // wakeIfDue wakes the tender if a step of the schema is due. It is called after every commit, and
 // when the write lock is released without one.
 func (t *tender) wakeIfDue() {
 	if t.nextSchema() == 0 {
+		t.wake()
+	}
+}
+
+// logged counts a new entry of the log, and wakes the tender once the log is to be measured.
+func (t *tender) logged(data []byte) {
+	size := int64(len(data) + logOverhead)
+	if room := t.logRoom.Add(-size); room <= 0 && room+size > 0 {
 		t.wake()
 	}
 }
@@ -62,6 +81,7 @@ func (t *tender) tend() {
 		t.db.cfg.Progress()
 		t.retryCrashes()
 		t.trim()
+		t.releaseRead()
 		t.dropFormer()
 		if t.db.file.Log.Paused() {
 			t.shortenLog()
@@ -101,7 +121,7 @@ func (t *tender) nextSchema() time.Duration {
 // trim deletes old entries from the log. Before that it saves positions and vector, which
 // otherwise follow from the log.
 func (t *tender) trim() {
-	oldest, now := max(t.db.feed.trimmable(trimEvery), t.oldestThatFits()), t.db.writer.commits.Load()
+	oldest, now := max(t.db.feed.trimmable(trimEvery), t.oldestWorthKeeping()), t.db.writer.commits.Load()
 	if oldest == 0 && now < t.saved+trimEvery {
 		return
 	}
@@ -120,18 +140,25 @@ func (t *tender) trim() {
 	}
 }
 
-// oldestThatFits returns the number of the oldest entry with which the log is within its limit of
-// bytes. It returns zero if all fit, or if the log has grown too little to measure it.
-func (t *tender) oldestThatFits() (oldest uint64) {
-	limit := t.logLimit.Load()
-	if t.logged.Load() < limit/4 {
+// oldestWorthKeeping returns the number of the oldest entry with which the log is within its limits
+// of bytes. It returns zero if all fit, or if the log has grown too little to measure it.
+func (t *tender) oldestWorthKeeping() (oldest uint64) {
+	if t.logRoom.Load() > 0 {
 		return 0
 	}
-	t.logged.Store(0)
 	err := t.db.file.Inside.With(context.Background(), func(c *dbfile.Conn) error {
-		r, err := c.Row(`SELECT n FROM (SELECT n, sum(length(data)) OVER (ORDER BY n DESC) AS size FROM _fb_log) WHERE size > ? LIMIT 1`, limit)
-		if r != nil {
-			oldest = uint64(r[0].Int) // this one stays too, so that the log is never empty
+		file, err := dbfile.Number(c, sqlFileSize)
+		if err != nil {
+			return err
+		}
+		limit := min(max(file/maxLogShare, t.minLog.Load()), t.maxLog.Load())
+		t.logRoom.Store(limit / 4)
+		if oldest, err = oldestThatFits(c, limit); err != nil {
+			return err
+		}
+		if unread := t.db.feed.readByAll() + 1; unread < oldest {
+			oldest, err = oldestThatFits(c, t.maxLog.Load())
+			oldest = max(oldest, unread)
 		}
 		return err
 	})
@@ -139,6 +166,26 @@ func (t *tender) oldestThatFits() (oldest uint64) {
 		t.db.cfg.Logger.Warn("measure the log", "err", err)
 	}
 	return oldest
+}
+
+// oldestThatFits returns the number of the newest entry with which the log is over a size; zero if
+// there is none. That entry stays too, so that the log is never empty.
+func oldestThatFits(c *dbfile.Conn, size int64) (uint64, error) {
+	r, err := c.Row(`SELECT n FROM (SELECT n, sum(length(data) + ?) OVER (ORDER BY n DESC) AS size FROM _fb_log) WHERE size > ? LIMIT 1`, int64(logOverhead), size)
+	if r == nil {
+		return 0, err
+	}
+	return uint64(r[0].Int), nil
+}
+
+// releaseRead frees the memory of entries that all feeds had read a while ago.
+func (t *tender) releaseRead() {
+	if time.Since(t.readAt) < keepRead {
+		return
+	}
+	now := t.db.feed.readByAll()
+	t.db.feed.release(min(t.read, now))
+	t.read, t.readAt = now, time.Now()
 }
 
 // retryCrashes regularly tries again to merge records that have ended the process.

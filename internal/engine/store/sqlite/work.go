@@ -79,7 +79,7 @@ func (w *work) appendLog(id int64, v record.Sequence, kind logKind, wall int64, 
 		record.Int(int64(st.last)), record.Int(id), record.Int(int64(v)), record.Int(int64(kind)), record.Int(wall), dbfile.BlobOrNull(data),
 	})
 	w.db.merger.scratch.log = data
-	w.db.tender.logged.Add(int64(len(data)))
+	w.db.tender.logged(data)
 }
 
 // flushLog writes the new entries of the log.
