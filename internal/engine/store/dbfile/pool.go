@@ -78,6 +78,21 @@ func (p *Pool) Put(c *Conn) {
 	p.idle <- c
 }
 
+// Shrink closes one idle connection, unless it is the only one. Called regularly, it frees the
+// caches of the connections that a burst of reads has opened.
+func (p *Pool) Shrink() error {
+	if len(p.idle) < 2 {
+		return nil
+	}
+	select {
+	case c := <-p.idle:
+		defer p.Put(nil)
+		return c.Close()
+	default:
+		return nil
+	}
+}
+
 // Busy returns how many connections are in use.
 func (p *Pool) Busy() int { return cap(p.room) - len(p.room) - len(p.idle) }
 

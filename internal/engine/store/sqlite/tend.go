@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -11,11 +12,11 @@ import (
 )
 
 const (
-	busyEvery   = time.Second      // from one round to the next while there are writes
-	idleEvery   = 10 * time.Second // and while there are none
-	trimEvery   = 1000             // entries between two deletions from the log
-	keepRead    = 10 * time.Second // how long entries that all feeds have read stay in memory, at least
-	lookCrashed = time.Minute      // between two attempts to merge records that ended the process
+	busyEvery    = time.Second      // from one round to the next while there are writes
+	idleEvery    = 10 * time.Second // and while there are none
+	trimEvery    = 1000             // entries between two deletions from the log
+	releaseEvery = 10 * time.Second // between two calls of releaseMemory that do something
+	lookCrashed  = time.Minute      // between two attempts to merge records that ended the process
 )
 
 // The log has the size of one part in maxLogShare of the file, within these limits in bytes: to a
@@ -81,7 +82,7 @@ func (t *tender) tend() {
 		t.db.cfg.Progress()
 		t.retryCrashes()
 		t.trim()
-		t.releaseRead()
+		t.releaseMemory()
 		t.dropFormer()
 		if t.db.file.Log.Paused() {
 			t.shortenLog()
@@ -178,14 +179,17 @@ func oldestThatFits(c *dbfile.Conn, size int64) (uint64, error) {
 	return uint64(r[0].Int), nil
 }
 
-// releaseRead frees the memory of entries that all feeds had read a while ago.
-func (t *tender) releaseRead() {
-	if time.Since(t.readAt) < keepRead {
+// releaseMemory drops the entries that all feeds had read a while ago, and closes spare connections.
+func (t *tender) releaseMemory() {
+	if time.Since(t.readAt) < releaseEvery {
 		return
 	}
-	now := t.db.feed.readByAll()
+	now, f := t.db.feed.readByAll(), t.db.file
 	t.db.feed.release(min(t.read, now))
 	t.read, t.readAt = now, time.Now()
+	if err := errors.Join(f.Users.Shrink(), f.Watches.Shrink(), f.Inside.Shrink()); err != nil {
+		t.db.cfg.Logger.Warn("close a spare connection", "err", err)
+	}
 }
 
 // retryCrashes regularly tries again to merge records that have ended the process.

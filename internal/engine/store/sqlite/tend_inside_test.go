@@ -109,3 +109,25 @@ func TestTheWriteAheadLogShrinksAfterABurst(t *testing.T) {
 		writeBigRows(t, db, 1)
 	})
 }
+
+func TestSpareConnectionsAreClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := openInside(t, Config{Durability: OS})
+		opened := map[*dbfile.Conn]bool{}
+		burst := func() {
+			for range 5 {
+				c, err := db.file.Inside.Get(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer db.file.Inside.Put(c)
+				opened[c] = true
+			}
+		}
+		burst()
+		time.Sleep(10 * releaseEvery)
+		if burst(); len(opened) != 9 {
+			t.Errorf("two bursts of 5 reads used %d connections, want 9: one stays open", len(opened))
+		}
+	})
+}
