@@ -175,6 +175,10 @@ sim-equal: lab ## The same seeds take one course on one processor, on two, and u
 	  if [ "$$got" != "$${first:=$$got}" ]; then echo "the same seeds took another course"; exit 1; fi; \
 	done
 
+.PHONY: soak
+soak: lab ## Real processes under churn and restarts for 30 minutes: memory, files and disk must end flat (FOR=2h)
+	bin/lab soak $(if $(FOR),-for $(FOR))
+
 # The commands of the page say go run too, so all share one program in the build cache.
 .PHONY: claims
 claims: compiler ## Run every command of docs/claims.md (SHORT=1, ONLY=word, CORROSION=program, REWRITE=1)

@@ -26,6 +26,7 @@ const usage = `usage: lab COMMAND [FLAGS]
   sim      run the fleet under the simulator, for many seeds
   bench    measure Firebreak against its targets
   prove    run one experiment of docs/claims.md with real processes
+  soak     run real processes under churn and restarts, and check that nothing accumulates
   claims   run the commands of docs/claims.md
 
 lab COMMAND -h lists the flags.
@@ -36,6 +37,7 @@ var commands = map[string]func(flags *flag.FlagSet, args []string, stdout io.Wri
 	"sim":      runSim,
 	"bench":    runBench,
 	"prove":    runProve,
+	"soak":     runSoak,
 	"claims":   runClaims,
 	"barenode": runBareNode, // started by the bench "node"
 }

@@ -47,6 +47,7 @@ func TestBadInputIsAClearError(t *testing.T) {
 		want string
 	}{
 		{[]string{"bench", "-only", "apply,B99"}, exit.Usage, `unknown bench "B99": there are path`},
+		{[]string{"soak", "-for", "0s"}, exit.Usage, "want -for above zero"},
 		{nil, exit.Usage, "usage: lab COMMAND"},
 		{[]string{"prove", "nothing"}, exit.Usage, "want one of canaries"},
 		{[]string{"prove", "lost", "-rounds", "0"}, exit.Usage, "above zero"},

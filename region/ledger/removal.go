@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/host/timescale"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -76,9 +77,9 @@ func (r *Remover) RemoveEnded(ctx context.Context) (removed, waiting int, err er
 	}
 	removed, waiting, err = r.removeRound(ctx, nil)
 	if err == nil && waiting == 0 && removed < removalsPerRound {
-		r.nextFullRound = now.Add(fullRoundInterval)
+		r.nextFullRound = now.Add(timescale.Of(fullRoundInterval))
 	}
-	if now.Sub(r.savedAt) >= saveInterval {
+	if now.Sub(r.savedAt) >= timescale.Of(saveInterval) {
 		err = errors.Join(err, r.SaveDestroyTimes())
 	}
 	return removed, waiting, err
@@ -165,7 +166,7 @@ func (r *Remover) removableEnds(ctx context.Context, ids []fleet.MachineID) (out
 // oldEnough reports whether the age of an end permits to delete its row. The rows of
 // other workers are checked in remove.
 func (r *Remover) oldEnough(m table.Machine) bool {
-	return m.Why != claim.Destroyed || r.endedFor(m.ID) >= keepDestroyedFor
+	return m.Why != claim.Destroyed || r.endedFor(m.ID) >= timescale.Of(keepDestroyedFor)
 }
 
 // remove deletes the rows of ended machines after checking each again under the write

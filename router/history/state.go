@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/timescale"
 )
 
 // Retention is how long the history keeps anything.
@@ -90,7 +92,7 @@ func (s *state) addChange(c *Change, size int) {
 
 // expire removes what is older than Retention.
 func (s *state) expire(nowMS int64) {
-	limit := nowMS - Retention.Milliseconds()
+	limit := nowMS - timescale.Of(Retention).Milliseconds()
 	for _, p := range s.pools {
 		p.expire(limit)
 	}

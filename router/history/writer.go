@@ -3,6 +3,8 @@ package history
 import (
 	"context"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/timescale"
 )
 
 const (
@@ -94,7 +96,7 @@ func (l *Log) takeBacklog(w *writer) (lines []byte, all []record) {
 	defer l.mu.Unlock()
 	b := l.backlog
 	l.backlog = backlog{}
-	if l.path != "" && (b.incomplete || w.failed || w.appended+len(b.lines) > maxAppended || time.Since(w.rewritten) > rewriteEvery) {
+	if l.path != "" && (b.incomplete || w.failed || w.appended+len(b.lines) > maxAppended || time.Since(w.rewritten) > timescale.Of(rewriteEvery)) {
 		return nil, l.state.records()
 	}
 	return b.lines, nil

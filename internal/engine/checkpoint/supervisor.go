@@ -21,6 +21,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timescale"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
@@ -69,7 +70,7 @@ func (c Config) withDefaults() Config {
 		c.Patience = 10 * time.Second
 	}
 	if c.DrillEvery == 0 {
-		c.DrillEvery = 24 * time.Hour
+		c.DrillEvery = timescale.Of(24 * time.Hour)
 	}
 	if c.Unread == 0 {
 		c.Unread = 24 * time.Hour

@@ -38,6 +38,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/host/timescale"
 )
 
 // Errors that callers distinguish.
@@ -90,7 +91,7 @@ func (c Config) withDefaults() Config {
 	set(&c.MaxBytes, 512<<20)
 	set(&c.Watches, 20_000)
 	if c.Retain == 0 {
-		c.Retain = time.Hour
+		c.Retain = timescale.Of(time.Hour)
 	}
 	if c.Linger == 0 {
 		c.Linger = 30 * time.Second

@@ -28,7 +28,8 @@ import (
 
 // Build builds a program of this source tree, such as cmd/firebreak, and returns its path in
 // the user's cache. Processes that want the same program take turns, so only the first links it.
-func Build(ctx context.Context, program string) (string, error) {
+// Ldflags are further flags for the linker.
+func Build(ctx context.Context, program string, ldflags ...string) (string, error) {
 	module, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the source of firebreak: %w", err)
@@ -38,7 +39,7 @@ func Build(ctx context.Context, program string) (string, error) {
 		return "", err
 	}
 	key := fnv.New64a()
-	fmt.Fprintf(key, "%s %s", module, program)
+	fmt.Fprintf(key, "%s %s%s", module, program, strings.Join(ldflags, " "))
 	binary := filepath.Join(cache, "firebreak-lab", strconv.FormatUint(key.Sum64(), 16), filepath.Base(program))
 	lock, err := lockDir(filepath.Dir(binary))
 	if err != nil {
@@ -46,7 +47,7 @@ func Build(ctx context.Context, program string) (string, error) {
 	}
 	defer lock.Close()
 	// -w leaves out the debugging information, which takes most of the linker's time.
-	build := exec.CommandContext(ctx, "go", "build", "-ldflags=-w", "-o", binary,
+	build := exec.CommandContext(ctx, "go", "build", "-ldflags=-w "+strings.Join(ldflags, " "), "-o", binary,
 		"github.com/firebreak-dev/firebreak/"+program)
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s: %w: %s", program, err, strings.TrimSpace(string(out)))

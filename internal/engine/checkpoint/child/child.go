@@ -22,6 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/custody"
+	"github.com/firebreak-dev/firebreak/internal/host/timescale"
 )
 
 // Retention: every copy for an hour, one per half minute for a day.
@@ -36,7 +37,10 @@ const (
 // levels are the intervals to which copies are merged as they get older.
 func levels() litestream.CompactionLevels {
 	return litestream.CompactionLevels{
-		{Level: 0}, {Level: 1, Interval: 30 * time.Second}, {Level: 2, Interval: 5 * time.Minute}, {Level: 3, Interval: time.Hour},
+		{Level: 0},
+		{Level: 1, Interval: timescale.Of(30 * time.Second)},
+		{Level: 2, Interval: timescale.Of(5 * time.Minute)},
+		{Level: 3, Interval: timescale.Of(time.Hour)},
 	}
 }
 
@@ -113,8 +117,8 @@ func (c *copier) openDatabase(log *slog.Logger) (*litestream.Store, error) {
 	db.Replica = litestream.NewReplicaWithClient(db, &client{in: c.to, folder: chain.Folder(c.order.Writer), state: c.order.State, merged: c.deleteMerged, removed: c.recordRemoval})
 	db.Replica.MonitorEnabled = false // the copier calls Sync, to see its errors
 	s := litestream.NewStore([]*litestream.DB{db}, levels())
-	s.SnapshotInterval, s.SnapshotRetention, s.L0Retention = snapshotEvery, retention, fine
-	db.L0Retention, db.Done = fine, c.giveUpStorage
+	s.SnapshotInterval, s.SnapshotRetention, s.L0Retention = timescale.Of(snapshotEvery), timescale.Of(retention), timescale.Of(fine)
+	db.L0Retention, db.Done = s.L0Retention, c.giveUpStorage
 	s.Logger = log
 	db.SetLogger(log)
 	c.db = db

@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/host/timescale"
 )
 
 // To hash all rows takes long, and damage is rare. So a node rests between comparisons.
@@ -58,7 +59,7 @@ func (r *Runner) repair(ctx context.Context, n record.Node) error {
 	}
 	nodes, buckets := replica.Differ(mine, theirs)
 	if len(nodes)+len(buckets) == 0 && maps.Equal(mine.Shared, theirs.Shared) { // otherwise shared rows were not compared
-		rest = max(rest, repairRest)
+		rest = max(rest, timescale.Of(repairRest))
 	}
 	for _, of := range nodes {
 		if err := r.repairNode(ctx, n, of); err != nil {

@@ -31,6 +31,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timescale"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
@@ -99,7 +100,7 @@ func (c Config) withDefaults() Config {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	c.Age = cmp.Or(c.Age, TombstoneAge)
+	c.Age = cmp.Or(c.Age, timescale.Of(TombstoneAge))
 	c.Logger = c.Logger.With("lane", cmp.Or(c.Lane, "-"))
 	return c
 }
@@ -176,7 +177,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	if r.cfg.Metrics != nil {
 		defer r.cfg.Metrics.Unregister(r.metrics)
 	}
-	r.rests.rest(repairRest)
+	r.rests.rest(timescale.Of(repairRest))
 	r.cfg.Store.OnCommit(r.committed)
 	for _, p := range r.cfg.Mesh.Peers() {
 		if p.State == mesh.Alive {

@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
+	"github.com/firebreak-dev/firebreak/internal/host/timescale"
 )
 
 // Durability says when a local write is acknowledged. Records of peers are never waited for,
@@ -118,7 +119,7 @@ func (c Config) withDefaults() Config {
 		c.Stagger = 30 * time.Second
 	}
 	if c.FeedKeep == 0 {
-		c.FeedKeep = 100_000
+		c.FeedKeep = max(100_000/timescale.Factor(), trimEvery)
 	}
 	if c.Limits.Exec == 0 {
 		c.Limits.Exec = time.Second
