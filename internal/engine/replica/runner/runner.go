@@ -406,8 +406,7 @@ const maxEnded = 1000
 
 // forget drops old tombstones, and the entries of nodes that ended long ago, once a minute.
 func (r *Runner) forget(ctx context.Context) {
-	const every, most = time.Minute, 1000
-	tick := time.NewTicker(every)
+	tick := time.NewTicker(time.Minute)
 	defer tick.Stop()
 	for {
 		select {
@@ -415,8 +414,7 @@ func (r *Runner) forget(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		n, err := r.cfg.Store.Forget(ctx, time.Now().Add(-r.cfg.Age), most)
-		r.counts.collected.Add(uint64(n))
+		err := r.forgetTombstones(ctx)
 		r.mu.Lock()
 		met, all := r.core.Met()
 		r.mu.Unlock()
@@ -425,6 +423,18 @@ func (r *Runner) forget(ctx context.Context) {
 		}
 		if err != nil && ctx.Err() == nil {
 			r.cfg.Logger.Warn("drop what is old", "err", err)
+		}
+	}
+}
+
+// forgetTombstones drops all old tombstones, in short transactions.
+func (r *Runner) forgetTombstones(ctx context.Context) error {
+	const most = 1000
+	for {
+		n, err := r.cfg.Store.Forget(ctx, time.Now().Add(-r.cfg.Age), most)
+		r.counts.collected.Add(uint64(n))
+		if n < most || err != nil {
+			return err
 		}
 	}
 }
