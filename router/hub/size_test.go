@@ -27,9 +27,10 @@ type large struct {
 	apps    []fleet.App
 	feeds   map[fleet.Region]*hub.Feed
 	client  *hub.Client
+	pause   time.Duration // before each list that a gateway sends
 
-	machines, announced int  // that the client got
-	complete            bool // what it was told of the list of all apps
+	machines, announced, partial int  // that the client got
+	complete                     bool // what it was told of the list of all apps
 }
 
 func newLarge(t testing.TB, regions, apps int) *large {
@@ -74,7 +75,9 @@ func (l *large) read() {
 			case m.GetAppSynced() != nil && m.GetApp() == fleet.AllApps:
 				l.complete = m.GetAppSynced().GetComplete()
 			case m.GetAppSynced() != nil:
-				l.announced++
+				if l.announced++; !m.GetAppSynced().GetComplete() {
+					l.partial++
+				}
 			}
 		}
 	}
@@ -106,6 +109,7 @@ func (l *large) answer(machines int) {
 		var requests []*regionv1.WatchRequest
 		l.feeds[region].Read(func(core *watch.Region) { requests = core.TakeRequests() })
 		for _, req := range requests {
+			l.now.Mono += l.pause
 			id := req.GetAdd().GetId()
 			list := []*regionv1.WatchResponse{{Interest: id, Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}}}
 			for i := range machines {
@@ -177,6 +181,17 @@ func TestAllAppsAreWatchedAsFarAsTheGatewayTakesThem(t *testing.T) {
 		if limit, _ := l.TooManyApps(); l.announced != tt.watched || l.complete != (tt.watched == apps) || limit != tt.alarmAbove {
 			t.Errorf("%s: %d apps, complete %v, an alarm with the limit %d", tt.name, l.announced, l.complete, limit)
 		}
+	}
+}
+
+// An edge is ready once its apps are announced.
+func TestNoAppIsAnnouncedWithoutItsMachinesWhileTheRegionWorksThroughThem(t *testing.T) {
+	l := newLarge(t, 1, 100)
+	l.pause = 100 * time.Millisecond
+	l.connect(100_000)
+	l.answer(1)
+	if l.announced != 100 || l.partial > 0 {
+		t.Errorf("%d apps are announced, %d of them without their region", l.announced, l.partial)
 	}
 }
 

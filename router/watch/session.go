@@ -15,10 +15,12 @@ import (
 
 // A client gets AppSynced for a new app once all its regions have sent their machines.
 // Regions that send nothing for quietTimeout are not waited for, and none is after
-// maxAnnounceWait.
+// maxAnnounceWait. A region that sends the lists of other apps after backlogAfter is not
+// quiet: it works through a burst of apps, and this one will have its turn.
 const (
 	quietTimeout    = 2 * time.Second
 	maxAnnounceWait = time.Minute
+	backlogAfter    = time.Second
 	timeoutsEvery   = 100 * time.Millisecond // between two searches for apps that have had their time
 )
 
@@ -29,6 +31,7 @@ type Session struct {
 	toCheck     []*watchedApp                   // those of them that may have become ready since the last Announce
 	timeoutsAt  time.Duration                   // when Announce looks at all of them again, by the monotonic clock
 	lastParts   map[fleet.Region]*coverage.Part // for sharedPart
+	busy        map[fleet.Region]time.Duration  // when each region last sent a list that had waited for backlogAfter
 	unproven    *Unproven
 	listCurrent bool        // whether the list of regions is current, as the client was told
 	reannounce  []fleet.App // apps that get AppSynced again once the list is current
@@ -44,6 +47,8 @@ type watchedApp struct {
 	added    time.Duration       // of the monotonic clock
 	lastNews time.Duration       // when a region without Synced last sent an event
 	hasNews  bool                // such an event came since lastNews was set
+
+	listedIn []fleet.Region // the regions whose list has come since the last Announce, while it waits
 
 	waits     bool // AppSynced is due
 	isToCheck bool // it is in Session.toCheck
@@ -87,7 +92,7 @@ func (s *Session) sharedPart(p coverage.Part) *coverage.Part {
 
 // NewSession returns a Session without apps.
 func NewSession() *Session {
-	return &Session{apps: map[fleet.App]*watchedApp{}, lastParts: map[fleet.Region]*coverage.Part{}, unproven: newUnproven(), listCurrent: true}
+	return &Session{apps: map[fleet.App]*watchedApp{}, lastParts: map[fleet.Region]*coverage.Part{}, busy: map[fleet.Region]time.Duration{}, unproven: newUnproven(), listCurrent: true}
 }
 
 // Apps returns the watched apps, sorted.
@@ -229,7 +234,7 @@ func (s *Session) Handle(region fleet.Region, events []Event) {
 		if sh == nil {
 			continue
 		}
-		j.hasNews = j.hasNews || sh.pending && !sh.synced
+		j.hasNews = j.hasNews || sh.isAwaited()
 		s.check(j)
 		switch e.Kind {
 		case Reset:
@@ -241,6 +246,9 @@ func (s *Session) Handle(region fleet.Region, events []Event) {
 		case Gone:
 			s.gone(j, sh, e.Key, e.Ended)
 		case Synced:
+			if j.waits && !sh.synced {
+				j.listedIn = append(j.listedIn, region)
+			}
 			sh.synced = true
 			s.send(e.App, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Synced{Synced: &routerv1.RegionSynced{}}})
 		case Status:
@@ -311,12 +319,17 @@ func (s *Session) sendPosition(app fleet.App, region fleet.Region, at []byte) {
 // regions have all answered or have had their time. status returns the status of regions in
 // which the app is not subscribed. It returns the announced apps.
 func (s *Session) Announce(known []fleet.Region, listAge time.Duration, status func(fleet.Region, fleet.App) directory.AppStatus, now instant.Instant) (announced []fleet.App) {
+	if len(known) > 0 {
+		for _, j := range s.toCheck {
+			s.noteNews(j, now)
+		}
+	}
 	if now.Mono >= s.timeoutsAt {
 		s.timeoutsAt = now.Mono + timeoutsEvery
 		s.waiting = slices.DeleteFunc(s.waiting, func(j *watchedApp) bool { return !j.waits })
 		s.toCheck = slices.DeleteFunc(s.toCheck, func(j *watchedApp) bool { return !j.waits })
 		for _, j := range s.waiting {
-			if j.hasHadItsTime(now) {
+			if s.hasHadItsTime(j, now) {
 				s.check(j)
 			}
 		}
@@ -328,10 +341,8 @@ func (s *Session) Announce(known []fleet.Region, listAge time.Duration, status f
 	s.toCheck = nil
 	for _, j := range toCheck {
 		app := j.name
-		if j.isToCheck = false; j.hasNews {
-			j.lastNews, j.hasNews = now.Mono, false
-		}
-		if !j.waits || !j.ready() && !j.hasHadItsTime(now) {
+		j.isToCheck = false
+		if !j.waits || !j.ready() && !s.hasHadItsTime(j, now) {
 			continue
 		}
 		parts := make([]coverage.Part, 0, len(known))
@@ -364,12 +375,32 @@ func (s *Session) Announce(known []fleet.Region, listAge time.Duration, status f
 // HasWaitingApps reports whether Announce may have something to do.
 func (s *Session) HasWaitingApps() bool { return len(s.waiting) > 0 }
 
-func (j *watchedApp) ready() bool {
-	return !slices.ContainsFunc(j.regions, func(sh *regionShare) bool { return !sh.synced && sh.pending })
+// noteNews gives the events that an app got since the last Announce their time.
+func (s *Session) noteNews(j *watchedApp, now instant.Instant) {
+	if j.hasNews {
+		j.lastNews = now.Mono
+	}
+	if now.Mono-j.added >= backlogAfter {
+		for _, region := range j.listedIn {
+			s.busy[region] = now.Mono
+		}
+	}
+	j.hasNews, j.listedIn = false, nil
 }
 
-func (j *watchedApp) hasHadItsTime(now instant.Instant) bool {
-	return now.Mono-j.lastNews >= quietTimeout || now.Mono-j.added >= maxAnnounceWait
+func (sh *regionShare) isAwaited() bool { return sh.pending && !sh.synced }
+
+func (j *watchedApp) ready() bool { return !slices.ContainsFunc(j.regions, (*regionShare).isAwaited) }
+
+func (s *Session) hasHadItsTime(j *watchedApp, now instant.Instant) bool {
+	busy := func(sh *regionShare) bool {
+		if !sh.isAwaited() {
+			return false
+		}
+		at, ok := s.busy[sh.region]
+		return ok && now.Mono-at < quietTimeout
+	}
+	return now.Mono-j.added >= maxAnnounceWait || now.Mono-j.lastNews >= quietTimeout && !slices.ContainsFunc(j.regions, busy)
 }
 
 // Unproven returns the apps and regions that the directory cannot rule out.
