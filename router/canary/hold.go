@@ -116,8 +116,8 @@ func (c *Core) Release(region fleet.Region, worker fleet.Worker, id fleet.Machin
 		if h.Denied {
 			delete(t.denied, h.Row)
 			c.order(Order{Kind: Pass, Change: h.Change})
-		} else if ch, ok := t.rows[h.Row]; ok {
-			c.pass(t, []Change{ch})
+		} else if ch, ok := t.rows[h.name()]; ok {
+			c.pass(t, []Change{*ch})
 		} else {
 			c.pass(t, nil)
 		}
@@ -147,16 +147,16 @@ func (c *Core) deny(t *topic, h Hold) {
 	for _, w := range c.watchers { // in any order
 		w.has = slices.DeleteFunc(w.has, func(one try) bool { return one.topic == t }) // a late answer must not pass the row
 	}
-	ch, ok := t.rows[h.Row]
+	ch, ok := t.rows[h.name()]
 	if !ok || ch.Machine != h.Machine { // it has changed since, and may be fixed
 		return
 	}
 	if t.denied == nil {
 		t.denied = map[Row]*Hold{}
 	}
-	t.denied[h.Row] = &Hold{Change: ch, Proxies: h.Proxies, Rows: 1, Since: h.Since, Denied: true}
-	delete(t.rows, h.Row)
-	c.order(Order{Kind: Deny, Change: ch})
+	t.denied[h.Row] = &Hold{Change: *ch, Proxies: h.Proxies, Rows: 1, Since: h.Since, Denied: true}
+	delete(t.rows, h.name())
+	c.order(Order{Kind: Deny, Change: *ch})
 }
 
 func (c *Core) find(region fleet.Region, worker fleet.Worker, id fleet.MachineID) []Hold {

@@ -2,10 +2,10 @@ package canary
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/router/packed"
 )
 
@@ -13,7 +13,7 @@ import (
 type topic struct {
 	Topic
 	watchers  []*watcher
-	rows      map[Row]Change // the newest version of each untried row
+	rows      map[rowName]*Change // the newest version of each untried row
 	denied    map[Row]*Hold
 	since     time.Duration // of the oldest change in rows
 	watchedAt time.Duration // since when it has watchers
@@ -25,6 +25,15 @@ type topic struct {
 	forgot    bool     // its region may have forgotten a version in trial.rows, so no further proxy can get those
 	waits     bool     // its region has the order Wait
 }
+
+// rowName identifies a row within its topic. A map has room for eight entries at least, and most
+// topics have one, so its keys and values are small.
+type rowName struct {
+	worker fleet.Worker
+	id     fleet.MachineID
+}
+
+func (r Row) name() rowName { return rowName{r.Worker, r.ID} }
 
 // Note processes reports of a region.
 func (c *Core) Note(notes ...Note) {
@@ -48,7 +57,7 @@ func (c *Core) note(t *topic, n Note) {
 	case n.Kind == Changed:
 		c.change(t, n.Change)
 	case n.Kind == Reverted:
-		delete(t.rows, n.Row)
+		delete(t.rows, n.name())
 		delete(t.denied, n.Row)
 		t.forgot = true
 	case n.Kind == Watched && w != nil:
@@ -82,9 +91,9 @@ func (c *Core) change(t *topic, ch Change) {
 	}
 	delete(t.denied, ch.Row)
 	if len(t.rows) == 0 {
-		t.rows, t.since = map[Row]Change{}, c.now
+		t.rows, t.since = map[rowName]*Change{}, c.now
 	}
-	t.rows[ch.Row] = ch
+	t.rows[ch.name()] = new(ch)
 }
 
 func (t *topic) remove(w *watcher) {
@@ -96,18 +105,26 @@ func (t *topic) remove(w *watcher) {
 
 // newest returns the untried rows, in the order of their changes.
 func (t *topic) newest() []Change {
-	return slices.SortedFunc(maps.Values(t.rows), func(a, b Change) int { return cmp.Compare(a.Version, b.Version) })
+	out := make([]Change, 0, len(t.rows))
+	for _, ch := range t.rows { // in any order
+		out = append(out, *ch)
+	}
+	slices.SortFunc(out, func(a, b Change) int { return cmp.Compare(a.Version, b.Version) })
+	return out
 }
 
 // isNewest reports whether a change is the untried version of its row.
-func (t *topic) isNewest(ch Change) bool { return t.rows[ch.Row].Version == ch.Version }
+func (t *topic) isNewest(ch Change) bool {
+	newest := t.rows[ch.name()]
+	return newest != nil && newest.Version == ch.Version
+}
 
 // pass sends changes to all, and ends the trial. The other rows begin a new one.
 func (c *Core) pass(t *topic, rows []Change) {
 	for _, ch := range rows {
 		c.order(Order{Kind: Pass, Change: ch})
 		if t.isNewest(ch) {
-			delete(t.rows, ch.Row)
+			delete(t.rows, ch.name())
 		}
 	}
 	c.endWait(t)
