@@ -7,8 +7,10 @@ import (
 	"strconv"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
@@ -21,7 +23,11 @@ import (
 )
 
 const (
-	watchRequests   = 16 // requests read ahead of their processing; then the client has to wait
+	// Requests that are read ahead of their processing; then the client has to wait. An answer to a
+	// batch may come behind thousands of apps.
+	watchRequests     = 1024
+	watchRequestBytes = rpc.MaxMessage
+
 	maxFailureBytes = 256
 )
 
@@ -62,7 +68,7 @@ func (s *service) Watch(stream routerv1.RouterService_WatchServer) error {
 	defer w.depart()
 	s.metrics.watches.Inc()
 	defer s.metrics.watches.Dec()
-	requests := make(chan *routerv1.WatchRequest, watchRequests)
+	requests := requestQueue{make(chan *routerv1.WatchRequest, watchRequests), semaphore.NewWeighted(watchRequestBytes)}
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
 	go func() { // it ends when Watch has returned: nothing else interrupts Recv
@@ -81,9 +87,19 @@ func (w *clientWatch) depart() {
 	}
 }
 
+// requestQueue holds the requests of a client, limited in number and in bytes.
+type requestQueue struct {
+	waiting chan *routerv1.WatchRequest
+	bytes   *semaphore.Weighted
+}
+
+func requestSize(req *routerv1.WatchRequest) int64 {
+	return int64(min(proto.Size(req), watchRequestBytes))
+}
+
 // receive passes on the client's requests. It returns nil when the client has closed its
 // side, which does not end the watch.
-func receive(ctx context.Context, stream routerv1.RouterService_WatchServer, requests chan<- *routerv1.WatchRequest) error {
+func receive(ctx context.Context, stream routerv1.RouterService_WatchServer, requests requestQueue) error {
 	for {
 		req, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -92,15 +108,18 @@ func receive(ctx context.Context, stream routerv1.RouterService_WatchServer, req
 		if err != nil {
 			return err
 		}
+		if err := requests.bytes.Acquire(ctx, requestSize(req)); err != nil {
+			return err
+		}
 		select {
-		case requests <- req:
+		case requests.waiting <- req:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-func (w *clientWatch) run(ctx context.Context, requests <-chan *routerv1.WatchRequest) error {
+func (w *clientWatch) run(ctx context.Context, requests requestQueue) error {
 	t := time.NewTicker(hub.TickEvery)
 	defer t.Stop()
 	for {
@@ -118,12 +137,10 @@ func (w *clientWatch) run(ctx context.Context, requests <-chan *routerv1.WatchRe
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case req := <-requests:
-			if req.GetGoodbye() != nil {
-				w.saidGoodbye = true
+		case req := <-requests.waiting:
+			if err = w.handleWaiting(req, requests); w.saidGoodbye {
 				return nil
 			}
-			err = w.handle(req)
 		case <-w.wakeup:
 		case <-t.C:
 			err = w.client.Tick()
@@ -131,6 +148,18 @@ func (w *clientWatch) run(ctx context.Context, requests <-chan *routerv1.WatchRe
 		if err != nil {
 			return watchError(err)
 		}
+	}
+}
+
+// handleWaiting handles a request and those that wait behind it, up to a goodbye or an error.
+func (w *clientWatch) handleWaiting(req *routerv1.WatchRequest, requests requestQueue) error {
+	for left := len(requests.waiting); ; left-- {
+		requests.bytes.Release(requestSize(req))
+		w.saidGoodbye = req.GetGoodbye() != nil
+		if err := w.handle(req); err != nil || w.saidGoodbye || left == 0 {
+			return err
+		}
+		req = <-requests.waiting
 	}
 }
 

@@ -21,6 +21,7 @@ const TickEvery = 500 * time.Millisecond
 const (
 	maxWatchApps    = 100_000
 	eventsPerRegion = 256 // events taken from one region before the next region's
+	regionsPerStep  = 8   // so that requests and batches do not wait for a long step
 )
 
 // Errors that end a watch. Any other error means that a request is malformed.
@@ -50,6 +51,8 @@ type Client struct {
 
 	session    *watch.Session
 	feeds      map[fleet.Region]*Feed            // those that it has joined
+	untold     []*Feed                           // those of them whose callers have not heard of the latest subscriptions
+	events     []watch.Event                     // a buffer, kept until the next Tick
 	toldStates map[fleet.Region]coverage.State   // each region's state for apps that it is not known to run, as last sent
 	resumeFrom map[fleet.App][]position.Position // positions from which the client resumes, until the app is announced
 	denied     map[fleet.App]bool                // apps that the client watches but Config.DeniedApps has
@@ -57,7 +60,7 @@ type Client struct {
 	leftOut    map[fleet.Region]bool             // regions with apps that a limit keeps from being watched that way
 }
 
-// Join begins a watch. The caller calls Step now and after each other method, and Close at the end.
+// Join begins a watch. The caller calls Step now and after calls of other methods, and Close at the end.
 func (h *Hub) Join(conn Connection) *Client {
 	c := &Client{
 		hub: h, role: watch.RoleOf(conn.Hello), subscribed: conn.Subscribed, session: watch.NewSession(),
@@ -113,7 +116,9 @@ func (c *Client) Handle(req *routerv1.WatchRequest) error {
 			return fmt.Errorf("%w: the limit is %d", ErrTooManyApps, maxWatchApps)
 		}
 		delete(c.implicit, app)
-		c.add(app)
+		if !c.session.Watches(app) {
+			c.add(app)
+		}
 	case *routerv1.WatchRequest_RemoveApp:
 		app := fleet.App(part.RemoveApp)
 		if c.inbox.allApps {
@@ -129,6 +134,7 @@ func (c *Client) Handle(req *routerv1.WatchRequest) error {
 
 // Tick does what depends on the time. An error ends the watch.
 func (c *Client) Tick() error {
+	c.events = nil
 	if err := c.applyDenials(); err != nil {
 		return err
 	}
@@ -168,6 +174,10 @@ func (c *Client) Step() (messages []*routerv1.WatchResponse, more bool) {
 	if c.session.AnnounceAllApps(); batch != 0 {
 		c.session.EndBatch(batch)
 	}
+	for _, f := range c.untold {
+		f.updated()
+	}
+	c.untold = nil
 	return c.session.TakeResponses(), more
 }
 
@@ -203,17 +213,17 @@ func (c *Client) tryBatch() uint64 {
 // drainRegions takes a limited number of events of each region, and reports whether there
 // are more.
 func (c *Client) drainRegions() (more bool) {
-	for _, region := range c.inbox.takeRegions() {
-		var events []watch.Event
+	regions, more := c.inbox.takeRegions(regionsPerStep)
+	for _, region := range regions {
 		var again bool
 		now := c.hub.cfg.Now()
-		c.feeds[region].Read(func(core *watch.Region) { events, again = core.Drain(c.id, eventsPerRegion, now) })
-		c.session.Handle(region, events)
+		c.feeds[region].Read(func(core *watch.Region) { c.events, again = core.DrainInto(c.events, c.id, eventsPerRegion, now) })
+		c.session.Handle(region, c.events)
 		if again {
 			c.inbox.addRegion(region)
 			more = true
 		}
-		c.recheckGone(region, events)
+		c.recheckGone(region, c.events)
 	}
 	return more
 }

@@ -29,7 +29,7 @@ type Feed struct {
 }
 
 // NewFeed returns the feed of a region, with the last known machines of an earlier run. It calls
-// updated after each Update, which may leave requests for the gateway.
+// updated after each Update and after new subscriptions, which may leave requests for the gateway.
 func (h *Hub) NewFeed(name fleet.Region, known []watch.LastKnown, updated func()) *Feed {
 	f := &Feed{
 		hub: h, name: name, updated: updated, mu: h.cfg.NewLock(), core: watch.NewRegion(name),

@@ -29,7 +29,7 @@ type inbox struct {
 	mu      Locker // guards the fields below
 	apps    map[fleet.App]struct{}
 	changes map[directoryChange]struct{}
-	regions []fleet.Region // that have events for the client, sorted
+	regions []fleet.Region // that have events for the client, in the order of their turns
 	batch   bool           // the canaries have one for the client
 }
 
@@ -84,16 +84,21 @@ func (in *inbox) takeChanges() []directoryChange {
 func (in *inbox) addRegion(region fleet.Region) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if i, ok := slices.BinarySearch(in.regions, region); !ok {
-		in.regions = slices.Insert(in.regions, i, region)
+	if !slices.Contains(in.regions, region) {
+		in.regions = append(in.regions, region)
 	}
 }
 
-func (in *inbox) takeRegions() (regions []fleet.Region) {
+// takeRegions takes the first n regions, and reports whether there are more.
+func (in *inbox) takeRegions(n int) (regions []fleet.Region, more bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	regions, in.regions = in.regions, nil
-	return regions
+	if len(in.regions) <= n {
+		regions, in.regions = in.regions, nil
+		return regions, false
+	}
+	regions, in.regions = in.regions[:n], in.regions[n:]
+	return regions, true
 }
 
 func (in *inbox) addBatch() {

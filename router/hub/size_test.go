@@ -30,6 +30,7 @@ type large struct {
 	pause   time.Duration // before each list that a gateway sends
 
 	machines, announced, partial int  // that the client got
+	updates                      int  // of all feeds
 	complete                     bool // what it was told of the list of all apps
 }
 
@@ -41,7 +42,7 @@ func newLarge(t testing.TB, regions, apps int) *large {
 	})
 	for i := range regions {
 		name := fleet.Region(fmt.Sprintf("r%02d", i))
-		l.regions, l.feeds[name] = append(l.regions, name), l.NewFeed(name, nil, func() {})
+		l.regions, l.feeds[name] = append(l.regions, name), l.NewFeed(name, nil, func() { l.updates++ })
 	}
 	for i := range apps {
 		l.apps = append(l.apps, fleet.App(fmt.Sprintf("app-%05d", i)))
@@ -181,6 +182,12 @@ func TestAllAppsAreWatchedAsFarAsTheGatewayTakesThem(t *testing.T) {
 		if limit, _ := l.TooManyApps(); l.announced != tt.watched || l.complete != (tt.watched == apps) || limit != tt.alarmAbove {
 			t.Errorf("%s: %d apps, complete %v, an alarm with the limit %d", tt.name, l.announced, l.complete, limit)
 		}
+	}
+}
+
+func TestAGatewayIsAskedForAllAppsOfAClientAtOnce(t *testing.T) {
+	if l := newLarge(t, 3, 100); l.updates != 3 {
+		t.Errorf("%d updates of 3 regions", l.updates)
 	}
 }
 

@@ -68,8 +68,13 @@ func (c *Client) subscribe(app fleet.App, st directory.AppStatus) {
 	if c.subscribed != nil {
 		c.subscribed()
 	}
+	// The requests leave with the next Step. A gateway then learns of all apps at once, and can
+	// begin with those that changed.
+	if !slices.Contains(c.untold, f) {
+		c.untold = append(c.untold, f)
+	}
 	now := c.hub.cfg.Now()
-	f.Update(func(core *watch.Region) {
+	f.exchange(func(core *watch.Region) {
 		if st.Class == 0 {
 			core.ForgetLastKnown(app) // the app left the region, so these machines are outdated
 		}

@@ -19,8 +19,7 @@ const None Machine = ""
 
 // Pack encodes m. It fails only if m has text that is not UTF-8, which no received message has.
 func Pack(m *regionv1.Machine) (Machine, error) {
-	var room [512]byte
-	b, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(room[:0], m)
+	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
 		return None, fmt.Errorf("pack machine %q: %w", m.GetId(), err)
 	}

@@ -17,6 +17,7 @@ const (
 	maxCatchups = 256              // active at once per region; others are queued
 	catchupTime = 15 * time.Second // from the start of the stream, time in the queue included
 	maxChanged  = 64 << 10         // machines; above that a new snapshot is shorter
+	shortList   = 2                // machines; while many catch-ups wait, so few are sent anew, which costs less than a request
 )
 
 // catchup finds out which machines of an app changed since a position, for subscribers that
@@ -57,11 +58,11 @@ func (r *Region) Resume(sub Subscriber, from position.Position, now instant.Inst
 	if i < 0 {
 		i = len(it.catchups)
 		it.catchups = append(it.catchups, &catchup{interest: it, from: from, startedAt: now})
+		r.catchups++
 	}
 	it.catchups[i].subscribers = append(it.catchups[i].subscribers, sub)
 	r.note(canary.Watched, it, sub)
-	r.outbox(sub).app(it.app).status = true
-	r.toWake[sub] = struct{}{}
+	r.statusEvents(it, sub).status = true
 	r.updateStatus(it, now)
 	r.advanceCatchups(it, now)
 }
@@ -93,6 +94,8 @@ func (r *Region) advanceCatchups(it *interest, now instant.Instant) {
 			r.cancelCatchup(c)
 		case c.done || c.id == 0 && it.atPosition && it.decodedPosition() == c.from:
 			r.finishCatchup(c)
+		case c.id == 0 && r.catchups > maxCatchups && it.machines.len() <= shortList:
+			r.failCatchup(c, now)
 		case c.id == 0:
 			r.requestCatchup(c)
 		}
@@ -199,6 +202,7 @@ func (r *Region) cancelCatchup(c *catchup) {
 func (r *Region) removeCatchup(c *catchup) {
 	r.cancelCatchup(c)
 	c.removed = true
+	r.catchups--
 	c.interest.catchups = slices.DeleteFunc(c.interest.catchups, func(o *catchup) bool { return o == c })
 	if len(c.interest.catchups) == 0 {
 		c.interest.catchups = nil

@@ -15,6 +15,7 @@ import (
 type outbox struct {
 	apps  map[fleet.App]*pendingApp
 	order []fleet.App // in the order in which they got their first event
+	later []fleet.App // apps whose events only say that their machines are on their way; these wait for order
 	role  Role
 	large bool // apps has had many entries, and a map never shrinks
 }
@@ -22,6 +23,7 @@ type outbox struct {
 // pendingApp holds the events of one app.
 type pendingApp struct {
 	reset, synced, status bool
+	inOrder               bool // it is in outbox.order
 	keys                  []Key
 	changes               map[Key]keyChange
 }
@@ -42,14 +44,58 @@ func goneChange(byOwner bool) keyChange {
 	return changed
 }
 
+// app returns the events of an app, and queues them.
 func (c *outbox) app(app fleet.App) *pendingApp {
 	d := c.apps[app]
 	if d == nil {
-		d = &pendingApp{}
-		c.apps[app] = d
-		c.order, c.large = append(c.order, app), c.large || len(c.apps) > 64
+		d = c.newApp(app)
+	}
+	if !d.inOrder {
+		d.inOrder, c.order = true, append(c.order, app)
 	}
 	return d
+}
+
+// appLater is like app, but the events do not delay those of other apps.
+func (c *outbox) appLater(app fleet.App) *pendingApp {
+	d := c.apps[app]
+	if d == nil {
+		d, c.later = c.newApp(app), append(c.later, app)
+	}
+	return d
+}
+
+func (c *outbox) newApp(app fleet.App) *pendingApp {
+	d := &pendingApp{}
+	c.apps[app], c.large = d, c.large || len(c.apps) > 64
+	return d
+}
+
+// queue returns the queue whose first app has its turn, or nil if there is none. It skips apps
+// that were removed or have had their turn.
+func (c *outbox) queue() *[]fleet.App {
+	for _, q := range []*[]fleet.App{&c.order, &c.later} {
+		for ; len(*q) > 0; *q = (*q)[1:] {
+			if c.apps[(*q)[0]] != nil {
+				return q
+			}
+		}
+		*q = nil
+	}
+	if c.large {
+		c.apps, c.large = map[fleet.App]*pendingApp{}, false
+	}
+	return nil
+}
+
+// statusEvents returns a subscriber's events of an app, to add a status to them. After a restart,
+// thousands of apps wait for their first list, and that must not delay the lists that come.
+func (r *Region) statusEvents(it *interest, sub Subscriber) *pendingApp {
+	r.toWake[sub] = struct{}{}
+	if !it.everComplete && r.pending(it) {
+		return r.outbox(sub).appLater(it.app)
+	}
+	return r.outbox(sub).app(it.app)
 }
 
 func (d *pendingApp) add(k Key, w keyChange) {
@@ -90,33 +136,28 @@ func (r *Region) TakeToWake() []Subscriber {
 // Drain returns the next events for sub, about limit of them, and reports whether there are
 // more.
 func (r *Region) Drain(sub Subscriber, limit int, now instant.Instant) (events []Event, more bool) {
-	c := r.outboxes[sub]
+	return r.DrainInto(nil, sub, limit, now)
+}
+
+// DrainInto is Drain with a buffer for the events, whose content it overwrites.
+func (r *Region) DrainInto(buffer []Event, sub Subscriber, limit int, now instant.Instant) (events []Event, more bool) {
+	c, events := r.outboxes[sub], buffer[:0]
 	if c == nil {
-		return nil, false
+		return events, false
 	}
-	for len(c.order) > 0 && len(events) < limit {
-		app := c.order[0]
-		d, it := c.apps[app], r.interests[app]
-		if d == nil || it == nil {
-			c.order = c.order[1:]
-			delete(c.apps, app)
-			continue
+	q := c.queue()
+	for ; q != nil && len(events) < limit; q = c.queue() {
+		app := (*q)[0]
+		if d, it := c.apps[app], r.interests[app]; it != nil {
+			if events = r.drainMachines(events, sub, d, it, limit); len(d.keys) > 0 {
+				break // the next call goes on with this app
+			}
+			events = r.drainStatus(events, sub, d, it, now)
 		}
-		events = r.drainMachines(events, sub, d, it, limit)
-		if len(d.keys) > 0 {
-			break // the next call goes on with this app
-		}
-		events = r.drainStatus(events, sub, d, it, now)
-		c.order = c.order[1:]
+		*q = (*q)[1:]
 		delete(c.apps, app)
 	}
-	if len(c.order) == 0 {
-		c.order = nil
-		if c.large {
-			c.apps, c.large = map[fleet.App]*pendingApp{}, false
-		}
-	}
-	return events, len(c.order) > 0
+	return events, q != nil
 }
 
 // drainMachines appends the app's Reset and the events of its machines.

@@ -40,6 +40,7 @@ type Region struct {
 
 	activeCatchups map[uint64]*catchup // catch-ups that were requested, by their interest id
 	queuedCatchups []*catchup          // catch-ups that wait for an active one to end
+	catchups       int                 // all that have not ended
 	resumes        ResumeCounts
 
 	useCanaries bool
@@ -156,15 +157,14 @@ func (r *Region) Add(sub Subscriber, app fleet.App, now instant.Instant) {
 	if !slices.Contains(it.unsynced, sub) {
 		it.unsynced = append(it.unsynced, sub)
 	}
-	d := r.outbox(sub).app(app)
+	d := r.statusEvents(it, sub)
 	d.reset, d.status, d.synced = true, true, it.complete && r.Live()
 	for _, k := range it.allKeys() {
 		if r.machineFor(it, k, sub) != packed.None {
-			d.add(k, changed)
+			r.touch(it, sub).add(k, changed)
 		}
 	}
 	r.updateStatus(it, now)
-	r.toWake[sub] = struct{}{}
 }
 
 // interest returns the watch of an app, and starts it if there is none.
@@ -193,7 +193,7 @@ func (r *Region) outbox(sub Subscriber) *outbox {
 // Remove ends sub's subscription to an app.
 func (r *Region) Remove(sub Subscriber, app fleet.App) {
 	if c := r.outboxes[sub]; c != nil {
-		delete(c.apps, app) // Drain skips it in c.order
+		delete(c.apps, app) // Drain skips it in its queue
 	}
 	it := r.interests[app]
 	if it == nil {

@@ -1,11 +1,13 @@
 package watch_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/position"
 	"github.com/firebreak-dev/firebreak/router/watch"
@@ -127,6 +129,7 @@ func TestEveryWayToLoseAPositionEndsInAList(t *testing.T) {
 
 func TestClientsThatComeBackTogetherCostABoundedNumberOfQuestions(t *testing.T) {
 	r := subscribed(t)
+	feed(t, r, placed(machine(1, "c", 1), "p2"))
 	for i := range 1000 {
 		p := from("p0")
 		if i >= 500 {
@@ -156,9 +159,36 @@ func TestClientsThatComeBackTogetherCostABoundedNumberOfQuestions(t *testing.T) 
 		}
 	}
 	for i := range 1000 {
-		if got := kinds(r, watch.Subscriber(i+2), 0); len(got) != 4 || got[0] != "known a" {
+		if got := kinds(r, watch.Subscriber(i+2), 0); len(got) != 5 || got[0] != "known a" {
 			t.Fatalf("subscriber %d: %v", i, got)
 		}
+	}
+}
+
+func TestAShortListDoesNotWaitBehindManyQuestions(t *testing.T) {
+	r := subscribed(t)
+	for i := range 300 {
+		r.Resume(watch.Subscriber(i+2), from(fmt.Sprint("old", i)), at(0))
+	}
+	if diff := cmp.Diff([]string{"reset", "+a", "+b", "synced", "at p1"}, kinds(r, 301, 0)); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestAListDoesNotWaitBehindAppsThatHaveNoneYet(t *testing.T) {
+	r := watch.NewRegion("iad")
+	for i := range 1000 {
+		r.Add(1, fleet.App(fmt.Sprint("app-", i)), at(0))
+	}
+	r.Add(1, "web", at(0))
+	r.Connected(1, at(0))
+	feed(t, r, fit, begin(1001), machine(1001, "a", 1), synced(1001))
+	events, _ := r.Drain(1, 4, at(0))
+	if len(events) != 4 || events[0].Kind != watch.Reset || events[1].Key.ID != "a" || events[3].Kind != watch.Synced {
+		t.Errorf("the first events are %+v", events)
+	}
+	if events, more := r.Drain(1, all, at(0)); len(events) != 2*1000 || more {
+		t.Errorf("%d further events, want a reset and a status of each other app", len(events))
 	}
 }
 

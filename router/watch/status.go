@@ -16,7 +16,7 @@ func (r *Region) Tick(now instant.Instant) {
 			it.liveAt = r.statusAt
 			return false
 		}
-		return true
+		return !live || !it.awaitsList()
 	}
 	for _, it := range r.selectApps(needsWork) {
 		r.reconcile(it, now)
@@ -30,6 +30,14 @@ func (it *interest) isSettled() bool {
 	return it.complete && it.fault == "" && it.toldState == coverage.Live && !it.unreported && len(it.unsynced)+len(it.catchups) == 0
 }
 
+// awaitsList reports whether all subscribers know that the app's list is on its way, and time changes
+// nothing for it, as long as its gateway is fit.
+func (it *interest) awaitsList() bool {
+	return !it.synced && it.fault == "" && it.toldDetail == listOnItsWay && len(it.catchups) == 0
+}
+
+const listOnItsWay = "the snapshot is not complete yet"
+
 // updateStatus queues the app's status for all subscribers if it changed.
 func (r *Region) updateStatus(it *interest, now instant.Instant) {
 	p, waits := r.part(it, now), r.pending(it)
@@ -38,8 +46,7 @@ func (r *Region) updateStatus(it *interest, now instant.Instant) {
 	}
 	it.toldState, it.toldDetail, it.toldPending = p.State, p.Detail, waits
 	for _, sub := range it.allSubscribers() {
-		r.outboxes[sub].app(it.app).status = true
-		r.toWake[sub] = struct{}{}
+		r.statusEvents(it, sub).status = true
 	}
 }
 
@@ -64,7 +71,7 @@ func (r *Region) part(it *interest, now instant.Instant) coverage.Part {
 	case r.gatewayStatus.State != coverage.Live:
 		p.State, p.Detail = coverage.Refused, fmt.Sprintf("the gateway stands as %v", r.gatewayStatus.State)
 	case !it.complete:
-		p.Detail = "the snapshot is not complete yet"
+		p.Detail = listOnItsWay
 	default:
 		p = coverage.Part{Region: r.name, State: coverage.Live, AsOf: r.statusAt.Time(), Withheld: r.gatewayStatus.Withheld}
 	}
