@@ -36,6 +36,7 @@ func (r *Runner) Frame(from mesh.Peer, class mesh.Class, frame []byte) {
 		r.step(func(time.Duration) { r.core.Heard(from.Node, *f.Digest) })
 		return
 	}
+	r.pace.add(1)
 	r.counts.arrived.Add(uint64(len(f.Changesets)))
 	for _, c := range f.Changesets {
 		if c.Incarnation.Node != from.Node && c.Sequence > 0 { // anybody may evict a node
@@ -67,6 +68,7 @@ func (r *Runner) merge(ctx context.Context) {
 			}
 			cs = cs[n:]
 		}
+		r.pace.pause(ctx, mergeShare)
 	}
 }
 

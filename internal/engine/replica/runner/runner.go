@@ -118,6 +118,7 @@ type Runner struct {
 	counts  counts
 	donor   donor
 	rests   repairRests
+	pace    pace
 	waits   atomic.Bool  // see Waits
 	unsent  atomic.Bool  // a changeset did not fit into a queue, and peers were not told yet
 	cut     atomic.Int64 // answers that broke off since the last complete sync: see maxCut
@@ -318,6 +319,7 @@ func (r *Runner) push(ctx context.Context) {
 		if r.unsent.Swap(false) {
 			r.tellAll()
 		}
+		r.pace.pause(ctx, 1)
 	}
 }
 
