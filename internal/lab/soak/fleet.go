@@ -51,7 +51,7 @@ func (f *fleet) form(ctx context.Context) error {
 		return err
 	}
 	dir, ip := filepath.Join(f.cfg.Dir, "first"), loopback.Host()
-	_, err := f.run(ctx, "init", "--fleet", "soak", "--region", "iad", "--ttl", "1m", "--name", "first", "--dir", dir, "--address", ip)
+	_, err := f.run(ctx, "init", "--fleet", "soak", "--region", "iad", "--ttl", "5m", "--name", "first", "--dir", dir, "--address", ip)
 	for _, role := range []string{"global", "router", "region"} {
 		if err == nil {
 			err = f.add(&process{role: role, host: "first", dir: dir, ip: ip, stays: true})

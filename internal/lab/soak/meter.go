@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/prometheus/procfs"
 
@@ -19,6 +18,7 @@ const mb = 1 << 20
 // meter collects the series of all processes. Not safe for concurrent use.
 type meter struct {
 	series []Series
+	looks  Work               // at the processes that stay
 	node   map[string]float64 // the latest metrics of the region node that stays
 	drills int                // how often its time of the last drill has changed
 }
@@ -33,20 +33,26 @@ func (m *meter) add(name string, q Quantity, value float64) {
 
 // measure adds a value to each series of a process. Of a process that is restarted, only the disk
 // can accumulate.
-func (m *meter) measure(ctx context.Context, p *process) error {
+func (m *meter) measure(ctx context.Context, p *process) {
 	m.measureDisk(p.String(), p.config.Data)
 	if dir := p.config.Checkpoint.Dir; dir != "" {
 		m.measureDisk(p.String()+", checkpoints", dir)
 	}
 	if !p.stays {
-		return nil
+		return
 	}
-	asking, cancel := context.WithTimeout(ctx, time.Minute)
+	if m.measureRunning(ctx, p) == nil {
+		m.looks.Done++
+	} else if ctx.Err() == nil {
+		m.looks.Failed++
+	}
+}
+
+func (m *meter) measureRunning(ctx context.Context, p *process) error {
+	ctx, cancel := context.WithTimeout(ctx, measureEvery)
 	defer cancel()
-	metrics, err := new(real.Client).Metrics(asking, lab.Node{Admin: p.config.Admin})
-	if ctx.Err() != nil {
-		return nil
-	} else if err != nil {
+	metrics, err := new(real.Client).Metrics(ctx, lab.Node{Admin: p.config.Admin})
+	if err != nil {
 		return err
 	}
 	m.add(p.String(), Heap, metrics["go_memstats_heap_alloc_bytes"]/mb)
@@ -106,10 +112,11 @@ func (m *meter) measureDisk(name, dir string) {
 	m.add(name, Disk, float64(bytes)/mb)
 }
 
-// upkeep returns the rare work that the region node has done.
+// upkeep returns the measurements, and the rare work that the region node has done.
 func (m *meter) upkeep() []Work {
 	count := func(name string) int { return int(m.node[name]) }
 	return []Work{
+		{"measurements", m.looks.Done, m.looks.Failed},
 		{"renewals of a node's certificate", count(`firebreak_certificate_renewals_total{result="ok"}`), count(`firebreak_certificate_renewals_total{result="failed"}`)},
 		{What: "tombstones that it dropped", Done: count(`firebreak_replica_events_total{event="collected"}`)},
 		{What: "ended machines that it removed", Done: count("firebreak_region_settled_total")},

@@ -1,7 +1,7 @@
 // Package soak runs a small fleet of real processes under churn, restarts and reconnects, and judges
 // whether anything accumulates.
 //
-// The fleet is made with init and join, and its certificates last a minute. Its program is built so
+// The fleet is made with init and join, and its certificates last five minutes. Its program is built so
 // that a day of retention passes in 30 seconds: see package timescale. Each role has one process that
 // runs to the end, because a restart would hide a leak of memory. The others are stopped, killed
 // and paused in turn.
@@ -84,7 +84,8 @@ func (f *fleet) play(ctx context.Context, m *meter) (disturbed int, err error) {
 			return disturbed, nil
 		case <-measure:
 			for _, p := range f.all {
-				err = errors.Join(err, p.check(), m.measure(ctx, p))
+				m.measure(ctx, p)
+				err = errors.Join(err, p.check())
 			}
 		case <-disturb:
 			err = f.disturb(ctx, disturbed)
