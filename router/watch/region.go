@@ -33,6 +33,8 @@ type Region struct {
 	hasStatus     bool
 	maxInterests  int
 
+	unsettled bool // Tick may have work: a status has come, or an app is not settled
+
 	requests []*regionv1.WatchRequest
 	toWake   map[Subscriber]struct{}
 
@@ -170,6 +172,7 @@ func (r *Region) Add(sub Subscriber, app fleet.App, now instant.Instant) {
 // interest returns the watch of an app, and starts it if there is none.
 func (r *Region) interest(app fleet.App) *interest {
 	it := r.interests[app]
+	r.unsettled = true
 	if it == nil {
 		r.nextID++
 		it = &interest{app: app, id: r.nextID, round: 1}
@@ -295,6 +298,7 @@ func addRequest(id uint64, app fleet.App, from string) *regionv1.WatchRequest {
 func (r *Region) Handle(msg *regionv1.WatchResponse, now instant.Instant) error {
 	if st := msg.GetStatus(); st != nil {
 		r.gatewayStatus, r.statusAt, r.hasStatus = coverage.FromProto(st.GetCoverage()), now, true
+		r.unsettled = true
 		r.maxInterests = int(cmp.Or(st.GetMaxInterests(), olderMaxInterests))
 		r.Tick(now)
 		return nil
@@ -335,6 +339,7 @@ func (r *Region) Handle(msg *regionv1.WatchResponse, now instant.Instant) error 
 		r.setPosition(it, msg.GetPosition(), quiet, now)
 	}
 	r.reconcile(it, now)
+	r.unsettled = r.unsettled || !it.isSettled()
 	return err
 }
 

@@ -11,11 +11,16 @@ import (
 // Tick updates what depends on the time. Call it about once a second.
 func (r *Region) Tick(now instant.Instant) {
 	live := r.Live() && now.Since(r.statusAt) <= coverage.MaxAge
+	if live && !r.unsettled {
+		return
+	}
+	r.unsettled = !live
 	needsWork := func(it *interest) bool {
 		if live && it.isSettled() {
 			it.liveAt = r.statusAt
 			return false
 		}
+		r.unsettled = true
 		return !live || !it.awaitsList()
 	}
 	for _, it := range r.selectApps(needsWork) {
