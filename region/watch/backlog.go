@@ -1,6 +1,9 @@
 package watch
 
-import "container/heap"
+import (
+	"container/heap"
+	"time"
+)
 
 // backlog has the interests in apps that wait for their snapshot, or for the changes since
 // their position. The app that changed last comes first: a client that reconnects probably
@@ -9,6 +12,27 @@ import "container/heap"
 type backlog struct {
 	waiting  []*interest // a heap
 	arrivals uint64
+
+	added int              // apps that the client has added since the last call of isPaused that found no pause
+	pause <-chan time.Time // gets a value at the end of the pause; nil while there is none
+}
+
+// While a client adds burstApps apps or more between two rounds, the backlog waits for burstPause
+// at a time: the app that changed last may be at the end of the burst.
+const (
+	burstApps  = 64
+	burstPause = 20 * time.Millisecond
+)
+
+// isPaused reports whether the backlog waits. The caller clears b.pause when it has ended.
+func (b *backlog) isPaused() bool {
+	if b.pause == nil {
+		if b.added >= burstApps {
+			b.pause = time.After(burstPause)
+		}
+		b.added = 0
+	}
+	return b.pause != nil
 }
 
 // backlogPlace is the place of an interest in the backlog.

@@ -8,7 +8,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/read"
@@ -83,6 +85,31 @@ func TestNewChangesComeBeforeOldSnapshots(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTheLastAppOfALongBurstComesFirstIfItWasWrittenLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const apps = 3000
+		n := start(t, &memory.Disk{})
+		n.putApps(apps, "")
+		changed := mach("new", "web")
+		changed.Worker = "w2"
+		n.remote(record.Incarnation{Node: "w2", Boot: 1, Bits: 1}, 1, machineRecord(t, changed))
+		n.hub.SetSuspects(map[fleet.Worker]bool{"w1": true}) // this changes every other app later
+		c := n.watch()
+		c.add(app(apps+2, "empty")) // the session now waits for the client
+		synctest.Wait()
+		go func() {
+			for i := range apps {
+				c.add(app(uint64(i+1), fmt.Sprint("app-", i)))
+			}
+			c.add(app(apps+1, "web"))
+		}()
+		synctest.Wait()
+		if got := c.listsUntil("+new"); got > 1 {
+			t.Errorf("the change came after %d of %d snapshots", got, apps)
+		}
+	})
 }
 
 func TestSmallAppsAreReadTogether(t *testing.T) {

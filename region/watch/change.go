@@ -23,10 +23,11 @@ func (h *Hub) applyChange(seq uint64, c store.Change, now time.Time, wake wakeup
 		counted = h.applyMachine(&m, c, now, wake)
 	case table.Health:
 		if k, err := machineKey(c.Key); err == nil {
+			h.queueMachine(k, wake)
 			if app, ok := h.roster.AppOf(k); ok {
 				h.changedApps[app] = true
+				h.lastChanges.noteWrite(app)
 			}
-			h.queueMachine(k, wake)
 		}
 	case table.Workers:
 		h.applyWorker(c, wake)
@@ -57,6 +58,7 @@ func (h *Hub) applyMachine(m *pastChange, c store.Change, now time.Time, wake wa
 	}
 	h.queueEffect(t, wake)
 	for _, app := range t.Apps {
+		h.lastChanges.noteWrite(app)
 		h.interests.timeMachine(app, commitTime{c.Key, c.Wall})
 	}
 	return t.CountsChanged

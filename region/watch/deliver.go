@@ -24,7 +24,7 @@ func (s *session) sendPending(ctx context.Context) error {
 			s.addPending(in)
 		}
 	}
-	if err := s.sendRound(ctx, s.nextPending); err != nil {
+	if err := s.sendRound(ctx, s.nextPending); err != nil || s.backlog.isPaused() {
 		return err
 	}
 	return s.sendRound(ctx, s.backlog.next)

@@ -163,7 +163,7 @@ type lastChanges struct {
 
 type lastChange struct {
 	after  uint64 // the hub's sequence before the change
-	number uint64 // rises with each change of any app
+	number uint64 // of the last write of one of its rows; rises with each write in any app
 }
 
 // maxLastChanges limits the apps in lastChanges, which starts anew when it is full.
@@ -176,11 +176,20 @@ func (l *lastChanges) note(app fleet.App, seq uint64) {
 	if l.apps == nil || len(l.apps) >= maxLastChanges {
 		l.restart(seq)
 	}
-	l.count++
-	l.apps[app] = lastChange{after: seq, number: l.count}
+	l.apps[app] = lastChange{after: seq, number: l.apps[app].number}
 }
 
-// recency returns a number that is higher for an app that changed later.
+// noteWrite records that the change for which note was just called is of the app's own rows.
+func (l *lastChanges) noteWrite(app fleet.App) {
+	if last, ok := l.apps[app]; ok {
+		l.count++
+		l.apps[app] = lastChange{after: last.after, number: l.count}
+	}
+}
+
+// recency returns a number that is higher for an app whose rows were written later. Changes of a
+// whole worker do not count: when a gateway dies, its machines become suspect in thousands of apps,
+// just as its routers arrive here.
 func (h *Hub) recency(app fleet.App) uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()

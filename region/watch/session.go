@@ -208,13 +208,15 @@ func (s *session) run(ctx context.Context, requests <-chan *request) error {
 			return err
 		}
 		var more <-chan struct{}
-		if len(s.pending)+s.backlog.Len() > 0 {
+		if len(s.pending) > 0 || s.backlog.Len() > 0 && s.backlog.pause == nil {
 			more = ready
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-more:
+		case <-s.backlog.pause:
+			s.backlog.pause = nil
 		case req, ok := <-requests:
 			if !ok {
 				return nil
@@ -280,6 +282,9 @@ func (s *session) add(ctx context.Context, req *regionv1.WatchInterest) error {
 	in := &interest{id: req.GetId(), syncing: true, needsSnapshot: true}
 	in.subscription = s.Hub.subscribe(what, s.inbox, in)
 	s.interests[in.id] = in
+	if !req.GetChangesOnly() { // those follow the snapshots, and must not pause them
+		s.backlog.added++
+	}
 	if len(req.GetPosition()) == 0 {
 		return s.schedule(ctx, in)
 	}
