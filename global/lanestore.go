@@ -121,21 +121,13 @@ func (l *laneStore) followFeed(ctx context.Context, from store.Position) error {
 // applyRow applies one row. An invalid row can only come from a faulty peer; it is
 // skipped and logged.
 func (l *laneStore) applyRow(table string, row store.Row, at record.Position) {
-	rank, err := l.rank(table, row, at)
+	rank, err := l.tables[table].Rank(row, at)
 	if err == nil {
 		err = l.onRow(table, row, rank)
 	}
 	if err != nil {
 		l.log.Warn("row left out", "region", l.lane, "table", table, "version", at, "err", err)
 	}
-}
-
-func (l *laneStore) rank(table string, row store.Row, at record.Position) (record.Rank, error) {
-	rec, err := l.tables[table].Record(row, "")
-	if err != nil {
-		return "", err
-	}
-	return rec.Rank(at), nil
 }
 
 // waitCaughtUp returns once this node has received everything that the given peers had

@@ -7,7 +7,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
@@ -23,16 +22,17 @@ func liveBytes() int {
 // those of the store, so the test also fails if presence.EntryRank expects another layout.
 func TestAPairTakesLittleMemory(t *testing.T) {
 	const pairs = 15_625
-	l := &laneStore{tables: map[string]schema.Table{tablePresence: laneTables("iad")[0]}}
+	table := laneTables("iad")[0]
 	before, c := liveBytes(), directory.New(directory.Config{Fleet: "test", Region: "iad"})
 	for i := range uint64(pairs) {
 		r := presence.Record{
 			Region: "iad", App: fleet.App(fmt.Sprintf("customer-%010d", i)), Class: 1,
 			Rank: presence.Rank{Generation: presence.Generation{Number: 1, Bits: 7}, Stamp: i*0x0101010101 + 1, Reporter: "worker-1"},
 		}
-		rank, err := l.rank(tablePresence, presenceRow(r), record.Position{Incarnation: record.Incarnation{Node: "global-1", Boot: 1}, Sequence: record.Sequence(i + 1)})
-		if err != nil {
-			t.Fatal(err)
+		at := record.Position{Incarnation: record.Incarnation{Node: "global-1", Boot: 1}, Sequence: record.Sequence(i + 1)}
+		rank, err := table.Rank(presenceRow(r), at)
+		if stored, _ := table.Record(presenceRow(r), ""); err != nil || rank != stored.Rank(at) {
+			t.Fatalf("rank %q, want that of the record: %v", rank, err)
 		}
 		c.Put(r, string(rank))
 	}

@@ -35,6 +35,16 @@ func (t Table) Record(row []record.Value, stamp string) (record.Record, error) {
 	return r, err
 }
 
+// Rank returns the rank of a row of a ranked table that the changeset at p wrote. It is that of
+// the row's record, and much cheaper.
+func (t Table) Rank(row []record.Value, p record.Position) (record.Rank, error) {
+	if t.Kind != record.Ranked || len(row) != t.Width() {
+		return "", fmt.Errorf("table %s: a row of %d values has no rank", t.Name, len(row))
+	}
+	order, err := t.order(row)
+	return record.Record{Kind: t.Kind, Order: order}.Rank(p), err
+}
+
 func (t Table) order(row []record.Value) (string, error) {
 	vals := make([]record.Value, len(t.RankBy))
 	for i, name := range t.RankBy {
