@@ -109,6 +109,7 @@ func (r *Run) Count(name string, value float64, unit string, t Target) {
 
 // Note adds a sentence that is shown below the figures.
 func (r *Run) Note(format string, args ...any) {
+	r.Say("  "+format, args...) // so that a long bench that is interrupted has said it
 	r.notes = append(r.notes, fmt.Sprintf(format, args...))
 }
 

@@ -30,7 +30,7 @@ const (
 )
 
 func millionPairs(ctx context.Context, r *bench.Run) error {
-	return directory(ctx, r, directorySize{regions: 64, apps: r.Scaled(15_625), steady: 30 * time.Second})
+	return directory(ctx, r, directorySize{regions: 64, apps: r.Scaled(15_625), steady: 20 * time.Second})
 }
 
 // directoryFleet is a global node and a router, with gateways that this process plays.
