@@ -118,8 +118,11 @@ type Core struct {
 	topics   map[Topic]*topic
 	active   []*topic      // those with untried rows or a trial, in the order in which they got them
 	lastID   uint64        // of watchers and batches
-	pingedAt time.Duration // when all proxies were last pinged
+	pingedAt time.Duration // when the last round of pings began
 	provenAt time.Duration // the latest provenAt of any watcher
+
+	toPing     []*watcher // the rest of that round; some may have left
+	nextPingAt time.Duration
 
 	orders map[fleet.Region][]Order
 	toWake []Watcher
@@ -189,7 +192,12 @@ func (c *Core) Off() bool { return c.off }
 func (c *Core) order(o Order) { c.orders[o.Region] = append(c.orders[o.Region], o) }
 
 // Ordered returns the regions that have orders, sorted.
-func (c *Core) Ordered() []fleet.Region { return slices.Sorted(maps.Keys(c.orders)) }
+func (c *Core) Ordered() []fleet.Region {
+	if len(c.orders) == 0 {
+		return nil // without the allocations of an iterator
+	}
+	return slices.Sorted(maps.Keys(c.orders))
+}
 
 // Orders returns a region's orders since the last call. It must carry them out in this order.
 func (c *Core) Orders(region fleet.Region) []Order {

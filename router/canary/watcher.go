@@ -21,6 +21,13 @@ const (
 	recoverTime = time.Second      // between two pings of a proxy whose check keeps failing
 )
 
+// Many proxies are pinged in steps, so that changes do not wait behind a thousand pings and answers.
+const (
+	pingAtOnce = 25 // or more, so that pingSteps suffice
+	pingSteps  = 50
+	pingPause  = 100 * time.Millisecond
+)
+
 // watcher is one connection. It owes one answer at a time.
 type watcher struct {
 	Hello
@@ -122,15 +129,28 @@ func (c *Core) ask(w *watcher) {
 
 // pingIfDue pings all proxies regularly, and those whose check fails more often.
 func (c *Core) pingIfDue() {
-	all := c.now >= c.pingedAt+pingEvery
-	if all {
-		c.pingedAt = c.now
+	if c.now >= c.pingedAt+pingEvery && len(c.toPing) == 0 {
+		c.pingedAt, c.toPing = c.now, c.allWatchers()
 	}
-	for _, w := range c.allWatchers() {
-		if all || w.failures > 0 && c.isDue(w.askedAt+recoverTime) {
+	var due []*watcher
+	if len(c.toPing) > 0 && c.isDue(c.nextPingAt) {
+		n := min(len(c.toPing), max(pingAtOnce, len(c.watchers)/pingSteps))
+		due, c.toPing, c.nextPingAt = slices.Clone(c.toPing[:n]), c.toPing[n:], c.now+pingPause
+	}
+	if len(c.toPing) > 0 {
+		c.isDue(c.nextPingAt)
+	} else if c.toPing = nil; len(c.watchers) > 0 {
+		c.isDue(max(c.pingedAt+pingEvery, c.now+1))
+	}
+	for _, w := range c.watchers { // in any order
+		if w.failures > 0 && c.isDue(w.askedAt+recoverTime) {
+			due = append(due, w)
+		}
+	}
+	for _, w := range slices.SortedFunc(slices.Values(due), compareIDs) {
+		if c.watchers[w.id] == w {
 			c.ask(w)
 		}
-		c.isDue(c.pingedAt + pingEvery)
 	}
 }
 
@@ -226,8 +246,10 @@ func compareWatchers(a, b *watcher) int {
 }
 
 func (c *Core) allWatchers() []*watcher {
-	return slices.SortedFunc(maps.Values(c.watchers), func(a, b *watcher) int { return cmp.Compare(a.id, b.id) })
+	return slices.SortedFunc(maps.Values(c.watchers), compareIDs)
 }
+
+func compareIDs(a, b *watcher) int { return cmp.Compare(a.id, b.id) }
 
 // The states of a Proxy.
 const (

@@ -25,7 +25,7 @@ const (
 	pingAfter     = 10 * time.Second // after this time without a message
 	pingTimeout   = 5 * time.Second
 	queueLength   = 256              // messages read ahead of their processing; then the stream has to wait
-	listEvery     = 30 * time.Second // between two requests for the list of regions
+	listEvery     = 30 * time.Second // between two requests for the list of regions, at most
 	listTime      = 5 * time.Second
 	goodbyeWithin = 500 * time.Millisecond // how long a stop waits for the router to take the goodbye
 	maxReceive    = 4 << 20
@@ -169,8 +169,6 @@ func receive(ctx context.Context, stream watchStream, messages chan<- *routerv1.
 // listRegions regularly asks for the locality of each region, and whether it is being drained.
 // Only the ranks of endpoints depend on it.
 func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out chan<- []*routerv1.RegionInfo) error {
-	t := time.NewTicker(listEvery)
-	defer t.Stop()
 	for {
 		call, cancel := context.WithTimeout(ctx, listTime)
 		resp, err := router.ListRegions(call, &routerv1.ListRegionsRequest{})
@@ -183,7 +181,7 @@ func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out c
 			}
 		}
 		select {
-		case <-t.C:
+		case <-time.After(listEvery - rand.N(listEvery/2)): // proxies that connected together do not ask together
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -148,6 +148,9 @@ func (c *Client) Tick() error {
 // reconnects and gets everything it missed.
 func (c *Client) applyDenials() error {
 	denied := c.hub.cfg.DeniedApps()
+	if len(denied)+len(c.denied) == 0 {
+		return nil
+	}
 	for _, app := range slices.Sorted(maps.Keys(c.denied)) {
 		if !slices.Contains(denied, string(app)) {
 			return fmt.Errorf("app %q is allowed again: %w", app, ErrWatchAgain)
