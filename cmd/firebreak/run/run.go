@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/global"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/cpus"
@@ -228,6 +229,15 @@ func run(ctx context.Context, f config.File, o options) error {
 	return serve(ctx, n, s, follow, func(ctx context.Context) error { return handleHangups(ctx, hangups, n, s, look) })
 }
 
+// mostGarbage returns by how many percent the heap of a role may grow under load. A global node's
+// load is a snapshot for a router, or its own start; neither must double its memory.
+func mostGarbage(n role) int {
+	if _, ok := n.(*global.Node); ok {
+		return 35
+	}
+	return 100
+}
+
 // serve runs an opened role, the systemd heartbeat, follow and answer until one
 // of them fails or ctx ends.
 func serve(ctx context.Context, n role, s process, follow, answer func(context.Context) error) error {
@@ -239,7 +249,7 @@ func serve(ctx context.Context, n role, s process, follow, answer func(context.C
 	g.Go(func() error { return heartbeat(ctx, s.log) })
 	g.Go(func() error { cpus.Fit(ctx); return nil })
 	g.Go(func() error { memory.Release(ctx); return nil })
-	g.Go(func() error { memory.Tighten(ctx); return nil })
+	g.Go(func() error { memory.Tighten(ctx, mostGarbage(n)); return nil })
 	g.Go(func() error { return follow(ctx) })
 	g.Go(func() error { return answer(ctx) })
 	about := []any{"identity", s.identity.ID().String(), "version", s.version, "data", s.Data}

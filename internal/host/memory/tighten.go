@@ -16,16 +16,16 @@ const (
 )
 
 // Tighten lets a large heap grow by only 15 % before a collection while this process allocates
-// little, and by up to Go's 100 % while it allocates much, until ctx ends. It is for processes that
-// keep much and change little of it. It does nothing if the environment sets GOGC.
-func Tighten(ctx context.Context) {
+// little, and by up to most percent while it allocates much, until ctx ends. Go's own value is 100. It
+// is for processes that keep much and change little of it. It does nothing if the environment sets GOGC.
+func Tighten(ctx context.Context, most int) {
 	if os.Getenv("GOGC") == "" {
-		tighten(ctx, readHeap, func(percent int) { debug.SetGCPercent(percent) })
+		tighten(ctx, most, readHeap, func(percent int) { debug.SetGCPercent(percent) })
 	}
 }
 
 // tighten is Tighten with the source of figures and the setting as arguments.
-func tighten(ctx context.Context, read func() heap, set func(percent int)) {
+func tighten(ctx context.Context, most int, read func() heap, set func(percent int)) {
 	defer set(defaultPercent)
 	percent, before := defaultPercent, read()
 	for {
@@ -35,7 +35,7 @@ func tighten(ctx context.Context, read func() heap, set func(percent int)) {
 		case <-beat.Next(time.Second):
 		}
 		now := read()
-		garbage := max(collectEvery*(now.allocated-before.allocated), leastGarbage)
+		garbage := max(min(collectEvery*(now.allocated-before.allocated), now.live*uint64(most)/100), leastGarbage)
 		if next := int(min(max(100*garbage/max(now.live, 1), leastPercent), defaultPercent)); next != percent {
 			percent = next
 			set(percent)

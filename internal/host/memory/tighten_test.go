@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"testing"
@@ -14,17 +15,18 @@ func TestALargeHeapIsTightUnlessTheProcessIsBusy(t *testing.T) {
 		allocates []uint64 // MB in each second
 		want      []int    // the percentages that are set; the last one at the end
 	}{
-		"small":       {5, []uint64{0, 1, 0}, []int{100}},
-		"large":       {200, []uint64{0, 1, 0}, []int{15, 100}},
-		"steady load": {200, []uint64{20, 20, 20}, []int{40, 100}},
-		"burst":       {200, []uint64{0, 300, 300, 0}, []int{15, 100, 15, 100}},
+		"small":         {5, []uint64{0, 1, 0}, []int{100}},
+		"large":         {200, []uint64{0, 1, 0}, []int{15, 100}},
+		"steady load":   {200, []uint64{20, 20, 20}, []int{40, 100}},
+		"bounded burst": {200, []uint64{300, 0}, []int{40, 15, 100}},
+		"burst":         {200, []uint64{0, 300, 300, 0}, []int{15, 100, 15, 100}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
 			var got []int
 			now, left := heap{live: c.live * mb}, append([]uint64{0}, c.allocates...)
-			tighten(ctx, func() heap {
+			tighten(ctx, cmp.Or(map[string]int{"bounded burst": 40}[name], 100), func() heap {
 				now.allocated += left[0] * mb
 				if left = left[1:]; len(left) == 0 {
 					stop()
