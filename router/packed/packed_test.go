@@ -39,7 +39,9 @@ func FuzzName(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		packed.Machine(s).Name() // any bytes may come from a file
+		if worker, id := packed.Machine(s).Name(); len(worker)+len(id) > len(s) { // any bytes may come from a file
+			t.Errorf("%q has the name %q of %q", s, id, worker)
+		}
 		m := packed.Machine(s).Unpack()
 		if fleet.Worker(m.GetWorker()).Check() != nil || fleet.MachineID(m.GetId()).Check() != nil {
 			return
