@@ -26,7 +26,7 @@ type Core struct {
 
 	// The global nodes.
 	globals []global
-	ingress int // index in globals of the node that receives the reports; -1 for none
+	ingress int  // index in globals of the node that receives the reports; -1 for none
 	settled bool // the ingress has the wanted class of every app, so a Tick need not look at them
 
 	// The role of this node.
