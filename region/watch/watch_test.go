@@ -109,9 +109,14 @@ func TestTableAndKeyWatch(t *testing.T) {
 		&regionv1.WatchInterest{Id: 2, What: &regionv1.WatchInterest_Key{Key: &regionv1.WatchKey{
 			Table: table.Probe, Key: []*clusterv1.Value{{Kind: &clusterv1.Value_Text{Text: []byte("w9")}}}}}},
 	)
-	got, _ := c.until(synced)
-	second, _ := c.until(synced)
-	want(t, append(got, second...), "snapshot", "row 1", "synced", "snapshot", "deleted", "synced")
+	got := map[uint64][]string{} // the events of two interests may interleave
+	for range 6 {
+		ev := c.next()
+		id := uint64(ev.GetInterest())
+		got[id] = append(got[id], say(ev))
+	}
+	want(t, got[1], "snapshot", "row 1", "synced")
+	want(t, got[2], "snapshot", "deleted", "synced")
 	n.write(func(tx store.Tx) error {
 		return tx.Put(table.Probe, store.Row{record.Of("w1"), record.Of(2)})
 	})

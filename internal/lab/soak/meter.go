@@ -118,7 +118,7 @@ func (m *meter) upkeep() []Work {
 	return []Work{
 		{"measurements", m.looks.Done, m.looks.Failed},
 		{"renewals of a node's certificate", count(`firebreak_certificate_renewals_total{result="ok"}`), count(`firebreak_certificate_renewals_total{result="failed"}`)},
-		{What: "tombstones that it dropped", Done: count(`firebreak_replica_events_total{event="collected"}`)},
+		{What: "tombstones that it dropped", Done: count(`firebreak_replica_events_total{event="collected",lane=""}`)},
 		{What: "ended machines that it removed", Done: count("firebreak_region_settled_total")},
 		{What: "drills of its checkpoints", Done: m.drills},
 	}
