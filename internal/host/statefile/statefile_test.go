@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -18,6 +19,7 @@ import (
 // disk is a file in a temporary folder. It lists what the file contained after each write.
 type disk struct {
 	statefile.File
+	mu     sync.Mutex
 	writes []string
 }
 
@@ -29,6 +31,8 @@ func newDisk(t *testing.T) *disk {
 		if err != nil {
 			data = []byte("failed")
 		}
+		d.mu.Lock()
+		defer d.mu.Unlock()
 		d.writes = append(d.writes, string(data))
 	}
 	return d
@@ -37,6 +41,8 @@ func newDisk(t *testing.T) *disk {
 func (d *disk) expect(t *testing.T, want ...string) {
 	t.Helper()
 	synctest.Wait()
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if !slices.Equal(d.writes, want) {
 		t.Errorf("written %q, want %q", d.writes, want)
 	}
