@@ -49,13 +49,6 @@ func (p *peers) Ask(ctx context.Context, to record.Node, question []byte) ([]byt
 	return p.runners[to].Answer(ctx, mesh.Peer{Node: "a"}, question)
 }
 
-func (p *peers) Peers() (out []mesh.Peer) {
-	for n := range p.runners {
-		out = append(out, mesh.Peer{Node: n, Boot: 1, State: mesh.Alive})
-	}
-	return out
-}
-
 // A node whose disk is lost gets its rows from peers that are busy at first, and
 // from one of them alone.
 func TestAStartWaitsForABusyPeerThatHasItsRows(t *testing.T) {
@@ -113,6 +106,9 @@ func startOnAnEmptyDisk(t *testing.T, behaviour peers, names ...record.Node) {
 			t.Fatal(err)
 		}
 		net.asker = r
+		for _, n := range names {
+			r.PeerChanged(mesh.Peer{Node: n, Boot: 1, State: mesh.Alive}, true)
+		}
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- r.Run(ctx) }()

@@ -19,7 +19,6 @@ func (*deaf) Send(record.Node, mesh.Flow, []byte) error { return nil }
 func (*deaf) Ask(context.Context, record.Node, []byte) ([]byte, error) {
 	return nil, mesh.ErrNoPeer
 }
-func (*deaf) Peers() []mesh.Peer                { return nil }
 func (d *deaf) Drop(peer record.Node, _ string) { d.dropped = append(d.dropped, peer) }
 
 // After ten malformed frames, or pushes of another node's changesets, the peer's

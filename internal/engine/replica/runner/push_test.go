@@ -20,7 +20,6 @@ func (s sending) Send(_ record.Node, _ mesh.Flow, frame []byte) error { s(frame)
 func (sending) Ask(context.Context, record.Node, []byte) ([]byte, error) {
 	return nil, mesh.ErrNoPeer
 }
-func (sending) Peers() []mesh.Peer { return nil }
 
 // A node may be stopped right after its last write, while it sends the one before.
 func TestWhatWasCommittedBeforeTheEndIsSent(t *testing.T) {

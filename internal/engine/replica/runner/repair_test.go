@@ -30,8 +30,6 @@ func (h *hashing) Sums(context.Context) (store.Sums, error) {
 	return store.Sums{}, nil
 }
 
-func (*hashing) Peers() []mesh.Peer { return []mesh.Peer{{Node: "b", State: mesh.Alive}} }
-
 func (h *hashing) Ask(_ context.Context, _ record.Node, question []byte) ([]byte, error) {
 	if question[1] != askSums {
 		return replica.NewAnswer(store.Page{}, true), nil
@@ -67,6 +65,7 @@ func TestRowsAreComparedSeldomUnlessTheyDiffer(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			r.PeerChanged(mesh.Peer{Node: "b"}, true)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 			defer cancel()
 			if err := r.Run(ctx); err != nil {

@@ -44,7 +44,6 @@ var ErrStopped = errors.New("replication has stopped")
 type Sender interface {
 	Send(to record.Node, flow mesh.Flow, frame []byte) error
 	Ask(ctx context.Context, to record.Node, question []byte) ([]byte, error)
-	Peers() []mesh.Peer
 }
 
 // TombstoneAge is how long a node keeps the tombstone of a shared row.
@@ -180,11 +179,6 @@ func (r *Runner) Run(ctx context.Context) error {
 	}
 	r.rests.rest(timescale.Of(repairRest))
 	r.cfg.Store.OnCommit(r.committed)
-	for _, p := range r.cfg.Mesh.Peers() {
-		if p.State == mesh.Alive {
-			r.PeerChanged(p, true) // a lane may start after its peers connected
-		}
-	}
 	g, ctx := errgroup.WithContext(ctx)
 	defer r.donor.close()
 	if r.start != nil {
@@ -375,7 +369,7 @@ func (r *Runner) announce() {
 	}
 }
 
-// PeerChanged adds or removes a peer. The mesh calls it when the state of a peer changes.
+// PeerChanged adds or removes a peer. The runner talks to no other peers than these. It may be called before Run.
 func (r *Runner) PeerChanged(p mesh.Peer, connected bool) {
 	r.mu.Lock()
 	known := r.peers[p.Node]
