@@ -11,7 +11,8 @@
 //	/lag        time from the first passing check after /pass to the next request of a user
 //	all others  are requests of users; the answer has the name in a header, and the request's body
 //
-// After SIGTERM it serves until users have sent nothing for half a second, and exits with 0.
+// After SIGTERM it serves for two seconds, as the guides advise, and then until users have sent
+// nothing for half a second. It exits with 0.
 package main
 
 import (
@@ -29,6 +30,7 @@ import (
 )
 
 const (
+	grace      = 2 * time.Second
 	quiet      = 500 * time.Millisecond
 	stopWithin = 8 * time.Second // less than Docker waits before it kills
 )
@@ -101,7 +103,9 @@ func (m *machine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // drain returns once users send no more requests.
 func (m *machine) drain() {
-	for limit := time.After(stopWithin); ; {
+	limit := time.After(stopWithin)
+	<-time.After(grace - quiet)
+	for {
 		select {
 		case <-m.requests:
 		case <-time.After(quiet):
