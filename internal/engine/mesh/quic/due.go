@@ -8,6 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 // dialState is the state of dialing a live peer. Guarded by peerTable.mu.
@@ -28,13 +29,9 @@ type dialTarget struct {
 	addr netip.AddrPort
 }
 
-// startDials returns up to n live peers without a link that are due to be dialed. The caller
-// must dial them and then call endDial. denied is called without the lock.
-func (t *peerTable) startDials(n int, denied func(record.Node) bool) []dialTarget {
-	refused := make(map[record.Node]bool)
-	for _, p := range t.all() {
-		refused[p.Node] = denied(p.Node)
-	}
+// startDials returns up to n live peers without a link that are due to be dialed, as far as the pace
+// allows. The caller must dial them and then call endDial.
+func (t *peerTable) startDials(n int, refused map[record.Node]bool) []dialTarget {
 	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -53,10 +50,11 @@ func (t *peerTable) startDials(n int, denied func(record.Node) bool) []dialTarge
 				d.notBefore = now.Add(higherNameDelay)
 			}
 		}
-		if d.busy || now.Before(d.notBefore) || len(out) >= n {
+		if d.busy || now.Before(d.notBefore) || len(out) >= n || now.Before(t.nextDial()) {
 			continue
 		}
 		d.busy = true
+		t.pace.start(now)
 		out = append(out, dialTarget{node, p.info.address})
 	}
 	return out
@@ -69,6 +67,7 @@ func (t *peerTable) endDial(node record.Node) {
 	defer t.mu.Unlock()
 	p := t.peers[node]
 	p.dial.busy = false
+	wakeup.Send(t.maintain)
 	if p.link == nil && p.dial.wait != nil {
 		p.dial.failed = true
 		p.dial.notBefore = time.Now().Add(p.dial.wait.Next())
@@ -81,12 +80,19 @@ func (t *peerTable) awaitsFirstDial(node record.Node) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.peers[node]
-	return p != nil && p.memberAlive && !p.dial.failed && (p.dial.missingSince.IsZero() || time.Since(p.dial.missingSince) < handshakeTime)
+	return p != nil && p.memberAlive && !p.dial.failed
 }
 
 // newBackoff returns the pauses between attempts to reach a lost node.
 func (t tuning) newBackoff() *backoff.Backoff {
 	return backoff.New(backoff.Config{Base: 250 * time.Millisecond, Max: t.rejoinInterval}, rand.Uint64())
+}
+
+// count returns the number of known peers.
+func (t *peerTable) count() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.peers)
 }
 
 // complete reports whether every live peer has a link and membership calls no connected

@@ -16,6 +16,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 const (
@@ -63,6 +64,7 @@ func (c *connector) accept(ctx context.Context, listener *quicgo.Listener) error
 func (c *connector) connect(running context.Context, addr netip.AddrPort) (*link, error) {
 	ctx, cancel := context.WithTimeout(running, handshakeTime+helloTime)
 	defer cancel()
+	began := time.Now()
 	conn, err := c.dial(ctx, addr)
 	if err != nil {
 		return nil, err
@@ -72,6 +74,7 @@ func (c *connector) connect(running context.Context, addr netip.AddrPort) (*link
 	defer stop()
 	l, err := c.dialerHandshake(ctx, conn)
 	if err == nil {
+		c.peers.recordHandshake(time.Since(began))
 		return l, nil
 	}
 	err = c.refuse(conn, err, "dial")
@@ -139,7 +142,7 @@ func (c *connector) dialerHandshake(ctx context.Context, conn *quicgo.Conn) (*li
 	if _, err := s.Write(append([]byte{kindControl}, c.hello()...)); err != nil {
 		return nil, err
 	}
-	r := bufio.NewReader(s)
+	r := bufio.NewReaderSize(s, askBuffer)
 	about, err := c.readHello(conn, r)
 	if err != nil {
 		return nil, err
@@ -168,7 +171,7 @@ func (c *connector) handleIncoming(ctx context.Context, conn *quicgo.Conn) {
 }
 
 func (c *connector) listenerHandshake(ctx context.Context, conn *quicgo.Conn, s *quicgo.Stream) error {
-	r := bufio.NewReader(s)
+	r := bufio.NewReaderSize(s, askBuffer)
 	kind, err := r.ReadByte()
 	if err != nil {
 		return noEOF(err)
@@ -262,29 +265,39 @@ func (c *connector) establish(ctx context.Context, l *link, then func() error) e
 	return nil
 }
 
-// serve starts the goroutines of l. They end with the connection.
+// serve starts the goroutines of l. They end with the connection, which is closed when the peer is
+// revoked, or its authority is retired.
 func (c *connector) serve(l *link) {
 	ctx := l.conn.Context()
 	c.receiver.serve(ctx, l)
-	c.wg.Go(func() { c.sender.writeFrames(ctx, l) })
-	c.wg.Go(func() { writeControl(ctx, l) })
+	release := c.identity.Guard(l.conn.ConnectionState().TLS.PeerCertificates, func() {
+		go l.close(closeDenied, string(c.peers.self)+" no longer trusts the certificate of "+string(l.node))
+	})
 	c.wg.Go(func() {
-		c.guard(l)
+		defer release()
+		c.write(ctx, l)
 		<-ctx.Done()
 		c.remove(l)
 	})
 }
 
-// guard returns when the connection of l has ended. It closes the connection when the peer is
-// revoked, or its authority is retired.
-func (c *connector) guard(l *link) {
-	refused := make(chan struct{})
-	release := c.identity.Guard(l.conn.ConnectionState().TLS.PeerCertificates, func() { close(refused) })
-	defer release()
-	select {
-	case <-l.done():
-	case <-refused:
-		l.close(closeDenied, string(c.peers.self)+" no longer trusts the certificate of "+string(l.node))
+// write writes the control frames of l until that fails or ctx ends. Most links never carry a large
+// frame, so the goroutine that writes those starts only with the first one.
+func (c *connector) write(ctx context.Context, l *link) {
+	firstFrame := l.queue.ready
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-firstFrame:
+			firstFrame = nil
+			wakeup.Send(l.queue.ready)
+			c.wg.Go(func() { c.sender.writeFrames(ctx, l) })
+		case b := <-l.controlFrames:
+			if _, err := l.control.Write(appendFrame(nil, b)); err != nil {
+				return
+			}
+		}
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	quicgo "github.com/quic-go/quic-go"
+	"golang.org/x/time/rate"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -29,6 +30,7 @@ type link struct {
 	announced     chan struct{} // closed once the handler was told about this link
 	isAnnounced   bool          // announced is closed; used by notifyChanges only
 	out, in       *packetKey
+	packetBytes   *rate.Limiter // of frames that are sent as packets
 	queue         sendQueue
 	controlFrames chan []byte     // control frames to send
 	idleStreams   chan *askStream // streams that can be reused for questions
@@ -49,7 +51,7 @@ func newLink(conn *quicgo.Conn, control *quicgo.Stream, r *bufio.Reader, about n
 	l := &link{
 		conn: conn, control: control, reader: r, node: about.node, dialed: dialed, since: time.Now(),
 		announced: make(chan struct{}), controlFrames: make(chan []byte, 4), idleStreams: make(chan *askStream, maxIdleStreams),
-		queue: sendQueue{ready: make(chan struct{}, 1)},
+		packetBytes: rate.NewLimiter(packetRate, packetBurst), queue: sendQueue{ready: make(chan struct{}, 1)},
 	}
 	l.setInfo(about)
 	var err error
@@ -76,19 +78,6 @@ func (l *link) sendControl(kind byte, body []byte) {
 	select {
 	case l.controlFrames <- append([]byte{kind}, body...):
 	default:
-	}
-}
-
-func writeControl(ctx context.Context, l *link) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case b := <-l.controlFrames:
-			if _, err := l.control.Write(appendFrame(nil, b)); err != nil {
-				return
-			}
-		}
 	}
 }
 

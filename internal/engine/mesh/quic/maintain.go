@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
@@ -15,6 +16,10 @@ import (
 // maxDials limits concurrent dials. When a whole cluster starts, there are up to 255 peers
 // to dial.
 const maxDials = 16
+
+// surveyPerPeer is the shortest pause between two surveys, for each peer. So they take the same share of a
+// node's time in a cluster of any size.
+const surveyPerPeer = 8 * time.Millisecond
 
 // maintainer regularly checks the links: it dials live peers that have none, pings peers
 // that membership calls dead, and closes links to denied peers and those with an old
@@ -33,11 +38,14 @@ type maintainer struct {
 func (m *maintainer) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	pause := time.NewTimer(m.tuning.maintainInterval)
+	due := time.Now().Add(m.tuning.maintainInterval)
+	pause := time.NewTimer(time.Until(due))
 	defer pause.Stop()
 	source := m.connector.identity
 	replaced, signed := source.Changed(), signatureOf(source)
 	slots := make(chan struct{}, maxDials)
+	var nextSurvey time.Time
+	var denied map[record.Node]bool
 	for {
 		select {
 		case <-ctx.Done():
@@ -53,25 +61,60 @@ func (m *maintainer) run(ctx context.Context) {
 		case <-m.peers.maintain:
 		case <-pause.C:
 		}
-		m.closeLinks()
+		late := time.Since(due)
+		if late >= 0 {
+			m.peers.overload.observe(late, m.peers.count())
+		}
+		surveyed := !time.Now().Before(nextSurvey)
+		if surveyed {
+			denied = m.survey()
+			nextSurvey = time.Now().Add(m.peers.overload.stretch(time.Duration(m.peers.count()) * surveyPerPeer))
+		}
 		for _, l := range m.peers.startPings() {
 			wg.Go(func() { m.verify(ctx, l) })
 		}
-		for _, t := range m.peers.startDials(maxDials-len(slots), m.connector.isDenied) {
+		for _, t := range m.peers.startDials(maxDials-len(slots), denied) {
 			slots <- struct{}{}
 			wg.Go(func() {
+				defer m.peers.endDial(t.node)
 				defer func() { <-slots }()
 				m.dial(ctx, t)
 			})
 		}
-		m.saved.save(m.peers, false)
-		m.updateGauge()
-		if m.peers.complete() {
-			pause.Reset(beat.Until(12 * m.tuning.maintainInterval))
-		} else {
-			pause.Reset(m.tuning.maintainInterval)
+		if next := time.Now().Add(m.nextPause(surveyed)); late >= 0 || next.Before(due) {
+			due = next
+			pause.Reset(time.Until(due))
 		}
 	}
+}
+
+// survey does the work that looks at every peer. It returns the peers that are denied.
+func (m *maintainer) survey() (denied map[record.Node]bool) {
+	m.closeLinks()
+	m.saved.save(m.peers, false)
+	denied, states := map[record.Node]bool{}, map[mesh.State]int{}
+	for _, p := range m.peers.all() {
+		states[p.State]++
+		if m.connector.isDenied(p.Node) {
+			denied[p.Node] = true
+		}
+	}
+	for s := mesh.Alive; s <= mesh.Draining; s++ {
+		m.metrics.peers.WithLabelValues(s.Name()).Set(float64(states[s]))
+	}
+	return denied
+}
+
+// nextPause returns the time until the next check, unless something happens before.
+func (m *maintainer) nextPause(surveyed bool) time.Duration {
+	rest, held := 12*m.tuning.maintainInterval, m.peers.untilNextDial()
+	switch {
+	case surveyed && m.peers.complete() && m.peers.overload.slowdown() == 1:
+		return beat.Until(rest)
+	case held > 0:
+		return min(held, rest)
+	}
+	return min(m.peers.overload.stretch(m.tuning.maintainInterval), rest)
 }
 
 // signature tells who holds this node's certificate, and which key signed it.
@@ -116,7 +159,7 @@ func (m *maintainer) closeLinks() {
 // Its connection stays open until QUIC closes it, and verify is repeated until then: on an
 // overloaded host the membership is often wrong, and new handshakes would add load.
 func (m *maintainer) verify(ctx context.Context, l *link) {
-	ctx, cancel := context.WithTimeout(ctx, m.tuning.verifyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.peers.overload.stretch(m.tuning.verifyTimeout))
 	defer cancel()
 	_, err := l.ping(ctx)
 	if m.peers.endPing(l, err == nil, ctx.Err() != nil) {
@@ -126,23 +169,11 @@ func (m *maintainer) verify(ctx context.Context, l *link) {
 
 // dial dials a live peer.
 func (m *maintainer) dial(ctx context.Context, t dialTarget) {
-	defer m.peers.endDial(t.node)
 	l, err := m.connector.connect(ctx, t.addr)
 	if err == nil && l.node != t.node && m.problems.isNews(otherAt+t.addr.String(), string(l.node)) {
 		m.log.Warn("another node answers at a peer's address", "peer", t.node, "address", t.addr.String(), "node", l.node)
 	}
 	if err != nil && ctx.Err() == nil {
 		m.connector.refusals.report(t.addr.String(), err)
-	}
-}
-
-// updateGauge sets the metric with the number of peers by state.
-func (m *maintainer) updateGauge() {
-	n := make(map[mesh.State]int)
-	for _, p := range m.peers.all() {
-		n[p.State]++
-	}
-	for s := mesh.Alive; s <= mesh.Draining; s++ {
-		m.metrics.peers.WithLabelValues(s.Name()).Set(float64(n[s]))
 	}
 }

@@ -25,6 +25,7 @@ const maxPacket = 1232
 // memory is a network without real sockets, for synctest bubbles.
 type memory struct {
 	*links.Links
+	delay func(packet []byte) time.Duration // added to that of the link; may be nil
 
 	mu      sync.Mutex
 	sockets map[string]*socket // by address
@@ -78,6 +79,9 @@ func (s *socket) WriteTo(b []byte, to net.Addr) (int, error) {
 	delay, arrives := s.port.Pass(to.String())
 	if !arrives || len(b) > maxPacket {
 		return len(b), nil
+	}
+	if s.net.delay != nil {
+		delay += s.net.delay(b)
 	}
 	p := received{append([]byte(nil), b...), s.addr}
 	arrive := func() {

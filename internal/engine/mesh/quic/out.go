@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -36,11 +37,19 @@ type sender struct {
 	metrics *metrics
 }
 
+// Packets are not acknowledged, so nothing slows them on a congested path. Beyond this rate the
+// frames for a peer take the stream, which has QUIC's congestion control.
+const (
+	packetRate  = 128 << 10 // bytes a second
+	packetBurst = 128 << 10
+	packetCost  = 64 // bytes that a packet takes beside its frame, about
+)
+
 // send sends a frame as a packet or queues it.
 func (s *sender) send(l *link, f mesh.Flow, frame []byte) error {
 	// While larger frames are queued, a small one is queued behind them, because frames are
 	// more useful in order.
-	if 2+len(f.Lane)+len(frame) <= maxSealed && l.queue.empty() {
+	if 2+len(f.Lane)+len(frame) <= maxSealed && l.queue.empty() && l.packetBytes.AllowN(time.Now(), len(frame)+packetCost) {
 		s.sendPacket(l, f, frame)
 		s.count(f, frame)
 		return nil

@@ -35,8 +35,11 @@ type knownPeer struct {
 // maxPeerFile limits the file's size in bytes.
 const maxPeerFile = 1 << 20
 
-// saveEvery is the shortest time between two writes of the file.
-const saveEvery = 2 * time.Second
+// The shortest time between two writes of the file is saveEvery, or savePerPeer for each peer in it.
+const (
+	saveEvery   = 2 * time.Second
+	savePerPeer = 200 * time.Millisecond
+)
 
 // savedPeers keeps the known peers in a file over restarts.
 type savedPeers struct {
@@ -47,6 +50,7 @@ type savedPeers struct {
 
 	// Used by maintainer.run only.
 	written   []byte
+	peers     int       // in the file
 	writtenAt time.Time // of the last attempt
 }
 
@@ -89,10 +93,10 @@ func (s *savedPeers) addresses(self record.Node) map[record.Node]netip.AddrPort 
 	return out
 }
 
-// save writes the file if its content changed. It writes at most every saveEvery, unless
-// force is set.
+// save writes the file if its content changed. It does nothing soon after the last write,
+// unless force is set.
 func (s *savedPeers) save(peers *peerTable, force bool) {
-	if s.path == "" || !force && time.Since(s.writtenAt) < saveEvery {
+	if s.path == "" || !force && time.Since(s.writtenAt) < max(saveEvery, time.Duration(s.peers)*savePerPeer) {
 		return
 	}
 	s.writtenAt = time.Now()
@@ -114,7 +118,7 @@ func (s *savedPeers) save(peers *peerTable, force bool) {
 		return
 	}
 	s.problems.isNews(peersFile, "")
-	s.written = b
+	s.written, s.peers = b, len(f.Peers)
 }
 
 func readPeerFile(path string) (peerFile, error) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -27,6 +26,18 @@ type peer struct {
 	leaveState       mesh.State
 	leaveIncarnation incarnation // the incarnation that announced leaveState
 	dial             dialState
+	described        nodeInfo  // the info that description was made of
+	description      mesh.Peer // saves formatting the address at each call of describe
+}
+
+// describe returns the peer as other packages see it.
+func (p *peer) describe() mesh.Peer {
+	if p.described != p.info {
+		p.described, p.description = p.info, p.info.peer(0)
+	}
+	out := p.description
+	out.State = p.state()
+	return out
 }
 
 // state combines the sources: the state that the node announced when it left counts most,
@@ -67,10 +78,14 @@ type peerTable struct {
 	notify   chan struct{} // of size 1: changed is not empty
 	maintain chan struct{} // of size 1: a connection may be missing or must be verified
 
+	overload overload
+
 	mu      sync.Mutex
 	peers   map[record.Node]*peer
+	names   []record.Node        // the keys of peers, sorted
 	changed map[record.Node]bool // since the last takeChanged
-	stopped bool                 // no new links are accepted
+	pace    dialPace
+	stopped bool // no new links are accepted
 }
 
 func newPeerTable(self record.Node, t tuning) *peerTable {
@@ -87,6 +102,8 @@ func (t *peerTable) entry(node record.Node) *peer {
 	if p == nil && len(t.peers) < maxPeers {
 		p = &peer{}
 		t.peers[node] = p
+		i, _ := slices.BinarySearch(t.names, node)
+		t.names = slices.Insert(t.names, i, node)
 	}
 	return p
 }
@@ -155,12 +172,12 @@ func (t *peerTable) all() []mesh.Peer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out := make([]mesh.Peer, 0, len(t.peers))
-	for _, p := range t.peers {
-		peer := p.info.peer(p.state())
+	for _, node := range t.names {
+		p := t.peers[node]
+		peer := p.describe()
 		peer.Version = p.version
 		out = append(out, peer)
 	}
-	slices.SortFunc(out, func(a, b mesh.Peer) int { return strings.Compare(string(a.Node), string(b.Node)) })
 	return out
 }
 
@@ -378,7 +395,7 @@ func (t *peerTable) notification(node record.Node) (notification, bool) {
 	if p == nil {
 		return notification{}, false
 	}
-	return notification{p.info.peer(p.state()), p.usableLink()}, true
+	return notification{p.describe(), p.usableLink()}, true
 }
 
 // notifyChanges tells the handler about changed peers, one at a time and with their latest

@@ -75,6 +75,9 @@ func (r *rejoiner) run(ctx context.Context) {
 		addrs = addrs[:min(len(addrs), rejoinAtOnce+len(seeds))]
 		var tries sync.WaitGroup
 		for _, addr := range addrs {
+			if !alone && r.peers.awaitDial(ctx) != nil {
+				break
+			}
 			tries.Go(func() { r.join(ctx, addr) })
 		}
 		tries.Wait()
@@ -86,7 +89,7 @@ func (r *rejoiner) run(ctx context.Context) {
 		} else if alone && len(seeds) > 0 && !first && r.problems.isNews(joined, "no") {
 			r.log.Warn("no seed or known peer could be joined yet; this is tried for as long as it takes", "tried", len(addrs))
 		}
-		d := r.tuning.rejoinInterval/2 + rand.N(r.tuning.rejoinInterval/2)
+		d := r.peers.overload.stretch(r.tuning.rejoinInterval/2 + rand.N(r.tuning.rejoinInterval/2))
 		if r.peers.alone() {
 			d = wait.Next()
 		} else {

@@ -113,9 +113,33 @@ func (c udpConn) ReadBatch(ms []ipv4.Message, flags int) (int, error) {
 // isQUIC reports whether a packet belongs to QUIC, by its first byte.
 func isQUIC(b []byte) bool { return len(b) > 0 && b[0]&0xc0 != 0 }
 
+// WriteTo sends a packet of this package, or drops it if the send buffer is full. The method of the
+// socket would wait for room, and so delay the packets to all other peers.
 func (c udpConn) WriteTo(b []byte, to net.Addr) (int, error) {
-	n, err := c.udpSocket.WriteTo(b, to)
-	return n, c.shared.filter(err)
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	addr := socketAddress(to.(*net.UDPAddr))
+	if closed := raw.Control(func(fd uintptr) { err = unix.Sendto(int(fd), b, unix.MSG_DONTWAIT, addr) }); closed != nil {
+		return 0, closed
+	}
+	return len(b), c.shared.filter(err)
+}
+
+// socketAddress converts an address. Linux accepts an IPv4 address on a socket for both families.
+func socketAddress(to *net.UDPAddr) unix.Sockaddr {
+	ip := to.AddrPort().Addr().Unmap()
+	if ip.Is4() {
+		return &unix.SockaddrInet4{Port: to.Port, Addr: ip.As4()}
+	}
+	addr := &unix.SockaddrInet6{Port: to.Port, Addr: ip.As16()}
+	if to.Zone != "" {
+		if i, err := net.InterfaceByName(to.Zone); err == nil {
+			addr.ZoneId = uint32(i.Index)
+		}
+	}
+	return addr
 }
 
 func (c udpConn) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (n, oobn int, err error) {

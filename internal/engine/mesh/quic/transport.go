@@ -2,6 +2,7 @@ package quic
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"sync"
@@ -92,12 +93,31 @@ func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 		}
 		return now, nil
 	}
+	if !isReply(b) && !t.peers.overload.allow() {
+		t.metrics.packetsDropped.WithLabelValues("overload").Inc()
+		return now, errOverloaded
+	}
 	if 2+len(b) > maxSealed {
 		t.metrics.packetsDropped.WithLabelValues("too_large").Inc()
 		return now, nil
 	}
 	t.sender.sendPacket(l, mesh.Flow{Class: classMembership}, b)
 	return now, nil
+}
+
+var errOverloaded = errors.New("this node is overloaded")
+
+// isReply reports whether a packet of memberlist begins with the reply to a probe. The peer that waits for
+// it would suspect this node if it did not come.
+func isReply(b []byte) bool {
+	const ack, compound, nack, checksum = 2, 7, 11, 12 // types of messages in memberlist's protocol
+	if len(b) > 5 && b[0] == checksum {
+		b = b[5:]
+	}
+	if len(b) > 1 && b[0] == compound {
+		b = b[min(len(b), 2+2*int(b[1])):] // the number of parts, and their lengths
+	}
+	return len(b) > 0 && (b[0] == ack || b[0] == nack)
 }
 
 // WriteTo is not used: memberlist calls WriteToAddress.
