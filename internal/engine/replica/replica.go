@@ -27,6 +27,13 @@ const (
 	repairEvery = time.Minute            // from one chance to compare rows to the next, on average; the runner skips most
 )
 
+// A sync with one peer mostly brings what the others have too. So of many peers that connect together,
+// the node asks freshBurst at once, and then one every freshEvery.
+const (
+	freshBurst = 8
+	freshEvery = 3 * time.Second
+)
+
 // Core decides for one node. Times are durations since a moment that the caller chooses.
 // Not safe for concurrent use.
 type Core struct {
@@ -36,6 +43,7 @@ type Core struct {
 
 	gossip time.Duration // when to send the next digest
 	repair time.Duration // when to compare rows next
+	fresh  time.Duration // when to ask the next fresh peer, at the earliest
 	asking bool          // a sync is in progress
 	out    Ready
 }
@@ -67,7 +75,7 @@ type Ready struct {
 // New returns the core of a node. Have returns what the node has received. Seed makes the
 // choice of peers and the jitter of times repeatable.
 func New(have func() record.Received, seed uint64, now time.Duration) *Core {
-	c := &Core{have: have, random: random(seed)}
+	c := &Core{have: have, random: random(seed), fresh: now - (freshBurst-1)*freshEvery}
 	c.gossip, c.repair = now+c.random.jitter(gossipEvery), now+c.random.jitter(repairEvery)
 	return c
 }
@@ -113,7 +121,7 @@ func (c *Core) Lost(n record.Node) {
 // what it has received.
 func (c *Core) Heard(n record.Node, digest [16]byte) {
 	p := c.peer(n)
-	if p == nil || p.due > 0 || p.fresh || c.out.List != "" {
+	if p == nil || p.due > 0 || c.out.List != "" {
 		return
 	}
 	if c.have().Digest() != digest {
@@ -122,11 +130,20 @@ func (c *Core) Heard(n record.Node, digest [16]byte) {
 }
 
 // Listed handles what a peer has received. If this node does not have the same within two
-// seconds, it asks for it.
+// seconds, it asks for it. A peer that was not asked since it connected is asked at once, or not
+// at all if it has nothing new.
 func (c *Core) Listed(now time.Duration, n record.Node, have record.Received) {
-	if p := c.peer(n); p != nil && c.have().Behind(have) {
+	p := c.peer(n)
+	if p == nil || p.due > 0 {
+		return
+	}
+	switch behind := c.have().Behind(have); {
+	case behind && p.fresh:
+		p.expected = expected{have, max(now, 1)}
+	case behind:
 		p.expected = expected{have, now + patience}
 	}
+	p.fresh = false
 }
 
 // Early reports that a changeset arrived although an earlier one of its node is missing.
@@ -198,8 +215,11 @@ func (c *Core) ask(now time.Duration) {
 				*l = expected{}
 			}
 		}
-		due := p.fresh || p.due > 0 && now >= p.due || p.late.due > 0 && now >= p.late.due
-		if due && now >= p.rest {
+		lacks := p.due > 0 && now >= p.due || p.late.due > 0 && now >= p.late.due
+		if (lacks || p.fresh && now >= c.fresh) && now >= p.rest {
+			if !lacks {
+				c.fresh = max(c.fresh, now-(freshBurst-1)*freshEvery) + freshEvery
+			}
 			c.asking, c.out.Sync, p.asked = true, p.node, [2]expected{p.expected, p.late}
 			return
 		}
@@ -221,7 +241,7 @@ func (c *Core) Wake() time.Duration {
 	}
 	for _, p := range c.peers {
 		if p.fresh {
-			at = min(at, p.rest)
+			at = min(at, max(c.fresh, p.rest))
 		}
 		for _, l := range []expected{p.expected, p.late} {
 			if l.due > 0 {

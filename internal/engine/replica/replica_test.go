@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -68,6 +69,55 @@ func met(t *testing.T, peers ...record.Node) *node {
 }
 
 func TestEachNewPeerIsAskedOnce(t *testing.T) { met(t, "b", "c", "d") }
+
+func manyPeers() (peers []record.Node) {
+	for i := range 100 {
+		peers = append(peers, record.Node(fmt.Sprintf("p%03d", i)))
+	}
+	return peers
+}
+
+// syncs answers each sync at once, and returns the peers that were asked until a time.
+func (n *node) syncs(until time.Duration) (asked []record.Node) {
+	for r := n.next(until - n.now); r.Sync != ""; r = n.next(until - n.now) {
+		asked = append(asked, r.Sync)
+		n.Synced(n.now, r.Sync, true)
+	}
+	return asked
+}
+
+func TestOfManyNewPeersAFewAreAskedAtOnceAndTheOthersSlowly(t *testing.T) {
+	n := newNode(manyPeers()...)
+	if asked := n.syncs(time.Second); len(asked) != 8 {
+		t.Errorf("asked %d peers in the first second, want 8", len(asked))
+	}
+	if asked := n.syncs(31 * time.Second); len(asked) != 10 {
+		t.Errorf("asked %d peers in the next 30 s, want 10", len(asked))
+	}
+	if asked := n.syncs(time.Hour); len(asked) != 82 {
+		t.Errorf("asked %d peers after that, want the other 82", len(asked))
+	}
+}
+
+func TestOneSyncServesForAllNewPeersThatHaveTheSame(t *testing.T) {
+	n := newNode(manyPeers()...)
+	theirs := record.Received{Nodes: map[record.Node]record.Position{"a": at(5, 1)}}
+	for _, p := range manyPeers() {
+		n.Listed(n.now, p, theirs)
+	}
+	r := n.next(10 * time.Millisecond)
+	if r.Sync == "" {
+		t.Fatal("asks no peer for what it lacks")
+	}
+	n.have.Nodes["a"] = at(5, 1)
+	n.Synced(n.now, r.Sync, true)
+	if asked := n.syncs(time.Hour); len(asked) > 0 {
+		t.Errorf("also asked %v", asked)
+	}
+	if _, all := n.Met(); !all {
+		t.Error("it has not met all peers")
+	}
+}
 
 func TestWhatAPeerHasIsAskedForIfItDoesNotCome(t *testing.T) {
 	n := met(t, "b", "c")

@@ -13,6 +13,7 @@ import (
 type Progress struct {
 	mu     sync.Mutex
 	have   record.Received
+	shared *record.Received // a copy of have for all callers of Received; nil if there is no current one
 	waits  map[*wait]struct{}
 	closed bool
 }
@@ -27,7 +28,7 @@ type wait struct {
 func (p *Progress) Set(h record.Received) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.have = clone(h)
+	p.have, p.shared = clone(h), nil
 	p.wake()
 }
 
@@ -46,6 +47,7 @@ func (p *Progress) Move(nodes, shared []record.Position) {
 	for _, at := range shared {
 		p.have.Shared.Add(at)
 	}
+	p.shared = nil
 	p.wake()
 }
 
@@ -63,7 +65,10 @@ func (p *Progress) wake() {
 func (p *Progress) Received() record.Received {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return clone(p.have)
+	if p.shared == nil {
+		p.shared = new(clone(p.have))
+	}
+	return *p.shared
 }
 
 // At returns the position of a node's rows.

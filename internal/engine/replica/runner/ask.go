@@ -107,7 +107,11 @@ func (r *Runner) ask(ctx context.Context, n record.Node, limit time.Duration, ki
 // askReceived asks a peer what it has received.
 func (r *Runner) askReceived(ctx context.Context, n record.Node) Report {
 	have := r.cfg.Store.Received()
-	digest := have.Digest()
+	return r.compareReceived(ctx, n, have, have.Digest())
+}
+
+// compareReceived is askReceived with what this node has received, and its digest.
+func (r *Runner) compareReceived(ctx context.Context, n record.Node, have record.Received, digest [16]byte) Report {
 	b, err := r.ask(ctx, n, receivedTime, askHave, digest[:])
 	if err == nil && len(b) < 17 {
 		err = fmt.Errorf("answer of %d bytes", len(b))
@@ -122,14 +126,23 @@ func (r *Runner) askReceived(ctx context.Context, n record.Node) Report {
 }
 
 // Survey asks peers in parallel what each has received, and returns a report
-// for each, in their order. Ctx bounds the wait.
+// for each, in their order. Ctx bounds the wait. The node then fetches what it lacks of that.
 func (r *Runner) Survey(ctx context.Context, peers []record.Node) []Report {
 	out := make([]Report, len(peers))
+	have := r.cfg.Store.Received()
+	digest := have.Digest()
 	var wg sync.WaitGroup
 	for i, p := range peers {
-		wg.Go(func() { out[i] = r.askReceived(ctx, p) })
+		wg.Go(func() { out[i] = r.compareReceived(ctx, p, have, digest) })
 	}
 	wg.Wait()
+	r.step(func(now time.Duration) {
+		for _, report := range out {
+			if report.Err == nil {
+				r.core.Listed(now, report.Node, report.Have)
+			}
+		}
+	})
 	return out
 }
 
@@ -222,6 +235,23 @@ type openAnswer struct {
 	used   time.Time // guarded by the donor
 	snap   store.Snapshot
 	answer store.Answer
+	ahead  *store.Page // the next page; nil before the first
+}
+
+// nextPage returns the next page, and io.EOF with the last. It reads one page ahead, so that most
+// answers take one round trip, and hold no snapshot after it.
+func (g *openAnswer) nextPage() (store.Page, error) {
+	if g.ahead == nil {
+		first, err := g.answer.Next(replica.PageSize)
+		if err != nil {
+			return first, err
+		}
+		g.ahead = &first
+	}
+	page := *g.ahead
+	var err error
+	*g.ahead, err = g.answer.Next(replica.PageSize)
+	return page, err
 }
 
 const (
@@ -269,7 +299,7 @@ func (d *donor) page(ctx context.Context, to record.Node, body []byte) ([]byte, 
 		return nil, fmt.Errorf("page %d is not the next one", number)
 	}
 	g.next++
-	p, err := g.answer.Next(replica.PageSize)
+	p, err := g.nextPage()
 	switch {
 	case errors.Is(err, io.EOF):
 		d.end(by, g)

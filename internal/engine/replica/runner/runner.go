@@ -18,6 +18,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,6 +63,7 @@ type Config struct {
 	GiveUp   time.Duration         // how long a node with an empty disk waits for its first peer; zero means for ever
 	Age      time.Duration         // how long to keep tombstones; zero means TombstoneAge
 	Freeze   func() bool           // whether to send nothing; nil means no
+	Slowdown func() int            // by how many times an overloaded node slows work that can wait; nil means 1
 	Seed     int64                 // for the choice of peers, and for jitter
 	Logger   *slog.Logger          // nil discards
 	Metrics  prometheus.Registerer // nil leaves metrics unregistered
@@ -89,6 +91,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Freeze == nil {
 		c.Freeze = no
+	}
+	if c.Slowdown == nil {
+		c.Slowdown = func() int { return 1 }
 	}
 	if c.Progress == nil {
 		c.Progress = func() {}
@@ -222,11 +227,14 @@ func (r *Runner) loop(ctx context.Context, g *errgroup.Group) {
 	}
 }
 
+// overloadRest is the pause of an overloaded node after a sync, times its slowdown.
+const overloadRest = 500 * time.Millisecond
+
 func (r *Runner) do(ctx context.Context, g *errgroup.Group, todo replica.Ready) {
-	if todo.Tell != "" {
+	if todo.Tell != "" && rand.N(r.cfg.Slowdown()) == 0 {
 		r.send(todo.Tell, mesh.Sync, replica.NewDigest(r.cfg.Store.Received().Digest()))
 	}
-	if n := todo.List; n != "" {
+	if n := todo.List; n != "" && rand.N(r.cfg.Slowdown()) == 0 {
 		g.Go(func() error {
 			if report := r.askReceived(ctx, n); report.Err == nil {
 				r.step(func(now time.Duration) { r.core.Listed(now, n, report.Have) })
@@ -238,6 +246,9 @@ func (r *Runner) do(ctx context.Context, g *errgroup.Group, todo replica.Ready) 
 		g.Go(func() error {
 			err := r.sync(ctx, n, store.Question{Have: r.cfg.Store.Received()}, store.Sync)
 			r.logFailure("sync", n, err)
+			if slowdown := r.cfg.Slowdown(); slowdown > 1 {
+				_ = backoff.Wait(ctx, time.Duration(slowdown)*overloadRest) // fails only when ctx ends
+			}
 			r.step(func(now time.Duration) { r.core.Synced(now, n, err == nil) })
 			return nil
 		})
