@@ -121,7 +121,7 @@ func (n *Node) openRunner() error {
 		GiveUp: giveUp,
 		Node:   n.db.Incarnation().Node, Store: n.db, Mesh: n.mesh, Packing: packing, Start: len(n.cfg.Seeds) > 0,
 		Fit:     func() bool { return n.fitness.FitSinceStart() },
-		OnTaken: n.unconfirmed.NoteForeignChange, Freeze: n.control.FreezeEgress, Seed: n.jitterSeed(),
+		OnTaken: n.unconfirmed.NoteForeignChange, Freeze: n.control.FreezeEgress, Slowdown: n.mesh.Slowdown, Seed: n.jitterSeed(),
 		Logger: n.log, Metrics: n.cfg.Registry, Progress: n.watchdog.Loop("replica", loopTimeout).Mark,
 	})
 	return err

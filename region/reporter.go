@@ -71,10 +71,8 @@ func (v reporterView) Candidates() []fleet.Worker {
 	if v.fitness.IsFit() {
 		out = append(out, v.self)
 	}
-	for _, p := range v.fitness.FitPeers() {
-		if p.Gateway != "" {
-			out = append(out, fleet.Worker(p.Node))
-		}
+	for _, node := range v.fitness.FitGateways() {
+		out = append(out, fleet.Worker(node))
 	}
 	return out
 }

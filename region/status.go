@@ -1,7 +1,6 @@
 package region
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
@@ -28,7 +27,7 @@ func (n *Node) assembleStatus(peers *status.Peers) error {
 			Grpc: n.grpcAddress(), StartedUnixMs: n.started.UnixMilli(),
 		},
 		DB: n.db, Index: n.hub, Facts: n.facts, Peers: peers,
-		Describe: n.describe, Alarms: n.alarms, MassEnded: n.massEnds.Ended,
+		Describe: n.describe, Members: n.members.List, Alarms: n.alarms, MassEnded: n.massEnds.Ended,
 	})
 	if err := cfg.Registry.Register(n.status); err != nil {
 		return fmt.Errorf("metrics: %w", err)
@@ -37,10 +36,9 @@ func (n *Node) assembleStatus(peers *status.Peers) error {
 }
 
 // describe collects the fields of a status from the parts.
-func (n *Node) describe(ctx context.Context, out *regionv1.StatusResponse) {
+func (n *Node) describe(out *regionv1.StatusResponse) {
 	out.Fit, out.UnfitBecause = n.fitness.IsFit(), n.fitness.UnfitReason()
 	out.Gateway = n.gateway.Load()
-	out.Members = n.members.List(ctx)
 	out.CertificateEndsUnixMs = n.cfg.Identity.NotAfter().UnixMilli()
 	out.ClockApartMs = n.clock.Offset().Milliseconds()
 	out.Gaps = n.runner.Stats().MostBehind()

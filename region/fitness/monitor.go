@@ -12,7 +12,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
@@ -24,10 +23,11 @@ import (
 
 // These constants pace the rounds in which a node catches up with its peers. Gateways
 // confirm their reports every two seconds, so they run rounds more often. A full round
-// asks every known node. In a large region that would be most of the work of an idle
-// node, so other nodes ask a single peer in most rounds.
+// asks most known nodes. That would be most of the work of an idle region, so most rounds
+// ask a single peer. Only the gateways of a small region always run full rounds.
 const (
 	firstRoundInterval   = 250 * time.Millisecond // until the node is fit for the first time
+	firstRoundPerPeer    = 15 * time.Millisecond  // the same, per known node
 	gatewayRoundInterval = time.Second
 	nodeRoundInterval    = 5 * time.Second
 	fullRoundInterval    = time.Minute     // longest time between two full rounds, at least
@@ -40,6 +40,7 @@ const (
 // Source tells a Monitor about the other nodes. [Replica] implements it.
 type Source interface {
 	Known(ctx context.Context) ([]record.Node, error)
+	Gateways() []record.Node
 	CatchUp(ctx context.Context, nodes []record.Node) (Progress, error)
 	IsLastNode(ctx context.Context) (bool, error)
 }
@@ -52,7 +53,8 @@ type Config struct {
 	Started       time.Time     // when this node started
 	AlarmsEarlier time.Duration // shortens missingNodeGrace, for tests
 	Source        Source
-	Connected     func() int // returns the number of connected peers
+	Connected     func(record.Node) bool // reports whether a peer can be asked
+	Slowdown      func() int             // returns by how many times an overloaded node slows work that can wait
 	// Unsettled returns why the region may not speak yet after a reseed; empty if it may.
 	Unsettled func(ctx context.Context, known int) string
 	// SchemaPending returns an error until the schema files were read. It must not block:
@@ -76,20 +78,22 @@ type Monitor struct {
 
 	gateway    atomic.Bool
 	roundEnded watch.Broadcast // fired after each full round
+	tally      tally           // owned by Run
 
 	// Only Run writes these. fitAt <= lastGoodAt, and both are zero until everFit.
-	mu         sync.Mutex
-	everFit    bool        // was fit at least once since its start
-	lastRound  round       // the last full round that ended
-	fitAt      time.Time   // start of the last full round that found the node fit
-	lastGoodAt time.Time   // start of the last round of any kind that found the node fit
-	fitPeers   []mesh.Peer // live peers that reported in the last round that they are fit
+	mu          sync.Mutex
+	everFit     bool          // was fit at least once since its start
+	lastRound   round         // the last full round that ended
+	fitAt       time.Time     // age of the oldest answer in the last full round that found the node fit
+	lastGoodAt  time.Time     // when the node last asked, in a round of any kind that found it fit
+	fitGateways []record.Node // the other live gateways that were fit when they were last asked
 }
 
 // round is the outcome of one attempt to catch up with every known node.
 type round struct {
 	began           time.Time
-	known           int // number of known nodes except this one
+	oldest, newest  time.Time // when it asked for the first and the last of its answers
+	known           int       // number of known nodes except this one
 	verdict         Verdict
 	withheld        int  // withheld records of any table
 	onlyUnreachable bool // the node would be fit if more nodes answered
@@ -124,9 +128,9 @@ func (m *Monitor) SetGateway() {
 // Run runs rounds until ctx ends. It repeats a failed round after firstRoundInterval.
 // Call it once the index is loaded.
 func (m *Monitor) Run(ctx context.Context) error {
-	whole := true
+	requested := false
 	for {
-		if err := m.catchUp(ctx, whole); err != nil && ctx.Err() == nil {
+		if err := m.catchUp(ctx, requested); err != nil && ctx.Err() == nil {
 			m.cfg.Logger.Warn("could not judge fitness", "err", err)
 			if backoff.Wait(ctx, firstRoundInterval) != nil {
 				return nil
@@ -139,9 +143,9 @@ func (m *Monitor) Run(ctx context.Context) error {
 			pause.Stop()
 			return nil
 		case <-m.roundWanted:
-			whole = true
+			requested = true
 		case <-pause.C:
-			whole = false
+			requested = false
 		}
 		pause.Stop()
 	}
@@ -150,12 +154,12 @@ func (m *Monitor) Run(ctx context.Context) error {
 // nextPeriod returns the pause before the next round.
 func (m *Monitor) nextPeriod() time.Duration {
 	m.mu.Lock()
-	ever, good := m.everFit, m.lastRound.verdict.Fit
+	ever, last := m.everFit, m.lastRound
 	m.mu.Unlock()
 	switch {
 	case !ever:
-		return firstRoundInterval
-	case good && !m.gateway.Load():
+		return max(firstRoundInterval, time.Duration(last.known*m.cfg.Slowdown())*firstRoundPerPeer)
+	case last.verdict.Fit && !m.gateway.Load():
 		return 2 * m.basePeriod()
 	}
 	return m.basePeriod()
@@ -172,44 +176,61 @@ func (m *Monitor) basePeriod() time.Duration {
 
 // catchUp asks a single peer if that suffices and a full round was not requested;
 // otherwise it runs a full round.
-func (m *Monitor) catchUp(ctx context.Context, whole bool) error {
-	if !whole {
-		if same, err := m.checkOnePeer(ctx); same || err != nil {
+func (m *Monitor) catchUp(ctx context.Context, requested bool) error {
+	began := time.Now()
+	known, err := m.cfg.Source.Known(ctx)
+	if err != nil {
+		return err
+	}
+	small, gateway := len(known) <= batchSize, m.gateway.Load()
+	if gateway && !small {
+		if _, err := m.askAtOnce(ctx, m.cfg.Source.Gateways()); err != nil {
 			return err
 		}
 	}
-	return m.fullRound(ctx)
+	if !requested && !(gateway && small) {
+		if same, err := m.checkOnePeer(ctx, known); same || err != nil {
+			return err
+		}
+	}
+	return m.fullRound(ctx, began, known, requested || small)
+}
+
+// askAtOnce asks nodes that include all other gateways, and stores which of those are fit.
+func (m *Monitor) askAtOnce(ctx context.Context, nodes []record.Node) (Progress, error) {
+	found, err := m.cfg.Source.CatchUp(ctx, nodes)
+	if err == nil {
+		m.mu.Lock()
+		m.fitGateways = found.fitGateways
+		m.mu.Unlock()
+	}
+	return found, err
 }
 
 // checkOnePeer asks one random peer whether anything has changed since the last full
 // round. It returns false if a full round is needed. That is the case if something has
-// changed, if the last full round was too long ago or found the node unfit, and always for
-// gateways; also if half of the known nodes or more are disconnected, so that a node in a
-// cut-off minority does not stay fit.
-func (m *Monitor) checkOnePeer(ctx context.Context) (same bool, err error) {
+// changed, or if the last full round was too long ago or found the node unfit; also if half
+// of the known nodes or more are disconnected, so that a node in a cut-off minority does not
+// stay fit.
+func (m *Monitor) checkOnePeer(ctx context.Context, known []record.Node) (same bool, err error) {
 	began := time.Now()
 	m.mu.Lock()
 	last := m.lastRound
 	m.mu.Unlock()
-	long := max(fullRoundInterval, time.Duration(last.known)*fullRoundPerPeer)
-	fullRoundDue := m.gateway.Load() || began.Sub(last.began) >= long
-	if fullRoundDue || !last.verdict.Fit || !m.IsFit() || 2*m.cfg.Connected() <= last.known {
+	if began.Sub(last.began) >= fullRoundPeriod(last.known) || !last.verdict.Fit || !m.IsFit() {
 		return false, nil
 	}
-	known, err := m.cfg.Source.Known(ctx)
+	connected := m.connected(known)
+	if 2*len(connected) <= len(known) {
+		return false, nil
+	}
+	peer := connected[rand.N(len(connected))]
+	found, err := m.cfg.Source.CatchUp(ctx, []record.Node{peer})
 	if err != nil {
 		return false, err
 	}
-	rand.Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
-	known = known[:min(1, len(known))]
-	found, err := m.cfg.Source.CatchUp(ctx, known)
-	if err != nil {
-		return false, err
-	}
-	for _, n := range known {
-		if a := found.answers[n]; !a.CaughtUp || !a.Fit {
-			return false, nil
-		}
+	if a := found.answers[peer]; !a.CaughtUp || !a.Fit {
+		return false, nil
 	}
 	if found.withheldClaims > 0 || found.withheld != last.withheld {
 		return false, nil
@@ -220,14 +241,29 @@ func (m *Monitor) checkOnePeer(ctx context.Context) (same bool, err error) {
 	return true, nil
 }
 
-// fullRound asks every known node.
-func (m *Monitor) fullRound(ctx context.Context) error {
-	r := round{began: time.Now()}
-	known, err := m.cfg.Source.Known(ctx)
-	if err != nil {
-		return err
+// fullRoundPeriod returns the longest time between two full rounds.
+func fullRoundPeriod(known int) time.Duration {
+	return max(fullRoundInterval, time.Duration(known)*fullRoundPerPeer)
+}
+
+// ask returns the answers of a full round, and sets its times.
+func (m *Monitor) ask(ctx context.Context, r *round, known []record.Node, atOnce bool) (found Progress, err error) {
+	if atOnce {
+		m.tally, r.oldest, r.newest = tally{}, r.began, r.began
+		return m.askAtOnce(ctx, known)
 	}
-	found, err := m.cfg.Source.CatchUp(ctx, known)
+	if m.tally.answers == nil || m.FitSinceStart() && time.Since(m.tally.began) > fullRoundPeriod(len(known)) {
+		m.tally = tally{began: r.began, answers: map[record.Node]Answer{}}
+	}
+	r.oldest = m.tally.began
+	found, r.newest, err = m.askInBatches(ctx, known)
+	return found, err
+}
+
+// fullRound finds out whether this node has caught up with enough of the known nodes.
+func (m *Monitor) fullRound(ctx context.Context, began time.Time, known []record.Node, atOnce bool) error {
+	r := round{began: began}
+	found, err := m.ask(ctx, &r, known, atOnce)
 	if err != nil {
 		return err
 	}
@@ -246,18 +282,21 @@ func (m *Monitor) fullRound(ctx context.Context) error {
 			r.verdict = Verdict{Reason: why}
 		}
 	}
-	m.recordRound(r, found.fitPeers)
+	if r.verdict.Fit || r.verdict.Missing == "" { // more answers would not help
+		m.tally = tally{}
+	}
+	m.recordRound(r)
 	return nil
 }
 
 // recordRound stores the outcome of a full round and notifies those who wait for it.
-func (m *Monitor) recordRound(r round, fitPeers []mesh.Peer) {
+func (m *Monitor) recordRound(r round) {
 	m.mu.Lock()
 	changed := m.lastRound.verdict != r.verdict || m.lastRound.withheld != r.withheld
 	first := r.verdict.Fit && !m.everFit
-	m.lastRound, m.fitPeers = r, fitPeers
+	m.lastRound = r
 	if r.verdict.Fit {
-		m.everFit, m.fitAt, m.lastGoodAt = true, r.began, r.began
+		m.everFit, m.fitAt, m.lastGoodAt = true, r.oldest, r.newest
 	}
 	m.mu.Unlock()
 	m.roundEnded.Fire()
@@ -305,12 +344,12 @@ func (m *Monitor) holds(began time.Time) bool {
 	return time.Since(began) <= maxMissedRounds*m.basePeriod()+peer.AskTimeout && m.cfg.SchemaPending() == nil
 }
 
-// FitPeers returns the live peers that reported in the last full round that they are fit.
-// The caller must not modify the slice.
-func (m *Monitor) FitPeers() []mesh.Peer {
+// FitGateways returns the other live gateways that are fit. Only a gateway keeps the list
+// current. The caller must not modify it.
+func (m *Monitor) FitGateways() []record.Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.fitPeers
+	return m.fitGateways
 }
 
 // IsAlone reports whether this node was fit since its start and is unfit now only
@@ -385,15 +424,17 @@ func (m *Monitor) nextRound(ctx context.Context) (round, error) {
 func (m *Monitor) WaitJoined(ctx context.Context) error {
 	began := time.Now()
 	for {
-		last, err := m.nextRound(ctx)
-		if err != nil {
-			return err
-		}
-		if last.verdict.Fit || last.known == 0 && time.Since(began) >= meetSeedsTimeout {
+		done := m.roundEnded.Wait()
+		m.mu.Lock()
+		fit, last := m.everFit, m.lastRound
+		m.mu.Unlock()
+		if fit || last.known == 0 && last.began.Sub(began) >= meetSeedsTimeout {
 			return ctx.Err()
 		}
-		if err := backoff.Wait(ctx, firstRoundInterval); err != nil {
-			return err
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
 }

@@ -41,6 +41,8 @@ func (o *others) Known(context.Context) (out []record.Node, err error) {
 	return out, nil
 }
 
+func (o *others) Gateways() []record.Node { return []record.Node{"w1"} }
+
 func (o *others) IsLastNode(context.Context) (bool, error) { return false, nil }
 
 func (o *others) CatchUp(ctx context.Context, nodes []record.Node) (Progress, error) {
@@ -60,11 +62,13 @@ func (o *others) CatchUp(ctx context.Context, nodes []record.Node) (Progress, er
 }
 
 // among runs the rounds of a node that is no gateway until the test ends.
-func among(t *testing.T, nodes int) *others {
-	o := &others{nodes: nodes}
+func among(t *testing.T, nodes int) *others { return startAmong(t, &others{nodes: nodes}) }
+
+func startAmong(t *testing.T, o *others) *others {
 	o.Monitor = New(Config{
 		Source:        o,
-		Connected:     func() int { return nodes },
+		Connected:     func(record.Node) bool { return true },
+		Slowdown:      func() int { return 1 },
 		Unsettled:     func(context.Context, int) string { return "" },
 		SchemaPending: func() error { return nil },
 		OnChange:      func() {},
@@ -117,7 +121,7 @@ func TestNodeWithoutAnswersStopsBeingFit(t *testing.T) {
 }
 
 // An idle node asks a single peer in most rounds. If that peer does not answer, it asks
-// all at once. After an error the next round follows soon.
+// batches until it has a majority. After an error the next round follows soon.
 func TestIdleNodeAsksASinglePeerInMostRounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := among(t, 63)
@@ -132,24 +136,22 @@ func TestIdleNodeAsksASinglePeerInMostRounds(t *testing.T) {
 				}
 			})
 		}
-		expect("at rest", 71*time.Second, 1, 1, 1, 1, 1, 1, 63)
+		expect("at rest", 71*time.Second, 1, 1, 1, 1, 1, 1, 16, 16)
 		o.with(func() { o.silent = 1 })
-		expect("one is silent", 20*time.Second, 1, 63, 1, 63)
+		expect("one is silent", 20*time.Second, 1, 16, 16, 16, 1, 16, 16, 16)
 		o.with(func() { o.silent, o.fails = 0, errors.New("disk") })
 		expect("an error", 9*time.Second+100*time.Millisecond, 1)
 		o.with(func() { o.fails = nil })
 		expect("after it", time.Second, 1)
-		o.with(func() { o.silent = 40 })
-		expect("most are silent", 16*time.Second, 1, 63, 63)
+		o.with(func() { o.silent = 63 })
+		expect("all are silent", 16*time.Second, 1, 16, 16)
 	})
 }
 
 // A new node that knows other nodes waits for them, however long they take to answer.
 func TestNewNodeWaitsForTheRegionThatItKnows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := among(t, 3)
-		o.with(func() { o.silent = 3 })
-		time.Sleep(time.Second) // otherwise the next call would use the previous round
+		o := startAmong(t, &others{nodes: 3, silent: 3})
 		joined := make(chan error, 1)
 		go func() { joined <- o.WaitJoined(t.Context()) }()
 		time.Sleep(10 * time.Minute)

@@ -45,6 +45,16 @@ func (r *Replica) Known(ctx context.Context) ([]record.Node, error) {
 	return Known(r.Self, starts, met, evicted), nil
 }
 
+// Gateways returns the other gateways that are alive.
+func (r *Replica) Gateways() (out []record.Node) {
+	for _, p := range r.Peers() {
+		if p.IsAlive() && p.Gateway != "" {
+			out = append(out, p.Node)
+		}
+	}
+	return out
+}
+
 // A node that starts meets a running seed within meetSeedsTimeout.
 const meetSeedsTimeout = 5 * time.Second
 
@@ -65,9 +75,9 @@ func (r *Replica) IsLastNode(ctx context.Context) (bool, error) {
 // Progress tells what a round of questions to peers has shown.
 type Progress struct {
 	answers        map[record.Node]Answer
-	fitPeers       []mesh.Peer // live peers that reported that they are fit
-	withheld       int         // records of any table that this node withholds
-	withheldClaims int         // withheld records that may be claims; see countWithheld
+	fitGateways    []record.Node // live gateways that reported that they are fit
+	withheld       int           // records of any table that this node withholds
+	withheldClaims int           // withheld records that may be claims; see countWithheld
 }
 
 // CatchUp asks nodes what they have received, waits up to catchUpTimeout until this
@@ -78,8 +88,8 @@ func (r *Replica) CatchUp(ctx context.Context, nodes []record.Node) (found Progr
 		return found, err
 	}
 	for _, p := range r.Peers() {
-		if found.answers[p.Node].Fit && p.IsAlive() {
-			found.fitPeers = append(found.fitPeers, p)
+		if found.answers[p.Node].Fit && p.IsAlive() && p.Gateway != "" {
+			found.fitGateways = append(found.fitGateways, p.Node)
 		}
 	}
 	found.withheld, found.withheldClaims, err = r.countWithheld(ctx)

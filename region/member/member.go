@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -24,6 +25,9 @@ import (
 // During meetingGrace after its start, a node does not mark workers as suspect whose
 // nodes it has not met yet.
 const meetingGrace = 5 * time.Second
+
+// An update of the suspects looks at all peers. So the pause between two grows with their number.
+const pausePerPeer = 8 * time.Millisecond
 
 // Index is the part of the node's index that a Tracker uses.
 type Index interface {
@@ -97,8 +101,12 @@ func (t *Tracker) PeerChanged(p mesh.Peer, connected bool) {
 
 // Run updates the suspects after each change, and every second to cover new workers.
 func (t *Tracker) Run(ctx context.Context) error {
-	for {
+	for changed := true; ; {
+		next := time.Now().Add(min(time.Second, time.Duration(len(t.states))*pausePerPeer))
 		t.cfg.Tick()
+		if changed {
+			t.recordStates(t.cfg.Peers())
+		}
 		suspects := t.suspects()
 		t.cfg.Index.SetSuspects(suspects)
 		t.suspectsGauge.Set(float64(len(suspects)))
@@ -106,7 +114,10 @@ func (t *Tracker) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-t.wake:
+			changed = true
+			_ = backoff.Wait(ctx, time.Until(next)) // the next round notices the end of ctx
 		case <-beat.Next(time.Second):
+			changed = false
 		}
 	}
 }
@@ -133,12 +144,6 @@ func (t *Tracker) stateAge(p mesh.Peer) time.Duration {
 }
 
 func (t *Tracker) suspects() map[fleet.Worker]bool {
-	states := map[record.Node]mesh.State{}
-	peers := t.cfg.Peers()
-	t.recordStates(peers)
-	for _, p := range peers {
-		states[p.Node] = p.State
-	}
 	settled := time.Since(t.cfg.Started) > meetingGrace
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -147,7 +152,7 @@ func (t *Tracker) suspects() map[fleet.Worker]bool {
 		if w == t.cfg.Self || !settled && !t.everConnected[record.Node(w)] {
 			continue
 		}
-		switch states[record.Node(w)] {
+		switch t.states[record.Node(w)].state {
 		case mesh.Alive, mesh.Suspected, mesh.Draining:
 		default: // dead, restarting, or unknown to membership
 			out[w] = true

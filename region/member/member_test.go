@@ -30,6 +30,7 @@ func TestWorkersAreSuspectWhileTheirNodeIsDown(t *testing.T) {
 		tracker := New(Config{Self: "self", Started: time.Now(), Index: index, Peers: func() []mesh.Peer { return peers }})
 		expect := func(when string, want ...fleet.Worker) {
 			t.Helper()
+			tracker.recordStates(tracker.cfg.Peers())
 			if got := slices.Sorted(maps.Keys(tracker.suspects())); !slices.Equal(got, want) {
 				t.Errorf("%s: the suspects are %q, want %q", when, got, want)
 			}

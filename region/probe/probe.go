@@ -7,6 +7,7 @@ package probe
 import (
 	"context"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -22,10 +23,12 @@ import (
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
-// Each node writes its row of fleet_probe once per probeInterval. Every other node
-// receives it, so these writes are most of the load of an idle region.
+// Each node writes its row of fleet_probe once per probeInterval. Every other node receives it, so
+// these writes are most of the load of an idle region. In a large one the interval is longer, so that a
+// node receives one probe per probePerNode.
 const (
 	probeInterval      = time.Minute
+	probePerNode       = 2 * time.Second
 	probeRetryInterval = 10 * time.Second // after a failed write of any kind, so that the alarm appears and ends soon
 )
 
@@ -119,7 +122,7 @@ func (p *Prober) Run(ctx context.Context) error {
 		p.mu.Lock()
 		p.writeErr = err
 		p.mu.Unlock()
-		pause := probeInterval
+		pause := p.interval()
 		if err != nil {
 			pause = probeRetryInterval
 		}
@@ -127,6 +130,21 @@ func (p *Prober) Run(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// interval returns the time until the next probe. In a large region it varies, so that nodes that started
+// together do not write together.
+func (p *Prober) interval() time.Duration {
+	var d time.Duration
+	for _, at := range p.cfg.Store.Received().Nodes {
+		if !at.Evicted() {
+			d += probePerNode
+		}
+	}
+	if d <= probeInterval {
+		return probeInterval
+	}
+	return d/2 + rand.N(d)
 }
 
 // waitUntilDue waits until the next probe is due. It returns false if Run must end.

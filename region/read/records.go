@@ -10,9 +10,9 @@ import (
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
-// EvictedBoots returns the last evicted boot of those nodes among names that were
-// evicted. It looks up single names because fleet_evicted has a row for every host that
-// ever left the region.
+// EvictedBoots returns the last evicted boot of those nodes among names that were evicted, and
+// perhaps of others. fleet_evicted has a row for every host that ever left the region, so it reads
+// the whole table only while that is small.
 func EvictedBoots(ctx context.Context, db store.Store, names ...record.Node) (map[record.Node]uint64, error) {
 	snap, err := db.Snapshot(ctx)
 	if err != nil {
@@ -20,13 +20,23 @@ func EvictedBoots(ctx context.Context, db store.Store, names ...record.Node) (ma
 	}
 	defer snap.Close()
 	out := map[record.Node]uint64{}
+	add := func(row store.Row, _ record.Position, _ int64) error {
+		out[record.Node(row[0].Data)] = uint64(max(row[1].Int, 0))
+		return nil
+	}
+	// A lookup costs as much as many rows of a scan, and most regions have few evictions.
+	many := errors.New("too many to read")
+	err = snap.Scan(table.Evicted, nil, func(row store.Row, at record.Position, ms int64) error {
+		if len(out) > 4*len(names) {
+			return many
+		}
+		return add(row, at, ms)
+	})
+	if !errors.Is(err, many) {
+		return out, err
+	}
 	for _, name := range names {
-		key := []record.Value{record.Of(string(name))}
-		err := snap.Scan(table.Evicted, key, func(row store.Row, _ record.Position, _ int64) error {
-			out[name] = uint64(max(row[1].Int, 0))
-			return nil
-		})
-		if err != nil {
+		if err := snap.Scan(table.Evicted, []record.Value{record.Of(string(name))}, add); err != nil {
 			return nil, err
 		}
 	}

@@ -29,7 +29,9 @@ type Config struct {
 	Facts    *facts.Monitor
 	Peers    *Peers
 	// Describe sets the fields that the other parts of the node know.
-	Describe func(context.Context, *regionv1.StatusResponse)
+	Describe func(*regionv1.StatusResponse)
+	// Members lists the other nodes of the region.
+	Members func(context.Context) []*regionv1.Member
 	// Alarms lists the troubles that need a person.
 	Alarms func(sqlite.Stats) trouble.Alarms
 	// MassEnded returns the number of machines of the current mass end; 0 if there is none.
@@ -55,7 +57,7 @@ func (s *Service) Status(ctx context.Context, req *regionv1.StatusRequest) (*reg
 	if req.GetNode() != "" && req.GetNode() != s.cfg.Constant.GetNode() {
 		return s.cfg.Peers.Of(ctx, record.Node(req.GetNode()))
 	}
-	out, err := s.own(ctx)
+	out, err := s.own(ctx, true)
 	if err == nil && req.GetNodes() {
 		out.Nodes = s.cfg.Peers.OfAll(ctx)
 	}
@@ -64,18 +66,15 @@ func (s *Service) Status(ctx context.Context, req *regionv1.StatusRequest) (*reg
 
 // Answer answers a question with peer.StatusTag.
 func (s *Service) Answer(ctx context.Context, _ record.Node, question []byte) ([]byte, error) {
-	out, err := s.own(ctx)
+	out, err := s.own(ctx, len(question) > 0 && question[0] == statusWhole)
 	if err != nil {
 		return nil, err
-	}
-	if len(question) == 0 || question[0] != statusWhole {
-		out.Members = nil
 	}
 	return proto.Marshal(out)
 }
 
 // own returns the status of this node.
-func (s *Service) own(ctx context.Context) (*regionv1.StatusResponse, error) {
+func (s *Service) own(ctx context.Context, withMembers bool) (*regionv1.StatusResponse, error) {
 	db, index := s.cfg.DB, s.cfg.Index
 	start, stats, root := db.Incarnation(), db.Stats(), db.Received().Digest()
 	if stats.Err != nil {
@@ -95,7 +94,10 @@ func (s *Service) own(ctx context.Context) (*regionv1.StatusResponse, error) {
 
 	// Fitness is read before the index, so that the counts of a node that says that it is
 	// fit include what made it fit.
-	s.cfg.Describe(ctx, out)
+	s.cfg.Describe(out)
+	if withMembers {
+		out.Members = s.cfg.Members(ctx)
+	}
 	out.Machines, out.Contested, out.Changes = uint64(index.Claims()), uint64(index.Contested()), s.changes.Load()
 	out.OwnMachines = proto.Uint64(uint64(index.ClaimsOf(fleet.Worker(out.Node))))
 	for _, w := range index.Workers() {
