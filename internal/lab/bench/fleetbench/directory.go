@@ -18,19 +18,17 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// directorySize is the size of the bench "directory".
+// directorySize is the size of the benches "directory" and "watched".
 type directorySize struct {
 	regions, apps int           // apps of each region
-	steady        time.Duration // how long new apps keep coming
+	regionsOfApp  int           // each app runs in so many regions
+	steady        time.Duration // how long the fleet is measured once it is full
 }
 
-const (
-	regionsOfApp = 4 // each app runs in so many regions
-	newAppRate   = 5 // a second, in the whole fleet
-)
+const newAppRate = 5 // a second, in the whole fleet
 
 func millionPairs(ctx context.Context, r *bench.Run) error {
-	return directory(ctx, r, directorySize{regions: 64, apps: r.Scaled(15_625), steady: 20 * time.Second})
+	return directory(ctx, r, directorySize{regions: 64, regionsOfApp: 4, apps: r.Scaled(15_625), steady: 20 * time.Second})
 }
 
 // directoryFleet is a global node and a router, with gateways that this process plays.
@@ -44,18 +42,24 @@ type directoryFleet struct {
 	routerMB       float64
 }
 
-// directory measures a global node, and a router that only copies the directory.
-func directory(ctx context.Context, r *bench.Run, size directorySize) (err error) {
+// startDirectoryFleet returns a fleet whose router has the whole directory.
+func startDirectoryFleet(ctx context.Context, r *bench.Run, size directorySize) (f *directoryFleet, err error) {
 	spec := lab.Spec{Workers: 1, Globals: 1, Routers: 1}
 	for i := range size.regions {
 		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
 	}
-	f := &directoryFleet{run: r}
+	f = &directoryFleet{run: r}
 	if f.processes, err = open(ctx, r, real.Config{Spec: spec, Portable: true}); err != nil {
-		return err
+		return nil, err
 	}
 	f.global, f.router = f.Plan().Of(lab.Global)[0], f.Plan().Of(lab.Router)[0]
-	if err := f.fill(ctx, size.apps); err != nil {
+	return f, f.fill(ctx, size.apps, size.regionsOfApp)
+}
+
+// directory measures a global node, and a router that only copies the directory.
+func directory(ctx context.Context, r *bench.Run, size directorySize) error {
+	f, err := startDirectoryFleet(ctx, r, size)
+	if err != nil {
 		return err
 	}
 	if err := f.addApps(ctx, size.steady); err != nil {
@@ -83,7 +87,7 @@ func (f *directoryFleet) usages() (global, router usage, err error) {
 }
 
 // fill starts the fleet. All regions report all their apps at once.
-func (f *directoryFleet) fill(ctx context.Context, apps int) error {
+func (f *directoryFleet) fill(ctx context.Context, apps, regionsOfApp int) error {
 	if err := f.Start(ctx, f.global, f.router); err != nil {
 		return err
 	}

@@ -1,27 +1,36 @@
 package fleetbench
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/report/reporter"
+	regionwatch "github.com/firebreak-dev/firebreak/region/watch"
 )
 
 // playedGateway is a region that has apps but no database. It reports them with the reporter of
-// real gateways, and answers only a router's requests for its status. It implements reporter.View. Safe for concurrent use.
+// real gateways, and answers only a router's watch and its requests for the status. It
+// implements reporter.View. Safe for concurrent use.
 type playedGateway struct {
 	regionv1.UnimplementedRegionServiceServer
 	node    lab.Node
@@ -84,6 +93,52 @@ func (g *playedGateway) add(app fleet.App) {
 
 func (g *playedGateway) Status(context.Context, *regionv1.StatusRequest) (*regionv1.StatusResponse, error) {
 	return &regionv1.StatusResponse{Fleet: lab.FleetName, Region: string(g.node.Region), Node: string(g.node.Name), Fit: true}, nil
+}
+
+// Watch lists one machine for each app that the router asks for, and never a change.
+func (g *playedGateway) Watch(stream regionv1.RegionService_WatchServer) error {
+	var sending sync.Mutex // a stream takes one message at a time
+	send := func(messages ...*regionv1.WatchResponse) (err error) {
+		sending.Lock()
+		defer sending.Unlock()
+		for _, m := range messages {
+			err = cmp.Or(err, stream.Send(m))
+		}
+		return err
+	}
+	status := &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: &regionv1.WatchStatus{
+		Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}, MaxInterests: regionwatch.MaxInterests,
+	}}}
+	ctx, cancel := context.WithCancel(stream.Context())
+	var statuses sync.WaitGroup
+	defer statuses.Wait()
+	defer cancel()
+	err := send(status)
+	statuses.Go(func() {
+		for backoff.Wait(ctx, 5*time.Second) == nil {
+			_ = send(status) // Recv reports the end of the stream
+		}
+	})
+	for err == nil {
+		var req *regionv1.WatchRequest
+		if req, err = stream.Recv(); req.GetAdd() != nil {
+			err = send(g.list(req.GetAdd())...)
+		}
+	}
+	return err
+}
+
+// list returns the snapshot of an app.
+func (g *playedGateway) list(add *regionv1.WatchInterest) []*regionv1.WatchResponse {
+	id := add.GetId()
+	m := machineOf(add.GetApp(), fmt.Sprint(g.node.Region, "-", id), int64(id))
+	m.Worker, m.Epoch, m.Current, m.Routable = string(g.node.Name), 1, true, true
+	at := regionwatch.Position{Feed: store.Position{Node: record.Node(g.node.Name), Sequence: 1}}
+	return []*regionv1.WatchResponse{
+		{Interest: id, Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}},
+		{Interest: id, Event: &regionv1.WatchResponse_Machine{Machine: m}},
+		{Interest: id, Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}, Position: at.Encode()},
+	}
 }
 
 func (g *playedGateway) Counts() (map[fleet.App]int, <-chan struct{}) {

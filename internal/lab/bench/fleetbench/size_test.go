@@ -11,8 +11,17 @@ import (
 // The large benches fail unless every pair and every change arrives. Their verdicts are not checked.
 func TestLargeBenchesRunAtASmallSize(t *testing.T) {
 	for name, run := range map[string]func(context.Context, *bench.Run) error{
+		"formation": func(ctx context.Context, r *bench.Run) error {
+			return formation(ctx, r, formationSize{nodes: 3, rest: time.Second / 2, paused: time.Second / 2})
+		},
+		"machines": func(ctx context.Context, r *bench.Run) error {
+			return ceiling(ctx, r, ceilingSize{regions: 1, nodes: 3, machines: 100, apps: 7, rest: time.Second / 2})
+		},
 		"directory": func(ctx context.Context, r *bench.Run) error {
-			return directory(ctx, r, directorySize{regions: 2, apps: 600, steady: time.Second / 2})
+			return directory(ctx, r, directorySize{regions: 2, regionsOfApp: 4, apps: 600, steady: time.Second / 2})
+		},
+		"watched": func(ctx context.Context, r *bench.Run) error {
+			return watched(ctx, r, directorySize{regions: 2, regionsOfApp: 2, apps: 600, steady: time.Second / 10})
 		},
 		"crowd": func(ctx context.Context, r *bench.Run) error {
 			return manyProxies(ctx, r, crowdSize{proxies: 20, duration: time.Second / 2})
