@@ -7,19 +7,19 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 )
 
+// Between two dials a node pauses for the time that recent handshakes waited for other work, once for
+// every peersPerHandshake peers, because those may all be dialing too.
 const (
-	// Between two dials a node waits the time of one handshake for every peersPerHandshake peers,
-	// because they may all be dialing too.
 	peersPerHandshake = 10
-	// While the last dial is in progress, a handshake is assumed to take at least this long.
-	openHandshake = 250 * time.Millisecond
+	quickHandshake    = 50 * time.Millisecond  // takes no longer if it does not wait
+	openHandshake     = 250 * time.Millisecond // is assumed at least while the last dial is in progress
 )
 
 // dialPace spaces dials by the time that recent handshakes took. If this node or its peers are
 // overloaded, handshakes take long, so fewer start, and those finish before their timeout. Only
 // handshakes that succeed are measured: a dead peer would otherwise stop the dials of others.
 type dialPace struct {
-	took time.Duration // moving average; zero before the first handshake
+	took time.Duration // follows shorter handshakes at once, and longer ones by halves
 	last time.Time     // when the last dial started
 	open bool          // no handshake has succeeded since then
 }
@@ -30,10 +30,7 @@ func (p *dialPace) start(now time.Time) { p.last, p.open = now, true }
 func (t *peerTable) recordHandshake(took time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.pace.took > 0 {
-		took = (t.pace.took + took) / 2
-	}
-	t.pace.took, t.pace.open = took, false
+	t.pace.took, t.pace.open = min(took, (t.pace.took+took)/2), false
 }
 
 // nextDial returns when the next dial may start. The caller holds mu.
@@ -42,7 +39,7 @@ func (t *peerTable) nextDial() time.Time {
 	if t.pace.open {
 		took = max(took, openHandshake)
 	}
-	return t.pace.last.Add(min(took*time.Duration(len(t.peers))/peersPerHandshake, handshakeTime))
+	return t.pace.last.Add(min((took-quickHandshake)*time.Duration(len(t.peers))/peersPerHandshake, handshakeTime))
 }
 
 // untilNextDial returns how long the pace holds back the next dial; zero or less if it does not.
