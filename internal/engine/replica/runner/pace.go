@@ -10,7 +10,7 @@ import (
 )
 
 // A frame costs its receiver a wake-up and a commit, which take several times as long as its rows.
-// So a node that gets more than calmRate pushes a second pauses after each merge and after each
+// So a node that gets and sends more than calmRate pushes a second pauses after each merge and after each
 // push of its own, and handles what came meanwhile together. Its peers get the same pushes, so they
 // pause too, and the rate falls. One writer alone stays below calmRate: see pushRate.
 const (
@@ -20,14 +20,14 @@ const (
 	mergeShare    = 4 // the pause after a merge is one part in so many of that after a push
 )
 
-// pace measures how many pushes arrive. Safe for concurrent use.
+// pace measures how many pushes arrive or leave. Safe for concurrent use.
 type pace struct {
 	mu   sync.Mutex
 	rate float64 // pushes a second: each counts 1 at first, and fades with a time constant of a second
 	at   time.Time
 }
 
-// add counts pushes that have just arrived, and returns the rate.
+// add counts pushes, and returns the rate.
 func (p *pace) add(pushes float64) float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()

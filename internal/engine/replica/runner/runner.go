@@ -292,7 +292,8 @@ func (r *Runner) committed(c record.Changeset) {
 }
 
 // A push costs every peer a wake-up and a commit, however few changesets it has. So a node that
-// writes more often than pushRate times a second sends several together, each at most 4 ms late.
+// writes more often than pushRate times a second sends several together, every 4 ms. In a
+// busy region they wait longer: see pace.
 const (
 	pushRate  = 250
 	pushBurst = 50 // pushes that are not delayed after a quiet time
@@ -301,12 +302,12 @@ const (
 // push sends the committed changesets to every connected peer. When ctx ends, it sends what is
 // left.
 func (r *Runner) push(ctx context.Context) {
-	pace := rate.NewLimiter(pushRate, pushBurst)
+	limiter := rate.NewLimiter(pushRate, pushBurst)
 	for last := false; !last; {
 		select {
 		case <-ctx.Done():
 		case <-r.out.ready:
-			if d := pace.Reserve().Delay(); d > 0 {
+			if d := limiter.Reserve().Delay(); d > 0 {
 				_ = backoff.Wait(ctx, d) // fails only when ctx ends
 			}
 		}
@@ -324,6 +325,7 @@ func (r *Runner) push(ctx context.Context) {
 		if r.unsent.Swap(false) {
 			r.tellAll()
 		}
+		r.pace.add(1)
 		r.pace.pause(ctx, 1)
 	}
 }
