@@ -71,9 +71,16 @@ func (s Suite) Measure(ctx context.Context) (Results, error) {
 	return found, s.save(found)
 }
 
-// save keeps the results of all benches, and with Keep those of some.
+// save keeps the results of all benches, and with Keep those of some. The large benches run only
+// when they are named, so their results stay.
 func (s Suite) save(found Results) error {
 	if len(s.Only) == 0 {
+		before, _ := Load(s.File) // a run of all benches also replaces a damaged file
+		for _, x := range before.Benches {
+			if slices.ContainsFunc(s.All, func(b Bench) bool { return b.Large && b.Name == x.Name }) {
+				found.Benches = append(found.Benches, x)
+			}
+		}
 		return found.Save(s.File)
 	}
 	if !s.Keep {

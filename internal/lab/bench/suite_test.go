@@ -40,3 +40,17 @@ func TestALargeBenchRunsOnlyWhenItIsNamed(t *testing.T) {
 		s.Only = []string{"crowd"}
 	}
 }
+
+func TestARunOfAllBenchesKeepsTheResultsOfLargeOnes(t *testing.T) {
+	s := Suite{All: []Bench{{Name: "path"}, {Name: "crowd", Large: true}}, File: filepath.Join(t.TempDir(), "results.json")}
+	if err := (Results{Benches: []Result{{Name: "path", Seconds: 1}, {Name: "crowd", Seconds: 1}}}).Save(s.File); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.save(Results{Benches: []Result{{Name: "path", Seconds: 2}}}); err != nil {
+		t.Fatal(err)
+	}
+	got, err := Load(s.File)
+	if diff := cmp.Diff([]Result{{Name: "path", Seconds: 2}, {Name: "crowd", Seconds: 1}}, got.Benches); diff != "" || err != nil {
+		t.Errorf("(-want +got):\n%s%v", diff, err)
+	}
+}

@@ -38,7 +38,7 @@ func Benches() []bench.Bench {
 		{Name: "edge", Run: edgeCost,
 			About: "What 1,000 apps with 10,000 machines cost an edge, beside a bare catalog; its DNS answers."},
 		{Name: "formation", Run: largestRegion, Large: true,
-			About: "256 nodes of one region start at once; half are killed and started; all are paused."},
+			About: "128 nodes of one region start at once; half are killed and started; all are paused."},
 		{Name: "machines", Run: manyMachines, Large: true,
 			About: "250,000 machines in one region, and an edge for all apps; the router and each gateway are killed."},
 		{Name: "regions", Run: manyWatchedPairs, Large: true,

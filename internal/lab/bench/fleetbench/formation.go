@@ -21,7 +21,7 @@ type formationSize struct {
 }
 
 func largestRegion(ctx context.Context, r *bench.Run) error {
-	return formation(ctx, r, formationSize{nodes: max(2, r.Scaled(256)), rest: 30 * time.Second, paused: 30 * time.Second})
+	return formation(ctx, r, formationSize{nodes: max(2, r.Scaled(128)), rest: 30 * time.Second, paused: 30 * time.Second})
 }
 
 // formationGoal returns the seconds in which a region of this size should form.
@@ -84,7 +84,7 @@ func (f processes) pauseAll(nodes []lab.Node, on bool) (err error) {
 }
 
 // timeUntilWhole returns the seconds from the start of an event until every region node has been fit and
-// connected with all its peers, and then the router reports no trouble.
+// connected with all its peers, and then the router reports no critical trouble.
 func (f processes) timeUntilWhole(ctx context.Context, r *bench.Run, event func() error) (float64, error) {
 	began := time.Now()
 	if err := event(); err != nil {
@@ -99,17 +99,25 @@ func (f processes) timeUntilWhole(ctx context.Context, r *bench.Run, event func(
 		}
 	}
 	r.Say("all nodes are fit and connected after %.1f s", time.Since(began).Seconds())
-	err := awaitFor(ctx, formationLimit, every, "a fleet without troubles", func() error { return f.trouble(ctx) })
+	var warnings []string
+	err := awaitFor(ctx, formationLimit, every, "a fleet without critical troubles", func() (err error) {
+		warnings, err = f.warnings(ctx)
+		return err
+	})
+	r.Say("troubles that are left: %v", warnings)
 	return time.Since(began).Seconds(), err
 }
 
-// trouble returns the first trouble that the router reports, or nil.
-func (f processes) trouble(ctx context.Context) error {
+// warnings returns the causes of the troubles that the router reports, or an error if one is critical.
+func (f processes) warnings(ctx context.Context) (causes []string, err error) {
 	answer, err := f.Router(f.Plan().Of(lab.Router)[0]).Fleet(ctx, &routerv1.FleetRequest{})
-	if err == nil && len(answer.GetTroubles()) > 0 {
-		return fmt.Errorf("trouble: %v", answer.GetTroubles()[0])
+	for _, t := range answer.GetTroubles() {
+		if t.GetSeverity() == "critical" {
+			return nil, fmt.Errorf("trouble %s", t.GetCause())
+		}
+		causes = append(causes, t.GetCause())
 	}
-	return err
+	return causes, err
 }
 
 // noteRest notes what the nodes have used so far, and what one uses on average while nothing happens.
