@@ -56,7 +56,8 @@ func newRegionWatch(name fleet.Region, client *regionClient, of *hub.Hub, known 
 		var wake bool
 		h.feed.Read(func(core *watch.Region) {
 			client.metrics.resumed(name, counted, core.Resumes())
-			wake = core.HasRequests() || apps != core.AppCount()
+			// The count may have fallen to zero and risen again, with run waiting since.
+			wake = core.HasRequests() || apps != core.AppCount() || apps > 0 && !core.Live()
 			counted, apps = core.Resumes(), core.AppCount()
 			interests.Set(float64(apps))
 		})

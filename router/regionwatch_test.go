@@ -54,7 +54,7 @@ func TestPanicOverOneRegionKeepsNoLock(t *testing.T) {
 		t.Error("the panic is no error of its region")
 	}
 	h.feed.Read(func(core *watch.Region) {
-		if events, _ := core.Drain(sub, 10, c.now()); len(events) == 0 {
+		if events, _ := core.Drain(nil, sub, 10, c.now()); len(events) == 0 {
 			t.Error("what was owed before is lost")
 		}
 	})

@@ -192,7 +192,7 @@ func hash(m *regionv1.Machine) (uint64, error) {
 
 // An interest whose position is more than bookmarkDistance feed entries old gets a
 // bookmark with a newer position. At most maxBookmarks are sent at once: the old position
-// of a quiet app stays valid as long as the node runs.
+// of a quiet app mostly stays valid, and otherwise costs a snapshot.
 const (
 	bookmarkDistance = 1024
 	maxBookmarks     = 1024

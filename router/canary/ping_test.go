@@ -32,3 +32,24 @@ func TestManyProxiesArePingedInSteps(t *testing.T) {
 		t.Errorf("%d pings in two rounds, and %d at once", pings, most)
 	}
 }
+
+func TestPingsKeepTheirPaceWhenReviewsAreRare(t *testing.T) {
+	const proxies = 1000
+	c := canary.New()
+	for i := range proxies {
+		w := c.Join(canary.Hello{Name: fmt.Sprint("proxy-", i), Checks: true})
+		c.Answer(w, c.Take(w).End, "")
+	}
+	c.TakeToWake()
+	pings := 0
+	for now := time.Duration(0); now < 20*time.Second; now += time.Second {
+		c.Advance(now)
+		for _, w := range c.TakeToWake() {
+			c.Answer(w, c.Take(w).End, "")
+			pings++
+		}
+	}
+	if pings != proxies {
+		t.Errorf("%d pings in the first round, want %d", pings, proxies)
+	}
+}

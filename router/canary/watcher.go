@@ -130,11 +130,12 @@ func (c *Core) ask(w *watcher) {
 // pingIfDue pings all proxies regularly, and those whose check fails more often.
 func (c *Core) pingIfDue() {
 	if c.now >= c.pingedAt+pingEvery && len(c.toPing) == 0 {
-		c.pingedAt, c.toPing = c.now, c.allWatchers()
+		c.pingedAt, c.nextPingAt, c.toPing = c.now, c.now, c.allWatchers()
 	}
 	var due []*watcher
 	if len(c.toPing) > 0 && c.isDue(c.nextPingAt) {
-		n := min(len(c.toPing), max(pingAtOnce, len(c.watchers)/pingSteps))
+		steps := 1 + int((c.now-c.nextPingAt)/pingPause) // reviews are further apart under a backlog
+		n := min(len(c.toPing), steps*max(pingAtOnce, len(c.watchers)/pingSteps))
 		due, c.toPing, c.nextPingAt = slices.Clone(c.toPing[:n]), c.toPing[n:], c.now+pingPause
 	}
 	if len(c.toPing) > 0 {

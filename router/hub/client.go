@@ -220,7 +220,7 @@ func (c *Client) drainRegions() (more bool) {
 	for _, region := range regions {
 		var again bool
 		now := c.hub.cfg.Now()
-		c.feeds[region].Read(func(core *watch.Region) { c.events, again = core.DrainInto(c.events, c.id, eventsPerRegion, now) })
+		c.feeds[region].Read(func(core *watch.Region) { c.events, again = core.Drain(c.events, c.id, eventsPerRegion, now) })
 		c.session.Handle(region, c.events)
 		if again {
 			c.inbox.addRegion(region)

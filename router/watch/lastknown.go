@@ -79,6 +79,8 @@ func (r *Region) wasLastKnown(it *interest, m packed.Machine) bool {
 // LoadLastKnown adds the last known machines of a previous run, the oldest first.
 func (r *Region) LoadLastKnown(lasts []LastKnown) {
 	for _, l := range lasts {
+		// In the file of release 72471ec, machines on trial come last.
+		slices.SortFunc(l.Machines, func(a, b packed.Machine) int { return compareKeys(keyOf(a), keyOf(b)) })
 		r.lastKnown.put(l)
 	}
 }

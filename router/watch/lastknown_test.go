@@ -133,7 +133,7 @@ func TestAnUnfitGatewayIsHeardOut(t *testing.T) {
 	r.Add(1, "web", at(0))
 	r.Connected(1, at(0))
 	pending := func() (out []bool) {
-		events, _ := r.Drain(1, all, at(0))
+		events, _ := r.Drain(nil, 1, all, at(0))
 		for _, e := range events {
 			if e.Kind == watch.Status {
 				out = append(out, e.Pending)

@@ -134,13 +134,8 @@ func (r *Region) TakeToWake() []Subscriber {
 }
 
 // Drain returns the next events for sub, about limit of them, and reports whether there are
-// more.
-func (r *Region) Drain(sub Subscriber, limit int, now instant.Instant) (events []Event, more bool) {
-	return r.DrainInto(nil, sub, limit, now)
-}
-
-// DrainInto is Drain with a buffer for the events, whose content it overwrites.
-func (r *Region) DrainInto(buffer []Event, sub Subscriber, limit int, now instant.Instant) (events []Event, more bool) {
+// more. It overwrites buffer, which may be nil.
+func (r *Region) Drain(buffer []Event, sub Subscriber, limit int, now instant.Instant) (events []Event, more bool) {
 	c, events := r.outboxes[sub], buffer[:0]
 	if c == nil {
 		return events, false

@@ -31,7 +31,7 @@ func (w *watched) begin(now instant.Instant) {
 
 // told returns the messages that the client gets at a time, and the AppSynced among them.
 func (w *watched) told(now instant.Instant) (msgs []*routerv1.WatchResponse, done *routerv1.AppSynced) {
-	events, _ := w.r.Drain(w.sub, all, now)
+	events, _ := w.r.Drain(nil, w.sub, all, now)
 	w.Handle("iad", events)
 	w.Announce([]fleet.Region{"iad"}, 0, func(fleet.Region, fleet.App) directory.AppStatus { return runsIt }, now)
 	msgs = w.TakeResponses()

@@ -170,7 +170,7 @@ func (c *client) take(limit, read int, now time.Duration) {
 		return
 	}
 	for _, region := range places {
-		events, _ := c.router[region].core.Drain(c.sub, limit, at(now))
+		events, _ := c.router[region].core.Drain(nil, c.sub, limit, at(now))
 		c.session.Handle(region, events)
 	}
 	c.down = append(c.down, c.session.TakeResponses()...)

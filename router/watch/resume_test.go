@@ -40,7 +40,7 @@ func subscribed(t *testing.T) *watch.Region {
 // kinds drains a subscriber's events and returns their kinds in short.
 func kinds(r *watch.Region, sub watch.Subscriber, now time.Duration) []string {
 	var out []string
-	events, _ := r.Drain(sub, all, at(now))
+	events, _ := r.Drain(nil, sub, all, at(now))
 	for _, e := range events {
 		switch e.Kind {
 		case watch.Reset:
@@ -183,11 +183,11 @@ func TestAListDoesNotWaitBehindAppsThatHaveNoneYet(t *testing.T) {
 	r.Add(1, "web", at(0))
 	r.Connected(1, at(0))
 	feed(t, r, fit, begin(1001), machine(1001, "a", 1), synced(1001))
-	events, _ := r.Drain(1, 4, at(0))
+	events, _ := r.Drain(nil, 1, 4, at(0))
 	if len(events) != 4 || events[0].Kind != watch.Reset || events[1].Key.ID != "a" || events[3].Kind != watch.Synced {
 		t.Errorf("the first events are %+v", events)
 	}
-	if events, more := r.Drain(1, all, at(0)); len(events) != 2*1000 || more {
+	if events, more := r.Drain(nil, 1, all, at(0)); len(events) != 2*1000 || more {
 		t.Errorf("%d further events, want a reset and a status of each other app", len(events))
 	}
 }

@@ -56,7 +56,7 @@ func BenchmarkChange(b *testing.B) {
 				}
 				r.Obey(c.Orders("iad"))
 				for _, sub := range r.TakeToWake() {
-					r.Drain(sub, 256, at(0))
+					r.Drain(nil, sub, 256, at(0))
 				}
 			}
 		})

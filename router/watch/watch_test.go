@@ -83,7 +83,7 @@ func (c *reader) read(r *watch.Region, sub watch.Subscriber, limit int) {
 	}
 	for more := true; more; {
 		var events []watch.Event
-		events, more = r.Drain(sub, limit, at(0))
+		events, more = r.Drain(nil, sub, limit, at(0))
 		for _, e := range events {
 			c.paid++
 			switch e.Kind {

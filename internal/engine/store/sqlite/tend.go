@@ -21,7 +21,7 @@ const (
 
 // The log has the size of one part in maxLogShare of the file, within these limits in bytes: to a
 // reader that is further behind, the rows themselves cost less. Entries that an open feed has not
-// read stay until the upper limit.
+// read stay until the upper limit, or until the log has Config.FeedKeep newer ones.
 const (
 	minLogBytes = 16 << 20
 	maxLogBytes = 256 << 20
