@@ -99,8 +99,10 @@ func (h *regionWatch) takeRequests() (out []*regionv1.WatchRequest) {
 // run keeps a stream to the region open as long as an app is watched there.
 func (h *regionWatch) run(ctx context.Context) error {
 	wait := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
-	for {
-		for h.appCount() == 0 {
+	// The first stream waits until the first client has subscribed to all its apps. Otherwise the lists of
+	// many regions would compete with that for the CPU, and the client would get nothing for long.
+	for first := true; ; {
+		for ; first || h.appCount() == 0; first = false {
 			select {
 			case <-ctx.Done():
 				return nil

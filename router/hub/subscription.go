@@ -55,7 +55,9 @@ func (c *Client) updateSubscription(app fleet.App, st directory.AppStatus) {
 	case watch.Unsubscribe:
 		c.unsubscribe(st.Region, app)
 	}
-	c.dropIfLeft(app)
+	if st.Class == 0 {
+		c.dropIfLeft(app)
+	}
 }
 
 func (c *Client) subscribe(app fleet.App, st directory.AppStatus) {

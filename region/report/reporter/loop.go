@@ -75,8 +75,7 @@ func (r *Reporter) loop(ctx context.Context) error {
 			l.readCounts()
 		case <-ticker.C:
 			l.addGlobals(ctx) // not at each change of the list, which may be far more frequent
-			l.readMembers()
-			l.core.Tick(r.now())
+			l.readMembers()   // which is also a tick of the core
 		}
 		l.flush()
 		r.cfg.Progress()
