@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // ceilingSize is a fleet in which every region runs all apps, with its goals.
@@ -36,7 +37,7 @@ func manyMachines(ctx context.Context, r *bench.Run) error {
 
 func manyWatchedPairs(ctx context.Context, r *bench.Run) error {
 	apps := r.Scaled(1_500)
-	return ceiling(ctx, r, ceilingSize{regions: 64, nodes: 2, machines: apps, apps: apps, rest: 30 * time.Second, seconds: 5, newEdge: 5})
+	return ceiling(ctx, r, ceilingSize{regions: 64, nodes: 1, machines: apps, apps: apps, rest: 30 * time.Second, seconds: 5, newEdge: 5})
 }
 
 // ceilingFleet is a fleet with one edge that serves all apps by DNS.
@@ -100,13 +101,14 @@ func (f *ceilingFleet) fill(ctx context.Context) error {
 			return err
 		}
 	}
-	return await(ctx, "the reports of all regions", func() error {
-		found, err := f.Lookup(ctx, f.router(), fleet.App(appName(f.size.apps-1)))
-		if err == nil && len(found.Regions) != f.size.regions {
-			err = fmt.Errorf("the last app is in %d regions", len(found.Regions))
+	err := await(ctx, "the reports of all regions", func() error {
+		s, err := f.Router(f.router()).Status(ctx, &routerv1.StatusRequest{})
+		if want := f.size.regions * f.size.apps; err == nil && s.GetEdges() != uint64(want) {
+			err = fmt.Errorf("the router has %d of %d pairs", s.GetEdges(), want)
 		}
 		return err
 	})
+	return errors.Join(err, pause(ctx, f.size.rest/3))
 }
 
 // served returns machine number n, with a port.
