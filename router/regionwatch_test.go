@@ -7,7 +7,9 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -57,6 +59,29 @@ func TestPanicOverOneRegionKeepsNoLock(t *testing.T) {
 		if events, _ := core.Drain(nil, sub, 10, c.now()); len(events) == 0 {
 			t.Error("what was owed before is lost")
 		}
+	})
+}
+
+func TestAStreamOpensOnceAClientHasSubscribed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var attempts atomic.Int64
+		h := watchOf(newRegionClient(&regionClient{
+			name: "iad", log: slog.New(slog.DiscardHandler), metrics: newMetrics(nil),
+			now:    func() instant.Instant { return instant.Instant{UnixNano: 1, Mono: 1} },
+			record: func() presence.Region { attempts.Add(1); return presence.Region{} },
+		}))
+		expect := func(when string, want bool) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			if got := attempts.Swap(0) > 0; got != want {
+				t.Errorf("%s: it tries a stream: %v", when, got)
+			}
+		}
+		h.feed.Read(func(core *watch.Region) { core.Add(1, "web", h.client.now()) }) // as a client subscribes; it calls Update after its last app
+		go func() { _ = h.run(t.Context()) }()
+		expect("while the client subscribes", false)
+		h.feed.Update(func(*watch.Region) {})
+		expect("afterwards", true)
 	})
 }
 

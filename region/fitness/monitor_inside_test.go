@@ -57,6 +57,9 @@ func (o *others) CatchUp(ctx context.Context, nodes []record.Node) (Progress, er
 	found := Progress{answers: map[record.Node]Answer{}, withheld: claims, withheldClaims: claims}
 	for _, n := range nodes[silent:] {
 		found.answers[n] = Answer{CaughtUp: true, Fit: true}
+		if slices.Contains(o.Gateways(), n) {
+			found.fitGateways = append(found.fitGateways, n)
+		}
 	}
 	return found, fails
 }
@@ -145,6 +148,30 @@ func TestIdleNodeAsksASinglePeerInMostRounds(t *testing.T) {
 		expect("after it", time.Second, 1)
 		o.with(func() { o.silent = 63 })
 		expect("all are silent", 16*time.Second, 1, 16, 16)
+	})
+}
+
+// The gateway of a large region asks the other gateway and one peer each second, not all nodes.
+func TestGatewayOfALargeRegionKnowsTheOthersWithFewQuestions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := among(t, 255)
+		o.SetGateway()
+		time.Sleep(15500 * time.Millisecond)
+		o.with(func() { o.asked = nil })
+		time.Sleep(3 * time.Second)
+		o.with(func() {
+			if want := []int{1, 1, 1, 1, 1, 1}; !slices.Equal(o.asked, want) {
+				t.Errorf("asked %v in three seconds, want %v", o.asked, want)
+			}
+		})
+		if got := o.FitGateways(); !slices.Equal(got, o.Gateways()) {
+			t.Errorf("the fit gateways are %v, want %v", got, o.Gateways())
+		}
+		o.with(func() { o.silent = o.nodes })
+		time.Sleep(maxMissedRounds*gatewayRoundInterval + peer.AskTimeout)
+		if o.IsFit() || len(o.FitGateways()) > 0 {
+			t.Errorf("cut off: fit is %v, and the fit gateways are %v", o.IsFit(), o.FitGateways())
+		}
 	})
 }
 

@@ -2,6 +2,7 @@ package watch_test
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/canary"
 	"github.com/firebreak-dev/firebreak/router/packed"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
@@ -146,5 +148,29 @@ func TestAnUnfitGatewayIsHeardOut(t *testing.T) {
 	feed(t, r, machine(1, "a", 1), synced(1))
 	if diff := cmp.Diff([][]bool{{true}, {false}}, [][]bool{first, pending()}); diff != "" {
 		t.Errorf("more is on its way, before and after its list: %s", diff)
+	}
+}
+
+// Release 72471ec did not always sort the machines that it saved.
+func TestLastKnownMachinesNeedNoTrialInAnyOrder(t *testing.T) {
+	notes := func(known []watch.LastKnown) ([]canary.Note, *watch.Region) {
+		r := watch.NewRegion("iad")
+		r.LoadLastKnown(known)
+		if known != nil {
+			r.UseCanaries()
+		}
+		r.Add(1, "web", at(0))
+		r.Connected(1, at(0))
+		r.TakeNotes()
+		feed(t, r, fit, begin(1), machine(1, "a", 1), machine(1, "b", 1), machine(1, "c", 1), synced(1))
+		return r.TakeNotes(), r
+	}
+	_, before := notes(nil)
+	want, _ := notes(before.LastKnown())
+	reversed := before.LastKnown()
+	reversed[0].Machines = slices.Clone(reversed[0].Machines)
+	slices.Reverse(reversed[0].Machines)
+	if got, _ := notes(reversed); !reflect.DeepEqual(got, want) {
+		t.Errorf("notes for the canaries: %v, want %v", got, want)
 	}
 }

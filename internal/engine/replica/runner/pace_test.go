@@ -32,10 +32,15 @@ func (b *batches) Push(_ context.Context, cs []record.Changeset) ([]store.Outcom
 func TestOnlyInABusyRegionChangesetsShareFramesAndCommits(t *testing.T) {
 	const seconds = 10
 	for _, c := range []struct {
-		every           time.Duration // between two pushes of peers; this node writes at each tenth
+		every           time.Duration // between two pushes of peers
+		own             int           // this node writes at one in so many
 		commits, frames int           // at most
 		late            time.Duration
-	}{{4 * time.Millisecond, 250 * seconds, 25 * seconds, 0}, {time.Millisecond, 100 * seconds, 20 * seconds, maxPushPause}} {
+	}{
+		{4 * time.Millisecond, 10, 250 * seconds, 25 * seconds, 0},
+		{time.Millisecond, 10, 100 * seconds, 20 * seconds, maxPushPause},
+		{4 * time.Millisecond, 1, 250 * seconds, 125 * seconds, maxPushPause}, // one of two busy writers
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			db, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
 			if err != nil {
@@ -59,7 +64,7 @@ func TestOnlyInABusyRegionChangesetsShareFramesAndCommits(t *testing.T) {
 			for i := range arrivals {
 				from := record.Node(fmt.Sprint("n", i%10))
 				r.Frame(mesh.Peer{Node: from}, mesh.Push, replica.NewPush(changeset(from, i)))
-				if i%10 == 0 {
+				if i%c.own == 0 {
 					r.committed(changeset("a", i))
 				}
 				time.Sleep(c.every)
@@ -69,7 +74,7 @@ func TestOnlyInABusyRegionChangesetsShareFramesAndCommits(t *testing.T) {
 			if merged.changesets != arrivals || merged.count > c.commits || merged.latest > c.late/mergeShare {
 				t.Errorf("every %v: %d changesets merged in %d commits, up to %v late", c.every, merged.changesets, merged.count, merged.latest)
 			}
-			if pushed.changesets != arrivals/10 || pushed.count > c.frames || pushed.latest > c.late {
+			if pushed.changesets != arrivals/c.own || pushed.count > c.frames || pushed.latest > c.late {
 				t.Errorf("every %v: %d changesets pushed in %d frames, up to %v late", c.every, pushed.changesets, pushed.count, pushed.latest)
 			}
 		})
