@@ -1,6 +1,8 @@
 package watch
 
 import (
+	"slices"
+
 	"cmp"
 	"fmt"
 
@@ -21,6 +23,10 @@ func (r *Region) Tick(now instant.Instant) {
 			return false
 		}
 		r.unsettled = true
+		if live && r.awaitsReaders(it) {
+			it.liveAt = r.statusAt
+			return false
+		}
 		return !live || !it.awaitsList()
 	}
 	for _, it := range r.selectApps(needsWork) {
@@ -31,8 +37,20 @@ func (r *Region) Tick(now instant.Instant) {
 
 // isSettled reports whether all subscribers have the app's complete list and know that it is live.
 // Time changes nothing for such an app, as long as its gateway is fit.
-func (it *interest) isSettled() bool {
-	return it.complete && it.fault == "" && it.toldState == coverage.Live && !it.unreported && len(it.unsynced)+len(it.catchups) == 0
+func (it *interest) isSettled() bool { return it.isWhole() && len(it.unsynced) == 0 }
+
+// isWhole reports whether the app's list is complete, and nothing is left to do but to send it.
+func (it *interest) isWhole() bool {
+	return it.complete && it.fault == "" && it.toldState == coverage.Live && !it.unreported && len(it.catchups) == 0
+}
+
+// awaitsReaders reports whether the app is settled once its subscribers have read what is queued for them.
+// A client that is far behind has most of its apps in this state, and a tick must not slow it further.
+func (r *Region) awaitsReaders(it *interest) bool {
+	return it.isWhole() && !it.waits && !slices.ContainsFunc(it.unsynced, func(sub Subscriber) bool {
+		d := r.outboxes[sub].apps[it.app]
+		return d == nil || !d.synced || !d.inOrder
+	})
 }
 
 // awaitsList reports whether all subscribers know that the app's list is on its way, and time changes
