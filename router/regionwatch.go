@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -41,6 +42,8 @@ type regionWatch struct {
 	feed          *hub.Feed
 	transit       *transit.Meter
 	requestsReady chan struct{} // of size 1: the feed may have requests to send
+
+	heardAt atomic.Int64 // when the last message came, by the monotonic clock
 
 	// Owned by run.
 	switchedAt instant.Instant
@@ -253,6 +256,10 @@ func (h *regionWatch) send(ctx context.Context, stream watchStream, cancel conte
 	}
 }
 
+// A gateway's status may wait behind many lists that the router has not read yet. A new stream would
+// bring all those lists again, so one that still delivers them is kept for this long.
+const backlogPatience = 5 * time.Minute
+
 // checkStream returns why the stream should end, or nil. errUnfit means that the caller
 // should first look for a fit gateway.
 func (h *regionWatch) checkStream(begun, idle instant.Instant) error {
@@ -271,7 +278,7 @@ func (h *regionWatch) checkStream(begun, idle instant.Instant) error {
 	switch {
 	case now.Since(idle) > idleTimeout:
 		return errIdle
-	case silent > coverage.MaxAge:
+	case silent > backlogPatience || silent > coverage.MaxAge && now.Mono-time.Duration(h.heardAt.Load()) > coverage.MaxAge:
 		return errSilent
 	case spoke && !fit && now.Since(begun) > unfitPatience && now.Since(h.switchedAt) > switchEvery && len(h.client.record().Gateways) > 1:
 		h.switchedAt = now
@@ -288,6 +295,7 @@ func (h *regionWatch) receive(stream watchStream) (err error) {
 		if err != nil {
 			return err
 		}
+		h.heardAt.Store(int64(h.client.now().Mono))
 		h.transit.Received(h.name, msg, time.Now())
 		h.feed.Update(func(core *watch.Region) {
 			if err := core.Handle(msg, h.client.now()); err != nil {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -108,6 +109,27 @@ func TestAWatchLeavesAnUnfitGatewayOnceThereIsAnother(t *testing.T) {
 	rec.Gateways = make([]presence.Gateway, 2)
 	if err := h.checkStream(begun, now); !errors.Is(err, errUnfit) {
 		t.Errorf("with another one: %v, want %v", err, errUnfit)
+	}
+}
+
+func TestAStreamWhoseStatusIsLateIsKeptWhileItDelivers(t *testing.T) {
+	begun := instant.Instant{UnixNano: int64(time.Hour), Mono: time.Hour}
+	for _, c := range []struct {
+		status, message time.Duration // how long ago the last one came
+		want            error
+	}{
+		{time.Minute, time.Second, nil},
+		{time.Minute, coverage.MaxAge + time.Second, errSilent},
+		{backlogPatience + time.Second, time.Second, errSilent},
+	} {
+		now := begun.Add(c.status)
+		h := watchOf(newRegionClient(&regionClient{
+			name: "iad", log: slog.New(slog.DiscardHandler), metrics: newMetrics(nil), now: func() instant.Instant { return now },
+		}))
+		h.heardAt.Store(int64(now.Mono - c.message))
+		if err := h.checkStream(begun, now); !errors.Is(err, c.want) {
+			t.Errorf("no status for %v, no message for %v: %v, want %v", c.status, c.message, err, c.want)
+		}
 	}
 }
 
