@@ -1,10 +1,9 @@
 package watch
 
 import (
-	"slices"
-
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
