@@ -18,7 +18,7 @@ import (
 const period = 5 * time.Second
 
 // leastGarbage is how many bytes a small process allocates before a release is worth its cost.
-const leastGarbage = 32 << 20
+const leastGarbage = 8 << 20
 
 // Release returns unused memory to the system whenever this process has become quiet, until ctx
 // ends.
