@@ -116,7 +116,12 @@ func isQUIC(b []byte) bool { return len(b) > 0 && b[0]&0xc0 != 0 }
 // WriteTo sends a packet of this package, or drops it if the send buffer is full. The method of the
 // socket would wait for room, and so delay the packets to all other peers.
 func (c udpConn) WriteTo(b []byte, to net.Addr) (int, error) {
-	raw, err := c.SyscallConn()
+	udp, plain := c.udpSocket.(*net.UDPConn)
+	if !plain { // a network that delays or loses packets must see each one
+		n, err := c.udpSocket.WriteTo(b, to)
+		return n, c.shared.filter(err)
+	}
+	raw, err := udp.SyscallConn()
 	if err != nil {
 		return 0, err
 	}
