@@ -40,7 +40,7 @@ var mutantSeeds = flag.Int("mutant-seeds", 0, "look for each mutant from the fir
 // caughtBy names a seed that catches a mutant, if the first few do not. After a change
 // of the protocol it may be another one: some more are tried.
 var caughtBy = map[memory.Mutant]uint64{
-	memory.Again: 2273, memory.NoFloor: 245, kernel.RepairsNot: 65, memory.DropAll: 100, memory.ForgetEarly: 1946,
+	memory.Again: 2273, memory.NoFloor: 245, kernel.RepairsNot: 65, memory.DropAll: 100, memory.ForgetEarly: 7486,
 	memory.ByWall: 132, memory.ForgetAlone: 313, kernel.RepairsBelow: 1528, stopsUnasked: 81,
 	memory.TakesOwn: 12, memory.TakesEvicted: 26, memory.AwayToo: 10, memory.NoTrace: 10, memory.OldStart: 8, backToAnything: 5,
 }
