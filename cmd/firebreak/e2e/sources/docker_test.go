@@ -41,12 +41,16 @@ func (d *docker) startMachine(n int) string {
 	port := d.w.port()
 	d.podman.Docker("run", "-d", "--name", name(n), "-p", fmt.Sprint(port, ":8080"), "-v", d.w.machine+":/machine:ro",
 		"-l", "firebreak.app="+app, "-l", "firebreak.check=http:/healthz", "-l", "firebreak.check.interval=500ms",
+		"--stop-timeout", "10", // Podman 4 gives a container of Docker's client 0, and so kills it at once
 		podmantest.Image, "/machine", "-listen", ":8080", "-name", name(n))
 	return d.w.address(port)
 }
 
 func (d *docker) stopMachine(n int) {
 	d.podman.Docker("stop", name(n))
+	if code := d.podman.Docker("inspect", "-f", "{{.State.ExitCode}}", name(n)); code != "0" {
+		d.w.t.Fatalf("%s exited with %s, so it did not stop gracefully", name(n), code)
+	}
 	d.podman.Docker("rm", name(n))
 }
 
