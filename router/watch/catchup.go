@@ -59,6 +59,7 @@ func (r *Region) Resume(sub Subscriber, from position.Position, now instant.Inst
 		i = len(it.catchups)
 		it.catchups = append(it.catchups, &catchup{interest: it, from: from, startedAt: now})
 		r.catchups++
+		r.startTicks(it)
 	}
 	it.catchups[i].subscribers = append(it.catchups[i].subscribers, sub)
 	r.note(canary.Watched, it, sub)

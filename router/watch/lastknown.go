@@ -97,7 +97,7 @@ func (r *Region) LastKnown() []LastKnown {
 		out = append(out, e.Value.(LastKnown))
 	}
 	for _, it := range r.selectApps(everyApp) {
-		if l := it.lastMachines(); len(l.Machines) > 0 {
+		if l := r.lastMachines(it); len(l.Machines) > 0 {
 			out = append(out, l)
 		}
 	}
@@ -106,8 +106,8 @@ func (r *Region) LastKnown() []LastKnown {
 
 // lastMachines returns the passed machines of a watched app. The result has none until the region
 // has sent a complete list once.
-func (it *interest) lastMachines() LastKnown {
-	l := LastKnown{App: it.app, At: it.liveAt}
+func (r *Region) lastMachines(it *interest) LastKnown {
+	l := LastKnown{App: it.app, At: r.confirmedAt(it)}
 	if !it.everComplete {
 		return l
 	}
@@ -146,7 +146,7 @@ func (r *Region) restoreLastKnown(it *interest) {
 		*it.machines.insert(k.compareEntry) = entry{machine: m} // in no snapshot
 	}
 	if len(l.Machines) > 0 {
-		it.everComplete, it.liveAt, it.complete, it.fit = true, l.At, false, false
+		it.everComplete, it.confirmedAt, it.fit = true, l.At, false
 		it.clearPosition()
 	}
 }

@@ -23,10 +23,18 @@ type outbox struct {
 // pendingApp holds the events of one app.
 type pendingApp struct {
 	reset, synced, status bool
-	inOrder               bool // it is in outbox.order
-	keys                  []Key
-	changes               map[Key]keyChange
+	inOrder               bool  // it is in outbox.order
+	keys                  []Key // in the order of their first change; Try leaves some that have none any more
+	changes               sorted[pendingChange]
 }
+
+type pendingChange struct {
+	key  Key
+	kind keyChange
+}
+
+// compareChange is the place of k in pendingApp.changes.
+func (k Key) compareChange(c *pendingChange) int { return compareKeys(c.key, k) }
 
 // keyChange is the kind of a queued event of a machine.
 type keyChange uint8
@@ -99,14 +107,12 @@ func (r *Region) statusEvents(it *interest, sub Subscriber) *pendingApp {
 }
 
 func (d *pendingApp) add(k Key, w keyChange) {
-	if d.changes == nil {
-		d.changes = map[Key]keyChange{}
+	c := d.changes.insert(k.compareChange)
+	if c.key != k {
+		c.key, d.keys = k, append(d.keys, k)
 	}
-	if _, ok := d.changes[k]; !ok {
-		d.keys = append(d.keys, k)
-	}
-	if w != unchanged || d.changes[k] == unchanged {
-		d.changes[k] = w
+	if w != unchanged {
+		c.kind = w
 	}
 }
 
@@ -164,10 +170,9 @@ func (r *Region) drainMachines(events []Event, sub Subscriber, d *pendingApp, it
 	for len(d.keys) > 0 && len(events) < limit {
 		k := d.keys[0]
 		d.keys = d.keys[1:]
-		w, queued := d.changes[k] // unless Try has sent it
-		delete(d.changes, k)
-		if queued {
-			events = append(events, machineEvent(it.app, k, r.machineFor(it, k, sub), w))
+		if c := d.changes.find(k.compareChange); c != nil { // unless Try has sent it
+			events = append(events, machineEvent(it.app, k, r.machineFor(it, k, sub), c.kind))
+			d.changes.delete(k.compareChange)
 		}
 	}
 	return events

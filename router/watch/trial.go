@@ -158,6 +158,7 @@ func (r *Region) Obey(orders []canary.Order) {
 		switch it, k, u := r.find(o.Change); {
 		case it != nil && (o.Kind == canary.Wait || o.Kind == canary.Resume):
 			it.waits, it.waitsSince = o.Kind == canary.Wait, o.Since
+			r.startTicks(it)
 			r.queueStatus(it, it.subscribers)
 		case u == nil:
 		case o.Kind == canary.Pass:
@@ -254,7 +255,7 @@ func (r *Region) Try(sub Subscriber, changes []canary.Change) (events []Event) {
 		}
 		u.lead(sub, ch, false)
 		d := r.touch(it, sub)
-		if delete(d.changes, k); d.reset {
+		if d.changes.delete(k.compareChange); d.reset {
 			events, d.reset = append(events, Event{App: it.app, Kind: Reset}), false
 		}
 		if u.listed && slices.Contains(it.unsynced, sub) {
