@@ -1,6 +1,7 @@
 package quic
 
 import (
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -93,4 +94,29 @@ func TestFramesBeyondTheRateOfPacketsTakeTheStream(t *testing.T) {
 			t.Errorf("%d frames arrived, %d of them as packets; want %d and %d", got, packets, frames, want)
 		}
 	})
+}
+
+func TestLateTimersSlowALargeClusterUntilTheyAreOnTime(t *testing.T) {
+	const late = 50 * time.Millisecond
+	for name, c := range map[string]struct {
+		peers  int
+		timers []time.Duration // how late each one fires
+		want   []int           // the slowdown after each one
+	}{
+		"on time":       {127, []time.Duration{0, onTime}, []int{1, 1}},
+		"late":          {127, []time.Duration{late, late, late, late, late}, []int{2, 4, 8, 15, 15}},
+		"paused":        {127, []time.Duration{30 * time.Second}, []int{15}},
+		"recovers":      {127, []time.Duration{late, late, 0, 0, 0, 0}, []int{2, 4, 3, 2, 2, 1}},
+		"small cluster": {15, []time.Duration{30 * time.Second, late}, []int{1, 1}},
+	} {
+		var o overload
+		var got []int
+		for _, timer := range c.timers {
+			o.observe(timer, c.peers)
+			got = append(got, o.slowdown())
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: slowdowns %v, want %v", name, got, c.want)
+		}
+	}
 }

@@ -1,0 +1,105 @@
+package core
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+)
+
+// Ready returns the apps that changed since the last call. The value is nil if nothing is
+// known of the app any more.
+func (c *Core) Ready() map[string]*App {
+	if c.work = 0; len(c.dirty) == 0 {
+		return nil
+	}
+	out := make(map[string]*App, len(c.dirty))
+	for name := range c.dirty { // in any order
+		out[name] = c.build(name)
+	}
+	if clear(c.dirty); len(out) > 8 {
+		c.dirty = map[string]struct{}{} // a map keeps its size, and each later call would read all of it
+	}
+	if all := c.apps[fleet.AllApps]; all != nil && !all.wasCovered && all.announced && all.announcedComplete && c.everyAppWasCovered() {
+		all.wasCovered = true
+		out[fleet.AllApps] = c.build(fleet.AllApps)
+	}
+	return out
+}
+
+// Work returns how many apps, parts of apps and claims the last call of Ready has read.
+func (c *Core) Work() int { return c.work }
+
+// everyAppWasCovered reports whether every announced app has had an answer of all regions.
+// The list of all apps counts as covered only from then on: a region may report its apps to
+// the global nodes, and yet not answer the router.
+func (c *Core) everyAppWasCovered() bool {
+	for name, a := range c.apps { // in any order
+		if name != fleet.AllApps && a.everAnnounced && !a.wasCovered {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *Core) build(name string) *App {
+	a := c.apps[name]
+	if a == nil {
+		return nil
+	}
+	out := &App{Whole: a.everAnnounced}
+	claims, current := 0, a.chosen.regionsVersion == c.regionsVersion
+	for _, p := range a.parts { // in any order
+		out.StaleSince, out.Idle = earlier(out.StaleSince, p.staleSince), out.Idle+p.held
+		claims += len(p.claims)
+		current = current && (len(p.claims) == 0 || p.isChosen && p.wasSilent == p.isSilent())
+	}
+	c.work += 1 + len(a.parts)
+	if !current || claims != a.chosen.claims { // without a new claim, only their number shows that one has gone
+		a.chosen = c.choose(name, a, claims)
+	}
+	out.Endpoints, out.Unhealthy, out.Candidates = a.chosen.endpoints, a.chosen.unhealthy, a.chosen.candidates
+	out.Idle += a.chosen.idle
+	out.Covered = c.complete(a, false) || name == fleet.AllApps && a.wasCovered && a.announced && a.announcedComplete
+	if len(out.Endpoints) == 0 && name != fleet.AllApps {
+		out.ComingSince = a.comingSince()
+		if !out.Covered {
+			out.StaleSince = earlier(out.StaleSince, c.unprovenSince(a))
+		}
+	}
+	a.wasCovered = a.wasCovered || out.Covered || c.complete(a, true) // one app's wait must not keep a new edge from starting
+	out.WasCovered, out.Complete = a.wasCovered, out.Covered && (len(out.Endpoints) > 0 || out.Idle == 0)
+	return out
+}
+
+// choose makes the endpoints of an app that has so many claims.
+func (c *Core) choose(name string, a *app, claims int) choice {
+	c.work += claims
+	out := choice{claims: claims, regionsVersion: c.regionsVersion}
+	candidates, addresses := slices.Grow([]Endpoint(nil), claims), make([]string, 0, claims)
+	for _, region := range slices.Sorted(maps.Keys(a.parts)) {
+		p := a.parts[region]
+		p.claims, p.isChosen, p.wasSilent = shrink(p.claims), true, p.isSilent()
+		common := Endpoint{App: name, Region: region, Locality: c.localities[region], Suspect: c.drained[region], Silent: p.wasSilent}
+		var idle uint32
+		candidates, idle = p.endpoints(candidates, common, &addresses)
+		out.idle += idle
+	}
+	candidates = shrink(candidates)
+	endpoint.Sort(candidates, c.locality)
+	out.endpoints, out.unhealthy = endpoint.Offered(candidates)
+	out.idle += uint32(len(candidates) - len(out.endpoints))
+	if len(out.endpoints) < len(candidates) || len(candidates) > 0 && &out.endpoints[0] != &candidates[0] {
+		out.candidates = candidates
+	}
+	return out
+}
+
+// shrink returns s without much spare capacity, because most apps change rarely.
+func shrink[T any](s []T) []T {
+	if 4*len(s) < 3*cap(s) {
+		return slices.Clone(s)
+	}
+	return s
+}
