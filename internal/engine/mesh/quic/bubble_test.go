@@ -162,6 +162,31 @@ func TestWhoWasFoundDeadAndStartsAgainIsDialed(t *testing.T) {
 	})
 }
 
+// A node that restarts quickly is never found dead. Its peers must still dial it, or it would have to
+// dial all of them by itself.
+func TestANodeThatRestartsAtOnceIsDialed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const last = 9 // more peers than it dials at its start
+		s, file := newSky(t), filepath.Join(t.TempDir(), "peers")
+		withFile := func(c *Config) { c.PeersFile, c.Seeds = file, []string{s.addr(0)} }
+		var others []*Node
+		for i := range last {
+			others = append(others, s.start(t, i, 10, func(c *Config) { c.Seeds = []string{s.addr(0)} }))
+		}
+		crashed := s.start(t, last, 10, withFile)
+		time.Sleep(time.Minute)
+		s.Kill(crashed.Mesh)
+		s.start(t, last, 11, withFile)
+		time.Sleep(higherNameDelay - 100*time.Millisecond) // it does not dial the others yet
+		for _, n := range others {
+			expect(t, "started again", n, "n9", mesh.Alive, true)
+			if p := n.Peer("n9").Peer; p.Boot != 11 {
+				t.Errorf("%s sees n9 with boot %d, want 11", n.Name, p.Boot)
+			}
+		}
+	})
+}
+
 func TestASuccessorElsewhereIsTakenAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSky(t)

@@ -190,7 +190,7 @@ func TestAFalseDeathCostsNoConnection(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		m := a.Mesh.(*Mesh)
 		l := m.peers.linkOf("n1")
-		events{m.peers, &m.wg}.NotifyLeave(&memberlist.Node{Name: "n1"}) // as memberlist does on an overloaded machine
+		events{m.self, m.peers, &m.wg}.NotifyLeave(&memberlist.Node{Name: "n1"}) // as memberlist does on an overloaded machine
 		synctest.Wait()
 		if got := a.Peer("n1"); got.Peer.State != mesh.Suspected || !got.Connected {
 			t.Errorf("a called the peer %+v before asking it", got)
@@ -201,7 +201,7 @@ func TestAFalseDeathCostsNoConnection(t *testing.T) {
 			t.Error("the connection was replaced")
 		}
 		s.net.Add(links.Rule{Nodes: []links.Node{links.Node(s.addr(1))}, To: []links.Node{links.Node(s.addr(0))}, Quality: links.Quality{Cut: true}}) // so that it cannot answer the ping
-		events{m.peers, &m.wg}.NotifyLeave(&memberlist.Node{Name: "n1"})
+		events{m.self, m.peers, &m.wg}.NotifyLeave(&memberlist.Node{Name: "n1"})
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
 		if got := a.Peer("n1"); got.Connected {

@@ -32,7 +32,7 @@ func startMembers(t *transport, self *localNode, tuning tuning, log *slog.Logger
 	c.PushPullInterval = tuning.pushPullInterval
 	c.GossipToTheDeadTime = tuning.deadMemory
 	c.Delegate = delegate{self}
-	c.Events = events{t.peers, wg}
+	c.Events = events{self, t.peers, wg}
 	c.Alive = alive{}
 	c.Logger = stdlog.New(memberLog{log}, "", 0)
 	ml, err := memberlist.Create(c)
@@ -69,6 +69,7 @@ func (alive) NotifyAlive(n *memberlist.Node) error {
 // events receives changes from memberlist. Its methods are called with memberlist's lock
 // held, so they only store the change.
 type events struct {
+	self  *localNode
 	peers *peerTable
 	wg    *sync.WaitGroup // goroutines that close links
 }
@@ -82,8 +83,13 @@ func (e events) seen(n *memberlist.Node) {
 	if err != nil || about.node == e.peers.self {
 		return // NotifyAlive refuses invalid metadata, and this node itself is no peer
 	}
-	if l := e.peers.memberAlive(s, about); l != nil {
+	switch l, dead := e.peers.memberAlive(s, about); {
+	case dead:
 		e.wg.Go(func() { l.close(closeBye, "a later start of "+string(l.node)+" is alive") })
+	case l != nil:
+		// If the peer has crashed, its new process answers with a stateless reset. That ends the link,
+		// so this node dials again. A ping is too short for QUIC to answer it that way.
+		l.sendControl(controlHello, e.self.hello())
 	}
 }
 

@@ -268,16 +268,19 @@ func (t *peerTable) hasLeft(node record.Node) bool {
 }
 
 // memberAlive stores that membership has a node that is alive or announces that it leaves.
-// It returns the link to an earlier incarnation that is dead, which must be closed, or nil.
-func (t *peerTable) memberAlive(s mesh.State, about nodeInfo) (dead *link) {
+// It returns the link to an earlier incarnation, or nil. If that one is dead, the caller must close it.
+func (t *peerTable) memberAlive(s mesh.State, about nodeInfo) (earlier *link, dead bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.entry(about.node)
 	if p == nil {
-		return nil
+		return nil, false
 	}
-	if l := p.link; l != nil && l == p.unresponsive && l.info.Load().incarnation.boot < about.incarnation.boot {
-		p.link, dead = nil, l
+	if l := p.link; l != nil && l.info.Load().incarnation.boot < about.incarnation.boot {
+		earlier, dead = l, l == p.unresponsive
+	}
+	if dead {
+		p.link = nil
 	}
 	p.memberAlive, p.doubted, p.unresponsive = true, nil, nil
 	if p.link == nil && about.incarnation.boot >= p.info.incarnation.boot {
@@ -292,7 +295,7 @@ func (t *peerTable) memberAlive(s mesh.State, about nodeInfo) (dead *link) {
 	}
 	t.markChanged(about.node)
 	wakeup.Send(t.maintain)
-	return dead
+	return earlier, dead
 }
 
 // memberDead stores that membership calls a node dead. If it is connected, its link must be
