@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -72,7 +73,7 @@ func TestMachinesOfASourceAreNotOfferedForPublishingByHand(t *testing.T) {
 	for metadata, offered := range map[string]bool{"": true, `{"firebreak":{"source":"files"}}`: false} {
 		r, ended := (&worker{now: noon}).open(t.TempDir()), loss("m1")
 		ended.Ended[0].Metadata = metadata
-		if r.MassEnded("a call", ended); (r.Alarms()[0].Args["file"] != "") != offered {
+		if r.MassEnded("a call", ended); strings.Contains(r.Alarms()[0].Text, "machine publish") != offered {
 			t.Errorf("with metadata %q: %v", metadata, r.Alarms())
 		}
 	}

@@ -116,7 +116,7 @@ func listsAreRefused(s *scene) {
 	s.shows(trouble.ListLacksAddresses).run(1, "12").ends()
 	for _, step := range []int{1, 2} {
 		w.does("reconcile -f - --allow-shrink")
-		s.shows(trouble.MachinesEnded).run(step, "").ends()
+		s.showsWith(trouble.MachinesEnded, "ended.ndjson", "status").run(step, "").ends()
 	}
 }
 

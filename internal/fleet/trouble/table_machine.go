@@ -160,7 +160,7 @@ var machineRows = []Row{
 		Text: []string{"On {date}, {call} ended {count} of the {total} machines of worker {worker}."},
 		Steps: []Step{
 			{Text: "If they still run, have the worker's daemon list them again."},
-			{Text: "Or publish them as they were", Command: firebreak("machine", "publish", "-f", "{file}"), Host: "{region}/{worker}"},
+			{Text: "Or publish them again, as {file} lists them", Command: firebreak("machine", "publish", "-f", "{file}"), Host: "{region}/{worker}"},
 			{Text: "If they are meant to be gone, confirm that", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
 		},
 	},
