@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -58,6 +59,7 @@ type router struct {
 	routerv1.UnimplementedRouterServiceServer
 	addr string
 	stop func()
+	read atomic.Int64 // bytes that clients have sent
 
 	mu    sync.Mutex
 	says  []*routerv1.WatchResponse // messages for each watch, sent when it asks for an app
@@ -95,7 +97,7 @@ func (e *edge) serve(id identity.ID, says ...*routerv1.WatchResponse) *router {
 	srv := rpc.NewServer(rpc.ServerConfig{Identity: e.source(id)})
 	routerv1.RegisterRouterServiceServer(srv.Server, r)
 	done := make(chan struct{})
-	go func() { defer close(done); _ = srv.Server.Serve(lis) }()
+	go func() { defer close(done); _ = srv.Server.Serve(countingListener{lis, &r.read}) }()
 	r.stop = sync.OnceFunc(func() { srv.Server.Stop(); <-done })
 	e.t.Cleanup(r.stop)
 	return r

@@ -95,12 +95,18 @@ func (c *Client) routerOrder(n int) []int {
 	return rand.New(rand.NewPCG(xxh3.HashString(host), xxh3.HashString(name))).Perm(n)
 }
 
+// window is how many bytes a router may send before they are read. Without a fixed size, gRPC
+// answers each change with a ping to estimate the bandwidth, and the router must answer that.
+const window = 2 << 20
+
 // session connects to one router and serves its stream until that ends.
 func (c *Client) session(ctx context.Context, addr string) (err error) {
 	conn, err := grpc.NewClient("dns:///"+addr,
 		grpc.WithTransportCredentials(credentials.NewTLS(c.cfg.TLS)),
 		grpc.WithNoProxy(), // HTTPS_PROXY is for hosts outside the fleet
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingAfter, Timeout: pingTimeout, PermitWithoutStream: true}),
+		grpc.WithStaticStreamWindowSize(window),
+		grpc.WithStaticConnWindowSize(2*window),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxReceive)),
 		grpc.WithDisableServiceConfig(),
 	)
