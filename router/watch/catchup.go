@@ -165,7 +165,7 @@ func (r *Region) finishCatchup(c *catchup) {
 	for _, sub := range subs {
 		r.resumes.Resumed++
 		it.subscribers, it.unsynced = append(it.subscribers, sub), append(it.unsynced, sub)
-		for k, u := range it.untried { // in any order
+		for k, u := range it.allUntried() {
 			if since[k] == unchanged {
 				u.lead(sub, u.newest, true)
 			}

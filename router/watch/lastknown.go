@@ -112,7 +112,7 @@ func (r *Region) lastMachines(it *interest) LastKnown {
 		return l
 	}
 	l.Machines = make([]packed.Machine, 0, it.machines.len())
-	if len(it.untried) == 0 {
+	if it.untried.isEmpty() {
 		for e := range it.machines.all() {
 			l.Machines = append(l.Machines, e.machine)
 		}
@@ -120,7 +120,7 @@ func (r *Region) lastMachines(it *interest) LastKnown {
 	}
 	for _, k := range it.allKeys() {
 		m := it.machine(k)
-		if u := it.untried[k]; u != nil {
+		if u := it.untriedOf(k); u != nil {
 			m = u.passed.machine
 		}
 		if m != packed.None {
@@ -139,7 +139,7 @@ func (r *Region) restoreLastKnown(it *interest) {
 	l := r.lastKnown.take(it.app)
 	for _, m := range l.Machines {
 		k := keyOf(m)
-		if it.machine(k) != packed.None || it.untried[k] != nil {
+		if it.machine(k) != packed.None || it.untriedOf(k) != nil {
 			continue
 		}
 		r.queueChange(it, k, changed)

@@ -63,10 +63,10 @@ type interest struct {
 	round       uint64        // number of the current snapshot; each snapshot increases it
 	catchups    []*catchup
 
-	untried    map[Key]*untried
-	waitsSince time.Duration // of the monotonic clock
-	waits      bool          // the canaries keep its changes back
-	unreported bool          // the canaries have not got the changes of the current snapshot
+	untried    sorted[*untried] // by key
+	waitsSince time.Duration    // of the monotonic clock
+	waits      bool             // the canaries keep its changes back
+	unreported bool             // the canaries have not got the changes of the current snapshot
 
 	position     []byte        // last position that the gateway sent, encoded for subscribers
 	bookmarkedAt time.Duration // of the monotonic clock
@@ -207,7 +207,7 @@ func (r *Region) Remove(sub Subscriber, app fleet.App) {
 	}
 	it.subscribers = slices.DeleteFunc(it.subscribers, func(s Subscriber) bool { return s == sub })
 	it.markSynced(sub)
-	for _, u := range it.untried { // in any order
+	for _, u := range it.allUntried() {
 		delete(u.ahead, sub)
 	}
 	r.note(canary.Unwatched, it, sub)

@@ -70,6 +70,8 @@ func (s *sorted[T]) delete(compare func(*T) int) {
 		return
 	}
 	switch rest := slices.Delete(s.chunks[chunk], i, i+1); {
+	case len(rest) == 0 && len(s.chunks) == 1:
+		s.chunks = nil
 	case len(rest) == 0:
 		s.chunks = slices.Delete(s.chunks, chunk, chunk+1)
 	case 4*len(rest) < cap(rest):
@@ -102,6 +104,8 @@ func (s *sorted[T]) all() iter.Seq[*T] {
 		}
 	}
 }
+
+func (s *sorted[T]) isEmpty() bool { return len(s.chunks) == 0 }
 
 func (s *sorted[T]) len() (n int) {
 	for _, chunk := range s.chunks {

@@ -2,6 +2,7 @@ package watch
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -22,6 +23,30 @@ type untried struct {
 	listed bool                   // it came with a snapshot and has no passed version, so first lists wait for it
 	only   bool                   // it is new and the app's only machine, so proxies hear that it is coming
 	denied bool
+}
+
+func (u *untried) key() Key { return Key{u.newest.Worker, u.newest.ID} }
+
+// compareUntried is the place of k in interest.untried.
+func (k Key) compareUntried(u **untried) int { return compareKeys((*u).key(), k) }
+
+// untriedOf returns nil if the newest version of a machine has passed.
+func (it *interest) untriedOf(k Key) *untried {
+	if u := it.untried.find(k.compareUntried); u != nil {
+		return *u
+	}
+	return nil
+}
+
+// allUntried returns the untried machines, sorted.
+func (it *interest) allUntried() iter.Seq2[Key, *untried] {
+	return func(yield func(Key, *untried) bool) {
+		for u := range it.untried.all() {
+			if !yield((*u).key(), *u) {
+				return
+			}
+		}
+	}
 }
 
 // version is a state of one machine.
@@ -102,17 +127,14 @@ func (r *Region) change(it *interest, k Key, m packed.Machine, ended bool) {
 		}
 	}
 	it.store(k, m)
-	u := it.untried[k]
+	u := it.untriedOf(k)
 	if u == nil && (!r.useCanaries || before == packed.None && r.wasLastKnown(it, m)) {
 		r.queueChange(it, k, goneChange(ended))
 		return
 	}
 	if u == nil {
-		if it.untried == nil {
-			it.untried = map[Key]*untried{}
-		}
-		u = &untried{passed: version{number: ch.Version - 1, machine: before}, listed: before == packed.None && !it.synced}
-		it.untried[k], u.only = u, before == packed.None && it.synced && it.machines.len() == 1
+		u = &untried{newest: ch, passed: version{number: ch.Version - 1, machine: before}, listed: before == packed.None && !it.synced}
+		*it.untried.insert(k.compareUntried), u.only = u, before == packed.None && it.synced && it.machines.len() == 1
 		r.announce(it, u)
 	}
 	for _, sub := range it.subscribers {
@@ -138,9 +160,11 @@ func (r *Region) reportSnapshot(it *interest) {
 		return
 	}
 	it.unreported = false
-	for _, u := range slices.SortedFunc(maps.Values(it.untried), func(a, b *untried) int { return cmp.Compare(a.newest.Version, b.newest.Version) }) {
+	first := len(r.notes)
+	for _, u := range it.allUntried() {
 		r.notes = append(r.notes, canary.Note{Kind: canary.Changed, Change: u.newest})
 	}
+	slices.SortFunc(r.notes[first:], func(a, b canary.Note) int { return cmp.Compare(a.Version, b.Version) })
 }
 
 // store sets the newest version of a machine.
@@ -180,23 +204,26 @@ func (r *Region) Obey(orders []canary.Order) {
 // has passed.
 func (r *Region) find(ch canary.Change) (*interest, Key, *untried) {
 	it, k := r.interests[ch.App], Key{ch.Worker, ch.ID}
-	if it == nil || it.untried[k] == nil || ch.Version <= it.untried[k].passed.number {
-		return it, k, nil
+	if it == nil {
+		return nil, k, nil
 	}
-	return it, k, it.untried[k]
+	if u := it.untriedOf(k); u != nil && ch.Version > u.passed.number {
+		return it, k, u
+	}
+	return it, k, nil
 }
 
 // pass gives a version to all subscribers that do not have it or a later one.
 func (r *Region) pass(it *interest, k Key, u *untried, ch canary.Change) {
 	if ch.Version == u.newest.Version {
-		delete(it.untried, k)
+		it.untried.delete(k.compareUntried)
 	}
 	for _, sub := range it.subscribers {
 		has := u.of(sub)
 		// A subscriber may have a machine from another router, so it always hears of an end.
 		if r.outboxes[sub].role != Exposed && has.number < ch.Version && (has.machine != ch.Machine || ch.Machine == packed.None) {
 			r.touch(it, sub).add(k, goneChange(ch.Ended))
-		} else if len(it.untried) == 0 {
+		} else if it.untried.isEmpty() {
 			r.touch(it, sub) // for the position
 		}
 	}
@@ -205,9 +232,7 @@ func (r *Region) pass(it *interest, k Key, u *untried, ch canary.Change) {
 	}
 	r.announce(it, u)
 	u.passed, u.listed, u.only = version{number: ch.Version, machine: ch.Machine}, false, false
-	if r.setDenied(it, u, false); len(it.untried) == 0 {
-		it.untried = nil // a first list makes the map large
-	}
+	r.setDenied(it, u, false)
 }
 
 // announce queues the status for proxies when the trial of an app's only machine begins or ends.
@@ -268,7 +293,7 @@ func (r *Region) Try(sub Subscriber, changes []canary.Change) (events []Event) {
 
 // machineFor returns the version of a machine that a subscriber gets, or None.
 func (r *Region) machineFor(it *interest, k Key, sub Subscriber) packed.Machine {
-	if u := it.untried[k]; u != nil && r.outboxes[sub].role != Exposed {
+	if u := it.untriedOf(k); u != nil && r.outboxes[sub].role != Exposed {
 		return u.of(sub).machine
 	}
 	return it.machine(k)
@@ -276,17 +301,16 @@ func (r *Region) machineFor(it *interest, k Key, sub Subscriber) packed.Machine 
 
 // isCurrent reports whether a subscriber gets the newest version of every machine of an app.
 func (r *Region) isCurrent(it *interest, sub Subscriber) bool {
-	return len(it.untried) == 0 || r.outboxes[sub].role == Exposed
+	return it.untried.isEmpty() || r.outboxes[sub].role == Exposed
 }
 
 // missing returns the machines of which a subscriber gets no version, sorted.
 func (r *Region) missing(it *interest, sub Subscriber) (keys []Key) {
-	for k, u := range it.untried { // in any order
+	for k, u := range it.allUntried() {
 		if u.newest.Machine != packed.None && r.machineFor(it, k, sub) == packed.None {
 			keys = append(keys, k)
 		}
 	}
-	slices.SortFunc(keys, compareKeys)
 	return keys
 }
 
@@ -295,7 +319,7 @@ func (r *Region) statusFor(it *interest, sub Subscriber, missing []Key, now inst
 	e := Event{App: it.app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it)}
 	role, listed := r.outboxes[sub].role, false
 	for _, k := range missing {
-		u := it.untried[k]
+		u := it.untriedOf(k)
 		if it.waits || u.denied || u.only && role == Answering {
 			e.Held++
 		}
@@ -331,7 +355,10 @@ func (it *interest) keys() []Key {
 
 // allKeys returns the machines that exist or are untried, sorted.
 func (it *interest) allKeys() []Key {
-	keys := slices.AppendSeq(it.keys(), maps.Keys(it.untried))
+	keys := it.keys()
+	for k := range it.allUntried() {
+		keys = append(keys, k)
+	}
 	slices.SortFunc(keys, compareKeys)
 	return slices.Compact(keys)
 }
