@@ -67,7 +67,7 @@ func (alive) NotifyAlive(n *memberlist.Node) error {
 }
 
 // events receives changes from memberlist. Its methods are called with memberlist's lock
-// held, so they only store the change.
+// held, so they must not wait.
 type events struct {
 	self  *localNode
 	peers *peerTable
