@@ -86,6 +86,31 @@ func TestAStreamOpensOnceAClientHasSubscribed(t *testing.T) {
 	})
 }
 
+// The watch sees no app when it is woken, and the same number of apps as before at the next update.
+func TestAStreamOpensIfTheLastAppWasRemovedAndAddedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var attempts atomic.Int64
+		h := watchOf(newRegionClient(&regionClient{
+			name: "iad", log: slog.New(slog.DiscardHandler), metrics: newMetrics(nil),
+			now:    func() instant.Instant { return instant.Instant{UnixNano: 1, Mono: 1} },
+			record: func() presence.Region { attempts.Add(1); return presence.Region{} },
+		}))
+		add := func(core *watch.Region) { core.Add(1, "web", h.client.now()) }
+		h.feed.Update(add)
+		h.feed.Read(func(core *watch.Region) { core.Remove(1, "web") })
+		go func() { _ = h.run(t.Context()) }()
+		synctest.Wait()
+		if attempts.Load() > 0 {
+			t.Fatal("it tries a stream without an app")
+		}
+		h.feed.Update(add)
+		synctest.Wait()
+		if attempts.Load() == 0 {
+			t.Error("it tries no stream")
+		}
+	})
+}
+
 // A region may list its second gateway only after the watch has begun.
 func TestAWatchLeavesAnUnfitGatewayOnceThereIsAnother(t *testing.T) {
 	rec := presence.Region{Gateways: make([]presence.Gateway, 1)}
