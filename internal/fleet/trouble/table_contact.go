@@ -49,11 +49,11 @@ var downText = []string{
 	"Edges of router {router} go on with the other routers that they know.",
 }
 
-var leaveStep = Step{Text: "If it is gone for good", Command: firebreak("leave", "{member}", "--node", "{node}"), Destroys: true}
+var leaveStep = Step{Text: "If it is gone for good", Command: firebreak("leave", "{member}", "--node", "{node?}"), Destroys: true}
 
 var takeOutSteps = []Step{
 	leaveStep,
-	{Text: "If its host is gone for good", Command: firebreak("worker", "evict", "{evict}", "--node", "{node}", "--socket", "{socket}"), Destroys: true},
+	{Text: "If its host is gone for good", Command: firebreak("worker", "evict", "{evict}", "--node", "{node?}", "--socket", "{socket?}"), Destroys: true},
 	{Text: "If the other global nodes have never known it", Command: firebreak("global", "forget", "{unlisted}"), Destroys: true},
 	{Text: "If it is gone for good, remove {configured} from the configuration of {observer}."},
 	{Text: "If it is gone for good", Command: firebreak("router", "forget", "{forget}"), Destroys: true},

@@ -31,7 +31,7 @@ var renewSteps = []Step{
 	{Text: "The certificate in question is that of its issuer {issuer}: put the issuer's new certificate into {issuer_file} on every host, and issue the certificates again if it has a new key."},
 	{Text: "The certificate in question is that of {authority}: replace the fleet's authority. To see how", Command: firebreak("authority", "--help")},
 	{Text: "Start {global}: a global node replaces its expired certificate itself. If its log says that it cannot, it must join again."},
-	{Text: "Make a token for {group}", Command: firebreak("token", "create", "--region", "{token_region}", "--role", "{token_role}")},
+	{Text: "Make a token for {group}", Command: firebreak("token", "create", "--region", "{token_region?}", "--role", "{token_role?}")},
 	{Text: "Join again on its host, with the line of a new token. That replaces {issued}, and the process keeps its name and its data."},
 }
 

@@ -56,6 +56,27 @@ func TestAnArgumentStaysOneWordAndIsNoFlag(t *testing.T) {
 	}
 }
 
+func TestOnlyAnOptionalFlagIsLeftOut(t *testing.T) {
+	for _, c := range []struct {
+		cause trouble.Cause
+		args  trouble.Args
+		want  string
+	}{
+		{trouble.ReseedMissed, trouble.Args{"region": "iad", "address": "w1:7401"}, "firebreak region reseed iad --join w1:7401"},
+		{trouble.ReseedMissed, trouble.Args{"region": "iad"}, ""}, // without --join it would reseed the whole region
+		{trouble.EdgeGone, trouble.Args{"member": "edge/e1", "node": "g1:7501"}, "firebreak leave edge/e1 --node g1:7501"},
+		{trouble.EdgeGone, trouble.Args{"member": "edge/e1"}, "firebreak leave edge/e1"},
+	} {
+		got := ""
+		for _, s := range trouble.New(c.cause, []string{"p"}, c.args).Steps {
+			got += s.Line()
+		}
+		if got != c.want {
+			t.Errorf("%s with %v: %q, want %q", c.cause, c.args, got, c.want)
+		}
+	}
+}
+
 const (
 	pagePath  = "../../../docs/reference/troubles.md"
 	pageStart = "<!-- REWRITE=1 go test ./internal/fleet/trouble writes the rest. -->\n"
@@ -93,5 +114,6 @@ func tableText() string {
 		out += fmt.Sprintf("| `%s` | `%s` | %s, [%s](../guides/alerts.md#%s) | **%s.** %s | %s |\n",
 			r.Kind, r.Cause, r.Severity, strings.TrimPrefix(alert, "Firebreak"), strings.ToLower(alert), r.Title, strings.Join(r.Text, " "), strings.Join(steps, " "))
 	}
+	out = regexp.MustCompile(`(-\S+ \{[a-z_]+)\?\}`).ReplaceAllString(out, "[$1}]")
 	return regexp.MustCompile(`\{[a-z_]+\}`).ReplaceAllStringFunc(out, func(name string) string { return strings.ToUpper(strings.Trim(name, "{}")) })
 }

@@ -54,13 +54,19 @@ func (a Args) steps(templates []Step) []Step {
 	return out
 }
 
-// command fills the words of a command. An argument stays one word, and never becomes a flag.
+// command fills the words of a command. An argument stays one word, and never becomes a flag. If the
+// value of a flag is written like {node?} and is unknown, the command has no such flag. Without any
+// other argument there is no command.
 func (a Args) command(templates []string) (words []string, ok bool) {
 	for i, template := range templates {
+		name, optional := strings.CutSuffix(template, "?}")
+		if optional {
+			template = name + "}"
+		}
 		word, known := a.fill(template)
 		isValue := i > 0 && isFlag(templates[i-1])
 		switch {
-		case !known && isValue:
+		case !known && isValue && optional:
 			words = words[:len(words)-1]
 		case !known:
 			return nil, false
