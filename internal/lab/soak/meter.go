@@ -55,7 +55,11 @@ func (m *meter) measureRunning(ctx context.Context, p *process) error {
 	if err != nil {
 		return err
 	}
-	m.add(p.String(), Heap, metrics["go_memstats_heap_alloc_bytes"]/mb)
+	live, ok := metrics["go_gc_heap_live_bytes"]
+	if !ok {
+		return errors.New("no metric of the live heap")
+	}
+	m.add(p.String(), Heap, live/mb)
 	m.add(p.String(), Goroutines, metrics["go_goroutines"])
 	if p.role == "region" {
 		const drilled = "firebreak_checkpoint_restored_timestamp_seconds"

@@ -17,7 +17,7 @@ type Quantity struct {
 // The quantities. Sizes are in MB.
 var (
 	Memory     = Quantity{"anonymous memory, MB", 2, 0.05}
-	Heap       = Quantity{"Go heap, MB", 0.5, 0.05}
+	Heap       = Quantity{"live Go heap, MB", 0.5, 0.05}
 	Goroutines = Quantity{"goroutines", 8, 0}
 	OpenFiles  = Quantity{"open files", 6, 0}
 	Files      = Quantity{"files on disk", 3, 0.1}
