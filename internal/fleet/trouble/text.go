@@ -55,8 +55,8 @@ func (a Args) steps(templates []Step) []Step {
 }
 
 // command fills the words of a command. An argument stays one word, and never becomes a flag. If the
-// value of a flag is written like {node?} and is unknown, the command has no such flag. Without any
-// other argument there is no command.
+// value of a flag is written like {node?} and is unknown, the flag is left out. If another
+// argument is unknown, ok is false.
 func (a Args) command(templates []string) (words []string, ok bool) {
 	for i, template := range templates {
 		name, optional := strings.CutSuffix(template, "?}")
