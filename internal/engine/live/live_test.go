@@ -181,6 +181,29 @@ func TestChangesWhileAtRest(t *testing.T) {
 	}
 }
 
+// On a busy node, every sweep may find a watch in a queue. If such watches stayed, they would make
+// the node ever busier.
+func TestAnAbandonedWatchRestsInsteadOfCheckingAChange(t *testing.T) {
+	clock := newClock()
+	n := newNode(t, live.Config{Now: clock.now})
+	n.exec("INSERT INTO m (id, port) VALUES ('m1', 1)")
+	r := n.watch("SELECT id, port FROM m")
+	r.w.Release()
+	n.quiet()
+	clock.forward(time.Minute)
+	before := live.Looks(n.e)
+	n.exec("UPDATE m SET port = 2")
+	n.quiet()
+	if looks, bytes := live.Looks(n.e)-before, live.WatchedBytes(n.e); looks != 0 || bytes != 0 {
+		t.Errorf("it was checked %v times, and keeps %d bytes", looks, bytes)
+	}
+	var err error
+	if r.w, err = n.e.Find(n.ctx(), r.w.ID()); err != nil {
+		t.Fatal(err)
+	}
+	r.settle("SELECT id, port FROM m") // a reader that returns still gets the change
+}
+
 func TestPositionsThatAreNot(t *testing.T) {
 	n := newNode(t, live.Config{Keep: 5})
 	r := n.watch("SELECT id, port FROM m")

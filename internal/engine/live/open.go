@@ -206,7 +206,7 @@ func (e *Engine) sweep() {
 		case w.readers > 0:
 		case w.resting && idle > e.cfg.Retain:
 			old = append(old, w)
-		case !w.resting && idle > e.cfg.Linger && !w.running:
+		case w.abandoned(now) && !w.running: // for the others, see restIfAbandoned
 			e.stopFollowing(w)
 		}
 		if !w.resting {
@@ -221,6 +221,34 @@ func (e *Engine) sweep() {
 	for _, w := range old {
 		e.forget(w)
 	}
+}
+
+// abandoned reports whether w is still followed although it has had no reader for Config.Linger.
+// Called with w.mu held.
+func (w *Watch) abandoned(now time.Time) bool {
+	return w.err == nil && !w.resting && w.readers == 0 && now.Sub(w.used) > w.e.cfg.Linger
+}
+
+// restIfAbandoned lets an abandoned watch rest that the caller has taken from a queue, and reports whether
+// it did. The sweep is not enough: on a busy node it always finds such a watch in a queue.
+func (e *Engine) restIfAbandoned(w *Watch) bool {
+	now := e.cfg.Now()
+	w.mu.Lock()
+	abandoned := w.abandoned(now)
+	w.mu.Unlock()
+	if !abandoned {
+		return false // the usual case does not wait for e.mu
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.abandoned(now) {
+		return false
+	}
+	w.running = false
+	e.stopFollowing(w)
+	return true
 }
 
 // stopFollowing lets w rest. Called with e.mu and w.mu held.

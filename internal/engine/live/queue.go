@@ -49,6 +49,9 @@ func (q *queue) serve(ctx context.Context) error {
 		case <-q.more:
 		}
 		for w := q.pop(); w != nil && ctx.Err() == nil; w = q.pop() {
+			if w.e.restIfAbandoned(w) {
+				continue
+			}
 			if to := w.currentQueue(); to != q {
 				to.push(w) // it has more to check than when it was queued
 				continue
