@@ -20,14 +20,13 @@ const period = 5 * time.Second
 // leastGarbage is how many bytes a small process allocates before a release is worth its cost.
 const leastGarbage = 8 << 20
 
-// Release returns unused memory to the system whenever this process has become quiet, until ctx
-// ends.
-func Release(ctx context.Context) {
-	run(ctx, readHeap, func() {
-		debug.FreeOSMemory()
-		trimC()
-	})
-}
+// trimPeriods is the number of periods between two trims of the C heap. A trim is cheap. Without it,
+// the C heap of a process that is never quiet keeps the peak of every thread.
+const trimPeriods = 6
+
+// Release returns unused memory to the system until ctx ends: Go's whenever this process has become
+// quiet, and the C library's regularly too.
+func Release(ctx context.Context) { run(ctx, readHeap, debug.FreeOSMemory, trimC) }
 
 // heap describes Go's heap, in bytes.
 type heap struct {
@@ -35,14 +34,14 @@ type heap struct {
 	live      uint64 // at the last collection
 }
 
-// run is Release with the source of figures and the release as arguments.
+// run is Release with the source of figures and its two actions as arguments.
 //
 // A release costs a collection, whose time grows with the live heap. So it waits until the process
 // has allocated half of that, and for a period in which it allocates little. Under a steady load
 // there are at least four periods between two releases.
-func run(ctx context.Context, read func() heap, release func()) {
+func run(ctx context.Context, read func() heap, release, trim func()) {
 	var released, before uint64 // heap.allocated at the last release, and a period ago
-	for {
+	for periods := 1; ; periods++ {
 		select {
 		case <-ctx.Done():
 			return
@@ -50,9 +49,13 @@ func run(ctx context.Context, read func() heap, release func()) {
 		}
 		now := read()
 		worth := max(now.live/2, leastGarbage)
-		if now.allocated-released >= worth && now.allocated-before < worth/4 {
+		switch {
+		case now.allocated-released >= worth && now.allocated-before < worth/4:
 			release()
+			trim()
 			released = now.allocated
+		case periods%trimPeriods == 0:
+			trim()
 		}
 		before = now.allocated
 	}

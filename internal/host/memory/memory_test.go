@@ -32,13 +32,26 @@ func TestMemoryIsReleasedOnceABurstIsOver(t *testing.T) {
 				}
 				now.allocated += c.allocates[i] * mb
 				return now
-			}, func() { got = append(got, i) })
+			}, func() { got = append(got, i) }, func() {})
 			stop()
 			if !slices.Equal(got, c.want) {
 				t.Errorf("%s: releases in periods %v, want %v", name, got, c.want)
 			}
 		})
 	}
+}
+
+func TestTheCHeapIsTrimmedInAProcessThatIsNeverQuiet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithTimeout(t.Context(), 3*trimPeriods*period+period/2)
+		defer stop()
+		var now heap
+		trims := 0
+		run(ctx, func() heap { now.allocated += leastGarbage; return now }, func() { t.Error("a release") }, func() { trims++ })
+		if trims != 3 {
+			t.Errorf("%d trims, want 3", trims)
+		}
+	})
 }
 
 func TestTheFiguresFollowTheHeap(t *testing.T) {
