@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -175,10 +176,11 @@ func (c *client) take(url, want string) {
 	c.ask(url, c.names[url]...)
 }
 
-// await acknowledges responses until one is as wanted.
+// await acknowledges responses until one has a resource, or none if want is empty. The timing
+// decides which other resources come with it.
 func (c *client) await(url, want string) {
 	c.t.Helper()
-	for gotURL, got := "", ""; gotURL != url || got != want; {
+	for gotURL, got := "", ""; gotURL != url || !slices.Contains(strings.Split(got, "; "), want); {
 		gotURL, got = c.next()
 		c.ask(gotURL, c.names[gotURL]...)
 	}
