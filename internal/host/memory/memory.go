@@ -20,8 +20,9 @@ const period = 5 * time.Second
 // leastGarbage is how many bytes a small process allocates before a release is worth its cost.
 const leastGarbage = 8 << 20
 
-// trimPeriods is the number of periods between two trims of the C heap. A trim is cheap. Without it,
-// the C heap of a process that is never quiet keeps the peak of every thread.
+// trimPeriods is the number of periods between two trims of the C heap. Without them, a process that
+// is never quiet keeps all that SQLite has freed. SQLite may wait for a trim, which takes 10 to 25 ms
+// for a fragmented heap of 100 MB.
 const trimPeriods = 6
 
 // Release returns unused memory to the system until ctx ends: Go's whenever this process has become
