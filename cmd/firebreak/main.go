@@ -3,11 +3,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"os/signal"
+	"regexp"
 	"runtime/debug"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,37 +20,54 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 )
 
-// version is set by the linker. If it is empty, the build information is used.
-var version string
+// commit is the source of this binary as TIME.HASH, followed by ".dirty" if files were modified.
+// The Makefile sets it through the linker, because go build may be told not to record the commit.
+var commit string
 
-// builtFrom returns the version of this binary: the one that the linker has
-// set, or the version of the module, which 'go install' records, or the commit.
-func builtFrom(linked string, info *debug.BuildInfo) string {
-	if linked != "" && linked != "unknown" || info == nil {
-		return linked
+// fullVersion returns the release number, with the commit as build metadata if it is known:
+// 0.4.0+20261229043307.d34007bb. The commit's time comes first, so that package managers
+// treat a later commit as an upgrade.
+func fullVersion(linked string, info *debug.BuildInfo) string {
+	if commit := cmp.Or(linked, recordedCommit(info)); commit != "" {
+		return release.Number + "+" + commit
 	}
-	if v := info.Main.Version; v != "" && v != "(devel)" {
-		return v
+	return release.Number
+}
+
+// pseudoVersion matches the time and hash in the version that Go gives to a commit without a tag.
+var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{8})[0-9a-f]{4}$`)
+
+// recordedCommit returns the commit that the go command recorded, in the format of [commit].
+// It returns "" if there is none.
+func recordedCommit(info *debug.BuildInfo) string {
+	if info == nil {
+		return ""
 	}
-	commit, changed := "unknown", ""
+	settings := map[string]string{}
 	for _, s := range info.Settings {
-		switch {
-		case s.Key == "vcs.revision":
-			commit = s.Value
-		case s.Key == "vcs.modified" && s.Value == "true":
-			changed = "-dirty"
-		}
+		settings[s.Key] = s.Value
 	}
-	return commit + changed
+	if at, err := time.Parse(time.RFC3339, settings["vcs.time"]); err == nil { // go build in a checkout
+		commit := fmt.Sprintf("%s.%.8s", at.UTC().Format("20060102150405"), settings["vcs.revision"])
+		if settings["vcs.modified"] == "true" {
+			commit += ".dirty"
+		}
+		return commit
+	}
+	if m := pseudoVersion.FindStringSubmatch(info.Main.Version); m != nil { // go install of a module version
+		return m[1] + "." + m[2]
+	}
+	return ""
 }
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second signal ends the process immediately
+	context.AfterFunc(ctx, stop) // a second signal kills the process immediately
 	info, _ := debug.ReadBuildInfo()
-	version := builtFrom(version, info)
+	version := fullVersion(commit, info)
 	os.Exit(cli.Main(ctx, cli.Config{
 		Args: os.Args[1:], In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Version: version,
 		Extra: []*cobra.Command{run.Command(version), dev.Command(version), benchcmd.Command(), checkpointcmd.Command()},

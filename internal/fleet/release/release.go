@@ -1,8 +1,12 @@
-// Package release says which releases work together, and describes a fleet in the middle of
-// an upgrade: which processes run which version, and what waits for the last of them.
+// Package release holds the release number, and defines which releases work together. It also
+// describes a fleet in the middle of an upgrade: which processes run which version, and which
+// features are unavailable until the older processes are upgraded.
 //
-// One number, the protocol, stands for everything that a release says to other processes. A
-// release speaks its own protocol and that of the release before it.
+// One number, the protocol, covers all messages between processes. A release supports its own
+// protocol and at least the protocol of the previous release.
+//
+// To start a new release, raise [Number], add a row to the table in docs/guides/upgrade.md, and
+// point .ci/previous at the last commit of the previous release.
 package release
 
 import (
@@ -10,14 +14,17 @@ import (
 	"slices"
 )
 
-// Protocol is a version of what processes say to each other.
+// Number is the number of this release. The program and the packages take their version from it.
+const Number = "0.4.0"
+
+// Protocol is a version of the messages between processes.
 type Protocol uint32
 
-// A release that adds a frame, a question or a field on which others rely raises Newest. It
+// A release that adds a frame, a request or a field on which others rely raises Newest. It
 // raises Oldest only up to the Newest of the release before it.
 const (
-	Oldest Protocol = 2 // of release b727739
-	Issuer Protocol = 4 // adds the issuer; release 72471ec speaks 3
+	Oldest Protocol = 2 // release 0.2
+	Issuer Protocol = 4 // adds the issuer; release 0.3 has protocol 3
 	Newest          = Issuer
 )
 
@@ -30,7 +37,7 @@ type Process struct {
 	Role     string // region, global, router or edge
 	Name     string
 	Version  string   // of its program; empty if it is not known
-	Protocol Protocol // the newest that it speaks; zero if it is not known
+	Protocol Protocol // the newest that it supports; zero if it is not known
 }
 
 // Version is the processes that run one version of the program.
@@ -60,27 +67,27 @@ func Versions(all []Process) []Version {
 	return out
 }
 
-// features lists what a fleet can rely on once all processes of a role speak a protocol.
-// docs/guides/upgrade.md has the same list.
+// features lists what a fleet can rely on once all processes of a role support a protocol.
+// firebreak status prints the texts in the column "TO GET".
 var features = []struct {
 	since      Protocol
 	role, what string // an empty role means all
 }{
-	{3, "region", "the commands follow and machine confirm, pages of machine lists, the key gossip.probe_interval"},
-	{3, "region", "the refusal of a machine list that takes the addresses of running machines"},
-	{3, "global", "the key gossip.probe_interval, and the refusal to remove a region that reported within a day"},
-	{3, "router", "canaries for every proxy, edges that watch all apps, the keys routers and no_canary"},
-	{3, "", "stale lookups while half of a region's nodes are silent"},
-	{4, "", "the commands join, leave, revoke and authority"},
+	{3, "region", "the 'follow' and 'machine confirm' commands, paginated machine lists, and the gossip.probe_interval setting"},
+	{3, "region", "protection against a machine list that reuses the addresses of running machines"},
+	{3, "global", "the gossip.probe_interval setting, and protection against removing a region that reported in the last 24 hours"},
+	{3, "router", "canary rollouts to all proxies, edges that watch all apps, and the 'routers' and 'no_canary' settings"},
+	{3, "", "lookup results that are marked stale while half of a region's nodes are unreachable"},
+	{4, "", "the 'join', 'leave', 'revoke' and 'authority' commands"},
 }
 
-// Wait is something that does not work everywhere until some processes are upgraded.
+// Wait is a feature that does not work everywhere until some processes are upgraded.
 type Wait struct {
 	What string   `json:"what"`
 	For  []string `json:"for"`
 }
 
-// Waits returns what waits for processes of an older protocol. A process of an unknown
+// Waits returns the features that wait for processes of an older protocol. A process of an unknown
 // protocol is not counted: [Versions] lists it.
 func Waits(all []Process) []Wait {
 	out := []Wait{}

@@ -1,8 +1,10 @@
 package release
 
 import (
-	stdcmp "cmp"
+	"fmt"
 	"os"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -13,7 +15,7 @@ var halfway = []Process{
 	{"region", "iad/w1", "z-old", 2},
 	{"region", "iad/w2", "a-new", 3},
 	{"region", "iad/w3", "", 0}, // down since before its peers started
-	{"region", "iad/w4", "", 2}, // down, and it was too old to tell its version
+	{"region", "iad/w4", "", 2}, // down, and it was too old to report its version
 	{"global", "g1", "a-new", 3},
 	{"router", "r1", "z-old", 2},
 	{"edge", "e1", "a-new", 0},
@@ -38,17 +40,49 @@ func TestAFeatureWaitsForTheOlderProcessesOfItsRole(t *testing.T) {
 	}
 }
 
-func TestTheGuideListsWhatWaits(t *testing.T) {
-	guide, err := os.ReadFile("../../../docs/guides/upgrade.md")
+func TestNoFeatureIsInEverySupportedRelease(t *testing.T) {
+	for _, f := range features {
+		if f.since <= Oldest {
+			t.Errorf("every supported release has %s: remove it from the list", f.what)
+		}
+	}
+}
+
+// find returns the groups of the first match in a file of the repository, ignoring backquotes.
+func find(t *testing.T, file, pattern string) []string {
+	t.Helper()
+	text, err := os.ReadFile("../../../" + file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range features {
-		if !strings.Contains(strings.ReplaceAll(string(guide), "`", ""), "| "+stdcmp.Or(f.role, "all three")+" | "+f.what+" |") {
-			t.Errorf("the guide lacks, for role %s: %s", f.role, f.what)
-		}
-		if f.since <= Oldest {
-			t.Errorf("every release that this one talks to has %s: remove it from the list", f.what)
-		}
+	match := regexp.MustCompile("(?m)" + pattern).FindStringSubmatch(strings.ReplaceAll(string(text), "`", ""))
+	if match == nil {
+		t.Fatalf("%s has no line that matches %s", file, pattern)
+	}
+	return match[1:]
+}
+
+func TestTheGuidesTableOfReleasesMatchesTheCode(t *testing.T) {
+	row := func(number string) (commit, format, protocol string) {
+		name := regexp.QuoteMeta(strings.TrimSuffix(number, ".0"))
+		cells := find(t, "docs/guides/upgrade.md", `^\| `+name+` \| ([^|]*) \| (\d+) \| (\d+) \|`)
+		return cells[0], cells[1], cells[2]
+	}
+
+	_, format, protocol := row(Number)
+	if want := find(t, "internal/engine/store/sqlite/layout.go", `^const format = (\d+)`)[0]; format != want {
+		t.Errorf("the guide gives release %s data format %s, want %s", Number, format, want)
+	}
+	if protocol != fmt.Sprint(Newest) {
+		t.Errorf("the guide gives release %s protocol %s, want %d", Number, protocol, Newest)
+	}
+
+	previous := find(t, ".ci/previous", `^version=(\S+)\ncommit=(\S+)`)
+	commit, _, protocol := row(previous[0])
+	if len(commit) < 7 || !strings.HasPrefix(previous[1], commit) {
+		t.Errorf("the guide gives release %s commit %s, but .ci/previous builds %s", previous[0], commit, previous[1])
+	}
+	if n, _ := strconv.Atoi(protocol); Protocol(n) < Oldest || Protocol(n) > Newest {
+		t.Errorf("the guide gives release %s protocol %d, but this release supports %d to %d", previous[0], n, Oldest, Newest)
 	}
 }

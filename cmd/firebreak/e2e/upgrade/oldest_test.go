@@ -19,7 +19,7 @@ type oldestNode struct {
 }
 
 func (oldestNode) Status(context.Context, *regionv1.StatusRequest) (*regionv1.StatusResponse, error) {
-	return &regionv1.StatusResponse{Region: "iad", Node: "iad-1", Version: "b727739"}, nil
+	return &regionv1.StatusResponse{Region: "iad", Node: "iad-1", Version: "0.2.0"}, nil
 }
 
 // Such a node would read the request to confirm as a list without machines.
@@ -34,7 +34,7 @@ func TestCommandsSayWhatANodeOfTheOldestProtocolLacks(t *testing.T) {
 	regionv1.RegisterRegionServiceServer(server, oldestNode{})
 	go server.Serve(lis)
 	defer server.Stop()
-	for command, want := range map[string]string{"machine confirm": "firebreak machine reconcile", "status": "the commands follow and machine confirm"} {
+	for command, want := range map[string]string{"machine confirm": "firebreak machine reconcile", "status": "the 'follow' and 'machine confirm' commands"} {
 		out, _ := exec.CommandContext(t.Context(), this.firebreak, append(strings.Fields(command), "--socket", socket)...).CombinedOutput()
 		if !strings.Contains(string(out), want) {
 			t.Errorf("%s printed no %q:\n%s", command, want, out)
