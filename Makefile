@@ -4,10 +4,13 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 
 TOOLS := $(CURDIR)/.tools
-# A tag is the version. Without one it is a number that grows with the commits.
-VERSION ?= $(or $(patsubst v%,%,$(shell git describe --tags --exact-match --match 'v[0-9]*' 2>/dev/null)),$\
-  $(shell TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=0.0.0-%cd.%h 2>/dev/null),unknown)
-LDFLAGS := -X main.version=$(VERSION)
+# The release number is in internal/fleet/release. The program appends this commit to it, as
+# TIME.HASH. Without git, COMMIT is empty.
+COMMIT = $(shell TZ=UTC git log -1 --no-show-signature --date=format-local:%Y%m%d%H%M%S --format=%cd.%H 2>/dev/null | cut -c-23)
+DIRTY = $(if $(shell git --no-optional-locks status --porcelain 2>/dev/null),.dirty)
+# -s -w strips the symbol table and the debugging information. Stack traces and profiles do not
+# need them. For a debugger, use go build.
+LDFLAGS = -s -w -X main.commit=$(COMMIT)$(DIRTY)
 GO ?= go
 # Programs and tests are compiled alike, so each package is compiled once.
 export GOFLAGS := -trimpath $(filter-out -trimpath,$(GOFLAGS))
@@ -193,7 +196,7 @@ claims-short: $(TOOLS)/gotestsum
 
 .PHONY: package
 package: build $(TOOLS)/nfpm ## Build dist/: a tarball, a deb and an rpm
-	deploy/package/build $(TOOLS)/nfpm $(VERSION)
+	deploy/package/build $(TOOLS)/nfpm
 
 .PHONY: package-test
 package-test: package
