@@ -74,7 +74,7 @@ func expiryArgs(c *clusterv1.Certificate, unixMS int64) Args {
 	case joined:
 		return Args{"date": date(unixMS), "issued": cmp.Or(c.GetFile(), "the certificate")}
 	}
-	return Args{"date": date(unixMS), "file": cmp.Or(c.GetFile(), "it")}
+	return Args{"date": date(unixMS), "file": cmp.Or(c.GetFile(), "the certificate")}
 }
 
 func megabytes(n uint64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }

@@ -39,7 +39,7 @@ func foldOverdue(all []Trouble) []Trouble {
 	for _, group := range groups(overdue, func(t Trouble) string { return t.Follows }) {
 		line := join(group)
 		if len(group) > 1 {
-			line.Text = "First at " + line.Where[0] + ": " + line.Text
+			line.Text = "Earliest expiry, on " + line.Where[0] + ": " + line.Text
 			line.setSteps(line.Steps)
 		}
 		out = append(out, line)
@@ -63,6 +63,6 @@ func addRejoinArgs(args Args, p Process) {
 	case RoleGlobal:
 		args["group"], args["token_role"], args["global"] = "a global node", p.Role, p.Name
 	default:
-		args["group"], args["token_role"] = "the role "+p.Role, p.Role
+		args["group"], args["token_role"] = "the "+p.Role, p.Role
 	}
 }

@@ -74,7 +74,7 @@ func TestOverdueRenewalsAreOneTroubleWithTheFirstExpiry(t *testing.T) {
 		facts.Certificate.RenewError = fmt.Sprint("error ", i)
 		nodes = append(nodes, joined(trouble.RoleRegion, fmt.Sprint("r", i%20), fmt.Sprint("w", i), facts))
 	}
-	const want = "First at r19/w999: The certificate expires at 2030-06-19 07:21:00 UTC, and its renewal is overdue. The last attempt ended with: error 999."
+	const want = "Earliest expiry, on r19/w999: The certificate expires at 2030-06-19 07:21:00 UTC, and its renewal is overdue. Last error: error 999."
 	lines := linesOf(append(nodes, global)...)
 	if len(lines) != 1 || len(lines[0].Where) != 1000 || len(lines[0].Effects) > 0 || !strings.HasPrefix(lines[0].Text, want) {
 		t.Errorf("%d lines, the first: %s", len(lines), lines[0].Text)

@@ -44,102 +44,102 @@ const (
 
 var nodeRows = []Row{
 	{
-		Cause: LogPinned, Kind: Disk, Severity: Warning, Title: "Database log keeps growing",
-		Text:  []string{"The write-ahead log of the database has {size}.", "It cannot be truncated while it has this reader: {readers}."},
-		Steps: []Step{{Text: "End the reader."}},
+		Cause: LogPinned, Kind: Disk, Severity: Warning, Title: "Write-ahead log keeps growing",
+		Text:  []string{"The database's write-ahead log has grown to {size}.", "It cannot be truncated while these readers are open: {readers}."},
+		Steps: []Step{{Text: "Stop the readers."}},
 	},
 	{
 		Cause: LogTooLong, Kind: Disk, Severity: Critical, Title: "Replication paused",
-		Text:        []string{"The write-ahead log of the database is too long, so the node applies no changes of its peers."},
-		Steps:       []Step{{Text: "End programs that read the database file, and check its disk."}},
+		Text:        []string{"The database's write-ahead log is too large, so the node has stopped applying changes from its peers."},
+		Steps:       []Step{{Text: "Stop programs that read the database file, and check the node's disk."}},
 		FollowsHere: []Kind{Disk, SlowDisk},
 	},
 	{
 		Cause: ClockWrong, Kind: Clock, Severity: Warning, Title: "Wrong clock",
 		Text:  []string{"The host's clock is {offset} the median of {peers} peers.", "If two nodes write one shared row at about the same time, the earlier write may win."},
-		Steps: []Step{{Text: "Set the host's clock."}},
+		Steps: []Step{{Text: "Correct the host's clock."}},
 	},
 	{
 		Cause: ClocksDiffer, Kind: Clock, Severity: Warning, Title: "Clocks differ",
-		Text:  []string{"The host's clock is {offset} those of its peers.", "Too few peers answer ({peers}) to tell which clock is wrong."},
-		Steps: []Step{{Text: "Compare the output of 'date' on the hosts, and set the wrong clock."}},
+		Text:  []string{"The host's clock is {offset} the clocks of its peers.", "Too few peers answer ({peers}) to tell which clock is wrong."},
+		Steps: []Step{{Text: "Compare the output of 'date' on the hosts, and correct the clock that is wrong."}},
 	},
 	{
 		Cause: VersionsApart, Kind: Other, Severity: Critical, Title: "Incompatible versions",
-		Text:  []string{"The version of Firebreak on {nodes} is too different to talk to this one.", "Each part of the cluster shows the rows of the other part as they last were."},
-		Steps: []Step{{Text: "Install one version on all nodes, and restart them one by one (docs/guides/upgrade.md)."}},
+		Text:  []string{"The Firebreak version on {nodes} is incompatible with the version on this node.", "The two groups of nodes do not replicate to each other, so each shows outdated rows of the other."},
+		Steps: []Step{{Text: "Install the same version on all nodes, and restart them one by one (docs/guides/upgrade.md)."}},
 	},
 	{
 		Cause: BufferSmall, Kind: Other, Severity: Notice, Title: "UDP buffer too small",
-		Text: []string{"The host's buffer for UDP packets has {size}, and has dropped packets of other nodes."},
+		Text: []string{"The host's UDP buffer is only {size}, and has dropped packets from other nodes."},
 		Steps: []Step{
 			{Text: "Run 'sysctl -w net.core.rmem_max={bytes} net.core.wmem_max={bytes}', and restart the node."},
 			{Text: "To keep the setting, copy deploy/systemd/firebreak-sysctl.conf into /etc/sysctl.d."},
 		},
 	},
 	{
-		Cause: CheckpointsFail, Kind: Copies, Severity: Warning, Alert: "FirebreakCheckpointsBehind", Title: "Problem with checkpoints",
-		Text:        []string{"Checkpoints do not work as they should: {detail}."},
-		Steps:       []Step{{Text: "Check the storage {storage}, and the node's access to it."}},
+		Cause: CheckpointsFail, Kind: Copies, Severity: Warning, Alert: "FirebreakCheckpointsBehind", Title: "Checkpoints failing",
+		Text:        []string{"The node's database checkpoints are failing or late: {detail}."},
+		Steps:       []Step{{Text: "Check the checkpoint storage {storage}, and the node's access to it."}},
 		FollowsHere: []Kind{Disk},
 	},
 	{
-		Cause: CheckpointUnread, Kind: Copies, Severity: Warning, Title: "Checkpoints not tested",
-		Text:  []string{"The node restores a checkpoint regularly to test it, and has not been able to read one since {detail}."},
-		Steps: []Step{{Text: "Check that the node may read the storage {storage}, and has room for a second database."}},
+		Cause: CheckpointUnread, Kind: Copies, Severity: Warning, Title: "Checkpoints not verified",
+		Text:  []string{"The node verifies its checkpoints with regular test restores, but has been unable to read one since {detail}."},
+		Steps: []Step{{Text: "Check that the node can read the checkpoint storage {storage}, and has disk space for a second database."}},
 	},
 	{
 		Cause: CheckpointUnsound, Kind: Copies, Severity: Warning, Title: "Damaged checkpoint",
-		Text:  []string{"The node restored a checkpoint to test it, and found it damaged on {detail}."},
-		Steps: []Step{{Text: "Check the storage {storage}. For a restore, use the checkpoints of another node."}},
+		Text:  []string{"A test restore found a damaged checkpoint on {detail}."},
+		Steps: []Step{{Text: "Check the checkpoint storage {storage}. If you need to restore, use another node's checkpoints."}},
 	},
 	{
 		Cause: SchemaNotLoaded, Kind: Schema, Severity: Warning, Title: "Schema files not loaded",
-		Text:  []string{"The files in {dir} are not loaded, so the schema stays as it is: {detail}."},
-		Steps: []Step{{Text: "Correct the files; the node reads them again by itself. To see all errors and their remedies", Command: firebreak("schema", "status")}},
+		Text:  []string{"The node cannot load the schema files in {dir}, so the schema is unchanged: {detail}."},
+		Steps: []Step{{Text: "Correct the files; the node reloads them automatically. To see all errors and how to fix them", Command: firebreak("schema", "status")}},
 	},
 	{
-		Cause: RowsMissed, Kind: NodeMissed, Severity: Warning, Alert: "FirebreakNodeCannotSpeakForItsRegion", Title: "Waits for a missing node",
-		Text: []string{"Node {region}/{worker} has not answered since this node started, so this node may lack some of its rows.", "Routers treat this node's answers as stale."},
+		Cause: RowsMissed, Kind: NodeMissed, Severity: Warning, Alert: "FirebreakNodeCannotSpeakForItsRegion", Title: "Waiting for a missing node",
+		Text: []string{"Node {region}/{worker} has not answered since this node started, so this node may be missing some of its rows.", "Routers treat this node's answers as stale."},
 		Steps: []Step{
 			{Text: "Start {region}/{worker}."},
-			{Text: "If its host is gone for good", Command: firebreak("worker", "evict", "{region}/{worker}"), Destroys: true},
+			{Text: "If its host is permanently gone", Command: firebreak("worker", "evict", "{region}/{worker}"), Destroys: true},
 		},
 		Subject:     []string{"region", "worker"},
 		FollowsNear: []Kind{Reseed, NodeSilent, Alone, NodeUnreachable},
 	},
 	{
 		Cause: RecordsWithheld, Kind: Withheld, Severity: Warning, Alert: "FirebreakRecordsWithheld", Title: "Records withheld",
-		Text:  []string{"The node has received {records} that it does not show."},
+		Text:  []string{"The node is withholding {records}: received from peers, but not visible to queries."},
 		Steps: []Step{{Text: "To see which, and why", Command: firebreak("withheld", "list"), Host: "{place}"}},
 	},
 	{
 		Cause: WithheldFull, Kind: Withheld, Severity: Critical, Alert: "FirebreakRecordsWithheld", Title: "Too many records withheld",
-		Text:    []string{"The node withholds so many records of {region}/{worker} that it accepts no more changes from there."},
+		Text:    []string{"The node has reached its limit of withheld records from {region}/{worker}, and accepts no more changes from that node."},
 		Steps:   []Step{{Text: "Release or discard some of them. To list them", Command: firebreak("withheld", "list"), Host: "{place}"}},
 		Subject: []string{"region", "worker"},
 	},
 	{
 		Cause: SwitchesOn, Kind: Switches, Severity: Warning, Title: "Kill switch on",
-		Text:  []string{"These switches are on in {file}: {switches}."},
+		Text:  []string{"These kill switches are on in {file}: {switches}."},
 		Steps: []Step{{Text: "Remove them from the file when they are no longer needed."}},
 	},
 	{
 		Cause: ControlInvalid, Kind: Switches, Severity: Warning, Title: "Invalid control file",
-		Text:    []string{"The last change of the control file is ignored, and the switches stay as they were: {detail}."},
+		Text:    []string{"The control file is invalid, so the kill switches keep their previous settings: {detail}."},
 		Steps:   []Step{{Text: "Correct {file}."}},
 		Subject: []string{"file"},
 	},
 	{
-		Cause: EmptyDiskAlone, Kind: Alone, Severity: Critical, Alert: "FirebreakNodeAlone", Title: "Empty disk, and no peer",
-		Text:        []string{"The node has an empty disk, and no other node of its region answers.", "It accepts no writes, because they may have rows that it wrote earlier."},
-		Steps:       []Step{{Text: "Start another node of the region."}, {Text: "If none is left, restart this one without 'seeds' in its configuration file."}},
+		Cause: EmptyDiskAlone, Kind: Alone, Severity: Critical, Alert: "FirebreakNodeAlone", Title: "Empty disk and no peers",
+		Text:        []string{"The node started with an empty disk, and no other node of its region answers.", "It rejects writes until it can recover its earlier rows from a peer."},
+		Steps:       []Step{{Text: "Start another node of the region."}, {Text: "If no other node is left, restart this node without 'seeds' in its configuration file."}},
 		FollowsNear: []Kind{Reseed, NodeSilent},
 	},
 	{
-		Cause: GlobalMetNoPeer, Kind: Alone, Severity: Warning, Alert: "FirebreakNodeAlone", Title: "Hears no other global node",
-		Text:        []string{"The global node has met no other one since it started.", "It answers from its own disk, which may be out of date."},
-		Steps:       []Step{{Text: "Start the other global nodes. If they run, check 'seeds', and that UDP passes between their hosts."}},
+		Cause: GlobalMetNoPeer, Kind: Alone, Severity: Warning, Alert: "FirebreakNodeAlone", Title: "Global node isolated",
+		Text:        []string{"The global node has not reached any other global node since it started.", "It answers from its own disk, which may be out of date."},
+		Steps:       []Step{{Text: "Start the other global nodes. If they are running, check 'seeds' in the configuration file, and that UDP traffic passes between their hosts."}},
 		FollowsNear: []Kind{NodeSilent},
 	},
 }
@@ -152,7 +152,7 @@ const (
 	ReseedMissed    Cause = "reseed-missed"
 )
 
-const keepsOldView = "Meanwhile other regions keep what they knew about it."
+const keepsOldView = "Until then, other regions use their last known state of this region."
 
 var writeGeneration = Step{Text: `Write generation = "{generation}" into the configuration file of each node of {region}, and reload the node (systemctl reload firebreak-region).`}
 
@@ -160,16 +160,16 @@ var writeGeneration = Step{Text: `Write generation = "{generation}" into the con
 // ones at other nodes, so that the reseed is one trouble.
 var reseedRows = []Row{
 	{
-		Cause: ReseedSettling, Kind: Reseed, Severity: Warning, Title: "Reseed waits for workers",
-		Text: []string{"Region {region} was reseeded, and waits for these workers to list their machines.", keepsOldView},
+		Cause: ReseedSettling, Kind: Reseed, Severity: Warning, Title: "Reseed waiting for workers",
+		Text: []string{"Region {region} was reseeded, and is waiting for these workers to list their machines.", keepsOldView},
 		Steps: []Step{
-			{Text: "The daemon of a worker sends its list by itself. Without a daemon, check that the machines in the restored data still run, and confirm them", Command: firebreak("machine", "confirm"), Host: "{place}"},
+			{Text: "A worker daemon sends its list automatically. On a worker without a daemon, check that the restored machines are still running, and confirm them", Command: firebreak("machine", "confirm"), Host: "{place}"},
 			writeGeneration,
 		},
 		Subject: []string{"region"},
 	},
 	{
-		Cause: ReseedWaits, Kind: Reseed, Severity: Warning, Title: "Reseed under way",
+		Cause: ReseedWaits, Kind: Reseed, Severity: Warning, Title: "Reseed in progress",
 		Text:        []string{"Region {region} was reseeded, and not enough of its workers have listed their machines yet.", keepsOldView},
 		Steps:       []Step{{Text: "Start the nodes of the region that are down."}, writeGeneration},
 		Subject:     []string{"region"},
@@ -177,16 +177,16 @@ var reseedRows = []Row{
 	},
 	{
 		Cause: ReseedUnwritten, Kind: Reseed, Severity: Notice, Title: "Reseed not finished",
-		Text:        []string{"Region {region} was reseeded, and configuration files still have its old generation.", "A node that starts with such a file and an empty disk cannot join."},
+		Text:        []string{"Region {region} was reseeded, but configuration files still have its old generation.", "A node that starts with such a file and an empty disk cannot join."},
 		Steps:       []Step{writeGeneration},
 		Subject:     []string{"region"},
 		FollowsNear: []Kind{Reseed},
 	},
 	{
 		Cause: ReseedMissed, Kind: Reseed, Severity: Critical, Title: "Missed a reseed",
-		Text: []string{"Region {region} was reseeded without this node.", "Its database is of the old generation {generation}, so its peers refuse it."},
+		Text: []string{"Region {region} was reseeded without this node.", "Its database belongs to the old generation {generation}, so its peers reject it."},
 		Steps: []Step{
-			{Text: "To let it start empty and fetch the data from its peers", Command: firebreak("region", "reseed", "{region}", "--join", "{address}"), Destroys: true},
+			{Text: "To restart it with an empty database and fetch the data from its peers", Command: firebreak("region", "reseed", "{region}", "--join", "{address}"), Destroys: true},
 		},
 		Subject: []string{"region", "generation"},
 	},

@@ -17,45 +17,45 @@ var listHolds = []Step{{Text: "To see the holds", Command: firebreak("canary", "
 var appRows = []Row{
 	{
 		Cause: AppWithdrawalHeld, Kind: Reports, Severity: Warning, Alert: "FirebreakWithdrawalsHeld", Title: "Withdrawal held",
-		Text:  []string{"Region {region} withdrew the app together with most others, which may be a mistake.", "The brake of the global nodes holds these withdrawals."},
+		Text:  []string{"Region {region} withdrew this app together with most of its other apps, which may be a mistake.", "The brake on the global nodes is holding these withdrawals back."},
 		Steps: []Step{{Text: "If the apps are really gone", Command: firebreak("region", "release", "{region}"), Destroys: true}},
 	},
 	{
-		Cause: AppNotCovered, Kind: Other, Severity: Warning, Title: "Answer not complete",
-		Text:  []string{"The answer about region {region} may lack machines, or be out of date: {detail}."},
+		Cause: AppNotCovered, Kind: Other, Severity: Warning, Title: "Incomplete answer",
+		Text:  []string{"The answer about region {region} may be missing machines or be out of date: {detail}."},
 		Steps: []Step{{Text: "To see the state of the region's nodes", Command: firebreak("status")}},
 	},
 	{
 		Cause: AppRowsWithheld, Kind: Withheld, Severity: Warning, Alert: "FirebreakRecordsWithheld", Title: "Records withheld",
-		Text:  []string{"The region does not show all records that it has received: it withholds {count}."},
+		Text:  []string{"The region is withholding records ({count}): it received them, but queries do not show them."},
 		Steps: []Step{{Text: "To see which, and why", Command: firebreak("withheld", "list")}},
 	},
 	{
 		Cause: AppChangesWait, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
-		Text:  []string{"Changes of {subject} wait, because {proxies} got {rows} and did not pass a check afterwards."},
+		Text:  []string{"Changes to {subject} are held back, because {proxies} received {rows} and then did not pass the canary check."},
 		Steps: listHolds,
 	},
 	{
 		Cause: MachineDenied, Kind: Held, Severity: Notice, Title: "Machine denied",
-		Text:  []string{"The router's proxies do not get the newest row of {row}, because an operator denied it."},
+		Text:  []string{"The router does not send the latest change to {row} to its proxies, because an operator denied it."},
 		Steps: listHolds,
 	},
 	{
-		Cause: MachineIdle, Kind: Machines, Severity: Warning, Title: "Started, and gets no traffic",
+		Cause: MachineIdle, Kind: Machines, Severity: Warning, Title: "Machine gets no traffic",
 		Text:  []string{"Machine {machines}: {reason}."},
-		Steps: []Step{{Text: "To see what comes next", Command: firebreak("machine", "get", "{machine}")}},
+		Steps: []Step{{Text: "To see the machine's state and the next step", Command: firebreak("machine", "get", "{machine}")}},
 	},
 	{
 		Cause: AppHasNoPort, Kind: Machines, Severity: Warning, Title: "No machine has a port",
-		Text:  []string{"No machine has a port, so only A and AAAA records lead to them.", "Proxies that need the service http answer 503."},
+		Text:  []string{"No machine of the app has a port, so clients can find the machines only through DNS A and AAAA records.", "Proxies that need the service http respond with 503."},
 		Steps: []Step{{Text: "Publish the machines with that service."}},
 	},
 	{
 		Cause: AppLacksService, Kind: Machines, Severity: Warning, Title: "No machine has the service",
-		Text: []string{"No machine that is ready has the service {service}, so proxies that need it answer 503."},
+		Text: []string{"No ready machine has the service {service}, so proxies that need it respond with 503."},
 		Steps: []Step{
 			{Text: "Publish the machines with that service."},
-			{Text: "Or ask about {other}, which they have", Command: firebreak("explain", "{app}", "--service", "{other}")},
+			{Text: "Or check the service {other}, which the machines do have", Command: firebreak("explain", "{app}", "--service", "{other}")},
 		},
 	},
 }

@@ -26,69 +26,69 @@ const (
 // renewSteps have the arguments of expiryArgs and addRejoinArgs. A command that finds the authority
 // of its own certificate has "own" and "dir".
 var renewSteps = []Step{
-	{Text: "Renew {file} on the host that has the authority, and copy it and its key back; the process needs no restart. To see how", Command: firebreak("tls", "renew", "--help")},
-	{Text: "Renew it", Command: firebreak("tls", "renew", "{own}", "--dir", "{dir}")},
-	{Text: "The certificate in question is that of its issuer {issuer}: put the issuer's new certificate into {issuer_file} on every host, and issue the certificates again if it has a new key."},
-	{Text: "The certificate in question is that of {authority}: replace the fleet's authority. To see how", Command: firebreak("authority", "--help")},
+	{Text: "Renew {file} on the host that has the CA key, and copy the new certificate and key back; the process needs no restart. To see how", Command: firebreak("tls", "renew", "--help")},
+	{Text: "Renew the certificate", Command: firebreak("tls", "renew", "{own}", "--dir", "{dir}")},
+	{Text: "This is the certificate of the CA {issuer}. Put the CA's new certificate into {issuer_file} on every host. If the CA has a new key, also reissue all certificates."},
+	{Text: "This is the CA certificate {authority}. Replace the fleet's certificate authority. To see how", Command: firebreak("authority", "--help")},
 	{Text: "Start {global}: a global node replaces its expired certificate itself. If its log says that it cannot, it must join again."},
-	{Text: "Make a token for {group}", Command: firebreak("token", "create", "--region", "{token_region?}", "--role", "{token_role?}")},
-	{Text: "Join again on its host, with the line of a new token. That replaces {issued}, and the process keeps its name and its data."},
+	{Text: "Create a join token for {group}", Command: firebreak("token", "create", "--region", "{token_region?}", "--role", "{token_role?}")},
+	{Text: "On the process's host, run the join command of a new token. This replaces {issued}; the process keeps its name and data."},
 }
 
 var hostRows = []Row{
 	{
-		Cause: DiskUnwritable, Kind: Disk, Severity: Critical, Alert: "FirebreakDiskFull", Title: "Cannot write",
-		Text:  []string{"The process cannot write: {error}."},
-		Steps: []Step{{Text: "Make room on the disk of {path}, or repair it."}},
+		Cause: DiskUnwritable, Kind: Disk, Severity: Critical, Alert: "FirebreakDiskFull", Title: "Cannot write to disk",
+		Text:  []string{"The process cannot write to its disk: {error}."},
+		Steps: []Step{{Text: "Free up space on the disk that holds {path}, or repair the disk."}},
 	},
 	{
 		Cause: DiskLow, Kind: Disk, Severity: Warning, Alert: "FirebreakDiskFull", Title: "Disk almost full", Becomes: DiskUnwritable,
 		Text:  []string{"The disk has {free} left, and the process needs {needed}.", "Its writes will soon fail."},
-		Steps: []Step{{Text: "Make room on the disk of {path}."}},
+		Steps: []Step{{Text: "Free up space on the disk that holds {path}."}},
 	},
 	{
 		Cause: DiskSlow, Kind: SlowDisk, Severity: Warning, Alert: "FirebreakDiskSlow", Title: "Slow disk",
 		Text:  []string{"An fsync takes {fsync}, so writes wait or time out."},
-		Steps: []Step{{Text: "Reduce the load on the disk of {path}, or replace it."}},
+		Steps: []Step{{Text: "Reduce the load on the disk that holds {path}, or replace the disk."}},
 	},
 	{
 		Cause: CertificateExpires, Kind: Certificate, Severity: Notice, Alert: "FirebreakCertificateEnds", Title: "Certificate expires", Becomes: CertificateExpired,
-		Text:  []string{"The certificate expires on {date}.", "Then other processes refuse every new connection."},
+		Text:  []string{"The certificate expires on {date}.", "After that, other processes reject all new connections with this process."},
 		Steps: renewSteps,
 	},
 	{
 		Cause: CertificateExpired, Kind: Certificate, Severity: Critical, Alert: "FirebreakCertificateEnds", Title: "Certificate expired",
-		Text:  []string{"The certificate expired on {date}, so other processes refuse every new connection."},
+		Text:  []string{"The certificate expired on {date}, so other processes reject all new connections with this process."},
 		Steps: renewSteps,
 	},
 	{
-		Cause: RenewalOverdue, Kind: Renewal, Severity: Warning, Alert: "FirebreakRenewalOverdue", Title: "Certificate is not renewed",
+		Cause: RenewalOverdue, Kind: Renewal, Severity: Warning, Alert: "FirebreakRenewalOverdue", Title: "Certificate renewal overdue",
 		Text: []string{
-			"The certificate expires at {expires}, and its renewal is overdue.", "The last attempt ended with: {error}.",
-			"After the expiry other processes refuse every new connection, and the host must join again with a token.",
+			"The certificate expires at {expires}, and its renewal is overdue.", "Last error: {error}.",
+			"Once it expires, other processes reject all new connections with this process, and the host must join again with a token.",
 		},
-		Steps:       []Step{{Text: "Check that a global node runs, that the process reaches its gRPC port, and that their clocks agree. The process keeps trying."}},
+		Steps:       []Step{{Text: "Check that a global node is running, that the process can reach its gRPC port, and that their clocks agree. The process keeps trying."}},
 		FollowsHere: []Kind{Clock, BadCertificate}, FollowsNear: []Kind{GlobalSilent},
 	},
 	{
 		Cause: CertificateEarly, Kind: Certificate, Severity: Critical, Title: "Certificate not valid yet",
-		Text:        []string{"The certificate in {file} is valid from {date}, and the host's clock shows an earlier time.", "Until then other processes may refuse it."},
-		Steps:       []Step{{Text: "Set the clock, or issue the certificate again."}},
+		Text:        []string{"The certificate in {file} is valid from {date}, but the host's clock shows an earlier time.", "Until then, other processes may reject it."},
+		Steps:       []Step{{Text: "Correct the host's clock, or reissue the certificate."}},
 		FollowsHere: []Kind{Clock},
 	},
 	{
 		Cause: CertificateUnusable, Kind: BadCertificate, Severity: Warning, Title: "Certificate files unusable",
-		Text:  []string{"The certificate files cannot be used: {error}.", "The process keeps the last good ones, and would not start again."},
-		Steps: []Step{{Text: "Put a matching certificate, key and authority in their place."}},
+		Text:  []string{"The certificate files cannot be used: {error}.", "The process continues with the previous certificate, but cannot start with these files after a restart."},
+		Steps: []Step{{Text: "Replace the files with a matching certificate, key and CA certificate."}},
 	},
 	{
-		Cause: CertificateHost, Kind: BadCertificate, Severity: Warning, Title: "Certificate lacks the address",
-		Text:  []string{"The certificate in {file} does not name {host}, where clients dial the process.", "Prometheus, curl and other clients that check host names refuse it."},
-		Steps: []Step{{Text: "Issue it again with --host {host}. To see how", Command: firebreak("tls", "issue", "--help")}},
+		Cause: CertificateHost, Kind: BadCertificate, Severity: Warning, Title: "Certificate host name mismatch",
+		Text:  []string{"The certificate in {file} is not valid for {host}, the address that clients connect to.", "Prometheus, curl and other clients that verify host names reject it."},
+		Steps: []Step{{Text: "Reissue the certificate with --host {host}. To see how", Command: firebreak("tls", "issue", "--help")}},
 	},
 	{
-		Cause: Crashes, Kind: Restarts, Severity: Warning, Alert: "FirebreakNodeRestarts", Title: "Keeps crashing",
+		Cause: Crashes, Kind: Restarts, Severity: Warning, Alert: "FirebreakNodeRestarts", Title: "Process keeps crashing",
 		Text:  []string{"The process crashed or was killed {count} times in ten minutes."},
-		Steps: []Step{{Text: "Read its log: the reason stands before each start."}},
+		Steps: []Step{{Text: "Check its log: the cause is in the lines before each start."}},
 	},
 }

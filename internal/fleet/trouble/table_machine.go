@@ -33,11 +33,11 @@ const (
 // Steps that several rows share.
 var (
 	confirmSteps = []Step{
-		{Text: "Have the worker's daemon send its full list of machines."},
-		{Text: "Or, if all machines that the node lists for the worker still run, confirm them", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
+		{Text: "Have the worker daemon send its full list of machines."},
+		{Text: "Or, if all machines that the node lists for the worker are still running, confirm them", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
 	}
 	withdrawCopy = Step{Text: "Stop the copy on {worker}, and withdraw it", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{region}/{worker}", Destroys: true}
-	evictSilent  = Step{Text: "Worker {silent} does not answer. If its host is gone for good", Command: firebreak("worker", "evict", "{region}/{silent}"), Destroys: true}
+	evictSilent  = Step{Text: "Worker {silent} does not answer. If its host is permanently gone", Command: firebreak("worker", "evict", "{region}/{silent}"), Destroys: true}
 )
 
 const listIsOld = "Until the node accepts a list, the region's view of this worker may be out of date."
@@ -45,34 +45,34 @@ const listIsOld = "Until the node accepts a list, the region's view of this work
 var machineRows = []Row{
 	{
 		Cause: UnconfirmedAfterLoss, Kind: Machines, Severity: Warning, Alert: "FirebreakMachinesUnconfirmed", Title: "Unconfirmed machines",
-		Text:        []string{"The node of worker {worker} lost data, and got {machines} back from its peers.", "Nobody has confirmed since then what runs on the worker."},
+		Text:        []string{"The node of worker {worker} lost data, and recovered {machines} from its peers.", "Since then, no daemon or operator has confirmed which machines are really running there."},
 		Steps:       confirmSteps,
 		FollowsNear: []Kind{Reseed},
 	},
 	{
 		Cause: UnconfirmedAfterEviction, Kind: Machines, Severity: Warning, Alert: "FirebreakMachinesUnconfirmed", Title: "Unconfirmed machines",
-		Text:        []string{"Worker {worker} was evicted while it was away, and has returned with {machines}.", "Nobody has confirmed since then what runs on the worker."},
+		Text:        []string{"Worker {worker} was evicted while it was offline, and has returned with {machines}.", "Since then, no daemon or operator has confirmed which machines are really running there."},
 		Steps:       confirmSteps,
 		FollowsNear: []Kind{Reseed},
 	},
 	{
-		Cause: HandoverWaits, Kind: Machines, Severity: Warning, Title: "Hand-over waits",
-		Text:        []string{"The hand-over of {machines} waits, because the daemon of worker {worker} has not listed its machines since the node started."},
+		Cause: HandoverWaits, Kind: Machines, Severity: Warning, Title: "Hand-over blocked",
+		Text:        []string{"The hand-over of {machines} is blocked, because the daemon of worker {worker} has not listed its machines since the node started."},
 		Steps:       confirmSteps,
 		Subject:     []string{"worker"},
 		FollowsNear: []Kind{Reseed},
 	},
 	{
-		Cause: DestroyedButListed, Kind: Machines, Severity: Warning, Title: "Destroyed machine runs",
-		Text:    []string{`Machine "{machine}" was destroyed, and the daemon of worker {worker} lists it as running.`},
+		Cause: DestroyedButListed, Kind: Machines, Severity: Warning, Title: "Destroyed machine still running",
+		Text:    []string{`Machine "{machine}" was destroyed, but the daemon of worker {worker} still lists it as running.`},
 		Steps:   []Step{withdrawCopy},
 		Subject: []string{"machine"},
 	},
 	{
 		Cause: MachineContested, Kind: Contested, Severity: Warning, Alert: "FirebreakMachinesContested", Title: "Machine runs twice",
-		Text: []string{`Machine "{machine}" runs on workers {workers}.`},
+		Text: []string{`Machine "{machine}" is running on several workers at once: {workers}.`},
 		Steps: []Step{
-			{Text: "To keep the copy on {worker}, and end the others", Command: firebreak("machine", "takeover", "{machine}"), Host: "{region}/{worker}", Destroys: true},
+			{Text: "To keep the copy on {worker}, and have the others stopped", Command: firebreak("machine", "takeover", "{machine}"), Host: "{region}/{worker}", Destroys: true},
 			{Text: "To keep the copy on {other} instead", Command: firebreak("machine", "takeover", "{machine}"), Host: "{region}/{other}", Destroys: true},
 			evictSilent,
 		},
@@ -80,45 +80,45 @@ var machineRows = []Row{
 	},
 	{
 		Cause: MachineInRegions, Kind: Contested, Severity: Warning, Alert: "FirebreakMachinesInSeveralRegions", Title: "Machine runs in several regions",
-		Text: []string{`Machine "{machine}" runs in several regions, on {workers}.`},
+		Text: []string{`Machine "{machine}" is running in several regions at once, on {workers}.`},
 		Steps: []Step{
-			{Text: "Keep one copy. To give up the one on {worker}, stop it, and withdraw it", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{worker}", Destroys: true},
-			{Text: "To give up the one on {other} instead, stop it, and withdraw it", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{other}", Destroys: true},
+			{Text: "Keep one copy. To remove the copy on {worker}, stop it and withdraw it", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{worker}", Destroys: true},
+			{Text: "To remove the copy on {other} instead, stop it and withdraw it", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{other}", Destroys: true},
 		},
 		Subject: []string{"machine"},
 	},
 	{
 		Cause: MoveUnfinished, Kind: Contested, Severity: Warning, Title: "Move not finished",
-		Text: []string{`Machine "{machine}" began to move from worker {worker} to {to} over 10 minutes ago, and its old copy still runs.`},
+		Text: []string{`Machine "{machine}" began to move from worker {worker} to {to} over 10 minutes ago, but its old copy is still running.`},
 		Steps: []Step{
-			{Text: "See whether the new copy runs", Command: firebreak("machine", "get", "{machine}")},
-			{Text: "If it does, stop the old copy, and withdraw it", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{region}/{worker}", Destroys: true},
+			{Text: "Check whether the new copy is running", Command: firebreak("machine", "get", "{machine}")},
+			{Text: "If it is, stop the old copy and withdraw it", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{region}/{worker}", Destroys: true},
 			{Text: "To cancel the move instead", Command: firebreak("machine", "takeover", "{machine}"), Host: "{region}/{worker}", Destroys: true},
 		},
 		Subject: []string{"region", "machine", "worker"},
 	},
 	{
-		Cause: OldCopyRuns, Kind: Contested, Severity: Warning, Title: "Old copy still runs",
-		Text:    []string{`Worker {by} took machine "{machine}" over more than 10 minutes ago, and the old copy on worker {worker} still runs.`},
+		Cause: OldCopyRuns, Kind: Contested, Severity: Warning, Title: "Old copy still running",
+		Text:    []string{`Worker {by} took over machine "{machine}" more than 10 minutes ago, but the old copy on worker {worker} is still running.`},
 		Steps:   []Step{withdrawCopy, evictSilent},
 		Subject: []string{"region", "machine", "worker"},
 	},
 	{
-		Cause: DestroyedCopyRuns, Kind: Contested, Severity: Warning, Title: "Destroyed machine runs",
-		Text:    []string{`Machine "{machine}" was destroyed on worker {by} over 10 minutes ago, and its copy on worker {worker} still runs.`},
+		Cause: DestroyedCopyRuns, Kind: Contested, Severity: Warning, Title: "Destroyed machine still running",
+		Text:    []string{`Machine "{machine}" was destroyed on worker {by} over 10 minutes ago, but its copy on worker {worker} is still running.`},
 		Steps:   []Step{withdrawCopy, evictSilent},
 		Subject: []string{"region", "machine", "worker"},
 	},
 	{
 		Cause: MoreCopies, Kind: Contested, Severity: Warning, Alert: "FirebreakMachinesContested", Title: "More machines run twice",
-		Text:    []string{"Further machines of region {region} run twice: {count} more than are listed here."},
-		Steps:   []Step{{Text: "To see all, each marked as contested or taken over", Command: firebreak("machine", "list"), Host: "{place}"}},
+		Text:    []string{"More machines in region {region} run twice than are listed here ({count} more)."},
+		Steps:   []Step{{Text: "To see all of them, each marked as contested or taken over", Command: firebreak("machine", "list"), Host: "{place}"}},
 		Subject: []string{"region"},
 	},
 	{
 		Cause: MoreInRegions, Kind: Contested, Severity: Warning, Alert: "FirebreakMachinesInSeveralRegions", Title: "More machines run in several regions",
-		Text:  []string{"Further machines run in several regions: {count} more than are listed here."},
-		Steps: []Step{{Text: "Resolve the listed ones, and the next ones appear."}},
+		Text:  []string{"More machines run in several regions than are listed here ({count} more)."},
+		Steps: []Step{{Text: "Fix the listed alarms first; the remaining ones then appear."}},
 	},
 	{
 		Cause: AppsUnroutable, Kind: Apps, Severity: Critical, Title: "App gets no traffic",
@@ -129,39 +129,39 @@ var machineRows = []Row{
 	},
 	{
 		Cause: MoreUnroutable, Kind: Apps, Severity: Critical, Title: "More apps get no traffic",
-		Text:        []string{"Further apps of region {region} get no traffic, for {count} more reasons than are listed here."},
-		Steps:       []Step{{Text: "Resolve the listed ones, and the next ones appear."}},
+		Text:        []string{"More apps in region {region} get no traffic, for reasons that are not listed here ({count} more)."},
+		Steps:       []Step{{Text: "Fix the listed alarms first; the remaining ones then appear."}},
 		Subject:     []string{"region"},
 		FollowsNear: []Kind{Reseed},
 	},
 	{
-		Cause: ListShrinks, Kind: List, Severity: Warning, Title: "List of machines refused",
-		Text: []string{"The node refused the last full list of worker {worker}, because it would end {count} of its {total} machines.", listIsOld},
+		Cause: ListShrinks, Kind: List, Severity: Warning, Title: "Machine list rejected",
+		Text: []string{"The node rejected the last full machine list from worker {worker}, because it would remove {count} of the worker's {total} machines.", listIsOld},
 		Steps: []Step{
-			{Text: "If the machines are really gone, send the list again. The error that its sender got says how to allow that."},
-			{Text: "If they still run, correct the sender, and confirm them", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
+			{Text: "If the machines are really gone, send the list again. The error returned to the sender says how to allow the removal."},
+			{Text: "If they are still running, fix the program that sent the list, and confirm them", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
 		},
 	},
 	{
-		Cause: ListLacksAddresses, Kind: List, Severity: Warning, Title: "List of machines refused",
-		Text: []string{"The node refused the last full list of worker {worker}, because it has no address for {machines}, which would then get no traffic.", listIsOld},
+		Cause: ListLacksAddresses, Kind: List, Severity: Warning, Title: "Machine list rejected",
+		Text: []string{"The node rejected the last full machine list from worker {worker}, because the list has no address for {machines}, which would then get no traffic.", listIsOld},
 		Steps: []Step{
 			{Text: "Send the list again with the addresses."},
 			confirmSteps[1],
 		},
 	},
 	{
-		Cause: ListInvalid, Kind: List, Severity: Warning, Title: "List of machines refused",
-		Text:  []string{"The node refused the last full list of worker {worker}: {detail}.", listIsOld},
+		Cause: ListInvalid, Kind: List, Severity: Warning, Title: "Machine list rejected",
+		Text:  []string{"The node rejected the last full machine list from worker {worker}: {detail}.", listIsOld},
 		Steps: []Step{{Text: "Correct the list, and send it again."}},
 	},
 	{
-		Cause: MachinesEnded, Kind: Ended, Severity: Critical, Alert: "FirebreakMachinesEnded", Title: "Many machines ended at once",
-		Text: []string{"On {date}, {call} ended {count} of the {total} machines of worker {worker}."},
+		Cause: MachinesEnded, Kind: Ended, Severity: Critical, Alert: "FirebreakMachinesEnded", Title: "Many machines removed at once",
+		Text: []string{"On {date}, {call} removed {count} of the {total} machines of worker {worker}.", "They get no traffic."},
 		Steps: []Step{
-			{Text: "If they still run, have the worker's daemon list them again."},
-			{Text: "Or publish them again, as {file} lists them", Command: firebreak("machine", "publish", "-f", "{file}"), Host: "{region}/{worker}"},
-			{Text: "If they are meant to be gone, confirm that", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
+			{Text: "If they are still running, have the worker daemon list them again."},
+			{Text: "Or publish them again from the saved list in {file}", Command: firebreak("machine", "publish", "-f", "{file}"), Host: "{region}/{worker}"},
+			{Text: "If the removal was intended, confirm it", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
 		},
 	},
 }

@@ -25,30 +25,30 @@ const (
 
 // Sentences and steps that several rows share.
 const (
-	changesWait  = "Changes of app {app} in region {region} have waited since {date}."
-	othersKeep   = "The other proxies keep what they have of the app."
-	noFurtherApp = `Edges with apps = ["*"] keep the apps that they have, and get no further ones.`
+	changesWait  = "Changes to app {app} in region {region} have been held back since {date}."
+	othersKeep   = "The other proxies keep the app's previous machines."
+	noFurtherApp = `Edges with apps = ["*"] keep their current apps, but receive no new ones.`
 )
 
 var (
-	restartProxies = Step{Text: "Restart proxies that hang or have crashed, and fix or withdraw a bad machine: the router tries again by itself."}
-	nameApps       = []Step{{Text: "List the apps of these edges by name."}}
+	restartProxies = Step{Text: "Restart proxies that crashed or hung, and fix or withdraw any bad machine. The router retries automatically."}
+	nameApps       = []Step{{Text: "In the configuration files of these edges, list the apps by name."}}
 )
 
 var proxyRows = []Row{
 	{
 		Cause: MachineHeld, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
-		Text: []string{changesWait, `{proxies} got machine "{machine}" of worker {region}/{worker} first, and did not pass a check afterwards.`, othersKeep},
+		Text: []string{changesWait, `{proxies} received machine "{machine}" of worker {region}/{worker} first, and then did not pass the canary check.`, othersKeep},
 		Steps: []Step{
 			restartProxies,
-			{Text: "To keep only this machine back", Command: firebreak("canary", "deny", "{region}/{worker}")},
-			{Text: "To send it to all proxies, which it may hurt too", Command: firebreak("canary", "release", "{region}/{worker}"), Destroys: true},
+			{Text: "To block only this machine and let the other changes through", Command: firebreak("canary", "deny", "{region}/{worker}")},
+			{Text: "To send the machine to all proxies, although it may break them too", Command: firebreak("canary", "release", "{region}/{worker}"), Destroys: true},
 		},
 		Subject: []string{"region", "app"},
 	},
 	{
 		Cause: MachinesHeld, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
-		Text:    []string{changesWait, "{proxies} got {count} machines first, and did not pass a check afterwards.", othersKeep},
+		Text:    []string{changesWait, "{proxies} received {count} machines first, and then did not pass the canary check.", othersKeep},
 		Steps:   []Step{restartProxies, {Text: "To see the machines", Command: firebreak("canary", "list")}},
 		Subject: []string{"region", "app"},
 	},
@@ -63,45 +63,45 @@ var proxyRows = []Row{
 		Steps: nameApps,
 	},
 	{
-		Cause: TemplateFails, Kind: Template, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Template fails",
-		Text:        []string{"Template {template} does not update {file}: {detail}.", "The proxy keeps the machines that it has."},
-		Steps:       []Step{{Text: "Remove the cause; the edge tries again by itself."}},
+		Cause: TemplateFails, Kind: Template, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Template failing",
+		Text:        []string{"Template {template} cannot update {file}: {detail}.", "The proxy keeps its last known machines."},
+		Steps:       []Step{{Text: "Fix the cause; the edge retries automatically."}},
 		Subject:     []string{"file"},
 		FollowsHere: []Kind{Disk},
 	},
 	{
-		Cause: TemplateWaits, Kind: Template, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Template waits for a region",
-		Text:    []string{"Template {template} does not update {file}: {detail}.", "The proxy keeps the machines that it has."},
-		Steps:   []Step{{Text: "Bring the region back. To go on with what is known instead, set partial = true."}},
+		Cause: TemplateWaits, Kind: Template, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Template waiting for a region",
+		Text:    []string{"Template {template} cannot update {file}: {detail}.", "The proxy keeps its last known machines."},
+		Steps:   []Step{{Text: "Bring the region back. To continue with partial data instead, set partial = true."}},
 		Subject: []string{"file"},
 	},
 	{
-		Cause: TemplateIncomplete, Kind: Template, Severity: Warning, Alert: "FirebreakProxyNotUpdated", Title: "Template is incomplete",
+		Cause: TemplateIncomplete, Kind: Template, Severity: Warning, Alert: "FirebreakProxyNotUpdated", Title: "Template output incomplete",
 		Text:    []string{"Template {template} updates {file} {detail}."},
-		Steps:   []Step{{Text: "Remove the cause; the edge tries again by itself."}},
+		Steps:   []Step{{Text: "Fix the cause; the edge retries automatically."}},
 		Subject: []string{"file"},
 	},
 	{
-		Cause: XDSRefused, Kind: XDS, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Proxy refuses an update",
-		Text:    []string{"xDS client {client} refuses the {resources} of {names}, and keeps its old ones.", "Its reason: {detail}."},
-		Steps:   []Step{{Text: "Correct the machines or the proxy's configuration; the edge sends the next change by itself."}},
+		Cause: XDSRefused, Kind: XDS, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Proxy rejects an update",
+		Text:    []string{"xDS client {client} rejects the {resources} of {names}, and keeps its previous ones.", "Reason: {detail}."},
+		Steps:   []Step{{Text: "Correct the machines or the proxy's configuration; the edge sends the next change automatically."}},
 		Subject: []string{"client", "resources"},
 	},
 	{
 		Cause: XDSNoClusters, Kind: XDS, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Proxy gets no clusters",
-		Text:    []string{"xDS client {client} gets no list of clusters, and keeps its old one: {detail}."},
+		Text:    []string{"xDS client {client} receives no list of clusters, and keeps its previous list: {detail}."},
 		Steps:   []Step{{Text: "Check 'apps' and 'routers' in the edge's configuration file."}},
 		Subject: []string{"client"},
 	},
 	{
-		Cause: XDSWaits, Kind: XDS, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Proxy waits for a region",
-		Text:    []string{"xDS client {client} gets no list of clusters, and keeps its old one: {detail}."},
-		Steps:   []Step{{Text: "Bring the region back. To go on without it instead, set partial = true."}},
+		Cause: XDSWaits, Kind: XDS, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Proxy waiting for a region",
+		Text:    []string{"xDS client {client} receives no list of clusters, and keeps its previous list: {detail}."},
+		Steps:   []Step{{Text: "Bring the region back. To continue without it instead, set partial = true."}},
 		Subject: []string{"client"},
 	},
 	{
 		Cause: EdgeHasNoRouter, Kind: NodeSilent, Severity: Critical, Title: "No router answers",
-		Text:  []string{"No router answers the edge, so the proxy keeps the machines that it has: {detail}."},
-		Steps: []Step{{Text: "Start a router. If they run, check 'routers' in the edge's configuration file, its certificate, and the network."}},
+		Text:  []string{"No router answers the edge, so the proxy keeps its last known machines: {detail}."},
+		Steps: []Step{{Text: "Start a router. If routers are running, check 'routers' in the edge's configuration file, the edge's certificate, and the network."}},
 	},
 }

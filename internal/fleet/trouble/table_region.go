@@ -26,48 +26,48 @@ const (
 func outageRow(cause Cause, kind Kind, title, first string, steps ...Step) Row {
 	return Row{
 		Cause: cause, Kind: kind, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: title, Steps: steps,
-		Text: []string{first, "Apps that run only there: {apps}.", "Edges go on with the machines last known there ({machines}).", "Not affected: {others}."},
+		Text: []string{first, "Apps that run only there: {apps}.", "Edges continue with the region's last known machines ({machines}).", "Not affected: {others}."},
 	}
 }
 
-var removeStep = Step{Text: "If the region is closed for good", Command: firebreak("region", "remove", "{remove}"), Destroys: true}
+var removeStep = Step{Text: "If the region is permanently closed", Command: firebreak("region", "remove", "{remove}"), Destroys: true}
 
 // nodeKinds are the troubles of nodes that keep their region from being covered.
 var nodeKinds = []Kind{Reseed, NodeSilent, Alone, NodeUnreachable, NodeDenied, Disk, SlowDisk, NodeUnready}
 
 var regionRows = []Row{
-	outageRow(RegionDown, RegionSilent, "Does not run", "The hosts of region {region} refuse connections to all its nodes.",
-		Step{Text: "Start its nodes: {nodes}."}, removeStep),
-	outageRow(RegionQuiet, RegionSilent, "Does not answer", "No node of region {region} answers {observer}.",
-		Step{Text: "Start its nodes: {nodes}."}, Step{Text: "If its nodes run, check the network to them."}, removeStep),
-	outageRow(RegionCutOff, RegionSilent, "Runs, but cannot be reached", "Region {region} reports to the global nodes, but {observer} cannot reach it.",
+	outageRow(RegionDown, RegionSilent, "Region down", "No node of region {region} is running: all its hosts refuse connections.",
+		Step{Text: "Start the region's nodes: {nodes}."}, removeStep),
+	outageRow(RegionQuiet, RegionSilent, "Region not answering", "No node of region {region} answers {observer}.",
+		Step{Text: "Start the region's nodes: {nodes}."}, Step{Text: "If its nodes are running, check the network to them."}, removeStep),
+	outageRow(RegionCutOff, RegionSilent, "Region running but unreachable", "Region {region} reports to the global nodes, but {observer} cannot reach it.",
 		Step{Text: "Check the network from {observer} to the TCP ports of the region's gateways."}),
-	outageRow(RegionNeverSeen, RegionUnknown, "Not seen yet", "No node of region {region} has ever answered {observer}.",
-		Step{Text: "Start its nodes. If they run, check the network to them."}),
+	outageRow(RegionNeverSeen, RegionUnknown, "Region not seen yet", "No node of region {region} has ever answered {observer}.",
+		Step{Text: "Start the region's nodes. If they are running, check the network to them."}),
 	{
 		Cause: RegionNoGateway, Kind: RegionSilent, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "No gateway answers",
-		Text:        []string{"Nodes of region {region} run, but no gateway answers the queries of {observer}.", "Edges go on with its last known machines."},
+		Text:        []string{"Nodes of region {region} are running, but no gateway answers queries from {observer}.", "Edges continue with the region's last known machines."},
 		Steps:       []Step{{Text: "Start a gateway, or set gateway = true for another node."}},
 		FollowsNear: slices.Concat([]Kind{RegionUnreported}, nodeKinds),
 	},
 	{
-		Cause: RegionNotHeard, Kind: RegionSilent, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "Does not report",
-		Text:        []string{"The global node has no current report of region {region}.", "The region's nodes were not asked."},
-		Steps:       []Step{{Text: "Ask a router, which knows whether they run", Command: firebreak("status")}},
+		Cause: RegionNotHeard, Kind: RegionSilent, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "No report from region",
+		Text:        []string{"The global node has no current report from region {region}.", "This command did not contact the region's nodes."},
+		Steps:       []Step{{Text: "To see whether they are running, query a router", Command: firebreak("status")}},
 		FollowsNear: []Kind{GlobalUnlisted},
 	},
 	{
 		Cause: RegionNotFit, Kind: RegionStale, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "Answers are stale",
-		Text:        []string{"Region {region} answers, but no gateway can speak for it, so answers about it are marked as stale.", "The gateway's reason: {reason}."},
+		Text:        []string{"Region {region} answers, but none of its gateways is caught up, so answers about the region are marked as stale.", "Reason: {reason}."},
 		FollowsNear: nodeKinds,
 	},
 	{
-		Cause: RegionNotReporting, Kind: RegionUnreported, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "Runs, but does not report",
+		Cause: RegionNotReporting, Kind: RegionUnreported, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "Region running but not reporting",
 		Text: []string{
-			"Region {region} answers, but the global nodes have no current report of it.", "Their reason: {reason}.",
-			"An app that comes there is not found from other regions.",
+			"Region {region} answers, but the global nodes have no current report from it.", "Reason: {reason}.",
+			"An app that is new in this region cannot be found from other regions.",
 		},
-		Steps:       []Step{{Text: "Check globals in the configuration of its gateways, and the network from them to the global nodes."}},
+		Steps:       []Step{{Text: "Check 'globals' in the configuration files of the region's gateways, and the network from them to the global nodes."}},
 		FollowsNear: []Kind{Reseed, GlobalSilent, RegionUnreported, Reports, Switches},
 	},
 }

@@ -25,7 +25,7 @@ const (
 	GlobalLacksApps       Cause = "global-lacks-apps"
 )
 
-var addRegion = Step{Text: "To add it", Command: firebreak("region", "add", "{region}", "--generation", "{generation}")}
+var addRegion = Step{Text: "To add the region", Command: firebreak("region", "add", "{region}", "--generation", "{generation}")}
 
 var reportRows = []Row{
 	{
@@ -35,30 +35,30 @@ var reportRows = []Row{
 		Subject: []string{"region"},
 	},
 	{
-		Cause: ReportsRefused, Kind: Reports, Severity: Critical, Title: "Reports refused",
-		Text:        []string{"The global nodes refuse the reports of region {region}: {detail}.", "Other regions do not find apps that are new there."},
+		Cause: ReportsRefused, Kind: Reports, Severity: Critical, Title: "Reports rejected",
+		Text:        []string{"The global nodes reject the reports from region {region}: {detail}.", "An app that is new in this region cannot be found from other regions."},
 		Steps:       []Step{{Text: "Check the generation, the certificate and the clock of the region's gateways."}},
 		Subject:     []string{"region"},
 		FollowsHere: []Kind{Clock},
 		FollowsNear: []Kind{Reseed, GlobalSilent},
 	},
 	{
-		Cause: AppReportRefused, Kind: Reports, Severity: Warning, Title: "Report of an app refused",
-		Text:        []string{`The global nodes refuse the report of app "{app}" in region {region}: {detail}.`, "Other regions may not find its machines there."},
+		Cause: AppReportRefused, Kind: Reports, Severity: Warning, Title: "App report rejected",
+		Text:        []string{`The global nodes reject the report about app "{app}" in region {region}: {detail}.`, "Other regions may not find the app's machines in this region."},
 		Steps:       []Step{{Text: "Check that the region and the global nodes run the same version."}},
 		Subject:     []string{"region", "app"},
 		FollowsNear: []Kind{GlobalSilent},
 	},
 	{
-		Cause: ReportsNotListed, Kind: Reports, Severity: Critical, Title: "Region not in the list",
-		Text:        []string{"The global nodes refuse the reports of region {region}, because it is not in their list of regions.", "No router finds its apps."},
+		Cause: ReportsNotListed, Kind: Reports, Severity: Critical, Title: "Region not registered",
+		Text:        []string{"The global nodes reject the reports from region {region}, because it is not in their list of regions.", "Routers cannot find the region's apps."},
 		Steps:       []Step{addRegion},
 		Subject:     []string{"region"},
 		FollowsNear: []Kind{GlobalSilent},
 	},
 	{
 		Cause: WithdrawalsHeld, Kind: Reports, Severity: Warning, Alert: "FirebreakWithdrawalsHeld", Title: "Withdrawals held",
-		Text: []string{"Region {region} withdrew most of its apps at once, which may be a mistake.", "The brake of the global nodes holds the withdrawal of {count} apps."},
+		Text: []string{"Region {region} withdrew most of its apps at once, which may be a mistake.", "The brake on the global nodes is holding back the withdrawal of {count} apps."},
 		Steps: []Step{
 			{Text: "If the apps should run there, have their workers list their machines again."},
 			{Text: "If they are really gone", Command: firebreak("region", "release", "{region}"), Destroys: true},
@@ -67,17 +67,17 @@ var reportRows = []Row{
 		FollowsNear: []Kind{Reseed, GlobalSilent},
 	},
 	{
-		Cause: WithdrawalsLetThrough, Kind: Reports, Severity: Notice, Title: "Withdrawals let through",
-		Text:    []string{"The brake only observes, and let {count} withdrawals of region {region} through that it would have held."},
-		Steps:   []Step{{Text: "Check that these apps were meant to leave the region. This notice ends after an hour."}},
+		Cause: WithdrawalsLetThrough, Kind: Reports, Severity: Notice, Title: "Withdrawals not held",
+		Text:    []string{"The brake is in observe mode. It allowed {count} app withdrawals from region {region} that it would otherwise have held back."},
+		Steps:   []Step{{Text: "Check that these apps were meant to leave the region. This alarm clears after an hour."}},
 		Subject: []string{"region"},
 	},
 	{
 		Cause: AppsLost, Kind: Reports, Severity: Warning, Title: "Many apps withdrawn",
 		Text: []string{"Within 10 minutes, region {region} withdrew {count} of the {total} apps that had been there for at least {age}."},
 		Steps: []Step{
-			{Text: "If that is a mistake, check the daemons of its workers."},
-			{Text: "If the region is being emptied", Command: firebreak("region", "drain", "{region}")},
+			{Text: "If that was not intended, check the region's worker daemons."},
+			{Text: "If you are emptying the region on purpose", Command: firebreak("region", "drain", "{region}")},
 		},
 		Subject:     []string{"region"},
 		FollowsNear: []Kind{Reseed},
@@ -92,41 +92,41 @@ var reportRows = []Row{
 		FollowsNear: []Kind{Reseed},
 	},
 	{
-		Cause: RemovedRegionRuns, Kind: RegionRemoved, Severity: Warning, Title: "Removed region runs",
-		Text: []string{"Region {region} was removed, and its nodes still run.", "No router finds its apps."},
+		Cause: RemovedRegionRuns, Kind: RegionRemoved, Severity: Warning, Title: "Removed region still running",
+		Text: []string{"Region {region} was removed, but its nodes are still running.", "Routers cannot find the region's apps."},
 		Steps: []Step{
 			{Text: "To close the region, stop its nodes."},
-			{Text: "To have it back", Command: firebreak("region", "add", "{region}")},
+			{Text: "To add the region again", Command: firebreak("region", "add", "{region}")},
 		},
 		Subject: []string{"region"},
 	},
 	{
-		Cause: RegionNotListed, Kind: RegionRemoved, Severity: Warning, Title: "Region not in the list",
-		Text:    []string{"Nodes of region {region} run, and the region is not in the list of regions.", "No router finds its apps."},
+		Cause: RegionNotListed, Kind: RegionRemoved, Severity: Warning, Title: "Region not registered",
+		Text:    []string{"Nodes of region {region} are running, but the region is not in the global nodes' list of regions.", "Routers cannot find the region's apps."},
 		Steps:   []Step{addRegion},
 		Subject: []string{"region"},
 	},
 	{
-		Cause: GlobalNotListed, Kind: GlobalUnlisted, Severity: Warning, Title: "No region reports to it",
-		Text:  []string{"No region has reported to this global node since it started.", "If the regions run, none of their nodes knows its address."},
+		Cause: GlobalNotListed, Kind: GlobalUnlisted, Severity: Warning, Title: "Global node gets no reports",
+		Text:  []string{"No region has reported to this global node since it started.", "If the regions are running, none of their nodes knows this global node's address."},
 		Steps: []Step{{Text: "Add {address} to 'globals' in the configuration files of region nodes and routers, and restart them one by one."}},
 	},
 	{
-		Cause: LaneFailed, Kind: RegionUnreported, Severity: Warning, Title: "Does not serve a region",
-		Text:        []string{"The global node does not serve region {region}: {detail}."},
-		Steps:       []Step{{Text: "Remove the cause, and restart the node."}},
+		Cause: LaneFailed, Kind: RegionUnreported, Severity: Warning, Title: "Global node cannot serve region",
+		Text:        []string{"The global node cannot serve region {region}: {detail}."},
+		Steps:       []Step{{Text: "Fix the cause, and restart the node."}},
 		Subject:     []string{"region"},
 		FollowsHere: []Kind{Disk},
 	},
 	{
-		Cause: GlobalLacksRegion, Kind: RegionUnreported, Severity: Warning, Title: "Global node lacks a region",
-		Text:    []string{"The router knows region {region}, and the global node that it follows does not.", "The router keeps what it knows about the region."},
+		Cause: GlobalLacksRegion, Kind: RegionUnreported, Severity: Warning, Title: "Region missing from global node",
+		Text:    []string{"The router knows region {region}, but its global node does not.", "The router keeps its last known data about the region."},
 		Steps:   []Step{{Text: "If the global nodes lost their disks, add the region again", Command: addRegion.Command}},
 		Subject: []string{"region"},
 	},
 	{
-		Cause: GlobalLacksApps, Kind: RegionUnreported, Severity: Notice, Title: "Global node lacks apps",
-		Text:  []string{"The router knows {count} apps that the global node which it follows does not.", "It keeps them until their region confirms that they are gone."},
-		Steps: []Step{{Text: "If this lasts, check that the gateways of each region reach the global nodes."}},
+		Cause: GlobalLacksApps, Kind: RegionUnreported, Severity: Notice, Title: "Apps missing from global node",
+		Text:  []string{"The router knows {count} apps that its global node does not know.", "It keeps them until their region confirms that they are gone."},
+		Steps: []Step{{Text: "If this persists, check that the gateways of each region can reach the global nodes."}},
 	},
 }

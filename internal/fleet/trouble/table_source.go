@@ -21,35 +21,35 @@ const (
 
 var sourceRows = []Row{
 	{
-		Cause: SourceUnasked, Kind: Source, Severity: Warning, Title: "Source cannot be asked",
+		Cause: SourceUnasked, Kind: Source, Severity: Warning, Title: "Source failing",
 		Text: []string{
-			"Worker {worker} cannot ask its source {source}: {detail}.",
-			"Its machines stay as they are, and new ones get no traffic.",
+			"Worker {worker} cannot read machines from its source {source}: {detail}.",
+			"The source's known machines stay published, but new ones get no traffic.",
 		},
-		Steps:   []Step{{Text: "Fix that. The worker tries again by itself."}},
+		Steps:   []Step{{Text: "Fix the source. The worker daemon retries automatically."}},
 		Subject: []string{"source"},
 	},
 	{
-		Cause: MachineLeftOut, Kind: LeftOut, Severity: Warning, Title: "Machine is left out",
-		Text:    []string{"Worker {worker} cannot publish {machines} as its source {source} lists it: {detail}."},
-		Steps:   []Step{{Text: "Correct it there. The other machines are not affected."}},
+		Cause: MachineLeftOut, Kind: LeftOut, Severity: Warning, Title: "Machine not published",
+		Text:    []string{"Worker {worker} cannot publish {machines} as listed by its source {source}: {detail}."},
+		Steps:   []Step{{Text: "Correct the entry in the source. The other machines are not affected."}},
 		Subject: []string{"source", "machines"},
 	},
 	{
-		Cause: MoreLeftOut, Kind: LeftOut, Severity: Warning, Title: "More machines are left out",
-		Text:  []string{"Worker {worker} leaves out further machines: {count} more than are listed here."},
-		Steps: []Step{{Text: "The log of its daemon names each one."}},
+		Cause: MoreLeftOut, Kind: LeftOut, Severity: Warning, Title: "More machines not published",
+		Text:  []string{"Worker {worker} cannot publish further machines that are not listed here ({count} more)."},
+		Steps: []Step{{Text: "See the worker daemon's log, which names each machine."}},
 	},
 	{
 		Cause: MachinesMissing, Kind: Missing, Severity: Warning, Title: "Source lost its machines",
 		Text: []string{
-			"The source {source} of worker {worker} no longer lists {machines}, since it or the worker's daemon restarted.",
-			"They stay in case it has forgotten them. Each one ends once its port has been closed for 5 minutes.",
+			"After a restart of the source or the worker daemon, the source {source} of worker {worker} no longer lists {machines}.",
+			"The machines stay published in case they are still running. Each is withdrawn once its port has been closed for 5 minutes.",
 		},
 		Steps: []Step{
-			{Text: "If they should run, start or register them again."},
+			{Text: "If they should be running, start or register them again."},
 			{
-				Text: "If they are meant to be gone", Command: firebreak("machine", "withdraw", "--missing"),
+				Text: "If they were removed on purpose", Command: firebreak("machine", "withdraw", "--missing"),
 				Host: "{region}/{worker}", Destroys: true,
 			},
 		},
@@ -58,21 +58,21 @@ var sourceRows = []Row{
 	{
 		Cause: MachinesUnsteady, Kind: Unsteady, Severity: Notice, Title: "Machines keep changing",
 		Text: []string{
-			"Worker {worker} delays the changes of {machines}, which its source {source} reports too often.",
-			"Such a machine loses traffic at once, and gets it back up to 30 seconds late.",
+			"Worker {worker} delays changes to {machines}, because its source {source} reports changes too often.",
+			"Such a machine loses traffic immediately, and gets it back up to 30 seconds late.",
 		},
-		Steps:   []Step{{Text: "Look for a crash loop, or for a check that passes and fails in turns."}},
+		Steps:   []Step{{Text: "Look for a crash loop, or for a health check that alternates between passing and failing."}},
 		Subject: []string{"source"},
 	},
 	{
-		Cause: DaemonGone, Kind: NoDaemon, Severity: Warning, Title: "Daemon does not run",
+		Cause: DaemonGone, Kind: NoDaemon, Severity: Warning, Title: "Worker daemon not running",
 		Text: []string{
-			"The daemon of worker {worker} does not run, so nothing checks or updates the machines of its sources ({count}).",
+			"The daemon of worker {worker} is not running, so the machines that it published ({count}) are not checked or updated.",
 		},
 		Steps: []Step{
-			{Text: "Start it on that host. The unit of the role worker is firebreak-worker."},
+			{Text: "Start the worker daemon on that host (systemctl start firebreak-worker)."},
 			{
-				Text:    "If the worker needs it no more, withdraw those machines. To see them",
+				Text:    "If the worker no longer needs a daemon, withdraw those machines. To see them",
 				Command: firebreak("machine", "list"), Host: "{region}/{worker}",
 			},
 		},

@@ -1,10 +1,9 @@
 package trouble_test
 
 import (
-	"cmp"
 	"fmt"
+	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -78,7 +77,7 @@ func TestOnlyAnOptionalFlagIsLeftOut(t *testing.T) {
 }
 
 const (
-	pagePath  = "../../../docs/reference/troubles.md"
+	pagePath  = "../../../docs/reference/alarms.md"
 	pageStart = "<!-- REWRITE=1 go test ./internal/fleet/trouble writes the rest. -->\n"
 )
 
@@ -94,26 +93,31 @@ func TestTheReferencePageIsMadeFromTheTable(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if string(page) != want {
-		t.Error("docs/reference/troubles.md is not what the table says: run REWRITE=1 go test ./internal/fleet/trouble")
+		t.Error("docs/reference/alarms.md is not what the table says: run REWRITE=1 go test ./internal/fleet/trouble")
 	}
 }
 
+// tableText returns one row for each kind, with its titles and alerts. It leaves out texts and
+// steps, which firebreak status prints.
 func tableText() string {
-	rows := trouble.Table()
-	slices.SortStableFunc(rows, func(a, b trouble.Row) int { return cmp.Compare(a.Kind, b.Kind) })
-	out := "\n| kind | cause | severity, alert | text | remedy |\n|---|---|---|---|---|\n"
-	for _, r := range rows {
-		var steps []string
-		for _, s := range r.Steps {
-			if len(s.Command) > 0 {
-				s.Text += ": `" + strings.Join(s.Command, " ") + "`."
-			}
-			steps = append(steps, s.Text)
+	titles, alerts := map[trouble.Kind][]string{}, map[trouble.Kind][]string{}
+	for _, r := range trouble.Table() {
+		titles[r.Kind] = append(titles[r.Kind], r.Title)
+		if r.Alert != "" {
+			link := fmt.Sprintf("[%s](../guides/alerts.md#%s)", strings.TrimPrefix(r.Alert, "Firebreak"), strings.ToLower(r.Alert))
+			alerts[r.Kind] = append(alerts[r.Kind], link)
 		}
-		alert := cmp.Or(r.Alert, "FirebreakNeedsAttention")
-		out += fmt.Sprintf("| `%s` | `%s` | %s, [%s](../guides/alerts.md#%s) | **%s.** %s | %s |\n",
-			r.Kind, r.Cause, r.Severity, strings.TrimPrefix(alert, "Firebreak"), strings.ToLower(alert), r.Title, strings.Join(r.Text, " "), strings.Join(steps, " "))
 	}
-	out = regexp.MustCompile(`(-\S+ \{[a-z_]+)\?\}`).ReplaceAllString(out, "[$1}]")
-	return regexp.MustCompile(`\{[a-z_]+\}`).ReplaceAllStringFunc(out, func(name string) string { return strings.ToUpper(strings.Trim(name, "{}")) })
+	distinct := func(all []string) string {
+		return strings.Join(slices.Compact(slices.Sorted(slices.Values(all))), "; ")
+	}
+	out := "\n| kind | titles | Prometheus alert |\n|---|---|---|\n"
+	for _, kind := range slices.Sorted(maps.Keys(titles)) {
+		out += fmt.Sprintf("| `%s` | %s |", kind, distinct(titles[kind]))
+		if len(alerts[kind]) > 0 {
+			out += " " + distinct(alerts[kind]) + " |"
+		}
+		out += "\n"
+	}
+	return out
 }

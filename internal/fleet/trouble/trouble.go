@@ -1,16 +1,3 @@
-// Package trouble says what is wrong with a fleet. [Find] compares the roster, which lists every
-// process that should run, with the facts that the processes and their observer report.
-//
-// It keeps these rules:
-//
-//   - A process of the roster that does not answer is a trouble until it answers or is taken out.
-//   - A trouble claims only what a fact shows. "Does not run" needs a closed port, and "runs"
-//     needs an answer or a peer that hears the process.
-//   - No trouble ends by getting worse: what a process said last stays while it is silent.
-//   - One cause is one line. Troubles that follow from another one are its effects.
-//
-// A trouble is a row of the [Table] and its arguments. Its text is made last, and nothing reads
-// it again. The commands, the page, alerts and events only print troubles.
 package trouble
 
 // Trouble is one thing that an operator has to repair.

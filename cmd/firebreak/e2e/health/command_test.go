@@ -47,7 +47,7 @@ var remedies = map[string][]remedy{
 		{cause: trouble.CertificateExpired, command: "tls renew", fault: expire, victim: "r2", prints: "Usage:"},
 	},
 	"g1 iad/w1 ams/w1 r1": {
-		{cause: trouble.RegionNotHeard, command: "status", fault: kill, victim: "ams/w1", place: "region ams", via: "g1", prints: "Start its nodes"},
+		{cause: trouble.RegionNotHeard, command: "status", fault: kill, victim: "ams/w1", place: "region ams", via: "g1", prints: "Start the region's nodes"},
 		{cause: trouble.RegionDown, command: "region remove", fault: kill, victim: "ams/w1", place: "region ams", guard: "--force", ends: true},
 	},
 	"g1 iad/w1 fra/w1 r1": {
