@@ -47,7 +47,7 @@ func (d Dialer) Ask(ctx context.Context, t Target, r Request) Answer {
 	case time.Since(begun) < d.Timeout/2:
 		return Answer{}
 	default:
-		a.Error = "no answer in time"
+		a.Error = "the request timed out"
 	}
 	return a
 }
@@ -114,7 +114,7 @@ func TargetOf(id identity.ID) (Target, error) {
 	case identity.Router:
 		return Target{Role: trouble.RoleRouter, Name: id.Name}, nil
 	}
-	return Target{}, errors.New("it is no node and no router")
+	return Target{}, errors.New("the process at this address is not a Firebreak node or router")
 }
 
 func askStatus(ctx context.Context, conn *grpc.ClientConn, r Request, a *Answer) (err error) {

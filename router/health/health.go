@@ -1,18 +1,3 @@
-// Package health collects what package trouble judges: the roster of a fleet, and what each
-// process in it says. A router runs the [Collector] all the time and keeps its roster on disk.
-// A command that finds no router runs one round of it.
-//
-// Every process that was ever seen stays in the roster until it is taken out:
-//
-//	region node   by an eviction, which its region then no longer lists, or with its region
-//	global node   by an eviction, which the other global nodes report, or by [Collector.Forget]
-//	router, edge  by [Collector.Forget]; routers pass that on to each other
-//
-// A short-lived edge also leaves by its goodbye, or [ShortLife] after it was last seen.
-//
-// A round asks in waves, because answers name further processes to ask. A region answers through
-// one gateway, which asks its peers. A node is asked at its own address if its peers miss it, and
-// now and then to see that it can still be reached there.
 package health
 
 import (

@@ -68,7 +68,7 @@ func (c *Collector) hearOther(asked *Process, from key) *Process {
 	if asked.Name == asked.Address {
 		return c.nameSeed(from, asked.Address)
 	}
-	asked.Reach, asked.Error = trouble.NoAnswer, trouble.NodePath(from.region, from.name)+" answers there"
+	asked.Reach, asked.Error = trouble.NoAnswer, trouble.NodePath(from.region, from.name)+" answers at this address instead"
 	if !asked.Seed || from.role != asked.Role || from.region != asked.Region {
 		return nil
 	}
@@ -194,7 +194,7 @@ func (c *Collector) hearRouter(p *Process, s *routerv1.StatusResponse, in span) 
 	p.Status = s
 	c.answered(p, s, in, s.GetReady(), "")
 	if p.Report.NoGlobal = s.GetReady() && !IsCurrent(s); !s.GetReady() {
-		p.Report.Because = "it has no list of regions yet, because no global node has given it one"
+		p.Report.Because = "it has not received the list of regions from a global node yet"
 		if IsCurrent(s) {
 			p.Report.Because = "the fleet has no region yet; 'firebreak token create --region NAME' adds one"
 		}

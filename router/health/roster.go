@@ -136,7 +136,7 @@ func (c *Collector) expire(now time.Time) {
 // Errors of Forget.
 var (
 	ErrUnknown = errors.New("not in the roster")
-	ErrRuns    = errors.New("it runs")
+	ErrRuns    = errors.New("process is still running")
 )
 
 // Forget takes an edge, a router or a global node out of the roster, if the last round found no sign of life.

@@ -9,32 +9,29 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 )
 
-// Change is one change in the fleet.
+// Change is one change in the fleet. The doc tags of this package's types appear in the router's
+// OpenAPI document.
 type Change struct {
-	Number uint64 `json:"number"` // rises with each change, also over restarts of the router
-	AtMS   int64  `json:"at_unix_ms"`
-	What   string `json:"what"`   // app, apps, region, node, alarm, action or router
-	Region string `json:"region"` // empty if it concerns no region, or several
-	Name   string `json:"name"`   // of the app, node or router; for an alarm, an action and apps, where it is
-	Text   string `json:"text"`   // what happened; for an app the region's name follows
-	Good   bool   `json:"good"`   // it is no trouble, or ends one
+	Number uint64 `json:"number" doc:"rises with each change, also across restarts of the router, and may skip; each router has its own numbers"`
+	AtMS   int64  `json:"at_unix_ms" doc:"when it happened; for an action, by the clock of the process that carried it out"`
+	What   string `json:"what" doc:"alarm: an alarm began, changed, spread or cleared; action: an operator did something; router: the router started, or could not read its history; region: a region stopped being covered, or is covered again; node: a node's state changed; app: an app appeared in a region or left it; apps: ten or more did within a second"`
+	Region string `json:"region" doc:"empty if the change concerns no region, or several"`
+	Name   string `json:"name" doc:"the app, node or router; for alarm and apps, the first place; for action, the process that carried it out"`
+	Text   string `json:"text" doc:"what happened, in words; for app, the name of the region completes the sentence"`
+	Good   bool   `json:"good" doc:"false if the change is a problem; for alarm, true means that it cleared"`
 
-	// SinceMS is when the trouble began, for an alarm. For a router's start it is the router's
-	// last sign of life before; zero on its first start.
-	SinceMS int64 `json:"since_unix_ms,omitempty"`
+	SinceMS int64 `json:"since_unix_ms,omitempty" doc:"for alarm, when it began; for router, its last sign of life before this start (absent on the first start)"`
 
-	Apps []string `json:"apps,omitempty"` // Set if What is "apps": many apps that came to a region or left it at once
+	Apps []string `json:"apps,omitempty" doc:"for apps: their names, up to 1 MiB"`
 
-	// Set if What is "alarm": a trouble began or changed its cause, or it is over (Good).
-	ID       string           `json:"id,omitempty"` // of the trouble
-	Kind     trouble.Kind     `json:"kind,omitempty"`
-	Severity trouble.Severity `json:"severity,omitempty"`
-	Title    string           `json:"title,omitempty"`
-	Where    []string         `json:"where,omitempty"` // its first 64 places
+	ID       string           `json:"id,omitempty" doc:"for alarm: its ID, which stays the same while it lasts"`
+	Kind     trouble.Kind     `json:"kind,omitempty" doc:"for alarm: its kind, as in docs/reference/alarms.md"`
+	Severity trouble.Severity `json:"severity,omitempty" doc:"for alarm: critical, warning or notice"`
+	Title    string           `json:"title,omitempty" doc:"for alarm: its title"`
+	Where    []string         `json:"where,omitempty" doc:"for alarm: the first 64 regions or processes that it affects"`
 
-	// Set if What is "action": an operator did something.
-	Who  string `json:"who,omitempty"` // name in the operator's certificate; "local" on a unix socket
-	Verb string `json:"verb,omitempty"`
+	Who  string `json:"who,omitempty" doc:"for action: the name in the caller's certificate; local on a node's unix socket, and http on its JSON API"`
+	Verb string `json:"verb,omitempty" doc:"for action: evict, drain, undrain, add, remove, release, deny, discard, reseed, schema, destroy, forget, token, revoke or authority"`
 }
 
 // Whats returns the values of Change.What.

@@ -16,16 +16,16 @@ const (
 // Point has the fleet's figures at one time, summed over the regions that answered.
 type Point struct {
 	AtMS     int64   `json:"at_unix_ms"`
-	Machines uint64  `json:"machines"`
-	Updates  float64 `json:"updates_per_second"` // negative if unknown
-	P99MS    int64   `json:"propagation_p99_ms"` // of the slowest region; negative if unknown
+	Machines uint64  `json:"machines" doc:"machines in the covered regions; in a combined point, the minimum"`
+	Updates  float64 `json:"updates_per_second" doc:"in a combined point, the mean; negative if unknown"`
+	P99MS    int64   `json:"propagation_p99_ms" doc:"of the slowest region; in a combined point, the maximum; negative if unknown"`
 }
 
 // Curve has the fleet's figures over time. It has no points for a time when the router was down.
 type Curve struct {
-	Points     []Point `json:"points"`            // the oldest first
-	StepMS     int64   `json:"step_ms"`           // time that one point stands for
-	KeptFromMS int64   `json:"kept_from_unix_ms"` // the earliest time of which the router knows
+	Points     []Point `json:"points" doc:"oldest first, one every 30 s while the router ran; beyond six hours they are combined, to at most 721"`
+	StepMS     int64   `json:"step_ms" doc:"the time that one point covers"`
+	KeptFromMS int64   `json:"kept_from_unix_ms" doc:"when this router's history begins"`
 }
 
 // Curve returns the figures of the last span.

@@ -37,7 +37,7 @@ func readFile(path string, s *state) error {
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err == nil && info.Size() > maxRead {
-		return fmt.Errorf("it has %d bytes (limit %d)", info.Size(), maxRead)
+		return fmt.Errorf("file too large: %d bytes (limit %d)", info.Size(), maxRead)
 	}
 	return decode(io.LimitReader(f, maxRead), s)
 }
@@ -73,10 +73,10 @@ func (r record) follows(s *state) bool {
 
 // putAside keeps an unreadable file for a person to look at, and records that.
 func (l *Log) putAside(router string, damage error) {
-	l.log.Warn("history not read", "path", l.path, "err", damage)
+	l.log.Warn("cannot read the whole history file", "path", l.path, "err", damage)
 	text := fmt.Sprintf("could not read all of its history (%v)", damage)
 	if err := os.Rename(l.path, l.path+asideSuffix); err == nil {
-		text += "; the file is now " + l.path + asideSuffix
+		text += "; the file was renamed to " + l.path + asideSuffix
 	}
 	l.Add(Change{What: "router", Name: router, Text: text})
 }

@@ -103,7 +103,7 @@ func TestADamagedFileIsPutAsideAndItsGoodLinesAreKept(t *testing.T) {
 			t.Error("the file that was put aside differs")
 		}
 		problems := slices.DeleteFunc(changes(New(Config{Dir: dir})), func(c Change) bool { return c.Good })
-		expect(t, problems, "! region iad is not covered", "! router r1 could not read all of its history (line 2 is damaged); the file is now "+aside)
+		expect(t, problems, "! region iad is not covered", "! router r1 could not read all of its history (line 2 is damaged); the file was renamed to "+aside)
 	})
 }
 

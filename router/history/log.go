@@ -1,18 +1,3 @@
-// Package history keeps what happened in a fleet, as one router saw it: troubles, operators'
-// actions, changes of regions, nodes and apps, and the fleet's figures. It keeps them for a
-// week, in memory and in one file.
-//
-// It guarantees:
-//
-//   - Only Run waits for the disk. If the disk is full or hangs, the history goes on in
-//     memory, and the file is rewritten once the disk works again.
-//   - The size is bounded. Each class of changes has a budget. When that is used up, the region
-//     that uses the most of it loses its oldest change.
-//   - A restart ends no trouble and repeats no action, and numbers keep rising.
-//   - A gap is never silent: the router's start is a change, and so is an unreadable file.
-//
-// Every update is a record. The state in memory is the result of applying all records in
-// order, and the file has one record a line. So a restart only applies the file again.
 package history
 
 import (

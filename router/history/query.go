@@ -18,15 +18,13 @@ type Query struct {
 
 // Changes is the answer to a Query.
 type Changes struct {
-	Changes    []Change `json:"changes"`           // by rising number
-	Cut        bool     `json:"cut"`               // the limit left out changes with lower numbers
-	KeptFromMS int64    `json:"kept_from_unix_ms"` // the earliest time of which the router knows
+	Changes    []Change `json:"changes" doc:"the selected changes, by rising number"`
+	Cut        bool     `json:"cut" doc:"the limit left out earlier changes; to get them, pass the first number as the parameter before"`
+	KeptFromMS int64    `json:"kept_from_unix_ms" doc:"when this router's history begins"`
 
-	Last uint64 `json:"last"` // number of the router's latest change, selected or not
+	Last uint64 `json:"last" doc:"the number of the router's latest change, selected or not"`
 
-	// DroppedUntilMS is the time up to which selected changes may be missing because the history
-	// was full. Zero if none is.
-	DroppedUntilMS int64 `json:"dropped_until_unix_ms,omitempty"`
+	DroppedUntilMS int64 `json:"dropped_until_unix_ms,omitempty" doc:"changes up to this time may be missing because the history was full; absent if none is missing"`
 }
 
 // Changes returns the selected changes, and a channel that is closed at the next change.

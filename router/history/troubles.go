@@ -126,7 +126,7 @@ func (l *Log) endTroubles(f *overview.Fleet, answers map[string]bool, now time.T
 		case !t.seen && (now.Sub(l.started) < endAfter || anySilent(f, t.Where)):
 		default:
 			over := t.Change
-			over.AtMS, over.Text, over.Good = now.UnixMilli(), "over: "+t.Title, true
+			over.AtMS, over.Text, over.Good = now.UnixMilli(), "cleared: "+t.Title, true
 			l.commit(record{Change: &over, Closed: id})
 		}
 	}

@@ -33,7 +33,7 @@ func TestATroubleIsOverOnlyWhenItIsNeitherRootNorEffect(t *testing.T) {
 		observe(l, full)
 		observe(l)
 		list := changes(l, "alarm")
-		expect(t, list, "! disk: low", "! disk: full", "! node: dead", "over: node", "over: disk")
+		expect(t, list, "! disk: low", "! disk: full", "! node: dead", "cleared: node", "cleared: disk")
 		if c := list[len(list)-1]; c.SinceMS != low.SinceMS || c.Region != "iad" || c.Kind != "kind" || c.Severity != trouble.Warning || c.ID != "disk" {
 			t.Errorf("the end is %+v", c)
 		}
@@ -60,7 +60,7 @@ func TestATroubleAtSeveralPlacesIsOverWhenTheLastRecovers(t *testing.T) {
 		observe(l, root("at w2", "low", "iad/w2"))
 		expect(t, changes(l, "alarm"), "! at w1: low")
 		observe(l)
-		expect(t, changes(l, "alarm"), "! at w1: low", "over: at w1")
+		expect(t, changes(l, "alarm"), "! at w1: low", "cleared: at w1")
 	})
 }
 
@@ -71,7 +71,7 @@ func TestATroubleInASilentRegionStaysOpen(t *testing.T) {
 		l.Observe(&overview.Fleet{Regions: []overview.Region{{Name: "iad"}}})
 		expect(t, changes(l, "alarm"), "! disk: low")
 		l.Observe(&overview.Fleet{}) // the region was removed
-		expect(t, changes(l, "alarm"), "! disk: low", "over: disk")
+		expect(t, changes(l, "alarm"), "! disk: low", "cleared: disk")
 	})
 }
 
@@ -95,7 +95,7 @@ func TestARestartNeitherEndsNorBeginsATrouble(t *testing.T) {
 		expect(t, changes(l, "alarm"), "! lasts: low", "! ends: dead")
 		observe(l, lasts)
 		list := changes(l, "alarm")
-		expect(t, list, "! lasts: low", "! ends: dead", "over: ends")
+		expect(t, list, "! lasts: low", "! ends: dead", "cleared: ends")
 		if since := list[len(list)-1].SinceMS; since != began {
 			t.Errorf("it lasted since %d, want %d", since, began)
 		}

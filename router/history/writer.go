@@ -84,7 +84,7 @@ func (l *Log) write(w *writer) {
 		return
 	}
 	if err != nil && !w.failed {
-		l.log.Warn("history not written", "path", l.path, "err", err)
+		l.log.Warn("cannot write the history file; the history is kept in memory", "path", l.path, "err", err)
 	}
 	w.failed = err != nil
 }

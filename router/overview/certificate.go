@@ -41,9 +41,9 @@ func runwayOf(v *health.View) *Runway {
 // Text returns the runway as one sentence.
 func (r *Runway) Text(now time.Time) string {
 	ends := time.UnixMilli(r.EndsMS)
-	format := "With all global nodes down, the fleet would run on for %s: the certificate of %s expires first, at %s."
+	format := "With all global nodes down, the fleet would keep running for %s: the certificate of %s expires first, at %s."
 	if r.GlobalDown {
-		format = "NO GLOBAL NODE ANSWERS. The fleet runs on for %s: the certificate of %s expires first, at %s."
+		format = "NO GLOBAL NODE ANSWERS. The fleet can keep running for %s: the certificate of %s expires first, at %s."
 	}
 	return fmt.Sprintf(format, spanText(ends.Sub(now)), r.Process, ends.UTC().Format(time.RFC3339))
 }

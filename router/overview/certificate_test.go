@@ -22,7 +22,7 @@ func TestTheRunwayEndsWithTheFirstRunningProcessThatRenews(t *testing.T) {
 	v.Processes = append(v.Processes,
 		process("router", "off", 2, true, false), process("router", "r1", 70, true, true), process("edge", "e1", 55, true, true))
 	const deadline = " for 55 days: the certificate of e1 expires first, at 2030-06-25T00:00:00Z."
-	for _, want := range []string{"With all global nodes down, the fleet would run on", "NO GLOBAL NODE ANSWERS. The fleet runs on"} {
+	for _, want := range []string{"With all global nodes down, the fleet would keep running", "NO GLOBAL NODE ANSWERS. The fleet can keep running"} {
 		if got := overview.Summarize(v, "").Runway.Text(now); got != want+deadline {
 			t.Errorf("got %q, want %q", got, want+deadline)
 		}

@@ -100,12 +100,12 @@ func coverageOf(r health.Region) coverage.Part {
 	case 0:
 		p.State, p.Detail = coverage.Unreachable, "it has not answered yet"
 	case coverage.Unreachable, coverage.Timeout: // the error text changes with each attempt
-		p.Detail = "no gateway of it answers this router"
+		p.Detail = "none of its gateways answers this router"
 	}
 	if p.State.Covered() && r.Reports == trouble.ReportsMissing {
 		p = coverage.FromProto(r.Info.GetCoverage())
 		p.Withheld = r.Part.Withheld
-		p.Detail = cmp.Or(p.Detail, "it answers, and no gateway of it reports to the global nodes: its apps are not found from other regions")
+		p.Detail = cmp.Or(p.Detail, "it answers, but none of its gateways reports to the global nodes, so other regions cannot find its apps")
 	}
 	p.Region = fleet.Region(r.Name)
 	return p

@@ -48,15 +48,15 @@ func (h *handler) cached(fn func(ctx context.Context, r *http.Request) (any, err
 	}
 }
 
-var errBusy = status.Errorf(codes.ResourceExhausted, "regions are asked more than %d questions a second over HTTP: come again in a second", askRate)
+var errBusy = status.Errorf(codes.ResourceExhausted, "rate limit reached (%d HTTP requests a second that query regions): try again in a second", askRate)
 
 // computeAnswer calls fn for all waiting clients. It goes on if the first client
 // disconnects.
 func (h *handler) computeAnswer(one *sharedAnswer, r *http.Request, fn func(context.Context, *http.Request) (any, error)) {
 	defer func() {
 		if p := recover(); p != nil {
-			h.log.Error("an answer could not be made", "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
-			one.err = errors.New("the answer could not be made: the router's log says more")
+			h.log.Error("panic in HTTP handler", "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
+			one.err = errors.New("internal error: see the router's log")
 		}
 		close(one.done)
 		time.AfterFunc(sharedFor, func() { h.answers.remove(r.URL.RequestURI(), one) })

@@ -42,7 +42,7 @@ type covered struct {
 }
 
 func (h *handler) routes() []httpapi.Route {
-	const live = "; lines of JSON, or server-sent events"
+	const live = "; sent as newline-delimited JSON or as server-sent events"
 	part := func(fn func(f *overview.Fleet, c covered) any) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			p, err := h.Snapshot(r.Context(), 0)
@@ -54,31 +54,31 @@ func (h *handler) routes() []httpapi.Route {
 		}
 	}
 	return []httpapi.Route{
-		{Method: "GET", Path: "/api/v1/status", Summary: "Describe this router", Response: &routerv1.StatusResponse{}, Serve: httpapi.Unary(nil, h.Status)},
-		{Method: "GET", Path: "/api/v1/fleet", Summary: "The whole fleet: regions, nodes and what needs a person", Response: overview.Fleet{}, Serve: h.fleet},
-		{Method: "GET", Path: "/api/v1/fleet/watch", Summary: "The same, and then what changes of it",
-			Stream: `{"fleet": …}, {"region": …}, {"nodes": …}, {"alarms": …}, {"gone": {"region"}}` + live, Serve: h.watchFleet},
-		{Method: "GET", Path: "/api/v1/regions", Summary: "The regions in figures", Response: regionList{},
+		{Method: "GET", Path: "/api/v1/status", Summary: "Get the status of this router", Response: &routerv1.StatusResponse{}, Serve: httpapi.Unary(nil, h.Status)},
+		{Method: "GET", Path: "/api/v1/fleet", Summary: "Get a summary of the fleet: regions, nodes, edges and alarms", Response: overview.Fleet{}, Serve: h.fleet},
+		{Method: "GET", Path: "/api/v1/fleet/watch", Summary: "Stream the fleet summary, and then each part of it that changes",
+			Stream: `{"fleet": …}, {"region": …}, {"nodes": …}, {"edges": …}, {"alarms": …}, {"gone": {"region"}}` + live, Serve: h.watchFleet},
+		{Method: "GET", Path: "/api/v1/regions", Summary: "List the regions with their statistics", Response: regionList{},
 			Serve: part(func(f *overview.Fleet, c covered) any { return regionList{f.Regions, c} })},
-		{Method: "GET", Path: "/api/v1/nodes", Summary: "Every process that is known", Response: nodeList{},
+		{Method: "GET", Path: "/api/v1/nodes", Summary: "List all known region nodes, global nodes and routers", Response: nodeList{},
 			Serve: part(func(f *overview.Fleet, c covered) any { return nodeList{f.Nodes, c} })},
-		{Method: "GET", Path: "/api/v1/alarms", Summary: "What needs a person, each with what ends it", Response: alarmList{},
+		{Method: "GET", Path: "/api/v1/alarms", Summary: "List the current alarms, each with the steps to fix it", Response: alarmList{},
 			Serve: part(func(f *overview.Fleet, c covered) any { return alarmList{f.Alarms, c} })},
-		{Method: "GET", Path: "/api/v1/nodes/{region}/{node}", Summary: "All that one node says of itself; the region of the others is global or router", Serve: h.cached(h.node)},
-		{Method: "GET", Path: "/api/v1/targets/nodes", Summary: "The metrics of every process, as http_sd_configs of Prometheus reads it", Serve: h.nodeTargets},
-		{Method: "GET", Path: "/api/v1/targets/machines", Summary: "Every machine that serves a port of this name (metrics), for the same; those that fail their checks too, so it is no list for a proxy", Query: []string{"service"}, Serve: h.cached(h.machineTargets)},
-		{Method: "GET", Path: "/api/v1/history", Summary: "The figures of the last hour, or of up to 168 hours, in about 720 points at most", Query: []string{"hours"}, Response: history.Curve{}, Serve: h.curve},
-		{Method: "GET", Path: "/api/v1/changes", Summary: "Troubles, operators' actions and other changes of the last week: the newest 1,000, or up to 10,000 with limit", Query: []string{"since", "before", "from", "what", "app", "limit"}, Response: history.Changes{}, Serve: h.changes},
-		{Method: "GET", Path: "/api/v1/changes/watch", Summary: "The same, and then what changes", Query: []string{"since", "from", "what", "app"}, Stream: `{"change": …}` + live, Serve: h.watchChanges},
-		{Method: "GET", Path: "/api/v1/apps", Summary: "Apps by a part of their name, as the directory has them", Query: []string{"name", "limit", "after", "lost"}, Response: Apps{}, Serve: h.cached(h.apps)},
-		{Method: "GET", Path: "/api/v1/apps/{app}", Summary: "Every machine of an app, with why it gets traffic or not", Serve: h.cached(h.app)},
-		{Method: "GET", Path: "/api/v1/where/{app}", Summary: "The machines of an app that can take requests, those to prefer first; idle counts the others", Query: []string{"service"}, Serve: h.cached(h.where)},
-		{Method: "GET", Path: "/api/v1/machines", Summary: "The machines of one worker, or every claim of one machine", Query: []string{"region", "worker", "id"}, Serve: h.cached(h.machines)},
-		{Method: "GET", Path: "/api/v1/machines/{id}", Summary: "Every claim of one machine", Serve: h.cached(h.machine)},
-		{Method: "POST", Path: "/api/v1/query", Summary: "Run one SELECT in every region, or in some", SQL: true, Query: []string{"region", "app", "max_rows"},
+		{Method: "GET", Path: "/api/v1/nodes/{region}/{node}", Summary: "Get the full status of one node; for a global node or a router, pass global or router as the region", Serve: h.cached(h.node)},
+		{Method: "GET", Path: "/api/v1/targets/nodes", Summary: "List the metrics address of every process, for Prometheus http_sd_configs", Serve: h.nodeTargets},
+		{Method: "GET", Path: "/api/v1/targets/machines", Summary: "List the machines that have a service (default: metrics), for Prometheus http_sd_configs; includes failing machines, so do not route traffic by it", Query: []string{"service"}, Serve: h.cached(h.machineTargets)},
+		{Method: "GET", Path: "/api/v1/history", Summary: "Get the fleet's machine count, update rate and propagation time over the last hour, or up to 168 hours", Query: []string{"hours"}, Response: history.Curve{}, Serve: h.curve},
+		{Method: "GET", Path: "/api/v1/changes", Summary: "List the alarms, operator actions and other changes that this router recorded in the last week", Query: []string{"since", "before", "from", "what", "app", "limit"}, Response: history.Changes{}, Serve: h.changes},
+		{Method: "GET", Path: "/api/v1/changes/watch", Summary: "Stream the recorded changes, and then new ones as they happen", Query: []string{"since", "from", "what", "app"}, Stream: `{"change": …}` + live, Serve: h.watchChanges},
+		{Method: "GET", Path: "/api/v1/apps", Summary: "Search the directory for apps by part of their name", Query: []string{"name", "limit", "after", "lost"}, Response: Apps{}, Serve: h.cached(h.apps)},
+		{Method: "GET", Path: "/api/v1/apps/{app}", Summary: "List all machines of an app, and why each does or does not get traffic", Serve: h.cached(h.app)},
+		{Method: "GET", Path: "/api/v1/where/{app}", Summary: "List the machines of an app that can take traffic, best first; the key idle counts the other machines", Query: []string{"service"}, Serve: h.cached(h.where)},
+		{Method: "GET", Path: "/api/v1/machines", Summary: "List the machines of one worker (region and worker), or every worker's claim of one machine (id)", Query: []string{"region", "worker", "id"}, Serve: h.cached(h.machines)},
+		{Method: "GET", Path: "/api/v1/machines/{id}", Summary: "List every worker's claim of one machine", Serve: h.cached(h.machine)},
+		{Method: "POST", Path: "/api/v1/query", Summary: "Run a SELECT in all regions, or in selected regions", SQL: true, Query: []string{"region", "app", "max_rows"},
 			Stream: `{"columns": […]}, {"region": …, "row": […]} …, {"end": {"rows", "complete", "coverage"}}`, Serve: h.query},
-		{Method: "GET", Path: "/api/v1/watch", Summary: "Follow an app's machines in every region; app=* follows all apps", Query: []string{"app"},
-			Stream: `{"region": …, "machine": …}, …` + live + "; settled ends a batch of changes", Event: watched{}, Serve: h.watch},
+		{Method: "GET", Path: "/api/v1/watch", Summary: "Watch an app's machines in all regions; app=* watches all apps", Query: []string{"app"},
+			Stream: `{"region": …, "machine": …}, …` + live + "; the event settled marks the end of a batch of changes", Event: watched{}, Serve: h.watch},
 	}
 }
 
@@ -170,7 +170,7 @@ func (h *handler) machines(ctx context.Context, r *http.Request) (any, error) {
 	region, worker := fleet.Region(r.URL.Query().Get("region")), fleet.Worker(r.URL.Query().Get("worker"))
 	for _, err := range []error{region.Check(), worker.Check()} {
 		if err != nil {
-			return nil, status.Errorf(codes.InvalidArgument, "want region and worker, as /api/v1/apps/APP lists an app's machines: %v", err)
+			return nil, status.Errorf(codes.InvalidArgument, "want region and worker, or id (for an app's machines, use /api/v1/apps/APP): %v", err)
 		}
 	}
 	c, err := h.Machines(ctx, string(region), string(worker))

@@ -61,7 +61,7 @@ func changeQuery(r *http.Request) (q history.Query, err error) {
 		q.What = slices.Compact(slices.Sorted(strings.SplitSeq(text, ",")))
 	}
 	if slices.ContainsFunc(q.What, func(what string) bool { return !slices.Contains(history.Whats(), what) }) {
-		return invalid("what", text, "some of "+strings.Join(history.Whats(), ","))
+		return invalid("what", text, "a comma-separated subset of "+strings.Join(history.Whats(), ","))
 	}
 	return q, nil
 }

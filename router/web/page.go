@@ -59,7 +59,7 @@ func servePage() http.Handler {
 		h.Set("Cache-Control", "no-cache") // the files change with the router's version
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			h.Set("Allow", "GET")
-			http.Error(w, "pages are read with GET; the API is at /api/v1", http.StatusMethodNotAllowed)
+			http.Error(w, "this page supports only GET; the API is at /api/v1", http.StatusMethodNotAllowed)
 			return
 		}
 		if name := strings.TrimPrefix(path.Clean(r.URL.Path), "/"); !strings.HasPrefix(name, "static/") {

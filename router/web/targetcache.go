@@ -38,7 +38,7 @@ func newTargetCache(dir string, log *slog.Logger) *targetCache {
 	path := filepath.Join(dir, lastTargets)
 	file := statefile.File{Path: path, Report: func(err error) {
 		if err != nil {
-			log.Warn("targets not written: after a restart those of silent regions are not known", "path", path, "err", err)
+			log.Warn("cannot save Prometheus targets; after a restart, targets in unreachable regions will be unknown", "path", path, "err", err)
 		}
 	}}
 	c.file = &statefile.Writer{Write: file.Write}
@@ -50,7 +50,7 @@ func newTargetCache(dir string, log *slog.Logger) *targetCache {
 		err = json.Unmarshal(data, &c.targets)
 	}
 	if err != nil {
-		log.Warn("targets of before not read: regions are asked anew", "path", path, "err", err)
+		log.Warn("cannot read saved Prometheus targets; querying the regions again", "path", path, "err", err)
 		c.targets = map[string]map[string][]target{}
 	}
 	return c

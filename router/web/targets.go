@@ -35,7 +35,7 @@ func (h *handler) nodeTargets(w http.ResponseWriter, r *http.Request) {
 	out := []target{}
 	for _, r := range p.Fleet.Regions {
 		if !r.MembersComplete { // after an error Prometheus keeps the targets it has
-			httpapi.Fail(w, status.Errorf(codes.Unavailable, "region %s has not told its nodes to this router yet", r.Name))
+			httpapi.Fail(w, status.Errorf(codes.Unavailable, "this router has not received the node list of region %s yet: try again later", r.Name))
 			return
 		}
 	}
@@ -95,7 +95,7 @@ func (h *handler) checkWithoutGateways(ctx context.Context, regions []string) er
 	list, err := h.ListRegions(ctx, &routerv1.ListRegionsRequest{})
 	for _, r := range list.GetRegions() {
 		if len(r.GetGateways()) > 0 && slices.Contains(regions, r.GetRegion()) {
-			return status.Errorf(codes.Unavailable, "region %s gives no complete answer, and this router has no earlier list of its machines", r.GetRegion())
+			return status.Errorf(codes.Unavailable, "region %s did not answer completely, and this router has no saved list of its machines", r.GetRegion())
 		}
 	}
 	return err

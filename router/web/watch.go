@@ -168,7 +168,7 @@ func (h *handler) collectApp(ctx context.Context, app string, newest bool) (*app
 	for _, r := range self.GetRegions() {
 		p := coverage.Part{Region: fleet.Region(r.GetRegion()), State: coverage.Live}
 		if !told[r.GetRegion()] {
-			p.State, p.Detail = coverage.Timeout, "it has not told all of its machines in time: ask again"
+			p.State, p.Detail = coverage.Timeout, "it did not send all its machines in time: try again"
 		}
 		g.parts = append(g.parts, p)
 	}
@@ -176,7 +176,7 @@ func (h *handler) collectApp(ctx context.Context, app string, newest bool) (*app
 }
 
 // errCollected ends the watch when all regions have sent their machines.
-var errCollected = status.Error(codes.Aborted, "all is told")
+var errCollected = status.Error(codes.Aborted, "all regions have sent their machines")
 
 // app returns all machines of an app, with the reasons why they get traffic or not.
 func (h *handler) app(ctx context.Context, r *http.Request) (any, error) {
@@ -310,7 +310,7 @@ func (h *handler) queryOf(w http.ResponseWriter, r *http.Request) (*routerv1.Que
 	req, q := &routerv1.QueryRequest{Sql: stmt.SQL, Args: args}, r.URL.Query()
 	if text := q.Get("max_rows"); text != "" {
 		if req.MaxRows, err = strconv.ParseUint(text, 10, 32); err != nil {
-			return nil, status.Errorf(codes.InvalidArgument, "max_rows %q is no number", text)
+			return nil, status.Errorf(codes.InvalidArgument, "max_rows %q is not a valid number", text)
 		}
 	}
 	switch {

@@ -150,7 +150,7 @@ func holdsAre(t *testing.T, d devfile.Dev, n int) {
 // The operator's environment names one of two routers, and both hold the row.
 func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 	if testing.Short() {
-		t.Skip("starts a federation and a browser")
+		t.Skip("starts a fleet and a browser")
 	}
 	f := startDev(t, "--regions", "iad", "--workers", "2", "--globals", "1", "--routers", "2", "--traffic", "off", "--trace", trace(t), "--trace-columns", "id=id,app=app,create=create,delete=delete")
 	d, err := devfile.Read(f.dir)
@@ -199,7 +199,7 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 			out, _ := command(t.Context(), "events")
 			return out, regexp.MustCompile(`! .*shop-bad`).MatchString(out)
 		})
-		prints(t, 1, `Changes of app shop in region iad wait, because .*shop-bad.*\n.*firebreak canary list`, "explain", "shop")
+		prints(t, 1, `Changes to app shop in region iad are held back, because .*shop-bad.*\n.*firebreak canary list`, "explain", "shop")
 		prints(t, 1, `(?m)^.*shop-next`, "explain", "shop") // the newest rows, though they are held
 		t.Run("page", func(t *testing.T) { openBrowser(t).showsHold(f.url) })
 		if n := p.with("next", "bad"); n > 0 {

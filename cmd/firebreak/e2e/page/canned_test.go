@@ -110,7 +110,7 @@ func (p past) over(next http.Handler) *http.ServeMux {
 func lastNight(now time.Time, end history.Point) past {
 	ago := func(minutes int) int64 { return now.Add(-time.Duration(minutes) * time.Minute).UnixMilli() }
 	over := func(from, to int, severity trouble.Severity, title string) history.Change {
-		return history.Change{What: "alarm", ID: title, Good: true, SinceMS: ago(from), AtMS: ago(to), Severity: severity, Title: title, Text: "over: " + title}
+		return history.Change{What: "alarm", ID: title, Good: true, SinceMS: ago(from), AtMS: ago(to), Severity: severity, Title: title, Text: "cleared: " + title}
 	}
 	changes := []history.Change{
 		over(3000, 2900, trouble.Notice, "Certificate expires: global-1"),
@@ -118,10 +118,10 @@ func lastNight(now time.Time, end history.Point) past {
 		{What: "router", SinceMS: ago(960), AtMS: ago(925), Name: "router-1", Text: "started"},
 		over(760, 660, trouble.Warning, "Disk almost full: iad/iad-2"),
 		{What: "action", AtMS: ago(303), Who: "alice", Verb: "schema", Text: "applied schema 14 in region ams"},
-		{What: "alarm", ID: "ams", AtMS: ago(300), SinceMS: ago(300), Severity: trouble.Critical, Title: "Several nodes are down: ams/ams-1, ams/ams-2 and ams/ams-4"},
-		{What: "alarm", ID: "ams", AtMS: ago(258), SinceMS: ago(300), Severity: trouble.Warning, Title: "Does not run: ams/ams-4"},
+		{What: "alarm", ID: "ams", AtMS: ago(300), SinceMS: ago(300), Severity: trouble.Critical, Title: "Several nodes down: ams/ams-1, ams/ams-2 and ams/ams-4"},
+		{What: "alarm", ID: "ams", AtMS: ago(258), SinceMS: ago(300), Severity: trouble.Warning, Title: "Process not running: ams/ams-4"},
 		{What: "action", AtMS: ago(215), Who: "bob", Verb: "evict", Text: "evicted worker ams/ams-4"},
-		{What: "alarm", ID: "ams", AtMS: ago(214), SinceMS: ago(300), Severity: trouble.Warning, Title: "Does not run: ams/ams-4", Good: true},
+		{What: "alarm", ID: "ams", AtMS: ago(214), SinceMS: ago(300), Severity: trouble.Warning, Title: "Process not running: ams/ams-4", Good: true},
 	}
 	for i := range changes {
 		changes[i].Number = uint64(i + 1)

@@ -1,3 +1,3 @@
-// Package page tests the routers' page with a real browser, against a federation of
+// Package page tests the routers' page with a real browser, against a fleet of
 // firebreak dev.
 package page

@@ -70,7 +70,7 @@ func (b *browser) showsTroubles(now time.Time, checker string) {
 	b.hasTexts("article[data-key=down] > p", "for 12 min", wild[0])
 	b.hasTexts(".command:has(.copy)", check.Line()+"Copyon the host of iad/iad-2")
 	b.hasTexts(".danger code", evict.Line())
-	b.hasTexts(".plots header .state", "answers, not confirmed")
+	b.hasTexts(".plots header .state", "answers, but may be stale")
 	b.hasTexts(".events .lasts", "open", "open", "open", "open for 12 min")
 
 	b.eval("navigator.clipboard.writeText = async text => { window.copied = text; }; 0", nil)
@@ -82,10 +82,10 @@ func (b *browser) showsTroubles(now time.Time, checker string) {
 
 	b.hasTexts(".effects strong")
 	b.click(".effects summary")
-	b.hasTexts(".effects strong", "Keeps crashing: iad/iad-1")
+	b.hasTexts(".effects strong", "Process keeps crashing: iad/iad-1")
 	b.usable(checker)
 	b.click(".plots h3 a")
-	b.hasTexts("h1, .trouble h2", "answers, not confirmed", "Nodes are down")
+	b.hasTexts("h1, .trouble h2", "answers, but may be stale", "Nodes are down")
 }
 
 func (b *browser) showsManyEdges(now time.Time, checker string) {
@@ -122,8 +122,8 @@ func (b *browser) showsLastNight(now time.Time, checker string) {
 	b.t.Helper()
 	b.open(cannedRouter(b.t, healthy(now, 3), lastNight(now, history.Point{Machines: 240, Updates: 20, P99MS: 40})))
 	b.hasTexts("#timeline", "The last 24 hours")
-	b.hasTexts(".events li", "bob evicted", "Does not run: ams/ams-4over after 44 min", "and ams/ams-4warning after 42 min",
-		"alice applied schema", "Disk almost full", "This router did not runfor 35 min")
+	b.hasTexts(".events li", "bob evicted", "Process not running: ams/ams-4cleared after 44 min", "and ams/ams-4warning after 42 min",
+		"alice applied schema", "Disk almost full", "This router was downfor 35 min")
 	b.until("the gap as unknown, in the ribbon and the curves",
 		"document.querySelector('.track .good ~ .gap') !== null && document.querySelector('.line').getAttribute('d').split('M').length === 3")
 	b.usable(checker)
@@ -151,7 +151,7 @@ func (b *browser) showsLastNight(now time.Time, checker string) {
 	b.click(".switch button:last-child")
 	b.hasTexts(".panel > button", "Show all 8")
 	b.click(".switch button:first-child")
-	b.hasTexts(".panel > p", "No trouble, and no action")
+	b.hasTexts(".panel > p", "No alarms and no operator actions")
 }
 
 func (b *browser) showsAYoungFleet(now time.Time) {
@@ -159,6 +159,6 @@ func (b *browser) showsAYoungFleet(now time.Time) {
 	f, begun := healthy(now, 0), now.Add(-10*time.Minute)
 	f.Regions[0].P99MS = 93_702
 	b.open(cannedRouter(b.t, f, past{from: begun, to: now}))
-	b.hasTexts("#timeline", begun.UTC().Format("15:04")+" UTC, where this router’s history begins")
+	b.hasTexts("#timeline", begun.UTC().Format("15:04")+" UTC, when this router’s history begins")
 	b.hasTexts(".slow", "1 min 34 s slow", "p99 1 min 34 s: slow")
 }

@@ -24,8 +24,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 )
 
-// federation is a running firebreak dev.
-type federation struct {
+// devFleet is a running firebreak dev.
+type devFleet struct {
 	t   *testing.T
 	dir string
 	url string // of the page
@@ -38,13 +38,13 @@ func command(ctx context.Context, args ...string) (string, int) {
 	return out.String(), code
 }
 
-func startDev(t *testing.T, args ...string) *federation {
+func startDev(t *testing.T, args ...string) *devFleet {
 	t.Helper()
 	parent, err := os.MkdirTemp("", "page") // the paths of sockets are short
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &federation{t: t, dir: filepath.Join(parent, "dev")}
+	f := &devFleet{t: t, dir: filepath.Join(parent, "dev")}
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan string, 1)
 	go func() {
@@ -76,8 +76,8 @@ func startDev(t *testing.T, args ...string) *federation {
 	return f
 }
 
-// run runs a command on the federation.
-func (f *federation) run(args ...string) string {
+// run runs a command on the fleet.
+func (f *devFleet) run(args ...string) string {
 	f.t.Helper()
 	out, code := command(f.t.Context(), args...)
 	if code != 0 {
@@ -87,7 +87,7 @@ func (f *federation) run(args ...string) string {
 }
 
 // ctl breaks and heals.
-func (f *federation) ctl(words ...string) string {
+func (f *devFleet) ctl(words ...string) string {
 	f.t.Helper()
 	return f.run(append([]string{"dev", "ctl", "--data", f.dir}, words...)...)
 }
@@ -214,7 +214,7 @@ var wild = []string{`<img src=x onerror=document.title='hacked'>`, `"a" & 'b' \ 
 
 func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 	if testing.Short() {
-		t.Skip("starts a federation and a browser")
+		t.Skip("starts a fleet and a browser")
 	}
 	b := openBrowser(t)
 	checker := readChecker(t)
@@ -249,23 +249,23 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 	pages := []struct{ path, text string }{
 		{"/app/web", "14 machines in 2 regions. All of them can take traffic."},
 		{"/app/hell", wild[0]},
-		{"/app/wbe", "Near that name: web."},
+		{"/app/wbe", "Similar names: web."},
 		{"/apps", "worker"},
 		{"/apps?name=we", "web"},
 		{"/machine?id=m-1", "for app api."},
 		{"/machine?id=" + "%3Cimg%20src%3Dx%20onerror%3Ddocument.title%3D%27hacked%27%3E", wild[0]},
-		{"/machine?id=nosuch", "No worker of any region has it."},
+		{"/machine?id=nosuch", "No worker in any region has this machine."},
 		{"/region/ams", "ams-2"},
 		{"/region/amz", "There is no region amz"},
-		{"/node/ams/ams-1", "nothing that a peer has"},
+		{"/node/ams/ams-1", "Replication lag\nnone"},
 		{"/edges", "edge-iad-1"},
 		{"/node/ams/ams-9", "has no node"},
-		{"/node/global/global-1", "What it has of each region"},
-		{"/node/router/router-1", "Follows"},
+		{"/node/global/global-1", "Directory rows by region"},
+		{"/node/router/router-1", "Last contact with it"},
 		{"/sql", "from 2 regions"},
 		{"/sql?q=SELECT+id+FROM+fleet_machines+WHERE+app%3D%27hell%27", wild[0]},
 		{"/sql?q=DELETE+FROM+fleet_machines", "read"},
-		{"/nodes", "Near it: node"},
+		{"/nodes", "Similar pages: node"},
 	}
 	for _, p := range pages {
 		b.visit(f.url+p.path, p.text)
@@ -291,7 +291,7 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 
 // timesAChange changes a machine of an app that the edges of dev watch, until one of them has been
 // asked to confirm a change.
-func (b *browser) timesAChange(f *federation, checker string) {
+func (b *browser) timesAChange(f *devFleet, checker string) {
 	b.t.Helper()
 	const most = 500
 	file := filepath.Join(b.t.TempDir(), "timed.ndjson")
@@ -307,7 +307,7 @@ func (b *browser) timesAChange(f *federation, checker string) {
 		b.eval(`['region', 'router', 'edge', 'total'].every(tier => /^\d/.test(document.querySelector('tr[data-key=' + tier + '] td')?.innerText))`, &shown)
 	}
 	b.accessible(checker)
-	b.visit(f.url, "At the edges in ")
+	b.visit(f.url, "Changes reach edges in ")
 }
 
 // refusing is a proxy that serves a router below /fleet/ and wants a token. The first
@@ -348,7 +348,7 @@ func refusing(t *testing.T, router string, keepPath bool) (address string) {
 }
 
 // worksBehindAProxy opens the page below a path, and signs in once.
-func (b *browser) worksBehindAProxy(f *federation) {
+func (b *browser) worksBehindAProxy(f *devFleet) {
 	b.t.Helper()
 	for _, keepPath := range []bool{false, true} {
 		at := refusing(b.t, f.url, keepPath)
@@ -392,7 +392,7 @@ func hurt(region string) string {
 }
 
 // regionGoesAndComes looks on while a region is killed and healed.
-func (b *browser) regionGoesAndComes(f *federation) {
+func (b *browser) regionGoesAndComes(f *devFleet) {
 	b.t.Helper()
 	b.open(f.url)
 	b.shows("All 2 regions answer.")
@@ -400,12 +400,12 @@ func (b *browser) regionGoesAndComes(f *federation) {
 	b.until("what is hurt", hurt("ams"))
 	b.until("its nodes as unreachable", "document.querySelectorAll('[data-key=ams] .tile.off').length === 2 && document.querySelectorAll('[data-key=iad] .tile.up').length === 2")
 	b.open(f.url + "/app/web")
-	b.shows("This is not all.")
+	b.shows("This answer is incomplete.")
 	b.visit(f.url+"/sql", "from 1 of 2 regions")
 	b.open(f.url)
 	b.until("what is hurt", hurt("ams"))
 	f.ctl("heal")
 	b.shows("All 2 regions answer. Nothing needs attention.")
-	b.until("the outage on the timeline", "/region ams\\s+over after/.test(document.querySelector('.events').innerText)")
+	b.until("the outage on the timeline", "/region ams\\s+cleared after/.test(document.querySelector('.events').innerText)")
 	b.until("its nodes again", "document.querySelectorAll('.plots .tile.up').length === 4")
 }

@@ -73,7 +73,7 @@ func TestShots(t *testing.T) {
 	breaks("edge-fra-1", stopEdge)
 	shoot("edge", 1240, 0, "light")
 	b.open(f.url + "/edges")
-	b.shows("Certificate until")
+	b.shows("Certificate expires")
 	shoot("edges", 1240, 900, "light")
 	f.run("edge", "forget", "edge-fra-1", "--dev", f.dir)
 
@@ -95,7 +95,7 @@ func (b *browser) wait(d time.Duration) {
 }
 
 // startEdge runs the role edge in this process, with only a name server.
-func (f *federation) startEdge(name string) (stop func()) {
+func (f *devFleet) startEdge(name string) (stop func()) {
 	t, dir := f.t, f.t.TempDir()
 	d, err := devfile.Read(f.dir)
 	if err != nil {

@@ -10,10 +10,10 @@ export async function apps(place) {
       const lost = a.complete ? {apps: []} : await get(`${ask}&lost=true`, place.signal);
       place.heard();
       place.show('Apps',
-        h('h1', {}, text ? ['Apps with ', h('q', {}, name(text))] : 'Apps'),
+        h('h1', {}, text ? ['Apps matching ', h('q', {}, name(text))] : 'Apps'),
         gaps(a.coverage, a.complete),
-        lost.apps.length > 0 && [h('h2', {}, state('down', 'No region of these answers')), list('Lost apps', lost), h('h2', {}, 'All')],
-        a.apps.length === 0 ? h('p', {}, 'None. ', text && h('a', {href: `machine?id=${encodeURIComponent(text)}`}, 'Is it a machine?'))
+        lost.apps.length > 0 && [h('h2', {}, state('down', 'Apps that run only in unreachable regions')), list('Unreachable apps', lost), h('h2', {}, 'All')],
+        a.apps.length === 0 ? h('p', {}, 'No apps found. ', text && h('a', {href: `machine?id=${encodeURIComponent(text)}`}, 'Search for a machine with this ID'))
           : list('Apps', a));
       await new Promise(done => setTimeout(done, 5000));
       if (place.signal.aborted) return;
@@ -26,7 +26,7 @@ export async function apps(place) {
 const list = (caption, a) => [
   table(caption, ['App', 'Regions', number('Machines, at least')], a.apps.map(one => ({key: one.app, cells: [
     appLink(one.app), Object.keys(one.at_least).map((r, i) => [i > 0 && ', ', regionLink(r)]), count(Object.values(one.at_least).reduce((x, y) => x + y, 0))]}))),
-  a.more && h('p', {class: 'quiet'}, 'There are more: search for a part of the name.'),
+  a.more && h('p', {class: 'quiet'}, 'There are more apps. Search for part of a name to narrow the list.'),
 ];
 
 const maxRows = 200;
@@ -58,12 +58,12 @@ export function app(place) {
     const complete = synced && Object.values(coverage).every(covers);
     place.show(at,
       h('h1', {}, 'App ', name(at)),
-      h('p', {class: 'lead', role: 'status'}, !synced ? 'Asking the regions …'
-        : all.length === 0 ? (complete ? 'No machine runs it.' : 'No machine is known.')
+      h('p', {class: 'lead', role: 'status'}, !synced ? 'Querying the regions …'
+        : all.length === 0 ? (complete ? 'This app has no machines.' : 'No machines found in the regions that answered.')
         : [plural(all.length, 'machine'), ' in ', plural(known.filter(([, r]) => r.machines.size).length, 'region'), '. ',
           served === all.length ? 'All of them can take traffic.' : `${count(served)} can take traffic, ${count(all.length - served)} cannot.`]),
       synced && gaps(coverage, complete),
-      near?.length > 0 && all.length === 0 && h('p', {}, 'Near that name: ', near.map((n, i) => [i > 0 && ', ', appLink(n)]), '.'),
+      near?.length > 0 && all.length === 0 && h('p', {}, 'Similar names: ', near.map((n, i) => [i > 0 && ', ', appLink(n)]), '.'),
       known.map(([region, r]) => part(region, r)));
   };
 
@@ -71,8 +71,8 @@ export function app(place) {
     const list = [...r.machines.values()].sort((a, b) => a.routable - b.routable || inOrder(a.id, b.id));
     const shown = more.has(region) ? list : list.slice(0, maxRows);
     return h('section', {'data-key': region},
-      h('h2', {}, regionLink(region), ' ', covers(r.coverage) ? state('up', 'answers') : state('down', coverageWords[r.coverage?.state] ?? 'asking')),
-      list.length > 0 && table(`Machines in ${region}`, ['Machine', 'Traffic', 'State', 'Health', 'Worker', 'Serves'], shown.map(m => ({key: key(m), cells: [
+      h('h2', {}, regionLink(region), ' ', covers(r.coverage) ? state('up', 'answers') : state('down', coverageWords[r.coverage?.state] ?? 'loading')),
+      list.length > 0 && table(`Machines in ${region}`, ['Machine', 'Traffic', 'State', 'Health', 'Worker', 'Addresses and ports'], shown.map(m => ({key: key(m), cells: [
         machineLink(m.id), traffic(m), word(m.state), word(m.health) || h('span', {class: 'quiet'}, 'not checked'), nodeLink(region, m.worker), serves(m)]}))),
       list.length > shown.length && h('button', {type: 'button', onclick: () => { more.add(region); draw(); }}, `Show all ${count(list.length)}`));
   };
@@ -95,7 +95,7 @@ export function traffic(m, yes = 'yes') {
   const why = [...m.why_not, m.contested && 'contested: another worker claims it', m.unconfirmed && 'unconfirmed by its daemon'].filter(Boolean).join('; ');
   if (m.state === 'MACHINE_STATE_ENDED') return state('off', ['ended', word(m.why) && `: ${word(m.why)}`]);
   if (!m.routable) return state('down', [yes === 'yes' ? 'none' : 'gets no traffic', why && ': ', why && name(why)]);
-  if (m.suspect) return state('doubt', `${yes}, after the others: its node is silent`);
+  if (m.suspect) return state('doubt', `${yes}, as a last resort: its node does not answer`);
   return why ? state('doubt', [yes, ', ', why]) : state('up', yes);
 }
 

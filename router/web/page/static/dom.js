@@ -141,8 +141,8 @@ export function expiry(ms) {
 
 // Coverage as a person reads it.
 export const coverageWords = {
-  live: 'answers', pruned: 'answers, and does not run it', stale: 'not confirmed, shown as it was', pruned_stale: 'does not report', timeout: 'no answer in time',
-  unreachable: 'does not answer', refused: 'refuses', fenced: 'reports in another generation', held: 'went, and is kept by the brake',
+  live: 'answers', pruned: 'answers, does not run this app', stale: 'stale, showing last known state', pruned_stale: 'does not report', timeout: 'timed out',
+  unreachable: 'does not answer', refused: 'rejects requests', fenced: 'reports a different generation', held: 'app withdrawn, held by the brake',
 };
 export const covers = c => c?.state === 'live' || c?.state === 'pruned';
 
@@ -154,7 +154,7 @@ export function gaps(coverage, complete) {
   const open = Object.entries(coverage ?? {}).filter(([, c]) => !covers(c)).sort();
   if (complete) return null;
   return h('div', {class: 'banner', role: 'note'},
-    h('strong', {}, 'This is not all. '),
-    open.length ? 'What is missing may be there:' : 'The list of regions is old: no global node answers this router.',
+    h('strong', {}, 'This answer is incomplete. '),
+    open.length ? 'Data from these regions may be missing or outdated:' : 'The list of regions is outdated: no global node answers this router.',
     open.length > 0 && h('ul', {}, open.map(([r, c]) => h('li', {}, regionLink(r), `: ${coverageWords[c.state] ?? c.state}`, c.detail && [' (', name(plain(c.detail)), ')']))));
 }

@@ -23,7 +23,7 @@ function mapOf(e) {
   return e.map_age_ms > 0 ? state('doubt', `${span(e.map_age_ms)} old`) : e.ready ? 'current' : 'none yet';
 }
 
-const heads = ['Edge', 'State', 'Map', 'Router', 'Version'];
+const heads = ['Edge', 'State', 'Routes', 'Router', 'Version'];
 const cells = e => [edgeLink(e.name), stateOf(e), mapOf(e), e.router && [!alive(e) && 'was ', placeLink(e.router)], e.version ? name(e.version) : unknown()];
 
 const tally = () => h('span', {class: 'quiet'}, `${count(fleet.edges.filter(alive).length)} of ${count(fleet.edges.length)} up`);
@@ -42,7 +42,7 @@ export function someEdges() {
   const all = sorted(fleet.edges);
   return h('section', {'aria-labelledby': 'edges', 'data-key': 'edges'},
     h('h2', {id: 'edges'}, 'Edges ', all.length > 0 && tally()),
-    all.length === 0 ? h('p', {class: 'quiet'}, 'No edge follows a router.')
+    all.length === 0 ? h('p', {class: 'quiet'}, 'No edge is connected to a router.')
       : table('Some edges', heads, all.slice(0, onOverview).map(e => ({key: e.name, cells: cells(e)})), {class: 'scroll edges'}),
     all.length > onOverview && h('p', {class: 'quiet'}, h('a', {href: 'edges'}, `All ${count(all.length)} edges`), '. ', spread()));
 }
@@ -59,9 +59,9 @@ export function edges(place) {
         h('input', {type: 'search', value: text, 'aria-label': 'Name, router or version', placeholder: 'Name, router or version', oninput: e => { text = e.target.value.trim(); again(); }}),
         h('p', {class: 'quiet'}, spread())),
       troublesAt(where => names.has(where)),
-      found.length === 0 ? h('p', {}, text ? 'No edge matches.' : 'No edge follows a router.')
-        : table('Edges', [...heads, 'Certificate until', 'Expected'], found.slice(0, most).map(e => ({key: e.name,
-          cells: [...cells(e), expiry(e.certificate_ends_unix_ms), e.short_lived ? 'while it runs' : 'always']})), {class: 'scroll edges'}),
+      found.length === 0 ? h('p', {}, text ? 'No edge matches.' : 'No edge is connected to a router.')
+        : table('Edges', [...heads, 'Certificate expires', 'Lifetime'], found.slice(0, most).map(e => ({key: e.name,
+          cells: [...cells(e), expiry(e.certificate_ends_unix_ms), e.short_lived ? 'short-lived' : 'permanent']})), {class: 'scroll edges'}),
       found.length > most && h('p', {}, h('button', {type: 'button', onclick: () => { most = Infinity; again(); }}, `Show ${plural(found.length - most, 'more edge')}`)));
   });
 }

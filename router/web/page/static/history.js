@@ -77,7 +77,7 @@ export class History {
 // eventOf returns the event of an action, or of the gap before a router's start.
 function eventOf(c) {
   if (c.what === 'action') return {key: `change ${c.number}`, type: 'action', from: c.at_unix_ms, to: c.at_unix_ms, text: `${c.who} ${c.text}`};
-  return c.what === 'router' && c.since_unix_ms ? {key: `change ${c.number}`, type: 'gap', from: c.since_unix_ms, to: c.at_unix_ms, text: 'This router did not run'} : [];
+  return c.what === 'router' && c.since_unix_ms ? {key: `change ${c.number}`, type: 'gap', from: c.since_unix_ms, to: c.at_unix_ms, text: 'This router was down'} : [];
 }
 
 // troubleEvents returns an event for each time that a trouble had one severity. Its end is

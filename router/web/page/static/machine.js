@@ -17,7 +17,7 @@ export async function machine(place) {
       const before = answer;
       answer = await get(path, place.signal);
       for (const m of answer.machines) note(before, m);
-      for (const m of before?.machines ?? []) if (!answer.machines.some(n => same(m, n))) tell(m, 'its claim is gone');
+      for (const m of before?.machines ?? []) if (!answer.machines.some(n => same(m, n))) tell(m, 'no longer claims this machine');
       place.heard();
       draw();
       for (const app of new Set(answer.machines.map(m => m.app))) watch(app);
@@ -32,7 +32,7 @@ export async function machine(place) {
   const note = (before, m) => {
     if (!before) return;
     const old = before.machines.find(o => same(o, m));
-    if (!old) return tell(m, `is ${word(m.state)} there`);
+    if (!old) return tell(m, `now claims this machine (${word(m.state)})`);
     for (const key of ['state', 'health', 'routable', 'app', 'image', 'epoch'])
       if (old[key] !== m[key]) tell(m, `${key === 'routable' ? 'gets traffic' : key}: ${word(String(old[key])) || 'none'} → ${word(String(m[key])) || 'none'}`);
   };
@@ -55,20 +55,20 @@ export async function machine(place) {
     const list = answer.machines, current = list.filter(m => m.current);
     place.show(`Machine ${id}`,
       h('h1', {}, 'Machine ', name(id)),
-      h('p', {class: 'lead'}, list.length === 0 ? (answer.complete ? 'No worker of any region has it.' : 'Nobody who answered has it.')
-        : current.length === 0 ? 'It has ended.'
-        : current.length === 1 ? ['It is ', word(current[0].state), ' on ', nodeLink(current[0].region, current[0].worker), ' in ', regionLink(current[0].region), ', for app ', appLink(current[0].app), '.']
-        : `${plural(current.length, 'worker')} claim it.`),
+      h('p', {class: 'lead'}, list.length === 0 ? (answer.complete ? 'No worker in any region has this machine.' : 'This machine is not in any region that answered.')
+        : current.length === 0 ? 'This machine was removed.'
+        : current.length === 1 ? ['This machine is ', word(current[0].state), ' on ', nodeLink(current[0].region, current[0].worker), ' in ', regionLink(current[0].region), ', for app ', appLink(current[0].app), '.']
+        : `${plural(current.length, 'worker')} claim this machine.`),
       gaps(answer.coverage, answer.complete),
       list.map(m => h('section', {class: m.current ? 'plot' : 'plot over', 'data-key': `${m.region}/${m.worker}`},
         h('h2', {}, regionLink(m.region), '/', nodeLink(m.region, m.worker), ' ', traffic(m, 'gets traffic')),
         facts([
           ['App', appLink(m.app)], ['State', [word(m.state), word(m.why) && ` (${word(m.why)})`]], ['Health', [word(m.health) || 'not checked', ' ', since(m.health_since_unix_ms)]],
-          ['Serves', serves(m)], ['Image', m.image && name(m.image)], ['Claim', `number ${m.epoch}${m.grant !== '0' ? `, granted up to ${m.grant}` : ''}`], ['Moved to', m.moved_to && name(m.moved_to)],
+          ['Addresses and ports', serves(m)], ['Image', m.image && name(m.image)], ['Claim', `epoch ${m.epoch}${m.grant !== '0' ? `, granted up to ${m.grant}` : ''}`], ['Moved to', m.moved_to && name(m.moved_to)],
         ]),
         text('Resources', m.resources), text('Metadata', m.metadata))),
       list.length > 0 && h('section', {},
-        h('h2', {}, 'Since you look'),
+        h('h2', {}, 'Changes since you opened this page'),
         seen.length === 0 ? h('p', {class: 'quiet'}, 'Nothing has changed.')
           : h('ol', {class: 'changes'}, seen.slice(0, 100).map(s => h('li', {}, moment(s.at), h('span', {}, name(s.where), ' ', name(s.text)))))));
   };

@@ -16,7 +16,7 @@ export async function node(place) {
     const troubles = troublesAt(where => where === (inRegion ? `${region}/${at}` : at));
     if (failure) {
       place.show(`Node ${at}`, h('h1', {}, 'Node ', name(at)), troubles, h('p', {class: 'banner'}, name(failure.message)),
-        h('p', {}, h('a', {href: './'}, 'The overview'), ' has every node that is known.'));
+        h('p', {}, h('a', {href: './'}, 'The overview'), ' lists all known nodes.'));
     } else if (status) place.show(`Node ${at}`, inRegion ? regionNode(region, status, troubles, machines) : (region === 'global' ? globalNode : routerNode)(status, troubles));
   });
   while (!place.signal.aborted) {
@@ -40,13 +40,13 @@ function ownFacts(s) {
   const free = disk ? disk.free_bytes : Number(s.disk_free_bytes) || null;
   const deaths = Object.entries(gossip?.deaths ?? {}).sort(([a], [b]) => inOrder(a, b));
   return [
-    ['Version', s.version], ['Runs since', Number(started) > 0 && moment(started)],
+    ['Version', s.version], ['Running since', Number(started) > 0 && moment(started)],
     ['Crashes in ten minutes', s.facts && (crashes ? count(crashes) : 'none')],
-    ['Certificate until', expiry(certificate?.not_after_unix_ms ?? s.certificate_ends_unix_ms)],
+    ['Certificate expires', expiry(certificate?.not_after_unix_ms ?? s.certificate_ends_unix_ms)],
     ['Disk', disk?.write_error ? state('down', name(disk.write_error)) : free != null && [`${bytes(free)} free`, disk && `, needs ${bytes(disk.needed_bytes)}`]],
     ['Last fsync', disk && !disk.write_error && (Number(disk.fsync_ms) ? duration(Number(disk.fsync_ms)) : 'under 1 ms')],
     ['Data directory', disk && name(disk.path)],
-    ['Peers heard', gossip && count(gossip.heard)],
+    ['Reachable peers', gossip && count(gossip.heard)],
     ['Peers lost in ten minutes', deaths.length > 0 && name(deaths.map(([peer, n]) => `${peer} (${plural(n, 'time')})`).join(', '))],
   ];
 }
@@ -59,32 +59,32 @@ function regionNode(region, s, troubles, machines) {
     troubles,
     facts([
       ...ownFacts(s),
-      ['Lacks', s.gaps === '0' ? 'nothing that a peer has' : state('doubt', plural(Number(s.gaps), 'change'))],
-      ['Clock', apart ? state('doubt', `its peers’ clocks are ${span(Math.abs(apart))} ${apart > 0 ? 'ahead' : 'behind'}`) : 'as its peers’'],
+      ['Replication lag', s.gaps === '0' ? 'none' : state('doubt', plural(Number(s.gaps), 'change'))],
+      ['Clock', apart ? state('doubt', `its peers’ clocks are ${span(Math.abs(apart))} ${apart > 0 ? 'ahead' : 'behind'}`) : 'in sync with its peers'],
       ['Database', bytes(s.database_bytes)],
-      ['A change is seen in', delay(Number(s.propagation_p50_ms), Number(s.propagation_p99_ms))],
+      ['Propagation time', delay(Number(s.propagation_p50_ms), Number(s.propagation_p99_ms))],
       ['Rows', count(Number(s.rows))], ['Withheld records', s.withheld !== '0' && count(Number(s.withheld))],
       ['Gateway', s.gateway ? (s.reporter ? 'yes, and it reports for the region' : 'yes') : 'no'], ['gRPC', name(s.grpc)],
     ]),
     machines && h('section', {},
-      h('h2', {}, machines.machines.length ? `Its ${plural(machines.machines.length, 'machine')}` : 'It runs no machine'),
+      h('h2', {}, machines.machines.length ? plural(machines.machines.length, 'machine') : 'No machines'),
       machines.machines.length > 0 && table(`Machines of ${s.node}`, ['Machine', 'App', 'State', 'Traffic'], machines.machines.slice(0, 500).map(m => ({key: m.id, cells: [machineLink(m.id), appLink(m.app), word(m.state), traffic(m)]})))),
     h('section', {},
-      h('h2', {}, 'The others, as it sees them'),
-      table('Members', ['Node', 'State', number('It lacks'), 'Connected', 'Address'], [...s.members].sort((a, b) => inOrder(a.node, b.node)).map(m => ({key: m.node, cells: [
+      h('h2', {}, 'Peers, as this node sees them'),
+      table('Members', ['Node', 'State', number('Changes behind'), 'Connected', 'Address'], [...s.members].sort((a, b) => inOrder(a.node, b.node)).map(m => ({key: m.node, cells: [
         nodeLink(region, m.node), state(m.state === 'alive' ? 'up' : m.state === 'dead' ? 'down' : 'doubt', m.state), count(Number(m.behind)), m.connected ? 'yes' : 'no', name(m.address)]})))),
   ];
 }
 
 function globalNode(s, troubles) {
   return [
-    h('h1', {}, 'Global node ', name(s.node), ' ', s.serving ? state('up', 'serves') : state('down', 'does not serve')),
+    h('h1', {}, 'Global node ', name(s.node), ' ', s.serving ? state('up', 'serving') : state('down', 'not serving')),
     !s.serving && h('p', {class: 'banner'}, s.not_serving_because),
     troubles,
     facts(ownFacts(s)),
-    h('h2', {}, 'What it has of each region'),
-    table('Lanes', ['Region', number('Rows'), number('Lacks'), number('Withheld')], s.lanes.map(l => ({key: l.region, cells: [l.region ? regionLink(l.region) : 'list of regions', count(Number(l.rows)), count(Number(l.gaps)), count(Number(l.withheld))]}))),
-    h('h2', {}, 'The others, as it sees them'),
+    h('h2', {}, 'Directory rows by region'),
+    table('Directory rows by region', ['Region', number('Rows'), number('Changes behind'), number('Withheld')], s.lanes.map(l => ({key: l.region, cells: [l.region ? regionLink(l.region) : 'list of regions', count(Number(l.rows)), count(Number(l.gaps)), count(Number(l.withheld))]}))),
+    h('h2', {}, 'Peers, as this node sees them'),
     table('Members', ['Node', 'State', 'Connected', 'Address'], s.members.map(m => ({key: m.node, cells: [nodeLink('', m.node, 'global'), state(m.state === 'alive' ? 'up' : 'down', m.state), m.connected ? 'yes' : 'no', name(m.address)]}))),
   ];
 }
@@ -94,7 +94,7 @@ function routerNode(s, troubles) {
     h('h1', {}, 'Router ', name(s.node), ' ', s.ready ? state('up', 'ready') : state('down', 'not ready')),
     troubles,
     facts([
-      ['Follows', s.global_node && nodeLink('', s.global_node, 'global')], ['Heard it', `${span(Number(s.directory_age_ms))} ago`], ['Apps by region', count(Number(s.edges))],
+      ['Global node', s.global_node && nodeLink('', s.global_node, 'global')], ['Last contact with it', `${span(Number(s.directory_age_ms))} ago`], ['Directory entries (app and region)', count(Number(s.edges))],
       ['Watches', count(Number(s.watches))], ...ownFacts(s),
     ]),
   ];

@@ -21,7 +21,7 @@ export function overview(place) {
         h('h2', {id: 'regions'}, 'Regions ', h('span', {class: 'quiet'}, `${count(up)} of ${plural(all, 'node')} up`)),
         h('div', {class: 'plots'}, regions.map(card))),
       h('div', {class: 'two', 'data-key': 'between'}, center(), someEdges()),
-      h('div', {class: 'two', 'data-key': 'lists'}, recent('What changed', changes), recent('Apps that came or left', apps)));
+      h('div', {class: 'two', 'data-key': 'lists'}, recent('What changed', changes), recent('Apps added or removed', apps)));
   });
   const history = new History(place.signal, again), timeline = new Timeline(history, again);
   addEventListener('resize', again, {signal: place.signal});
@@ -45,18 +45,18 @@ function calm(regions, events) {
   const last = events.filter(e => e.end === 'over').sort((a, b) => b.to - a.to)[0];
   return h('div', {class: 'calm', 'data-key': 'calm'},
     h('h1', {'aria-live': 'polite'}, headline, ' Nothing needs attention.'),
-    h('p', {}, `Running: ${running.join(', ')}.`, last && ` The last trouble ended at ${minute(last.to)} UTC.`));
+    h('p', {}, `Running: ${running.join(', ')}.`, last && ` The last alarm cleared at ${minute(last.to)} UTC.`));
 }
 
 // center is what lies between the regions.
 function center() {
   const all = fleet.nodes.get('') ?? [], r = fleet.head.router;
   return h('section', {'aria-labelledby': 'center'},
-    h('h2', {id: 'center'}, 'Between the regions'),
+    h('h2', {id: 'center'}, 'Global nodes and routers'),
     h('div', {class: 'plot'},
       h('h3', {}, 'Global nodes'), tiles(all.filter(n => n.role === 'global')),
       h('h3', {}, 'Routers'), tiles(all.filter(n => n.role === 'router')),
-      h('p', {class: 'quiet'}, r.directory_age_ms < 0 ? 'No global node has answered this router since its start.' : `This router’s list of apps and regions is ${span(r.directory_age_ms)} old.`,
+      h('p', {class: 'quiet'}, r.directory_age_ms < 0 ? 'No global node has answered this router since it started.' : `This router’s list of apps and regions is ${span(r.directory_age_ms)} old.`,
         ` It has ${plural(r.watches, 'watch', 'watches')}.`),
       fleet.head.runway && !fleet.head.runway.global_down && runway()));
 }
@@ -65,7 +65,7 @@ function center() {
 function runway() {
   const {ends_unix_ms: ends, process, global_down: down} = fleet.head.runway, left = span(ends - fleet.head.at_unix_ms);
   return h('p', {class: down ? 'runway' : 'quiet', 'data-key': 'runway'},
-    down ? `No global node answers. The fleet runs on for ${left}` : `With all global nodes down, the fleet would run on for ${left}`,
+    down ? `No global node answers. The fleet can keep running for ${left}` : `With all global nodes down, the fleet would keep running for ${left}`,
     ': the certificate of ', placeLink(process), ` expires first, at ${minute(ends)} UTC.`);
 }
 
@@ -82,7 +82,7 @@ function recent(title, changes) {
   const id = title.split(' ')[0].toLowerCase();
   return h('section', {'aria-labelledby': id},
     h('h2', {id}, title),
-    changes.length === 0 ? h('p', {class: 'quiet'}, 'Nothing lately.')
+    changes.length === 0 ? h('p', {class: 'quiet'}, 'No recent changes.')
       : h('ol', {class: 'changes', tabindex: 0, 'aria-labelledby': id}, changes.map(c => h('li', {'data-key': c.number, class: c.good ? '' : 'bad'},
         moment(c.at_unix_ms), h('span', {}, subjects[c.what]?.(c) ?? c.text)))));
 }

@@ -42,7 +42,7 @@ function draw(moved) {
     // heard says that the view is current; lost, that it is not.
     heard() { said = Date.now(); trouble = ''; tell(); },
     lost(err) { trouble = err.message; tell(); },
-    fail(err) { place.show('Not shown', h('h1', {}, 'This cannot be shown'), h('p', {class: 'banner'}, err.message)); },
+    fail(err) { place.show('Error', h('h1', {}, 'This page could not be loaded'), h('p', {class: 'banner'}, err.message)); },
   };
   said = 0;
   trouble = '';
@@ -66,7 +66,7 @@ function nowhere(view) {
   return [
     h('h1', {}, 'There is no such page'),
     h('p', {}, 'Nothing is at ', h('code', {}, name(location.pathname)), '. ',
-      near.length > 0 && ['Near it: ', near.map((v, i) => [i > 0 && ', ', h('a', {href: {app: 'apps', node: './', machine: 'apps', region: './'}[v] ?? v}, v)]), '. '],
+      near.length > 0 && ['Similar pages: ', near.map((v, i) => [i > 0 && ', ', h('a', {href: {app: 'apps', node: './', machine: 'apps', region: './'}[v] ?? v}, v)]), '. '],
       h('a', {href: './'}, 'The overview'), ' links to everything.'),
   ];
 }
@@ -76,9 +76,9 @@ function nowhere(view) {
 let said = 0, trouble = '';
 function tell() {
   const age = Date.now() - said;
-  const [kind, text] = said === Infinity ? ['', ''] : trouble ? ['bad', `Lost the router, trying again: ${trouble}`]
-    : !said ? ['wait', 'Asking']
-    : age < 8000 ? ['good', 'Live'] : ['bad', `Nothing new for ${span(age)}`];
+  const [kind, text] = said === Infinity ? ['', ''] : trouble ? ['bad', `Lost connection to the router, retrying: ${trouble}`]
+    : !said ? ['wait', 'Connecting']
+    : age < 8000 ? ['good', 'Live'] : ['bad', `No update for ${span(age)}`];
   if (live.textContent !== text) live.textContent = text;
   live.className = kind;
 }
@@ -136,11 +136,11 @@ onSignIn(again => new Promise(done => {
     form.closest('dialog').remove();
     done();
   }},
-    h('h1', {}, 'Which token?'),
-    h('p', {}, again ? 'This router does not know the last one. ' : '', 'It is in the file that ', h('code', {}, 'http.token_file'), ' of the router names. This tab keeps it until it is closed.'),
+    h('h1', {}, 'Enter the access token'),
+    h('p', {}, again ? 'The router rejected that token. ' : '', 'The token is in the file named by the router’s ', h('code', {}, 'http.token_file'), ' setting. The browser keeps it until you close this tab.'),
     h('label', {for: 'token'}, 'Token'),
-    h('input', {id: 'token', name: 'token', type: 'password', autocomplete: 'off', required: true, pattern: '\\s*[!-~]+\\s*', title: 'letters, digits and signs, without blanks'}),
-    h('button', {}, 'Look'));
+    h('input', {id: 'token', name: 'token', type: 'password', autocomplete: 'off', required: true, pattern: '\\s*[!-~]+\\s*', title: 'letters, digits and punctuation, without spaces'}),
+    h('button', {}, 'Sign in'));
   const dialog = h('dialog', {'aria-label': 'Token', oncancel: e => e.preventDefault()}, form);
   document.body.append(dialog);
   dialog.showModal();

@@ -38,9 +38,9 @@ export function tiles(list) {
 // still not be covered, such as with too few nodes to confirm its reports.
 function condition(r) {
   if (!r.answers) return ['down', coverageWords[fleet.head.coverage[r.region]?.state === 'refused' ? 'refused' : 'unreachable']];
-  if (!r.covered) return ['down', 'answers, not confirmed'];
+  if (!r.covered) return ['down', 'answers, but may be stale'];
   if (r.nodes_down > 0) return ['doubt', `answers, ${plural(r.nodes_down, 'node')} down`];
-  return ['up', r.draining ? 'is being emptied' : 'answers'];
+  return ['up', r.draining ? 'draining' : 'answers'];
 }
 
 export function card(r) {
@@ -50,26 +50,26 @@ export function card(r) {
     tiles(fleet.nodes.get(r.region) ?? []),
     h('div', {},
       h('p', {class: 'quiet'},
-        r.gateway ? [plural(r.machines, 'machine'), ' of ', plural(r.apps, 'app')] : `${plural(r.apps, 'app')}; it has not answered since this router’s start`,
-        !r.answers && r.gateway && ', when it was last heard', r.covered && r.updates_per_second >= 0 && ` · ${rate(r.updates_per_second)} updates/s`),
-      r.covered && r.propagation_p50_ms >= 0 && h('p', {class: 'quiet'}, 'At other nodes in ', delay(r.propagation_p50_ms, r.propagation_p99_ms)),
-      r.covered && total && h('p', {class: 'quiet'}, 'At the edges in ', delay(total.p50_ms, total.p99_ms))));
+        r.gateway ? [plural(r.machines, 'machine'), ' of ', plural(r.apps, 'app')] : `${plural(r.apps, 'app')}; no answer since this router started`,
+        !r.answers && r.gateway && ' at last contact', r.covered && r.updates_per_second >= 0 && ` · ${rate(r.updates_per_second)} updates/s`),
+      r.covered && r.propagation_p50_ms >= 0 && h('p', {class: 'quiet'}, 'Changes reach nodes in ', delay(r.propagation_p50_ms, r.propagation_p99_ms)),
+      r.covered && total && h('p', {class: 'quiet'}, 'Changes reach edges in ', delay(total.p50_ms, total.p99_ms))));
 }
 
 const tiers = {
   region: ['Region', 'from the worker’s commit until a gateway sends the change'],
   router: ['Router', 'until this router sends it to an edge, after the canary'],
-  edge: ['Edge', 'until the edge confirms that it routes by it'],
+  edge: ['Edge', 'until the edge confirms that it has applied the change'],
   total: ['Total', ''],
 };
 
 // transit shows how long changes of a region take to the edges of this router.
 function transit(r) {
-  const title = 'From a worker to an edge';
+  const title = 'Propagation from a worker to an edge';
   return h('section', {}, h('h2', {}, title), r.transit.length === 0
-    ? h('p', {class: 'quiet'}, 'No edge of this router has confirmed a change of this region in the last 30 minutes.')
-    : [table(title, ['Tier', number('p50'), number('p99'), 'Time'], r.transit.map(t => ({key: t.tier, cells: [tiers[t.tier][0], duration(t.p50_ms), duration(t.p99_ms), tiers[t.tier][1]]}))),
-      h('p', {class: 'quiet'}, `Of the latest ${plural(r.transit[0].samples, 'sample')}. The times of region and router compare the clocks of two hosts.`)]);
+    ? h('p', {class: 'quiet'}, 'No edge of this router has confirmed a change from this region in the last 30 minutes.')
+    : [table(title, ['Tier', number('p50'), number('p99'), 'Measured'], r.transit.map(t => ({key: t.tier, cells: [tiers[t.tier][0], duration(t.p50_ms), duration(t.p99_ms), tiers[t.tier][1]]}))),
+      h('p', {class: 'quiet'}, `Based on the latest ${plural(r.transit[0].samples, 'sample')}. The region and router times compare the clocks of two hosts, so clock skew affects them.`)]);
 }
 
 // region lists the nodes of one region.
@@ -79,7 +79,7 @@ export function region(place) {
     const r = fleet.regions.get(at), list = fleet.nodes.get(at) ?? [];
     if (!r) {
       place.show('No such region', h('h1', {}, 'There is no region ', name(at)),
-        h('p', {}, 'The router knows ', [...fleet.regions.keys()].map((n, i) => [i > 0 && ', ', regionLink(n)]), '.'));
+        h('p', {}, 'Known regions: ', [...fleet.regions.keys()].map((n, i) => [i > 0 && ', ', regionLink(n)]), '.'));
       return;
     }
     const detail = fleet.head.coverage[at]?.detail;
@@ -88,12 +88,12 @@ export function region(place) {
       troublesAt(where => where === `region ${at}` || where.startsWith(`${at}/`)) || detail && h('p', {class: 'banner'}, detail),
       facts([
         ['Machines', count(r.machines)], ['Apps', count(r.apps)], ['Locality', name(r.locality)],
-        ['Updates', `${rate(r.updates_per_second)} per second`], ['A change is seen in', delay(r.propagation_p50_ms, r.propagation_p99_ms)],
-        ['Told by', r.gateway && nodeLink(at, r.gateway)], ['Apps that went, kept by the brake', r.held], ['Records received and not shown', r.withheld], ['Machines that run twice', r.contested],
+        ['Updates', `${rate(r.updates_per_second)} per second`], ['Propagation time', delay(r.propagation_p50_ms, r.propagation_p99_ms)],
+        ['Reported by gateway', r.gateway && nodeLink(at, r.gateway)], ['App withdrawals held by the brake', r.held], ['Withheld records', r.withheld], ['Machines that run twice', r.contested],
       ]),
       transit(r),
       h('section', {}, h('h2', {}, 'Nodes'),
-        table(`Nodes of ${at}`, ['Node', 'State', number('Lacks'), number('Alarms'), 'Gateway', 'Version', 'Certificate until'], list.map(n => ({key: n.name, cells: [
+        table(`Nodes of ${at}`, ['Node', 'State', number('Changes behind'), number('Alarms'), 'Gateway', 'Version', 'Certificate expires'], list.map(n => ({key: n.name, cells: [
           nodeLink(at, n.name), state(colour(n), why(n) || 'up'), count(n.behind), n.alarms, n.gateway ? 'yes' : 'no', n.version, expiry(n.certificate_ends_unix_ms)],
         })))));
   });

@@ -3,8 +3,8 @@ import {count, covers, gaps, h, name, number, plural, regionLink, table} from '.
 import {get, lines} from './api.js';
 
 const examples = {
-  'Machines of each app': 'SELECT app, count(*) AS machines FROM fleet_current GROUP BY app ORDER BY machines DESC',
-  'What fails its checks': "SELECT worker, id, status FROM fleet_health WHERE status = 'failing'",
+  'Machines per app': 'SELECT app, count(*) AS machines FROM fleet_current GROUP BY app ORDER BY machines DESC',
+  'Failing health checks': "SELECT worker, id, status FROM fleet_health WHERE status = 'failing'",
   'Workers': 'SELECT worker, locality, state, gateway FROM fleet_workers',
 };
 const maxRows = 1000;
@@ -44,7 +44,7 @@ export async function sql(place) {
   const draw = () => place.show('SQL',
     h('h1', {}, 'SQL'),
     h('form', {class: 'sql', onsubmit: e => { e.preventDefault(); run(); }},
-      h('label', {for: 'sql'}, 'A SELECT. Each region runs it on its own tables.'),
+      h('label', {for: 'sql'}, 'Enter a SELECT statement. Each region runs it on its own tables.'),
       h('textarea', {id: 'sql', rows: 4, spellcheck: 'false', autocapitalize: 'none', 'data-own': true,
         oninput: e => { text = e.target.value; }, onkeydown: e => { if (e.key === 'Enter' && (e.ctrlKey || e.metaKey)) run(); }}, text),
       h('div', {class: 'row'},
@@ -60,7 +60,7 @@ export async function sql(place) {
       result?.error && h('p', {class: 'banner'}, name(result.error))),
     result?.end && gaps(result.end.coverage, result.end.complete),
     result?.rows?.length > 0 && table('Rows', ['Region', ...result.columns.map((c, i) => result.rows.every(r => r.row[i] === null || typeof r.row[i] === 'number') ? number(c) : c)], result.rows.slice(0, maxRows).map(r => ({cells: [regionLink(r.region), ...r.row.map(value)]}))),
-    result?.rows?.length > maxRows && h('p', {class: 'quiet'}, `Only ${count(maxRows)} are shown.`));
+    result?.rows?.length > maxRows && h('p', {class: 'quiet'}, `Only the first ${count(maxRows)} rows are shown.`));
 
   draw();
   get('api/v1/regions', place.signal).then(a => { regions = a.regions.map(r => r.region); draw(); }, () => {});

@@ -6,9 +6,9 @@ import {badge} from './troubles.js';
 
 const ranges = [[1, '1 h', 'The last hour'], [24, '24 h', 'The last 24 hours'], [168, '7 d', 'The last 7 days']];
 const curves = [
-  {key: 'machines', title: 'Machines', format: count, about: 'of the regions that are covered'},
-  {key: 'updates_per_second', title: 'Updates/s', format: n => Number.isInteger(n) ? count(n) : rate(n), about: 'of the regions that are covered'},
-  {key: 'propagation_p99_ms', title: 'Propagation', format: duration, slow: slowMS, about: 'until other nodes show a change: p99 of 30 minutes, in the slowest region'},
+  {key: 'machines', title: 'Machines', format: count, about: 'total of the regions that answer with current data'},
+  {key: 'updates_per_second', title: 'Updates/s', format: n => Number.isInteger(n) ? count(n) : rate(n), about: 'total of the regions that answer with current data'},
+  {key: 'propagation_p99_ms', title: 'Propagation', format: duration, slow: slowMS, about: 'time until other nodes see a change: p99 over 30 minutes, in the slowest region'},
 ];
 const listed = 6; // events, until all are asked for
 const mostDrawn = 300; // events of a lane
@@ -35,14 +35,14 @@ export class Timeline {
     return h('section', {class: 'timeline', 'aria-labelledby': 'timeline', 'data-key': 'timeline'},
       h('header', {},
         h('h2', {id: 'timeline'}, past.short ? `Since ${minute(past.from)}` : ranges.find(([hours]) => hours === past.hours)[2], ' ',
-          h('span', {class: 'quiet'}, past.short ? 'UTC, where this router’s history begins' : 'in UTC')),
+          h('span', {class: 'quiet'}, past.short ? 'UTC, when this router’s history begins' : 'in UTC')),
         h('div', {class: 'switch', role: 'group', 'aria-label': 'Time shown'}, ranges.map(([hours, text]) =>
           h('button', {type: 'button', 'aria-pressed': String(hours === this.#history.hours), onclick: () => { this.#history.choose(hours); this.#changed(); }}, text)))),
       h('div', {class: 'panel'},
         this.#strip(axis, past),
         past.error && h('p', {class: 'banner'}, 'The history cannot be read: ', name(past.error)),
         this.#list(past),
-        past.loaded && past.incomplete && h('p', {class: 'quiet'}, `Too much happened to show all of it: events before ${minute(past.completeFrom)} may be missing.`)));
+        past.loaded && past.incomplete && h('p', {class: 'quiet'}, `There are too many events to show. Events before ${minute(past.completeFrom)} may be missing.`)));
   }
 
   #strip(axis, past) {
@@ -58,7 +58,7 @@ export class Timeline {
       onkeydown: e => this.#key(e, axis, past.events),
     },
     backdrop(axis, past.events, this.#cursor),
-    row(h('p', {}, 'Troubles'), ribbon(axis, past.events, past.completeFrom), lane(axis, ofType('trouble'))),
+    row(h('p', {}, 'Alarms'), ribbon(axis, past.events, past.completeFrom), lane(axis, ofType('trouble'))),
     ofType('action').length > 0 && row(h('p', {}, 'Actions'), lane(axis, ofType('action'))),
     curves.map(c => row(h('p', {title: c.about}, c.title, h('strong', {class: slow(c) && 'slow'}, figure(c), slow(c) && h('small', {}, ' slow'))), curve(axis, past, c.key, c.format))),
     row(h('p', {class: 'picked'}, this.#cursor != null && `at ${minute(at)}`), scale(axis)));
@@ -66,12 +66,12 @@ export class Timeline {
 
   // list has the newest event first. It begins at the cursor, so that it shows what led up to that time.
   #list(past) {
-    if (past.events.length === 0) return past.loaded && h('p', {class: 'quiet'}, 'No trouble, and no action of an operator.');
+    if (past.events.length === 0) return past.loaded && h('p', {class: 'quiet'}, 'No alarms and no operator actions.');
     const all = past.events.toReversed(), marked = e => this.#cursor != null && covers(e, this.#cursor);
     const first = this.#cursor == null ? 0 : all.findIndex(e => e.from <= this.#cursor);
     const start = Math.max(0, Math.min(first < 0 ? all.length : first, all.length - listed));
     return [
-      h('ol', {class: 'events', 'aria-label': 'Troubles and actions'}, (this.#listAll ? all : all.slice(start, start + listed)).map(e =>
+      h('ol', {class: 'events', 'aria-label': 'Alarms and actions'}, (this.#listAll ? all : all.slice(start, start + listed)).map(e =>
         h('li', {'data-key': e.key, class: marked(e) && 'marked'},
           moment(e.from), badge(e.severity ?? (e.type === 'gap' ? 'unknown' : e.type)), h('span', {class: 'what'}, name(e.text)), h('span', {class: e.end === 'open' ? 'lasts' : 'quiet'}, outcome(e))))),
       all.length > listed && h('button', {class: 'link', type: 'button', onclick: () => { this.#listAll = !this.#listAll; this.#changed(); }},
@@ -100,7 +100,7 @@ const covers = (e, at) => e.from <= at && at <= e.to;
 function outcome(e) {
   if (e.type === 'action') return '';
   if (e.end === 'open') return e.from < e.to ? `open for ${span(e.to - e.from)}` : 'open';
-  return `${e.type === 'gap' ? 'for' : `${e.end} after`} ${span(e.to - e.from)}`;
+  return `${e.type === 'gap' ? 'for' : `${e.end === 'over' ? 'cleared' : e.end} after`} ${span(e.to - e.from)}`;
 }
 
 // pointAt returns the point nearest to a time, unless the curves have a gap there.

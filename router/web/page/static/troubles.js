@@ -10,7 +10,7 @@ export const badge = severity => h('span', {class: `badge ${severity}`}, severit
 
 // troubles shows a list. The first trouble gets the given heading.
 export function troubles(list, heading = 'h2') {
-  return list.length > 0 && h('section', {class: 'troubles', 'aria-label': 'Troubles', 'data-key': 'troubles'},
+  return list.length > 0 && h('section', {class: 'troubles', 'aria-label': 'Alarms', 'data-key': 'troubles'},
     list.map((t, i) => i < unfolded ? card(t, i === 0 ? heading : 'h2') : folded(t)));
 }
 
@@ -31,7 +31,7 @@ const body = t => [
   h('p', {}, name(t.text)),
   steps(t.steps),
   t.effects?.length > 0 && h('details', {class: 'effects'},
-    h('summary', {}, `${plural(t.effects.length, 'trouble follows', 'troubles follow')} from this`),
+    h('summary', {}, `${plural(t.effects.length, 'other alarm')} caused by this one`),
     h('ul', {}, t.effects.map(e => h('li', {'data-key': e.id},
       h('p', {}, badge(e.severity), ' ', h('strong', {}, name(e.title))), h('p', {}, name(e.text)), steps(e.steps))))),
 ];

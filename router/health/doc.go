@@ -1,0 +1,41 @@
+// Package health collects the input of package trouble: the roster of a fleet, and the facts that
+// each process reports. A router runs the [Collector] continuously. It saves the roster and the current
+// alarms in roster.json in its data directory, so a restart clears no alarm.
+//
+// Without a router, or with --node or --socket, firebreak status runs one round of the collector
+// itself. It then has no saved roster, and expects only the processes that the answers list.
+//
+// # The roster
+//
+// A process enters the roster when:
+//
+//	region node   its region lists it
+//	global node   a router's "globals" or another global node lists it
+//	router        a router's "routers" lists it, or it follows a global node
+//	edge          it follows a router
+//
+// It stays until it is removed:
+//
+//	region node   by an eviction, after which its region no longer lists it, or with its region
+//	global node   by an eviction, which the other global nodes report, or by [Collector.Forget]
+//	router, edge  by [Collector.Forget]
+//
+// A short-lived edge, or a catalog inside a proxy, also leaves when it shuts down cleanly, or
+// [ShortLife] after it was last seen. For a process that joined with a token, firebreak leave removes it
+// and also revokes its certificate. A removed process that comes back is expected again.
+//
+// Routers exchange the roster, except for region nodes, so they must reach each other's gRPC port.
+// An edge is identified by the name in its certificate. If several edges share a name, only the
+// loss of the last one is noticed.
+//
+// # Collecting facts
+//
+// Every process reports the same facts: free disk space, the time of an fsync, its clock, its own
+// certificate and those of its callers, the peers that it reaches, and the crashes and peer deaths of
+// the last ten minutes. A router runs a round every 15 s, and every 2 s while a client is watching.
+//
+// A round sends requests in waves, because answers name further processes. A region answers through
+// one gateway, which queries its peers. The router also calls nodes at their own addresses:
+// immediately if their peers have lost them, and otherwise 32 in each round. A node that is not a
+// gateway may be behind a firewall, so it counts as unreachable only if the router has reached it before.
+package health
