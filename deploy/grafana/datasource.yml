@@ -1,7 +1,7 @@
 # The data source of machines.json: the PostgreSQL port of a router on Grafana's host.
 # Copy this file to /etc/grafana/provisioning/datasources/firebreak.yml, and restart Grafana.
 #
-# For a router on another host, change url, and replace the line with sslmode by the lines below it.
+# For a router on another host, change url, and replace the sslmode line with the commented lines below it.
 apiVersion: 1
 datasources:
   - name: Firebreak

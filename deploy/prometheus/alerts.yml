@@ -1,22 +1,20 @@
-# Needs Prometheus 2.42 or later. Each alert names the section of docs/guides/alerts.md
-# that ends it.
+# Needs Prometheus 2.42 or later. Each alert links to its section in docs/guides/alerts.md.
 #
-# An alert ends when its trouble has ended, and not because nobody tells of it: what a
-# process said last counts while it does not answer, and a restart, after which it says
-# nothing or zero for a while, ends none (keep_firing_for). What is evicted or removed
-# counts no more.
+# An alert resolves when its cause is fixed, not when the reports about it stop. While a process
+# does not answer, its last values count. After a restart it reports nothing or zero for a while,
+# which keep_firing_for bridges. Evicted nodes and removed regions no longer count.
 #
-# One cause is one alert: what follows from another alert is left out (unless). The label
-# kind is that of the trouble in docs/reference/troubles.md.
+# One cause fires one alert: "unless" suppresses the alerts that follow from another one. The
+# label kind is the kind of the alarm in docs/reference/alarms.md.
 #
-# A rule reads the metrics of the process itself where it can, so that it needs no router.
-# The routers' troubles add what no single process sees, and edges that are not scraped.
-# Their label follows is empty for a root. For an effect it is the kind of the root, which is
-# the effect's own kind if many alike troubles are listed as one.
+# Where possible, a rule reads the metrics of the process itself, so that it needs no router.
+# The routers' alarms (firebreak:troubles) add faults that no single process can see, and edges
+# that Prometheus does not scrape. Their label follows is empty for a root cause. For an effect,
+# it is the kind of the root cause, which is the effect's own kind if similar alarms are grouped.
 groups:
   - name: firebreak
     rules:
-      # What routers say; if none of them answers, what they said last.
+      # The routers' values, or their last values while no router answers.
       - record: firebreak:directory_age_seconds
         expr: |-
           firebreak_router_directory_age_seconds
@@ -25,9 +23,9 @@ groups:
         expr: |-
           firebreak_router_region_covered
           or last_over_time(firebreak_router_region_covered[1d]) unless on () up{job="firebreak", role="router"} == 1
-      # The troubles of firebreak status, with the name of the process in the label node. While
-      # no router answers, the rule keeps its own last result. That has none of the troubles
-      # that ended earlier, as last_over_time would.
+      # The alarms of firebreak status, with the name of the process in the label node. While
+      # no router answers, the rule keeps its own last result. last_over_time would also bring
+      # back alarms that had already cleared.
       - record: firebreak:troubles
         expr: |-
           label_replace(
@@ -35,7 +33,7 @@ groups:
             "node", "$1", "place", "(?:[^ ]+/)?([^ /]+)"
           )
           or firebreak:troubles unless on () up{job="firebreak", role="router"} == 1
-      # Routers that hear no global node: what they say of regions is old.
+      # Routers without contact to a global node. Their view of the regions is outdated.
       - record: firebreak:deaf_routers
         expr: firebreak:directory_age_seconds > 15 or firebreak:directory_age_seconds < 0
       - record: firebreak:open_regions
@@ -44,7 +42,7 @@ groups:
           or count by (region) (firebreak:troubles{kind=~"region-(silent|unknown|unreported|stale)", cause=~"region-.+|no-gateway", region!="", follows=""})
       - record: firebreak:edge_up
         expr: max by (node) (label_replace(firebreak_router_edge_up{role="router"}, "node", "$1", "edge", "(.+)"))
-      # Nodes that run, and that routers or Prometheus cannot reach. An edge may have the name of a
+      # Running nodes that routers or Prometheus cannot reach. An edge may have the name of a
       # node, and its certificate says nothing about that node.
       - record: firebreak:unreachable_nodes
         expr: |-
@@ -53,7 +51,7 @@ groups:
             or firebreak:troubles{cause="certificate-host", follows=~"|bad-certificate"} and on (region, node) up{job="firebreak"} == 0
               unless on (node) firebreak:edge_up
           )
-      # Nodes of the previous release have only the metrics of the third line.
+      # Older nodes export only the metrics in the third line.
       - record: firebreak:full_disks
         expr: |-
           firebreak_disk_free_bytes < firebreak_disk_needed_bytes
@@ -68,7 +66,11 @@ groups:
         keep_firing_for: 5m
         labels: {severity: critical, kind: region-silent}
         annotations:
-          summary: "Region {{ $labels.region }} is not covered: answers lack its machines, or they are old."
+          summary: "Region {{ $labels.region }} is unreachable or out of date."
+          description: >-
+            Answers about this region are missing machines or are stale, and edges continue with its last known
+            machines. Run 'firebreak status' for the cause. Start the region's gateways, or repair the network
+            to them. If all its nodes are lost, see docs/runbooks/region-gone.md.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakregionnotcovered
       - alert: FirebreakDirectoryOld
         expr: count(firebreak:deaf_routers) > 0
@@ -76,7 +78,11 @@ groups:
         keep_firing_for: 5m
         labels: {severity: critical, kind: global-silent}
         annotations:
-          summary: "Routers that hear no global node: {{ $value }}."
+          summary: "Routers without contact to a global node: {{ $value }}."
+          description: >-
+            Routers and edges continue with their last known data, but an app that is new in a region cannot be
+            found from other regions. Start a global node, or repair the network to it. If all global nodes are
+            lost, see docs/runbooks/global-gone.md.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakdirectoryold
       - alert: FirebreakNodeDown
         expr: |-
@@ -89,7 +95,12 @@ groups:
         for: 2m
         labels: {severity: warning, kind: node-silent}
         annotations:
-          summary: "{{ $labels.role }} node {{ $labels.node }} does not answer."
+          summary: "The {{ $labels.role }} process {{ $labels.node }} does not answer Prometheus."
+          description: >-
+            Other processes of its role take over its work. The machines of a region node that is down get
+            traffic only if no other machine can take it. On its host, check 'systemctl status
+            firebreak-{{ $labels.role }}' and start it. If the host is permanently gone, 'firebreak status'
+            prints the command that removes it.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknodedown
       - alert: FirebreakNodeUnreachable
         expr: |-
@@ -99,7 +110,11 @@ groups:
         keep_firing_for: 5m
         labels: {severity: warning, kind: node-unreachable}
         annotations:
-          summary: "{{ $labels.node }} runs, and cannot be reached at its address."
+          summary: "{{ $labels.node }} is running, but routers or Prometheus cannot reach it at its address."
+          description: >-
+            Do not restart or evict it. Check that its grpc.advertise address (metrics.advertise for an edge)
+            still belongs to the host, that the firewall allows that TCP port, and that its certificate is valid
+            for that address. The Targets page of Prometheus shows the last scrape error.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknodeunreachable
       - alert: FirebreakNodeAlone
         expr: count by (region, node) (firebreak:troubles{kind="alone", follows=~"|alone"})
@@ -107,14 +122,21 @@ groups:
         keep_firing_for: 5m
         labels: {severity: warning, kind: alone}
         annotations:
-          summary: "Node {{ $labels.node }} hears no other node of its cluster."
+          summary: "Node {{ $labels.node }} is running, but is cut off from the other nodes of its cluster."
+          description: >-
+            The node neither receives nor sends changes. Allow UDP traffic to its gossip port (by default 7400
+            in a region, 7500 for global nodes), and check gossip.advertise and gossip.seeds in its
+            configuration file.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknodealone
       - alert: FirebreakNodeFlapping
         expr: count by (region, node) (firebreak:troubles{kind="flapping", follows=~"|flapping"})
         keep_firing_for: 5m
         labels: {severity: warning, kind: flapping}
         annotations:
-          summary: "Node {{ $labels.node }} is declared dead and returns, again and again."
+          summary: "Node {{ $labels.node }} is repeatedly declared dead and then returns."
+          description: >-
+            Each time, its machines become the last choice for traffic. Check its network for packet loss, and
+            its host for a shortage of CPU or memory.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknodeflapping
       - alert: FirebreakEdgeDown
         expr: |-
@@ -126,14 +148,21 @@ groups:
         keep_firing_for: 5m
         labels: {severity: critical, kind: edge-silent}
         annotations:
-          summary: "Edge {{ $labels.node }} follows no router: its proxy gets no changes."
+          summary: "Edge {{ $labels.node }} is not connected to any router, so its proxy receives no changes."
+          description: >-
+            The edge has stopped, its certificate has expired, or it cannot reach the routers. On its host,
+            check 'systemctl status firebreak-edge' and start it. If the edge is permanently gone, 'firebreak
+            status' prints the command that removes it.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakedgedown
       - alert: FirebreakNoTargets
         expr: absent(up{job="firebreak"})
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Prometheus knows no process of the fleet: no other alert can fire."
+          summary: "Prometheus has no Firebreak targets, so no other Firebreak alert can fire."
+          description: >-
+            The router that lists the targets does not answer Prometheus. Start that router, or set another one
+            under http_sd_configs in prometheus.yml.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknotargets
       - alert: FirebreakNodeRestarts
         expr: |-
@@ -142,7 +171,10 @@ groups:
           or on (region, node) count by (region, node) (firebreak:troubles{kind="restarts"})
         labels: {severity: warning, kind: restarts}
         annotations:
-          summary: "{{ $labels.node }} starts again and again."
+          summary: "{{ $labels.node }} keeps restarting."
+          description: >-
+            The process started more than three times in 30 minutes, or crashed three times in ten minutes. The
+            cause is in its log before each start, for example in 'journalctl -u firebreak-region'.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknoderestarts
       - alert: FirebreakNodeCannotSpeakForItsRegion
         expr: |-
@@ -157,7 +189,10 @@ groups:
         keep_firing_for: 5m
         labels: {severity: warning, kind: node-unready}
         annotations:
-          summary: "{{ $labels.node }} runs, and is not ready: firebreak status has the reason."
+          summary: "{{ $labels.node }} is running, but is not ready or has not caught up with its region."
+          description: >-
+            A gateway in this state may be missing rows, so routers use the region's other gateways. Run
+            'firebreak status' for the reason.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknodecannotspeakforitsregion
       - alert: FirebreakNodeBehind
         expr: |-
@@ -169,7 +204,10 @@ groups:
         keep_firing_for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} lacks {{ $value }} changes that a peer has."
+          summary: "Node {{ $labels.node }} is {{ $value }} changes behind a peer."
+          description: >-
+            The node has been missing changes for ten minutes, so it may serve outdated rows. Check that it can
+            reach its peers, and that its disk is not too slow.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknodebehind
       - alert: FirebreakMachinesContested
         expr: |-
@@ -179,7 +217,10 @@ groups:
         keep_firing_for: 5m
         labels: {severity: warning, kind: contested}
         annotations:
-          summary: "{{ $value }} machines of {{ $labels.region }} run on several workers."
+          summary: "{{ $value }} machines in region {{ $labels.region }} run on several workers at once."
+          description: >-
+            All copies get traffic. 'firebreak status' names the machines. Run 'firebreak machine takeover ID'
+            on the worker that should keep a machine; the other workers then stop their copies.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakmachinescontested
       - alert: FirebreakMachinesInSeveralRegions
         expr: |-
@@ -189,7 +230,10 @@ groups:
         keep_firing_for: 5m
         labels: {severity: warning, kind: contested}
         annotations:
-          summary: "{{ $value }} machines run in several regions under one id."
+          summary: "{{ $value }} machines run in several regions under the same ID."
+          description: >-
+            All copies get traffic. 'firebreak status' names the machines. Stop all copies but one, and run
+            'firebreak machine withdraw ID' on the worker of each stopped copy.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakmachinesinseveralregions
       - alert: FirebreakWithdrawalsHeld
         expr: |-
@@ -199,7 +243,11 @@ groups:
         keep_firing_for: 5m
         labels: {severity: warning, kind: reports}
         annotations:
-          summary: "The brake holds the withdrawal of {{ $value }} apps of {{ $labels.region }}."
+          summary: "Region {{ $labels.region }} withdrew most of its apps at once, and the brake is holding back {{ $value }} withdrawals."
+          description: >-
+            The apps stay in the directory in case the withdrawal was a mistake. If they should run there, have
+            their workers list their machines again. If they are really gone, run 'firebreak region release
+            {{ $labels.region }}'.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakwithdrawalsheld
       - alert: FirebreakRecordsWithheld
         expr: |-
@@ -211,7 +259,10 @@ groups:
         keep_firing_for: 5m
         labels: {severity: warning, kind: withheld}
         annotations:
-          summary: "Node {{ $labels.node }} does not show {{ $value }} records that it has received."
+          summary: "Node {{ $labels.node }} is withholding {{ $value }} records."
+          description: >-
+            The node received records that it cannot show to queries, for example because it does not have their
+            table. Run 'firebreak withheld list' on its host to see the reason for each.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakrecordswithheld
       - alert: FirebreakMachinesUnconfirmed
         expr: |-
@@ -224,6 +275,11 @@ groups:
         labels: {severity: warning, kind: machines}
         annotations:
           summary: "The daemon of worker {{ $labels.node }} has not confirmed {{ $value }} machines."
+          description: >-
+            The node lost data or returned after an eviction, so it may list machines that no longer run. Have
+            the worker daemon send its full list. Without a daemon, check 'firebreak machine list' on that host,
+            and run 'firebreak machine confirm' if it is right, or 'firebreak machine reconcile' with the right
+            list.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakmachinesunconfirmed
       - alert: FirebreakMachinesEnded
         expr: |-
@@ -234,9 +290,13 @@ groups:
         keep_firing_for: 5m
         labels: {severity: critical, kind: machines-ended}
         annotations:
-          summary: "One call ended {{ $value }} machines of worker {{ $labels.node }}."
+          summary: "A single request removed {{ $value }} machines of worker {{ $labels.node }}."
+          description: >-
+            These machines get no traffic. If they are still running, publish them again with the command that
+            'firebreak status' prints. If the removal was intended, run 'firebreak machine confirm' on that
+            host, or wait an hour.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakmachinesended
-      # A certificate that its process renews in time may be as short as it likes.
+      # A short-lived certificate does not fire this alert while its process renews it on time.
       - alert: FirebreakCertificateEnds
         expr: |-
           (
@@ -252,6 +312,10 @@ groups:
             {{ if $labels.title }}{{ $labels.title }}.
             {{- else if lt $value 0.0 }}The certificate of {{ $labels.node }} has expired.
             {{- else }}The certificate of {{ $labels.node }} expires in {{ $value | humanizeDuration }}.{{ end }}
+          description: >-
+            All new connections with an expired certificate are rejected. The certificate belongs to a Firebreak
+            process, or to a client such as a proxy or Prometheus. 'firebreak status' names it and prints the
+            steps to renew it.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakcertificateends
       - alert: FirebreakRenewalOverdue
         expr: count by (region) (firebreak:troubles{cause="renewal-overdue", follows=~"|renewal"})
@@ -259,6 +323,10 @@ groups:
         labels: {severity: warning, kind: renewal}
         annotations:
           summary: "Processes{{ with $labels.region }} in region {{ . }}{{ end }} cannot renew their certificates."
+          description: >-
+            'firebreak status' shows the error and when the first certificate expires. Check that the processes
+            can reach the gRPC port of a global node, and that their clocks agree. They keep trying. Once a
+            certificate has expired, its host must join again with a token.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakrenewaloverdue
       - alert: FirebreakDiskFull
         expr: firebreak:full_disks or on (region, node) count by (region, node) (firebreak:troubles{cause=~"disk-low|disk-unwritable"})
@@ -266,7 +334,11 @@ groups:
         keep_firing_for: 5m
         labels: {severity: warning, kind: disk}
         annotations:
-          summary: "The disk of {{ $labels.node }} is almost full, or takes no writes."
+          summary: "The disk of {{ $labels.node }} is almost full or not writable."
+          description: >-
+            The process cannot write, or soon will be unable to. Free up space on the disk that holds its data
+            directory. A global node that cannot write stops serving routers, unless no other global node is
+            serving and can write.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakdiskfull
       - alert: FirebreakDiskSlow
         expr: firebreak:slow_disks or on (region, node) count by (region, node) (firebreak:troubles{kind="disk-slow"})
@@ -274,7 +346,9 @@ groups:
         keep_firing_for: 5m
         labels: {severity: warning, kind: disk-slow}
         annotations:
-          summary: "An fsync of {{ $labels.node }} takes two seconds or more."
+          summary: "The disk of {{ $labels.node }} takes two seconds or more for an fsync."
+          description: >-
+            Writes wait or time out. Reduce the load on that disk, or replace it.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakdiskslow
       - alert: FirebreakCheckpointsBehind
         expr: |-
@@ -285,7 +359,10 @@ groups:
         for: 10m
         labels: {severity: warning, kind: copies}
         annotations:
-          summary: "Node {{ $labels.node }} has made no checkpoint for ten minutes."
+          summary: "The checkpoints of node {{ $labels.node }} are more than ten minutes behind."
+          description: >-
+            A restore from this node's checkpoints would lose recent changes. Run 'firebreak status' for the
+            error, and check the checkpoint storage and the node's access to it.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakcheckpointsbehind
       - alert: FirebreakProxyNotUpdated
         expr: count by (kind, node) (firebreak:troubles{kind=~"template|xds"})
@@ -293,7 +370,10 @@ groups:
         keep_firing_for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The proxy of edge {{ $labels.node }} routes by an old map ({{ $labels.kind }}): firebreak status has the reason."
+          summary: "Edge {{ $labels.node }} cannot update its proxy ({{ $labels.kind }})."
+          description: >-
+            The proxy continues with its last known machines. 'firebreak status' names the file or xDS client,
+            and the reason. Fix the cause; the edge retries automatically.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakproxynotupdated
       - alert: FirebreakChangesHeld
         expr: |-
@@ -305,9 +385,12 @@ groups:
         keep_firing_for: 5m
         labels: {severity: critical, kind: held}
         annotations:
-          summary: "An app's changes wait, because the proxies that got them first do not answer: firebreak status names the app and the proxies."
+          summary: "Changes to an app are held back, because its canary proxies crashed, hung or failed their check."
+          description: >-
+            The other proxies keep the app's previous machines. 'firebreak status' names the app and the
+            proxies. Restart those proxies, and fix, withdraw or deny the machine that broke them.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakchangesheld
-      # It begins with a root trouble, and lasts while that is the effect of another one.
+      # Fires for a root cause, and keeps firing if that alarm becomes the effect of another one.
       - alert: FirebreakNeedsAttention
         expr: |-
           (
@@ -321,5 +404,8 @@ groups:
         keep_firing_for: 5m
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.region }} {{ $labels.kind }}: firebreak status tells more, and what ends it."
+          summary: "Firebreak has an alarm of kind {{ $labels.kind }}{{ with $labels.region }} in region {{ . }}{{ end }}."
+          description: >-
+            No other alert covers this alarm. Run 'firebreak status' to see what is wrong and how to fix it.
+            docs/reference/alarms.md lists the kinds.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakneedsattention

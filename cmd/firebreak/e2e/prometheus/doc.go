@@ -1,3 +1,3 @@
 // Package prometheus tests deploy/prometheus and deploy/grafana with a real
-// Prometheus, which scrapes a federation of firebreak dev.
+// Prometheus, which scrapes a fleet of firebreak dev.
 package prometheus

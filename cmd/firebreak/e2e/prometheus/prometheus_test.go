@@ -52,7 +52,7 @@ func firebreak(ctx context.Context, args ...string) (string, int) {
 // until waits until a function returns nil.
 var until = exectest.Poll{Within: 2 * time.Minute, Every: 200 * time.Millisecond}.Until
 
-// startDev runs a federation until the test ends.
+// startDev runs a fleet until the test ends.
 func startDev(t *testing.T) (dir string, d devfile.Dev) {
 	t.Helper()
 	parent, err := os.MkdirTemp("", "prom") // the paths of sockets are short
@@ -74,7 +74,7 @@ func startDev(t *testing.T) (dir string, d devfile.Dev) {
 		}
 		_ = os.RemoveAll(parent)
 	})
-	until(t, "the federation is ready", func() (err error) { d, err = devfile.Read(dir); return err })
+	until(t, "the fleet is ready", func() (err error) { d, err = devfile.Read(dir); return err })
 	return dir, d
 }
 
