@@ -21,7 +21,7 @@ type Rule struct {
 	Service string // full name
 	Method  string // empty: every other method of the service
 	Roles   []identity.Role
-	Why     string // reason, for the document
+	Why     string // reason for the rule
 }
 
 // Listener permits roles to connect to one kind of listener.
@@ -54,7 +54,7 @@ func makeRules() []Rule {
 		issuer = "firebreak.issuer.v1.IssuerService"
 		admin  = "firebreak.admin.v1.AdminService"
 	)
-	const write = "writes in the name of the node's worker"
+	const write = "writes on behalf of the node's worker"
 	writers := []identity.Role{identity.Operator, Local}
 	readers := []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client, Local}
 	edges := []identity.Role{identity.Node, identity.Gateway, identity.Router, identity.Operator, identity.Client}
@@ -69,36 +69,36 @@ func makeRules() []Rule {
 		{region, "Withdraw", writers, write},
 		{region, "Reconcile", writers, write},
 		{region, "Move", writers, write},
-		{region, "Destroy", writers, "ends a machine on every worker of its region"},
-		{region, "Instructions", writers, "what the worker's daemon must do"},
-		{region, "ReportProblems", writers, "raises troubles in the name of the worker's daemon"},
+		{region, "Destroy", writers, "destroys a machine on every worker of its region"},
+		{region, "Instructions", writers, "streams instructions to the worker daemon"},
+		{region, "ReportProblems", writers, "raises alarms on behalf of the worker daemon"},
 		{region, "SetHealth", writers, write},
 		{region, "SetWorker", writers, write},
 		{region, "Exec", writers, write},
 		{region, "PlanSchema", writers, write},
 		{region, "ApplySchema", writers, "changes the tables of a whole region"},
 		{region, "AddSchema", writers, "changes the tables of a whole region"},
-		{region, "PrepareReseed", []identity.Role{identity.Operator}, "reads a copy of the whole region"},
-		{region, "Reseed", []identity.Role{identity.Operator}, "replaces the whole region by a copy"},
+		{region, "PrepareReseed", []identity.Role{identity.Operator}, "reads a checkpoint of the whole region"},
+		{region, "Reseed", []identity.Role{identity.Operator}, "replaces the whole region's data with a checkpoint"},
 		{region, "", readers, "reads"},
 		{global + "ReportService", "", []identity.Role{identity.Node, identity.Gateway}, "a gateway reports for its own region"},
-		{global + "DirectoryService", "Status", append(slices.Clone(directory), identity.Global), "a global node that joins checks itself"},
-		{global + "DirectoryService", "", directory, "the directory"},
-		{global + "OperatorService", "", []identity.Role{identity.Operator}, "the list of regions"},
+		{global + "DirectoryService", "Status", append(slices.Clone(directory), identity.Global), "a joining global node checks its own state"},
+		{global + "DirectoryService", "", directory, "reads the directory"},
+		{global + "OperatorService", "", []identity.Role{identity.Operator}, "changes the list of regions"},
 		{issuer, "Renew", processes, "a process renews its own certificate"},
-		{issuer, "Follow", processes, "addresses, authorities, and the revocations that concern the caller"},
+		{issuer, "Follow", processes, "addresses, trusted CAs, and the revocations that concern the caller"},
 		{issuer, "Revoke", append([]identity.Role{identity.Operator}, processes...), "a process may revoke only itself"},
-		{issuer, "", []identity.Role{identity.Operator}, "tokens, members and the issuing key"},
-		{router, "ReleaseHold", []identity.Role{identity.Operator}, "sends a row to all proxies that two did not survive"},
-		{router, "DenyHold", []identity.Role{identity.Operator}, "keeps a row from all proxies"},
-		{router, "Forget", forgetters, "ends the trouble of a process that is gone; all but an operator may name only themselves"},
-		{router, "Fleet", append(slices.Clone(edges), identity.Global), "the state of all processes"},
-		{router, "", edges, "answers that span regions"},
+		{issuer, "", []identity.Role{identity.Operator}, "manages tokens, members and the issuing key"},
+		{router, "ReleaseHold", []identity.Role{identity.Operator}, "sends a held row to all proxies, although two crashed or hung after receiving it"},
+		{router, "DenyHold", []identity.Role{identity.Operator}, "blocks a row from all proxies"},
+		{router, "Forget", forgetters, "clears the alarm for a process that is gone; only an operator may name another process"},
+		{router, "Fleet", append(slices.Clone(edges), identity.Global), "reads the state of all processes"},
+		{router, "", edges, "queries that span regions"},
 		{admin, "EvictWorker", evictors, "removes a node that is gone; a node may name only itself, in its own cluster"},
-		{admin, "", writers, "the process itself"},
+		{admin, "", writers, "administers the process itself"},
 		{health, "", everyone, "load balancers and supervisors"},
-		{reflection, "", everyone, "tools that know no schema"},
-		{reflectOld, "", everyone, "tools that know no schema"},
+		{reflection, "", everyone, "tools that discover the API, such as grpcurl"},
+		{reflectOld, "", everyone, "tools that discover the API, such as grpcurl"},
 	}
 }
 
@@ -148,7 +148,7 @@ func Accept(self identity.ID) func(identity.ID) error {
 		case caller.Fleet != self.Fleet:
 			return fmt.Errorf("fleet %q, want %q", caller.Fleet, self.Fleet)
 		case !slices.Contains(l.Roles, caller.Role):
-			return fmt.Errorf("role %v has no business at a %s listener", caller.Role, l.Name)
+			return fmt.Errorf("role %v may not connect to a %s listener", caller.Role, l.Name)
 		case l.OwnRegion && caller.Region != "" && caller.Region != self.Region:
 			return fmt.Errorf("region %q, want %q", caller.Region, self.Region)
 		}

@@ -49,7 +49,7 @@ func shellPaths(file File) (out findings) {
 
 func (f *findings) shellPath(key, text string) {
 	if strings.HasPrefix(text, "~") || strings.HasPrefix(text, "$") {
-		f.add(key, fmt.Errorf("%q: ~ and variables mean nothing here: write the whole path", text))
+		f.add(key, fmt.Errorf("%q: ~ and variables are not expanded: use an absolute path", text))
 	}
 }
 
@@ -71,7 +71,7 @@ func sharedPorts(file File) (out findings) {
 			host = ""
 		}
 		if i := slices.IndexFunc(byPort[port], func(l listener) bool { return l.host == host || l.host == "" || host == "" }); i >= 0 {
-			out.add(x.Key, fmt.Errorf("%s has port %d too: give each its own port", byPort[port][i].key, port))
+			out.add(x.Key, fmt.Errorf("%s also uses port %d: give each its own port", byPort[port][i].key, port))
 		}
 		byPort[port] = append(byPort[port], listener{x.Key, host})
 	}
@@ -89,9 +89,9 @@ func CheckDialable(s string) error {
 	case err != nil:
 		return err
 	case host == "" || unspecified(host):
-		return fmt.Errorf("%q: nobody can dial an unspecified address", s)
+		return fmt.Errorf("%q: other hosts cannot connect to an unspecified address", s)
 	case port == 0:
-		return fmt.Errorf("%q: nobody can dial port 0", s)
+		return fmt.Errorf("%q: other hosts cannot connect to port 0", s)
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func (f *findings) listen(table, listen, advertise string) {
 	host, _, err := splitAddress(listen)
 	f.add(table+".listen", err)
 	if err == nil && (host == "" || unspecified(host)) && advertise == "" {
-		f.add(table+".advertise", fmt.Errorf("is missing: others cannot dial %q", listen))
+		f.add(table+".advertise", fmt.Errorf("is missing: other hosts cannot connect to %q", listen))
 	}
 }
 
@@ -204,7 +204,7 @@ func (r *Region) check() []configfile.Problem {
 	f.add("generation", err)
 	f.oneOf("durability", r.Durability, "fsync", "os")
 	if r.Gateway != nil && *r.Gateway && len(r.Globals) == 0 {
-		f.add("globals", errors.New("is missing: a gateway reports to the global nodes"))
+		f.add("globals", errors.New("is missing: a gateway needs the addresses of the global nodes"))
 	}
 	f.addresses("globals", r.Globals)
 	r.Gossip.check(&f)
@@ -234,7 +234,7 @@ func (h HTTP) check(f *findings, what string) {
 	inside, err := isLoopback(h.Listen)
 	f.add("http.listen", err)
 	if err == nil && !inside && h.TokenFile == "" {
-		f.add("http.token_file", fmt.Errorf("is missing: whoever reaches %s could %s", h.Listen, what))
+		f.add("http.token_file", fmt.Errorf("is missing: anyone who can reach %s could %s", h.Listen, what))
 	}
 }
 
@@ -260,7 +260,7 @@ func (g *Global) check() []configfile.Problem {
 func (r *Router) check() []configfile.Problem {
 	f := r.findings()
 	if len(r.Globals) == 0 {
-		f.add("globals", errors.New("is missing: a router follows a global node"))
+		f.add("globals", errors.New("is missing: a router needs the addresses of the global nodes"))
 	}
 	f.addresses("globals", r.Globals)
 	f.addresses("routers", r.Routers)

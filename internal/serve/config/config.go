@@ -49,21 +49,21 @@ func ParseRole(s string) (Role, error) {
 
 // Common holds the keys that every role with a certificate has.
 type Common struct {
-	Fleet    string `toml:"fleet" doc:"name of the fleet, as in every certificate"`
-	Node     string `toml:"node" doc:"name of this node, as in its certificate; a region node has its worker's name"`
-	Locality string `toml:"locality" doc:"label that groups regions for nearness; empty for none"`
-	Data     string `toml:"data" doc:"directory of this process alone, on a local disk"`
-	Admin    string `toml:"admin" doc:"host:port of loopback for /metrics, /livez, /readyz and /debug/pprof; empty for none"`
-	Control  string `toml:"control" doc:"file with the kill switches; it need not exist; empty for none"`
+	Fleet    string `toml:"fleet" doc:"fleet name, as in every certificate"`
+	Node     string `toml:"node" doc:"node name, as in its certificate; region nodes use their worker's name"`
+	Locality string `toml:"locality" doc:"label that groups nearby regions"`
+	Data     string `toml:"data" doc:"data directory on a local disk, one per process"`
+	Admin    string `toml:"admin" doc:"loopback host:port for /metrics, /livez, /readyz and /debug/pprof; empty disables it"`
+	Control  string `toml:"control" doc:"path of the control file (kill switches), which need not exist"`
 	TLS      TLS    `toml:"tls"`
 	Log      Log    `toml:"log"`
 }
 
 // TLS names the files of the process's certificate.
 type TLS struct {
-	Cert string `toml:"cert" doc:"certificate, PEM"`
-	Key  string `toml:"key" doc:"its key, PEM"`
-	CA   string `toml:"ca" doc:"authorities of the fleet, PEM"`
+	Cert string `toml:"cert" doc:"PEM certificate file"`
+	Key  string `toml:"key" doc:"PEM private key file"`
+	CA   string `toml:"ca" doc:"PEM file of the fleet's CAs"`
 }
 
 // Log configures the log, which goes to standard error.
@@ -75,10 +75,10 @@ type Log struct {
 // Gossip configures the UDP port for membership messages between the nodes of a
 // cluster.
 type Gossip struct {
-	Listen    string   `toml:"listen" doc:"host:port of UDP to bind"`
-	Advertise string   `toml:"advertise" doc:"host:port that the other nodes dial; empty means what is bound"`
-	Seeds     []string `toml:"seeds" doc:"host:port of several other nodes of this cluster; empty for the first node"`
-	Probe     string   `toml:"probe_interval" doc:"how often this node asks another one whether it lives: 2s or more if a wide or lossy network makes living nodes look dead; dead ones are then noticed later. Empty fits the role"`
+	Listen    string   `toml:"listen" doc:"UDP host:port to bind"`
+	Advertise string   `toml:"advertise" doc:"host:port that other nodes connect to; defaults to listen"`
+	Seeds     []string `toml:"seeds" doc:"host:port of several peers; empty for the first node"`
+	Probe     string   `toml:"probe_interval" doc:"time between liveness probes (default by role); use 2s or more if a slow network makes live nodes look dead"`
 }
 
 // ProbeInterval parses probe_interval. It returns zero if the key is empty.
@@ -88,27 +88,27 @@ func (g Gossip) ProbeInterval() (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(g.Probe)
 	if err != nil || d < 200*time.Millisecond || d > 10*time.Second {
-		return 0, fmt.Errorf("%q: want a time from 200ms to 10s", g.Probe)
+		return 0, fmt.Errorf("%q: want a duration from 200ms to 10s", g.Probe)
 	}
 	return d, nil
 }
 
 // GRPC configures the TCP port of the role's API.
 type GRPC struct {
-	Listen    string `toml:"listen" doc:"host:port of TCP to bind"`
-	Advertise string `toml:"advertise" doc:"host:port that others dial; empty means what is bound"`
+	Listen    string `toml:"listen" doc:"TCP host:port to bind"`
+	Advertise string `toml:"advertise" doc:"host:port that clients connect to; defaults to listen"`
 }
 
 // Region is the configuration of a region node.
 type Region struct {
 	Common
-	Region     string     `toml:"region" doc:"name of the region, as in the certificate"`
-	Generation string     `toml:"generation" doc:"the region's generation, as 'firebreak region add' printed it"`
-	Durability string     `toml:"durability" doc:"fsync: an acknowledged write survives power loss; os: it survives kill -9"`
-	Socket     string     `toml:"socket" doc:"unix socket for the worker's daemon; empty for none"`
-	Globals    []string   `toml:"globals" doc:"host:port of the global nodes' gRPC"`
-	Gateway    *bool      `toml:"gateway" doc:"answer routers and report to the global nodes: for two to four nodes of a region. Without the key the role in the certificate decides"`
-	Schema     string     `toml:"schema" doc:"schema files: a directory of *.sql, or one file; empty for none"`
+	Region     string     `toml:"region" doc:"region name, as in the certificate"`
+	Generation string     `toml:"generation" doc:"the region's generation, printed by 'firebreak region add'"`
+	Durability string     `toml:"durability" doc:"fsync: acknowledged writes survive power loss; os: only a process crash"`
+	Socket     string     `toml:"socket" doc:"unix socket for the worker daemon; empty disables it"`
+	Globals    []string   `toml:"globals" doc:"gRPC host:port of the global nodes"`
+	Gateway    *bool      `toml:"gateway" doc:"answer routers and report to global nodes; set on two to four nodes per region. If unset, the certificate's role decides"`
+	Schema     string     `toml:"schema" doc:"schema file, or directory of *.sql files"`
 	Gossip     Gossip     `toml:"gossip"`
 	GRPC       GRPC       `toml:"grpc"`
 	HTTP       HTTP       `toml:"http"`
@@ -118,25 +118,25 @@ type Region struct {
 	PostgresReadOnly ReadOnlyPostgres `toml:"postgres_read_only"`
 }
 
-// Checkpoint configures where copies of the database go.
+// Checkpoint configures where checkpoints of the database go.
 type Checkpoint struct {
-	Dir string `toml:"dir" doc:"where copies of the database go: a directory, best on another disk, or s3://BUCKET/PREFIX; nodes may share it; empty makes none"`
+	Dir string `toml:"dir" doc:"directory (ideally on another disk) or s3://BUCKET/PREFIX for checkpoints; nodes may share it; empty disables them"`
 }
 
 // HTTP configures the listener of a region node's HTTP APIs: /v1, which is
 // compatible with Corrosion, and /api/v1.
 type HTTP struct {
-	Listen    string `toml:"listen" doc:"host:port of the HTTP API, of loopback unless there is tls; empty for none"`
-	TLS       bool   `toml:"tls" doc:"serve HTTPS with this process's certificate; listen may then be for other hosts, if there is a token"`
-	TokenFile string `toml:"token_file" doc:"file with the bearer token of every request; if empty, any process of this host may call"`
-	Endpoint  string `toml:"endpoint_name" doc:"answer a request under /v1 only if its x-corrosion-requested-endpoint-name is this one, or missing; empty answers all"`
+	Listen    string `toml:"listen" doc:"host:port of the HTTP API, loopback unless tls is set; empty disables it"`
+	TLS       bool   `toml:"tls" doc:"serve HTTPS; a non-loopback address also needs token_file"`
+	TokenFile string `toml:"token_file" doc:"file with the required bearer token; if empty, any local process may call"`
+	Endpoint  string `toml:"endpoint_name" doc:"if set, reject /v1 requests with a different x-corrosion-requested-endpoint-name header"`
 }
 
 // Global is the configuration of a global node.
 type Global struct {
 	Common
-	Durability string     `toml:"durability" doc:"fsync: an acknowledged write survives power loss; os: it survives kill -9"`
-	Brake      string     `toml:"brake" doc:"enforce: hold mass withdrawals of a region; observe: only show them"`
+	Durability string     `toml:"durability" doc:"fsync: acknowledged writes survive power loss; os: only a process crash"`
+	Brake      string     `toml:"brake" doc:"enforce: hold a region's mass withdrawals; observe: only report them"`
 	Gossip     Gossip     `toml:"gossip"`
 	GRPC       GRPC       `toml:"grpc"`
 	Checkpoint Checkpoint `toml:"checkpoint"`
@@ -145,9 +145,9 @@ type Global struct {
 // Router is the configuration of a router.
 type Router struct {
 	Common
-	Globals  []string `toml:"globals" doc:"host:port of the global nodes' gRPC"`
-	Routers  []string `toml:"routers" doc:"host:port of the gRPC of routers to expect before they have followed a global node; the others are found"`
-	NoCanary bool     `toml:"no_canary" doc:"send each change to all proxies at once, not to one of them first"`
+	Globals  []string `toml:"globals" doc:"gRPC host:port of the global nodes"`
+	Routers  []string `toml:"routers" doc:"gRPC host:port of routers to expect before they are discovered"`
+	NoCanary bool     `toml:"no_canary" doc:"send each change to all proxies immediately, without a canary"`
 	GRPC     GRPC     `toml:"grpc"`
 	HTTP     Page     `toml:"http"`
 	Postgres Postgres `toml:"postgres"`
@@ -155,9 +155,9 @@ type Router struct {
 
 // Page configures the listener of a router's web page and HTTP API.
 type Page struct {
-	Listen    string `toml:"listen" doc:"host:port of the HTTP API, of loopback unless there is tls; empty for none"`
-	TLS       bool   `toml:"tls" doc:"serve HTTPS with this process's certificate; listen may then be for other hosts, if there is a token"`
-	TokenFile string `toml:"token_file" doc:"file with the bearer token of every request; if empty, any process of this host may call"`
+	Listen    string `toml:"listen" doc:"host:port of the HTTP API, loopback unless tls is set; empty disables it"`
+	TLS       bool   `toml:"tls" doc:"serve HTTPS; a non-loopback address also needs token_file"`
+	TokenFile string `toml:"token_file" doc:"file with the required bearer token; if empty, any local process may call"`
 }
 
 // File is the configuration of one role.

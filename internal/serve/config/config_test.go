@@ -71,14 +71,14 @@ func TestBadValuesAreRefusedWithTheirPlace(t *testing.T) {
 		{"region", "region", `region = ""`, "empty"},
 		{"region", "node", `node = "w.1"`, "lower-case"},
 		{"region", "generation", `generation = "1-0123"`, "16 hex digits"},
-		{"region", "generation", `generation = "0-0123456789abcdef"`, "from 1"},
-		{"region", "generation", `generation = "01-0123456789abcdef"`, "from 1"},
-		{"region", "generation", `generation = "9223372036854775808-0123456789abcdef"`, "from 1"},
+		{"region", "generation", `generation = "0-0123456789abcdef"`, "a positive number"},
+		{"region", "generation", `generation = "01-0123456789abcdef"`, "a positive number"},
+		{"region", "generation", `generation = "9223372036854775808-0123456789abcdef"`, "a positive number"},
 		{"region", "generation", `generation = ""`, "region add"},
 		{"region", "durability", `durability = "none"`, "fsync or os"},
 		{"region", "gossip.listen", `listen = "7400"`, "host:port"},
 		{"region", "gossip.listen", `listen = "0.0.0.0:70000"`, "0..65535"},
-		{"region", "gossip.advertise", `advertise = ""`, "others cannot dial"},
+		{"region", "gossip.advertise", `advertise = ""`, "other hosts cannot connect"},
 		{"region", "gossip.advertise", `advertise = "0.0.0.0:7400"`, "unspecified"},
 		{"region", "gossip.advertise", `advertise = "198.51.100.1:0"`, "port 0"},
 		{"region", "gossip.seeds", `seeds = ["198.51.100.2:7400", "198.51.100.2:7400"]`, "listed twice"},
@@ -87,9 +87,9 @@ func TestBadValuesAreRefusedWithTheirPlace(t *testing.T) {
 		{"region", "admin", `admin = "0.0.0.0:7402"`, "loopback"},
 		{"region", "http.listen", `listen = "0.0.0.0:7403"`, "loopback"},
 		{"region", "postgres.listen", `listen = "0.0.0.0:7404"`, "set tls = true in [postgres]"},
-		{"region", "postgres.listen", `listen = "127.0.0.1:7403"`, "http.listen has port 7403 too"},
+		{"region", "postgres.listen", `listen = "127.0.0.1:7403"`, "http.listen also uses port 7403"},
 		{"region", "postgres_read_only.listen", `listen = ":7405"`, "set tls = true in [postgres_read_only]"},
-		{"region", "postgres_read_only.token_file", `token_file = "~/token"`, "write the whole path"},
+		{"region", "postgres_read_only.token_file", `token_file = "~/token"`, "use an absolute path"},
 		{"router", "postgres.listen", `listen = "5432"`, "want host:port"},
 		{"router", "postgres.listen", `listen = "192.0.2.9:5432"`, "not a loopback address"},
 		{"region", "socket", `socket = "/` + strings.Repeat("x", 107) + `"`, "over the limit"},
@@ -97,34 +97,34 @@ func TestBadValuesAreRefusedWithTheirPlace(t *testing.T) {
 		{"region", "log.format", `format = "xml"`, "text or json"},
 		{"region", "data", `data = ""`, "missing"},
 		{"region", "tls.cert", `cert = ""`, "missing"},
-		{"region", "data", `data = "~/firebreak"`, "write the whole path"},
-		{"global", "tls.key", `key = "$HOME/g1.key"`, "write the whole path"},
+		{"region", "data", `data = "~/firebreak"`, "use an absolute path"},
+		{"global", "tls.key", `key = "$HOME/g1.key"`, "use an absolute path"},
 		{"global", "brake", `brake = "off"`, "enforce or observe"},
-		{"region", "globals", `globals = []`, "a gateway reports"},
-		{"router", "globals", `globals = []`, "follows a global node"},
-		{"edge", "routers", `routers = []`, "follows a router"},
+		{"region", "globals", `globals = []`, "a gateway needs"},
+		{"router", "globals", `globals = []`, "needs the addresses of the global nodes"},
+		{"edge", "routers", `routers = []`, "needs the addresses of the routers"},
 		{"edge", "apps", `apps = ["Web"]`, "lower-case"},
 		{"edge", "apps", `apps = ["web-*"]`, "lower-case"},
-		{"edge", "dns.listen", `listen = "0.0.0.0:53"`, "one address"},
+		{"edge", "dns.listen", `listen = "0.0.0.0:53"`, "a specific address"},
 		{"edge", "dns.listen", `listen = "localhost:53"`, "IP address"},
-		{"edge", "dns.listen", `listen = "127.0.0.1:7702"`, "admin has port 7702 too"},
-		{"edge", "xds.listen", `listen = "localhost:7753"`, "dns.listen has port 7753 too"},
-		{"router", "http.listen", `listen = "127.0.0.1:7601"`, "grpc.listen has port 7601 too"},
-		{"edge", "dns.domain", `domain = "a..b"`, "dots between"},
+		{"edge", "dns.listen", `listen = "127.0.0.1:7702"`, "admin also uses port 7702"},
+		{"edge", "xds.listen", `listen = "localhost:7753"`, "dns.listen also uses port 7753"},
+		{"router", "http.listen", `listen = "127.0.0.1:7601"`, "grpc.listen also uses port 7601"},
+		{"edge", "dns.domain", `domain = "a..b"`, "want a domain name"},
 		{"edge", "dns.ttl", `ttl = -1`, "0 to 3600"},
 		{"edge", "dns.rate", `rate = 0`, "at least 1"},
 		{"edge", "xds.max_requests", `max_requests = -1`, "want 1 to"},
 		{"edge", "xds.listen", `listen = "0.0.0.0:7701"`, "loopback"},
 		{"edge", "metrics.listen", `listen = "7703"`, "want host:port"},
 		{"edge", "metrics.listen", `listen = ""`, "is missing"},
-		{"edge", "metrics.listen", `listen = "0.0.0.0:7702"`, "admin has port 7702 too"},
-		{"edge", "metrics.advertise", `advertise = "0.0.0.0:7703"`, "nobody can dial"},
+		{"edge", "metrics.listen", `listen = "0.0.0.0:7702"`, "admin also uses port 7702"},
+		{"edge", "metrics.advertise", `advertise = "0.0.0.0:7703"`, "other hosts cannot connect"},
 		{"worker", "socket", `socket = ""`, "is missing"},
 		{"worker", "address", `address = "192.0.2.1:80"`, "without a port"},
 		{"worker", "address", `address = "0.0.0.0"`, "one IP address"},
 		{"worker", "admin", `admin = "0.0.0.0:7802"`, "loopback"},
 		{"worker", "files.dir", `dir = ""`, "needs files.dir, docker.host"},
-		{"worker", "consul.token_file", `token_file = "~/token"`, "write the whole path"},
+		{"worker", "consul.token_file", `token_file = "~/token"`, "use an absolute path"},
 		{"worker", "log.level", `level = "loud"`, "debug or info"},
 	} {
 		text := change(t, c.role, c.key, c.line)
@@ -201,7 +201,7 @@ func TestAProblemOfATemplateHasTheLineOfItsOwnTable(t *testing.T) {
 	}{
 		{"[[template]]\nfrom = \"c\"\n" + good, 0, "template[2]: to is missing"},
 		{"[[template]]\nfrom = \"c\"\nto = \"d\"\ntimeout = \"soon\"\n" + good, 3, "template[2].timeout"},
-		{"[[template]]\nfrom = \"~/c\"\nto = \"d\"\n", 1, "write the whole path"},
+		{"[[template]]\nfrom = \"~/c\"\nto = \"d\"\n", 1, "use an absolute path"},
 		{"relaod = \"true\"\n", 0, `did you mean "template.reload"?`},
 		{"source = \"c\"\n", 0, `did you mean "template.from"?`},
 		{"command = \"true\"\n", 0, `did you mean "template.reload"?`},
@@ -265,7 +265,7 @@ func same(t *testing.T, file, want string) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Errorf("%s is not what the code says: run go test ./internal/serve/config -rewrite", file)
+		t.Errorf("%s is out of date: run go test ./internal/serve/config -rewrite", file)
 	}
 }
 
@@ -273,19 +273,20 @@ func markdown() string {
 	var b strings.Builder
 	b.WriteString(`# Configuration files
 
-Made by ` + "`go test ./internal/serve/config -rewrite`" + `. Files are TOML. ` + "`firebreak config example --role ROLE`" + ` prints one with every
-key; ` + "`firebreak config check FILE`" + ` says everything that is wrong with one. Unknown keys are refused.
+<!-- Generated by: go test ./internal/serve/config -rewrite -->
 
-Certificates, schema files and the control file are read again when they change. ` + "`SIGHUP`" + ` (` + "`systemctl reload`" + `) does that at once, and the log
-says which changed keys wait for a restart. The role ` + "`worker`" + ` follows its service files by itself.
-Values are strings, and empty by default, unless the table says otherwise.
+Files are TOML, and unknown keys are errors. ` + "`firebreak config example --role ROLE`" + ` prints every key;
+` + "`firebreak config check FILE`" + ` validates a file. Values are strings, empty by default, unless parentheses give a default or type.
+
+Certificates, schema files, service files and the control file are reloaded when they change; ` + "`SIGHUP`" + ` forces a reload. Changed keys need a
+restart, and ` + "`SIGHUP`" + ` logs them.
 `)
 	titles := []string{"All roles", "region and global and router and edge", "region and global and router", "region and global", "region and router", "region", "global", "router", "edge", "worker"}
 	rows := map[string]string{}
 	for _, role := range config.AllRoles() {
 		for _, f := range config.Keys(role) {
 			in := rolesOf(f)
-			if in[0] != role {
+			if in[0] != role || strings.HasPrefix(f.Key, "nomad.") {
 				continue
 			}
 			title := titles[0]
@@ -304,22 +305,26 @@ Values are strings, and empty by default, unless the table says otherwise.
 			} else if f.Kind != "string" {
 				text += " (" + strings.TrimSuffix(f.Kind, " of strings") + ")"
 			}
-			rows[title] += fmt.Sprintf("| `%s` | %s |\n", f.Key, text)
+			keys := "`" + f.Key + "`"
+			if name, ok := strings.CutPrefix(f.Key, "consul."); ok { // both tables are a config.Agent
+				keys += ", `nomad." + name + "`"
+			}
+			rows[title] += fmt.Sprintf("| %s | %s |\n", keys, text)
 			for _, inner := range f.Table() {
 				rows[title] += fmt.Sprintf("| `%s` | %s |\n", inner.Key, inner.Comment)
 			}
 		}
 	}
 	for _, title := range titles {
-		fmt.Fprintf(&b, "\n## %s\n\n| key | meaning (default or type) |\n|---|---|\n%s", strings.Replace(title, " and ", ", ", max(0, strings.Count(title, " and ")-1)), rows[title])
+		fmt.Fprintf(&b, "\n## %s\n\n| key | meaning |\n|---|---|\n%s", strings.Replace(title, " and ", ", ", max(0, strings.Count(title, " and ")-1)), rows[title])
 	}
 	b.WriteString(`
 ## The control file
 
-The file that ` + "`control`" + ` names has the kill switches of one process, which work while the network is down. It is read every second; without
-it every switch is off. After a change that cannot be obeyed all switches stay as they were, and ` + "`firebreak status`" + ` has an alarm.
+The file named by ` + "`control`" + ` holds one process's kill switches, which work even when the network is down. It is read every second.
+Without the file, every switch is off. An invalid change leaves all switches unchanged and raises an alarm.
 
-| key | obeyed by | meaning |
+| key | applies to | meaning |
 |---|---|---|
 `)
 	for _, f := range configfile.Fields(control.Switches{}) {

@@ -15,47 +15,47 @@ import (
 // Edge is the configuration of an edge.
 type Edge struct {
 	Common
-	Routers    []string   `toml:"routers" doc:"host:port of the routers' gRPC"`
-	Apps       []string   `toml:"apps" doc:"apps that templates and Envoy list, or \"*\" for all of the fleet; any other app is watched from the first question for it"`
-	Partial    bool       `toml:"partial" doc:"write the first files and clusters although a region is silent; they may lack its machines"`
-	ShortLived bool       `toml:"short_lived" doc:"for containers and autoscaled hosts: the fleet forgets this edge when it stops, or ten minutes after it was last seen; otherwise it is missed until firebreak edge forget"`
-	Socket     string     `toml:"socket" doc:"unix socket of this host's region node, for SQL in templates; empty for none"`
+	Routers    []string   `toml:"routers" doc:"gRPC host:port of the routers"`
+	Apps       []string   `toml:"apps" doc:"apps that templates and Envoy list, or \"*\" for all; others are watched once requested"`
+	Partial    bool       `toml:"partial" doc:"write the first files and clusters even if a region is unreachable"`
+	ShortLived bool       `toml:"short_lived" doc:"for containers and autoscaled hosts: the fleet forgets this edge when it stops, or after ten minutes unreachable"`
+	Socket     string     `toml:"socket" doc:"unix socket of the local region node, for SQL in templates"`
 	DNS        DNS        `toml:"dns"`
 	XDS        XDS        `toml:"xds"`
 	Metrics    Metrics    `toml:"metrics"`
-	Templates  []Template `toml:"template" doc:"a file that is kept up to date; one [[template]] for each"`
+	Templates  []Template `toml:"template" doc:"one [[template]] per output file"`
 }
 
 // DNS configures the name server of an edge.
 type DNS struct {
-	Listen string `toml:"listen" doc:"IP:port of the name server, for UDP and TCP; empty for none"`
-	Domain string `toml:"domain" doc:"the app web has the name web.DOMAIN"`
-	TTL    int    `toml:"ttl" doc:"seconds for which clients may keep an answer"`
-	Rate   int    `toml:"rate" doc:"questions a second that one address may ask"`
+	Listen string `toml:"listen" doc:"IP:port of the DNS server (UDP and TCP); empty disables it"`
+	Domain string `toml:"domain" doc:"the app web resolves as web.DOMAIN"`
+	TTL    int    `toml:"ttl" doc:"TTL of answers, in seconds"`
+	Rate   int    `toml:"rate" doc:"maximum queries per second per client address"`
 }
 
 // XDS configures the xDS server of an edge.
 type XDS struct {
-	Listen         string `toml:"listen" doc:"host:port of loopback for Envoy and proxyless gRPC; empty for none"`
-	MaxConnections int    `toml:"max_connections" doc:"connections that one Envoy may open to the machines of a cluster; 0 means the default"`
-	MaxRequests    int    `toml:"max_requests" doc:"requests that one Envoy or gRPC client may have open to a cluster; 0 means the default"`
+	Listen         string `toml:"listen" doc:"loopback host:port for Envoy and proxyless gRPC; empty disables it"`
+	MaxConnections int    `toml:"max_connections" doc:"maximum connections per Envoy and cluster; 0 means the default"`
+	MaxRequests    int    `toml:"max_requests" doc:"maximum concurrent requests per client and cluster; 0 means the default"`
 }
 
 // Metrics configures the listener at which a Prometheus on another host reads an edge.
 type Metrics struct {
-	Listen    string `toml:"listen" doc:"host:port for /metrics, /livez and /readyz, by HTTPS and only for certificates of the fleet; empty for none"`
-	Advertise string `toml:"advertise" doc:"host:port that Prometheus dials; the edge's certificate must name this host. Empty means what is bound, and for 0.0.0.0 the address from which the edge calls its router"`
+	Listen    string `toml:"listen" doc:"host:port for /metrics, /livez and /readyz over mutual TLS; empty disables it"`
+	Advertise string `toml:"advertise" doc:"host:port for Prometheus; the certificate must name it; defaults to listen (for 0.0.0.0, the address facing the router)"`
 }
 
 // Template configures one file of an edge.
 type Template struct {
-	From    string `toml:"from" aka:"source,src" doc:"the template; it is read again when it changes"`
-	To      string `toml:"to" aka:"destination,dest" doc:"the file to write"`
-	Check   string `toml:"check" aka:"check_cmd" doc:"shell command that fails for a bad file; {} stands for the new file, and without {} that is already in its place; empty for none"`
-	Reload  string `toml:"reload" aka:"command,exec,reload_cmd" doc:"shell command that makes the proxy read the file; empty for none"`
-	Timeout string `toml:"timeout" aka:"command_timeout" doc:"time after which a command is killed; empty means 30s"`
+	From    string `toml:"from" aka:"source,src" doc:"template file; reloaded when it changes"`
+	To      string `toml:"to" aka:"destination,dest" doc:"output file"`
+	Check   string `toml:"check" aka:"check_cmd" doc:"shell command that validates the new file, given as {}; without {}, the file is installed first"`
+	Reload  string `toml:"reload" aka:"command,exec,reload_cmd" doc:"shell command that reloads the proxy"`
+	Timeout string `toml:"timeout" aka:"command_timeout" doc:"time limit per command; defaults to 30s"`
 
-	MinInterval string `toml:"min_interval" aka:"wait" doc:"least time between two reloads; empty for none"`
+	MinInterval string `toml:"min_interval" aka:"wait" doc:"minimum time between reloads"`
 }
 
 // ParseTimeout parses timeout. It returns zero if the key is empty.
@@ -65,7 +65,7 @@ func (t Template) ParseTimeout() (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(t.Timeout)
 	if err != nil || d <= 0 {
-		return 0, fmt.Errorf("%q: want a time above 0, such as 30s", t.Timeout)
+		return 0, fmt.Errorf("%q: want a positive duration, such as 30s", t.Timeout)
 	}
 	return d, nil
 }
@@ -74,7 +74,7 @@ func (t Template) ParseTimeout() (time.Duration, error) {
 func (t Template) ParseMinInterval() (time.Duration, error) {
 	d, err := time.ParseDuration(cmp.Or(t.MinInterval, "0"))
 	if err != nil || d < 0 {
-		return 0, fmt.Errorf("%q: want a time of 0 or more, such as 5s", t.MinInterval)
+		return 0, fmt.Errorf("%q: want a duration of 0 or more, such as 5s", t.MinInterval)
 	}
 	return d, nil
 }
@@ -82,10 +82,10 @@ func (t Template) ParseMinInterval() (time.Duration, error) {
 func (e *Edge) check() []configfile.Problem {
 	f := e.findings()
 	if e.Control != "" {
-		f.add("control", errors.New("an edge has no kill switches: leave the key out"))
+		f.add("control", errors.New("an edge has no kill switches: remove this key"))
 	}
 	if len(e.Routers) == 0 {
-		f.add("routers", errors.New("is missing: an edge follows a router"))
+		f.add("routers", errors.New("is missing: an edge needs the addresses of the routers"))
 	}
 	f.addresses("routers", e.Routers)
 	for _, app := range e.Apps {
@@ -109,7 +109,7 @@ func (d DNS) check(f *findings) {
 	if at, err := netip.ParseAddrPort(d.Listen); d.Listen != "" && err != nil {
 		f.add("dns.listen", fmt.Errorf("%q: want an IP address and a port, such as 127.0.0.1:7753", d.Listen))
 	} else if at.Addr().IsUnspecified() {
-		f.add("dns.listen", fmt.Errorf("%q: name one address of this host, so that answers come from the address that was asked", d.Listen))
+		f.add("dns.listen", fmt.Errorf("%q: use a specific address of this host, so that replies come from the address that was queried", d.Listen))
 	}
 	f.add("dns.domain", fleet.CheckDomain(d.Domain))
 	if d.TTL < 0 || d.TTL > 3600 {

@@ -90,11 +90,11 @@ func Example(role Role) string {
 // heading returns the comment at the top of an example.
 func heading(role Role) string {
 	if role == RoleWorker {
-		return `# The role worker of Firebreak: firebreak run --role worker -c FILE
+		return `# The worker daemon of Firebreak: firebreak run --role worker -c FILE
 #
-# It publishes what runs on this host to the region node beside it, and needs no
+# It publishes what runs on this host to the local region node, and needs no
 # certificate. 'firebreak join --files', --docker, --consul or --nomad writes this
-# file, and lets the role's unit use the source.
+# file, and gives the daemon's systemd unit access to the source.
 `
 	}
 	host, _, _ := strings.Cut(mutualTLSOf(sample(role)).Advertise, ":")
@@ -105,8 +105,8 @@ func heading(role Role) string {
 	}
 	return fmt.Sprintf(`# %s of Firebreak: firebreak run --role %s -c FILE
 #
-# Change the values that are marked EDIT; the others work as they are. This writes
-# the certificate, where AUTHORITY is the directory that 'firebreak tls init' made:
+# Change the values that are marked EDIT; the others work as they are. To create the
+# certificate, with AUTHORITY as the CA directory from 'firebreak tls init', run:
 #   firebreak tls issue --dir AUTHORITY --role %s --file %s --out %s
 `, what, role, as, role, exampleTLS)
 }

@@ -21,7 +21,7 @@ func ParseGeneration(s string) (presence.Generation, error) {
 	b, berr := strconv.ParseUint(bits, 16, 64)
 	g := presence.Generation{Number: n, Bits: b}
 	if err != nil || berr != nil || n == 0 || n > math.MaxInt64 || g.String() != s {
-		return presence.Generation{}, fmt.Errorf("%q: want a number from 1, a dash and 16 hex digits, as 1-0123456789abcdef", s)
+		return presence.Generation{}, fmt.Errorf("%q: want a positive number, a dash and 16 hex digits, such as 1-0123456789abcdef", s)
 	}
 	return g, nil
 }

@@ -24,7 +24,7 @@ func Match(id identity.ID, f File) error {
 	var errs []error
 	same := func(key, file, cert string) {
 		if file != cert {
-			errs = append(errs, fmt.Errorf("the certificate is of %s %q, the configuration says %q", key, cert, file))
+			errs = append(errs, fmt.Errorf("the certificate is for %s %q, but the configuration says %q", key, cert, file))
 		}
 	}
 	same("fleet", c.Fleet, id.Fleet)
@@ -35,7 +35,7 @@ func Match(id identity.ID, f File) error {
 		want = []identity.Role{identity.Node, identity.Gateway}
 		same("region", f.Region, id.Region)
 		if f.IsGateway(id) && len(f.Globals) == 0 {
-			errs = append(errs, errors.New("the certificate is of a gateway, which reports to global nodes, and globals is empty"))
+			errs = append(errs, errors.New("the certificate is for a gateway, which reports to the global nodes, but globals is empty"))
 		}
 	case *Global:
 		want = []identity.Role{identity.Global}
@@ -80,7 +80,7 @@ func CheckOnHost(f File) (notes []string, err error) {
 	files := append([]string{c.TLS.Cert, c.TLS.Key, c.TLS.CA}, tokenFiles(f).All()...)
 	r, _ := f.(*Region)
 	if !slices.ContainsFunc(files, func(path string) bool { _, err := os.Stat(path); return err == nil }) {
-		return []string{"none of the files that it names is on this host: " + strings.Join(files, ", ")}, nil
+		return []string{"none of the files that the configuration names exists on this host: " + strings.Join(files, ", ")}, nil
 	}
 	var errs []error
 	if s, err := identity.Load(c.TLS.Files()); err != nil {
@@ -89,7 +89,7 @@ func CheckOnHost(f File) (notes []string, err error) {
 		errs = append(errs, Match(s.ID(), f))
 		notes = append(s.Alarms(), nameNotes(s, mutualTLSOf(f))...)
 		if r != nil && len(r.Globals) > 0 && !r.IsGateway(s.ID()) && s.Holder().Host == "" { // one that has joined uses them
-			notes = append(notes, "this node is no gateway, so it does not use globals; routers find a region through its gateways: set gateway = true on two to four of its nodes")
+			notes = append(notes, "this node is not a gateway, so it does not use globals; routers find a region through its gateways: set gateway = true on two to four of its nodes")
 		}
 	}
 	notes = append(notes, diskNotes(f)...)
@@ -105,7 +105,7 @@ func nameNotes(s *identity.Source, g GRPC) []string {
 	if host == "" {
 		return nil
 	}
-	return []string{fmt.Sprintf("the certificate does not name %s, where clients dial this process: Prometheus, curl, Python and Node.js refuse it there; issue it again with --host %s", host, host)}
+	return []string{fmt.Sprintf("the certificate does not name %s, the address that clients connect to, so Prometheus, curl, Python and Node.js reject it: issue it again with --host %s", host, host)}
 }
 
 // mutualTLSOf returns the TCP listener at which a role shows its certificate.
@@ -138,7 +138,7 @@ func diskNotes(f File) (notes []string) {
 		copies = f.Checkpoint
 	}
 	if to, err := address.Parse(copies.Dir); err == nil && to.Survives(data) == address.Nothing {
-		notes = append(notes, fmt.Sprintf("checkpoint.dir %s is on the disk of the database: if that is lost, the copies are lost too; name object storage, or a directory that another host or disk has", copies.Dir))
+		notes = append(notes, fmt.Sprintf("checkpoint.dir %s is on the same disk as the database, so a disk failure loses both: use object storage, or a directory on another disk or host", copies.Dir))
 	}
 	return notes
 }
@@ -146,5 +146,5 @@ func diskNotes(f File) (notes []string) {
 // NetworkWarning returns the warning about a data directory on a network file
 // system.
 func NetworkWarning(data string, on mount.Mount) string {
-	return fmt.Sprintf("the data directory %s is on a network file system (%s, %s), where databases are damaged or lost: name a directory on a disk of this host", data, on.Type, on.Source)
+	return fmt.Sprintf("the data directory %s is on a network file system (%s, %s), which can corrupt or lose databases: use a directory on a local disk", data, on.Type, on.Source)
 }

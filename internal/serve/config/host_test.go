@@ -69,7 +69,7 @@ func TestCheckOnTheHostOpensWhatAFileNames(t *testing.T) {
 			t.Errorf("%v, want %s in it", err, want)
 		}
 	}
-	if len(notes) != 2 || !strings.Contains(notes[0], "gateway = true") || !strings.Contains(notes[1], "/copies is on the disk of the database") {
+	if len(notes) != 2 || !strings.Contains(notes[0], "gateway = true") || !strings.Contains(notes[1], "/copies is on the same disk as the database") {
 		t.Errorf("notes %q", notes)
 	}
 }

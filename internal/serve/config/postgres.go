@@ -4,17 +4,17 @@ import "fmt"
 
 // Postgres configures the PostgreSQL port of a region node or a router.
 type Postgres struct {
-	Listen    string `toml:"listen" doc:"host:port of the PostgreSQL port, of loopback unless there is tls; a region node accepts writes there, a router does not; empty for none"`
-	TLS       bool   `toml:"tls" doc:"require TLS, with this process's certificate; clients show a certificate of the fleet, or the token"`
-	TokenFile string `toml:"token_file" doc:"file with the password; if empty, any process of this host may connect, or with tls only clients with a certificate"`
+	Listen    string `toml:"listen" doc:"host:port of the PostgreSQL port (read-only on routers), loopback unless tls is set; empty disables it"`
+	TLS       bool   `toml:"tls" doc:"require TLS; clients present a fleet certificate or the password"`
+	TokenFile string `toml:"token_file" doc:"file with the password; if empty, any local process may connect, or with tls only certificate holders"`
 }
 
 // ReadOnlyPostgres configures a region node's second PostgreSQL port. It differs from
 // Postgres only in the descriptions of its keys.
 type ReadOnlyPostgres struct {
-	Listen    string `toml:"listen" doc:"host:port of a PostgreSQL port that refuses all writes, of loopback unless there is tls; empty for none"`
-	TLS       bool   `toml:"tls" doc:"as postgres.tls, for this port"`
-	TokenFile string `toml:"token_file" doc:"as postgres.token_file, for this port"`
+	Listen    string `toml:"listen" doc:"like postgres.listen, for a read-only port"`
+	TLS       bool   `toml:"tls" doc:"like postgres.tls"`
+	TokenFile string `toml:"token_file" doc:"like postgres.token_file"`
 }
 
 // check requires TLS if other hosts can reach the port. A token is optional then, because

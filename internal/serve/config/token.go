@@ -61,9 +61,9 @@ func readToken(path string) (string, error) {
 	token := strings.TrimSpace(text)
 	switch {
 	case token == "":
-		return "", fmt.Errorf("%s is empty; without a token leave the key out", path)
+		return "", fmt.Errorf("%s is empty: write a token into it, or remove token_file from the configuration", path)
 	case strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }):
-		return "", fmt.Errorf("%s holds more than one token: write one word of ASCII, without spaces or line ends", path)
+		return "", fmt.Errorf("%s must contain exactly one token: printable ASCII, without spaces or line breaks", path)
 	}
 	return token, nil
 }

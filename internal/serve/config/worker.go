@@ -8,11 +8,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/configfile"
 )
 
-// Worker is the configuration of the role worker. A source is on if its first key is set.
+// Worker is the configuration of the worker daemon. A source is on if its first key is set.
 type Worker struct {
-	Socket  string `toml:"socket" doc:"unix socket of this host's region node"`
-	Address string `toml:"address" doc:"IP address at which proxies reach this host's ports; empty means the one that the node advertises"`
-	Admin   string `toml:"admin" doc:"host:port of loopback for /metrics, /livez, /readyz and /debug/pprof; empty for none"`
+	Socket  string `toml:"socket" doc:"unix socket of the local region node"`
+	Address string `toml:"address" doc:"IP address at which proxies reach this host; defaults to the node's advertised address"`
+	Admin   string `toml:"admin" doc:"loopback host:port for /metrics, /livez, /readyz and /debug/pprof; empty disables it"`
 	Log     Log    `toml:"log"`
 	Files   Files  `toml:"files"`
 	Docker  Docker `toml:"docker" aka:"podman"`
@@ -22,23 +22,23 @@ type Worker struct {
 
 // Files configures the source of service files.
 type Files struct {
-	Dir string `toml:"dir" doc:"directory of service files; empty turns this source off"`
+	Dir string `toml:"dir" doc:"directory of service files; empty disables this source"`
 }
 
 // Docker configures the source of containers.
 type Docker struct {
-	Host    string `toml:"host" doc:"socket of Docker or Podman, such as unix:///var/run/docker.sock; empty turns this source off"`
-	Network string `toml:"network" doc:"publish each container's own address in this network; empty means the ports that it publishes on the host"`
-	Compose bool   `toml:"compose" doc:"also publish the containers of Compose services that have no label firebreak.app"`
+	Host    string `toml:"host" doc:"Docker or Podman socket, such as unix:///var/run/docker.sock; empty disables this source"`
+	Network string `toml:"network" doc:"publish containers' addresses in this network, instead of their host ports"`
+	Compose bool   `toml:"compose" doc:"also publish Compose services without a firebreak.app label"`
 }
 
 // Agent says how to reach the local agent of Consul or Nomad.
 type Agent struct {
-	Address   string `toml:"address" doc:"the agent on this host: HOST, HOST:PORT, https://HOST:PORT or unix:///PATH; empty turns this source off"`
-	TokenFile string `toml:"token_file" doc:"file with an ACL token; empty for none"`
-	CA        string `toml:"ca" aka:"ca_file,ca_cert" doc:"authorities of the agent's certificate, PEM; empty means those of the system"`
-	Cert      string `toml:"cert" aka:"cert_file,client_cert" doc:"client certificate, PEM; empty for none"`
-	Key       string `toml:"key" aka:"key_file,client_key" doc:"its key, PEM"`
+	Address   string `toml:"address" doc:"the local agent: HOST, HOST:PORT, https://HOST:PORT or unix:///PATH; empty disables this source"`
+	TokenFile string `toml:"token_file" doc:"file with an ACL token"`
+	CA        string `toml:"ca" aka:"ca_file,ca_cert" doc:"PEM file of the agent's CAs; defaults to the system's"`
+	Cert      string `toml:"cert" aka:"cert_file,client_cert" doc:"PEM client certificate file"`
+	Key       string `toml:"key" aka:"key_file,client_key" doc:"PEM private key file"`
 }
 
 // Shared implements File. The role has no certificate and no data directory, so only Admin and Log
@@ -70,7 +70,7 @@ func (w *Worker) check() []configfile.Problem {
 	w.Nomad.check(&f, "nomad")
 	if len(w.Sources()) == 0 {
 		f.add("files.dir", errors.New(
-			"is missing: the role needs files.dir, docker.host, consul.address or nomad.address"))
+			"is missing: the worker daemon needs files.dir, docker.host, consul.address or nomad.address"))
 	}
 	return f
 }

@@ -31,11 +31,11 @@ const period = time.Second
 // Switches is the content of a control file. Each role supports some of them:
 // see Open.
 type Switches struct {
-	FreezeEgress  bool     `toml:"freeze_egress" doc:"send no replicated data to any peer; what is owed is sent after"`
-	ServeLastGood bool     `toml:"serve_last_good" doc:"keep the directory as it is, and take nothing from global nodes"`
-	DenyNode      []string `toml:"deny_node" doc:"names of nodes that are not talked to"`
-	DenyApp       []string `toml:"deny_app" doc:"names of apps of which nothing is answered; watchers keep what they have"`
-	NoCanary      bool     `toml:"no_canary" doc:"send each change to all proxies at once, held and denied ones too"`
+	FreezeEgress  bool     `toml:"freeze_egress" doc:"send no replicated data to peers; they catch up afterwards"`
+	ServeLastGood bool     `toml:"serve_last_good" doc:"freeze the directory, ignoring the global nodes"`
+	DenyNode      []string `toml:"deny_node" doc:"nodes to stop communicating with"`
+	DenyApp       []string `toml:"deny_app" doc:"apps to stop answering for; watchers keep their data"`
+	NoCanary      bool     `toml:"no_canary" doc:"send each change to all proxies immediately, even held and denied ones"`
 }
 
 // The keys of Switches that nodes and routers support.
@@ -117,14 +117,14 @@ func (c *Control) reload() {
 	}
 	var s Switches
 	if err == nil && data != nil && len(data) == 0 && before.String() != "" {
-		err = fmt.Errorf("%s is empty: remove it to switch all off, or write a comment into it", c.path) // editors truncate a file before they write it, and a full disk leaves it empty
+		err = fmt.Errorf("%s is empty: to turn all switches off, remove it or write a comment into it", c.path) // editors truncate a file before they write it, and a full disk leaves it empty
 	}
 	if err == nil {
 		s, err = parse(c.path, data, c.supported)
 	}
 	if err != nil {
 		if before.Error != err.Error() {
-			c.log.Error("control file not taken: the switches stay as they were", "path", c.path, "err", err)
+			c.log.Error("control file rejected: the switches are unchanged", "path", c.path, "err", err)
 		}
 		before.Error = err.Error()
 		c.state.Store(&before)
@@ -132,7 +132,7 @@ func (c *Control) reload() {
 	}
 	c.applied = data
 	c.state.Store(&State{Switches: s, Source: c.path})
-	c.log.Info("control file taken", "path", c.path, "switches", s.String())
+	c.log.Info("control file applied", "path", c.path, "switches", s.String())
 }
 
 // FreezeEgress reports whether this node must send no replicated data.
@@ -223,7 +223,7 @@ func parse(path string, data []byte, obeys []string) (Switches, error) {
 	}
 	for _, f := range configfile.Fields(s) {
 		if !f.Value.IsZero() && !slices.Contains(obeys, f.Key) {
-			bad(f.Key, fmt.Errorf("has no effect on this process, which obeys %s", strings.Join(obeys, ", ")))
+			bad(f.Key, fmt.Errorf("has no effect on this process, which supports only %s", strings.Join(obeys, ", ")))
 		}
 	}
 	// Names have no capitals or spaces, so lower case and trimming cannot make a

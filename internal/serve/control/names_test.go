@@ -24,7 +24,7 @@ func TestNamesAreUnderstoodOrRefused(t *testing.T) {
 		"deny_node = [\"iad-2.example.com\"]\n": "deny_node",
 		"deny_node = [iad-2]\n":                 `a text needs quotes: "iad-2"`,
 		"deny_node = [\"10.0.0.1:7400\"]\n":     "deny_node",
-		"deny_app = [\"web\"]\n":                "has no effect on this process, which obeys freeze_egress, deny_node",
+		"deny_app = [\"web\"]\n":                "has no effect on this process, which supports only freeze_egress, deny_node",
 	} {
 		write(t, path, text)
 		if _, err := control.Open(path, nil); err == nil || !strings.Contains(err.Error(), want) {
