@@ -76,7 +76,7 @@ func (a *Agent) post(ctx context.Context, route string, body []byte) (io.ReadClo
 	resp, err := a.client.Do(req)
 	if _, untrusted := errors.AsType[x509.UnknownAuthorityError](err); untrusted {
 		return nil, exit.With(exit.Denied, fmt.Errorf(
-			"the certificate of %s is from an unknown authority: name its file with --corrosion-ca", a.url))
+			"the certificate of %s is signed by an unknown CA: give the CA's file with --corrosion-ca", a.url))
 	} else if err != nil {
 		return nil, exit.With(exit.Unanswered,
 			fmt.Errorf("no answer from Corrosion at %s: %w", a.url, cmp.Or(errors.Unwrap(err), err)))
@@ -101,17 +101,17 @@ func (a *Agent) statusError(route string, resp *http.Response) error {
 	reason := fmt.Sprintf("%.300s", cmp.Or(body.Error, strings.TrimSpace(string(text)), resp.Status))
 	switch code := resp.StatusCode; {
 	case code == http.StatusUnauthorized:
-		return exit.With(exit.Denied, fmt.Errorf("%s wants a bearer token, or another one: "+
-			"put that of api.authz into a file, and name it with --token-file", a.url))
+		return exit.With(exit.Denied, fmt.Errorf("%s needs a valid bearer token: "+
+			"put the token from Corrosion's api.authz into a file, and give it with --token-file", a.url))
 	case code == http.StatusBadRequest, code == http.StatusRequestEntityTooLarge, code == http.StatusUnprocessableEntity,
 		code == http.StatusInternalServerError && len(body.Results) > 0:
 		return &refusal{reason: reason}
 	case code == http.StatusNotFound && strings.HasPrefix(route, "updates/"):
-		return &refusal{reason: "its release has no /v1/updates"}
+		return &refusal{reason: "this release of Corrosion has no /v1/updates"}
 	case code >= http.StatusInternalServerError:
 		return exit.With(exit.Unanswered, fmt.Errorf("status %d from Corrosion at %s: %s", code, a.url, reason))
 	}
-	return fmt.Errorf("%s answers %s: give the address that is api.addr in Corrosion's configuration", a.url, resp.Status)
+	return fmt.Errorf("%s returned %s: use the address from api.addr in Corrosion's configuration", a.url, resp.Status)
 }
 
 func appendStatement(b []byte, s statement) []byte {

@@ -55,7 +55,7 @@ type lineError string
 
 func (e lineError) Error() string { return string(e) }
 
-var errStreamEnded = errors.New("the stream ended")
+var errStreamEnded = errors.New("the stream closed")
 
 // next returns the next line. Callers stop reading by themselves, so the end of the
 // stream is an error, and so is a line with an error.
@@ -93,7 +93,7 @@ func decodeLine(text []byte) (line, error) {
 		out, err = decodeNotify(in.Notify)
 	}
 	if err != nil {
-		return line{}, fmt.Errorf("%.80q is no line of Corrosion's API: %w", text, err)
+		return line{}, fmt.Errorf("invalid line %.80q from Corrosion's API: %w", text, err)
 	}
 	return out, nil
 }
@@ -102,7 +102,7 @@ func decodeLine(text []byte) (line, error) {
 func decodeChange(raw json.RawMessage) (line, error) {
 	parts, _ := jsonvalue.Split(nil, raw)
 	if len(parts) != 4 {
-		return line{}, errors.New("a change has four parts")
+		return line{}, errors.New("a change must have four elements")
 	}
 	out, err := decodeRow(changeKind(parts[0]), parts[1:3])
 	if err == nil {
@@ -115,7 +115,7 @@ func decodeChange(raw json.RawMessage) (line, error) {
 func decodeNotify(raw json.RawMessage) (line, error) {
 	parts, _ := jsonvalue.Split(nil, raw)
 	if len(parts) != 2 {
-		return line{}, errors.New("a notification has two parts")
+		return line{}, errors.New("a notification must have two elements")
 	}
 	return decodeRow(changeKind(parts[0]), []json.RawMessage{[]byte("0"), parts[1]})
 }
@@ -130,11 +130,11 @@ func changeKind(raw json.RawMessage) lineKind {
 // decodeRow decodes the id of a row and its cells.
 func decodeRow(kind lineKind, parts []json.RawMessage) (out line, err error) {
 	if len(parts) != 2 {
-		return out, errors.New("a row has an id and cells")
+		return out, errors.New("a row must have an id and a list of cells")
 	}
 	cells, isList := jsonvalue.Split(nil, parts[1])
 	if !isList {
-		return out, errors.New("the cells are no list")
+		return out, errors.New("the cells of a row must be a list")
 	}
 	out = line{kind: kind, cells: make([]record.Value, len(cells))}
 	for i, raw := range cells {
@@ -142,7 +142,7 @@ func decodeRow(kind lineKind, parts []json.RawMessage) (out line, err error) {
 			return out, err
 		}
 		if out.cells[i].Type == record.Text && raw[0] != '"' {
-			return out, errors.New("a cell is an object, or a list of other things than bytes")
+			return out, errors.New("a cell must not be an object, or a list of anything but bytes")
 		}
 	}
 	out.row, err = strconv.ParseUint(string(parts[0]), 10, 64)

@@ -57,7 +57,7 @@ func (a *Agent) readUpdates(ctx context.Context, t *table, b *backlog) error {
 			return fmt.Errorf("updates: %w", err)
 		case l.kind != upsertLine && l.kind != deletedLine:
 		case len(l.cells) != t.keys:
-			return fmt.Errorf("updates: a key has %d cells, not %d", len(l.cells), t.keys)
+			return fmt.Errorf("updates: a key has %d values, want %d", len(l.cells), t.keys)
 		default:
 			b.mark(keyOf(l.cells), l.kind == deletedLine)
 		}
@@ -85,7 +85,7 @@ func (a *Agent) subscribe(ctx context.Context, sql string, keys int, b *backlog)
 			b.connected()
 			continue
 		case len(l.cells) < keys:
-			return fmt.Errorf("subscription: a row has %d cells, fewer than its key", len(l.cells))
+			return fmt.Errorf("subscription: a row has %d values, fewer than its primary key has columns", len(l.cells))
 		}
 		k := keyOf(l.cells[:keys])
 		if l.kind == rowLine {

@@ -118,11 +118,35 @@ func (c *comparer) round(ctx context.Context, limit int) (Comparison, error) {
 		t, lasting := &out.Tables[i], c.lasting(p, now)
 		t.Lasting, t.InFlight, t.Differences = len(lasting), t.InFlight-len(lasting), lasting[:min(len(lasting), limit)]
 		out.Equal = out.Equal && t.Lasting == 0
+		c.add(&out.Problems, p.agent().db, p.generatedDifferences(lasting)...)
 		if n := len(suspects[p.identity()]) - t.Lasting; n > 0 {
-			c.add(&out.NotCompared, p.agent().db, Problem{p.name.Agent, fmt.Sprintf("%d rows that kept changing, and were never seen equal", n), n})
+			c.add(&out.NotCompared, p.agent().db, Problem{p.name.Agent, fmt.Sprintf("%d rows that kept changing, and were never equal on both sides", n), n})
 		}
 	}
 	return out, nil
+}
+
+// generatedDifferences explains the rows that differ only in columns that both sides generate. No
+// follower can repair those.
+func (p pair) generatedDifferences(all []Difference) (out []Problem) {
+	stored := func(name string) bool {
+		return !p.from.definition.column(name).generated || !p.to.definition.column(name).generated
+	}
+	rows := map[string]int{} // by column
+	for _, d := range all {
+		if !slices.ContainsFunc(d.Columns, stored) {
+			for _, name := range d.Columns {
+				rows[name]++
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(rows)) {
+		out = append(out, Problem{p.name.Agent, fmt.Sprintf(
+			"the generated column %s differs in %d rows: its definitions differ, or the two SQLite versions compute it differently. "+
+				"Make it a plain column in the node's schema files: --from then copies Corrosion's values, "+
+				"and programs that write to Firebreak must set it", name, rows[name]), rows[name]})
+	}
+	return out
 }
 
 // scan reads a table on both sides, and returns the rows to look at again.

@@ -86,13 +86,13 @@ func TestCompareSaysWhatItHasNotLookedAt(t *testing.T) {
 	m.once(where("hosts: region = 'iad'")).ends(1, "key-collation")
 	for _, direction := range []option{forward, back} {
 		for _, filter := range []string{"hosts: region = 'iad'", "hosts: region <> 'ams'"} {
-			m.compare(direction, tables("hosts"), where(filter)).ends(1, "--where is NULL for 1 rows of Corrosion")
+			m.compare(direction, tables("hosts"), where(filter)).ends(1, "--where is NULL for 1 rows in Corrosion")
 		}
 		m.compare(direction, tables("hosts"), where("hosts: region = 'iad' AND region IS NOT NULL")).ends(0,
-			`"2 rows of Corrosion outside of --where","rows":2`, `{"table":"users","text":"the table, because --tables`,
+			`"2 rows in Corrosion that do not match --where","rows":2`, `{"table":"users","text":"the table, because --tables`,
 			`{"table":"pairs","text":"the table, because Corrosion has no such`, "agents other than "+m.agent.URL())
 		m.compare(direction, tables("hosts"), where("hosts: region = 'iad' OR region IS NULL")).ends(1, `"key":["c"]`, `"problems":[]`)
-		m.compare(direction, tables("loads")).ends(1, `"columns":["s"]`)
+		m.compare(direction, tables("loads")).ends(1, `"columns":["s"]`, "the generated column s differs in 1 rows", "Make it a plain column")
 	}
 	m.agent.Exec("UPDATE loads SET r = 0.5")
 	m.once().ends(1)

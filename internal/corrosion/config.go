@@ -14,6 +14,50 @@
 //
 // Tables are followed independently, and transactions are not kept together. Memory
 // grows with the number of keys, not with the size of rows.
+//
+// # Guards
+//
+//   - Another client writes between the follower's read and its write: the write has the values
+//     that were read as its condition.
+//   - The follower crashes between a write and its agreement: on the node, both are one
+//     transaction. A write to Corrosion is first announced on the node, and --from leaves the row
+//     alone until the outcome is recorded.
+//   - Another follower acts in between: a follower reads the agreement before the rows, and
+//     replaces only the agreement that it read.
+//   - The agent is behind the agreed rows: the node remembers the agent's crsql_db_versions, and
+//     followers wait for an agent that has less. --allow-shrink accepts that agent. It may have
+//     lost writes of the node, so the agreements of a table that is copied back are forgotten.
+//   - The node is behind the agreed rows: the agreements are in its own database, so they are
+//     restored or lost together with its rows.
+//   - A table is recreated empty: a sweep deletes nothing while the source is empty, or is missing
+//     more than ten rows and a tenth, unless --allow-shrink is given. Deletes that the stream
+//     announces always pass.
+//   - A column is added: the hash leaves out default values.
+//   - A stream reports nothing although sweeps find changes: it is replaced.
+//   - The target refuses a row: the row is named, counted and retried by later sweeps.
+//
+// # Filters and schema
+//
+// If a row stops matching the filter in Corrosion, --from deletes it from the node. If --to has
+// run there with another filter, the node keeps the row with its new values instead. If a row
+// stops matching on the node, --to copies that change, and the node keeps a copy that is no longer
+// followed. --to never changes a row that does not match its filter in Corrosion.
+//
+// --from adds Corrosion's new tables, columns and indexes to the region within 5 s, one at a time,
+// and never drops any. --to does not change Corrosion's schema.
+//
+// # Limits
+//
+//   - A change that is undone before a follower sees it does not count.
+//   - Without an agreement, a delete on one side looks like an insert on the other, and the
+//     insert wins.
+//   - A follower cannot see a write that has not reached its agent or its node. If it writes the
+//     same row, each system resolves the conflict by its own rule.
+//   - After a column is dropped, a row that changes before the next sweep is kept.
+//   - A --from that succeeds a follower of a release without agreements treats the node's rows as
+//     agreed, once. Its predecessor would have replaced them too.
+//   - With an agent that has no crsql_db_versions, the follower cannot detect that it is behind.
+//     Without /v1/updates, some tables are copied only by sweeps.
 package corrosion
 
 import (
@@ -138,7 +182,7 @@ func ParseFilters(values []string) (map[string]string, error) {
 		tokens := withoutComments(sqltext.Lex(condition))
 		err := checkCondition(tokens)
 		if out[table] != "" {
-			err = errors.New("the table has a filter already: join both with AND")
+			err = errors.New("the table already has a filter: combine the two with AND")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("--where %q: %w", v, err)

@@ -39,7 +39,7 @@ func readDefinitions(ctx context.Context, s database) (map[string]*definition, e
 	all := map[string]*definition{}
 	for _, r := range rows {
 		if len(r) != 4 {
-			return nil, fmt.Errorf("read the schema: a row from %v has %d cells", s, len(r))
+			return nil, fmt.Errorf("read the schema: a row from %v has an unexpected number of columns (%d)", s, len(r))
 		}
 		if name := schema.Lower(r[1].Data); r[0].Data == "table" {
 			all[name] = parseDefinition(r[1].Data, r[3].Data)

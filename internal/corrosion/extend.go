@@ -82,7 +82,7 @@ func (l *layout) extendTable(n Name, want, has *definition, add func(without []s
 			continue
 		}
 		if reason := add(lacking, name); reason != "" {
-			l.note(n.Agent, "an index of Corrosion is left out: "+reason)
+			l.note(n.Agent, "skipped one of Corrosion's indexes: "+reason)
 		}
 	}
 	return strings.Join(reasons, "; ")
@@ -107,5 +107,5 @@ func describe(plan *regionpb.SchemaPlan) string {
 		}
 		steps = append(steps, s.GetAct()+" "+name)
 	}
-	return "in Firebreak: " + strings.Join(steps, ", ")
+	return "changed the schema in Firebreak: " + strings.Join(steps, ", ")
 }

@@ -54,7 +54,7 @@ func TestFilterSelectsRowsAndProtectsTheOthers(t *testing.T) {
 	m.follow(back, tables("hosts"), filter).says("wrote 0 and deleted 0")
 	m.node.Exec("INSERT INTO hosts (id, region) VALUES ('b', 'iad'), ('d', 'lhr'), ('e', 'iad'), ('f', 'ams')")
 	m.agentHas(hostCount, "5")
-	m.once(back, tables("hosts"), filter, overwrite).ends(1, "id=b: it is outside of --where there")
+	m.once(back, tables("hosts"), filter, overwrite).ends(1, "id=b: it does not match --where there")
 	m.agentHas(hostList, "a:iad b:ams c:iad d:fra e:iad")
 	m.node.Exec("DELETE FROM hosts WHERE id = 'b'")
 	m.once(back, tables("hosts"), filter).ends(0)
@@ -92,7 +92,7 @@ func TestARowThatMovesBetweenTwoRegionsArrives(t *testing.T) {
 	ord.compare(back, atORD).ends(1, `"missing_in":"firebreak"`)
 	ord.once(atORD).ends(0)
 	ord.nodeHas(hostList, "h1:ord o1:ord")
-	iad.compare(back, atIAD).ends(0, "1 rows of Firebreak outside of --where")
+	iad.compare(back, atIAD).ends(0, "1 rows in Firebreak that do not match --where")
 
 	iad.node.Exec("INSERT INTO hosts (id, region) VALUES ('x', 'ord')") // no follower copies it
 	iad.compare(back, atIAD).ends(1, `"key":["x"],"missing_in":"corrosion"`)
@@ -108,7 +108,7 @@ func TestAFollowerGoesOnAfterAReseedHasEmptiedTheLocalTables(t *testing.T) {
 	f.says("keeps the row id=h2")
 	m.nodeHas(hostList, "h1:iad h2:iad")
 	m.nodeHas("SELECT count(*) FROM _followed", "1")
-	m.once(back, tables("hosts")).ends(2, "the node got only some of its rows")
+	m.once(back, tables("hosts")).ends(2, "the node has only the rows that match a filter")
 }
 
 func TestATableThatIsMadeAnewDeletesNothingInCorrosion(t *testing.T) {
@@ -120,7 +120,7 @@ func TestATableThatIsMadeAnewDeletesNothingInCorrosion(t *testing.T) {
 	name := tables("hosts=copy")
 	m.once(name).ends(0)
 	m.node.Exec("DROP TABLE copy; " + create)
-	m.once(back, name).ends(1, "Firebreak lacks 2 of the 2 rows")
+	m.once(back, name).ends(1, "Firebreak is missing 2 of the 2 rows")
 	m.once(name).ends(1, "it was deleted there", "--once --overwrite undoes it")
 	m.once(name, overwrite).ends(0, "wrote 2")
 }

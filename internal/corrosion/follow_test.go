@@ -18,7 +18,7 @@ func TestFollowTakesSchemaRowsAndChanges(t *testing.T) {
 	m := startMove(t, corrosionSchema)
 	m.agent.Exec("CREATE TABLE scratch (id INTEGER PRIMARY KEY)")
 	m.agent.Exec(`INSERT INTO hosts VALUES ('a', 'iad', '{"label": "x"}', '2026-03-01 10:00:00'), ('b', 'iad', '{}', 1706842979630)`)
-	f := m.follow().says("create table hosts", "hosts: 2 rows in Corrosion; wrote 2", "ports: 0 rows", "scratch: left out")
+	f := m.follow().says("create table hosts", "hosts: 2 rows in Corrosion; wrote 2", "ports: 0 rows", "scratch: skipped")
 	m.nodeHas("SELECT group_concat(quote(seen) || quote(label)) FROM hosts", "'2026-03-01 10:00:00''x',1706842979630NULL")
 	m.nodeHas("SELECT count(*) FROM sqlite_schema WHERE name = 'hosts_region' OR name LIKE '%crsql%' OR name = 'scratch'", "1")
 	for _, step := range [][2]string{
@@ -99,7 +99,7 @@ func TestFollowReplacesASilentStream(t *testing.T) {
 		m.agent.Exec("INSERT INTO hosts (id) VALUES (hex(randomblob(8)))")
 		return m.agent.Streams() > 1
 	})
-	f.says("silent although rows have changed")
+	f.says("reported nothing although rows changed")
 }
 
 func TestEveryValueGoesToFirebreakAndBackExactly(t *testing.T) {
@@ -149,7 +149,7 @@ func TestRefusedRowsAreNamedAndStopNoOthers(t *testing.T) {
 		CREATE TABLE mine (worker TEXT NOT NULL, id TEXT NOT NULL, v TEXT, PRIMARY KEY (id, worker))`)
 	m.agent.Exec("INSERT INTO notes VALUES ('a', '1'), ('big', printf('%.70000c', 'x')), ('c', '3')")
 	m.agent.Exec("INSERT INTO mine VALUES ('w1', 'a', ''), ('w2', 'b', '')")
-	m.once().ends(1, "refuses the row id=big", "wrote 2 and deleted 0 in Firebreak; 1 refused", "id=b, worker=w2", "--where for its rows", "rows refused 2")
+	m.once().ends(1, "refuses the row id=big", "wrote 2 and deleted 0 in Firebreak; 1 refused", "id=b, worker=w2", "--where for that worker's rows", "rows refused 2")
 	f := m.follow(where("mine: worker = 'w1'")).says("id=big", "mine: 1 rows")
 	m.agent.Exec("UPDATE notes SET v = '2' WHERE id = 'big'")
 	m.nodeHas("SELECT group_concat(v) FROM notes", "1,2,3")
@@ -173,10 +173,10 @@ func TestAgentOnANewDiskDoesNotWipeTheRegion(t *testing.T) {
 	m.agent.Stop()
 	m.agent.NewDisk()
 	m.agent.Resume()
-	f.says("hosts: the agent lacks transactions", "ports: the agent lacks transactions", "--once --allow-shrink")
+	f.says("hosts: the agent is missing transactions", "ports: the agent is missing transactions", "--once --allow-shrink")
 	m.addHosts(150)
 	m.agent.Exec("UPDATE hosts SET region = 'old'")
-	m.once().ends(1, "the agent lacks transactions")
+	m.once().ends(1, "the agent is missing transactions")
 	f.stop()
 	m.nodeHas(hostCount+" WHERE region = 'iad'", "200")
 	m.once(allowShrink).ends(0)

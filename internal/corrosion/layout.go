@@ -69,7 +69,7 @@ func (l *layout) note(table, text string) {
 
 // omit notes a table that is left out.
 func (l *layout) omit(table, why string) {
-	l.note(table, "left out, because "+why)
+	l.note(table, "skipped, because "+why)
 	l.omitted = append(l.omitted, Problem{Table: table, Text: "the table, because " + why})
 }
 
@@ -132,10 +132,10 @@ func (l *layout) chooseTables(cfg Config, agent, node map[string]*definition) []
 func (l *layout) match(cfg Config, n Name, agent, node *definition, refused string) {
 	remedy := "'firebreak follow corrosion --from' adds it"
 	if cfg.Back {
-		remedy = "add it to the schema files of the side that lacks it"
+		remedy = "add it to the schema files of the side where it is missing"
 	} else if refused != "" {
-		remedy = fmt.Sprintf("Firebreak refuses Corrosion's definition (%s): "+
-			"put a corrected one into the node's schema files, or leave the table out with --tables", refused)
+		remedy = fmt.Sprintf("Firebreak rejects Corrosion's definition (%s): "+
+			"put a corrected one, with the same column types, into the node's schema files, or leave the table out with --tables", refused)
 	}
 	switch {
 	case agent == nil:
@@ -143,12 +143,12 @@ func (l *layout) match(cfg Config, n Name, agent, node *definition, refused stri
 	case strings.HasPrefix(n.Node, "fleet_"):
 		l.problem(n, "Firebreak reserves names that begin with fleet_: choose another with --tables %s=my_%[1]s", n.Agent)
 	case slices.ContainsFunc(agent.key, func(k string) bool { return agent.column(k).affinity == schema.AffinityReal }):
-		l.problem(n, "Firebreak has no keys of type REAL: in Corrosion, move the rows to a table with an INTEGER or TEXT key, "+
+		l.problem(n, "Firebreak does not support primary keys of type REAL: in Corrosion, move the rows to a table with an INTEGER or TEXT key, "+
 			"and leave this table out with --tables")
 	case node == nil:
 		l.problem(n, "the node has no table %s; %s", n.Node, remedy)
 	case !sameKey(agent, node):
-		l.problem(n, "its key is (%s) in Corrosion, and (%s) or of other types in Firebreak: "+
+		l.problem(n, "its primary key is (%s) in Corrosion, but (%s) in Firebreak, or the types differ: "+
 			"if these are different tables, choose another name with --tables %s=my_%[3]s",
 			strings.Join(agent.key, ", "), strings.Join(node.key, ", "), n.Agent)
 	default:
@@ -175,7 +175,7 @@ func (l *layout) chooseColumns(p pair, filter, remedy string) {
 	names := slices.Clone(agent.key)
 	lacks := func(t, other *table, c column) {
 		if !c.generated && (t == p.to || l.purpose == comparing && t == p.node()) {
-			l.problem(p.name, "column %s is left out, because %v lacks it; %s", c.name, t.db, remedy)
+			l.problem(p.name, "column %s is skipped, because it is missing in %v; %s", c.name, t.db, remedy)
 		} else {
 			l.omitted = append(l.omitted, Problem{Table: p.name.Agent, Text: fmt.Sprintf("column %s, which only %v has", c.name, other.db)})
 		}
@@ -220,12 +220,12 @@ func (l layout) check(ctx context.Context, cfg Config) error {
 	}
 	if len(l.pairs)+len(l.problems) == 0 {
 		errs = append(errs, errors.New("there is no table to copy: "+
-			"Corrosion replicates none; --tables names others"))
+			"Corrosion replicates none; name unreplicated tables with --tables"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(cfg.Where)) {
 		if !paired(name) && !slices.ContainsFunc(l.problems, func(p Problem) bool { return p.Table == name }) {
-			errs = append(errs, fmt.Errorf("--where names the table %s, which is not among those to copy: "+
-				"use Corrosion's name of the table", name))
+			errs = append(errs, fmt.Errorf("--where names the table %s, which is not being copied: "+
+				"use the name that the table has in Corrosion", name))
 		}
 	}
 	for _, p := range l.pairs {

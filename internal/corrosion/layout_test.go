@@ -29,12 +29,12 @@ func TestFollowedTablesAndSchemaFilesDoNotDropEachOther(t *testing.T) {
 	m.addHosts(1)
 	m.node.Exec("INSERT INTO machines (id, port) VALUES ('m1', 80)")
 	m.agent.Exec("INSERT INTO machines VALUES ('m1', 'web', 'iad')")
-	m.once().ends(1, "machines: in Firebreak: add column region", "keeps the row id=m1")
+	m.once().ends(1, "machines: changed the schema in Firebreak: add column region", "keeps the row id=m1")
 	m.once(overwrite).ends(0)
 	m.loadFile(corrosionSchema) // the files take the tables over
 	m.nodeHas(hostList, "h1:iad")
 	m.nodeHas("SELECT app || port || region || (SELECT count(*) FROM pairs) FROM machines", "web80iad0")
-	m.once(back).ends(1, "column port is left out, because Corrosion lacks it; add it to the schema files", "pairs: left out")
+	m.once(back).ends(1, "column port is skipped, because it is missing in Corrosion; add it to the schema files", "pairs: skipped")
 	m.agent.Migrate("ALTER TABLE machines ADD port INTEGER; ALTER TABLE machines ADD doc TEXT")
 	m.once(back).ends(0)
 	m.agentHas("SELECT port FROM machines", "80")
@@ -81,9 +81,9 @@ func TestEachNewColumnAndIndexComesByItself(t *testing.T) {
 	m.agent.Migrate(`ALTER TABLE hosts ADD cpus INTEGER CHECK (cpus > 0); ALTER TABLE hosts ADD zone TEXT NOT NULL DEFAULT 'a';
 		CREATE INDEX by_cpus ON hosts (cpus); DROP INDEX hosts_region; CREATE INDEX hosts_region ON hosts (zone, lower(region))`)
 	m.agent.Exec("UPDATE hosts SET cpus = 1, zone = 'b'")
-	m.once().ends(1, "add column zone", "column cpus is left out", "check-change", "an index of Corrosion is left out", "wrote 1 ")
+	m.once().ends(1, "add column zone", "column cpus is skipped", "check-change", "skipped one of Corrosion's indexes", "wrote 1 ")
 	m.nodeHas("SELECT zone || (sql LIKE '%zone%') FROM hosts, sqlite_schema WHERE name = 'hosts_region'", "b1")
-	m.compare(back).ends(1, "column cpus is left out, because Firebreak lacks it")
+	m.compare(back).ends(1, "column cpus is skipped, because it is missing in Firebreak")
 }
 
 func TestTablesThatFirebreakCannotTakeHaveRemedies(t *testing.T) {
@@ -95,7 +95,7 @@ func TestTablesThatFirebreakCannotTakeHaveRemedies(t *testing.T) {
 	for _, table := range []string{"good", "fleet_machines", "pairs", "users"} {
 		m.agent.Exec("INSERT INTO " + table + " (id) VALUES ('a')")
 	}
-	m.once().ends(1, "good: 1 rows", "--tables fleet_machines=my_fleet_machines", "--tables pairs=my_pairs", "(rule unique)", "put a corrected one into the node's schema files")
+	m.once().ends(1, "good: 1 rows", "--tables fleet_machines=my_fleet_machines", "--tables pairs=my_pairs", "(rule unique)", "put a corrected one, with the same column types, into the node's schema files")
 	m.run(tables("good", "users")).ends(2, "table users:", "(rule unique)")
 	m.compare().ends(1, "the node has no table users")
 	m.once(tables("good")).ends(0)
@@ -115,7 +115,7 @@ func TestTableWithRealKeyIsMovedInCorrosion(t *testing.T) {
 	m := startMove(t, `CREATE TABLE loads (at REAL NOT NULL PRIMARY KEY);
 		CREATE TABLE loads2 (at TEXT NOT NULL PRIMARY KEY)`)
 	m.agent.Exec("INSERT INTO loads VALUES (1.5)")
-	m.once().ends(1, "loads: Firebreak has no keys of type REAL: in Corrosion, move the rows")
+	m.once().ends(1, "loads: Firebreak does not support primary keys of type REAL: in Corrosion, move the rows")
 
 	m.agent.Exec("INSERT INTO loads2 SELECT at FROM loads")
 	m.once(tables("loads2")).ends(0)
@@ -143,7 +143,7 @@ func TestATableOrFilterThatCannotWorkIsAUsageError(t *testing.T) {
 	m := startMove(t, corrosionSchema)
 	m.compare().ends(2, "the node has no table hosts; 'firebreak follow corrosion --from' adds it")
 	m.run(tables("nosuch")).ends(2, "Corrosion has no such table")
-	m.run(where("host: region = 'iad'")).ends(2, "use Corrosion's name")
+	m.run(where("host: region = 'iad'")).ends(2, "use the name that the table has in Corrosion")
 	m.run(where("hosts: regoin = 'iad'")).ends(2, "no such column: regoin")
 }
 
@@ -175,7 +175,7 @@ func TestOddKeysUnderAnotherNameWithAFilterOnAGeneratedColumn(t *testing.T) {
 	m.agent.Exec(`UPDATE odd SET doc = '{"r":"ams"}' WHERE r > 0`)
 	m.once(back, name, filter).ends(1, "rows kept 4")
 	m.once(name, filter).ends(0, "deleted 4")
-	m.compare(back, name, filter).ends(0, "4 rows of Corrosion outside")
+	m.compare(back, name, filter).ends(0, "4 rows in Corrosion that do not match")
 	m.restore(m.saved()).ends(0, "restored 4 rows")
 	m.nodeHas("SELECT count(*) FROM even", "5")
 }

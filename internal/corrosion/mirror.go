@@ -91,7 +91,7 @@ func (m *mirror) run(ctx context.Context) {
 		case err == nil && failing != nil:
 			failing = nil
 			retry.Reset()
-			m.reportf("note", "both sides answer again")
+			m.reportf("note", "Corrosion and Firebreak both answer again")
 		}
 	}
 }
@@ -117,7 +117,7 @@ func (m *mirror) sweepAndCheckStream(ctx context.Context, s *silence, periodic b
 	return err
 }
 
-var errSilent = errors.New("it is silent although rows have changed")
+var errSilent = errors.New("the stream reported nothing although rows changed; sweeps copy the missed changes")
 
 // listen keeps a stream open until ctx ends.
 func (m *mirror) listen(ctx context.Context) {
@@ -141,7 +141,7 @@ func (m *mirror) listen(ctx context.Context) {
 				m.reportf("note", "%v does not stream its changes, so they are copied every %v (--every): %v", m.from.db, m.every, err)
 			}
 		} else if worthReporting {
-			m.reportf("retry", "lost the changes of %v, connecting again: %v", m.from.db, err)
+			m.reportf("retry", "lost the change stream of %v, reconnecting: %v", m.from.db, err)
 		}
 		reported = true
 		if backoff.Wait(ctx, wait) != nil {

@@ -72,7 +72,7 @@ func (n *Node) query(ctx context.Context, s statement) (rows [][]record.Value, e
 func (n *Node) exec(ctx context.Context, statements []statement) (affected []int64, err error) {
 	answer, err := n.transact(ctx, statements, false)
 	if s := status.Convert(err); s.Code() == codes.PermissionDenied {
-		return nil, &refusal{reason: s.Message() + "; run a follower on each owner, with --where for its rows"}
+		return nil, &refusal{reason: s.Message() + "; for an owned table, run a follower on each owner, with --where for that worker's rows"}
 	}
 	for _, r := range answer.GetResults() {
 		affected = append(affected, int64(r.GetRowsAffected()))
@@ -102,7 +102,7 @@ func (n *Node) addSchema(ctx context.Context, sql string) (plan *regionpb.Schema
 		return err
 	})
 	if s := status.Convert(err); s.Code() == codes.Unimplemented {
-		return nil, &refusal{reason: "the node is of an older release"}
+		return nil, &refusal{reason: "the node runs an older release: upgrade it"}
 	} else if s.Code() == codes.FailedPrecondition {
 		return nil, &refusal{reason: s.Message()}
 	}
@@ -150,7 +150,7 @@ func markRow(b *backlog, t *table, row *regionpb.WatchRow, deleted bool) error {
 	for i := range values {
 		at := slices.IndexFunc(row.GetColumns(), func(c string) bool { return sameName(c, t.columns[i]) })
 		if at < 0 || at >= len(cells) {
-			return fmt.Errorf("a row of the node's watch lacks the column %s", t.columns[i])
+			return fmt.Errorf("a row from the node's watch is missing the column %s", t.columns[i])
 		}
 		values[i] = cells[at]
 	}

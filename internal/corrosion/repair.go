@@ -124,7 +124,7 @@ func (r *repairer) sort(ctx context.Context, current []rowPair, o occasion) (agr
 			o.kept(row)
 		case v != copyRow, row.source.cells == nil && !o.mayDelete(row.key):
 		case r.back && slices.ContainsFunc(row.source.cells, isBrokenText):
-			r.refuse(row.key, "it has text that is not UTF-8: store that as a blob")
+			r.refuse(row.key, "it has text that is not UTF-8, which would break the queries of Corrosion's clients: store it as a blob")
 		case movedOut(row) && !keepMoved:
 			row.source = storedRow{}
 			fallthrough
@@ -214,7 +214,7 @@ func (r *repairer) copyToAgent(ctx context.Context, writes []write, rows []rowPa
 		writes = append(writes, r.recording(row.key, a, next))
 	}
 	if _, err := r.send(ctx, &r.agreed.table, writes); err != nil {
-		return results, fmt.Errorf("record what Corrosion has taken: %w", err)
+		return results, fmt.Errorf("record the rows that Corrosion accepted: %w", err)
 	}
 	return results, nil
 }

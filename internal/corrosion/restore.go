@@ -58,7 +58,7 @@ func Restore(ctx context.Context, cfg Config, lines io.Reader) error {
 		refused += len(s.refused)
 	}
 	if refused > 0 {
-		return fmt.Errorf("%v has refused %d rows", target, refused)
+		return fmt.Errorf("%v refused %d rows", target, refused)
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func parseSaved(lines io.Reader, db database, definitions map[string]*definition
 		}
 		var saved savedRow
 		if err := json.Unmarshal(line, &saved); err != nil || saved.Side == "" {
-			return nil, fmt.Errorf("line %d is no whole line of an undo file: leave it out, as with sed %[1]dd", number)
+			return nil, fmt.Errorf("line %d of the undo file is incomplete or invalid: remove it, for example with sed %[1]dd", number)
 		} else if saved.Side != sideName(db) {
 			continue
 		}
@@ -118,7 +118,7 @@ func parseSaved(lines io.Reader, db database, definitions map[string]*definition
 		}
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("no line has a row of %v: --from restores rows of Firebreak, and --to rows of Corrosion", db)
+		return nil, fmt.Errorf("the undo file has no rows for %v: --from restores rows in Firebreak, and --to rows in Corrosion", db)
 	}
 	return out, nil
 }

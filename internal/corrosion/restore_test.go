@@ -36,8 +36,8 @@ func TestWhatASweepReplacesCanBeRestoredExactly(t *testing.T) {
 	m.node.Exec(strings.Join(change, ";"))
 	m.once(back).ends(0, "wrote 2 and deleted 3")
 	lines := m.saved()
-	m.restore(lines).ends(2, "--to rows of Corrosion")
-	m.restore(lines+`{"time":"20`, back).ends(2, "line 6 is no whole line")
+	m.restore(lines).ends(2, "--to rows in Corrosion")
+	m.restore(lines+`{"time":"20`, back).ends(2, "line 6 of the undo file is incomplete")
 	for range 2 { // the second time, the file also has the rows that the first restore has overwritten
 		edited := "\ufeff" + strings.ReplaceAll(m.saved(), "\n", "\r\n") + "\r\n"
 		m.restore(edited, back).ends(0, "restored 5 rows in Corrosion")

@@ -71,15 +71,15 @@ func (c *comparer) countUnselected(ctx context.Context, p pair, out *Comparison)
 		if err != nil {
 			return err
 		} else if len(rows) != 1 || len(rows[0]) != 2 {
-			return fmt.Errorf("%v does not answer a count with one row", t.db)
+			return fmt.Errorf("%v did not return exactly one row for a count query", t.db)
 		}
 		if n := int(rows[0][0].Int); n > 0 {
-			c.add(&out.NotCompared, t.db, Problem{p.name.Agent, fmt.Sprintf("%d rows of %v outside of --where", n, t.db), n})
+			c.add(&out.NotCompared, t.db, Problem{p.name.Agent, fmt.Sprintf("%d rows in %v that do not match --where", n, t.db), n})
 		}
 		if n := int(rows[0][1].Int); n > 0 {
 			c.add(&out.Problems, t.db, Problem{p.name.Agent, fmt.Sprintf(
-				"--where is NULL for %d rows of %v, so neither it nor its opposite selects them: give them a value, "+
-					"or decide with IS NULL or IS NOT NULL in --where", n, t.db), n})
+				"--where is NULL for %d rows in %v, so neither the filter nor its negation selects them: give them a value, "+
+					"or add IS NULL or IS NOT NULL to --where", n, t.db), n})
 		}
 	}
 	return nil

@@ -68,7 +68,7 @@ func (s *sender) sendBatch(ctx context.Context, t *table, batch []write, results
 	if refused && !cause.timedOut {
 		// A locked database refuses every transaction in the same way as a bad row.
 		if _, err := t.db.exec(ctx, []statement{sqlOf("DELETE FROM " + t.name() + " WHERE 0")}); err != nil {
-			return fmt.Errorf("%v takes no writes: %w", t.db, err)
+			return fmt.Errorf("%v does not accept writes: %w", t.db, err)
 		}
 	}
 	switch {
@@ -83,7 +83,7 @@ func (s *sender) sendBatch(ctx context.Context, t *table, batch []write, results
 	case err != nil:
 		return err
 	case len(affected) != len(statements):
-		return fmt.Errorf("%v answers %d statements with %d results", t.db, len(statements), len(affected))
+		return fmt.Errorf("%v was sent %d statements, but returned %d results", t.db, len(statements), len(affected))
 	}
 	for _, w := range batch {
 		results[w.key] = applied
@@ -98,7 +98,7 @@ func (s *sender) sendBatch(ctx context.Context, t *table, batch []write, results
 func (s *sender) refuse(k key, reason string) {
 	if !s.refused[k] {
 		s.refused[k] = true
-		s.nameRow("refused", "refuses", k, reason)
+		s.nameRow("refused", "refuses", k, reason+" (each sweep retries refused rows)")
 	}
 }
 
@@ -108,7 +108,7 @@ func (s *sender) nameRow(kind, verb string, k key, reason string) {
 	if s.named <= maxNamed {
 		s.reportf(kind, "%v %s the row %s: %s", s.to.db, verb, KeyText(s.to.columns, k.values()), reason)
 	} else if s.named == maxNamed+1 {
-		s.reportf("note", "more rows are refused or kept: --compare lists them")
+		s.reportf("note", "more rows were refused or kept than are shown here: --compare lists them")
 	}
 }
 

@@ -55,8 +55,8 @@ func (m *mirror) sweep(ctx context.Context) (changed int, err error) {
 		}
 	}
 	if spared > 0 && m.spared == 0 {
-		m.reportf("held", "%v lacks %d of the %d rows that %v has, and they are not deleted: "+
-			"%[1]v may have lost them. If they are to go, run this command with --once --allow-shrink",
+		m.reportf("held", "%v is missing %d of the %d rows that %v has. They are not deleted, because "+
+			"%[1]v may have lost them. To delete them, run this command with --once --allow-shrink",
 			m.from.db, spared, d.targetRows, m.to.db)
 	}
 	if waiting := len(m.refused); waiting > 0 && waiting == untried {
@@ -79,7 +79,7 @@ func (m *mirror) checkAgent(ctx context.Context) error {
 	}
 	now, err := m.agentVersions(ctx, known)
 	if now == nil && err == nil && !m.swept {
-		m.reportf("note", "the agent has no crsql_db_versions, so the follower cannot notice if it falls behind its cluster")
+		m.reportf("note", "the Corrosion agent has no table crsql_db_versions, so the follower cannot detect if the agent falls behind its cluster")
 	}
 	return err
 }

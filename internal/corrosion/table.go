@@ -98,7 +98,7 @@ func (t *table) query(ctx context.Context, rest statement, width int) ([][]recor
 		rows, err = t.db.query(ctx, sqlOf("SELECT "+t.results(true)+string(rest.sql), rest.args...))
 	}
 	if slices.ContainsFunc(rows, func(r []record.Value) bool { return len(r) != width }) {
-		return nil, fmt.Errorf("a row from %v does not have %d cells", t.db, width)
+		return nil, fmt.Errorf("a row from %v does not have the expected %d columns", t.db, width)
 	}
 	return rows, err
 }

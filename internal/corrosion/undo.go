@@ -81,7 +81,7 @@ func (u undoFile) save(ctx context.Context, t *table, keys []key) error {
 		return nil
 	}
 	if err := u.append(lines); err != nil {
-		return fmt.Errorf("save rows before replacing them: %w: name a file that can be written with --undo-file", err)
+		return fmt.Errorf("save rows before replacing them: %w: give a writable file with --undo-file", err)
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ func (u undoFile) save(ctx context.Context, t *table, keys []key) error {
 // append returns when the lines are on the disk.
 func (u undoFile) append(lines []byte) error {
 	if u.path == "" {
-		return errors.New("there is no home directory and no temporary one")
+		return errors.New("found neither a home directory nor a temporary directory")
 	}
 	if err := os.MkdirAll(filepath.Dir(u.path), 0o700); err != nil {
 		return err

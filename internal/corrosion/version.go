@@ -32,7 +32,7 @@ func readVersions(ctx context.Context, db database, s statement) (versions, erro
 	out := versions{}
 	for _, r := range rows {
 		if len(r) != 2 {
-			return nil, fmt.Errorf("read versions: a row from %v has %d cells", db, len(r))
+			return nil, fmt.Errorf("read versions: a row from %v has %d columns, want 2", db, len(r))
 		}
 		out[r[0].Data] = r[1].Int
 	}
@@ -44,8 +44,9 @@ func (p pair) knownVersions(ctx context.Context) (versions, error) {
 	return readVersions(ctx, p.node().db, sqlOf("SELECT actor, version FROM _followed_versions WHERE name = ?", record.Of(p.name.Node)))
 }
 
-var errBehind = errors.New("the agent lacks transactions that Corrosion had before, so nothing is copied until it has " +
-	"caught up: it may be on a new disk. If they are gone for good, run this command with --once --allow-shrink")
+var errBehind = errors.New("the agent is missing transactions that Corrosion had before, so nothing is copied until it has " +
+	"caught up: it may have a new disk, or be another agent. If they are permanently lost, " +
+	"run this command with --once --allow-shrink. If a --to follower has run, then also run it with --once --overwrite")
 
 // agentVersions returns the agent's versions, or errBehind if it lacks known ones. It returns nil
 // for an agent of a release that has no crsql_db_versions, unless versions are known.

@@ -10,13 +10,13 @@ func TestAnAgentThatCannotShowAllTransactionsIsBehind(t *testing.T) {
 	m.once().ends(0)
 	for table, values := range map[string]string{"__corro_bookkeeping_gaps": "1, 1", "__corro_seq_bookkeeping": "1"} {
 		m.agent.Exec("INSERT INTO " + table + " SELECT site_id, " + values + " FROM crsql_db_versions")
-		m.once().ends(1, "the agent lacks transactions")
+		m.once().ends(1, "the agent is missing transactions")
 		m.agent.Exec("DELETE FROM " + table)
 		m.once().ends(0)
 	}
 	m.agent.Exec("DROP TABLE crsql_db_versions")
 	m.once().ends(1, "its versions cannot be read: no such table", "--once --allow-shrink")
-	m.once(allowShrink).ends(0, "cannot notice if it falls behind")
+	m.once(allowShrink).ends(0, "cannot detect if the agent falls behind")
 	m.once().ends(0)
 }
 
