@@ -81,7 +81,7 @@ func (c *Client) AskFirst(ctx context.Context, role string, endpoints []Endpoint
 		errs = append(errs, err)
 	}
 	if len(errs) == 0 {
-		errs = append(errs, fmt.Errorf("there is no %s to ask", role))
+		errs = append(errs, fmt.Errorf("no %s is known to send the request to", role))
 	}
 	return exit.With(worst, errors.Join(errs...))
 }
@@ -103,7 +103,7 @@ func (c *Client) ask(ctx context.Context, role string, p Endpoint, handshake tim
 	}
 	defer conn.close()
 	if role != AnyRole && conn.At.Role != role {
-		return exit.With(exit.Usage, fmt.Errorf("%v is a %s, this command asks a %s", conn.At, conn.At.Role, role))
+		return exit.With(exit.Usage, fmt.Errorf("%v is a %s, but this command needs a %s", conn.At, conn.At.Role, role))
 	}
 	return conn.Explain(call(ctx, conn))
 }
@@ -150,7 +150,7 @@ func (c *Conn) Explain(err error) error {
 func PlainError(err error) error {
 	s, ok := status.FromError(err)
 	if s.Message() == context.DeadlineExceeded.Error() { // the server gave no reason of its own
-		return exit.With(exit.Unanswered, errors.New("it did not answer in time: --timeout gives it longer"))
+		return exit.With(exit.Unanswered, errors.New("the request timed out: raise --timeout to wait longer"))
 	}
 	if !ok || err == nil {
 		return err

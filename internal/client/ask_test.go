@@ -49,7 +49,7 @@ func TestAskRouterSkipsOnlyRoutersThatDoNotAnswer(t *testing.T) {
 		{[]string{down}, exit.Unanswered, down + ": connect: connection refused"},
 		{[]string{down, foreign}, exit.Denied, foreign},
 		{[]string{failing, good}, exit.Failed, "r1 (" + failing + "): bad question"},
-		{[]string{node, good}, exit.Usage, "is a region, this command asks a router"},
+		{[]string{node, good}, exit.Usage, "is a region, but this command needs a router"},
 	} {
 		regions, err := f.Client(identity.Client, client.Settings{Router: c.routers}).Regions(t.Context())
 		if exit.Code(err) != c.code || !strings.Contains(fmt.Sprint(regions, err), c.says) {

@@ -2,7 +2,7 @@
 //
 // The addresses and the certificate come from flags, from the FIREBREAK_ variables or from a named
 // context, in that order. Without any, the client asks the region node of this host, or a running
-// dev federation.
+// dev fleet.
 //
 //	c, err := client.New(client.Config{Settings: client.Settings{Router: routers}})
 //	…
@@ -39,13 +39,13 @@ const defaultSocketDir = "/run/firebreak"
 type Config struct {
 	Settings
 	Context   string        // name of a context; empty means the current one
-	Dev       string        // directory of a dev federation; empty means the default
+	Dev       string        // directory of a dev fleet; empty means the default
 	SocketDir string        // directory with the sockets of this host's nodes; empty means /run/firebreak
 	Timeout   time.Duration // for an answer; zero means DefaultTimeout
 }
 
 // Client asks the processes of one fleet. It holds no connection, and reads its certificate and the
-// dev federation for each call, so a command that runs for weeks gets a renewed certificate. It is
+// dev fleet for each call, so a command that runs for weeks gets a renewed certificate. It is
 // safe for concurrent use.
 type Client struct {
 	cfg   Config   // completed from the variables and the context
@@ -55,12 +55,12 @@ type Client struct {
 // New completes cfg from the variables and the context. It connects to nothing.
 func New(cfg Config) (*Client, error) {
 	if cfg.Context != "" && cfg.Dev != "" {
-		return nil, exit.With(exit.Usage, errors.New("--context and --dev name two places: give one"))
+		return nil, exit.With(exit.Usage, errors.New("--context and --dev cannot be used together"))
 	}
 	cfg.SocketDir = cmp.Or(cfg.SocketDir, defaultSocketDir)
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
 	flags := cfg.addressFlags()
-	if cfg.Dev != "" || len(flags) > 0 && !cfg.hasAddress() { // the latter names a node of a dev federation
+	if cfg.Dev != "" || len(flags) > 0 && !cfg.hasAddress() { // the latter names a node of a dev fleet
 		return &Client{cfg, flags}, nil
 	}
 	more, err := savedSettings(cfg)
@@ -75,7 +75,7 @@ func New(cfg Config) (*Client, error) {
 	return &Client{cfg, flags}, nil
 }
 
-// Exactly returns a client that takes nothing from the variables, a context or a dev federation.
+// Exactly returns a client that takes nothing from the variables, a context or a dev fleet.
 func Exactly(s Settings, timeout time.Duration) *Client {
 	return &Client{cfg: Config{Settings: s, Timeout: timeout}}
 }
@@ -87,7 +87,7 @@ func savedSettings(cfg Config) (Settings, error) {
 		more = environment()
 	}
 	if cfg.Context == "" && !more.isSet() && !cfg.isSet() && os.Getenv(devfile.EnvDir) != "" {
-		return more, nil // the variable for a dev federation goes before the current context
+		return more, nil // the variable for a dev fleet goes before the current context
 	}
 	all, err := ReadContexts()
 	if err != nil {
@@ -98,7 +98,7 @@ func savedSettings(cfg Config) (Settings, error) {
 }
 
 // hostSocket returns the socket of this host's region node. It returns "" if there is none, or if
-// the user may mean another fleet or a running dev federation.
+// the user may mean another fleet or a running dev fleet.
 func (cfg Config) hostSocket() string {
 	if cfg.Context != "" || cfg.Dev != "" {
 		return ""

@@ -38,7 +38,7 @@ func probe(ctx context.Context, source *identity.Source, p Endpoint, limit time.
 	id, err := shakeHands(probing, source, p)
 	if err != nil && probing.Err() != nil && ctx.Err() != context.Canceled {
 		limit = limit.Round(time.Millisecond)
-		return id, exit.With(exit.Unanswered, fmt.Errorf("it did not answer the handshake within %v", limit))
+		return id, exit.With(exit.Unanswered, fmt.Errorf("the TLS handshake timed out after %v", limit))
 	}
 	return id, err
 }
@@ -109,12 +109,12 @@ func (c *Client) dial(ctx context.Context, p Endpoint, limit time.Duration) (*Co
 	}
 	server, err := health.TargetOf(id)
 	if err != nil {
-		return nil, &endpointError{p, exit.With(exit.Usage, fmt.Errorf("%v serves nothing", id))}
+		return nil, &endpointError{p, exit.With(exit.Usage, fmt.Errorf("%v is not a node or a router: check the address", id))}
 	}
 	p.Role, p.Region, p.Name = server.Role, server.Region, server.Name
 	same := func(got identity.ID) error {
 		if got != id {
-			return fmt.Errorf("identity %v, want %v", got, id)
+			return fmt.Errorf("the server identifies as %v, want %v", got, id)
 		}
 		return nil
 	}

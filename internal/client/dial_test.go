@@ -55,7 +55,7 @@ func TestASilentServerIsSaidToBeSilent(t *testing.T) {
 	for _, p := range []Endpoint{{Address: lis.Addr().String()}, {Address: socket.Addr().String(), Socket: true}} {
 		for limit := 50 * time.Millisecond; ; limit *= 2 { // a busy machine needs longer to start a handshake
 			_, err = c.dial(t.Context(), p, limit)
-			if err != nil && strings.Contains(err.Error(), "did not answer the handshake within "+limit.String()) {
+			if err != nil && strings.Contains(err.Error(), "the TLS handshake timed out after "+limit.String()) {
 				break
 			}
 			if limit > 5*time.Second {

@@ -53,13 +53,13 @@ func (c *Conn) Follow(ctx context.Context, path string, handle func(json.RawMess
 		return err
 	}
 	defer body.Close()
-	quiet := time.AfterFunc(maxSilence, func() { cancel(fmt.Errorf("it was silent for %v", maxSilence)) })
+	quiet := time.AfterFunc(maxSilence, func() { cancel(fmt.Errorf("no data received for %v", maxSilence)) })
 	defer quiet.Stop()
 	lines := json.NewDecoder(resetOnRead{body, quiet})
 	for {
 		var line json.RawMessage
 		if err := lines.Decode(&line); err != nil {
-			return status.Errorf(codes.Unavailable, "the router ended the stream: %v", cmp.Or(context.Cause(ctx), err))
+			return status.Errorf(codes.Unavailable, "the router closed the stream: %v", cmp.Or(context.Cause(ctx), err))
 		}
 		if err := handle(line); err != nil {
 			return err
@@ -107,7 +107,7 @@ func (c *Conn) responseError(res *http.Response) error {
 	}
 	raw, _ := io.ReadAll(io.LimitReader(res.Body, 64<<10))
 	if json.Unmarshal(raw, &told) != nil {
-		return exit.With(exit.Failed, fmt.Errorf("%v answers %s: its version has no such view; upgrade it", c.At, res.Status))
+		return exit.With(exit.Failed, fmt.Errorf("%v returned %s: its release does not support this request; upgrade it", c.At, res.Status))
 	}
 	for c := codes.OK; c <= codes.Unauthenticated; c++ {
 		if c.String() == told.Error.Code {

@@ -11,15 +11,15 @@ import (
 )
 
 // ErrTogether says that only some of the three files are given.
-var ErrTogether = errors.New("--cert, --key and --ca belong together")
+var ErrTogether = errors.New("--cert, --key and --ca must be given together")
 
-// Federation returns the running dev federation in a directory, or nil if there is none.
+// Federation returns the running dev fleet in a directory, or nil if there is none.
 // An empty dir means the default.
 func Federation(dir string) (*devfile.Dev, error) {
 	if dir == "" {
 		var err error
 		if dir, err = devfile.DefaultDir(); err != nil {
-			return nil, nil // without a home directory there is no federation
+			return nil, nil // without a home directory there is no fleet
 		}
 	}
 	d, err := devfile.Read(dir)
@@ -27,18 +27,18 @@ func Federation(dir string) (*devfile.Dev, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, exit.With(exit.Usage, fmt.Errorf("dev federation: %w", err))
+		return nil, exit.With(exit.Usage, fmt.Errorf("dev fleet: %w", err))
 	}
 	return &d, nil
 }
 
-// LoadIdentity loads the given certificate, or else that of the operator of a dev federation,
+// LoadIdentity loads the given certificate, or else that of the operator of a dev fleet,
 // which may be nil.
 func LoadIdentity(given identity.Files, dev *devfile.Dev) (*identity.Source, error) {
 	switch {
 	case given.Cert == "" && given.Key == "" && given.CA == "":
 		if dev == nil || dev.Operator == nil {
-			return nil, exit.With(exit.Usage, errors.New("no certificate to call with: give --cert, --key and --ca"))
+			return nil, exit.With(exit.Usage, errors.New("no client certificate: give --cert, --key and --ca"))
 		}
 		given = identity.Files{Cert: dev.Operator.Cert, Key: dev.Operator.Key, CA: dev.Operator.CA}
 	case given.Cert == "" || given.Key == "" || given.CA == "":
@@ -68,17 +68,17 @@ func (c *Client) identity() (*identity.Source, error) {
 	return LoadIdentity(identity.Files{Cert: c.cfg.Cert, Key: c.cfg.Key, CA: c.cfg.CA}, dev)
 }
 
-// Dev returns the running dev federation. It returns nil if none runs, or if the client has an
+// Dev returns the running dev fleet. It returns nil if none runs, or if the client has an
 // address.
 func (c *Client) Dev() *devfile.Dev {
 	if c.cfg.hasAddress() {
 		return nil
 	}
-	dev, _ := Federation(c.cfg.Dev) // a call that needs the federation reports the error
+	dev, _ := Federation(c.cfg.Dev) // a call that needs the fleet reports the error
 	return dev
 }
 
-// federation returns nil if the client has an address and no directory of a federation.
+// federation returns nil if the client has an address and no directory of a fleet.
 func (c *Client) federation() (*devfile.Dev, error) {
 	if c.cfg.Dev == "" && c.cfg.hasAddress() {
 		return nil, nil
@@ -90,10 +90,10 @@ func (c *Client) federation() (*devfile.Dev, error) {
 	return dev, err
 }
 
-var errNobody = errors.New("nobody to ask: give an address by a flag, a FIREBREAK_ variable " +
+var errNobody = errors.New("no fleet to connect to: set an address with a flag, a FIREBREAK_ variable " +
 	"or 'firebreak context use', or start 'firebreak dev'")
 
-// noFederationError explains why no dev federation runs in a directory; empty means the default.
+// noFederationError explains why no dev fleet runs in a directory; empty means the default.
 func noFederationError(given string) error {
 	dir := given
 	if dir == "" {
@@ -101,9 +101,9 @@ func noFederationError(given string) error {
 	}
 	switch {
 	case dir != "" && devfile.InUse(dir):
-		return exit.With(exit.Unanswered, fmt.Errorf("the federation in %s is starting: try again in a few seconds", dir))
+		return exit.With(exit.Unanswered, fmt.Errorf("the dev fleet in %s is starting: try again in a few seconds", dir))
 	case given != "":
-		return exit.With(exit.Usage, fmt.Errorf("there is no dev federation in %s: 'firebreak dev' makes one", dir))
+		return exit.With(exit.Usage, fmt.Errorf("there is no dev fleet in %s: start one with 'firebreak dev'", dir))
 	}
 	return exit.With(exit.Usage, errNobody)
 }

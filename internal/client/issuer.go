@@ -15,9 +15,9 @@ import (
 
 // ErrNoGlobal says that there is no global node to ask.
 var ErrNoGlobal = exit.With(exit.Unanswered,
-	errors.New("the router knows no global node: try again, or name one with --node"))
+	errors.New("the router knows no global node: try again, or give one with --node"))
 
-var errNoIssuer = errors.New("it runs an earlier release, which issues no certificates")
+var errNoIssuer = errors.New("it runs an earlier release, which cannot issue certificates")
 
 // AskIssuer calls the first global node that answers and has an issuer, within the timeout.
 func (c *Client) AskIssuer(ctx context.Context, call Call) error {
@@ -31,7 +31,7 @@ func (c *Client) AskIssuerBesides(ctx context.Context, name string, call Call) e
 	defer cancel()
 	globals, err := c.Globals(ctx)
 	if exit.Code(err) == exit.Unanswered {
-		return fmt.Errorf("%w\nto ask a global node without a router, give its address with --node", err)
+		return fmt.Errorf("%w\nto reach a global node without a router, give its address with --node", err)
 	} else if err != nil {
 		return err
 	}

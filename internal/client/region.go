@@ -12,7 +12,7 @@ import (
 )
 
 // ErrNoRegions is the error for an answer that covers no region at all.
-var ErrNoRegions = exit.With(exit.Unanswered, errors.New("the router knows no region"))
+var ErrNoRegions = exit.With(exit.Unanswered, errors.New("the router does not know any region yet"))
 
 // AnswerError returns an error with the exit code for an answer: 4 if the answer is incomplete, 3 if
 // it is complete and nothing was found. Otherwise it returns nil.
@@ -20,7 +20,7 @@ func AnswerError(found, complete bool) error {
 	switch {
 	case !complete:
 		return exit.With(exit.Partial,
-			errors.New("the answer is partial: some region is not covered, or the list of regions is not confirmed"))
+			errors.New("the answer is partial: a region is not covered, or the list of regions may be out of date"))
 	case !found:
 		return exit.With(exit.NotFound, errors.New("not found in any region"))
 	}
@@ -64,7 +64,7 @@ func (c *Client) Gateways(ctx context.Context) ([]Gateways, error) {
 }
 
 // Globals returns the global node that the user has named, or the global nodes that a router knows,
-// or those of the dev federation. Of a router's, the revoked are left out, and those that answer it
+// or those of the dev fleet. Of a router's, the revoked are left out, and those that answer it
 // come first.
 func (c *Client) Globals(ctx context.Context) (globals []Endpoint, err error) {
 	if !c.HasRouter() {

@@ -28,7 +28,7 @@ type Endpoint struct {
 	Address string // host:port, or the path of a socket
 	Socket  bool   // Address is a unix socket
 
-	inDev bool // a process of the dev federation
+	inDev bool // a process of the dev fleet
 }
 
 func (e Endpoint) String() string {
@@ -48,13 +48,13 @@ func (e Endpoint) Flag() string {
 	return e.Address
 }
 
-// Routers returns the routers that the user has named, or those of the dev federation.
+// Routers returns the routers that the user has named, or those of the dev fleet.
 func (c *Client) Routers() ([]Endpoint, error) {
 	if err := c.checkOneAddress(); err != nil {
 		return nil, err
 	}
 	if !c.HasRouter() && c.HasNode() {
-		return nil, exit.With(exit.Usage, errors.New("this command asks a router: give --router"))
+		return nil, exit.With(exit.Usage, errors.New("this command needs a router: give --router"))
 	}
 	if !c.HasRouter() {
 		return c.devNodes(Router)
@@ -72,7 +72,7 @@ func (c *Client) Routers() ([]Endpoint, error) {
 	return endpoints, nil
 }
 
-// Nodes returns the node that the user has named, or all nodes of a role in the dev federation.
+// Nodes returns the node that the user has named, or all nodes of a role in the dev fleet.
 func (c *Client) Nodes(role string) ([]Endpoint, error) {
 	if err := c.checkOneAddress(); err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (c *Client) Nodes(role string) ([]Endpoint, error) {
 		node, err := c.namedNode(role)
 		return []Endpoint{node}, err
 	case c.HasRouter():
-		return nil, exit.With(exit.Usage, errors.New("this command asks a node: give --node"))
+		return nil, exit.With(exit.Usage, errors.New("this command needs a node: give --node"))
 	}
 	return c.devNodes(role)
 }
@@ -99,11 +99,11 @@ func (c *Client) Node(role string) (Endpoint, error) {
 		return Endpoint{Role: Region, Address: socket, Socket: true}, nil
 	}
 	return Endpoint{}, exit.With(exit.Usage, fmt.Errorf(
-		"this command asks one %s: give --node or --socket, or run it on the node's host", strings.TrimSpace(role+" node")))
+		"this command needs one %s: give --node or --socket, or run it on the node's host", strings.TrimSpace(role+" node")))
 }
 
 // Processes returns the routers and the node that the user has named, or else every process of
-// the dev federation.
+// the dev fleet.
 func (c *Client) Processes() (all []Endpoint, err error) {
 	if !c.HasRouter() && !c.HasNode() {
 		return c.devNodes(Region, Global, Router)
@@ -124,7 +124,7 @@ func (c *Client) Processes() (all []Endpoint, err error) {
 // checkOneAddress refuses address flags that exclude each other.
 func (c *Client) checkOneAddress() error {
 	if len(c.flags) > 1 {
-		return exit.With(exit.Usage, fmt.Errorf("%s name different places: give one", strings.Join(c.flags, " and ")))
+		return exit.With(exit.Usage, fmt.Errorf("%s cannot be used together", strings.Join(c.flags, " and ")))
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ func (c *Client) namedNode(role string) (Endpoint, error) {
 	return Endpoint{Role: role, Address: c.cfg.Node}, err
 }
 
-// devNode finds a process of the dev federation by region/name, or by its name alone if that is
+// devNode finds a process of the dev fleet by region/name, or by its name alone if that is
 // unique.
 func (c *Client) devNode(name string) (Endpoint, error) {
 	found, err := c.devNodes(Region, Global, Router)
@@ -154,14 +154,14 @@ func (c *Client) devNode(name string) (Endpoint, error) {
 	switch len(found) {
 	case 0:
 		return Endpoint{}, exit.With(exit.Usage,
-			fmt.Errorf("the dev federation has no node %q: 'firebreak status' lists them", name))
+			fmt.Errorf("the dev fleet has no node %q: 'firebreak status' lists them", name))
 	case 1:
 		return found[0], nil
 	}
 	return Endpoint{}, exit.With(exit.Usage, fmt.Errorf("several nodes are named %q: give region/name", name))
 }
 
-// devNodes returns the processes of the dev federation that have one of the roles.
+// devNodes returns the processes of the dev fleet that have one of the roles.
 func (c *Client) devNodes(roles ...string) ([]Endpoint, error) {
 	if _, err := c.identity(); err != nil {
 		return nil, err

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 }
 
 // places sets up every source of addresses, each with addresses of its own. It returns the directory
-// of the host's socket, and that of the dev federation.
+// of the host's socket, and that of the dev fleet.
 func places(t *testing.T) (socketDir, devDir string) {
 	me := certtest.New(t, "acme").Files(identity.ID{Role: identity.Operator, Name: "me"})
 	t.Setenv("FIREBREAK_CERT", me.Cert)
@@ -79,7 +79,7 @@ func TestFlagsComeBeforeVariablesContextDevAndHost(t *testing.T) {
 		{name: "ambiguous name", cfg: client.Config{Dev: devDir, Settings: client.Settings{Node: "w1"}},
 			routers: "give --router", node: "give region/name"},
 		{name: "two flags", cfg: client.Config{Settings: client.Settings{Router: router.Router, Node: "flag:2"}},
-			routers: "name different places", node: "name different places"},
+			routers: "cannot be used together", node: "cannot be used together"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for name, value := range c.variables {

@@ -57,7 +57,7 @@ func CheckDomain(s string) error {
 	}
 	for label := range strings.SplitSeq(strings.TrimSuffix(s, "."), ".") {
 		if checkName("", strings.ToLower(label), MaxNodeName, "-") != nil || strings.ContainsFunc(label, func(r rune) bool { return r > unicode.MaxASCII }) {
-			return fmt.Errorf("%q: want names of letters, digits and inner hyphens with dots between them, such as firebreak.internal", s)
+			return fmt.Errorf("%q: want a domain name such as firebreak.internal, made of letters, digits and inner hyphens", s)
 		}
 	}
 	return nil
@@ -87,7 +87,7 @@ func (id MachineID) Check() error {
 	case !utf8.ValidString(string(id)):
 		return fmt.Errorf("machine id %q is not valid UTF-8", string(id))
 	case strings.ContainsFunc(string(id), unicode.IsControl):
-		return fmt.Errorf("machine id %q holds a control character", string(id))
+		return fmt.Errorf("machine id %q contains a control character", string(id))
 	}
 	return nil
 }
@@ -107,7 +107,7 @@ func checkName(what, s string, limit int, inner string) error {
 		if strings.IndexByte(inner, c) >= 0 && i > 0 && i < len(s)-1 {
 			continue
 		}
-		return fmt.Errorf("%s name %q: want lower-case letters and digits, and %q only inside", what, s, inner)
+		return fmt.Errorf("%s name %q: want lower-case letters and digits, and %q only between them", what, s, inner)
 	}
 	return nil
 }
@@ -121,13 +121,13 @@ func CheckAddress(s string) (string, error) {
 	a, err := netip.ParseAddr(s)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("address %q is no IP literal (host names are not resolved)", s)
+		return "", fmt.Errorf("address %q is not an IP address (host names are not resolved)", s)
 	case a.Zone() != "":
-		return "", fmt.Errorf("address %q has a zone", s)
+		return "", fmt.Errorf("address %q must not have an IPv6 zone", s)
 	}
 	a = a.Unmap()
 	if a.IsUnspecified() || a.IsMulticast() || a == broadcast {
-		return "", fmt.Errorf("address %q cannot be served", s)
+		return "", fmt.Errorf("address %q cannot receive traffic", s)
 	}
 	return a.String(), nil
 }

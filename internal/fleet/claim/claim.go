@@ -20,9 +20,40 @@
 // regions with Across.
 //
 // All functions are pure and independent of the order of the rows.
-// docs/reference/handover.md has the rules for users. The package's tests play every
+// docs/guides/migrate.md has the rules for users. The package's tests play every
 // history of a few events, also with each rule left out: TestEachClauseIsNeeded tells why
 // each is there. The SQL view fleet_current implements the same rules as Resolve.
+//
+// # Hand-over
+//
+// A node never stops a machine. It tells the worker's daemon to.
+//
+//  1. The new worker publishes its row with an epoch above all that its node knows: see
+//     NextEpoch. The old worker may be dead. If the new copy never starts, nothing changes.
+//  2. The old worker's node asks the new one's whether it runs the machine: see
+//     ConfirmsRunning. Only after a yes does it tell its daemon to stop the old copy: see
+//     MayStop. A worker that is cut off does so when it is back. In another region, the
+//     platform must stop the old copy.
+//  3. A restarted node takes over, moves and stops nothing until its daemon has listed what
+//     runs. So a database or host that comes back older stops no other copy.
+//  4. A destroy stops every copy. The id is free after 24 hours, if no worker claims it then.
+//
+// A take-over or move is refused if the machine was destroyed, or the local copy is being
+// stopped: see MayTakeOver. Two simultaneous take-overs both run, contested, until one more
+// take-over decides. If a daemon ignores its instructions, hidden copies on its worker keep
+// running, and raise an alarm after 10 minutes.
+//
+// # Limits
+//
+//   - If the new copy dies after its yes and before the old one stops, both are gone.
+//   - If the new worker dies after its copy has started, an old copy that still runs stays
+//     hidden until the dead worker is evicted.
+//   - An eviction forgets epochs, so take over a dead worker's machines before evicting it.
+//   - An older copy can win if two take-overs crossed, a live worker was evicted, or a node
+//     lost its disk and no peer had its row.
+//   - A destroy is lost if its writer is evicted, or loses its disk and no peer returns the
+//     row within 2 seconds.
+//   - An evicted host that returns after a day runs its destroyed machines again.
 package claim
 
 import (
@@ -53,7 +84,7 @@ func ParseLocation(s string) (Location, error) {
 	region, worker, ok := strings.Cut(s, "/")
 	p := Location{fleet.Region(region), fleet.Worker(worker)}
 	if !ok {
-		return p, fmt.Errorf("place %q: want REGION/WORKER", s)
+		return p, fmt.Errorf("invalid location %q: want REGION/WORKER", s)
 	}
 	return p, errors.Join(p.Region.Check(), p.Worker.Check())
 }

@@ -188,7 +188,7 @@ func TestWhyNot(t *testing.T) {
 		{"a failing check is not", one(at("a", 1, claim.Started)), claim.Endpoint{Health: claim.Failing, Addresses: ok.Addresses}, []string{"its health is failing"}},
 		{"no address is not", one(at("a", 1, claim.Started)), claim.Endpoint{}, []string{"it has no address"}},
 		{"an address that cannot be served is not", one(at("a", 1, claim.Started)), claim.Endpoint{Addresses: []string{"10.0.0.1", "host"}},
-			[]string{`address "host" is no IP literal (host names are not resolved)`}},
+			[]string{`address "host" is not an IP address (host names are not resolved)`}},
 		{"every reason is named", one(at("a", 1, claim.Stopping)), claim.Endpoint{Health: claim.Failing},
 			[]string{"its state is stopping", "its health is failing", "it has no address"}},
 	} {

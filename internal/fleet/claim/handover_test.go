@@ -12,7 +12,7 @@ import (
 )
 
 // An outcome is identified by its first letter. Capital letters are faults; small letters
-// are limits that docs/reference/handover.md accepts.
+// are limits that the package comment accepts.
 
 // judge returns what is wrong with a quiet state, in which nothing more happens by itself.
 func (m *model) judge(s *state) (out []string) {

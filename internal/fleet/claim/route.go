@@ -49,5 +49,5 @@ func (v Verdict) hidden() string {
 	case by.Location != Location{}:
 		return fmt.Sprintf("%v took it over at epoch %d", by.Location, by.Epoch)
 	}
-	return "its region hides it"
+	return "another copy in its region replaces it"
 }

@@ -13,6 +13,32 @@
 // Select applies steps 3 to 5 for one service, and Offered for a client that chooses the
 // service itself. Choose applies all steps to a list of machines. All functions are pure. A
 // region is not trusted to send valid addresses and ports: Select leaves out invalid ones.
+//
+// # Details
+//
+// Step 4 also holds across regions. A machine without ports loses its address only to a
+// machine of another region.
+//
+// A machine is sure to answer if it is healthy, not suspect, and in a region that answers.
+// The machines of an unreachable region keep their rank, so a proxy must try another machine
+// if they do not answer.
+//
+// No weight moves a machine to another rank. A machine of weight 0 is not a candidate, so it
+// is not sure to answer, and takes no address from another machine. Interfaces limit weights,
+// and Scale shrinks a rank to fit: templates get at most 256, and SRV records the weight times
+// 256, at most 65535, because HAProxy divides it by 256. A gRPC client of xDS gets a locality
+// for each region and weight, because its round robin ignores the weights of endpoints.
+//
+// With a tag, steps 4 to 6 apply among the machines with that tag alone: if all of them fail
+// their checks, they still get the tag's traffic. A release without weights and tags passes
+// both on, but its edges and catalogs ignore them, including weight 0.
+//
+// A request that names no service means http, with these exceptions:
+//
+//   - The resolver and xDS for a gRPC client use each machine's service grpc, else http.
+//   - Lookup and /api/v1/where return every machine that gets traffic for some service.
+//   - A and AAAA records have all machines if none has the service http: see AppendHosts.
+//   - explain shows all machines if none has a port.
 package endpoint
 
 import (

@@ -136,11 +136,11 @@ func (r Record) Check() error {
 	}
 	switch {
 	case r.Class > MaxClass:
-		return fmt.Errorf("class %d is over the limit of %d", r.Class, MaxClass)
+		return fmt.Errorf("machine count class %d is over the limit of %d", r.Class, MaxClass)
 	case r.Class > 0 && r.WithdrawnSince != 0:
-		return fmt.Errorf("class %d with a time of withdrawal", r.Class)
+		return fmt.Errorf("machine count class %d must not have a withdrawal time", r.Class)
 	case r.Class == 0 && (r.WithdrawnSince <= 0 || uint64(r.WithdrawnSince) > r.Rank.Stamp):
-		return fmt.Errorf("withdrawal since %d is not in 1 to its stamp %d", r.WithdrawnSince, r.Rank.Stamp)
+		return fmt.Errorf("withdrawal time %d is not between 1 and the entry's timestamp %d", r.WithdrawnSince, r.Rank.Stamp)
 	}
 	return nil
 }

@@ -94,7 +94,7 @@ func Parse(metadata string) (Traits, error) {
 	return t, nil
 }
 
-var errNoObject = errors.New("metadata is no JSON object")
+var errNoObject = errors.New("metadata is not a JSON object")
 
 // Of is Parse for a reader: invalid traits count as none.
 func Of(metadata string) Traits {
@@ -133,7 +133,7 @@ func Set(metadata string, t Traits) (string, error) {
 	}
 	var others map[string]json.RawMessage
 	if had := fields[Key]; had != nil && json.Unmarshal(had, &others) != nil {
-		return "", fmt.Errorf("the key %q of the metadata is needed for weight, tags and source: rename yours", Key)
+		return "", fmt.Errorf("the metadata key %q is reserved for weight, tags and source: rename yours", Key)
 	}
 	maps.DeleteFunc(others, func(key string, _ json.RawMessage) bool {
 		return slices.ContainsFunc(keys, func(known string) bool { return strings.EqualFold(key, known) })

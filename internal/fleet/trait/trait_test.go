@@ -40,7 +40,7 @@ var parseCases = []struct {
 	{metadata: `{"firebreak": {"tags": ["a\nb"]}}`, err: "without control characters"},
 	{metadata: `{"firebreak": {"tags": ["` + strings.Repeat("a", 1025) + `"]}}`, err: "want 1 to 1024 bytes"},
 	{metadata: `{"firebreak": {"tags": [` + strings.Repeat(`"a",`, 128) + `"a"]}}`, err: "129 tags"},
-	{metadata: `["firebreak"]`, err: "no JSON object"},
+	{metadata: `["firebreak"]`, err: "not a JSON object"},
 }
 
 func TestParseReadsOnlyValidTraitsUnderTheKey(t *testing.T) {

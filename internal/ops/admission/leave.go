@@ -44,7 +44,7 @@ func Leave(ctx context.Context, c *client.Client, name string, cfg LeaveConfig) 
 		return out, err
 	case s.Role == identity.Operator || !s.listed:
 		return out, exit.With(exit.NotFound,
-			fmt.Errorf("%s is no process of the fleet: 'firebreak revoke %[1]s' ends its certificate", s.path))
+			fmt.Errorf("%s is not a process of the fleet: 'firebreak revoke %[1]s' revokes its certificate", s.path))
 	case len(s.roster) == 0:
 		return out, exit.With(exit.Unanswered,
 			errors.New("no router returned the list of processes in time: see 'firebreak status', and try again"))
@@ -62,7 +62,7 @@ func Leave(ctx context.Context, c *client.Client, name string, cfg LeaveConfig) 
 		return out, err
 	}
 	if out.Machines, err = l.takeOut(ctx); err != nil {
-		return out, fmt.Errorf("%w\n%s is revoked, but still expected: run this command again to finish", err, s.path)
+		return out, fmt.Errorf("%w\n%s is revoked, but still on the roster: run this command again to finish", err, s.path)
 	}
 	out.Expected, out.Ran = false, s.process.Answers || s.process.Revoked
 	return out, nil
@@ -83,7 +83,7 @@ func (l leaver) drain(ctx context.Context) error {
 		return err
 	}
 	refusal := func(remedy string) error {
-		return fmt.Errorf("%s has %d machines, which would get no traffic any more: %s, or add --allow-shrink", l.path,
+		return fmt.Errorf("%s has %d machines, which would stop getting traffic: %s, or add --allow-shrink", l.path,
 			machines, remedy)
 	}
 	switch {
@@ -120,13 +120,13 @@ func (l leaver) startDrain(ctx context.Context) bool {
 	at := []client.Endpoint{{Address: l.process.Address}}
 	err := l.ask(ctx, client.Region, at, func(ctx context.Context, conn *client.Conn) error {
 		if conn.At.Region != l.Region || conn.At.Name != l.Name {
-			return fmt.Errorf("%v answers at its address", conn.At)
+			return fmt.Errorf("another process, %v, answers at its address", conn.At)
 		}
 		_, err := conn.Region().SetWorker(ctx, &regionpb.SetWorkerRequest{Draining: true, OnlyDraining: true})
 		return err
 	})
 	if err != nil {
-		l.cfg.Note("%s is not drained: %v", l.path, err)
+		l.cfg.Note("cannot drain %s: %v", l.path, err)
 	}
 	return err == nil
 }
@@ -145,7 +145,7 @@ func (l leaver) countMachines(ctx context.Context) (count int, _ error) {
 		return err
 	})
 	if err != nil {
-		return 0, fmt.Errorf("%w\nanother node of region %s must run to take %s out. 'firebreak revoke %[3]s' needs none",
+		return 0, fmt.Errorf("%w\nanother node of region %s must be running to remove %s. 'firebreak revoke %[3]s' works without one",
 			err, l.Region, l.path)
 	}
 	return count, nil

@@ -84,7 +84,7 @@ func (p pattern) choose(known []identity.ID) (identity.ID, bool, error) {
 	}
 	slices.Sort(names)
 	return identity.ID{}, false, exit.With(exit.Usage,
-		fmt.Errorf("%s has several meanings: give one of %s", p.typed, strings.Join(names, ", ")))
+		fmt.Errorf("%s is ambiguous: give one of %s", p.typed, strings.Join(names, ", ")))
 }
 
 // callerPath returns the name of an identity that may be no process, as revoke accepts it.

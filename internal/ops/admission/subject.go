@@ -69,9 +69,9 @@ func (p pattern) resolve(members []Member, roster []survey.Entry, unlisted bool)
 			survey.Path(id))
 	case bare && !listed:
 		return subject{}, notFound("no host has joined as %s: 'firebreak status' lists the processes. "+
-			"For a certificate that was made by hand, write operator/%[1]s, client/%[1]s or REGION/%[1]s", p.name)
+			"For a manually issued certificate, write operator/%[1]s, client/%[1]s or REGION/%[1]s", p.name)
 	case !listed && !unlisted && !p.isCaller():
-		return subject{}, notFound("the fleet knows no %s: 'firebreak status' lists the processes. "+
+		return subject{}, notFound("%s is not known in the fleet: 'firebreak status' lists the processes. "+
 			"To revoke a certificate of that name anyway, run 'firebreak revoke %[1]s --force'", p.typed)
 	case !listed:
 		id = p.ids[0]

@@ -40,7 +40,7 @@ func (l leaver) takeOut(ctx context.Context) (machines uint64, err error) {
 	case identity.Node:
 		peers := l.peers(client.Region)
 		if len(peers) == 0 && l.process.ID == l.ID {
-			l.cfg.Note("region %s has no other node: 'firebreak region remove %[1]s' takes the region out", l.Region)
+			l.cfg.Note("region %s has no other node: 'firebreak region remove %[1]s' removes the region", l.Region)
 		}
 		_, err = l.insist(ctx, client.Region, peers, evict)
 		return machines, err
@@ -101,7 +101,7 @@ func (l leaver) insist(
 		var code codes.Code
 		err := l.ask(ctx, role, peers, func(ctx context.Context, conn *client.Conn) error {
 			if conn.At.Role == client.Router && l.Role == identity.Router && conn.At.Name == l.Name {
-				return exit.With(exit.Unanswered, fmt.Errorf("%v is the router that leaves", conn.At))
+				return exit.With(exit.Unanswered, fmt.Errorf("%v is the router that is being removed", conn.At))
 			}
 			err := call(ctx, conn)
 			code = status.Code(err)
@@ -113,7 +113,7 @@ func (l leaver) insist(
 		case code != codes.FailedPrecondition:
 			return true, err
 		case attempt == maxRetries || time.Since(begun) > patience:
-			return true, fmt.Errorf("%w\na peer that has not joined, or hears no global node, still accepts %s: stop it on "+
+			return true, fmt.Errorf("%w\na peer that did not join with a token, or reaches no global node, still accepts %s: stop it on "+
 				"its host", err, l.path)
 		case attempt == 0:
 			l.cfg.Note("%s is revoked; waiting until its peers see it as down", l.path)

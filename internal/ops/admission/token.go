@@ -106,7 +106,7 @@ func CreateToken(ctx context.Context, c *client.Client, o Order) (out Created, e
 		reply, err := conn.Issuer().CreateToken(ctx, o.request())
 		out.Token, out.Text, out.Command = tokenOf(reply.GetToken()), reply.GetText(), "firebreak join "+reply.GetText()
 		if err == nil && !isPlainToken(out.Text) {
-			return fmt.Errorf("%v has answered with something that is no token", conn.At)
+			return fmt.Errorf("%v returned an invalid token", conn.At)
 		}
 		return err
 	})
@@ -130,7 +130,7 @@ func revokeReplaced(
 	members = slices.DeleteFunc(members, func(m Member) bool { return m.ID != id })
 	if len(members) == 0 {
 		return 0, exit.With(exit.NotFound, fmt.Errorf("no host has joined as %s, so the name is free: leave out --replace. "+
-			"For a certificate that was made by hand, first run 'firebreak revoke %[1]s'", survey.Path(id)))
+			"For a manually issued certificate, first run 'firebreak revoke %[1]s'", survey.Path(id)))
 	}
 	holders := unrevoked(members)
 	return len(holders), revoke(ctx, conn, operator, holders, &issuerpb.RevokeRequest{Force: force})
@@ -176,7 +176,7 @@ func RevokeToken(ctx context.Context, c *client.Client, text string) (id string,
 	}
 	if len(id) != len(token.Secret{}.ID()) {
 		return "", exit.With(exit.Usage,
-			errors.New("this is neither a token nor an id: 'firebreak token list' shows the ids"))
+			errors.New("this is neither a token nor a token id: 'firebreak token list' shows the ids"))
 	}
 	return id, c.AskIssuer(ctx, func(ctx context.Context, conn *client.Conn) error {
 		_, err := conn.Issuer().RevokeToken(ctx, &issuerpb.RevokeTokenRequest{Id: id})

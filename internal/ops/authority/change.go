@@ -69,7 +69,7 @@ func begin(ctx context.Context, cl *client.Client, cfg Config, also ...*x509.Cer
 	}
 	if got, want := c.signer.Fleet(), c.caller.ID().Fleet; got != want {
 		return c, exit.With(exit.Usage,
-			fmt.Errorf("the authority in %s is of fleet %q, and your certificate of %q", cfg.Dir, got, want))
+			fmt.Errorf("the CA in %s belongs to fleet %q, but your certificate belongs to fleet %q", cfg.Dir, got, want))
 	}
 	c.trusted = slices.Concat(c.caller.Authorities(), also, []*x509.Certificate{c.signer.Certificate()})
 	c.issuer, err = readIssuer(ctx, cl, c.trusted)
@@ -80,10 +80,10 @@ func begin(ctx context.Context, cl *client.Client, cfg Config, also ...*x509.Cer
 func (c change) checkSignerIsListed() error {
 	switch {
 	case c.issuer.trust.Number == 0:
-		return errors.New("the fleet has no issuing key, so no process follows a list of authorities: " +
+		return errors.New("the fleet has no issuing key, so it does not distribute a list of trusted CAs: " +
 			"change the ca.pem of each host by hand. 'firebreak authority use' turns issuing on")
 	case !c.issuer.lists(c.signer.Certificate()):
-		return fmt.Errorf("the fleet does not trust the authority in %s: give --dir one that 'firebreak authority status' "+
+		return fmt.Errorf("the fleet does not trust the CA in %s: set --dir to a CA that 'firebreak authority status' "+
 			"lists", c.Dir)
 	}
 	return nil
@@ -121,7 +121,7 @@ func Add(ctx context.Context, cl *client.Client, path string, cfg Config) (Resul
 	}
 	fingerprint := identity.Fingerprint(added)
 	lags := func(p Process) bool { return !p.trusts(fingerprint) }
-	all, err := c.await(ctx, "trust the new authority", lags)
+	all, err := c.await(ctx, "trust the new CA", lags)
 	return resultOf(fingerprint, all, lags), err
 }
 
@@ -130,10 +130,10 @@ func checkAdded(a *x509.Certificate, path, fleetName string) error {
 	switch {
 	case isOurs && of != fleetName:
 		return exit.With(exit.Usage,
-			fmt.Errorf("the authority in %s is of fleet %q: make one with 'firebreak tls init --fleet %s --dir DIR'",
+			fmt.Errorf("the CA in %s belongs to fleet %q: create one with 'firebreak tls init --fleet %s --dir DIR'",
 				path, of, fleetName))
 	case time.Now().After(a.NotAfter):
-		return exit.With(exit.Usage, fmt.Errorf("the authority in %s has expired", path))
+		return exit.With(exit.Usage, fmt.Errorf("the CA in %s has expired", path))
 	}
 	return nil
 }

@@ -20,10 +20,10 @@ func readAuthority(path string) (*x509.Certificate, error) {
 	switch {
 	case err != nil:
 	case len(certs) > 1 && !isOwnFile(path):
-		err = fmt.Errorf("%s has %d certificates: name the directory of one authority, or a file with only its certificate",
+		err = fmt.Errorf("%s has %d certificates: give the directory of one CA, or a file with only its certificate",
 			path, len(certs))
 	case !certs[0].IsCA:
-		err = fmt.Errorf("%s is no authority's certificate: 'firebreak tls init' makes one", path)
+		err = fmt.Errorf("%s is not a CA certificate: 'firebreak tls init' creates one", path)
 	default:
 		return certs[0], nil
 	}
@@ -52,7 +52,7 @@ func (c change) distrust(fingerprint string) error {
 	return c.editCA(func(all []*x509.Certificate) []*x509.Certificate {
 		isOld := func(a *x509.Certificate) bool { return identity.Fingerprint(a) == fingerprint }
 		if path := c.caller.Files().CA; isOld(all[0]) && isOwnFile(path) {
-			c.Note("your CA file %s is the old authority's own, so you still trust it: use the new authority's ca.pem", path)
+			c.Note("your CA file %s is the old CA's own ca.pem, so you still trust the old CA: use the new CA's ca.pem", path)
 			return all
 		}
 		return slices.DeleteFunc(all, isOld)
@@ -74,8 +74,8 @@ func (c change) editCA(edit func([]*x509.Certificate) []*x509.Certificate) error
 		path = target
 	}
 	if err := identity.ReplaceFile(path, identity.EncodeCerts(after...), 0o644); err != nil {
-		return fmt.Errorf("update your CA file: %w: run this command as a user who may write it", err)
+		return fmt.Errorf("update your CA file: %w: run this command as a user who can write it", err)
 	}
-	c.Note("your CA file %s is updated", path)
+	c.Note("updated your CA file %s", path)
 	return nil
 }

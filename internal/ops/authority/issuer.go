@@ -77,7 +77,7 @@ func (a *answer) read(ctx context.Context, conn *client.Conn) (err error) {
 	}
 	info, _ := server.AuthInfo.(credentials.TLSInfo)
 	if len(info.State.PeerCertificates) == 0 {
-		return fmt.Errorf("%v has shown no certificate", conn.At)
+		return fmt.Errorf("%v presented no certificate", conn.At)
 	}
 	if a.holder, err = identity.HolderOf(info.State.PeerCertificates[0]); err != nil {
 		return err
@@ -96,8 +96,8 @@ func combine(answers []answer, trusted []*x509.Certificate) (out issuer, _ error
 	answers = slices.DeleteFunc(answers, func(a answer) bool { return revoked[a.holder] })
 	if len(answers) == 0 {
 		return out, exit.With(exit.Unanswered,
-			errors.New("every global node that answers is revoked, or another one says so: "+
-				"start one that is not, and name it with --node"))
+			errors.New("every global node that answers is reported as revoked: "+
+				"start one that is not revoked, and give it with --node"))
 	}
 	var unsigned error
 	for _, a := range answers {
@@ -105,7 +105,7 @@ func combine(answers []answer, trusted []*x509.Certificate) (out issuer, _ error
 		if a.GetTrust() != nil {
 			var err error
 			if trust, err = signed.CheckTrust(a.GetTrust(), trusted); err != nil {
-				unsigned = fmt.Errorf("%v: %w: if you trust its signer, add that authority's ca.pem to your own CA file", a.from,
+				unsigned = fmt.Errorf("%v: %w: if you trust the CA that signed it, add that CA's ca.pem to your own CA file", a.from,
 					err)
 				continue
 			}
@@ -160,7 +160,7 @@ func (i issuer) issuesFrom(a *x509.Certificate) bool {
 // sign returns a list that replaces the current one.
 func (i issuer) sign(authorities []*x509.Certificate, by *identity.Authority) (*issuerpb.Signed, error) {
 	if len(authorities) > identity.MaxAuthorities {
-		return nil, fmt.Errorf("the list would have %d authorities, and the limit is %d: remove one first",
+		return nil, fmt.Errorf("the fleet would trust %d CAs, but the limit is %d: remove one first",
 			len(authorities), identity.MaxAuthorities)
 	}
 	number := max(uint64(time.Now().UnixMilli()), i.trust.Number+1)

@@ -40,7 +40,7 @@ func TestNoSingleGlobalNodeIsBelieved(t *testing.T) {
 		want    string // the number of the list and the nodes that may get a change, or a part of the error
 	}{
 		"it hides its revocation":   {[]answer{says("g1", list(9, ours)), says("g2", list(5, ours), "g1")}, "5 [g2]"},
-		"it accuses the other":      {[]answer{says("g1", list(5, ours), "g2"), says("g2", list(5, ours), "g1")}, "is revoked"},
+		"it accuses the other":      {[]answer{says("g1", list(5, ours), "g2"), says("g2", list(5, ours), "g1")}, "is reported as revoked"},
 		"it forges a list":          {[]answer{says("g1", list(9, thiefs)), says("g2", list(5, ours))}, "5 [g2]"},
 		"it forges one, alone":      {[]answer{says("g1", list(9, thiefs))}, "not signed"},
 		"it replays an old list":    {[]answer{says("g1", list(3, ours)), says("g2", list(5, ours))}, "5 [g2]"},

@@ -29,13 +29,13 @@ func Remove(ctx context.Context, cl *client.Client, old string, cfg Config) (Res
 	}
 	isOld := func(a *x509.Certificate) bool { return identity.Fingerprint(a) == fingerprint }
 	if isOld(c.signer.Certificate()) {
-		return Result{}, exit.With(exit.Usage, errors.New("an authority cannot remove itself: give --dir the one that stays"))
+		return Result{}, exit.With(exit.Usage, errors.New("a CA cannot remove itself: set --dir to the CA that stays"))
 	}
 	if err := c.checkSignerIsListed(); err != nil {
 		return Result{}, err
 	}
 	if i := slices.IndexFunc(c.issuer.trust.Authorities, isOld); i < 0 {
-		c.Note("the fleet's list does not have authority %s any more, or never had it", fingerprint)
+		c.Note("CA %s is not in the fleet's list of trusted CAs", fingerprint)
 	} else if err := c.checkUnused(ctx, c.issuer.trust.Authorities[i]); err != nil {
 		return Result{}, err
 	} else if err := c.keepRevocations(ctx); err != nil {
@@ -44,7 +44,7 @@ func Remove(ctx context.Context, cl *client.Client, old string, cfg Config) (Res
 		return Result{}, err
 	}
 	lags := func(p Process) bool { return !p.isKnown() || p.trusts(fingerprint) }
-	all, err := c.await(ctx, "drop the old authority", func(p Process) bool {
+	all, err := c.await(ctx, "stop trusting the old CA", func(p Process) bool {
 		return lags(p) && !(c.Force && (!p.Answers || p.Authority == fingerprint))
 	})
 	if err == nil && c.caller.Facts("").GetAuthority() != fingerprint {
@@ -67,10 +67,10 @@ func (c change) checkUnused(ctx context.Context, old *x509.Certificate) error {
 	fingerprint := identity.Fingerprint(old)
 	switch {
 	case c.issuer.issuesFrom(old):
-		return fmt.Errorf("the fleet still issues certificates from this authority: first run: %s",
+		return fmt.Errorf("the fleet still issues certificates from this CA: first run: %s",
 			fleet.Command("authority", "use", c.Dir))
 	case c.caller.Facts("").GetAuthority() == fingerprint:
-		return fmt.Errorf("your own certificate is from this authority, and would be refused: first run: %s",
+		return fmt.Errorf("your own certificate is from this CA, and would be refused: first run: %s",
 			fleet.Command("tls", "renew", c.caller.Files().Cert, "--dir", c.Dir))
 	case c.Force:
 		return nil
@@ -81,15 +81,15 @@ func (c change) checkUnused(ctx context.Context, old *x509.Certificate) error {
 	}
 	var o objections
 	o.add(all, silentText, func(p Process) bool { return !p.Answers && (!p.isKnown() || p.Authority == fingerprint) })
-	o.add(all, "a certificate from it is still in use at %s: wait for the renewal",
+	o.add(all, "a certificate from this CA is still in use at %s: wait until it is renewed",
 		func(p Process) bool { return p.Answers && p.Joined && p.Authority == fingerprint })
-	o.add(all, "a certificate that was made by hand from it is in use at %s: run 'firebreak join' there, or "+
-		"'firebreak tls renew' with the new authority",
+	o.add(all, "a manually issued certificate from this CA is in use at %s: run 'firebreak join' there, or "+
+		"'firebreak tls renew' with the new CA",
 		func(p Process) bool { return p.Answers && !p.Joined && p.Authority == fingerprint })
-	o.add(all, "the authority of %s is unknown (an earlier release, or a proxy's catalog): check it by hand",
+	o.add(all, "the CA of %s is unknown (an earlier release, or a proxy's catalog): check it by hand",
 		func(p Process) bool { return p.Answers && !p.isKnown() })
 	if len(o) > 0 {
-		return fmt.Errorf("the removal could cut processes off (--force removes it anyway):\n%v", o)
+		return fmt.Errorf("removing the CA could disconnect processes (--force removes it anyway):\n%v", o)
 	}
 	return nil
 }

@@ -66,15 +66,15 @@ func (s Status) Remarks() []string {
 	}
 	var o objections
 	o.add(s.Processes, "no answer: %s", func(p Process) bool { return !p.Answers })
-	o.add(s.Processes, "trusts other authorities than these: %s", func(p Process) bool {
+	o.add(s.Processes, "trusts a different set of CAs: %s", func(p Process) bool {
 		lacks := slices.ContainsFunc(s.Authorities, func(a Authority) bool { return !p.trusts(a.Fingerprint) })
 		return p.isKnown() && (lacks || slices.ContainsFunc(p.Trusts, func(f string) bool { return !isListed(f) }))
 	})
 	o.add(s.Processes, "certificate from another issuing key: %s",
 		func(p Process) bool { return p.IssuingKey != "" && p.IssuingKey != s.IssuingKey })
-	o.add(s.Processes, "not joined, so certificate and ca.pem are changed by hand: %s",
+	o.add(s.Processes, "did not join with a token, so update its certificate and ca.pem by hand: %s",
 		func(p Process) bool { return p.Answers && !p.Joined })
-	o.add(s.Processes, "does not report which authorities it trusts (an earlier release, or a Go proxy): %s",
+	o.add(s.Processes, "does not report which CAs it trusts (an earlier release, or a Go proxy): %s",
 		func(p Process) bool { return p.Answers && !p.isKnown() })
 	return o
 }

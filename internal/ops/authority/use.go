@@ -26,8 +26,8 @@ func Use(ctx context.Context, cl *client.Client, ttl time.Duration, cfg Config) 
 	}
 	root := c.signer.Certificate()
 	if root.MaxPathLenZero {
-		return Result{}, fmt.Errorf("an earlier release made the authority in %s, so it cannot certify an issuing key. "+
-			"Make a new one with 'firebreak tls init --fleet %s --dir NEW', append NEW/ca.pem to the ca.pem of every host, "+
+		return Result{}, fmt.Errorf("the CA in %s was created by an earlier release, so it cannot sign an issuing key. "+
+			"Create a new one with 'firebreak tls init --fleet %s --dir NEW', append NEW/ca.pem to the ca.pem of every host, "+
 			"and run 'firebreak authority use NEW'", c.Dir, c.signer.Fleet())
 	}
 	request, key, err := c.newKey(cmp.Or(ttl, c.issuer.ttl, DefaultTTL))
@@ -60,7 +60,7 @@ func (c change) newKey(ttl time.Duration) (_ *issuerpb.SetAuthorityRequest, fing
 			return nil, "", err
 		}
 	} else if !c.issuer.lists(root) {
-		return nil, "", fmt.Errorf("the fleet does not trust the authority in %s yet: with the current authority's "+
+		return nil, "", fmt.Errorf("the fleet does not trust the CA in %s yet: with the current CA's "+
 			"directory as OLD, first run: %s",
 			c.Dir, fleet.Command("authority", "add", c.Dir, "--dir", "OLD"))
 	}
@@ -85,12 +85,12 @@ func (c change) checkTrusted(ctx context.Context, fingerprint string) error {
 	lacks := func(p Process) bool { return p.Answers && p.isKnown() && !p.trusts(fingerprint) }
 	var o objections
 	o.add(all, silentText, func(p Process) bool { return !p.Answers })
-	o.add(all, "this authority is not trusted yet by %s: 'firebreak authority add' waits for that",
+	o.add(all, "this CA is not trusted yet by %s: 'firebreak authority add' waits until it is",
 		func(p Process) bool { return lacks(p) && follows(p) })
-	o.add(all, "this authority is not trusted by %s: append its ca.pem to the ca.pem there, which needs no restart",
+	o.add(all, "this CA is not trusted by %s: append its ca.pem to the ca.pem there, which needs no restart",
 		func(p Process) bool { return lacks(p) && !follows(p) })
 	if len(o) > 0 {
-		return fmt.Errorf("certificates from a new issuing key could cut processes off (--force makes it anyway):\n%v", o)
+		return fmt.Errorf("certificates from a new issuing key could disconnect processes (--force creates the key anyway):\n%v", o)
 	}
 	return nil
 }

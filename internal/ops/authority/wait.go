@@ -29,7 +29,7 @@ func (c change) await(ctx context.Context, what string, lags func(Process) bool)
 		}
 		if max(waited, time.Since(begun)) >= c.Wait {
 			return nil, exit.With(exit.Partial,
-				fmt.Errorf("the change is stored, but not complete after %v: run this command again to go on waiting\n%w", c.Wait,
+				fmt.Errorf("the change is stored, but not complete after %v: run this command again to keep waiting\n%w", c.Wait,
 					err))
 		}
 		if err := c.Pause(ctx, lookEvery); err != nil {

@@ -125,7 +125,7 @@ func TestWhatDoesNotExistIsNotFound(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := list(t, dir, "iad/w1"); !fails(err, exit.NotFound, `of node "iad/w1": there are of w1`) {
+	if _, err := list(t, dir, "iad/w1"); !fails(err, exit.NotFound, `of node "iad/w1": it has checkpoints of w1`) {
 		t.Errorf("a node by its name in status: %v", err)
 	}
 	all, err := list(t, dir, "w1")
@@ -259,7 +259,7 @@ func TestOnlyTheOwnerReadsACopy(t *testing.T) {
 		if left, err := filepath.Glob(to + "?*"); err != nil || len(left) > 0 {
 			t.Errorf("%s leaves %q, %v", name, left, err)
 		}
-		if err := write(to); !fails(err, exit.Failed, "is there already") {
+		if err := write(to); !fails(err, exit.Failed, "already exists") {
 			t.Errorf("%s again: %v", name, err)
 		}
 	}

@@ -24,7 +24,7 @@ func Create(ctx context.Context, database, to string) (size int64, err error) {
 	file := to
 	if at.Remote() {
 		if at.Prefix == "" {
-			return 0, exit.With(exit.Usage, fmt.Errorf("--to %s: the object has no name", to))
+			return 0, exit.With(exit.Usage, fmt.Errorf("--to %s: add an object name after the bucket", to))
 		}
 		tmp, err := os.MkdirTemp(filepath.Dir(database), ".copy-") // this file system has room for a copy
 		if err != nil {
@@ -50,7 +50,7 @@ func Create(ctx context.Context, database, to string) (size int64, err error) {
 // not overwrite an object.
 func send(ctx context.Context, to storage.Storage, file string, size int64) error {
 	if there, err := to.Read(ctx, "", 0); err == nil {
-		return errors.Join(fmt.Errorf("%s is there already: name a new object", to.Path("")), there.Close())
+		return errors.Join(fmt.Errorf("%s already exists: choose another object name", to.Path("")), there.Close())
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -1,7 +1,7 @@
 // Package backup lists, verifies and restores the checkpoints of nodes, and makes single copies of a
 // database. It reads the storage directly, so no node has to run.
 //
-// Errors have exit codes: NotFound if the node or the point in time has no copy, and Unanswered if
+// Errors have exit codes: NotFound if the node or the point in time has no checkpoint, and Unanswered if
 // the storage does not answer. Damage is an error without a code of its own.
 package backup
 
@@ -22,13 +22,13 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
-// Source says where copies are.
+// Source says where checkpoints are.
 type Source struct {
 	Dir  string // address of the storage: a directory, or s3://BUCKET/PREFIX
-	Node string // node that made the copies; empty means all nodes
+	Node string // node that made the checkpoints; empty means all nodes
 }
 
-// Chain describes the copies of one incarnation of a node.
+// Chain describes the checkpoints of one incarnation of a node.
 type Chain struct {
 	Node   string    `json:"node"`
 	Boot   uint64    `json:"boot"`
@@ -40,7 +40,7 @@ type Chain struct {
 	files *chain.Chain
 }
 
-// List returns the chains that have copies, for each node the newest first.
+// List returns the chains that have checkpoints, for each node the newest first.
 func List(ctx context.Context, from Source) ([]Chain, error) {
 	in, starts, err := from.open(ctx)
 	if err != nil {
@@ -92,7 +92,7 @@ func (s Source) open(ctx context.Context) (storage.Storage, []record.Incarnation
 	return in, starts, withExitCode(err)
 }
 
-// noCopies returns the error that there are no copies. It names the nodes that
+// noCopies returns the error that there are no checkpoints. It names the nodes that
 // have some.
 func (s Source) noCopies(ctx context.Context, in storage.Storage) error {
 	text := in.Path("") + " has no checkpoints"
@@ -104,7 +104,7 @@ func (s Source) noCopies(ctx context.Context, in storage.Storage) error {
 			others = append(others, string(start.Node))
 		}
 		if err == nil && len(others) > 0 {
-			text += ": there are of " + strings.Join(slices.Compact(others), ", ")
+			text += ": it has checkpoints of " + strings.Join(slices.Compact(others), ", ")
 		}
 	}
 	return exit.With(exit.NotFound, errors.New(text))
@@ -130,7 +130,7 @@ func withExitCode(err error) error {
 	return err
 }
 
-// TimeText formats the time of a copy as --at accepts it, and the zero time as a dash.
+// TimeText formats the time of a checkpoint as --at accepts it, and the zero time as a dash.
 func TimeText(t time.Time) string {
 	if t.IsZero() {
 		return "-"

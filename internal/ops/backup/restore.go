@@ -21,11 +21,11 @@ import (
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
-// Config says which copy to restore.
+// Config says which checkpoint to restore.
 type Config struct {
 	Source
-	At       time.Time      // the last copy at or before this time; zero means the newest
-	As       string         // node that will use the database; empty means the node that made the copy
+	At       time.Time      // the last checkpoint at or before this time; zero means the newest
+	As       string         // node that will use the database; empty means the node that made the checkpoint
 	Progress chain.Progress // called while files are read; may be nil
 
 	readAll bool // read every file, including those that At does not need
@@ -41,15 +41,15 @@ type Restored struct {
 	Withheld  int64     `json:"withheld"`
 	Unread    []string  `json:"unread,omitempty"`
 	Unchecked int       `json:"unchecked"` // always 0
-	Moment    time.Time `json:"moment"`    // time of the restored copy
-	Last      time.Time `json:"last"`      // time of the latest copy
+	Moment    time.Time `json:"moment"`    // time of the restored checkpoint
+	Last      time.Time `json:"last"`      // time of the latest checkpoint
 }
 
 // Restore restores the database into a temporary file, checks it and prepares
 // it for its node. Only then does it move the file to `to`, which must not exist.
 func Restore(ctx context.Context, cfg Config, to string) (_ Restored, err error) {
 	if _, err := os.Lstat(to); err == nil {
-		return Restored{}, fmt.Errorf("%s is there already: name a new file, or move that one away", to)
+		return Restored{}, fmt.Errorf("%s already exists: choose another file name, or move that file away", to)
 	}
 	from, err := cfg.pickChain(ctx)
 	if err != nil {
@@ -69,7 +69,7 @@ func Restore(ctx context.Context, cfg Config, to string) (_ Restored, err error)
 			return Restored{}, withExitCode(err)
 		}
 		if err := Damage(from); err != nil {
-			return Restored{}, fmt.Errorf("%w\nthe moment %s can be restored all the same", err, TimeText(moment))
+			return Restored{}, fmt.Errorf("%w\nthe state at %s can still be restored", err, TimeText(moment))
 		}
 	}
 	s, err := sqlite.Strip(ctx, part, record.Node(cfg.As), table.All())
@@ -115,21 +115,21 @@ func (cfg Config) pickChain(ctx context.Context) (Chain, error) {
 		return Chain{}, cfg.noCopies(ctx, in)
 	}
 	return Chain{}, exit.With(exit.NotFound,
-		fmt.Errorf("the first checkpoint of node %q is of %s", cfg.Node, TimeText(oldest.First)))
+		fmt.Errorf("the earliest checkpoint of node %q is from %s", cfg.Node, TimeText(oldest.First)))
 }
 
-// Verify restores a copy into a temporary directory, and reads every file of its chain.
+// Verify restores a checkpoint into a temporary directory, and reads every file of its chain.
 func Verify(ctx context.Context, cfg Config) (Restored, error) {
 	cfg.readAll = true
 	return restoreTemporarily(ctx, cfg, "")
 }
 
-// Drill restores the newest copy of a random incarnation into a temporary directory below scratch.
+// Drill restores the newest checkpoint of a random incarnation into a temporary directory below scratch.
 // An empty scratch means the host's directory for temporary files.
 func Drill(ctx context.Context, from Source, scratch string) (Restored, error) {
 	restored, err := restoreTemporarily(ctx, Config{Source: from, random: true}, scratch)
 	if errors.Is(err, syscall.ENOSPC) {
-		err = exit.With(exit.Unanswered, err) // a full disk says nothing about the copy
+		err = exit.With(exit.Unanswered, err) // a full disk says nothing about the checkpoint
 	}
 	return restored, err
 }
@@ -144,8 +144,8 @@ func restoreTemporarily(ctx context.Context, cfg Config, scratch string) (Restor
 	return restored, errors.Join(err, os.RemoveAll(tmp))
 }
 
-// RestoreForReseed restores a copy for a region node: see region.Config. If there is no
-// such copy, the error is fs.ErrNotExist.
+// RestoreForReseed restores a checkpoint for a region node: see region.Config. If there is no
+// such checkpoint, the error is fs.ErrNotExist.
 func RestoreForReseed(ctx context.Context, from region.Copy, as record.Node, to string) (region.Copy, error) {
 	cfg := Config{Source: Source{Dir: from.Storage, Node: from.Node}, At: from.Before.UTC(), As: string(as)}
 	r, err := Restore(ctx, cfg, to)

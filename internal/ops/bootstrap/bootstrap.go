@@ -54,7 +54,7 @@ func (cfg Config) validate() error {
 		errs = append(errs, errors.New("sources need a region node on this host: add --region"))
 	}
 	if cfg.Fleet == client.DevContext {
-		errs = append(errs, errors.New("the context dev belongs to 'firebreak dev': choose another --fleet"))
+		errs = append(errs, errors.New("the context name dev is reserved for 'firebreak dev': choose another --fleet"))
 	}
 	if err := identity.CheckTTL(cfg.TTL); err != nil {
 		errs = append(errs, fmt.Errorf("--ttl %v: %w", cfg.TTL, err))

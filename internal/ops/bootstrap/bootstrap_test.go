@@ -64,7 +64,7 @@ func TestInitFinishesWhatIsLeftAndThenChangesNothing(t *testing.T) {
 	must(t, err)
 	cfg := newConfig(t)
 	l := cfg.Layout
-	if _, err := bootstrap.Init(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "has ended") {
+	if _, err := bootstrap.Init(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "process exited") {
 		t.Fatalf("with a global node that ends at once: %v", err)
 	}
 	authority := files(t, l.Config)[filepath.Join(l.AuthorityDir(), identity.AuthorityCert)]
@@ -111,14 +111,14 @@ func TestWrongFlagsWriteNothing(t *testing.T) {
 	dir := t.TempDir()
 	must(t, other.Save(dir))
 	for want, change := range map[string]func(*bootstrap.Config){
-		"fleet name":        func(c *bootstrap.Config) { c.Fleet = "Acme Inc" },
-		"region name":       func(c *bootstrap.Config) { c.Region = "IAD" },
-		"node name":         func(c *bootstrap.Config) { c.Name = "h_1" },
-		"locality":          func(c *bootstrap.Config) { c.Locality = "US East" },
-		"--ttl":             func(c *bootstrap.Config) { c.TTL = time.Second },
-		"--address":         func(c *bootstrap.Config) { c.Address = "0.0.0.0" },
-		"is of fleet other": func(c *bootstrap.Config) { c.Authority = dir },
-		"load authority":    func(c *bootstrap.Config) { c.Authority = dir + "/typo" },
+		"fleet name":             func(c *bootstrap.Config) { c.Fleet = "Acme Inc" },
+		"region name":            func(c *bootstrap.Config) { c.Region = "IAD" },
+		"node name":              func(c *bootstrap.Config) { c.Name = "h_1" },
+		"locality":               func(c *bootstrap.Config) { c.Locality = "US East" },
+		"--ttl":                  func(c *bootstrap.Config) { c.TTL = time.Second },
+		"--address":              func(c *bootstrap.Config) { c.Address = "0.0.0.0" },
+		"belongs to fleet other": func(c *bootstrap.Config) { c.Authority = dir },
+		"load authority":         func(c *bootstrap.Config) { c.Authority = dir + "/typo" },
 	} {
 		cfg := newConfig(t)
 		change(&cfg)

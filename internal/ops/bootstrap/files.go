@@ -62,7 +62,7 @@ func (h *first) globalFile(ctx context.Context) (f config.File, text []byte, err
 		return f, text, err
 	}
 	if source, err := identity.Load(f.Shared().TLS.Files()); err == nil && !member.HasJoined(source) {
-		return nil, nil, exit.Usagef("%s belongs to a fleet that was set up by hand, and init makes a new one: "+
+		return nil, nil, exit.Usagef("%s belongs to a fleet that was set up by hand, but init creates a new fleet: "+
 			"'firebreak authority use' lets that fleet issue certificates", path)
 	}
 	c := f.Shared()
@@ -71,7 +71,7 @@ func (h *first) globalFile(ctx context.Context) (f config.File, text []byte, err
 		{"locality", h.Locality, c.Locality},
 	} {
 		if v[1] != "" && v[1] != v[2] {
-			return nil, nil, exit.Usagef("--%s is %s, and %s says %q: repeat init with that value, or change the file",
+			return nil, nil, exit.Usagef("--%s is %s, but %s says %q: repeat init with that value, or change the file",
 				v[0], v[1], path, v[2])
 		}
 	}
@@ -87,7 +87,7 @@ func (h *first) openAuthority() (err error) {
 			return exit.With(exit.Usage, err)
 		}
 		if h.authority.Fleet() != h.Fleet {
-			return exit.Usagef("the authority in %s is of fleet %s: give that as --fleet", dir, h.authority.Fleet())
+			return exit.Usagef("the CA in %s belongs to fleet %s: use that name as --fleet", dir, h.authority.Fleet())
 		}
 	case len(h.Layout.Roles()) > 0 || exists(filepath.Join(dir, identity.AuthorityCert)):
 		return nil // its key has left the host
@@ -123,7 +123,7 @@ func (h *first) needAuthority(what string) error {
 	if h.authority != nil {
 		return nil
 	}
-	return exit.Usagef("this host belongs to a fleet, and %s needs that fleet's authority, whose key is not in %s: "+
+	return exit.Usagef("this host belongs to a fleet, and creating %s needs that fleet's CA key, which is not in %s: "+
 		"give its directory with --authority", what, h.Layout.AuthorityDir())
 }
 

@@ -80,7 +80,7 @@ func (h *first) checkContext() error {
 	if !ok || err != nil || old.Cert == h.operatorFiles().Cert || h.trusts(authorities) {
 		return nil
 	}
-	return exit.Usagef("the context %s is of a fleet with another authority: choose another --fleet, "+
+	return exit.Usagef("the context %s belongs to a fleet with another CA: choose another --fleet, "+
 		"give that fleet's --authority, or run: %s", h.Fleet, fleet.Command("context", "remove", h.Fleet))
 }
 
@@ -121,7 +121,7 @@ func (h *first) askIssuer(ctx context.Context, call func(context.Context, issuer
 		if backoff.Wait(ctx, askEvery) == nil {
 			continue
 		}
-		err = fmt.Errorf("the global node does not serve; %s says why: %w", h.Layout.LogOf(config.RoleGlobal), err)
+		err = fmt.Errorf("the global node is not ready; %s says why: %w", h.Layout.LogOf(config.RoleGlobal), err)
 		if cert := h.global.File.Shared().TLS.Cert; hasExpired(cert) {
 			err = fmt.Errorf("%w\nWithout its data it cannot replace its expired certificate: "+
 				"remove %s, and run init again", err, cert)
@@ -166,9 +166,9 @@ func (h *first) storeIssuer(ctx context.Context) error {
 // newToken returns a token for one use on this host.
 func (h *first) newToken(ctx context.Context, like token.Token) (t token.Token, err error) {
 	if like.Region != "" && time.Since(h.authorityMade()) > newFor {
-		h.Note("waiting for the regions that may have outlived this fleet's global nodes")
+		h.Note("waiting for any existing regions to report to this global node")
 		if err := backoff.Wait(ctx, reportWithin); err != nil {
-			return t, errors.New("the time was over before the region node joined: run init again")
+			return t, errors.New("timed out before the region node joined: run init again")
 		}
 	}
 	err = h.askIssuer(ctx, func(ctx context.Context, issuer issuerv1.IssuerServiceClient) error {

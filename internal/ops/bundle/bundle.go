@@ -48,9 +48,9 @@ type Summary struct {
 func (s Summary) Err() error {
 	switch {
 	case s.Processes == 0:
-		return exit.With(exit.Unanswered, errors.New("nobody answered"))
+		return exit.With(exit.Unanswered, errors.New("no process answered"))
 	case len(s.Failed) > 0:
-		return exit.With(exit.Partial, errors.New("something is missing"))
+		return exit.With(exit.Partial, errors.New("the bundle is incomplete"))
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func Write(ctx context.Context, c *client.Client, path, version string) (Summary
 	}
 	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, os.ErrExist) {
-		err = fmt.Errorf("%s is there already: give another name by --output", path)
+		err = fmt.Errorf("%s already exists: choose another name with --output", path)
 	}
 	if err != nil {
 		return Summary{}, exit.With(exit.Usage, err)

@@ -101,7 +101,7 @@ func receiveFiles(ctx context.Context, conn *client.Conn, into map[string][]byte
 		}
 		size += len(m.GetPart())
 		if size > maxBundled {
-			return fmt.Errorf("they are larger than %d MiB", maxBundled>>20)
+			return fmt.Errorf("the files are larger than %d MiB", maxBundled>>20)
 		}
 		if slices.Contains(ownFiles, m.GetFile()) { // into uses the names as paths, so accept only known ones
 			into[m.GetFile()] = append(into[m.GetFile()], m.GetPart()...)

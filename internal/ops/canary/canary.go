@@ -96,7 +96,7 @@ func (r *Router) Warning() string {
 	}
 	switch {
 	case r.Older:
-		return "is of an older release without canaries: it sends each change to all its proxies"
+		return "runs an older release without canaries: it sends each change to all its proxies"
 	case r.Off:
 		return "has canaries switched off by no_canary: it sends each change to all its proxies"
 	case len(shared) > 0:

@@ -172,7 +172,7 @@ func TestARouterThatDoesNotListTheOthersMakesTheResultPartial(t *testing.T) {
 	t.Parallel()
 	f := fleettest.New(t)
 	done, err := decide(t, clientOf(f, f.ServeRouter(holding(holdOf("w1", "m1")))), canary.Deny, "iad/w1", "")
-	if exit.Code(err) != exit.Partial || !strings.Contains(err.Error(), "other routers are unknown") ||
+	if exit.Code(err) != exit.Partial || !strings.Contains(err.Error(), "cannot list the other routers") ||
 		!slices.Equal(done, []string{"r1 denied m1"}) {
 		t.Errorf("%q, %v", done, err)
 	}

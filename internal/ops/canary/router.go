@@ -82,11 +82,11 @@ func askAll(ctx context.Context, c *client.Client, call request) (Answer, error)
 		}
 	}
 	if len(a.errs) == len(a.Routers) {
-		return a, exit.With(code, cmp.Or(errors.Join(a.errs...), errors.New("there is no router to ask")))
+		return a, exit.With(code, cmp.Or(errors.Join(a.errs...), errors.New("no router is known: give --router")))
 	}
 	if len(peers) == 0 && peersErr != nil {
 		a.errs = append(a.errs,
-			fmt.Errorf("the other routers are unknown, so name each with --router: %w", peersErr))
+			fmt.Errorf("cannot list the other routers, so give each with --router: %w", peersErr))
 	}
 	a.Complete = len(a.errs) == 0
 	return a, nil

@@ -1,5 +1,5 @@
 // Package configcheck checks a configuration file as far as this host can: its text, the files that
-// it names, the templates of an edge, and the service files of the role worker. It starts nothing.
+// it names, the templates of an edge, and the service files of the worker daemon. It starts nothing.
 package configcheck
 
 import (
@@ -23,13 +23,13 @@ func File(ctx context.Context, roleName, path string) (role config.Role, notes [
 	}
 	notes, err = config.CheckOnHost(f)
 	if err != nil {
-		return "", nil, fmt.Errorf("this file is well-formed, and %s would not start with it on this host:\n%w",
+		return "", nil, fmt.Errorf("this file is well-formed, but %s would not start with it on this host:\n%w",
 			WithArticle(role), err)
 	}
 	if edge, ok := f.(*config.Edge); ok {
 		more, err := checkTemplates(edge)
 		if err != nil {
-			return "", nil, fmt.Errorf("this file is well-formed, and its templates would not work:\n%w", err)
+			return "", nil, fmt.Errorf("this file is well-formed, but its templates would not work:\n%w", err)
 		}
 		notes = append(notes, more...)
 	}
@@ -54,7 +54,7 @@ func load(role, file string) (r config.Role, f config.File, err error) {
 		}
 	}
 	if f, err = config.Parse(r, file, data); err != nil {
-		return "", nil, fmt.Errorf("this file is no configuration of %s:\n%w", WithArticle(r), err)
+		return "", nil, fmt.Errorf("this file is not a valid configuration for %s:\n%w", WithArticle(r), err)
 	}
 	return r, f, nil
 }
@@ -65,7 +65,7 @@ func WithArticle(r config.Role) string {
 	case config.RoleEdge:
 		return "an edge"
 	case config.RoleWorker:
-		return "the role worker"
+		return "the worker daemon"
 	}
 	return "a " + string(r)
 }

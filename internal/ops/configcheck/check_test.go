@@ -23,14 +23,14 @@ func TestFileInfersTheRole(t *testing.T) {
 		{"keys of a global node", "g1.toml", global, "a global", ""},
 		{"keys of a router", "r1.toml", config.Example(config.RoleRouter), "a router", ""},
 		{"keys of an edge", "e1.toml", config.Example(config.RoleEdge), "an edge", ""},
-		{"keys of the role worker", "w.toml", "socket = '/s'\n[files]\ndir = '/nowhere'\n", "the role worker", ""},
+		{"keys of the worker daemon", "w.toml", "socket = '/s'\n[files]\ndir = '/nowhere'\n", "the worker daemon", ""},
 		{"a global node without a key of its own", "g1.toml", withoutBrake, "a global", ""},
 		{"a misspelt key", "w1.toml", "regoin = 'iad'\n" + region, "", "regoin: unknown key"},
-		{"the name comes before the keys", "router.toml", region, "", "no configuration of a router"},
+		{"the name comes before the keys", "router.toml", region, "", "not a valid configuration for a router"},
 		{"a region node in worker.toml", "worker.toml", region, "a region", ""},
-		{"an empty worker.toml", "worker.toml", "", "", "no configuration of the role worker"},
+		{"an empty worker.toml", "worker.toml", "", "", "not a valid configuration for the worker daemon"},
 		{"common keys alone", "x.toml", "fleet = 'acme'\n", "",
-			"fit several roles (region, global, router, edge): give --role"},
+			"match several roles (region, global, router, edge): give --role"},
 	} {
 		file := filepath.Join(t.TempDir(), c.file)
 		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {

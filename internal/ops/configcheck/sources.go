@@ -14,12 +14,12 @@ import (
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
 
-// checkSources opens the sources of the role worker, and reads its service files. It asks no other
+// checkSources opens the sources of the worker daemon, and reads its service files. It asks no other
 // source, and runs no check.
 func checkSources(ctx context.Context, f *config.Worker) (notes []string, err error) {
 	sources, err := source.Open(f)
 	if err != nil {
-		return nil, fmt.Errorf("this file is well-formed, and the role worker would not start with it:\n%w", err)
+		return nil, fmt.Errorf("this file is well-formed, but the worker daemon would not start with it:\n%w", err)
 	}
 	var errs []error
 	for _, path := range []string{
@@ -43,7 +43,7 @@ func checkSources(ctx context.Context, f *config.Worker) (notes []string, err er
 		errs = append(errs, fmt.Errorf("%s: machine %s: %s", f.Files.Dir, strings.Join(p.Machines, ", "), p.Detail))
 	}
 	if err := errors.Join(errs...); err != nil {
-		return nil, fmt.Errorf("this file is well-formed, and its service files have problems:\n%w", err)
+		return nil, fmt.Errorf("this file is well-formed, but its service files have problems:\n%w", err)
 	}
 	return notes, nil
 }

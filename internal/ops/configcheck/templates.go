@@ -46,10 +46,10 @@ func checkTemplates(f *config.Edge) (notes []string, err error) {
 			errs = append(errs, err)
 		case needs.Apps && len(f.Apps) == 0:
 			errs = append(errs,
-				fmt.Errorf(`%s calls apps, and the key apps is empty: name some, or "*" for all`, t.From))
+				fmt.Errorf(`%s calls apps, but the key apps is empty: list some apps, or "*" for all`, t.From))
 		case needs.Node && f.Socket == "":
 			errs = append(errs, fmt.Errorf(
-				"%s calls sql, and the key socket is empty: name the socket of this host's region node", t.From))
+				"%s calls sql, but the key socket is empty: set it to the socket of this host's region node", t.From))
 		}
 	}
 	return notes, errors.Join(errs...)

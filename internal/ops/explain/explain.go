@@ -51,7 +51,7 @@ func (a *Answer) Summary(now time.Time) string {
 	var silent []string
 	for _, r := range a.silentRegions() {
 		since := coverage.SinceText(now, r.AgeMS)
-		silent = append(silent, fmt.Sprintf("%d or more in %s, which is silent%s", r.AtLeast, r.Region, since))
+		silent = append(silent, fmt.Sprintf("%d or more in %s, which is unreachable%s", r.AtLeast, r.Region, since))
 	}
 	switch {
 	case len(a.Machines) > 0:
@@ -82,7 +82,7 @@ func (a *Answer) trafficSummary() string {
 		text += fmt.Sprintf(" for the tag %q", a.Tag)
 	}
 	if routable == 0 && failing {
-		text += "; as there is no better one, edges try those whose checks fail"
+		text += "; no healthy machine is available, so edges try those whose checks fail"
 	}
 	return text
 }
@@ -167,7 +167,7 @@ func (a *Answer) explain(v *view, service string) error {
 	for _, raw := range v.app.Machines {
 		m, err := parseMachine(raw)
 		if err != nil {
-			return fmt.Errorf("a machine: %w", err)
+			return fmt.Errorf("parse a machine: %w", err)
 		}
 		report, entry := reports[m.Region], a.Coverage[m.Region]
 		m.listed.Locality, m.listed.Drained, m.listed.Silent = report.Locality, report.Draining, !entry.Covered()

@@ -80,7 +80,7 @@ func TestSummarySaysThatMachinesWhoseChecksFailAreTried(t *testing.T) {
 	one := func(routable, traffic bool) Machine {
 		return Machine{Machine: machine.Machine{Derived: &machine.Derived{Routable: routable}}, Traffic: traffic}
 	}
-	const tried = "; as there is no better one, edges try those whose checks fail"
+	const tried = "; no healthy machine is available, so edges try those whose checks fail"
 	for want, machines := range map[string][]Machine{
 		"0 of 1 machines of web get traffic" + tried: {one(false, true)},
 		"1 of 2 machines of web get traffic":         {one(true, true), one(false, false)},

@@ -36,14 +36,14 @@ func (a *Answer) silentRegions() (out []Region) {
 // coverageWords describes each coverage state.
 var coverageWords = map[string]string{
 	"live":         "it answered",
-	"pruned":       "it confirms that it runs none",
-	"stale":        "what it said is old",
-	"pruned_stale": "nothing proves that it runs none",
+	"pruned":       "it confirms that it runs no machine of this app",
+	"stale":        "its last answer is out of date",
+	"pruned_stale": "it has not recently confirmed that it runs no machine of this app",
 	"timeout":      "it did not answer in time",
 	"unreachable":  "it cannot be reached",
-	"refused":      "it refuses",
-	"fenced":       "it reports in another generation",
-	"held":         "it has withdrawn the app, and the brake at global holds that",
+	"refused":      "it refused the request",
+	"fenced":       "it reports under another generation than the fleet expects",
+	"held":         "it withdrew the app, but the brake on the global nodes holds the withdrawal",
 }
 
 // explainRegions describes each region's answer. Regions with machines that get

@@ -47,14 +47,14 @@ func parseMachine(raw json.RawMessage) (Machine, error) {
 
 // reason says whether the machine is routable, or why not, and for how long that has applied.
 func (m Machine) reason(nodes []overview.Node, region coverage.Entry) (because string, ageMS int64) {
-	const later = "routable, after the others: "
+	const later = "routable, but tried after the others: "
 	var healthAgeMS int64
 	if m.HealthSince > 0 {
 		healthAgeMS = time.Since(time.UnixMilli(m.HealthSince)).Milliseconds()
 	}
 	switch {
 	case !m.Routable && (len(m.WhyNot) == 0 || m.WhyNot[0] == ""):
-		return "its region does not say why", 0
+		return "its region gives no reason", 0
 	case !m.Routable && m.Health == "failing" && strings.Contains(m.WhyNot[0], "health"):
 		return m.WhyNot[0], healthAgeMS
 	case !m.Routable:
@@ -68,15 +68,15 @@ func (m Machine) reason(nodes []overview.Node, region coverage.Entry) (because s
 	case m.Suspect:
 		i := slices.IndexFunc(nodes, func(n overview.Node) bool { return n.Region == m.Region && n.Name == m.Worker })
 		if i < 0 || nodes[i].State == "alive" {
-			return later + "its node is silent", 0
+			return later + "its node does not answer", 0
 		}
 		return later + "its node is " + nodes[i].State, nodes[i].StateAgeMS
 	case m.Health == "warning":
 		return later + "its health checks give a warning", healthAgeMS
 	case m.Contested:
-		return "routable, and contested: another worker runs it too", 0
+		return "routable, but contested: another worker runs it too", 0
 	case !region.Covered():
-		return "routable, as its region was last heard", region.AgeMS
+		return "routable, according to its region's last answer", region.AgeMS
 	}
 	return "routable", 0
 }
@@ -114,9 +114,9 @@ func (a *Answer) chooseMachines(locality, service string) {
 		m.Traffic = place(*m) <= len(chosen)
 		switch {
 		case m.Traffic && e.Failing:
-			m.Because += "; it is tried last, because no healthy machine is sure to answer"
+			m.Because += "; it is tried as a last resort, because no healthy machine is known to be reachable"
 		case a.Tag != "" && !endpoint.HasTag(&e, a.Tag):
-			m.Because, m.AgeMS, m.meantIdle = fmt.Sprintf("it lacks the tag %q", a.Tag), 0, true
+			m.Because, m.AgeMS, m.meantIdle = fmt.Sprintf("it does not have the tag %q", a.Tag), 0, true
 		case m.Weightless():
 			m.meantIdle = true
 		case m.Traffic || !m.Routable:
@@ -125,7 +125,7 @@ func (a *Answer) chooseMachines(locality, service string) {
 			m.lacksService = true
 		default:
 			socket := cmp.Or(sockets(m.listed, selector)...)
-			m.Because, m.AgeMS = fmt.Sprintf("machine %s has %s too, and comes first", owners[socket], socket), 0
+			m.Because, m.AgeMS = fmt.Sprintf("machine %s also uses %s, and takes precedence", owners[socket], socket), 0
 		}
 	}
 	slices.SortStableFunc(a.Machines, func(x, y Machine) int { return place(x) - place(y) })

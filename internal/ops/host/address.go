@@ -26,7 +26,7 @@ func nameOf(hostname string) (string, error) {
 	name := strings.Join(words, "-")
 	name = strings.TrimRight(name[:min(len(name), fleet.MaxNodeName)], "-")
 	if name == "" || name == "localhost" {
-		return "", exit.With(exit.Usage, fmt.Errorf("the host name %q cannot name a node: give --name", hostname))
+		return "", exit.With(exit.Usage, fmt.Errorf("the host name %q cannot be used as a node name: give --name", hostname))
 	}
 	return name, nil
 }
@@ -78,7 +78,7 @@ func (l Layout) FindAddress(ctx context.Context, given string, globals []string)
 	}
 	if ip.IsUnspecified() || ip.IsMulticast() || a.Host[0] == '*' {
 		return a, exit.With(exit.Usage,
-			fmt.Errorf("--address %s: nobody can dial it; give one address of this host", a.Host))
+			fmt.Errorf("--address %s: other hosts cannot connect to that; give a specific address of this host", a.Host))
 	}
 	if isLoopback(a.Host) && len(globals) > 0 && !slices.ContainsFunc(globals, isLoopback) {
 		return a, exit.With(exit.Usage, fmt.Errorf(
@@ -121,7 +121,7 @@ func detect(ctx context.Context, globals []string) (netip.Addr, error) {
 	}
 	own := ownIPs()
 	if len(own) != 1 {
-		return netip.Addr{}, fmt.Errorf("this host has %d addresses, and no route shows which to use: give --address",
+		return netip.Addr{}, fmt.Errorf("this host has %d addresses, and no route shows which one to use: give --address",
 			len(own))
 	}
 	return own[0], nil

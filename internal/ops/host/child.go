@@ -26,7 +26,7 @@ func (l Layout) WithChild(
 		c.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(l.Owner.UID), Gid: uint32(l.Owner.GID)}
 	}
 	if err := c.Start(); err != nil {
-		return fmt.Errorf("start the role %s: %w", role, err)
+		return fmt.Errorf("start the %s process: %w", role, err)
 	}
 	early := make(chan bool, 1)
 	go func() {
@@ -37,7 +37,7 @@ func (l Layout) WithChild(
 	err := work(ctx)
 	cancel()
 	if <-early {
-		return fmt.Errorf("the role %s has ended:\n%s", role, log.Bytes())
+		return fmt.Errorf("the %s process exited:\n%s", role, log.Bytes())
 	}
 	return err
 }

@@ -86,14 +86,14 @@ func ClaimData(data string, id identity.ID) (movedTo string, err error) {
 	aside := data + ".left-" + time.Now().UTC().Format("20060102-150405")
 	if HasLeft(data) {
 		if err := os.Rename(data, aside); err != nil {
-			return "", fmt.Errorf("%s has the data of a process that has left: empty it, and try again (%w)", data, err)
+			return "", fmt.Errorf("%s has the data of a process that left its fleet: empty the directory, and try again (%w)", data, err)
 		}
 		return aside, nil
 	}
 	text, _ := os.ReadFile(filepath.Join(data, OwnerFile)) // the process reports a file that it cannot read
 	if had := strings.TrimSpace(string(text)); had != "" && had != OwnerText(id) {
 		return "", exit.With(exit.Usage,
-			fmt.Errorf("%s has the data of %s, and this is %s: move it away with 'mv %[1]s %[4]s'",
+			fmt.Errorf("%s has the data of %s, but this is %s: move it away with 'mv %[1]s %[4]s'",
 				data, had, OwnerText(id), aside))
 	}
 	return "", nil

@@ -57,7 +57,7 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 		if p.Gateway {
 			t.line("gateway = true")
 		} else {
-			t.line("# Without the key gateway, this node becomes one when its region has fewer than three.")
+			t.line("# Without the key gateway, this node becomes a gateway when its region has fewer than three.")
 		}
 		t.listener("gossip", p.Address, port)
 		t.list("seeds", p.Seeds)
@@ -77,7 +77,7 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 		t.line(`apps = ["*"]`)
 		t.table("dns", "listen", hostPort(local, port+53))
 		t.table("xds", "listen", hostPort(local, port+1))
-		t.line("\n# For a Prometheus on another host. The previous release does not start with this table.")
+		t.line("\n# For a Prometheus on another host. Older releases do not start with this table.")
 		t.line("# [metrics]\n# listen = %q", hostPort(p.Address.bind(), port+3))
 		t.line("# advertise = %q", hostPort(p.Address.Host, port+3))
 	}
@@ -172,7 +172,7 @@ func (t *fileText) list(name string, values []string) {
 	for i, v := range values {
 		quoted[i] = strconv.Quote(v)
 	}
-	t.line("%s = [%s] # to begin with; the process learns the others", name, strings.Join(quoted, ", "))
+	t.line("%s = [%s] # initial list; the process learns the others", name, strings.Join(quoted, ", "))
 }
 
 func (t *fileText) table(name, key, value string) {

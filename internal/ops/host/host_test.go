@@ -69,7 +69,7 @@ func TestAddressMustBeOneThatOthersCanDial(t *testing.T) {
 	l, far, near := open(t), []string{"192.0.2.1:7501"}, []string{"127.0.0.9:7501"}
 	for given, want := range map[string]string{
 		"127.0.0.2": "cannot reach", "localhost": "cannot reach", "::1": "cannot reach",
-		"0.0.0.0": "nobody can dial", "*.example": "nobody can dial", "h1:7401": "without scheme, port",
+		"0.0.0.0": "other hosts cannot connect", "*.example": "other hosts cannot connect", "h1:7401": "without scheme, port",
 		"[]": "want a DNS name",
 	} {
 		_, err := l.FindAddress(t.Context(), given, far)
@@ -204,5 +204,5 @@ func TestUnitsCanRenewOnlyInTheirDirectory(t *testing.T) {
 	l.Owner = &Account{UID: os.Getuid() + 1}
 	wantError(t, l.CheckWritable(config.RoleEdge, files), "chown")
 	l.Owner, files.CA = nil, filepath.Join(l.Config, "ca.pem")
-	wantError(t, l.CheckWritable(config.RoleEdge, files), "could not renew "+files.CA)
+	wantError(t, l.CheckWritable(config.RoleEdge, files), "would be unable to renew "+files.CA)
 }

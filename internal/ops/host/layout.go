@@ -47,7 +47,7 @@ func Open(dir string) (Layout, error) {
 	_, err := os.Stat("/run/systemd/system")
 	if l.Units = err == nil; l.Units && l.Owner == nil {
 		return l, exit.With(exit.Usage, errors.New(
-			"there is no user firebreak, as which the units run: install the package, or use --dir"))
+			"the user firebreak, which the systemd units run as, does not exist: install the package, or use --dir"))
 	}
 	return l, nil
 }
@@ -120,7 +120,7 @@ func (l Layout) Lock(ctx context.Context) (unlock func(), err error) {
 	for errors.Is(unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK) {
 		if backoff.Wait(ctx, 100*time.Millisecond) != nil {
 			dir.Close()
-			return nil, fmt.Errorf("another init, join or leave works in %s: let it finish", l.Config)
+			return nil, fmt.Errorf("another init, join or leave is running in %s: wait for it to finish", l.Config)
 		}
 	}
 	return func() { dir.Close() }, nil
@@ -133,13 +133,13 @@ func (l Layout) CheckWritable(role config.Role, f identity.Files) error {
 		tls, _ := filepath.EvalSymlinks(l.tlsDir())
 		if !filepath.IsAbs(path) || l.Units && dir != tls {
 			return exit.With(exit.Usage, fmt.Errorf(
-				"the process could not renew %s: copy certificate, key and authorities to %s, "+
-					"name them by their whole paths under [tls] in %s, and join again",
+				"the process would be unable to renew %s: copy the certificate, key and CA file to %s, "+
+					"set their absolute paths under [tls] in %s, and join again",
 				path, l.tlsDir(), l.ConfigFile(role)))
 		}
 		if !l.Owner.owns(dir) {
 			return exit.With(exit.Usage, fmt.Errorf(
-				"the process could not renew %s: run 'chown firebreak: %s', and join again", path, filepath.Dir(path)))
+				"the process would be unable to renew %s: run 'chown firebreak: %s', and join again", path, filepath.Dir(path)))
 		}
 	}
 	return nil

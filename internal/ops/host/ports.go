@@ -46,6 +46,6 @@ func checkPort(protocol, key, address string) (err error) {
 		return nil
 	}
 	_, port, _ := net.SplitHostPort(address)
-	return fmt.Errorf("another program on this host holds %s port %s (%s = %s): stop it; "+
-		"'ss -lntup sport = :%[2]s' names it", protocol, port, key, address)
+	return fmt.Errorf("another program on this host uses %s port %s (%s = %s): stop it; "+
+		"'ss -lntup sport = :%[2]s' shows which one", protocol, port, key, address)
 }

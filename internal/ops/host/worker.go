@@ -26,10 +26,10 @@ type Setting struct{ Table, Key, Value string }
 // ServicesDir returns the directory of service files that a new worker.toml names.
 func (l Layout) ServicesDir() string { return filepath.Join(l.Config, "services") }
 
-// SecretsDir returns the directory of the tokens and keys of sources. Only the role worker can read it.
+// SecretsDir returns the directory of the tokens and keys of sources. Only the worker daemon can read it.
 func (l Layout) SecretsDir() string { return filepath.Join(l.Config, "worker") }
 
-// LoadWorker reads the configuration file of the role worker. It returns nil if there is none.
+// LoadWorker reads the configuration file of the worker daemon. It returns nil if there is none.
 func (l Layout) LoadWorker() (*config.Worker, error) {
 	f, err := l.Load(config.RoleWorker)
 	w, _ := f.(*config.Worker)
@@ -51,7 +51,7 @@ func (l Layout) DraftWorker(node *config.Region, settings []Setting) ([]byte, *c
 	}
 	f, err := config.Parse(config.RoleWorker, path, text)
 	if err == nil && slices.ContainsFunc(settings, func(s Setting) bool { return !s.holdsIn(f) }) {
-		err = errors.New("it has a value of several lines")
+		err = errors.New("the file has a multi-line value")
 	}
 	if err != nil {
 		var lines []string
@@ -130,7 +130,7 @@ func (l Layout) WriteWorker(text []byte, f *config.Worker, secrets map[string][]
 	return l.Write(config.RoleWorker, text)
 }
 
-// RemoveWorker removes the secrets and the drop-in of the role worker, and last its configuration file.
+// RemoveWorker removes the secrets and the drop-in of the worker daemon, and last its configuration file.
 // It renames a file that somebody wrote by hand, and returns the new path.
 func (l Layout) RemoveWorker(ctx context.Context) (renamedTo string, _ error) {
 	if err := errors.Join(os.RemoveAll(l.SecretsDir()), l.setDropIn(ctx, "")); err != nil {

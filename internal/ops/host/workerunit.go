@@ -23,7 +23,7 @@ const (
 	dropIn     = "/etc/systemd/system/firebreak-worker.service.d/docker.conf"
 )
 
-// WorkerAccount returns the user of the role worker; nil if the caller runs the roles.
+// WorkerAccount returns the user of the worker daemon; nil if the caller runs the roles.
 func (l Layout) WorkerAccount() (*Account, error) {
 	if l.Owner == nil {
 		return nil, nil
@@ -31,11 +31,11 @@ func (l Layout) WorkerAccount() (*Account, error) {
 	if account := lookUp(workerUser); account != nil {
 		return account, nil
 	}
-	return nil, exit.Usagef("there is no user %s, as which the role worker runs: 'systemd-sysusers' creates it",
+	return nil, exit.Usagef("the user %s, which the worker daemon runs as, does not exist: 'systemd-sysusers' creates it",
 		workerUser)
 }
 
-// socketAccess says what the user of the role worker needs to open the socket of Docker or Podman.
+// socketAccess says what the user of the worker daemon needs to open the socket of Docker or Podman.
 type socketAccess struct {
 	group    string // the group of the socket, if that is enough
 	override bool   // else the capability to ignore file modes
@@ -98,7 +98,7 @@ func (l Layout) setDropIn(ctx context.Context, text string) (err error) {
 	return nil
 }
 
-// RestartWorker lets the unit of the role worker use its sources, enables it, and restarts it.
+// RestartWorker lets the unit of the worker daemon use its sources, enables it, and restarts it.
 func (l Layout) RestartWorker(ctx context.Context, f *config.Worker) error {
 	if err := l.setDropIn(ctx, accessTo(f.Docker.Host).dropIn()); err != nil {
 		return err
@@ -109,7 +109,7 @@ func (l Layout) RestartWorker(ctx context.Context, f *config.Worker) error {
 	return Systemctl(ctx, config.RoleWorker, "restart")
 }
 
-// WorkerCommand returns the shell command that runs the role worker without a unit.
+// WorkerCommand returns the shell command that runs the worker daemon without a unit.
 func (l Layout) WorkerCommand(f *config.Worker) string {
 	command := fleet.Command(l.runArgs(config.RoleWorker)...)
 	if l.Owner == nil {

@@ -64,11 +64,11 @@ func (cfg Config) checkSame(f config.File) error {
 		{"--name is", cfg.Name, c.Node, "leave out --name"},
 	} {
 		if v.want != "" && v.want != v.has {
-			return exit.Usagef("%s %s, and %s says %s: %s. %s", v.what, v.want, path, v.has, v.otherwise, remedy)
+			return exit.Usagef("%s %s, but %s says %s: %s. %s", v.what, v.want, path, v.has, v.otherwise, remedy)
 		}
 	}
 	if cfg.Locality != "" && cfg.Locality != c.Locality {
-		return exit.Usagef("--locality is %s, and %s says %q: leave out the flag, "+
+		return exit.Usagef("--locality is %s, but %s says %q: leave out the flag, "+
 			"or change the file and restart the process", cfg.Locality, path, c.Locality)
 	}
 	return nil
@@ -87,7 +87,7 @@ func (cfg Config) readdress(ctx context.Context, f config.File) ([]byte, config.
 	case err != nil || to.Host == old:
 		return nil, f, err
 	case !origin.Drafted:
-		return nil, f, exit.Usagef("--address is %s, and %s says %s: leave out the flag, or change the file", to.Host,
+		return nil, f, exit.Usagef("--address is %s, but %s says %s: leave out the flag, or change the file", to.Host,
 			l.ConfigFile(role), old)
 	}
 	return l.Readdress(role, to)
@@ -101,7 +101,7 @@ func (cfg Config) whyNewCertificate(ctx context.Context, f config.File) string {
 	case err != nil || config.Match(source.ID(), f) != nil:
 		return "this host has no usable certificate in " + f.Shared().TLS.Cert
 	case !member.HasJoined(source):
-		return "this host's certificate is not from the issuer"
+		return "this host's certificate was not issued by a global node"
 	case time.Now().After(source.NotAfter()):
 		return "this host's certificate expired at " + source.NotAfter().UTC().Format(time.RFC3339)
 	}

@@ -61,7 +61,7 @@ func TestHandMadeNodeKeepsItsFileAndRoleOrGetsItsCertificateBack(t *testing.T) {
 	must(t, os.Rename(h.path("elsewhere"), files.Key))
 
 	first.systemctl("stop", config.RoleRegion)
-	wantError(t, h.joinUntil(made, "no peer answers"), "UDP port 7400", "has its old certificate again")
+	wantError(t, h.joinUntil(made, "no peer answers"), "UDP port 7400", "old certificate was restored")
 	if h.read("tls/own.pem") != before["tls/own.pem"] || !h.layout.Runs(h.enter(), config.RoleRegion, mustLoad(h)) {
 		t.Fatal("after a failed join, the node does not run with its old certificate")
 	}

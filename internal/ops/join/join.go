@@ -2,7 +2,7 @@
 //
 // Enroll gets a certificate with a token and writes the configuration file. Wait waits until the
 // running process is ready, and names a blocked port. Join does both, and starts the unit between
-// them. StartWorker turns on the role worker beside a region node. Leave undoes it all. Each may be
+// them. StartWorker turns on the worker daemon beside a region node. Leave undoes it all. Each may be
 // repeated after it has failed or was killed, and changes nothing if its work is done.
 package join
 
@@ -51,7 +51,7 @@ type Result struct {
 	Run      string      `json:"run,omitempty"` // the command that starts it, if somebody must start or restart it
 	Warnings []string    `json:"warnings"`
 
-	Sources []SourceResult `json:"sources,omitempty"` // of the role worker
+	Sources []SourceResult `json:"sources,omitempty"` // of the worker daemon
 }
 
 // Join enrolls a role, starts its unit, and waits until it is ready or ctx ends. Without units it
@@ -83,7 +83,7 @@ func Start(ctx context.Context, cfg Config, e Enrolled) (Result, error) {
 	runs := host.InUse(c.Data)
 	if !l.Units && (!runs || e.Changed) {
 		if r.Run = l.RunCommand(role); runs {
-			r.Warnings = append(r.Warnings, "the process still runs with its old files: stop it first")
+			r.Warnings = append(r.Warnings, "the process still runs with its old configuration: stop it first")
 		}
 		return r, nil
 	}
@@ -97,7 +97,7 @@ func Start(ctx context.Context, cfg Config, e Enrolled) (Result, error) {
 }
 
 // JoinAll is Join for the role of the token. Without one, it is for each role that has joined.
-// With Sources, it then turns on the role worker; that needs no token on a host with a region node.
+// With Sources, it then turns on the worker daemon; that needs no token on a host with a region node.
 func JoinAll(ctx context.Context, cfg Config) (results []Result, _ error) {
 	roles, err := cfg.roles(ctx)
 	if err != nil {
@@ -142,7 +142,7 @@ func (cfg Config) roles(ctx context.Context) ([]config.Role, error) {
 
 // ErrNoToken says that a host needs a token and has none.
 var ErrNoToken = exit.With(exit.Usage, errors.New(
-	"a token is needed: give it as an argument, in a file or in $FIREBREAK_TOKEN; 'firebreak token create' makes one"))
+	"a token is needed: give it as an argument, in a file or in $FIREBREAK_TOKEN; 'firebreak token create' creates one"))
 
 // Joined returns the roles of a host that have a configuration file, except those whose certificate
 // is of another authority than the issuer.

@@ -182,7 +182,7 @@ func TestRevokedOrExpiredHostJoinsAgainAndKeepsFileAndData(t *testing.T) {
 	generation, other := mustLoad(h).(*config.Region).Generation, "1-0000000000000009"
 	h.edit("region.toml", generation, other)
 	_, err = join.Join(h.enter(), h.config(made))
-	wantError(t, err, "has generation "+generation+", and this node has "+other)
+	wantError(t, err, "has generation "+generation+", but this node has "+other)
 	h.edit("region.toml", other, generation)
 	first.systemctl("stop", config.RoleRouter)
 	if r := h.join(made); !r.Changed || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "no router") {

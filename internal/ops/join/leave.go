@@ -109,8 +109,8 @@ func (cfg LeaveConfig) leavers() (all []*leaver, _ error) {
 		l.out = Left{Role: role, Region: regionOf(f), Name: f.Shared().Node, Kept: []string{}, Warnings: []string{}}
 		_, noHostKey := os.Stat(member.HostKeyFile(l.files)) // without one, unusable files may be hand-made
 		if isHandMade(f) || noHostKey != nil && !cfg.Layout.OriginOf(role).Drafted && !host.HasLeft(f.Shared().Data) {
-			return nil, exit.Usagef("%s did not join with a token, and cannot revoke itself: an operator runs '%s'. "+
-				"--role chooses another role of this host", l.path(), l.byOperator())
+			return nil, exit.Usagef("%s did not join with a token, so it cannot revoke itself: an operator must run '%s'. "+
+				"To choose another role of this host, use --role", l.path(), l.byOperator())
 		}
 		all = append(all, l)
 	}
@@ -133,7 +133,7 @@ func (l *leaver) leave(ctx context.Context) error {
 	if err := l.drain(ctx); err != nil {
 		return err
 	}
-	if l.Role == config.RoleRegion { // until now, the role worker has reported the machines that moved
+	if l.Role == config.RoleRegion { // until now, the worker daemon has reported the machines that moved
 		if err := l.stopWorker(ctx); err != nil {
 			return err
 		}
@@ -142,7 +142,7 @@ func (l *leaver) leave(ctx context.Context) error {
 		return err
 	}
 	if l.refused && !host.HasLeft(data) {
-		l.warn("its certificate is revoked, expired or unusable, so it has not told the fleet")
+		l.warn("its certificate is revoked, expired or unusable, so the fleet was not notified")
 	}
 	if !l.refused {
 		if err := l.unlessForced(notEvicted, l.takeOut(ctx)); err != nil {
@@ -172,7 +172,7 @@ func (l *leaver) unlessForced(what string, err error) error {
 	case exit.Code(err) != exit.Unanswered && !isDenied(err):
 		return err
 	case !l.Force:
-		return fmt.Errorf("%s: try again later, or leave without telling the fleet with --force\n%w", what, err)
+		return fmt.Errorf("%s: try again later, or use --force to leave without notifying the fleet\n%w", what, err)
 	}
 	l.warn(what)
 	return nil

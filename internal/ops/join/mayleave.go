@@ -42,7 +42,7 @@ func (l *leaver) checkRevocation(ctx context.Context) error {
 			return nil
 		}
 		return fmt.Errorf("%s cannot use its certificate: fix its files, "+
-			"or leave without telling the fleet with --force\n%w", l.path(), err)
+			"or use --force to leave without notifying the fleet\n%w", l.path(), err)
 	}
 	err := l.revoke(ctx, true)
 	if l.refused = isDenied(err) && l.isOut(); l.refused {
@@ -65,7 +65,7 @@ func (l *leaver) isOut() bool {
 	return time.Now().After(chain[0].NotAfter) || err == nil && knownTo(l.file).isRevoked(h)
 }
 
-const notEvicted = "no peer or router answers, so it cannot be evicted"
+const notEvicted = "no peer or router answers, so this host cannot be evicted"
 
 // notRevoked says why the global nodes have not taken a revocation.
 func notRevoked(err error) string {

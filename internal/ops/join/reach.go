@@ -24,7 +24,7 @@ func unreached(what string, addresses []string, errs []error) (warnings []string
 		switch {
 		case err == nil:
 		case isDown(err):
-			warnings = append(warnings, fmt.Sprintf("the %s at %s does not run", what, addresses[i]))
+			warnings = append(warnings, fmt.Sprintf("the %s at %s is not running", what, addresses[i]))
 		case isDenied(err):
 			warnings = append(warnings, fmt.Sprintf("%s %v", what, err))
 		default:
@@ -82,7 +82,7 @@ func (w WaitConfig) reachedByRouter(ctx context.Context) (warnings []string, _ e
 					"the router's log says why", routers[i]))
 		case trouble.NotTried:
 			missing = append(missing, fmt.Errorf(
-				"the router at %s has not reached this host at %s yet; if that lasts, open TCP port %s for the routers",
+				"the router at %s has not reached this host at %s yet; if this persists, open TCP port %s for the routers",
 				routers[i], own, portOf(own)))
 		default:
 			missing = append(missing, fmt.Errorf("TCP port %s is blocked from the router at %s to this host (%s): "+
@@ -94,7 +94,7 @@ func (w WaitConfig) reachedByRouter(ctx context.Context) (warnings []string, _ e
 	case reached:
 		return warnings, nil
 	case len(missing) > 0 && w.mayBeFirewalled():
-		return nil, doubt{fmt.Errorf("%w; this node needs that when it becomes a gateway", missing[0])}
+		return nil, doubt{fmt.Errorf("%w; this node needs that port when it becomes a gateway", missing[0])}
 	case len(missing) > 0:
 		return nil, errors.Join(missing...)
 	case len(routers) > 0:

@@ -45,7 +45,7 @@ func (w WaitConfig) regionCaughtUp(ctx context.Context) ([]string, error) {
 	}
 	warnings, err := checkPeers(ctx, w, s.GetMembers(), s.GetFit(), s.GetUnfitBecause())
 	if slices.Contains(s.GetDraining(), s.GetNode()) { // also after a leave that was called off
-		warnings = append(warnings, "the worker is draining: 'firebreak worker undrain' at this node ends that")
+		warnings = append(warnings, "the worker is draining: run 'firebreak worker undrain' on this node to undo that")
 	}
 	return warnings, err
 }
@@ -102,12 +102,12 @@ func (w WaitConfig) whyAlone(ctx context.Context) error {
 	errs := handshakes(ctx, w.files(), withPortOf(own.GetGrpc(), seeds))
 	port := portOf(own.GetGossip())
 	if i := slices.Index(errs, nil); i >= 0 {
-		return fmt.Errorf("UDP port %s is blocked between this host (%s) and its peer %s, which runs: "+
+		return fmt.Errorf("UDP port %s is blocked between this host (%s) and its peer %s, which is running: "+
 			"open it both ways", port, own.GetGossip(), seeds[i])
 	}
 	if i := slices.IndexFunc(errs, isDenied); i >= 0 {
-		return fmt.Errorf("this node and its peer do not accept each other (%v): "+
-			"each needs the other's authority in its tls.ca", errs[i])
+		return fmt.Errorf("this node and its peer reject each other's certificates (%v): "+
+			"each needs the other's CA in its tls.ca", errs[i])
 	}
 	return fmt.Errorf("no peer answers at %s: start one, "+
 		"or open UDP port %s between them and this host (%s), both ways", strings.Join(seeds, ", "), port, own.GetGossip())
@@ -123,7 +123,7 @@ func (w WaitConfig) routerFollows(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	blocked, _ := w.reachesGlobals(ctx)
-	return nil, errors.New(strings.Join(append([]string{"it follows no global node yet"}, blocked...), "; "))
+	return nil, errors.New(strings.Join(append([]string{"it is not connected to a global node yet"}, blocked...), "; "))
 }
 
 // edgeFollows checks that an edge is ready, unless the routers are down or know no region.
@@ -149,7 +149,7 @@ func (w WaitConfig) edgeFollows(ctx context.Context) ([]string, error) {
 	case slices.ContainsFunc(statuses, (*routerv1.StatusResponse).GetReady):
 		return nil, errors.New(why)
 	}
-	return append(warnings, "the edge serves its proxy once a router runs and knows a region"), nil
+	return append(warnings, "the edge will serve its proxy once a router is running and knows a region"), nil
 }
 
 // readyz asks the admin port. A process without one counts as ready once it runs.
@@ -157,7 +157,7 @@ func (w WaitConfig) readyz(ctx context.Context) (ready bool, why string, _ error
 	c := w.File.Shared()
 	if c.Admin == "" {
 		if !host.InUse(c.Data) {
-			return false, "", errors.New("it does not run")
+			return false, "", errors.New("the process is not running")
 		}
 		return true, "", nil
 	}

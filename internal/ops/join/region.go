@@ -45,7 +45,7 @@ func seedsByHand(ctx context.Context, f config.File, answer *issuerv1.JoinRespon
 		return network.Without(found, own.GetGossip()), nil
 	}
 	return nil, fmt.Errorf("no gateway of region %s answers, and this node would start a second cluster:\n%s\n"+
-		"Fix that, and join again. If these hosts are gone for good, an operator first runs "+
+		"Fix that, and join again. If these hosts are permanently gone, an operator must first run "+
 		"'firebreak revoke %[1]s/NAME --force' for each",
 		regionOf(f), strings.Join(unreached("gateway", gateways, errs), "\n"))
 }
@@ -58,7 +58,7 @@ func (cfg Config) checkGeneration(f config.File, listed string) error {
 	}
 	want, err := config.ParseGeneration(listed)
 	if err != nil {
-		return fmt.Errorf("the global node's answer: %w", err)
+		return fmt.Errorf("invalid answer from the global node: %w", err)
 	}
 	has, _ := config.ParseGeneration(r.Generation) // the file is valid
 	text := r.Generation
@@ -69,8 +69,8 @@ func (cfg Config) checkGeneration(f config.File, listed string) error {
 	if has == want {
 		return nil
 	}
-	return exit.Usagef("region %s has generation %s, and this node has %s: the region was reseeded without it, "+
-		"or added anew. Stop the node, move %s away, write generation = %[2]q into %[5]s, and join again. "+
+	return exit.Usagef("region %s has generation %s, but this node has %s: the region was reseeded without it, "+
+		"or was removed and added again. Stop the node, move %s away, write generation = %[2]q into %[5]s, and join again. "+
 		"The node then gets the data from its peers; if none has it, restore a checkpoint",
 		r.Region, listed, text, r.Data, cfg.Layout.ConfigFile(config.RoleRegion))
 }

@@ -53,13 +53,13 @@ func (cfg Config) replaceCertificate(ctx context.Context, f config.File) (undo f
 		if err := copyFiles(files, old); err != nil {
 			return nil, err
 		}
-		cfg.Note("the old certificate and its key stay in " + old.Cert + " and " + old.Key)
+		cfg.Note("the old certificate and its key are kept in " + old.Cert + " and " + old.Key)
 		cfg.noteStandby(f)
 		undo = func(ctx context.Context) error {
 			ctx, cancel := regardless(ctx)
 			defer cancel()
 			err := cfg.whileStopped(ctx, func() error { return copyFiles(old, files) })
-			return cmp.Or(err, errors.New("the process has its old certificate again"))
+			return cmp.Or(err, errors.New("the process's old certificate was restored"))
 		}
 	}
 	err := cfg.whileStopped(ctx, func() error {
@@ -112,9 +112,9 @@ func (cfg Config) checkSharedAuthorities(ca, next string) error {
 		}
 		chain, err := identity.ReadCerts(f.Shared().TLS.Cert)
 		if err == nil && (signed.Trust{Authorities: authorities}).Certifies(chain) != nil {
-			return exit.Usagef("the role %s uses %s too, "+
-				"and the fleet's list of authorities lacks that of its certificate: "+
-				"copy the file, name the copy as tls.ca in %s, and join again", role, ca, cfg.Layout.ConfigFile(role))
+			return exit.Usagef("the %s process also uses %s, "+
+				"but the fleet does not trust the CA of its certificate: "+
+				"copy the file, set tls.ca to the copy in %s, and join again", role, ca, cfg.Layout.ConfigFile(role))
 		}
 	}
 	return nil
@@ -155,7 +155,7 @@ func copyFile(from, to string) error {
 		err = identity.ReplaceFile(to, data, 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("copy the certificate's files: %w", err)
+		return fmt.Errorf("copy the certificate files: %w", err)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 // Auto as the address of a source means that of the environment, of worker.toml, or the usual one.
 const Auto = "auto"
 
-// Sources says which sources of the role worker to turn on. Each is an address or Auto; an empty one
+// Sources says which sources of the worker daemon to turn on. Each is an address or Auto; an empty one
 // stays as it is.
 type Sources struct {
 	Files, Docker, Consul, Nomad string
@@ -83,7 +83,7 @@ func (c *changes) files(old string) error {
 	}
 	dir := cmp.Or(given(c.Files), old, c.layout.ServicesDir())
 	if strings.HasPrefix(dir, "~") { // a shell expands none after =
-		return exit.Usagef("--files=%s: write the whole path", dir)
+		return exit.Usagef("--files=%s: ~ is not expanded here: use an absolute path", dir)
 	}
 	dir, err := filepath.Abs(dir)
 	c.set("files", "dir", dir)
@@ -99,8 +99,8 @@ func (c *changes) docker(ctx context.Context, old string) error {
 		return err
 	}
 	if address = cmp.Or(address, old, c.findSocket()); address == "" {
-		return exit.Usagef("this host has no socket of Docker or Podman: start Docker, " +
-			"or run 'systemctl enable --now podman.socket', or name the socket with --docker=unix://PATH")
+		return exit.Usagef("found no Docker or Podman socket on this host: start Docker, " +
+			"or run 'systemctl enable --now podman.socket', or give the socket with --docker=unix://PATH")
 	}
 	if filepath.IsAbs(address) {
 		address = "unix://" + address
@@ -137,7 +137,7 @@ func (c *changes) agent(ctx context.Context, v agentVariables, flag, old string)
 		address = "https://" + address
 	}
 	if strings.ContainsAny(address, "@?") {
-		return exit.Usagef("the address of %s must have no password or token: put a token into $%s", v.table, v.token)
+		return exit.Usagef("the address of %s must not contain a password or token: put the token into $%s", v.table, v.token)
 	}
 	c.set(v.table, "address", address)
 	return c.copySecrets(v, isSocket(address) || strings.HasPrefix(address, "http://"))
@@ -148,7 +148,7 @@ func (c *changes) agent(ctx context.Context, v agentVariables, flag, old string)
 func (c *changes) copySecrets(v agentVariables, withoutTLS bool) error {
 	if token := c.Getenv(v.token); token != "" {
 		if c.Getenv(v.tokenFile) != "" { // one of them may be the operator's own
-			return exit.Usagef("both $%s and $%s are set: unset the one whose token the role worker must not get",
+			return exit.Usagef("both $%s and $%s are set: unset the one that the worker daemon should not use",
 				v.token, v.tokenFile)
 		}
 		c.secret(v.table, secret{v.token, "token_file", ".token"}, []byte(token+"\n"))

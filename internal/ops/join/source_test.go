@@ -61,7 +61,7 @@ func TestAnAddressInAVariableMustBeOfThisHost(t *testing.T) {
 	} {
 		env := map[string]string{variable: c.address}
 		err := h.checkSources(c.auto, env)
-		if wantError(t, err, "$"+variable+" is no address of this host"); exit.Code(err) != exit.Usage {
+		if wantError(t, err, "$"+variable+" is not an address of this host"); exit.Code(err) != exit.Usage {
 			t.Errorf("%s: exit code %d", variable, exit.Code(err))
 		}
 		must(t, h.checkSources(c.explicit, env))

@@ -18,7 +18,7 @@ func (s Sources) address(ctx context.Context, source, flag, variable string) (st
 	}
 	address := strings.TrimSpace(s.Getenv(variable))
 	if address != "" && !isOnThisHost(ctx, address) { // it may hold a password, so it is not shown
-		return "", exit.Usagef("$%s is no address of this host, and the role worker publishes only what runs here: "+
+		return "", exit.Usagef("$%s is not an address of this host, and the worker daemon publishes only local services: "+
 			"unset it, or give this host's address with --%s=ADDRESS", variable, source)
 	}
 	return address, nil

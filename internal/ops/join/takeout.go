@@ -53,7 +53,7 @@ func (l *leaver) revoke(ctx context.Context, dryRun bool) error {
 	}
 	key, err := identity.ReadHostKey(member.HostKeyFile(l.files))
 	if err != nil {
-		return fmt.Errorf("%w: without its host key, an operator takes it out with '%s'", err, l.byOperator())
+		return fmt.Errorf("%w: without its host key, an operator must remove it with '%s'", err, l.byOperator())
 	}
 	statement, err := signed.Resign(source.ID(), key)
 	if err != nil {
@@ -135,7 +135,7 @@ func (l *leaver) checkMachines(ctx context.Context) error {
 	if c == nil {
 		remedy = "take them over on other workers"
 	}
-	return fmt.Errorf("%s has %d machines, which would get no traffic any more: %s, or add --allow-shrink", l.path(),
+	return fmt.Errorf("%s has %d machines, which would stop getting traffic: %s, or add --allow-shrink", l.path(),
 		machines, remedy)
 }
 
@@ -155,7 +155,7 @@ func (l *leaver) drain(ctx context.Context) error {
 		return ctx.Err()
 	}
 	return errors.Join(err, fmt.Errorf("it has %d machines: move them, add --allow-shrink, "+
-		"or end the draining with 'firebreak worker undrain'", l.out.Machines))
+		"or stop draining with 'firebreak worker undrain'", l.out.Machines))
 }
 
 // evictors returns the processes that can take the role out, and what they are.

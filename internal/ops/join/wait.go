@@ -69,7 +69,7 @@ func (w WaitConfig) repeat(ctx context.Context, c check) ([]string, error) {
 		case minor && (waited > doubtFor || ctx.Err() != nil):
 			return []string{last.Error()}, nil
 		case ctx.Err() != nil && last == nil:
-			return nil, errors.New("the time was over before all checks had run: --timeout gives them longer")
+			return nil, errors.New("timed out before all checks had run: raise --timeout to wait longer")
 		case ctx.Err() != nil:
 			return nil, last
 		case waited > noteAfter && last.Error() != said:

@@ -18,13 +18,13 @@ import (
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
 
-// SourceResult describes a source of the role worker.
+// SourceResult describes a source of the worker daemon.
 type SourceResult struct {
 	Name    string `json:"name"`
 	Answers bool   `json:"answers"` // if not, a warning has the reason
 }
 
-// workerDraft is the role worker before its files are written.
+// workerDraft is the worker daemon before its files are written.
 type workerDraft struct {
 	node    *config.Region
 	file    *config.Worker
@@ -62,7 +62,7 @@ func (cfg Config) draftWorker(ctx context.Context, node *config.Region) (d worke
 		return d, err
 	}
 	if old == nil && node.Socket == "" {
-		return d, exit.Usagef("the role worker needs the node's socket: set socket in %s, and restart the node",
+		return d, exit.Usagef("the worker daemon needs the node's socket: set socket in %s, and restart the node",
 			l.ConfigFile(config.RoleRegion))
 	}
 	c, err := cfg.Sources.changesTo(ctx, l, *cmp.Or(old, &config.Worker{}))
@@ -82,7 +82,7 @@ func (cfg Config) draftWorker(ctx context.Context, node *config.Region) (d worke
 	return d, err
 }
 
-// StartWorker turns on the sources of cfg, restarts the role worker, and waits until it has asked each
+// StartWorker turns on the sources of cfg, restarts the worker daemon, and waits until it has asked each
 // source. A source that does not answer is a warning. Without units, StartWorker asks them itself.
 func StartWorker(ctx context.Context, cfg Config) (Result, error) {
 	l := cfg.Layout
@@ -108,12 +108,12 @@ func StartWorker(ctx context.Context, cfg Config) (Result, error) {
 	if !r.Ready || d.file.Admin == "" {
 		r.Warnings = source.Ask(ctx, d.sources)
 	} else if r.Warnings, err = w.awaitWorker(ctx); err != nil {
-		return r, fmt.Errorf("the role worker is not ready: %w\nTo check again, run: %s",
+		return r, fmt.Errorf("the worker daemon is not ready: %w\nTo check again, run: %s",
 			cfg.disableEndedWorker(ctx, err), fleet.Command(l.Words("join")...))
 	}
 	if !r.Ready {
 		if r.Run = l.WorkerCommand(d.file); runs {
-			r.Warnings = append(r.Warnings, "the process still runs with its old files: stop it first")
+			r.Warnings = append(r.Warnings, "the process still runs with its old configuration: stop it first")
 		}
 	}
 	cfg.describeSources(&r, d.file.Sources())
@@ -129,7 +129,7 @@ func (cfg Config) disableEndedWorker(ctx context.Context, cause error) error {
 	if err := host.Systemctl(ctx, config.RoleWorker, "disable"); err != nil {
 		return errors.Join(cause, err)
 	}
-	return fmt.Errorf("%w\nIts unit is disabled until the next join. To remove the role, run: %s",
+	return fmt.Errorf("%w\nIts systemd unit is disabled until the next join. To remove the worker daemon, run: %s",
 		cause, fleet.Command(append(cfg.Layout.Words("leave"), "--role", "worker")...))
 }
 
@@ -139,7 +139,7 @@ func (cfg Config) writeWorker(ctx context.Context) (d workerDraft, changed bool,
 	if err != nil {
 		return d, false, err
 	} else if node == nil {
-		return d, false, fmt.Errorf("this host has no region node, which the role worker needs; %w", ErrNoToken)
+		return d, false, fmt.Errorf("this host has no region node, which the worker daemon needs; %w", ErrNoToken)
 	}
 	unlock, err := l.Lock(ctx)
 	if err != nil {
@@ -168,12 +168,12 @@ func (cfg Config) describeSources(r *Result, names []string) {
 		i := slices.IndexFunc(r.Warnings, func(line string) bool { return source.Fails(line, name) })
 		if r.Sources = append(r.Sources, SourceResult{Name: name, Answers: i < 0}); i >= 0 {
 			command := fleet.Command(append(cfg.Layout.Words("join"), "--"+name)...)
-			r.Warnings[i] += ". The role keeps asking; " + fmt.Sprintf(remedies[name], command)
+			r.Warnings[i] += ". The worker daemon keeps trying; " + fmt.Sprintf(remedies[name], command)
 		}
 	}
 }
 
-// workerRuns reports whether the role worker runs. Without units, only its admin port tells.
+// workerRuns reports whether the worker daemon runs. Without units, only its admin port tells.
 func (w WaitConfig) workerRuns(ctx context.Context) bool {
 	if w.Layout.Units {
 		return host.UnitRuns(ctx, config.RoleWorker)
@@ -201,7 +201,7 @@ func (w WaitConfig) awaitWorker(ctx context.Context) ([]string, error) {
 		return strings.Split(text, "\n")[1:], nil // the first line is "ready"
 	})
 	if ended {
-		return nil, fmt.Errorf("its process has ended, perhaps because this worker has another daemon: %s says why",
+		return nil, fmt.Errorf("its process exited, perhaps because another daemon already runs on this worker: %s says why",
 			w.Layout.LogOf(w.Role))
 	}
 	return problems, err

@@ -45,7 +45,7 @@ func TestBadSourcesAreRefusedBeforeTheTokenIsUsed(t *testing.T) {
 	}{
 		{edge, join.Sources{Files: join.Auto}, "sources need a region node"},
 		{token.Token{}, join.Sources{Files: join.Auto}, "a token is needed"},
-		{region, join.Sources{Files: "~/services"}, "write the whole path"},
+		{region, join.Sources{Files: "~/services"}, "use an absolute path"},
 		{region, join.Sources{Docker: "ssh://" + h.ip}, "want unix:///PATH"},
 		{region, join.Sources{Consul: "http://" + h.ip + ":8500?token=x"}, "into $CONSUL_HTTP_TOKEN"},
 		{region, join.Sources{Nomad: h.ip + ":4646"}, "$NOMAD_CACERT"},
@@ -60,7 +60,7 @@ func TestBadSourcesAreRefusedBeforeTheTokenIsUsed(t *testing.T) {
 	must(t, err)
 	defer taken.Close()
 	_, err = h.joinSources(region, join.Sources{Files: join.Auto}, nil)
-	wantError(t, err, "holds TCP port 7802")
+	wantError(t, err, "uses TCP port 7802")
 }
 
 // bareNode returns a bare host with the file of a region node.

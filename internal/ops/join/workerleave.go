@@ -15,12 +15,12 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// leaveWorker turns the role worker off on a host that stays. It withdraws the machines of the role's
+// leaveWorker turns the worker daemon off on a host that stays. It withdraws the machines of the role's
 // sources, because nothing would check them any more.
 func (cfg LeaveConfig) leaveWorker(ctx context.Context) ([]Left, error) {
 	f, err := cfg.Layout.LoadWorker()
 	if err != nil && !cfg.Force {
-		return nil, fmt.Errorf("%w\nWith --force the role leaves all the same, and its machines stay", err)
+		return nil, fmt.Errorf("%w\n--force removes the worker daemon anyway, but its machines stay published", err)
 	} else if f == nil {
 		return cfg.clearWorker(ctx)
 	}
@@ -28,13 +28,13 @@ func (cfg LeaveConfig) leaveWorker(ctx context.Context) ([]Left, error) {
 	ids, err := machinesOfSources(ctx, f, &out)
 	switch {
 	case err != nil && !cfg.Force:
-		return nil, fmt.Errorf("the node does not answer, so the role's machines would stay: "+
+		return nil, fmt.Errorf("the node does not answer, so the worker daemon's machines would stay published: "+
 			"start the node, or add --force\n%w", err)
 	case err != nil:
 		out.Warnings = append(out.Warnings,
-			"the node did not answer, so the role's machines stay: 'firebreak machine withdraw' ends them")
+			"the node did not answer, so the worker daemon's machines stay published: 'firebreak machine withdraw' removes them")
 	case len(ids) > 0 && !cfg.AllowShrink:
-		return nil, fmt.Errorf("the role worker has published %d machines, which would get no traffic any more: "+
+		return nil, fmt.Errorf("the worker daemon has published %d machines, which would stop getting traffic: "+
 			"stop them first, or add --allow-shrink", len(ids))
 	}
 	if err := cfg.stopWorker(ctx); err != nil {
@@ -42,7 +42,7 @@ func (cfg LeaveConfig) leaveWorker(ctx context.Context) ([]Left, error) {
 	}
 	if err == nil {
 		if err := withdrawSources(ctx, f, &out); err != nil {
-			return nil, fmt.Errorf("the role has stopped: run this command again to withdraw its machines\n%w", err)
+			return nil, fmt.Errorf("the worker daemon has stopped: run this command again to withdraw its machines\n%w", err)
 		}
 	}
 	if err := cfg.removeWorker(ctx, &out); err != nil {
@@ -67,7 +67,7 @@ func (cfg LeaveConfig) clearWorker(ctx context.Context) ([]Left, error) {
 		return []Left{}, err
 	}
 	out := Left{Role: config.RoleWorker, Kept: []string{}, Warnings: []string{
-		"worker.toml was missing or invalid, so the role's machines stay: 'firebreak machine withdraw' ends them",
+		"worker.toml was missing or invalid, so the worker daemon's machines stay published: 'firebreak machine withdraw' removes them",
 	}}
 	if renamedTo != "" {
 		out.Kept = append(out.Kept, renamedTo)
@@ -79,7 +79,7 @@ func askNode(ctx context.Context, f *config.Worker, call client.Call) error {
 	return client.Exactly(client.Settings{Socket: f.Socket}, answerWithin).AskNode(ctx, client.Region, call)
 }
 
-// roleSources names the sources of the role worker. A machine of any other source is another daemon's.
+// roleSources names the sources of the worker daemon. A machine of any other source is another daemon's.
 var roleSources = []string{"files", "docker", "consul", "nomad"}
 
 // machinesOfSources returns the ids of the worker's machines that are from roleSources. It puts the
@@ -115,24 +115,24 @@ func withdrawSources(ctx context.Context, f *config.Worker, out *Left) error {
 	return err
 }
 
-// hasWorker reports whether a host has the configuration file of the role worker.
+// hasWorker reports whether a host has the configuration file of the worker daemon.
 func hasWorker(l host.Layout) bool {
 	_, err := os.Stat(l.ConfigFile(config.RoleWorker))
 	return err == nil
 }
 
-// checkWorkerStops returns an error if the role worker runs without a unit. It has no lock file that
+// checkWorkerStops returns an error if the worker daemon runs without a unit. It has no lock file that
 // would name its process.
 func (cfg LeaveConfig) checkWorkerStops(ctx context.Context) error {
 	f, _ := cfg.Layout.LoadWorker() // an invalid file is no reason to stay
 	if f == nil || cfg.Layout.Units || !(WaitConfig{Layout: cfg.Layout, File: f}).workerRuns(ctx) {
 		return nil
 	}
-	return fmt.Errorf("the role worker runs without a unit: stop the process 'firebreak run --role worker -c %s', "+
+	return fmt.Errorf("the worker daemon runs without a systemd unit: stop the process 'firebreak run --role worker -c %s', "+
 		"and run this command again", cfg.Layout.ConfigFile(config.RoleWorker))
 }
 
-// stopWorker stops and disables the unit of the role worker, if the host has that role.
+// stopWorker stops and disables the unit of the worker daemon, if the host has that role.
 func (cfg LeaveConfig) stopWorker(ctx context.Context) error {
 	if !cfg.Layout.Units || !hasWorker(cfg.Layout) {
 		return cfg.checkWorkerStops(ctx)
@@ -140,7 +140,7 @@ func (cfg LeaveConfig) stopWorker(ctx context.Context) error {
 	return host.Systemctl(ctx, config.RoleWorker, "disable", "--now")
 }
 
-// removeWorker removes the files of the role worker, if the host has that role. Service files stay.
+// removeWorker removes the files of the worker daemon, if the host has that role. Service files stay.
 func (cfg LeaveConfig) removeWorker(ctx context.Context, out *Left) error {
 	if !hasWorker(cfg.Layout) {
 		return nil

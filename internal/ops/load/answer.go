@@ -46,14 +46,14 @@ func (q *queryOutput) rows(text []byte) ([]Row, bool) {
 		line.end = *line.End
 	}
 	if line.Complete != nil && !*line.Complete {
-		out = append(out, Row{Err: errors.New("the answer is not complete: rows of some region are missing")})
+		out = append(out, Row{Err: errors.New("the query result is partial: rows of at least one region are missing")})
 	}
 	return out, line.Columns != nil || line.Rows != nil || line.End != nil || line.Affected != nil
 }
 
 func (q *queryOutput) row(values []json.RawMessage) Row {
 	if len(values) != len(q.columns) {
-		return Row{Err: fmt.Errorf("%d values, want %d", len(values), len(q.columns))}
+		return Row{Err: fmt.Errorf("the row has %d values, want %d", len(values), len(q.columns))}
 	}
 	r := Row{Columns: append([]string{}, q.columns...)}
 	for i, raw := range values {

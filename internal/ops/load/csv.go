@@ -47,7 +47,7 @@ func NewCSV(text *io.SectionReader, table Table, format Format) (*CSV, error) {
 	var err error
 	c.file, err = csvfile.Open(c.countingReader, c.format.Options)
 	if errors.Is(err, csvfile.ErrNoNames) {
-		err = fmt.Errorf("%w: put their names there, or give them with --columns", err)
+		err = fmt.Errorf("%w: add a header line, or give the names with --columns", err)
 	}
 	if err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func NewCSV(text *io.SectionReader, table Table, format Format) (*CSV, error) {
 			errs = append(errs, table.Unknown(name))
 		}
 		if contains(c.file.Columns[:i], name) {
-			errs = append(errs, fmt.Errorf("column %s is there twice", name))
+			errs = append(errs, fmt.Errorf("column %s appears twice", name))
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -111,21 +111,21 @@ func (c *CSV) detect() error {
 	if err != nil {
 		return err
 	}
-	long.note(c, "%d texts go over several lines, the first in %s")
-	spaced.note(c, "%d texts keep the spaces around them, the first in %s")
-	numbers.note(c, "%d fields are stored as numbers, for their column takes any type, the first in %s: "+
-		"put those that are texts in quotes")
-	words.note(c, "%d texts are "+word+" or the like, the first in %s: with --null "+word+" it is no value")
+	long.note(c, "%d text fields span several lines, the first in %s")
+	spaced.note(c, "%d text fields keep their leading or trailing spaces, the first in %s")
+	numbers.note(c, "%d fields are stored as numbers, because their column accepts any type, the first in %s: "+
+		"quote the fields that should be text")
+	words.note(c, "%d text fields are "+word+" or similar, the first in %s: with --null "+word+" it is stored as NULL")
 	c.escape = nulls.n > 0 && !others
 	if c.escape {
-		escapes.note(c, `%d texts have escapes as PostgreSQL and MySQL write them, the first in %s: `+
-			`\t, \n and \\ are read as a tab, a line end and a backslash`)
+		escapes.note(c, `%d text fields have PostgreSQL or MySQL escapes, the first in %s: `+
+			`\t, \n and \\ are read as a tab, a newline and a backslash`)
 	} else if !others {
-		escapes.note(c, `%d texts keep their backslashes, the first in %s: `+
-			`if PostgreSQL or MySQL wrote them for tabs, line ends and backslashes, have it write CSV`)
+		escapes.note(c, `%d text fields keep their backslashes, the first in %s: `+
+			`if these are PostgreSQL or MySQL escapes for tabs, newlines and backslashes, export the table as CSV instead`)
 	}
 	if c.file.Literal {
-		c.Notes = append(c.Notes, "quotes are kept as characters of the texts (--literal-quotes=false takes them away)")
+		c.Notes = append(c.Notes, "quotes are kept as part of the text (--literal-quotes=false removes them)")
 	}
 	if c.format.Decimal != 0 {
 		return nil
@@ -210,11 +210,11 @@ func (c *CSV) value(i int, f csvfile.Field) (record.Value, error) {
 		v, err := parseNumber(f.Text, k, c.format.Decimal)
 		switch {
 		case k == integer && sqlvalue.Shortened(f.Text):
-			err = fmt.Errorf("%q %w, or write the number with a small e if it is exact", f.Text, errShortened)
+			err = fmt.Errorf("%q %w, or write the number with a lower-case e if it is exact", f.Text, errShortened)
 		case errors.Is(err, errNoNumber) && word:
-			err = fmt.Errorf("%.40q %w, and its column has other values than true and false: correct those, or write 1 and 0", f.Text, err)
+			err = fmt.Errorf("%.40q %w, and its column has values other than true and false: correct those, or write 1 and 0", f.Text, err)
 		case errors.Is(err, errNoNumber):
-			err = fmt.Errorf("%.40q %w: correct it, or say --null %.40q if it stands for no value", f.Text, err, f.Text)
+			err = fmt.Errorf("%.40q %w: correct it, or use --null %.40q if it means NULL", f.Text, err, f.Text)
 		case err != nil:
 			err = fmt.Errorf("%.40q %w", f.Text, err)
 		}
@@ -228,7 +228,7 @@ func (c *CSV) value(i int, f csvfile.Field) (record.Value, error) {
 	case f.Text == "" && c.format.Null == nil && (!contains(c.table.Required, column) || contains(c.table.Key, column)):
 		return record.Value{}, nil
 	case sqlvalue.Shortened(f.Text):
-		return record.Value{}, fmt.Errorf("%q %w, or put it in quotes if it is a text", f.Text, errShortened)
+		return record.Value{}, fmt.Errorf("%q %w, or quote it if it is text", f.Text, errShortened)
 	case c.escape:
 		f.Text = unescape.Replace(f.Text)
 	}

@@ -32,13 +32,13 @@ func TestFieldsBecomeWhatTheirColumnsSay(t *testing.T) {
 		"nothing and empty text":  {"id,i,t\na,4,\nb,\"\",\"\"\n", detected, `4,null,null null,null,""`, ""},
 		"NULL is a word":          {"id,i,t\na,NULL,NULL\nb,-,\"NULL\"\n", withNull("NULL", "-"), `null,null,null null,null,"NULL"`, ""},
 		"quotes of sqlite3 -tabs": {"id\ti\tt\na\t4\t\"see b\nb\t5\tfits 3.5\"\n", detected, `4,null,"\"see b" 5,null,"fits 3.5\""`, "quotes are kept"},
-		"quotes of Excel, tabs":   {"id\ti\tt\na\t4\t\"red, large\"\nb\t5\t\"two\nlines\"\n", detected, `4,null,"red, large" 5,null,"two\nlines"`, "over several lines"},
-		"a PostgreSQL COPY":       {"id\ti\tt\na\t\\N\tC:\\\\temp\nb\t5\ttwo\\nlines\\\\n\n", detected, `null,null,"C:\\temp" 5,null,"two\nlines\\n"`, "2 texts have escapes as PostgreSQL and MySQL write them, the first in line 2, column t"},
-		"backslashes":             {"id\ti\tt\na\t5\tC:\\new\n", detected, `5,null,"C:\\new"`, "1 texts keep their backslashes"},
+		"quotes of Excel, tabs":   {"id\ti\tt\na\t4\t\"red, large\"\nb\t5\t\"two\nlines\"\n", detected, `4,null,"red, large" 5,null,"two\nlines"`, "span several lines"},
+		"a PostgreSQL COPY":       {"id\ti\tt\na\t\\N\tC:\\\\temp\nb\t5\ttwo\\nlines\\\\n\n", detected, `null,null,"C:\\temp" 5,null,"two\nlines\\n"`, "2 text fields have PostgreSQL or MySQL escapes, the first in line 2, column t"},
+		"backslashes":             {"id\ti\tt\na\t5\tC:\\new\n", detected, `5,null,"C:\\new"`, "1 text fields keep their backslashes"},
 		"paths of Windows":        {"id\ti\tt\na\t\\N\tC:\\new\nb\t5\tC:\\Users\n", detected, `null,null,"C:\\new" 5,null,"C:\\Users"`, ""},
-		"NULL without --null":     {"id,i,t\na,4,None\nb,5,NULL\n", detected, `4,null,"None" 5,null,"NULL"`, "2 texts are None or the like, the first in line 2, column t: with --null None it is no value"},
+		"NULL without --null":     {"id,i,t\na,4,None\nb,5,NULL\n", detected, `4,null,"None" 5,null,"NULL"`, "2 text fields are None or similar, the first in line 2, column t: with --null None it is stored as NULL"},
 		"large numbers":           {"id,i,r,t\na,1e+05,1.23457E+11,\"1.23457E+11\"\n", detected, `100000,1.23457e+11,"1.23457E+11"`, ""},
-		"spaces around a key":     {"id,i\na ,4\n", detected, `4,null,null`, "keep the spaces around them, the first in line 2, column id"},
+		"spaces around a key":     {"id,i\na ,4\n", detected, `4,null,null`, "keep their leading or trailing spaces, the first in line 2, column id"},
 	} {
 		n.Exec("DELETE FROM types")
 		got := n.text("csv", "types", c.text, c.format)
@@ -66,8 +66,8 @@ func TestFilesThatCanBeReadInTwoWaysAreRefusedBeforeAnythingIsWritten(t *testing
 		want, remedy string // in the error; the remedy is a flag with its value
 	}{
 		"1.200":               {"id;i\na;4\nb;1.200\n", detected, "1.200 (line 3, column i)", "--decimal ."},
-		"1.200, with commas":  {"id,r,i\na,1.250,4\nb,1.250,1.200\n", detected, "1.200 (line 3, column i) may be 1200 or 1.200: say --decimal , for the first, --decimal . for the second", "--decimal ,"},
-		"both marks":          {"id;r\na;1,5\nb;2.5\n", detected, "2.5 (line 3, column r) has a decimal point, 1,5 (line 2, column r) a decimal comma", "--decimal"},
+		"1.200, with commas":  {"id,r,i\na,1.250,4\nb,1.250,1.200\n", detected, "1.200 (line 3, column i) may be 1200 or 1.200: use --decimal , for the first, --decimal . for the second", "--decimal ,"},
+		"both marks":          {"id;r\na;1,5\nb;2.5\n", detected, "2.5 (line 3, column r) has a decimal point, but 1,5 (line 2, column r) has a decimal comma", "--decimal"},
 		"quotes around a tab": {"id\tt\na\t\"A\"\n", detected, `line 2: the quotes of "\"A\""`, "--literal-quotes"},
 		"two separators":      {"a;b,c\nd;e,f\n", withColumns("id,t"), "may separate", "--separator ;"},
 		"a title":             {"Stock;;\n19.12.2026;;\nid;i;t\na;4;ok\n", detected, "line 1 does not name the columns, line 3 does", ""},
@@ -101,8 +101,8 @@ func TestRowsThatDoNotFitAreToldBeforeTheOthersAreWritten(t *testing.T) {
 	}
 	got := n.text("csv", "types", text, detected)
 	for _, want := range []string{
-		`line 2: refused: column i: "pcs" is no number`, `line 3: refused: column i: "#N/A" is no number: correct it, or say --null "#N/A"`,
-		`; column r: "12.5 €" is no number`, `line 4: refused: column r: "-" is no number`, "line 7: refused: column id is empty, but belongs to the key",
+		`line 2: refused: column i: "pcs" is not a number`, `line 3: refused: column i: "#N/A" is not a number: correct it, or use --null "#N/A"`,
+		`; column r: "12.5 €" is not a number`, `line 4: refused: column r: "-" is not a number`, "line 7: refused: column id is empty, but is part of the primary key",
 	} {
 		if !strings.Contains(got.err, want) {
 			t.Errorf("nothing says %q in %s", want, got.err)
@@ -115,7 +115,7 @@ func TestRowsThatDoNotFitAreToldBeforeTheOthersAreWritten(t *testing.T) {
 		t.Errorf("holds %s", rows)
 	}
 	bad := n.text("ndjson", "types", `{"id":"a","r":"12.5 €"}`+"\n"+`{"id":"b","r":"12.5","i":true}`+"\n{\"id\":\"caf\xe9\"}\n", detected)
-	if !strings.Contains(bad.err, `line 1: refused: column r: "12.5 €" is no number`) || !strings.Contains(bad.err, "line 3: refused: the line is not UTF-8") ||
+	if !strings.Contains(bad.err, `line 1: refused: column r: "12.5 €" is not a number`) || !strings.Contains(bad.err, "line 3: refused: the line is not UTF-8") ||
 		!strings.Contains(bad.err, "iconv") || !strings.Contains(n.Rows("SELECT i, r FROM types WHERE id = 'b'"), "[1,12.5]") {
 		t.Error(bad)
 	}
@@ -124,10 +124,10 @@ func TestRowsThatDoNotFitAreToldBeforeTheOthersAreWritten(t *testing.T) {
 func TestNumbersAreNotGuessed(t *testing.T) {
 	n := startTarget(t)
 	for _, c := range []struct{ kind, text, want string }{
-		{"ndjson", `{"id":"a","r":"1,125"}`, `column r: "1,125" may be in thousands, or have a decimal mark: write a JSON number`},
-		{"ndjson", `{"id":"a","r":"1,5"}`, `column r: "1,5" is no number: write a JSON number`},
-		{"ndjson", `{"id":"a","i":"1.200"}`, `column i: "1.200" may be in thousands`},
-		{"csv", "id,i\na,t\na,5\n", `line 2: refused: column i: "t" is no number, and its column has other values than true and false`},
+		{"ndjson", `{"id":"a","r":"1,125"}`, `column r: "1,125" may have a thousands separator or a decimal mark: write a JSON number`},
+		{"ndjson", `{"id":"a","r":"1,5"}`, `column r: "1,5" is not a number: write a JSON number`},
+		{"ndjson", `{"id":"a","i":"1.200"}`, `column i: "1.200" may have a thousands separator`},
+		{"csv", "id,i\na,t\na,5\n", `line 2: refused: column i: "t" is not a number, and its column has values other than true and false`},
 	} {
 		if got := n.maxRefused(0).text(c.kind, "types", c.text, detected); got.code != 1 || !strings.Contains(got.err, c.want) {
 			t.Errorf("%s: %v", c.text, got)
@@ -144,7 +144,7 @@ func TestNumbersAreNotGuessed(t *testing.T) {
 func TestNumbersInAColumnOfAnyTypeAreTold(t *testing.T) {
 	n := startTarget(t)
 	got := n.text("csv", "types", "id,b\na,1234567\nb,\"1234567\"\n", detected)
-	if got.code != 0 || !strings.Contains(got.err, "1 fields are stored as numbers, for their column takes any type, the first in line 2, column b: put those that are texts in quotes") {
+	if got.code != 0 || !strings.Contains(got.err, "1 fields are stored as numbers, because their column accepts any type, the first in line 2, column b: quote the fields that should be text") {
 		t.Error(got)
 	}
 	if got := n.Rows("SELECT id FROM types WHERE b = '1234567'"); !strings.Contains(got, `["b"]`) {
@@ -157,8 +157,8 @@ func TestNumbersInAColumnOfAnyTypeAreTold(t *testing.T) {
 func TestNumbersThatASpreadsheetShortenedAreRefused(t *testing.T) {
 	n := startTarget(t)
 	got := n.text("csv", "types", "id;i\n1.23457E+11;1\n1.23457E+11;2\na;1,5E+12\n", detected)
-	if got.code != 1 || !strings.Contains(got.err, `line 2: refused: column id: "1.23457E+11" is what a spreadsheet shows of a longer number`) ||
-		!strings.Contains(got.err, `line 4: refused: column i: "1,5E+12" is what`) || !strings.Contains(n.Rows("SELECT count(*) FROM types"), "[0]") {
+	if got.code != 1 || !strings.Contains(got.err, `line 2: refused: column id: "1.23457E+11" looks like a long number that a spreadsheet shortened`) ||
+		!strings.Contains(got.err, `line 4: refused: column i: "1,5E+12" looks like`) || !strings.Contains(n.Rows("SELECT count(*) FROM types"), "[0]") {
 		t.Error(got)
 	}
 }

@@ -40,7 +40,7 @@ func (im *Importer) NDJSON(ctx context.Context, f File) error {
 // file imports a text file into one table.
 func (im *Importer) file(ctx context.Context, f File, open func(*io.SectionReader, Table) (Source, error)) error {
 	if f.Table == "" {
-		return exit.With(exit.Usage, errors.New("say which table: --table"))
+		return exit.With(exit.Usage, errors.New("no table given: use --table"))
 	}
 	in := f.Stdin
 	if f.Path != "-" {

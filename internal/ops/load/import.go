@@ -83,7 +83,7 @@ func (im *Importer) load(ctx context.Context, t Table, src Source) error {
 	case err != nil:
 		err = fmt.Errorf("%s: %w", t.Name, err)
 		if counts.Written > 0 {
-			err = fmt.Errorf("%w: what is written stays; the same command goes on", err)
+			err = fmt.Errorf("%w: the rows written so far are kept; run the same command again to continue", err)
 		}
 		if exit.Code(err) == exit.Complete || exit.Code(err) == exit.Unanswered {
 			return exit.With(exit.Failed, err) // Unanswered would say that nothing has happened

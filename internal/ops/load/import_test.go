@@ -75,8 +75,8 @@ func TestImportTellsEveryRefusedRow(t *testing.T) {
 			[]string{"line 3: refused: 2 fields, want 3", "line 4: refused: bad CSV", "line 6: refused: "}},
 		{"ndjson", "machines", `{"id":"a","port":9007199254740993}` + "\n\n" + `{"id":"b","colour":1}` + "\n" + `{"id":"c"` + "\n" + `[1]` + "\n" +
 			`{"id":"d","id":"e"}` + "\n" + `{"id":"f","port":9223372036854775808}` + "\n" + `{"id":null}` + "\n{\"id\":\"\xff\"}\n" + `{"id":"g"} x` + "\n" + `{"id":"h","doc":{"name":"N"}}`,
-			detected, 2, []string{"line 3: refused: table machines has no column colour", "line 4: refused: bad JSON", "line 5: refused: is a list, and no JSON object",
-				"line 6: refused: column id is there twice", "line 7: refused: column port", "line 8: refused: ", "line 9: refused: the line is not UTF-8", "line 10: refused: bad JSON"}},
+			detected, 2, []string{"line 3: refused: table machines has no column colour", "line 4: refused: bad JSON", "line 5: refused: is a list, not a JSON object",
+				"line 6: refused: column id appears twice", "line 7: refused: column port", "line 8: refused: ", "line 9: refused: the line is not UTF-8", "line 10: refused: bad JSON"}},
 		{"ndjson", "mine", `{"worker":"w1","id":"1"}` + "\n" + `{"worker":"w2","id":"1"}` + "\n" + `{"worker":"w1","id":"2"}`, detected, 2, []string{"line 2: refused: "}},
 		{"csv", "types", "a1,NULL,7\na2,x,\n", load.Format{Options: csvfile.Options{Columns: []string{"id", "t", "i"}}, Null: []string{"NULL"}}, 2, nil},
 	} {
@@ -173,7 +173,7 @@ func TestImportOfACorrosionDatabase(t *testing.T) {
 	if c := got.tables; got.code != 0 || len(c) != 1 || c["machines"].Changed != 2 {
 		t.Errorf("import: %v", got)
 	}
-	if !strings.Contains(got.err, "table scratch is not replicated and is left out") {
+	if !strings.Contains(got.err, "skipping table scratch, which is not replicated") {
 		t.Errorf("a table that is left out is not named: %s", got.err)
 	}
 	if got := n.Rows("SELECT id, app, port, name FROM machines ORDER BY id"); !strings.Contains(got, `["m1","web",80,null]`) || !strings.Contains(got, `["m2","web",null,"two"]`) {
@@ -184,7 +184,7 @@ func TestImportOfACorrosionDatabase(t *testing.T) {
 	}
 	// A backup for another version of Corrosion has no clock tables.
 	path = n.SQLiteFile("CREATE TABLE machines (id TEXT NOT NULL PRIMARY KEY); CREATE TABLE __corro_state (key TEXT NOT NULL PRIMARY KEY, value);")
-	if got := n.corrosion(path); got.code != 2 || !strings.Contains(got.err, "'firebreak import sqlite' takes them all") {
+	if got := n.corrosion(path); got.code != 2 || !strings.Contains(got.err, "'firebreak import sqlite' to import all tables") {
 		t.Error(got)
 	}
 }

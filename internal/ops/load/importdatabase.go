@@ -29,11 +29,11 @@ func (im *Importer) Corrosion(ctx context.Context, path string, only []string) e
 			return append(replicated, local...)
 		}
 		for _, t := range local {
-			im.Note("table %s is not replicated and is left out: --table %s imports it", t.Name, t.Name)
+			im.Note("skipping table %s, which is not replicated: --table %s imports it", t.Name, t.Name)
 		}
 		if len(replicated) == 0 {
-			im.Note("no table has a clock beside it: " +
-				"of a backup without cr-sqlite's tables 'firebreak import sqlite' takes them all")
+			im.Note("no table has a cr-sqlite clock table, so none counts as replicated: " +
+				"use 'firebreak import sqlite' to import all tables of such a backup")
 		}
 		return replicated
 	})
@@ -69,7 +69,7 @@ func (im *Importer) database(ctx context.Context, path string, only []string,
 	f, err := sqlite.OpenForeign(path)
 	if err != nil {
 		if _, notText := textfile.Read(path); notText == nil {
-			err = fmt.Errorf("%s is text, not an SQLite database: make one of a dump (sqlite3 new.db < dump.sql), "+
+			err = fmt.Errorf("%s is a text file, not an SQLite database: if it is a dump, load it first (sqlite3 new.db < dump.sql), "+
 				"or run 'firebreak import csv' or 'firebreak import ndjson'", path)
 		}
 		return exit.With(exit.Usage, err)
@@ -137,7 +137,7 @@ func (im *Importer) matchColumns(from *sqlite.ForeignTable, to Table) error {
 	for _, c := range from.Columns {
 		switch {
 		case contains(to.Computed, c):
-			im.Note("column %s of table %s is computed on the node: it is left out", c, from.Name)
+			im.Note("skipping column %s of table %s, which is a generated column on the node", c, from.Name)
 		case !contains(to.Columns, c):
 			errs = append(errs, to.Unknown(c))
 		default:

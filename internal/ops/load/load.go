@@ -175,20 +175,20 @@ func (l *loader) check(r Row) error {
 		case !ok:
 			return l.Table.Unknown(c)
 		case seen[name]:
-			return fmt.Errorf("column %s is there twice", c)
+			return fmt.Errorf("column %s appears twice", c)
 		}
 		seen[name] = true
 		r.Columns[i] = name
 		switch {
 		case r.Values[i] != (record.Value{}):
 		case contains(l.Table.Key, name):
-			return fmt.Errorf("column %s is empty, but belongs to the key", name)
+			return fmt.Errorf("column %s is empty, but is part of the primary key", name)
 		case contains(l.Table.Required, name):
-			return fmt.Errorf("column %s is empty, and takes no NULL", name)
+			return fmt.Errorf("column %s is empty, but is NOT NULL", name)
 		}
 	}
 	if size := sizeOf(r); size > maxBytes {
-		return fmt.Errorf("the row has %d bytes, over the %d of a changeset", size, maxBytes)
+		return fmt.Errorf("the row has %d bytes, over the limit of %d", size, maxBytes)
 	}
 	return nil
 }
@@ -243,7 +243,7 @@ func (l *loader) write(ctx context.Context, batch []pendingRow) error {
 		l.counts.Changed += changed
 		return nil
 	case !errors.As(err, &refused):
-		return fmt.Errorf("write the rows from %s on: %w", batch[0].place, err)
+		return fmt.Errorf("write the rows starting at %s: %w", batch[0].place, err)
 	case len(batch) == 1:
 		return l.refuse(batch[0].place, refused.Err)
 	}

@@ -82,7 +82,7 @@ func (n *NDJSON) number(column string, v *record.Value) error {
 	comma := strings.Contains(v.Data, ",")
 	switch {
 	case ambiguous(v.Data) && (comma || k == integer):
-		return fmt.Errorf("column %s: %.40q may be in thousands, or have a decimal mark: write a JSON number", column, v.Data)
+		return fmt.Errorf("column %s: %.40q may have a thousands separator or a decimal mark: write a JSON number", column, v.Data)
 	case comma, errors.Is(err, errNoNumber):
 		return fmt.Errorf("column %s: %.40q %w: write a JSON number", column, v.Data, errNoNumber)
 	case err != nil:
@@ -114,7 +114,7 @@ func readLine(r *bufio.Reader) ([]byte, error) {
 // parseObject parses the columns and values of one JSON object.
 func parseObject(text []byte) (columns []string, values []record.Value, err error) {
 	if len(text) > maxLine {
-		return nil, nil, fmt.Errorf("the line is over %d bytes", maxLine)
+		return nil, nil, fmt.Errorf("the line is longer than %d bytes", maxLine)
 	}
 	if err := jsonvalue.CheckLine(text); err != nil {
 		return nil, nil, err

@@ -91,7 +91,7 @@ func (m *decimalMarks) add(s string, k kind, at place) {
 	switch {
 	case point && comma && (m.maybe == "" || m.fraction && !fraction):
 		m.fraction = fraction
-		m.maybe = fmt.Sprintf("%s (%s) may be %s or %s: say --decimal %c for the first, --decimal %c for the second",
+		m.maybe = fmt.Sprintf("%s (%s) may be %s or %s: use --decimal %c for the first, --decimal %c for the second",
 			s, at, s[:i]+s[i+1:], s[:i]+"."+s[i+1:], otherMark(s[i]), s[i])
 	case point && !comma && m.sure['.'] == "":
 		m.sure['.'] = fmt.Sprintf("%s (%s)", s, at)
@@ -107,8 +107,8 @@ func (m *decimalMarks) decimal(separator byte) (byte, error) {
 	point, comma := m.sure['.'], m.sure[',']
 	switch {
 	case point != "" && comma != "":
-		return 0, fmt.Errorf("%s has a decimal point, %s a decimal comma: "+
-			"write all numbers alike, or say which it is with --decimal", point, comma)
+		return 0, fmt.Errorf("%s has a decimal point, but %s has a decimal comma: "+
+			"use one format for all numbers, or choose the decimal mark with --decimal", point, comma)
 	case comma != "":
 		return ',', nil
 	case point != "", m.maybe == "", separator == ',' && m.fraction:
@@ -134,9 +134,9 @@ func parseBool(s string) (is, ok bool) {
 }
 
 var (
-	errNoNumber  = errors.New("is no number")
-	errShortened = errors.New("is what a spreadsheet shows of a longer number, whose other digits are not in the file: " +
-		"format its column as text there and save it again")
+	errNoNumber  = errors.New("is not a number")
+	errShortened = errors.New("looks like a long number that a spreadsheet shortened, so digits are missing: " +
+		"format the column as text in the spreadsheet and save it again")
 )
 
 // parseNumber parses a field of a numeric column. An empty field is NULL; true
@@ -175,7 +175,7 @@ func parseNumber(s string, k kind, decimal byte) (record.Value, error) {
 			return record.Of(i), nil
 		}
 		if k == integer {
-			return record.Value{}, errors.New("does not fit 64 bits")
+			return record.Value{}, errors.New("does not fit in 64 bits")
 		}
 	}
 	f, err := strconv.ParseFloat(s, 64)

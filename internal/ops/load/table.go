@@ -27,7 +27,7 @@ func (t Table) kind(column string) kind { return kindOf(t.Types[strings.ToLower(
 func (t Table) Unknown(column string) error {
 	for _, c := range t.Computed {
 		if strings.EqualFold(c, column) {
-			return fmt.Errorf("column %s of table %s is computed: leave it out", column, t.Name)
+			return fmt.Errorf("column %s of table %s is a generated column: leave it out", column, t.Name)
 		}
 	}
 	return fmt.Errorf("table %s has no column %s (it has %s)", t.Name, quotedName(column), strings.Join(t.Columns, ", "))
@@ -86,11 +86,11 @@ func (im *Importer) target(ctx context.Context, name string) (Table, error) {
 	switch {
 	case corrosion.IsInternal(t.Name):
 		return t, exit.With(exit.Usage, fmt.Errorf(
-			"table %s takes no rows of a file: machines come by 'firebreak machine publish -f FILE'", t.Name))
+			"cannot import into the internal table %s: to load machines, use 'firebreak machine publish -f FILE'", t.Name))
 	case len(t.Columns) == 0:
-		return t, exit.With(exit.Usage, fmt.Errorf("the node has no table %s: 'firebreak schema apply' makes it", name))
+		return t, exit.With(exit.Usage, fmt.Errorf("the node has no table %s: create it with 'firebreak schema apply'", name))
 	case len(t.Key) == 0:
-		im.Note("table %s has no key: rows are added to those that are there, also if this is not the first time",
+		im.Note("table %s has no primary key: rows are appended, so importing twice duplicates them",
 			t.Name)
 	}
 	return t, nil

@@ -70,7 +70,7 @@ func TestFilesAsProgramsSaveThem(t *testing.T) {
 // Windows-1252, the error contains the command that converts it.
 func TestFilesThatAreNotUnderstood(t *testing.T) {
 	for text, want := range map[string]string{
-		"id,v,ID\n1,2,3\n":         "column ID is there twice",
+		"id,v,ID\n1,2,3\n":         "column ID appears twice",
 		"id,v\r1,a\r2,b\r":         `\r alone`,
 		"":                         "empty",
 		"\x1f\x8bno":               "gzip",

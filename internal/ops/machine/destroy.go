@@ -27,7 +27,7 @@ func (d Destroyed) Err() error {
 	if len(d.Unanswered) == 0 {
 		return nil
 	}
-	return exit.With(exit.Partial, fmt.Errorf("region %s did not answer, and may run it on: repeat this once it does",
+	return exit.With(exit.Partial, fmt.Errorf("region %s did not answer, and may still run the machine: run this command again once it answers",
 		strings.Join(d.Unanswered, ", ")))
 }
 
@@ -61,8 +61,8 @@ func destroyEverywhere(ctx context.Context, c *client.Client, id string, all boo
 	}
 	claims, errs := claimsIn(ctx, c, regions, id)
 	if !all && slices.ContainsFunc(judge(claims), func(v claim.Verdict) bool { return v.Contested }) {
-		return out, exit.With(exit.Failed, fmt.Errorf("machine %q runs in several places, which may be two machines "+
-			"of one id: 'firebreak machine get %s' shows them; --all ends them all", id, id))
+		return out, exit.With(exit.Failed, fmt.Errorf("machine %q runs on several workers, and may be different machines "+
+			"with the same id: 'firebreak machine get %s' shows them; --all destroys them all", id, id))
 	}
 	known := len(claims) > 0
 	for len(claims) > 0 {
@@ -70,7 +70,7 @@ func destroyEverywhere(ctx context.Context, c *client.Client, id string, all boo
 			return out, err
 		}
 		if backoff.Wait(ctx, destroyRetry) != nil {
-			return out, exit.With(exit.Partial, fmt.Errorf("machine %q is still shown: repeat this", id))
+			return out, exit.With(exit.Partial, fmt.Errorf("machine %q is still listed: run this command again", id))
 		}
 		claims, errs = claimsIn(ctx, c, regions, id)
 		claims = slices.DeleteFunc(claims, func(at regionClaim) bool { return !at.GetCurrent() })

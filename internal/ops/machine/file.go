@@ -88,7 +88,7 @@ func parseMachines(in io.Reader) (out List, err error) {
 			key += " " + m.GetWorker() // several workers may claim it
 		}
 		if first, ok := seen[key]; ok {
-			return out, fmt.Errorf("line %d: machine %q is on line %d already", n, m.GetId(), first)
+			return out, fmt.Errorf("line %d: machine %q already appears on line %d", n, m.GetId(), first)
 		}
 		seen[key] = n
 		size += proto.Size(m)
@@ -121,13 +121,13 @@ func parseMachine(line []byte) (p *regionpb.Machine, printed bool, err error) {
 	switch {
 	case errors.As(err, &wrong) && strings.HasPrefix(wrong.Value, "number "):
 		number := strings.TrimPrefix(wrong.Value, "number ")
-		return nil, false, fmt.Errorf("%s: want a number that is whole and fits, not %s", wrong.Field, number)
+		return nil, false, fmt.Errorf("%s: want an integer within range, not %s", wrong.Field, number)
 	case errors.As(err, &wrong):
 		return nil, false, fmt.Errorf("%s: want %s, not a %s", wrong.Field, expectedType(wrong.Type), wrong.Value)
 	case err != nil:
 		return nil, false, errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	case m.Derived != nil && m.Worker == "": // 'machine list' always prints the worker
-		return nil, false, errors.New("epoch, grant, moved_to and what is derived are set by the node: leave them out")
+		return nil, false, errors.New("epoch, grant, moved_to and derived fields are set by the node: leave them out")
 	case m.Derived != nil && (m.State == "ended" || m.State == "moved"):
 		return nil, true, nil
 	}
@@ -139,7 +139,7 @@ func parseMachine(line []byte) (p *regionpb.Machine, printed bool, err error) {
 func expectedType(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.String:
-		return "a text"
+		return "a string"
 	case reflect.Slice:
 		return "a list"
 	case reflect.Pointer:

@@ -89,7 +89,7 @@ func findAtNode(ctx context.Context, c *client.Client, id string) (found Found, 
 		found.absent = exit.With(exit.NotFound, fmt.Errorf("no machine %q in region %s", id, s.GetRegion()))
 		if !s.GetFit() {
 			found.absent = exit.With(exit.Partial,
-				fmt.Errorf("no machine %q here, but this node may lack some: %s", id, s.GetUnfitBecause()))
+				fmt.Errorf("no machine %q on this node, but the node may not have caught up: %s", id, s.GetUnfitBecause()))
 		}
 		return nil
 	})
@@ -119,7 +119,7 @@ func claimsIn(
 			machines, s, err := askClaims(ctx, conn.Region(), id)
 			claims = claimsOf(r.Region, machines)
 			if err == nil && !s.GetFit() {
-				return fmt.Errorf("it may lack some: %s", s.GetUnfitBecause())
+				return fmt.Errorf("its node may be missing machines: %s", s.GetUnfitBecause())
 			}
 			return err
 		})
@@ -139,7 +139,7 @@ func askClaims(ctx context.Context, n node, id string) ([]*regionpb.Machine, *re
 	return reply.GetClaims(), s, err
 }
 
-// CheckLocation refuses a worker that the dev federation does not have. In other
+// CheckLocation refuses a worker that the dev fleet does not have. In other
 // fleets, a node knows only its own region, so there is no check; a move to an
 // unknown worker has no effect.
 func CheckLocation(c *client.Client, p claim.Location) error {
@@ -159,5 +159,5 @@ func CheckLocation(c *client.Client, p claim.Location) error {
 	if slices.Contains(regions, string(p.Region)) {
 		return fmt.Errorf("region %s has no worker %q: 'firebreak status' lists them", p.Region, p.Worker)
 	}
-	return fmt.Errorf("there is no region %q: there are %s", p.Region, strings.Join(regions, ", "))
+	return fmt.Errorf("unknown region %q: the regions are %s", p.Region, strings.Join(regions, ", "))
 }

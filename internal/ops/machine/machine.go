@@ -117,7 +117,7 @@ func (m Machine) Proto() (*regionpb.Machine, error) {
 		Resources: string(m.Resources), Metadata: metadata,
 	}
 	if m.Why != "" {
-		return nil, errors.New("why: an end is written by withdraw")
+		return nil, errors.New("the field why cannot be published: it is set when a machine is withdrawn")
 	}
 	state, err := ParseState(cmp.Or(m.State, "started"))
 	health, herr := parseEnum("health", m.Health, healthPrefix, regionpb.HealthStatus_value)
@@ -220,5 +220,5 @@ func parseEnum(what, word, prefix string, values map[string]int32) (int32, error
 	slices.SortFunc(words, func(a, b string) int {
 		return cmp.Compare(values[prefix+strings.ToUpper(a)], values[prefix+strings.ToUpper(b)])
 	})
-	return 0, fmt.Errorf("%s %q is not known: want one of %s", what, word, strings.Join(words, ", "))
+	return 0, fmt.Errorf("unknown %s %q: want one of %s", what, word, strings.Join(words, ", "))
 }

@@ -52,26 +52,26 @@ func sentence(v claim.Verdict, all []claim.Verdict, idle string) string {
 	})
 	switch {
 	case r.IsDestroy():
-		return say(" destroyed it: its id does not start again for 24 hours, and longer while a worker claims it")
+		return say(" destroyed it: its id cannot be reused for 24 hours, or longer while a worker still claims it")
 	case !r.IsClaim():
 		return say(": its copy has ended (%v)", r.EndReason)
 	case v.Contested && contestedAbroad:
-		return say(" runs a copy, epoch %d; to keep another one, stop this, and run there: %s", r.Epoch, withdraw)
+		return say(" runs a copy, epoch %d; to keep another copy instead, stop this one, and run on that worker: %s", r.Epoch, withdraw)
 	case v.Contested:
-		return say(" runs a copy, epoch %d; to keep it and stop the others, run there: %s", r.Epoch, takeover)
+		return say(" runs a copy, epoch %d; to keep it and stop the others, run on that worker: %s", r.Epoch, takeover)
 	case !v.Current && v.HiddenBy.Location.Region != r.Location.Region && v.HiddenBy.Location.Region != "":
-		return say(" has an old copy: stop it, and run there: %s", withdraw)
+		return say(" has an old copy: stop it, and run on that worker: %s", withdraw)
 	case !v.Current:
-		return say(" has an old copy, which its daemon stops; if it does not, stop it, and run there: %s", withdraw)
+		return say(" has an old copy, which its daemon should stop; if it does not, stop it, and run on that worker: %s", withdraw)
 	case v.Runs() && idle != "":
-		return say(" runs it, epoch %d, and gets no traffic: %s", r.Epoch, idle)
+		return say(" runs it, epoch %d, but gets no traffic: %s", r.Epoch, idle)
 	case v.Runs() && r.MovedTo != "":
-		return say(" serves it, epoch %d, until %s does: boot a copy there, then run there, "+
+		return say(" serves it, epoch %d, until %s takes over: boot a copy on that worker, then run there, "+
 			"with its --address and --port: %s --app %s --above %d", r.Epoch, r.MovedTo, takeover, r.App, r.Epoch)
 	case v.Runs():
 		return say(" serves it, epoch %d", r.Epoch)
 	case r.State == claim.Starting:
-		return say(" starts a copy, epoch %d, which serves once it is published as started", r.Epoch)
+		return say(" is starting a copy, epoch %d, which gets traffic once it is published as started", r.Epoch)
 	}
 	return say(" has a copy, epoch %d, which is %v", r.Epoch, r.State)
 }

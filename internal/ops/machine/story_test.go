@@ -17,8 +17,8 @@ func TestTheStoryNamesTheNextCommandForEachCopy(t *testing.T) {
 		}, region}
 	}
 	const (
-		takeover = " runs a copy, epoch 1; to keep it and stop the others, run there: firebreak machine takeover m"
-		withdraw = " runs a copy, epoch 1; to keep another one, stop this, and run there: firebreak machine withdraw m"
+		takeover = " runs a copy, epoch 1; to keep it and stop the others, run on that worker: firebreak machine takeover m"
+		withdraw = " runs a copy, epoch 1; to keep another copy instead, stop this one, and run on that worker: firebreak machine withdraw m"
 	)
 	for name, tt := range map[string]struct {
 		claims       []regionClaim
@@ -29,7 +29,7 @@ func TestTheStoryNamesTheNextCommandForEachCopy(t *testing.T) {
 			[]string{"not routable, ams/w9 took it over at epoch 2", ""},
 			[]string{
 				"ams/w9 serves it, epoch 2",
-				"iad/w1 has an old copy: stop it, and run there: firebreak machine withdraw m",
+				"iad/w1 has an old copy: stop it, and run on that worker: firebreak machine withdraw m",
 			},
 		},
 		"contested in one region": {

@@ -109,7 +109,7 @@ func (w Writer) write(
 		if exit.Code(err) != exit.Unanswered || writing.Err() == nil && len(machines) <= unaryMachines {
 			return err
 		}
-		return exit.With(exit.Partial, fmt.Errorf("%w\n%s: run this again, which leaves what is written as it is",
+		return exit.With(exit.Partial, fmt.Errorf("%w\n%s: it is safe to run this command again",
 			client.PlainError(err), w.progress(ctx, conn.Region(), machines)))
 	})
 	return written, err
@@ -130,7 +130,7 @@ func (w Writer) ownMachines(ctx context.Context, n node, list List) ([]*regionpb
 	foreign := func(m *regionpb.Machine) bool { return m.GetWorker() != s.GetNode() }
 	own := slices.DeleteFunc(slices.Clone(list.Machines), foreign)
 	if len(own) < len(list.Machines) {
-		w.Note("%d machines of other workers are left out: this is %s", len(list.Machines)-len(own), s.GetNode())
+		w.Note("skipping %d machines of other workers: this worker is %s", len(list.Machines)-len(own), s.GetNode())
 	}
 	return own, nil
 }
@@ -139,7 +139,7 @@ func (w Writer) ownMachines(ctx context.Context, n node, list List) ([]*regionpb
 func (w Writer) progress(ctx context.Context, n node, machines []*regionpb.Machine) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.Client.Timeout())
 	defer cancel()
-	unknown := fmt.Sprintf("some of the %d machines may be written", len(machines))
+	unknown := fmt.Sprintf("some of the %d machines may have been written", len(machines))
 	s, err := n.Status(ctx, &regionpb.StatusRequest{})
 	if err != nil {
 		return unknown
@@ -153,7 +153,7 @@ func (w Writer) progress(ctx context.Context, n node, machines []*regionpb.Machi
 		ids[m.ID] = true
 	}
 	written := slices.DeleteFunc(slices.Clone(machines), func(m *regionpb.Machine) bool { return !ids[m.GetId()] })
-	return fmt.Sprintf("the node has %d of the %d machines by now", len(written), len(machines))
+	return fmt.Sprintf("the node has %d of the %d machines so far", len(written), len(machines))
 }
 
 func reconcile(

@@ -98,7 +98,7 @@ func TestAListThatBreaksOffSaysHowMuchIsWritten(t *testing.T) {
 	f := fleettest.New(t)
 	c := f.Client(identity.Operator, client.Settings{Node: f.ServeRegion(&brokenOff{has: list.Machines[:400]})})
 	_, err := machine.Writer{Client: c}.Publish(t.Context(), list)
-	const want = "the node has 400 of the 1001 machines by now: run this again"
+	const want = "the node has 400 of the 1001 machines so far: it is safe to run this command again"
 	if exit.Code(err) != exit.Partial || !strings.Contains(err.Error(), want) {
 		t.Error(err)
 	}

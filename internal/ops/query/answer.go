@@ -47,9 +47,9 @@ func (a Answer) Enough() bool { return a.Complete || a.Satisfied != nil && *a.Sa
 func (a Answer) Err() error {
 	switch {
 	case a.cut != nil:
-		return exit.With(exit.Partial, fmt.Errorf("the answer was cut: %s", status.Convert(a.cut).Message()))
+		return exit.With(exit.Partial, fmt.Errorf("the answer was cut off: %s", status.Convert(a.cut).Message()))
 	case !a.ended:
-		return exit.With(exit.Partial, errors.New("the answer has no end"))
+		return exit.With(exit.Partial, errors.New("the answer is incomplete: the stream closed early"))
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func (e Executed) Summary() string {
 	case len(e.Points) > 0:
 		text += ", written as " + strings.Join(e.Points, " ")
 	case len(e.Standing) > 0:
-		text += ", nothing changed: as in " + strings.Join(e.Standing, " ")
+		text += ", nothing changed: already written as " + strings.Join(e.Standing, " ")
 	}
 	return text
 }
@@ -84,7 +84,7 @@ func (n Node) Read(ctx context.Context, sql string, args ...record.Value) (Answe
 		return Answer{}, client.PlainError(err)
 	}
 	if !a.ended {
-		return Answer{}, errors.New("the answer has no end: ask again")
+		return Answer{}, errors.New("the answer is incomplete: run the query again")
 	}
 	return a, nil
 }
@@ -100,7 +100,7 @@ func (n Node) Write(ctx context.Context, statements ...Statement) (Executed, err
 	}
 	if size := proto.Size(req); size > rpc.MaxMessage {
 		return Executed{}, status.Errorf(codes.InvalidArgument,
-			"the statements have %d bytes, over the limit of %d MiB of one request: split them into several transactions", size, rpc.MaxMessage>>20)
+			"the statements have %d bytes, over the limit of %d MiB per request: split them into several transactions", size, rpc.MaxMessage>>20)
 	}
 	reply, err := n.Conn.Region().Exec(ctx, req)
 	if err != nil {

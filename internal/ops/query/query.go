@@ -66,7 +66,7 @@ func Run(ctx context.Context, c *client.Client, cfg Config) (Answer, error) {
 func runOnNode(ctx context.Context, c *client.Client, cfg Config, args sqlvalue.Row) (a Answer, err error) {
 	if cfg.Region != "" || cfg.App != "" || cfg.Reduce != "" || cfg.Policy != "all" || cfg.Quorum > 0 {
 		return a, exit.With(exit.Usage, errors.New(
-			"--region, --app, --reduce, --policy and --quorum are for routers; one node answers for its own region"))
+			"--region, --app, --reduce, --policy and --quorum need a router; a node answers only for its own region"))
 	}
 	req := &regionpb.QueryRequest{
 		Sql: cfg.SQL, Args: sqlvalue.ToRow(args).GetValues(), MaxRows: cfg.MaxRows, TimeoutMs: c.Timeout().Milliseconds(),
@@ -109,7 +109,7 @@ func (c Config) request(args sqlvalue.Row, timeout time.Duration) (*routerpb.Que
 		return nil, fmt.Errorf("policy %q: want all, any or quorum", c.Policy)
 	}
 	if (c.Quorum > 0) != (c.Policy == "quorum") {
-		return nil, errors.New("--quorum and --policy quorum belong together")
+		return nil, errors.New("--quorum and --policy quorum must be given together")
 	}
 	switch {
 	case c.Region != "":
@@ -136,7 +136,7 @@ func checkRegion(ctx context.Context, conn *client.Conn, region string) error {
 	if slices.Contains(names, region) {
 		return nil
 	}
-	return exit.With(exit.Usage, fmt.Errorf("there is no region %q: there are %s", region, strings.Join(names, ", ")))
+	return exit.With(exit.Usage, fmt.Errorf("unknown region %q: the regions are %s", region, strings.Join(names, ", ")))
 }
 
 // Aggregates reports whether a SELECT counts or groups rows.

@@ -50,8 +50,8 @@ func IsRead(sql string) bool {
 
 // ErrDump refuses the output of 'sqlite3 FILE .dump', which is one transaction
 // with the tables and rows of a whole database.
-var ErrDump = errors.New("this is a dump of the sqlite3 shell: " +
-	"make a database of it (sqlite3 new.db < dump.sql), then run 'firebreak import sqlite new.db'")
+var ErrDump = errors.New("this is a dump from the sqlite3 shell: " +
+	"load it into a database (sqlite3 new.db < dump.sql), then run 'firebreak import sqlite new.db'")
 
 // BeginsDump reports whether a statement is the first one of such a dump.
 func BeginsDump(stmt string) bool {
@@ -75,9 +75,9 @@ func parseTransaction(text string, args []string) ([]Statement, error) {
 	case !utf8.ValidString(text):
 		return nil, errors.New("the SQL is not UTF-8: set the terminal to UTF-8, or give a file with --file")
 	case strings.TrimSpace(rest) != "":
-		return nil, errors.New("the SQL ends within a text, a name or a comment")
+		return nil, errors.New("the SQL has an unterminated string, quoted name or comment")
 	case len(stmts) == 0:
-		return nil, errors.New("there is no statement")
+		return nil, errors.New("the SQL has no statement")
 	case BeginsDump(stmts[0]):
 		return nil, ErrDump
 	}
@@ -85,12 +85,12 @@ func parseTransaction(text string, args []string) ([]Statement, error) {
 	for i, sql := range stmts {
 		n := len(sqltext.Parameters(sql))
 		if n > len(values) {
-			return nil, fmt.Errorf("statement %d needs %d arguments, there are %d left of %d", i+1, n, len(values), len(args))
+			return nil, fmt.Errorf("statement %d needs %d arguments, but only %d of the %d given are left", i+1, n, len(values), len(args))
 		}
 		out, values = append(out, Statement{sql, values[:n:n]}), values[n:]
 	}
 	if len(values) > 0 {
-		return nil, fmt.Errorf("%d of %d arguments belong to no parameter", len(values), len(args))
+		return nil, fmt.Errorf("%d of the %d arguments match no parameter in the SQL", len(values), len(args))
 	}
 	return out, nil
 }

@@ -64,7 +64,7 @@ func Watch(ctx context.Context, c *client.Client, cfg WatchConfig) error {
 			return w.received, err
 		},
 		Retry: func(err error) bool { return w.aborted || client.NoAnswer(err) },
-		Lost:  func(err error) { cfg.Note("lost the node, trying again: %v", err) },
+		Lost:  func(err error) { cfg.Note("lost the connection to the node, trying again: %v", err) },
 	}.Run(ctx)
 }
 
@@ -75,7 +75,7 @@ func (w *watcher) follow(ctx context.Context, conn *client.Conn) error {
 	err := w.stream(ctx, conn)
 	if s := status.Convert(err); w.resumes() && (s.Code() == codes.NotFound || s.Code() == codes.OutOfRange) {
 		w.id, w.from = "", 0
-		w.Note("the watch begins anew: %s", s.Message())
+		w.Note("restarting the watch: %s", s.Message())
 		err = w.stream(ctx, conn)
 	}
 	if s := status.Convert(err); s.Code() == codes.Aborted {
@@ -100,7 +100,7 @@ func (w *watcher) stream(ctx context.Context, conn *client.Conn) error {
 	for {
 		m, err := s.Recv()
 		if errors.Is(err, io.EOF) {
-			return exit.With(exit.Unanswered, errors.New("the node ended the stream"))
+			return exit.With(exit.Unanswered, errors.New("the node closed the stream"))
 		} else if err != nil {
 			return err
 		}
@@ -119,7 +119,7 @@ func (w *watcher) handle(m *regionpb.WatchQueryResponse, resumed bool) error {
 		w.id = k.Opened.GetId()
 		if !resumed && w.shown {
 			w.shown, w.synced = false, false
-			if err := w.Event(Event{Event: "resync", Reason: "the watch was lost and is read anew"}); err != nil {
+			if err := w.Event(Event{Event: "resync", Reason: "the watch was lost, so all rows are read again"}); err != nil {
 				return err
 			}
 		}

@@ -48,7 +48,7 @@ type Job struct {
 // config parses the templates, and returns what these need together.
 func (j Job) config() (cfg template.Config, all template.Needs, err error) {
 	if len(j.Templates) == 0 {
-		return cfg, all, errors.New("want FROM:TO or FROM:TO:RELOAD; --example nginx prints a template to begin with")
+		return cfg, all, errors.New("want FROM:TO or FROM:TO:RELOAD; --example nginx prints a sample template")
 	}
 	cfg = template.Config{Apps: j.Apps, Partial: j.Partial}
 	var errs []error
@@ -63,7 +63,7 @@ func (j Job) config() (cfg template.Config, all template.Needs, err error) {
 	for _, arg := range j.Templates {
 		parts := append(strings.SplitN(arg, ":", 3), "", "")
 		if parts[0] == "" || parts[1] == "" {
-			errs = append(errs, fmt.Errorf("%q: want FROM:TO or FROM:TO:RELOAD; a TO of - prints the text", arg))
+			errs = append(errs, fmt.Errorf("%q: want FROM:TO or FROM:TO:RELOAD; use - as TO to print the result", arg))
 			continue
 		}
 		cfg.Templates = append(cfg.Templates, template.Spec{
@@ -177,7 +177,7 @@ func (j Job) catalog(c *client.Client, cfg template.Config, alive func(context.C
 func dialNode(c *client.Client) (*grpc.ClientConn, error) {
 	node, err := c.Node(client.Region)
 	if err != nil {
-		return nil, fmt.Errorf("a template calls sql: %w", err)
+		return nil, fmt.Errorf("a template calls sql, which needs a region node: %w", err)
 	}
 	if node.Socket {
 		return rpc.DialSocket(node.Address)

@@ -17,7 +17,7 @@ import (
 )
 
 // byHand is the remedy if a reseed is impossible.
-const byHand = "restore by hand: docs/runbooks/region-gone.md#restore-a-copy"
+const byHand = "restore by hand: docs/runbooks/region-gone.md#restore-a-checkpoint"
 
 // node is a running node of the region.
 type node struct {
@@ -55,7 +55,7 @@ func find(ctx context.Context, c *client.Client, cfg Config) (*reseed, error) {
 	}
 	if len(nodes) == 0 {
 		return nil, exit.With(exit.Unanswered, fmt.Errorf(
-			"%w\na reseed is done by the region's running nodes: start them, or %s", errors.Join(errs...), byHand))
+			"%w\na reseed needs running nodes in the region: start them, or %s", errors.Join(errs...), byHand))
 	}
 	r := &reseed{Config: cfg, client: c, current: current}
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
@@ -97,7 +97,7 @@ func lookUp(
 		return err
 	})
 	if err != nil {
-		return current, nil, fmt.Errorf("%w\na reseed is told to a global node; without one, %s", err, byHand)
+		return current, nil, fmt.Errorf("%w\na reseed needs a global node; without one, %s", err, byHand)
 	}
 	i := slices.IndexFunc(regions, func(r *globalpb.RegionInfo) bool { return r.GetRegion() == region })
 	if i < 0 {

@@ -17,7 +17,7 @@ type Plan struct {
 	Nodes      []string `json:"nodes"`
 	Away       []string `json:"away"` // members that do not answer
 
-	// The copy, unless the reseed is an undo.
+	// The checkpoint, unless the reseed is an undo.
 	Moment  string   `json:"moment,omitempty"`
 	Rows    uint64   `json:"rows"`
 	Bytes   uint64   `json:"bytes"`
@@ -34,7 +34,7 @@ type Change struct {
 	Keys  []string `json:"keys"` // examples of lost rows
 }
 
-// Preview returns what Run would do. To find that out, one node restores the copy next to its
+// Preview returns what Run would do. To find that out, one node restores the checkpoint next to its
 // database.
 func Preview(ctx context.Context, c *client.Client, cfg Config) (Plan, error) {
 	r, err := find(ctx, c, cfg)

@@ -1,11 +1,11 @@
-// Package reseed restores a whole region from a copy of one of its nodes, or undoes that.
+// Package reseed restores a whole region from a checkpoint of one of its nodes, or undoes that.
 //
 // Preview changes nothing: it tells what would be lost, and picks a new generation. Run then takes
 // three steps:
 //
-//  1. The nodes restore the copy next to their databases. After an error, nothing has changed.
+//  1. The nodes restore the checkpoint next to their databases. After an error, nothing has changed.
 //  2. A global node raises the region's generation.
-//  3. All nodes restart in that generation. A node without the copy starts empty, and fetches the
+//  3. All nodes restart in that generation. A node without the checkpoint starts empty, and fetches the
 //     data from its peers.
 //
 // Run skips nodes that are already in the new generation, so it can be repeated after an
@@ -32,10 +32,10 @@ import (
 type Config struct {
 	Region string
 
-	// The copy, unless Undo is set.
-	From     string    // address of the copies, as the region's nodes reach it
-	Of       string    // node that made the copy
-	At       time.Time // the last copy at or before this time; zero means the newest
+	// The checkpoint, unless Undo is set.
+	From     string    // address of the checkpoints, as the region's nodes reach it
+	Of       string    // node that made the checkpoint
+	At       time.Time // the last checkpoint at or before this time; zero means the newest
 	BudgetMB uint64    // what all nodes together may restore at the same time; one node always may
 
 	Undo bool                // return to the data that an earlier reseed has put aside
@@ -70,7 +70,7 @@ func (r Result) Err() error {
 		return nil
 	}
 	return exit.With(exit.Partial, errors.Join(errors.Join(r.errs...), fmt.Errorf(
-		"nodes %s were not reached: once one runs, have it begin anew: firebreak region reseed %s --join ADDRESS",
+		"nodes %s were not reached: once one is running, add it to the new generation: firebreak region reseed %s --join ADDRESS",
 		strings.Join(r.Missed, ", "), r.Region)))
 }
 
@@ -92,7 +92,7 @@ func Run(ctx context.Context, c *client.Client, cfg Config, next presence.Genera
 		lacksCopy, err = r.prepare(ctx, left)
 	}
 	if err != nil {
-		return Result{}, fmt.Errorf("%w\nnothing has changed: the region goes on as it was", err)
+		return Result{}, fmt.Errorf("%w\nnothing has changed: the region continues as before", err)
 	}
 	err = c.AskGlobal(ctx, func(ctx context.Context, conn *client.Conn) error {
 		request := &globalpb.RaiseGenerationRequest{Region: cfg.Region, Generation: wire.EncodeGeneration(next)}
@@ -135,7 +135,7 @@ func Join(ctx context.Context, c *client.Client, region, address string) (Result
 }
 
 // restart makes a node restart in the generation next, with its data of the generation back. If back
-// is zero, it uses the copy that it has restored. If back is next, it has no such data and starts
+// is zero, it uses the checkpoint that it has restored. If back is next, it has no such data and starts
 // empty. There is no time limit.
 func restart(ctx context.Context, c *client.Client, at client.Endpoint, next, back presence.Generation) error {
 	request := &regionpb.ReseedRequest{Generation: wire.EncodeGeneration(next)}
@@ -159,12 +159,12 @@ func (r *reseed) undoTarget(left []node) (presence.Generation, error) {
 		has := func(n node) bool { return n.aside == back || n.generation == back }
 		if !r.interrupted(left) && !slices.ContainsFunc(left, has) {
 			return back, exit.With(exit.NotFound, fmt.Errorf(
-				"no node of region %s has anything of generation %v: --undo alone finds the last one", r.Region, back))
+				"no node of region %s has data of generation %v: --undo without a value finds the previous generation", r.Region, back))
 		}
 		return back, nil
 	}
 	if r.interrupted(left) {
-		return back, exit.With(exit.Usage, errors.New("some nodes have gone back: "+
+		return back, exit.With(exit.Usage, errors.New("an earlier undo was interrupted after it had reverted some nodes: "+
 			"repeat the command that the first run printed, which names the generation after --undo"))
 	}
 	for _, n := range left {
@@ -174,7 +174,7 @@ func (r *reseed) undoTarget(left []node) (presence.Generation, error) {
 	}
 	if back.Number == 0 {
 		return back, exit.With(exit.NotFound,
-			fmt.Errorf("no node of region %s has put anything aside: there is no reseed to undo", r.Region))
+			fmt.Errorf("no node of region %s has data from before a reseed: there is no reseed to undo", r.Region))
 	}
 	return back, nil
 }

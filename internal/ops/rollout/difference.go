@@ -82,15 +82,15 @@ func (f findings) addOutliers(key tableKey, shapes map[string]string, nodes []No
 		if n.Region != key.region || shape == most || slices.Contains(f[key].Nodes, n.Node) {
 			continue
 		}
-		what := "has other columns or options there"
+		what := "has different columns or options there"
 		if !there {
-			what = "is not there"
+			what = "is missing there"
 		}
 		if usual >= 0 && nodes[usual].Received != n.Received {
 			what += ": not every node has received all definitions; " +
-				"if that lasts, 'firebreak status' says what keeps one behind"
+				"if this persists, 'firebreak status' says why a node is behind"
 		} else {
-			what += ": it follows by itself"
+			what += ": it will be updated automatically"
 		}
 		f.add(key, n.Node, what)
 	}
@@ -101,12 +101,12 @@ func describePending(p Step) string {
 	what := strings.TrimSpace(p.Act + " " + p.Name)
 	switch {
 	case p.Why != "":
-		return fmt.Sprintf("%s fails, and is tried again by itself: %s", what, p.Why)
+		return fmt.Sprintf("%s failed, and is retried automatically: %s", what, p.Why)
 	case p.Due > 0:
-		return fmt.Sprintf("%s comes by itself at %s, and writes wait %s",
+		return fmt.Sprintf("%s runs automatically at %s, and writes wait %s",
 			what, time.UnixMilli(p.Due).UTC().Format(time.TimeOnly), p.PauseText())
 	}
-	return what + " comes by itself"
+	return what + " runs automatically"
 }
 
 // mostCommon returns the definition that most nodes have. If two are equally

@@ -32,7 +32,7 @@ func (r *rollout) waitInEffect(ctx context.Context, g *Region) error {
 			return err
 		}
 		if waited >= effectLimit {
-			return fmt.Errorf("not in effect everywhere after %v: %s", effectLimit, lacks)
+			return fmt.Errorf("the schema is not in effect on every node after %v: %s", effectLimit, lacks)
 		}
 		if err := r.Pause(ctx, effectCheckEvery); err != nil {
 			return err

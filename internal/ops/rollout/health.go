@@ -84,13 +84,13 @@ func problems(now, before observation) map[string]string {
 		i := slices.IndexFunc(now.nodes, func(s survey.Process) bool { return b.Name == s.Name })
 		switch {
 		case i < 0:
-			out[at+missingKey] = at + ": no gateway of its region hears it any more"
+			out[at+missingKey] = at + ": no gateway of its region can reach it any more"
 		case now.nodes[i].Boot != b.Boot:
-			out[at+" restart"] = at + ": it has restarted since this began to watch: its log says why"
+			out[at+" restart"] = at + ": it restarted during the rollout: its log says why"
 		}
 		if i >= 0 && now.nodes[i].Withheld > b.Withheld {
 			out[at+" withheld"] = fmt.Sprintf(
-				"%s withholds %d records more than before: firebreak withheld list --node %s",
+				"%s withholds %d more records than before: firebreak withheld list --node %s",
 				at, now.nodes[i].Withheld-b.Withheld, now.nodes[i].Address)
 		}
 	}

@@ -93,7 +93,7 @@ func newWatched(t *testing.T) (f *fixture, iad, fra *watchedRegion) {
 
 func TestRolloutStaysWhereSomethingIsOddAtTheEndOfTheWatch(t *testing.T) {
 	t.Parallel()
-	const gone = "iad/c: no gateway of its region hears it"
+	const gone = "iad/c: no gateway of its region can reach it"
 	for _, c := range []struct {
 		name string
 		soak time.Duration
@@ -108,7 +108,7 @@ func TestRolloutStaysWhereSomethingIsOddAtTheEndOfTheWatch(t *testing.T) {
 		{"a node misses the last look", 10 * time.Second,
 			func(w *watchedRegion, waited time.Duration) { w.gone = waited <= 10*time.Second }, ""},
 		{"a node starts anew", 10 * time.Second,
-			func(w *watchedRegion, _ time.Duration) { w.boot = 2 }, "iad/b: it has restarted"},
+			func(w *watchedRegion, _ time.Duration) { w.boot = 2 }, "iad/b: it restarted"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f, iad, fra := newWatched(t)

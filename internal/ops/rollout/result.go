@@ -61,13 +61,13 @@ func (r *Region) stop(err error) error {
 func (r *Region) Advice() string {
 	text := r.Why
 	if r.State == Stopped {
-		text += "; to go on: " + r.Next[0]
+		text += "; to continue: " + r.Next[0]
 	}
 	if r.loaded && len(r.Next) > 0 {
-		text += "; to take it back, with the files as they were in FORMER: " + r.Next[len(r.Next)-1]
+		text += "; to roll back, with the previous schema files in the directory FORMER: " + r.Next[len(r.Next)-1]
 	}
 	if len(r.Silent) > 0 {
-		text += "; alive and out of reach: " + trouble.Abbreviate(r.Silent)
+		text += "; alive but unreachable: " + trouble.Abbreviate(r.Silent)
 	}
 	return strings.TrimPrefix(text, "; ")
 }

@@ -83,7 +83,7 @@ func checkNames(ctx context.Context, c *client.Client, names []string) error {
 		}
 		if !slices.Contains(known, name) {
 			return exit.With(exit.Usage,
-				fmt.Errorf("there is no region %q: there are %s", name, strings.Join(known, ", ")))
+				fmt.Errorf("unknown region %q: the regions are %s", name, strings.Join(known, ", ")))
 		}
 	}
 	return nil
@@ -104,8 +104,8 @@ func (r *rollout) run(ctx context.Context) (*Region, error) {
 		case first == nil:
 			first = g
 		case g.hash != first.hash:
-			return g, fmt.Errorf("the files would change other things than in region %s, so nothing was changed: "+
-				"'firebreak schema plan %s --node %s' shows what", first.Region, r.Dir, g.node.Flag())
+			return g, fmt.Errorf("the files would make different changes here than in region %s, so nothing was changed: "+
+				"'firebreak schema plan %s --node %s' shows them", first.Region, r.Dir, g.node.Flag())
 		}
 	}
 	for _, g := range r.regions {
@@ -147,7 +147,7 @@ func (r *rollout) load(ctx context.Context, g *Region) error {
 		if err := r.apply(ctx, g); err != nil {
 			return err
 		}
-		r.Note("%s: loaded at %s; the others follow", g.Region, g.node.Name)
+		r.Note("%s: schema loaded on %s; waiting for the other nodes", g.Region, g.node.Name)
 	}
 	if err := r.waitInEffect(ctx, g); err != nil {
 		return err
@@ -163,7 +163,7 @@ func (r *rollout) load(ctx context.Context, g *Region) error {
 			return nil
 		}
 	}
-	r.Note("%s: in effect at every node; watched for %s", g.Region, shortDuration(soak))
+	r.Note("%s: in effect on every node; watching the region's health for %s", g.Region, shortDuration(soak))
 	if err := r.watch(ctx, g.Region, before, soak); err != nil {
 		return err
 	}

@@ -152,7 +152,7 @@ func TestRolloutGoesRegionByRegionAndOnWhereItStopped(t *testing.T) {
 	if !fails(err, exit.Partial, why) || got.Complete || states(got) != "in effect 1, stopped 1, waits 0" {
 		t.Fatalf("a region in trouble: %s, %v", states(got), err)
 	}
-	again := "to go on: firebreak schema apply " + dir + " --regions iad,fra,ams --soak 1m"
+	again := "to continue: firebreak schema apply " + dir + " --regions iad,fra,ams --soak 1m"
 	back := "FORMER: firebreak schema apply FORMER --node "
 	for i, texts := range [][]string{{back + f.gateways["iad"]}, {"its gateways left", again, back + f.gateways["fra"]}} {
 		for _, want := range texts {
@@ -180,7 +180,7 @@ func TestRolloutChangesNothingWhereRegionsDiffer(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := f.run(f.files(withColumn), time.Minute, "iad", "fra")
-	if !fails(err, exit.Partial, "region fra: the files would change other things than in region iad") {
+	if !fails(err, exit.Partial, "region fra: the files would make different changes here than in region iad") {
 		t.Errorf("plans that differ: %v", err)
 	}
 	err = f.node("iad").AskNode(t.Context(), client.Region, func(ctx context.Context, conn *client.Conn) error {
@@ -195,7 +195,7 @@ func TestRolloutChangesNothingWhereRegionsDiffer(t *testing.T) {
 	}
 	for _, c := range []struct{ sql, second, want string }{
 		{"CREATE TABLE t (id TEXT PRIMARY KEY)", "fra", "nullable-key"},
-		{flagsTable, "ord", `no region "ord": there are fra, iad`},
+		{flagsTable, "ord", `unknown region "ord": the regions are fra, iad`},
 		{flagsTable, "iad", "region iad is named twice"},
 	} {
 		if _, err := f.run(f.files(c.sql), time.Minute, "iad", c.second); !fails(err, exit.Usage, c.want) {

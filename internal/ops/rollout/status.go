@@ -17,7 +17,7 @@ type Comparison struct {
 	Differences []Difference      `json:"differences"`
 	Silent      []coverage.Silent `json:"silent,omitempty"` // regions that were not asked
 
-	incomplete bool // a node of the dev federation did not answer
+	incomplete bool // a node of the dev fleet did not answer
 }
 
 // NodeStatus is the state of the schema on one node.
@@ -48,7 +48,7 @@ type Idle struct {
 func (c Comparison) Err() error {
 	if slices.ContainsFunc(c.Nodes, func(n NodeStatus) bool { return n.Skewed || n.Refused != "" || len(n.Idle) > 0 }) {
 		return exit.With(exit.Partial,
-			errors.New("the schema is not the same, or not all of it in effect, at these nodes"))
+			errors.New("the schema differs between these nodes, or is not fully in effect"))
 	}
 	if c.incomplete {
 		return exit.With(exit.Partial, errors.New("some nodes did not answer"))
@@ -56,7 +56,7 @@ func (c Comparison) Err() error {
 	return nil
 }
 
-// Compare asks the client's one node, or all nodes that a router or the dev federation knows. It
+// Compare asks the client's one node, or all nodes that a router or the dev fleet knows. It
 // calls skipped for each of several nodes that does not answer.
 func Compare(ctx context.Context, c *client.Client, skipped func(error)) (Comparison, error) {
 	nodes, silent, err := findNodes(ctx, c)

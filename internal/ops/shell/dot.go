@@ -20,13 +20,13 @@ type dotCommand struct {
 
 func dotCommands() []dotCommand {
 	return []dotCommand{
-		{".tables", "[PATTERN]", "list the tables; PATTERN is as in LIKE", (*shell).tables},
-		{".schema", "[TABLE]", "how tables and indexes are made", (*shell).schema},
-		{".mode", "MODE", "print as " + strings.Join(Modes(), ", "), (*shell).setMode},
-		{".timer", "on|off", "tell how long each statement takes", (*shell).setTimer},
-		{".help", "", "this list", (*shell).help},
-		{".quit", "", "end the shell", func(*shell, context.Context, []string) error { return errQuit }},
-		{".exit", "", "end the shell", func(*shell, context.Context, []string) error { return errQuit }},
+		{".tables", "[PATTERN]", "list the tables; PATTERN is a LIKE pattern", (*shell).tables},
+		{".schema", "[TABLE]", "show the CREATE statements of tables and indexes", (*shell).schema},
+		{".mode", "MODE", "set the output format: " + strings.Join(Modes(), ", "), (*shell).setMode},
+		{".timer", "on|off", "show how long each statement takes", (*shell).setTimer},
+		{".help", "", "show this help", (*shell).help},
+		{".quit", "", "exit the shell", func(*shell, context.Context, []string) error { return errQuit }},
+		{".exit", "", "exit the shell", func(*shell, context.Context, []string) error { return errQuit }},
 	}
 }
 
@@ -45,7 +45,7 @@ func (s *shell) dot(ctx context.Context, line string) error {
 	i := slices.IndexFunc(all, func(c dotCommand) bool { return c.name == words[0] })
 	switch {
 	case i < 0:
-		return fmt.Errorf("there is no %s: see .help", words[0])
+		return fmt.Errorf("unknown command %s: see .help", words[0])
 	case len(words) > 2 || len(words) > 1 && all[i].args == "":
 		return fmt.Errorf("%s takes %s", words[0], strings.TrimSpace("only "+all[i].args))
 	}
@@ -126,7 +126,7 @@ func (s *shell) help(context.Context, []string) error {
 	for _, c := range dotCommands() {
 		fmt.Fprintf(s.Out, "%-18s %s\n", strings.TrimSpace(c.name+" "+c.args), c.help)
 	}
-	fmt.Fprintf(s.Out, "%-18s %s\n", "SQL ;", "a statement may span lines; one that writes is a transaction of its own")
+	fmt.Fprintf(s.Out, "%-18s %s\n", "SQL ;", "a statement may span lines; each write is its own transaction")
 	return nil
 }
 

@@ -29,7 +29,7 @@ func (s *Script) Line(bool) (string, error) {
 		b = append(b, part...)
 		switch {
 		case len(b) > maxText+1:
-			return "", fmt.Errorf("line %d is over %d bytes", s.line, maxText)
+			return "", fmt.Errorf("line %d is longer than %d bytes", s.line, maxText)
 		case errors.Is(err, bufio.ErrBufferFull):
 			continue
 		case errors.Is(err, io.EOF) && len(b) > 0, err == nil:

@@ -132,7 +132,7 @@ func (s *shell) addLine(ctx context.Context, line string) error {
 	if s.text.Len()+len(line) > maxText {
 		s.text.Reset()
 		return s.handleError(fmt.Errorf(
-			"the statement is over %d bytes and is dropped: end it with a semicolon", maxText))
+			"the statement is longer than %d bytes and was discarded: end each statement with a semicolon", maxText))
 	}
 	s.text.WriteString(line)
 	s.text.WriteByte('\n')

@@ -88,7 +88,7 @@ func TestStatementWithoutEndIsDropped(t *testing.T) {
 	script := strings.Repeat("SELECT 1 +\n", 200_000) + ";\nSELECT 2;\n"
 	err := shell.Run(t.Context(), shell.Config{DB: &db, Lines: shell.NewScript(strings.NewReader(script)), Out: io.Discard, Err: &errs, Script: true, KeepGoing: true})
 	var failed *shell.FailedError
-	if !errors.As(err, &failed) || !strings.Contains(errs.String(), "over 1048576 bytes") || db.asked[len(db.asked)-1] != "read SELECT 2" {
+	if !errors.As(err, &failed) || !strings.Contains(errs.String(), "longer than 1048576 bytes") || db.asked[len(db.asked)-1] != "read SELECT 2" {
 		t.Errorf("%v: %s", err, errs.String())
 	}
 }

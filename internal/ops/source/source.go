@@ -1,4 +1,4 @@
-// Package source opens the sources that a configuration of the role worker turns on, and finds out
+// Package source opens the sources that a configuration of the worker daemon turns on, and finds out
 // whether they answer.
 package source
 

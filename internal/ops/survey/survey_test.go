@@ -20,8 +20,8 @@ func TestErrHasTheExitCodeOfStatus(t *testing.T) {
 		want   error
 	}{
 		{Survey{Processes: []Process{well}}, nil},
-		{Survey{Processes: []Process{stopped}}, exit.With(exit.Unanswered, errors.New("nobody answered"))},
-		{Survey{denied: true}, exit.With(exit.Denied, errors.New("nobody answered"))},
+		{Survey{Processes: []Process{stopped}}, exit.With(exit.Unanswered, errors.New("no process answered"))},
+		{Survey{denied: true}, exit.With(exit.Denied, errors.New("no process answered"))},
 		{Survey{Processes: []Process{well, stopped}, Troubles: troubles}, attention("region iad")},
 		// A router of the previous release has no trouble for these.
 		{Survey{Processes: []Process{well, stopped}}, attention("iad/w2")},

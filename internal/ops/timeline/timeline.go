@@ -131,7 +131,7 @@ func (r *reader) noteGaps(answer history.Changes) {
 	case answer.Cut:
 		r.Note("these are the router's last %d changes; --since 7d shows all", len(answer.Changes))
 	case answer.DroppedUntilMS > 0:
-		r.Note("the router's history was full: it has dropped changes of the busiest regions up to %s",
+		r.Note("the router's history was full: it dropped changes of the busiest regions up to %s",
 			Time(answer.DroppedUntilMS))
 	}
 	missing := time.Duration(answer.KeptFromMS-r.from) * time.Millisecond
@@ -149,7 +149,7 @@ func (r *reader) follow(ctx context.Context) error {
 	return client.Stream{
 		Follow: r.followRouter,
 		Retry:  client.NoAnswer,
-		Lost:   func(err error) { r.Note("lost the router, trying again: %v", err) },
+		Lost:   func(err error) { r.Note("lost the connection to the router, trying again: %v", err) },
 	}.Run(ctx)
 }
 

@@ -60,14 +60,14 @@ func (l line) styled(terminal bool) string {
 func (t *Top) picture(columns, height int) []line {
 	out := t.headLines()
 	if t.readError != nil {
-		out = append(out, line{badStyle, "this is the last picture: " + t.readError.Error()})
+		out = append(out, line{badStyle, "showing the last known state: " + t.readError.Error()})
 	}
 	alarms, regions, changes := t.alarmLines(columns), t.regionLines(), t.changeLines()
 	if height > 0 {
 		left := height - len(out) - 3 // one empty line before each part
 		least := min(len(changes), fewestChanges)
 		regions = firstLines(regions, left-min(len(alarms), left/2)-least, "regions")
-		alarms = firstLines(alarms, left-len(regions)-least, "lines; firebreak status has all")
+		alarms = firstLines(alarms, left-len(regions)-least, "lines; firebreak status shows all")
 		if n := left - len(regions) - len(alarms); len(changes) > n {
 			changes = slices.Concat(changes[:1], changes[len(changes)-max(0, n-1):])
 		}
@@ -133,7 +133,7 @@ func (t *Top) headLines() []line {
 	}
 	out := []line{
 		{style, fmt.Sprintf("%s %s: %s", timeOfDay(f.AtMS), f.Name, verdict)},
-		{"", fmt.Sprintf("%d machines, %d of %d nodes up; as router %s knows it", machines, up, all, f.Router.Name)},
+		{"", fmt.Sprintf("%d machines, %d of %d nodes up, according to router %s", machines, up, all, f.Router.Name)},
 	}
 	if r := f.Runway; r != nil && r.GlobalDown {
 		out = append(out, line{badStyle, r.Text(time.UnixMilli(f.AtMS))})

@@ -92,7 +92,7 @@ func (w *watcher) follow(ctx context.Context, conn *client.Conn) error {
 	for {
 		m, err := s.Recv()
 		if errors.Is(err, io.EOF) {
-			return exit.With(exit.Unanswered, errors.New("the router ended the stream"))
+			return exit.With(exit.Unanswered, errors.New("the router closed the stream"))
 		} else if err != nil {
 			return err
 		}

@@ -1,5 +1,5 @@
 // Package withheld lists the records that nodes have received but do not show. It asks one node, the
-// gateways that a router knows, or all nodes of the dev federation.
+// gateways that a router knows, or all nodes of the dev fleet.
 package withheld
 
 import (

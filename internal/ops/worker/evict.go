@@ -62,7 +62,7 @@ func checkNodeIsIn(ctx context.Context, c *client.Client, region string) error {
 			return err
 		}
 		return exit.With(exit.Usage,
-			fmt.Errorf("this node belongs to region %s: ask a node of %s, or a router", s.GetRegion(), region))
+			fmt.Errorf("this node belongs to region %s: send the command to a node of %s, or to a router", s.GetRegion(), region))
 	})
 }
 
@@ -99,12 +99,12 @@ func askRegionOf(ctx context.Context, c *client.Client, region, worker string, c
 	}
 	switch {
 	case len(found) == 0 && silent != nil:
-		return exit.With(exit.Partial, fmt.Errorf("no region that answers misses a worker %q: %w", worker, silent))
+		return exit.With(exit.Partial, fmt.Errorf("no region that answers has a worker %q: %w", worker, silent))
 	case len(found) == 0:
-		return exit.With(exit.NotFound, fmt.Errorf("no region misses a worker %q", worker))
+		return exit.With(exit.NotFound, fmt.Errorf("no region has a worker %q", worker))
 	case len(found) > 1 || silent != nil:
 		return exit.With(exit.Usage,
-			fmt.Errorf("worker %q may be missing in several regions: give it as REGION/%s", worker, worker))
+			fmt.Errorf("worker %q may exist in more than one region: give it as REGION/%s", worker, worker))
 	}
 	if missing != nil {
 		if err := checkSilent(ctx, c, found[0].Region, worker, missing.GetAddress()); err != nil {

@@ -116,7 +116,7 @@ func TestEvictDialsTheAddressThatTheRouterKnows(t *testing.T) {
 		}), "w1", false)
 	}
 	_, err := evict(f.ServeRegion(&gateway{name: "w1"}))
-	const want = "hears no peer; check its UDP port 192.0.2.11:7400, or stop it first"
+	const want = "cannot reach any peer; check its UDP port 192.0.2.11:7400, or stop it first"
 	if exit.Code(err) != exit.Failed || !strings.Contains(err.Error(), want) {
 		t.Errorf("it answers: %v", err)
 	}

@@ -58,8 +58,8 @@ func TestCallsAreDescribed(t *testing.T) {
 		{&globalv1.DrainRegionRequest{Region: "ams", ForMs: 60_000}, nil, "drain ams: drained region ams for 1m0s"},
 		{&globalv1.DrainRegionRequest{Region: "ams", Undo: true}, nil, "undrain ams: undrained region ams"},
 		{&globalv1.ReleaseRegionRequest{Region: "ams"}, nil, "release ams: released the brake of region ams"},
-		{&routerv1.ReleaseHoldRequest{}, held, "release ams: released the canary's hold of machine m1 on ams/w2"},
-		{&routerv1.DenyHoldRequest{}, held, "deny ams: denied the canary's hold of machine m1 on ams/w2"},
+		{&routerv1.ReleaseHoldRequest{}, held, "release ams: released the canary hold on machine m1 on ams/w2"},
+		{&routerv1.DenyHoldRequest{}, held, "deny ams: denied the canary hold on machine m1 on ams/w2"},
 		{&routerv1.DenyHoldRequest{}, &routerv1.DenyHoldResponse{}, ""},
 		{&routerv1.ForgetRequest{Role: "edge", Name: "e1"}, nil, "forget : forgot edge e1"},
 		{
@@ -69,7 +69,7 @@ func TestCallsAreDescribed(t *testing.T) {
 		{&issuerv1.RevokeTokenRequest{Id: "0a1b"}, nil, "revoke : revoked token 0a1b"},
 		{&issuerv1.RevokeRequest{Revocations: revoked}, nil, "revoke ams: revoked ams/w2"},
 		{&issuerv1.RevokeRequest{Revocations: revoked, DryRun: true}, nil, ""},
-		{&issuerv1.SetAuthorityRequest{Issuer: []byte("secret"), TtlMs: 60_000}, nil, "authority : set a new issuing key, for certificates of 1m0s"},
+		{&issuerv1.SetAuthorityRequest{Issuer: []byte("secret"), TtlMs: 60_000}, nil, "authority : set a new issuing key, for certificates valid for 1m0s"},
 	} {
 		got := ""
 		if a := describe(call{alice, c.request, c.response}, Config{Region: "iad", Node: "w1"}); a != nil {

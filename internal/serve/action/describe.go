@@ -122,7 +122,7 @@ func ofHolds(c call, verb, did string) *clusterv1.Action {
 	if n := len(answer.GetHolds()) - 1; n > 0 {
 		more = fmt.Sprintf(", and %d more", n)
 	}
-	return newAction(verb, h.GetRegion(), "%s the canary's hold of machine %s on %s/%s%s", did, h.GetMachine(), h.GetRegion(), h.GetWorker(), more)
+	return newAction(verb, h.GetRegion(), "%s the canary hold on machine %s on %s/%s%s", did, h.GetMachine(), h.GetRegion(), h.GetWorker(), more)
 }
 
 // reseeded has the same text on the global node and on every node of the region, so that a

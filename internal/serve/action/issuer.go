@@ -54,14 +54,14 @@ func ofAuthority(r *issuerv1.SetAuthorityRequest) *clusterv1.Action {
 	var did []string
 	if len(r.GetIssuer()) > 0 {
 		ttl := time.Duration(r.GetTtlMs()) * time.Millisecond
-		did = append(did, "set a new issuing key, for certificates of "+ttl.String())
+		did = append(did, "set a new issuing key, for certificates valid for "+ttl.String())
 	}
 	if list, err := signed.ReadTrust(r.GetTrust()); err == nil {
 		var fingerprints []string
 		for _, a := range list.Authorities {
 			fingerprints = append(fingerprints, identity.Fingerprint(a))
 		}
-		did = append(did, "set the list of authorities to "+trouble.Abbreviate(fingerprints))
+		did = append(did, "set the list of trusted CAs to "+trouble.Abbreviate(fingerprints))
 	}
 	if len(did) == 0 {
 		return nil

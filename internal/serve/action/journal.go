@@ -57,11 +57,11 @@ func Open(cfg Config) *Journal {
 	path := filepath.Join(cfg.Dir, File)
 	actions, err := read(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		cfg.Logger.Warn("actions not read", "path", path, "err", err)
+		cfg.Logger.Warn("cannot read the journal of operator actions", "path", path, "err", err)
 	}
 	file := statefile.File{Path: path, Report: func(err error) {
 		if err != nil {
-			cfg.Logger.Warn("actions not written", "path", path, "err", err)
+			cfg.Logger.Warn("cannot write the journal of operator actions", "path", path, "err", err)
 		}
 	}}
 	return &Journal{cfg: cfg, actions: actions, file: &statefile.Writer{Write: file.Write}}
@@ -107,7 +107,7 @@ func (j *Journal) Record(caller identity.ID, request, response any) {
 	if a == nil {
 		return
 	}
-	j.cfg.Logger.Info("operator's action", "who", a.GetWho(), "action", a.GetText())
+	j.cfg.Logger.Info("operator action", "who", a.GetWho(), "action", a.GetText())
 	j.add(a)
 	limit := time.NewTimer(diskWait)
 	defer limit.Stop()
@@ -128,7 +128,7 @@ func (j *Journal) add(a *clusterv1.Action) {
 	j.actions = newest(append(j.actions, a), maxActions) // append copies, since the slice is clipped
 	data, err := protojson.Marshal(&clusterv1.Facts{Actions: j.actions})
 	if err != nil {
-		j.cfg.Logger.Warn("actions not written", "path", filepath.Join(j.cfg.Dir, File), "err", err)
+		j.cfg.Logger.Warn("cannot write the journal of operator actions", "path", filepath.Join(j.cfg.Dir, File), "err", err)
 		return
 	}
 	j.file.Offer(data)

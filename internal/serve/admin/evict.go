@@ -33,7 +33,7 @@ type IsolatedError struct {
 
 func (e *IsolatedError) Error() string {
 	port := strings.TrimSpace("UDP port " + e.Gossip)
-	return fmt.Sprintf("it runs (it answers at %s) and hears no peer; check its %s, or stop it first", e.GRPC, port)
+	return fmt.Sprintf("it is running (it answers at %s) but cannot reach any peer; check its %s, or stop it first", e.GRPC, port)
 }
 
 // WithWorkers lets s evict workers. Only region nodes do that.
@@ -51,7 +51,7 @@ func (s *Service) EvictWorker(ctx context.Context, r *adminv1.EvictWorkerRequest
 			"%v may evict only itself, at a node of its own cluster: use an operator's certificate", who)
 	}
 	if s.evict == nil {
-		return nil, status.Error(codes.FailedPrecondition, "workers are evicted by a region node of their region")
+		return nil, status.Error(codes.FailedPrecondition, "a worker can be evicted only by a node of its region")
 	}
 	boot, machines, err := s.evict(ctx, r.GetWorker(), who.Name, r.GetAllowShrink())
 	if err != nil {

@@ -111,7 +111,7 @@ func (s *Service) findWithheld(ctx context.Context, text string) (Lane, store.Wi
 	var hash record.Hash
 	b, err := hex.DecodeString(text)
 	if err != nil || len(b) != len(hash) {
-		return Lane{}, store.Withheld{}, record.Record{}, status.Errorf(codes.InvalidArgument, "hash %q: want the 32 hex digits that withheld list shows", text)
+		return Lane{}, store.Withheld{}, record.Record{}, status.Errorf(codes.InvalidArgument, "hash %q: want the 32 hex digits that 'firebreak withheld list' shows", text)
 	}
 	copy(hash[:], b)
 	for _, l := range s.lanes() {

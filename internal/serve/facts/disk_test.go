@@ -32,7 +32,7 @@ func TestAFullDiskIsATroubleUntilThereIsRoom(t *testing.T) {
 		if got := m.Disk().GetWriteError(); got != "no space left on device" {
 			t.Errorf("the error is %q", got)
 		}
-		const unwritable = "# HELP firebreak_disk_writable 0 if the last test write in the data directory or the last write of a database failed, otherwise 1.\n# TYPE firebreak_disk_writable gauge\nfirebreak_disk_writable 0\n"
+		const unwritable = "# HELP firebreak_disk_writable 0 if the last test write or the last database write failed, otherwise 1. The test writes 4 KiB with fsync to the data directory every 10 s, or every 2 s while the disk has a problem.\n# TYPE firebreak_disk_writable gauge\nfirebreak_disk_writable 0\n"
 		if err := testutil.GatherAndCompare(reg, strings.NewReader(unwritable), "firebreak_disk_writable"); err != nil {
 			t.Error(err)
 		}

@@ -70,7 +70,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 		return nil
 	}
 	if err := m.crashes.markRunning(m.cfg.Data); err != nil {
-		m.cfg.Logger.Warn("crashes are not counted", "err", err)
+		m.cfg.Logger.Warn("cannot write the crash marker: crashes will not be counted", "err", err)
 	}
 	m.disk.run(ctx)
 	return nil
@@ -83,7 +83,7 @@ func (m *Monitor) StoppedCleanly() {
 		return
 	}
 	if err := markStopped(m.cfg.Data); err != nil {
-		m.cfg.Logger.Warn("the next start will count a crash", "err", err)
+		m.cfg.Logger.Warn("cannot record a clean stop: the next start will count it as a crash", "err", err)
 	}
 }
 

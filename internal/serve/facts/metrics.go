@@ -11,15 +11,15 @@ type gauges struct{ m *Monitor }
 
 var (
 	freeDesc = prometheus.NewDesc("firebreak_disk_free_bytes",
-		"Free space on the disk of the data directory; absent if the file system does not say.", nil, nil)
+		"Free space on the disk of the data directory; absent if the file system does not report it.", nil, nil)
 	neededDesc = prometheus.NewDesc("firebreak_disk_needed_bytes",
 		"Free space that the process needs: the size of its databases, and at least 16 MB.", nil, nil)
 	writableDesc = prometheus.NewDesc("firebreak_disk_writable",
-		"0 if the last test write in the data directory or the last write of a database failed, otherwise 1.", nil, nil)
+		"0 if the last test write or the last database write failed, otherwise 1. The test writes 4 KiB with fsync to the data directory every 10 s, or every 2 s while the disk has a problem.", nil, nil)
 	fsyncDesc = prometheus.NewDesc("firebreak_disk_fsync_seconds",
-		"Duration of the last fsync in the data directory, or the age of one that still runs.", nil, nil)
+		"Duration of the last test write or of a database's last fsync, whichever is longer. One that is still running counts with its time so far.", nil, nil)
 	crashesDesc = prometheus.NewDesc("firebreak_recent_crashes",
-		"Starts of the last ten minutes that followed no clean stop.", nil, nil)
+		"Starts in the last ten minutes that did not follow a clean stop. The files .running and .crashes in the data directory record them.", nil, nil)
 )
 
 // Describe implements [prometheus.Collector].

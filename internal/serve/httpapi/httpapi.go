@@ -91,11 +91,11 @@ func (a *API) Handle(routes []Route) {
 		a.mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) { // for methods without a route
 			allow := strings.Join(allowed, ", ")
 			w.Header().Set("Allow", allow)
-			Fail(w, Refusal(http.StatusMethodNotAllowed, fmt.Sprintf("%s takes %s, not %s", r.URL.Path, allow, r.Method)))
+			Fail(w, Refusal(http.StatusMethodNotAllowed, fmt.Sprintf("%s accepts %s, not %s", r.URL.Path, allow, r.Method)))
 		})
 	}
 	a.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		Fail(w, status.Errorf(codes.NotFound, "there is no %s %s; /api/v1/openapi.json lists what there is", r.Method, r.URL.Path))
+		Fail(w, status.Errorf(codes.NotFound, "unknown route %s %s; /api/v1/openapi.json lists the routes", r.Method, r.URL.Path))
 	})
 }
 
@@ -104,13 +104,13 @@ func (a *API) Handle(routes []Route) {
 func (route Route) serve(w http.ResponseWriter, r *http.Request) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		Fail(w, status.Errorf(codes.InvalidArgument, "the parameters of the URL: %v", err))
+		Fail(w, status.Errorf(codes.InvalidArgument, "invalid URL query: %v", err))
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(q)) {
 		if !slices.Contains(route.Query, name) {
-			Fail(w, status.Errorf(codes.InvalidArgument, "there is no parameter %q: %s %s takes %s", name, route.Method, route.Path,
-				cmp.Or(strings.Join(route.Query, ", "), "none in its URL")))
+			Fail(w, status.Errorf(codes.InvalidArgument, "unknown parameter %q: %s %s accepts %s", name, route.Method, route.Path,
+				cmp.Or(strings.Join(route.Query, ", "), "no URL parameters")))
 			return
 		}
 	}
@@ -160,7 +160,7 @@ func (a *API) Message(w http.ResponseWriter, r *http.Request, m proto.Message) e
 		return err
 	}
 	if err := unmarshal(raw, m); err != nil {
-		return status.Errorf(codes.InvalidArgument, "the body is no %s: %v", m.ProtoReflect().Descriptor().Name(), err)
+		return status.Errorf(codes.InvalidArgument, "the body is not a valid %s: %v", m.ProtoReflect().Descriptor().Name(), err)
 	}
 	return nil
 }

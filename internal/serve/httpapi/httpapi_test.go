@@ -13,7 +13,7 @@ func TestUnknownParametersAreRefused(t *testing.T) {
 	a.Handle([]Route{{Method: http.MethodGet, Path: "/api/v1/machines", Query: []string{"app", "ended"}, Serve: func(http.ResponseWriter, *http.Request) {}}})
 	for query, want := range map[string]string{
 		"": "", "?app=web": "", "?ended=true&app=web": "",
-		"?ap=web": "there is no parameter \\\"ap\\\": GET /api/v1/machines takes app, ended", "?app=a;ended=true": "semicolon", "?app=%zz": "invalid URL escape",
+		"?ap=web": "unknown parameter \\\"ap\\\": GET /api/v1/machines accepts app, ended", "?app=a;ended=true": "semicolon", "?app=%zz": "invalid URL escape",
 	} {
 		w := httptest.NewRecorder()
 		a.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/machines"+query, nil))

@@ -33,7 +33,7 @@ func document(cfg Config, routes []Route) []byte {
 	}}}
 	b, err := json.MarshalIndent(object{
 		"openapi":    "3.0.3",
-		"info":       object{"title": cfg.Title, "version": "v1", "description": "64-bit numbers of messages are strings. Answers spell the values of an enum in capitals; a body may have its last word alone, as started. Rows of SQL are plain JSON: integers with all their digits, blobs as arrays of bytes, texts that are not UTF-8 as {\"text\":\"HEX\"}. Of parameters, a list or object is its JSON text, and {\"blob\":\"HEX\"} a blob."},
+		"info":       object{"title": cfg.Title, "version": "v1", "description": "64-bit numbers in messages are strings. Responses spell enum values in capitals; a request may give only the last word, such as started. SQL rows are plain JSON: integers keep all their digits, blobs are arrays of bytes, and text that is not UTF-8 is {\"text\":\"HEX\"}. In SQL parameters, a list or object is passed as its JSON text, and {\"blob\":\"HEX\"} is a blob."},
 		"paths":      paths,
 		"components": object{"schemas": d.done, "securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}}},
 		"security":   []object{{}, {"token": []string{}}},
@@ -73,7 +73,7 @@ func (d *schemas) operation(r Route) object {
 		ok["content"] = object{"application/json": object{"schema": d.any(r.Response)}}
 	}
 	op := object{"summary": r.Summary, "responses": object{"200": ok, "default": object{
-		"description": "what is wrong", "content": object{"application/json": object{"schema": object{"$ref": "#/components/schemas/Error"}}},
+		"description": "the error and its cause", "content": object{"application/json": object{"schema": object{"$ref": "#/components/schemas/Error"}}},
 	}}}
 	if parameters != nil {
 		op["parameters"] = parameters

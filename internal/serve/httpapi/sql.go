@@ -49,7 +49,7 @@ func decodeStrictly(raw []byte, into any) error {
 	d.DisallowUnknownFields()
 	err := d.Decode(into)
 	if err == nil && len(bytes.TrimSpace(raw[d.InputOffset():])) > 0 {
-		err = errors.New("there is more behind it")
+		err = errors.New("unexpected data after the JSON value")
 	}
 	return err
 }
@@ -60,9 +60,9 @@ func Decode(raw []byte, into any) error {
 	var shape *json.UnmarshalTypeError
 	switch {
 	case errors.As(err, &shape):
-		return status.Errorf(codes.InvalidArgument, "the body is not what is expected here: %s cannot be a JSON %s", cmp.Or(shape.Field, "it"), shape.Value)
+		return status.Errorf(codes.InvalidArgument, "invalid request body: %s cannot be a JSON %s", cmp.Or(shape.Field, "it"), shape.Value)
 	case err != nil:
-		return status.Errorf(codes.InvalidArgument, "the body is not what is expected here: %v", err)
+		return status.Errorf(codes.InvalidArgument, "invalid request body: %v", err)
 	}
 	return nil
 }

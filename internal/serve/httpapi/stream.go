@@ -103,7 +103,7 @@ func (s *Stream) write(b []byte) {
 func (s *Stream) End(err error) {
 	if s.err != nil || s.r.Context().Err() != nil {
 		if errors.Is(s.err, os.ErrDeadlineExceeded) {
-			s.a.cfg.Logger.Info("a client that did not read was cut off", "path", s.r.URL.Path, "client", s.r.RemoteAddr, "after", s.a.cfg.Stall)
+			s.a.cfg.Logger.Info("disconnected a client that stopped reading", "path", s.r.URL.Path, "client", s.r.RemoteAddr, "after", s.a.cfg.Stall)
 		}
 		panic(http.ErrAbortHandler)
 	}

@@ -58,7 +58,7 @@ func (p *plainJSON) message(raw json.RawMessage, m protoreflect.MessageDescripto
 			f = m.Fields().ByTextName(name)
 		}
 		if f == nil {
-			p.refuse("%s has no field %q: it takes %s", m.Name(), name, fieldsOf(m))
+			p.refuse("%s has no field %q: it accepts %s", m.Name(), name, fieldsOf(m))
 			return raw
 		}
 		if len(out) > 1 {
@@ -106,7 +106,7 @@ func (p *plainJSON) single(v json.RawMessage, f protoreflect.FieldDescriptor) js
 				return quote(string(f.Enum().Values().Get(i).Name()))
 			}
 		}
-		p.refuse("%s %q is not known: it takes %s", f.Name(), word, strings.Join(words[1:], ", "))
+		p.refuse("unknown %s %q: want one of %s", f.Name(), word, strings.Join(words[1:], ", "))
 	}
 	return v
 }

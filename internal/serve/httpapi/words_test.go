@@ -24,9 +24,9 @@ func TestBodiesTakeTheWordsOfTheCommandLine(t *testing.T) {
 		}
 	}
 	for body, why := range map[string]string{
-		`{"machines": [{"id": "m-1", "state": "runs"}]}`:                      `state "runs" is not known: it takes starting, started, stopping`,
-		`{"machines": [{"id": "m-1", "state": "Started"}]}`:                   `state "Started" is not known`,
-		`{"machines": [{"id": "m-1", "adresses": []}]}`:                       `Machine has no field "adresses": it takes worker, id, app, `,
+		`{"machines": [{"id": "m-1", "state": "runs"}]}`:                      `unknown state "runs": want one of starting, started, stopping`,
+		`{"machines": [{"id": "m-1", "state": "Started"}]}`:                   `unknown state "Started"`,
+		`{"machines": [{"id": "m-1", "adresses": []}]}`:                       `Machine has no field "adresses": it accepts worker, id, app, `,
 		`{"machines": [{"id": "m-1", "state": "started", "id": "m-2"}]}`:      `duplicate`,
 		`{"machines": [{"id": "m-1", "state": "started"}]`:                    `unexpected`,
 		`{"machines": [{"id": "m-1", "state": "started", "app": ["web"]}]}`:   `app`,

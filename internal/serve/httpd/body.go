@@ -11,7 +11,7 @@ import (
 
 // ErrBodies is the error of reading a body when the request bodies in memory
 // have reached their limit. Handlers answer it with 503.
-var ErrBodies = errors.New("the node holds as many bytes of requests as it may; come again")
+var ErrBodies = errors.New("memory limit for request bodies reached: try again")
 
 // freeBody is the size up to which a body does not count, in bytes. So small
 // writes are never refused because of large ones.

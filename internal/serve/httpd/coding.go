@@ -18,7 +18,7 @@ func decompressed(w http.ResponseWriter, r *http.Request) (plain *http.Request, 
 	case "gzip", "x-gzip":
 	default:
 		w.Header().Set("Accept-Encoding", "gzip")
-		http.Error(w, fmt.Sprintf("a body may be compressed with gzip, and not with %s", coding), http.StatusUnsupportedMediaType)
+		http.Error(w, fmt.Sprintf("unsupported Content-Encoding %s: only gzip is supported", coding), http.StatusUnsupportedMediaType)
 		return nil, false
 	}
 	plain = r.WithContext(r.Context())

@@ -19,8 +19,8 @@ func localHostOnly(next http.Handler) http.Handler {
 			host = name
 		}
 		if host != "" && CheckLoopback(net.JoinHostPort(trimBrackets(host), "0")) != nil {
-			http.Error(w, fmt.Sprintf("this listener asks for no token, so it answers to 127.0.0.1, [::1] and localhost, and not to %q: "+
-				"have the proxy send one of them as Host (http.listen answers to every name if http.token_file is set)", r.Host), http.StatusMisdirectedRequest)
+			http.Error(w, fmt.Sprintf("this listener requires no token, so it accepts only 127.0.0.1, [::1] and localhost as Host, not %q: "+
+				"have the proxy send one of these (http.listen accepts any Host if http.token_file is set)", r.Host), http.StatusMisdirectedRequest)
 			return
 		}
 		next.ServeHTTP(w, r)

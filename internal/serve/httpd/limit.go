@@ -12,7 +12,7 @@ import (
 
 func newRefused(reg prometheus.Registerer) *prometheus.CounterVec {
 	return promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
-		Name: "firebreak_http_refused_total", Help: "Connections closed at once, and requests and bodies answered 503, because there were as many as may be, by what.",
+		Name: "firebreak_http_refused_total", Help: "HTTP connections closed, and requests answered with 503, because a limit was reached, by limit: connection, request or body.",
 	}, []string{"what"})
 }
 
@@ -70,7 +70,7 @@ func limitRequests(most int64, refused prometheus.Counter, large *bodies, next h
 		if now.Add(1) > most {
 			refused.Inc()
 			w.Header().Set("Retry-After", "1")
-			http.Error(w, "the node has as many requests as it may have at once", http.StatusServiceUnavailable)
+			http.Error(w, "concurrent request limit reached: try again", http.StatusServiceUnavailable)
 			return
 		}
 		plain, ok := decompressed(w, r)

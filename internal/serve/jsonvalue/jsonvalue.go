@@ -96,7 +96,7 @@ func AppendText(b []byte, s string) []byte {
 	return append(append(b, s[from:]...), '"')
 }
 
-var errSurrogate = errors.New("half of a surrogate pair in a string")
+var errSurrogate = errors.New("unpaired UTF-16 surrogate in a string")
 
 // CheckUnicode returns an error if valid JSON contains bytes that are not UTF-8, or
 // half of a surrogate pair. Package encoding/json silently replaces these by

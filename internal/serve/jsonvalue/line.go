@@ -16,10 +16,10 @@ import (
 func CheckLine(line []byte) error {
 	line = bytes.TrimSpace(line)
 	if bytes.HasPrefix(line, []byte("[")) {
-		return errors.New("is a list, and no JSON object: write an object a line (jq -c '.[]')")
+		return errors.New("is a list, not a JSON object: write one object per line (jq -c '.[]')")
 	}
 	if !bytes.HasPrefix(line, []byte("{")) {
-		return errors.New("is no JSON object")
+		return errors.New("is not a JSON object")
 	}
 	if err := CheckUnicode(line); err != nil {
 		if !errors.Is(err, errSurrogate) {
@@ -31,12 +31,12 @@ func CheckLine(line []byte) error {
 	var object json.RawMessage
 	switch err := d.Decode(&object); {
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return errors.New("bad JSON: the object does not end in its line (jq -c . writes one a line)")
+		return errors.New("bad JSON: the object does not end on its line (jq -c . writes one per line)")
 	case err != nil:
 		return fmt.Errorf("bad JSON: %w", err)
 	}
 	if rest := bytes.TrimSpace(line[d.InputOffset():]); len(rest) > 0 {
-		return fmt.Errorf("bad JSON: %.20q follows the object: write one a line (jq -c .)", rest)
+		return fmt.Errorf("bad JSON: %.20q follows the object: write one object per line (jq -c .)", rest)
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ type Node struct {
 // Read implements Reader.
 func (n Node) Read(ctx context.Context, q Query, out *Result) error {
 	if part := n.Coverage(); !part.State.Covered() {
-		out.Warn(sqlstate.Warning.Errorf("this node may lack recent writes of its region: %s", part.Detail))
+		out.Warn(sqlstate.Warning.Errorf("this node may be missing recent writes of its region: %s", part.Detail))
 	}
 	_, err := n.DB.Query(ctx, sqlite.Query{Caller: q.Caller, SQL: q.SQL, Args: q.Args, Timeout: q.Timeout}, out.addFromStore)
 	return err

@@ -19,7 +19,7 @@ func (b *budget) reserve(n int64) error {
 	var err error
 	if b.used.Add(n) > b.limit {
 		err = sqlstate.OutOfResources.Errorf("%s are over the limit of %d MiB", b.what, b.limit>>20).
-			WithHint("Ask for fewer rows, or close statements and cursors.")
+			WithHint("Select fewer rows, or close statements and cursors.")
 	} else if b.whole != nil {
 		err = b.whole.reserve(n)
 	}

@@ -159,13 +159,13 @@ func (s *session) set(w words) error {
 	case w.skip("NAMES"):
 		name = "client_encoding"
 	case w.skip("ROLE"), w.skip("AUTHORIZATION"):
-		return sqlstate.NotSupported.Errorf("SET ROLE is not supported").WithHint("The role is in the client's certificate.")
+		return sqlstate.NotSupported.Errorf("SET ROLE is not supported").WithHint("The client's certificate determines the role.")
 	default:
 		name = w.name()
 		_ = w.skip("=") || w.skip("TO")
 	}
 	if len(w) == 0 || slices.ContainsFunc(w, func(t dialect.Token) bool { return t.Kind == sqltext.Parameter }) {
-		return sqlstate.SyntaxError.Errorf("SET needs a name and a value, which is no parameter")
+		return sqlstate.SyntaxError.Errorf("SET needs a name and a literal value, not a parameter")
 	}
 	if _, ok := known[name]; !ok && !isOurs(name) { // tools set much that means nothing here
 		s.warn(sqlstate.Warning.Errorf("the setting %.60s has no effect", name))

@@ -57,7 +57,7 @@ func (s *session) parse(ctx context.Context, m *pgproto3.Parse) error {
 		return err
 	}
 	if len(statements) > 1 {
-		return sqlstate.SyntaxError.Errorf("a prepared statement is one statement, not %d", len(statements))
+		return sqlstate.SyntaxError.Errorf("a prepared statement must contain one statement, not %d", len(statements))
 	}
 	st, err := s.prepare(ctx, m.Query, slices.Concat(statements...))
 	if err != nil {
@@ -89,7 +89,7 @@ func (s *session) bind(m *pgproto3.Bind) error {
 	case m.DestinationPortal != "" && s.portals[m.DestinationPortal] != nil:
 		return sqlstate.DuplicatePortal.Errorf("portal %.60q already exists", m.DestinationPortal)
 	case len(m.Parameters) != len(st.params) || formats > 1 && formats != len(st.params):
-		return sqlstate.ProtocolViolation.Errorf("the statement has %d parameters, and %d values are given", len(st.params), len(m.Parameters))
+		return sqlstate.ProtocolViolation.Errorf("the statement has %d parameters, but %d values were given", len(st.params), len(m.Parameters))
 	}
 	s.closePortal(m.DestinationPortal)
 	p := &portal{statement: st, args: make([]record.Value, len(st.params)), formats: slices.Clone(m.ResultFormatCodes)}
@@ -220,7 +220,7 @@ func (s *session) portal(name string) (*portal, error) {
 	if p := s.portals[name]; p != nil {
 		return p, nil
 	}
-	return nil, sqlstate.UnknownPortal.Errorf("portal %.60q does not exist", name).WithHint("A portal ends with its transaction.")
+	return nil, sqlstate.UnknownPortal.Errorf("portal %.60q does not exist", name).WithHint("A portal is closed when its transaction ends.")
 }
 
 func (s *session) closeStatement(name string) {

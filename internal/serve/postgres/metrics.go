@@ -20,16 +20,16 @@ func newMetrics(reg prometheus.Registerer, port string) *metrics {
 	f := promauto.With(reg)
 	return &metrics{
 		sessions: f.NewGauge(prometheus.GaugeOpts{
-			Name: "firebreak_postgres_sessions", Help: "Open sessions at a PostgreSQL port.",
+			Name: "firebreak_postgres_sessions", Help: "Open sessions, by PostgreSQL port.",
 		}),
 		refused: f.NewCounterVec(prometheus.CounterOpts{
-			Name: "firebreak_postgres_refused_total", Help: "Connections refused, by reason: limit or login.",
+			Name: "firebreak_postgres_refused_total", Help: "PostgreSQL connections refused, by port and reason: limit or login.",
 		}, []string{"reason"}),
 		statements: f.NewCounter(prometheus.CounterOpts{
-			Name: "firebreak_postgres_statements_total", Help: "Statements that were run.",
+			Name: "firebreak_postgres_statements_total", Help: "Statements run, by PostgreSQL port.",
 		}),
 		errors: f.NewCounterVec(prometheus.CounterOpts{
-			Name: "firebreak_postgres_errors_total", Help: "Errors sent to clients, by SQLSTATE.",
+			Name: "firebreak_postgres_errors_total", Help: "Errors sent to PostgreSQL clients, by port and SQLSTATE.",
 		}, []string{"sqlstate"}),
 	}
 }

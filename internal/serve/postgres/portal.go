@@ -108,9 +108,9 @@ func checkFit(columns []pgvalue.Column, r *Result) error {
 	for i, c := range columns {
 		switch kinds := r.kinds[i]; {
 		case kinds.HasBadText():
-			return sqlstate.BadEncoding.Errorf("column %q has a text that is not UTF-8, or has a NUL byte", c.Name).WithHint("Select CAST(… AS BLOB).")
+			return sqlstate.BadEncoding.Errorf("column %q has text that is not UTF-8, or has a NUL byte", c.Name).WithHint("Select CAST(… AS BLOB).")
 		case !kinds.Fit(c.Type):
-			return sqlstate.TypeMismatch.Errorf("column %q was described as %v, and has a value of another type", c.Name, c.Type).
+			return sqlstate.TypeMismatch.Errorf("column %q was described as %v, but has a value of another type", c.Name, c.Type).
 				WithHint("Select CAST(… AS TEXT).")
 		}
 	}

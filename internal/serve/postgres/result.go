@@ -93,7 +93,7 @@ func (r *Result) spill() (err error) {
 		_, err = r.file.Write(r.buffer)
 	}
 	if r.buffer = r.buffer[:0]; err != nil {
-		return sqlstate.OutOfResources.Errorf("the result does not fit into memory, nor on disk: %v", err).WithHint("Ask for fewer rows.")
+		return sqlstate.OutOfResources.Errorf("the result does not fit in memory or on disk: %v", err).WithHint("Select fewer rows.")
 	}
 	return nil
 }

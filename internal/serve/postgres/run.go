@@ -190,7 +190,7 @@ func translateReduce(sql string, columns []pgvalue.Column) (*dialect.Statement, 
 		return nil, err
 	}
 	if len(statements) != 1 {
-		return nil, sqlstate.SyntaxError.Errorf("want one SELECT of the table rows")
+		return nil, sqlstate.SyntaxError.Errorf("want a single SELECT from the table named rows")
 	}
 	columns = slices.Clone(columns)
 	for i := range columns {

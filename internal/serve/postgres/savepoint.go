@@ -26,7 +26,7 @@ func (s *session) setSavepoint(w words) error {
 	case !t.block:
 		return sqlstate.NoTransaction.Errorf("SAVEPOINT needs a transaction").WithHint("Send BEGIN first.")
 	case len(t.savepoints) == maxSavepoints || len(name) > maxSavepointName:
-		return sqlstate.OverLimit.Errorf("a transaction may have %d savepoints, with names of %d bytes", maxSavepoints, maxSavepointName)
+		return sqlstate.OverLimit.Errorf("a transaction may have at most %d savepoints, with names of at most %d bytes", maxSavepoints, maxSavepointName)
 	}
 	t.savepoints = append(t.savepoints, savepoint{name, t.writes != nil, maps.Clone(s.settings.current), maps.Clone(s.settings.local)})
 	return w.end()

@@ -10,6 +10,64 @@
 //   - An error ends a statement and its transaction. Only a broken protocol ends the session.
 //   - Connections, messages, what a session holds, and every wait are bounded.
 //
+// # Login
+//
+// User and database names are ignored. A port without TLS listens only on loopback. A client with a
+// certificate of the fleet has the rights of its role, so only an operator writes, and revoking the
+// certificate closes its sessions. Only clients without a certificate are asked for the password.
+// The password allows everything that its port allows, and is read once, when the process starts.
+//
+// # On a router
+//
+// Each region runs the whole SELECT, with its GROUP BY, ORDER BY and LIMIT. The router adds the column
+// region in front of each row, or fleet_region if the result has that name already, and sends the regions
+// in the order of their names. The SELECT cannot refer to that column; the setting firebreak.reduce can. The
+// router alone answers a statement without FROM.
+//
+// A partial answer is the error 58000, before any row. With firebreak.partial on, the client gets the
+// rows, also those of a stale region, and a warning. If no region answers, that is still an error. A region
+// runs a SELECT for at most 5 s, and is left out of the answer if it has more than 100,000 rows or 32 MiB.
+// A router runs at most 64 SELECTs in one region, including those over gRPC and HTTP. firebreak.reduce
+// accepts 200,000 rows and 64 MiB.
+//
+// # On a node
+//
+// Statements of one query commit together, and an error rolls the whole transaction back. Until its first
+// write, each SELECT of a transaction sees the latest rows (READ COMMITTED). BEGIN IMMEDIATE takes the write
+// lock immediately; it locks no other node. ROLLBACK TO works only for a savepoint from before the first write.
+//
+// A transaction that holds the lock for more than a second is rolled back, and its next statement fails with
+// 25P04. One that writes many replicated rows gets more time, until it pauses for a second. However many
+// clients sleep in transactions, the node's other writes wait for only one of them. A node that has not
+// caught up with its region answers with a warning.
+//
+// # Types
+//
+// A column's expected type comes from the declared types and from the functions in the statement. If a value
+// does not fit it, the column gets the first of these that holds all values exactly: bigint, double
+// precision (integers up to 2^53), numeric, bytea, text. A column is boolean only if that was expected.
+// Some drivers ask for the types before a prepared statement runs. An expression of unknown type is then
+// text, and a value that does not fit is the error 42804. Text that is not UTF-8, or has a NUL byte, is 22021.
+//
+// A parameter without a type gets the type of the value that it is compared with or assigned to. So does a
+// quoted string that is a number, a boolean or a bytea, because some drivers quote all values. If that type
+// is unknown too, pgx and asyncpg send text, and node-postgres a number if it looks like one; = with a JSON
+// value matches both 80 and "80". A timestamp becomes text in UTC, as datetime() writes it, and is rejected
+// for an integer column. An array outside of ANY and ALL becomes a JSON list.
+//
+// # Catalog
+//
+// All tables are in the schema public, and the server reports version 15.0. A router lists the tables of
+// all regions that answer, and warns of the others. If regions differ about a table, it shows the definition
+// with the most columns.
+//
+// # Limits
+//
+// A result of more than 256 KiB waits in a temporary file in the data directory, so a slow reader delays no
+// one. A node's result has at most 1,000,000 rows and 256 MiB, and RETURNING 64 MiB. SQL text has at most
+// 1 MiB on a node and 64 KiB on a router. A SELECT, or the wait for the write lock, may take 5 s;
+// statement_timeout allows up to a minute. The limits of sessions and ports are the constants below.
+//
 // The protocol: https://www.postgresql.org/docs/15/protocol.html
 package postgres
 
@@ -37,7 +95,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
 )
 
-// Limits of a server. docs/reference/postgres.md lists them.
+// Limits of a server.
 const (
 	maxSessions    = 256
 	maxStarting    = 256 // connections that have not logged in yet, beyond the sessions

@@ -68,7 +68,7 @@ var known = map[string]setting{
 func only(spellings ...string) func(string) (string, error) {
 	return func(v string) (string, error) {
 		if !slices.ContainsFunc(spellings, func(s string) bool { return strings.EqualFold(s, strings.Trim(v, "'")) }) {
-			return "", sqlstate.NotSupported.Errorf("it is always %s", spellings[0])
+			return "", sqlstate.NotSupported.Errorf("the value is fixed at %s", spellings[0])
 		}
 		return spellings[0], nil
 	}
@@ -99,7 +99,7 @@ func isolation(v string) (string, error) {
 
 func duration(v string) (string, error) {
 	if d, err := parseDuration(v); err != nil || d < 0 {
-		return "", sqlstate.BadSetting.Errorf("want milliseconds, or a time such as 30s")
+		return "", sqlstate.BadSetting.Errorf("want milliseconds, or a duration such as 30s")
 	}
 	return v, nil
 }

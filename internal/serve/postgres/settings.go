@@ -88,12 +88,12 @@ func (s *settings) all() map[string]string {
 func (s *settings) checkName(name string) error {
 	switch _, ok := known[name]; {
 	case isOurs(name) && !s.router:
-		return sqlstate.UnknownObject.Errorf("%.60s is for routers", name).WithHint("A node answers for its own region.")
+		return sqlstate.UnknownObject.Errorf("%.60s works only on a router", name).WithHint("A node answers only for its own region.")
 	case isOurs(name) && !ok:
-		return sqlstate.UnknownObject.Errorf("there is no setting %.60s", name).
-			WithHint("There are %s, %s, %s and %s.", settingRegions, settingApp, settingReduce, settingPartial)
+		return sqlstate.UnknownObject.Errorf("unknown setting %.60s", name).
+			WithHint("The settings are %s, %s, %s and %s.", settingRegions, settingApp, settingReduce, settingPartial)
 	case !ok:
-		return sqlstate.UnknownObject.Errorf("there is no setting %.60s", name)
+		return sqlstate.UnknownObject.Errorf("unknown setting %.60s", name)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ const (
 )
 
 // errHangUp ends a connection without a message.
-var errHangUp = errors.New("connection ended")
+var errHangUp = errors.New("connection closed")
 
 // start reads the first messages of a connection, and logs the client in.
 func (s *session) start() error {
@@ -69,7 +69,7 @@ func (s *session) readStartup() (*pgproto3.StartupMessage, error) {
 	for range 3 { // GSS, TLS, and the message itself
 		message, err := s.in.ReceiveStartupMessage()
 		if err != nil {
-			return nil, sqlstate.ProtocolViolation.Errorf("this port speaks version 3 of PostgreSQL's protocol: %v", err)
+			return nil, sqlstate.ProtocolViolation.Errorf("this port supports only version 3 of the PostgreSQL protocol: %v", err)
 		}
 		switch m := message.(type) {
 		case *pgproto3.StartupMessage:
@@ -132,9 +132,9 @@ func (s *session) logIn() error {
 	s.caller = "postgres:" + s.raw.RemoteAddr().String()
 	switch {
 	case cfg.Router:
-		s.readOnly = "A router only reads. Write at the PostgreSQL port of a region node."
+		s.readOnly = "A router is read-only. Write to the PostgreSQL port of a region node."
 	case cfg.Writer == nil:
-		s.readOnly = "This port only reads. Write at the port postgres.listen."
+		s.readOnly = "This port is read-only. Write to the port set in postgres.listen."
 	}
 	switch {
 	case cfg.TLS && s.secure == nil:
@@ -161,7 +161,7 @@ func (s *session) checkRole() error {
 		return sqlstate.NotAuthorized.Errorf("role %v may not read rows", id.Role).WithHint("Use the certificate of a client or an operator.")
 	}
 	if !access.Allowed(id.Role, regionv1.RegionService_Exec_FullMethodName) {
-		s.readOnly = cmp.Or(s.readOnly, "Role "+id.Role.String()+" only reads. Write with the certificate of an operator.")
+		s.readOnly = cmp.Or(s.readOnly, "Role "+id.Role.String()+" is read-only. Write with an operator's certificate.")
 	}
 	s.caller = id.String()
 	return nil
@@ -178,7 +178,7 @@ func (s *session) checkPassword() error {
 	}
 	m, ok := message.(*pgproto3.PasswordMessage)
 	if !ok || subtle.ConstantTimeCompare([]byte(m.Password), []byte(s.server.cfg.Token)) != 1 {
-		return sqlstate.WrongPassword.Errorf("wrong password").WithHint("The password is the token that %s.token_file had when the process started, without the line end.", s.server.cfg.Name)
+		return sqlstate.WrongPassword.Errorf("wrong password").WithHint("The password is the content of %s.token_file when the process started, without the trailing newline.", s.server.cfg.Name)
 	}
 	return nil
 }

@@ -156,7 +156,7 @@ func (s *session) schema(ctx context.Context) (dialect.Schema, error) {
 	schema := dialect.Schema{}
 	for _, row := range rows {
 		if len(row) != 3 {
-			return nil, sqlstate.Internal.Errorf("a region has answered with %d columns in place of 3", len(row))
+			return nil, sqlstate.Internal.Errorf("a region returned %d columns, want 3", len(row))
 		}
 		schema[row[0].Data] = append(schema[row[0].Data], pgvalue.Column{Name: row[1].Data, Type: pgvalue.OfDeclared(row[2].Data)})
 	}

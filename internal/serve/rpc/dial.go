@@ -103,7 +103,7 @@ func (c guardedTLS) Clone() credentials.TransportCredentials {
 // so that a server without TLS is never open to a network.
 type hostOnly struct{}
 
-var errNotLocal = errors.New("a server without TLS takes no connection over IP")
+var errNotLocal = errors.New("a server without TLS does not accept connections over IP")
 
 type hostInfo struct{ credentials.CommonAuthInfo }
 
@@ -117,7 +117,7 @@ func (hostOnly) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, 
 }
 
 func (hostOnly) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return nil, nil, errors.New("credentials of a server only")
+	return nil, nil, errors.New("these credentials can be used only by a server")
 }
 
 func (hostOnly) Info() credentials.ProtocolInfo {

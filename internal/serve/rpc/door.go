@@ -21,7 +21,7 @@ type Door interface {
 	Serve(conn net.Conn)
 }
 
-var errDoorBusy = errors.New("too many callers without a certificate")
+var errDoorBusy = errors.New("too many join requests from hosts without a certificate")
 
 // withDoor returns a configuration that asks the callers of the door for no certificate.
 func withDoor(config *tls.Config, source *identity.Source, door Door) *tls.Config {

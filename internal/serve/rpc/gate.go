@@ -80,7 +80,7 @@ func (g *gate) caller(ctx context.Context) (caller, error) {
 	}
 	p, ok := peer.FromContext(ctx)
 	if !ok {
-		return caller{}, errors.New("the call has no peer")
+		return caller{}, errors.New("the call has no peer information")
 	}
 	info, ok := p.AuthInfo.(identityInfo)
 	if !ok {
@@ -131,8 +131,8 @@ func checkSize(answer any) error {
 		return nil
 	}
 	if n := proto.Size(m); n > MaxMessage {
-		return status.Errorf(codes.ResourceExhausted, "one row or value of the answer has %d bytes, and at most %d go over gRPC: "+
-			"ask for a part of it, as with substr(), or ask over HTTP", n, MaxMessage)
+		return status.Errorf(codes.ResourceExhausted, "one row or value of the result has %d bytes, over the gRPC limit of %d: "+
+			"select a part of it, for example with substr(), or use the HTTP API", n, MaxMessage)
 	}
 	return nil
 }

@@ -21,17 +21,17 @@ func newMetrics(reg prometheus.Registerer, listener string) *metrics {
 	f := promauto.With(reg)
 	return &metrics{
 		handled: f.NewCounterVec(prometheus.CounterOpts{
-			Name: "firebreak_rpc_handled_total", Help: "Calls answered, by method and gRPC code.",
+			Name: "firebreak_rpc_handled_total", Help: "gRPC calls handled, by method and status code.",
 		}, []string{"method", "code"}),
 		seconds: f.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "firebreak_rpc_seconds", Help: "Time to answer a call; of a stream, its life.",
+			Name: "firebreak_rpc_seconds", Help: "Time to handle a gRPC call, by method; for a stream, its lifetime.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 10),
 		}, []string{"method"}),
 		denied: f.NewCounter(prometheus.CounterOpts{
-			Name: "firebreak_rpc_denied_total", Help: "Calls refused because of who made them.",
+			Name: "firebreak_rpc_denied_total", Help: "gRPC calls denied because the caller is not authorized.",
 		}),
 		panics: f.NewCounter(prometheus.CounterOpts{
-			Name: "firebreak_rpc_panics_total", Help: "Handlers that panicked; each cost its call.",
+			Name: "firebreak_rpc_panics_total", Help: "gRPC handlers that panicked; each panic failed only its own call.",
 		}),
 	}
 }

@@ -59,11 +59,11 @@ func (c identityTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 	}
 	id, err := nameOf(state)
 	if err == nil && state.NegotiatedProtocol != "h2" && c.web == nil {
-		err = errors.New("it does not speak h2")
+		err = errors.New("the client did not negotiate HTTP/2")
 	}
 	if err != nil {
 		conn.Close()
-		return nil, nil, fmt.Errorf("peer of a connection: %w", err)
+		return nil, nil, fmt.Errorf("identify the client: %w", err)
 	}
 	known := count(c.callers, c.source.GuardConn(conn, raw, state.PeerCertificates), id, state.PeerCertificates[0])
 	if state.NegotiatedProtocol != "h2" {
@@ -76,7 +76,7 @@ func (c identityTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 // nameOf returns the identity of a verified peer.
 func nameOf(state tls.ConnectionState) (identity.ID, error) {
 	if len(state.PeerCertificates) == 0 {
-		return identity.ID{}, errors.New("it has no certificate")
+		return identity.ID{}, errors.New("it presented no certificate")
 	}
 	return identity.FromCertificate(state.PeerCertificates[0])
 }

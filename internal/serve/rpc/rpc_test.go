@@ -331,12 +331,12 @@ func TestSocketCallerIsTheHost(t *testing.T) {
 	if _, err := grpc_health_v1.NewHealthClient(conn).Check(deadline(t), &grpc_health_v1.HealthCheckRequest{}); err != nil {
 		t.Errorf("health: %v", err)
 	}
-	if _, err := rpc.ListenSocket(path); err == nil || !strings.Contains(err.Error(), "another process answers") {
+	if _, err := rpc.ListenSocket(path); err == nil || !strings.Contains(err.Error(), "another process is listening") {
 		t.Errorf("a second server on the socket: %v", err)
 	}
 }
 
-// If another process answers on the path, that is an error too.
+// If another process is listening on the path, that is an error too.
 func TestSocketOfADeadProcessIsReplacedAndAFileIsNot(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "node.sock")

@@ -22,11 +22,11 @@ func ListenSocket(path string) (net.Listener, error) {
 	case err != nil:
 		return nil, fmt.Errorf("listen on socket: %w", err)
 	case info.Mode().Type() != fs.ModeSocket:
-		return nil, fmt.Errorf("listen on socket: %s is there and is no socket", path)
+		return nil, fmt.Errorf("listen on socket: %s exists and is not a socket", path)
 	default:
 		if conn, err := net.DialTimeout("unix", path, time.Second); err == nil {
 			conn.Close()
-			return nil, fmt.Errorf("listen on socket: another process answers on %s", path)
+			return nil, fmt.Errorf("listen on socket: another process is listening on %s", path)
 		}
 		if err := os.Remove(path); err != nil {
 			return nil, fmt.Errorf("listen on socket: %w", err)

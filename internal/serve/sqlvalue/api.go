@@ -29,14 +29,14 @@ func ParseAPI(raw json.RawMessage) (record.Value, error) {
 		}
 		data, err := hex.DecodeString(digits)
 		if err != nil {
-			return record.Value{}, fmt.Errorf(`%.60s is no {"blob":"HEX"}: %w`, raw, err)
+			return record.Value{}, fmt.Errorf(`%.60s is not a valid {"blob":"HEX"}: %w`, raw, err)
 		}
 		return record.Value{Type: record.Blob, Data: string(data)}, nil
 	}
 	v, err := jsonvalue.Parse(raw)
 	if err == nil && v.Type == record.Real && isInteger(raw) {
-		return v, fmt.Errorf("%.40s is no integer of 64 bits, and a real would be another number: "+
-			"write it as a text, or with an exponent", raw)
+		return v, fmt.Errorf("%.40s does not fit in a 64-bit integer, and a real would lose precision: "+
+			"write it as a string, or with an exponent", raw)
 	}
 	return v, err
 }

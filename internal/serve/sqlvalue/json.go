@@ -44,7 +44,7 @@ func ParseJSON(raw json.RawMessage) (record.Value, error) {
 	text := strings.TrimSpace(string(raw))
 	switch {
 	case text == "":
-		return record.Value{}, errors.New("no value")
+		return record.Value{}, errors.New("the value is missing")
 	case text[0] == '"':
 		return parseQuoted(text)
 	case text[0] == '{':
@@ -58,9 +58,9 @@ func ParseJSON(raw json.RawMessage) (record.Value, error) {
 	v, err := jsonvalue.Parse(json.RawMessage(text))
 	switch {
 	case isInteger(raw) && v.Type != record.Integer:
-		return record.Value{}, fmt.Errorf("%.40s is no integer of 64 bits: write it as a text, or with an exponent", text)
+		return record.Value{}, fmt.Errorf("%.40s does not fit in a 64-bit integer: write it as a string, or with an exponent", text)
 	case err != nil:
-		return record.Value{}, fmt.Errorf("%.40s is no number", text)
+		return record.Value{}, fmt.Errorf("%.40s is not a number", text)
 	}
 	return v, nil
 }
@@ -78,7 +78,7 @@ func parseQuoted(s string) (record.Value, error) {
 		err = jsonvalue.CheckUnicode([]byte(s))
 	}
 	if err != nil {
-		return record.Value{}, fmt.Errorf("argument %s: %w; a text that begins with a quote is written as JSON: '%s'",
+		return record.Value{}, fmt.Errorf("argument %s: %w; write text that begins with a quote as a JSON string: '%s'",
 			s, err, AppendJSON(nil, record.Of(s)))
 	}
 	return record.Of(text), nil
@@ -92,12 +92,12 @@ func parseTagged(s string) (record.Value, error) {
 	}
 	for kind, text := range tagged {
 		if kind != "real" && kind != "text" && kind != "blob" {
-			return record.Value{}, fmt.Errorf("argument %s: no kind of value", s)
+			return record.Value{}, fmt.Errorf("argument %s: unknown value type: want blob, text or real", s)
 		}
 		if kind == "real" {
 			f, err := strconv.ParseFloat(text, 64)
 			if err != nil || math.IsNaN(f) {
-				return record.Value{}, fmt.Errorf("argument %s: no real number", s)
+				return record.Value{}, fmt.Errorf("argument %s: not a valid real number", s)
 			}
 			return record.Value{Type: record.Real, Real: f}, nil
 		}

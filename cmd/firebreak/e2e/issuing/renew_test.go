@@ -127,7 +127,7 @@ func TestTenRenewalsUnderTrafficWithGlobalDownDuringOne(t *testing.T) {
 	}
 	renewed(4)
 	f.global.Kill()
-	f.logs("certificate not renewed", others...)
+	f.logs("certificate renewal failed", others...)
 	f.start(f.global, f.program)
 	renewed(10)
 	f.settled(len(others) + 1)

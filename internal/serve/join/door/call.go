@@ -33,7 +33,7 @@ func Call(
 	raw, err := via.Dial(dialing, address)
 	if err != nil {
 		_, plain := rpc.Explain(err)
-		return nil, fmt.Errorf("no connection (%w): start the global node, or open its TCP port for this host", plain)
+		return nil, fmt.Errorf("cannot connect (%w): start the global node, or open its TCP port for this host", plain)
 	}
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
@@ -49,7 +49,7 @@ func Call(
 		},
 	})
 	if err := conn.Handshake(); rpc.IsAlert(err) {
-		return nil, fmt.Errorf("it is busy, or runs a release without tokens (%w)", err)
+		return nil, fmt.Errorf("it is busy, or runs a release that does not support tokens (%w)", err)
 	} else if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func Call(
 	}
 	var response issuerv1.JoinResponse
 	if err := readMessage(conn, &response, maxResponse); err != nil {
-		return nil, fmt.Errorf("read its answer: %w", err)
+		return nil, fmt.Errorf("read the response: %w", err)
 	}
 	return &response, nil
 }
@@ -75,18 +75,18 @@ func checkServer(certs []*x509.Certificate, t token.Token) error {
 	}
 	_, err := certs[0].Verify(options)
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
-		return fmt.Errorf("its certificate is valid from %v to %v, and this host's clock shows %v: set the clock",
+		return fmt.Errorf("its certificate is valid from %v to %v, but this host's clock shows %v: set the clock",
 			invalid.Cert.NotBefore.UTC(), invalid.Cert.NotAfter.UTC(), time.Now().UTC().Truncate(time.Second))
 	} else if err != nil {
-		return errors.New("its certificate is not from the authority that the token names. " +
-			"If the authority was replaced, make a new token with 'firebreak token create'")
+		return errors.New("its certificate is not signed by the CA that the token names. " +
+			"If the CA was replaced, create a new token with 'firebreak token create'")
 	}
 	id, err := identity.FromCertificate(certs[0])
 	if err == nil {
 		err = identity.HasRole(t.Fleet, identity.Global)(id)
 	}
 	if err != nil {
-		return fmt.Errorf("it is no global node of the token's fleet: %w", err)
+		return fmt.Errorf("it is not a global node of the token's fleet: %w", err)
 	}
 	return nil
 }

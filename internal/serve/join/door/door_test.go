@@ -53,8 +53,8 @@ func TestTheSecretGoesOnlyToAGlobalNodeOfThePinnedAuthority(t *testing.T) {
 		}{
 			{f.Global.Source, 0, ""},
 			{f.Authority.Source(global), 0, ""},
-			{certtest.New(t, "acme").Source(global), 0, "not from the authority"},
-			{node.Source, 0, "no global node"},
+			{certtest.New(t, "acme").Source(global), 0, "not signed by the CA"},
+			{node.Source, 0, "not a global node"},
 			{f.Authority.Source(global), 61 * time.Minute, "set the clock"},
 		} {
 			var requests atomic.Int32

@@ -43,7 +43,7 @@ func NewServer(
 		join: join, total: rate.NewLimiter(totalRate, totalBurst), sources: map[netip.Prefix]*rate.Limiter{},
 		calls: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_issuer_joins_total",
-			Help: "Callers without a certificate, by result: joined, limited (over the rate), malformed, or the reason of the refusal.",
+			Help: "Join requests from hosts without a certificate, by result: joined, limited (over the rate limit), malformed, or the reason for the refusal.",
 		}, []string{"result"}),
 	}
 }

@@ -49,7 +49,7 @@ func openBook(cfg Config, m *metrics) *book {
 	b := &book{cfg: cfg, metrics: m, changed: make(chan struct{}, 1)}
 	l, err := ReadLearned(cfg.Identity.Files())
 	if err != nil {
-		cfg.Logger.Error("learned addresses and revocations not read: they are learned again", "err", err)
+		cfg.Logger.Error("cannot read the saved addresses and revocations: fetching them again from a global node", "err", err)
 	}
 	b.encoded = l.encode()
 	b.publish(l)

@@ -176,13 +176,13 @@ func (f *follower) applyTrust(ctx context.Context, s *issuerv1.Signed, current u
 	if _, err := source.Reload(ctx); err != nil {
 		return current, err
 	}
-	f.cfg.Logger.Info("list of authorities replaced", "authorities", len(t.Authorities))
+	f.cfg.Logger.Info("updated the list of trusted CAs", "authorities", len(t.Authorities))
 	return t.Number, nil
 }
 
 func (f *follower) ignore(why error, from string) {
 	f.metrics.ignored.Inc()
 	f.complaint.Do(func() {
-		f.cfg.Logger.Warn("a revocation or a list of authorities is ignored", "peer", from, "err", why)
+		f.cfg.Logger.Warn("ignored a revocation or a list of trusted CAs", "peer", from, "err", why)
 	})
 }

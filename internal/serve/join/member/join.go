@@ -137,11 +137,11 @@ func (r Request) askEach(
 // Install writes the certificate for key, the authorities and the directions of a response. It
 // writes nothing unless they belong together, and the certificate is valid by this host's clock.
 func Install(f identity.Files, key *identity.Key, response *issuerv1.JoinResponse) error {
-	chain, err := identity.ParseCerts("the answer's certificate", string(response.GetCertificate()))
+	chain, err := identity.ParseCerts("the certificate in the response", string(response.GetCertificate()))
 	if err != nil {
 		return err
 	}
-	authorities, err := identity.ParseCerts("the answer's authorities", string(response.GetAuthorities()))
+	authorities, err := identity.ParseCerts("the CA certificates in the response", string(response.GetAuthorities()))
 	if err != nil {
 		return err
 	}
@@ -149,11 +149,11 @@ func Install(f identity.Files, key *identity.Key, response *issuerv1.JoinRespons
 		return err
 	}
 	if leaf, now := chain[0], time.Now(); now.Before(leaf.NotBefore) || now.After(leaf.NotAfter) {
-		return fmt.Errorf("the new certificate is valid from %v to %v, and this host's clock shows %v: "+
+		return fmt.Errorf("the new certificate is valid from %v to %v, but this host's clock shows %v: "+
 			"set the clock here or on the global node", leaf.NotBefore.UTC(), leaf.NotAfter.UTC(),
 			now.UTC().Truncate(time.Second))
 	} else if !key.Matches(leaf) {
-		return errors.New("the new certificate is for another key")
+		return errors.New("the new certificate does not match this host's private key")
 	}
 	before, _ := ReadLearned(f) // a process never forgets a revocation, unless the file is damaged
 	learned := Learned{TrustNumber: response.GetTrustNumber(), Revoked: before.Revoked}

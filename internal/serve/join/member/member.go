@@ -5,9 +5,47 @@
 // The agent does not rely on the issuer to be right:
 //   - It checks the signature of each revocation and list of authorities, and forgets no revocation
 //     because a list lacks it.
-//   - It takes no list of authorities without that of its own certificate.
-//   - It takes no certificate that is worse than the one in use, by its own clock.
+//   - It rejects a list of CAs that is missing the CA of its own certificate.
+//   - It rejects a certificate that is worse than the one in use, by its own clock.
 //   - It keeps a global node that answers, and a list of addresses never becomes empty.
+//
+// # Files
+//
+// Beside the certificate X.pem are the host key X.host.key, the previous certificate X.previous.pem,
+// and X.learned.json. X.key gets a new key at each renewal, and keeps the previous key after it, so the
+// files match even after a crash between the two writes.
+//
+// # Renewal
+//
+// A certificate is valid for 90 days, unless --ttl said otherwise. A process renews it after a third of
+// that time plus up to a fifteenth, so a fleet runs for at least 54 days without any global node. It also
+// renews when the issuing key was replaced, or its address has changed. After a failure it backs off, up
+// to a minute.
+//
+// It accepts the new certificate only if all of this holds:
+//   - It has the same identity and host key, and comes from a CA that the process trusts.
+//   - By the process's own clock it is valid, and not yet due for renewal.
+//   - It is from a later issuing key, or from the same one and expires no sooner than the one in use.
+//
+// If a clock is corrected and the certificate is then not valid yet, the process returns to the previous
+// one. A global node whose own certificate is not valid signs a new one for itself. Any other process with
+// an expired certificate needs a token.
+//
+// # What a process learns
+//
+// Each process follows one global node, and switches to another within an hour; a global node follows
+// itself. An edge that reaches no global node asks its routers for their addresses. The process saves
+// what it receives in X.learned.json:
+//   - Addresses of global nodes, routers and seeds. It uses the configured addresses, minus those that
+//     were removed from the fleet, plus the learned ones. An empty list changes nothing. To reach the
+//     issuer it always tries the configured addresses too.
+//   - Revocations. It checks the signature, keeps the revocation, and closes that peer's connections. A
+//     region receives the revocations of its own nodes, and of global nodes, routers, edges and operators.
+//   - The list of CAs. It replaces its file tls.ca if the list is newer, is signed by a CA in that file,
+//     and has the CA of its own certificate. It then closes connections that rely on a removed CA.
+//
+// A revocation names an identity and a host key. For a certificate that the issuer did not create, it
+// names only the identity, and applies to every such certificate of that name, including later ones.
 package member
 
 import (
@@ -74,7 +112,7 @@ func logChanges(log *slog.Logger) func(error) {
 	var failing atomic.Bool
 	return func(err error) {
 		if !failing.Swap(err != nil) && err != nil {
-			log.Error("learned addresses and revocations not saved: a restart would forget them", "err", err)
+			log.Error("cannot save the learned addresses and revocations: a restart would lose them", "err", err)
 		}
 	}
 }

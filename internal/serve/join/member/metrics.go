@@ -26,14 +26,14 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}),
 		following: f.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_issuer_followed",
-			Help: "1 while this process hears addresses and revocations from a global node.",
+			Help: "1 while this process receives addresses and revocations from a global node, otherwise 0.",
 		}),
 		revoked: f.NewGauge(prometheus.GaugeOpts{
-			Name: "firebreak_issuer_revocations", Help: "Revocations that this process knows.",
+			Name: "firebreak_issuer_revocations", Help: "Certificate revocations known to this process.",
 		}),
 		ignored: f.NewCounter(prometheus.CounterOpts{
 			Name: "firebreak_issuer_statements_ignored_total",
-			Help: "Revocations and lists of authorities that this process could not accept.",
+			Help: "Revocations and lists of trusted CAs that this process rejected, for example for an invalid signature.",
 		}),
 	}
 }

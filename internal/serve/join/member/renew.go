@@ -124,7 +124,7 @@ func (r *renewer) renewUntilDone(ctx context.Context) {
 		default:
 			r.metrics.renewals.WithLabelValues("failed").Inc()
 			if !failed {
-				r.cfg.Logger.Warn("certificate not renewed: trying again",
+				r.cfg.Logger.Warn("certificate renewal failed: trying again",
 					"not_after", r.cfg.Identity.NotAfter(), "err", err)
 			}
 		}
@@ -192,7 +192,7 @@ func (r *renewer) ask(ctx context.Context, address string, key *identity.Key) ([
 	if err != nil {
 		return nil, plainError(err)
 	}
-	return identity.ParseCerts("its answer", string(response.GetCertificate()))
+	return identity.ParseCerts("the renewal response", string(response.GetCertificate()))
 }
 
 // plainError returns the message of a gRPC error, without the details of a failed connection.
@@ -217,11 +217,11 @@ func checkRenewed(source *identity.Source, chain []*x509.Certificate, key *ident
 	case id != source.ID() || holder != source.Holder() || !key.Matches(leaf) || len(chain) != 2:
 		return errors.New("the new certificate is not the one that was requested")
 	case now.Before(leaf.NotBefore) || !now.Before(Due(leaf)):
-		return fmt.Errorf("the new certificate begins at %v, and this host's clock shows %v: one of the two clocks is wrong",
+		return fmt.Errorf("the new certificate is valid from %v, but this host's clock shows %v: the clock here or on the global node is wrong",
 			leaf.NotBefore.UTC(), now.UTC().Truncate(time.Second))
 	}
 	if err := source.Verify(chain, now); err != nil {
-		return fmt.Errorf("the new certificate is not from an authority that this process trusts: %w", err)
+		return fmt.Errorf("the new certificate is not signed by a CA that this process trusts: %w", err)
 	}
 	// Only an authority can make a new issuing key, and only that may shorten the life of certificates.
 	// The keys are compared, because anybody can change the bytes of a certificate's signature.

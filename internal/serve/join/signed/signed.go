@@ -31,7 +31,7 @@ func sign(key crypto.Signer, purpose string, statement []byte) ([]byte, error) {
 	return key.Sign(rand.Reader, digest[:], crypto.SHA256)
 }
 
-var errSignature = errors.New("the signature is wrong")
+var errSignature = errors.New("invalid signature")
 
 func verify(key crypto.PublicKey, purpose string, statement, signature []byte) error {
 	message := append([]byte(purpose), statement...)

@@ -22,11 +22,11 @@ type Trust struct {
 func (t Trust) Sign(by *identity.Authority) (*issuerv1.Signed, error) {
 	statement, err := proto.Marshal(&issuerv1.Trust{Number: t.Number, Authorities: rawCerts(t.Authorities)})
 	if err != nil {
-		return nil, fmt.Errorf("sign list of authorities: %w", err)
+		return nil, fmt.Errorf("sign list of trusted CAs: %w", err)
 	}
 	signature, err := sign(by.Signer(), forTrust, statement)
 	if err != nil {
-		return nil, fmt.Errorf("sign list of authorities: %w", err)
+		return nil, fmt.Errorf("sign list of trusted CAs: %w", err)
 	}
 	return &issuerv1.Signed{Statement: statement, Signature: signature}, nil
 }
@@ -38,7 +38,7 @@ func (t Trust) Certifies(chain []*x509.Certificate) error {
 	if !slices.ContainsFunc(t.Authorities, func(a *x509.Certificate) bool {
 		return a.Equal(last) || last.CheckSignatureFrom(a) == nil
 	}) {
-		return fmt.Errorf("the list of authorities lacks %q", last.Issuer.CommonName)
+		return fmt.Errorf("the list of trusted CAs is missing %q", last.Issuer.CommonName)
 	}
 	return nil
 }
@@ -47,11 +47,11 @@ func (t Trust) Certifies(chain []*x509.Certificate) error {
 func ReadTrust(s *issuerv1.Signed) (Trust, error) {
 	var t issuerv1.Trust
 	if err := proto.Unmarshal(s.GetStatement(), &t); err != nil {
-		return Trust{}, fmt.Errorf("list of authorities: %w", err)
+		return Trust{}, fmt.Errorf("list of trusted CAs: %w", err)
 	}
 	certs, err := parseCerts(t.GetAuthorities(), identity.MaxAuthorities)
 	if err != nil {
-		return Trust{}, fmt.Errorf("list of authorities: %w", err)
+		return Trust{}, fmt.Errorf("list of trusted CAs: %w", err)
 	}
 	return Trust{t.GetNumber(), certs}, nil
 }
@@ -61,7 +61,7 @@ func CheckTrust(s *issuerv1.Signed, trusted []*x509.Certificate) (Trust, error) 
 	if !slices.ContainsFunc(trusted, func(a *x509.Certificate) bool {
 		return verify(a.PublicKey, forTrust, s.GetStatement(), s.GetSignature()) == nil
 	}) {
-		return Trust{}, errors.New("the list of authorities is not signed by an authority that is trusted so far")
+		return Trust{}, errors.New("the new list of CAs is not signed by a currently trusted CA")
 	}
 	return ReadTrust(s)
 }

@@ -84,7 +84,7 @@ func (t Token) Check() error {
 		errs = append(errs, fleet.Worker(t.Name).Check())
 	}
 	if len(t.Globals) == 0 || len(t.Globals) > MaxGlobals || len(t.Pins) == 0 || len(t.Pins) > MaxPins {
-		errs = append(errs, fmt.Errorf("%d addresses and %d authorities: want 1 to %d, and 1 to %d",
+		errs = append(errs, fmt.Errorf("the token has %d addresses and %d CAs: want 1 to %d addresses, and 1 to %d CAs",
 			len(t.Globals), len(t.Pins), MaxGlobals, MaxPins))
 	}
 	for _, address := range t.Globals {
@@ -92,7 +92,7 @@ func (t Token) Check() error {
 	}
 	for _, pin := range t.Pins {
 		if b, err := hex.DecodeString(pin); err != nil || len(b) != identity.FingerprintBytes {
-			errs = append(errs, fmt.Errorf("%q is no fingerprint", pin))
+			errs = append(errs, fmt.Errorf("%q is not a valid CA fingerprint", pin))
 		}
 	}
 	return errors.Join(errs...)
@@ -122,14 +122,14 @@ var written = regexp.MustCompile("(?i)" + Prefix + "[a-z0-9]+")
 // Hide returns a text without the secrets of the tokens in it, such as an error that repeats an argument.
 func Hide(text string) string { return written.ReplaceAllLiteralString(text, Prefix+"...") }
 
-var errDamaged = errors.New("the token is cut short or mistyped: copy the whole line that 'firebreak token create' printed")
+var errDamaged = errors.New("the token is truncated or mistyped: copy the whole line that 'firebreak token create' printed")
 
 // Parse finds a token in a text, which may be the whole line to paste, in quotes, or wrapped over
 // several lines. No error has a part of the text.
 func Parse(text string) (Token, error) {
 	_, rest, found := strings.Cut(text, Prefix)
 	if !found {
-		return Token{}, errors.New("this is no token: 'firebreak token create' prints one, which begins with " + Prefix)
+		return Token{}, errors.New("this is not a join token: 'firebreak token create' prints one, which begins with " + Prefix)
 	}
 	rest = rest[:min(len(rest), maxText)]
 	if end := strings.IndexFunc(rest, func(r rune) bool {
@@ -167,7 +167,7 @@ func decode(b []byte) (t Token, err error) {
 	}
 	t.Fleet, t.Role, t.Region, t.Name, t.Globals = words[0], config.Role(words[1]), words[2], words[3], words[4:]
 	if t.Check() != nil {
-		return Token{}, errors.New("this program cannot use the token: a newer release may have made it")
+		return Token{}, errors.New("this release cannot use the token: it may be from a newer release")
 	}
 	return t, nil
 }

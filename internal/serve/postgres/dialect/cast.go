@@ -61,7 +61,7 @@ func (x *translation) cast(i int) error {
 	case name != "" && x.is(i, "AS"):
 		x.replace(i, "AS "+name)
 	case len(x.edits[whole.from].before) > maxDepth:
-		return sqlstate.OverLimit.Errorf("the casts of one value are over the limit")
+		return sqlstate.OverLimit.Errorf("the number of casts on one value is over the limit")
 	case name != "" && whole.from < i:
 		x.edits[whole.from].before += "CAST("
 		x.replace(i, " AS "+name+")")

@@ -93,7 +93,7 @@ func isName(t Token) bool { return t.Kind == sqltext.Word || t.Kind == sqltext.N
 
 func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
-var errOpenString = sqlstate.SyntaxError.Errorf("a string has no end")
+var errOpenString = sqlstate.SyntaxError.Errorf("unterminated quoted string")
 
 // unescape reads an escape string from after its first quote, and returns what follows it.
 func unescape(s string) (text, after string, err error) {

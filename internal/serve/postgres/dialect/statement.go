@@ -158,7 +158,7 @@ func (x *translation) parameter(i int) error {
 	text := x.ts[i].Text
 	n, err := strconv.Atoi(text[1:])
 	if text[0] != '$' || err != nil || n < 1 || n > maxParameter {
-		return sqlstate.SyntaxError.Errorf("%.40s is no parameter", text).WithHint("Write $1, $2 and so on, up to $%d.", maxParameter)
+		return sqlstate.SyntaxError.Errorf("%.40s is not a valid parameter", text).WithHint("Write $1, $2 and so on, up to $%d.", maxParameter)
 	}
 	if n > len(x.params) {
 		x.params = append(x.params, make([]pgvalue.Type, n-len(x.params))...)

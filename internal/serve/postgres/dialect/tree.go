@@ -36,7 +36,7 @@ func parse(ts []Token) (*tree, error) {
 		switch {
 		case token.Is("("), token.Is("["), token.Is("CASE"):
 			if top == maxDepth {
-				return nil, sqlstate.OverLimit.Errorf("the statement is nested more than %d deep", maxDepth)
+				return nil, sqlstate.OverLimit.Errorf("the statement is nested more than %d levels deep", maxDepth)
 			}
 			open, commas = append(open, i), append(commas, 0)
 		case token.Is(")") && start.Is("("), token.Is("]") && start.Is("["), token.Is("END") && start.Is("CASE") && !t.at(i-1).Is("."):

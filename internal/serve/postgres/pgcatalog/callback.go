@@ -26,7 +26,7 @@ func (c *catalog) callbacks() map[string]reduce.Function {
 	return map[string]reduce.Function{
 		"joined": c.callback(0, func(values) (any, error) {
 			if c.joined++; c.joined > maxJoined {
-				return nil, sqlstate.OverLimit.Errorf("the statement joins more than %d rows of the catalog", maxJoined)
+				return nil, sqlstate.OverLimit.Errorf("the statement joins more than %d rows of the system catalog", maxJoined)
 			}
 			return true, nil
 		}),
@@ -152,7 +152,7 @@ func format(a values) (any, error) {
 			return "%"
 		}
 		if a = a[min(1, len(a)):]; len(a) == 0 || mark != "%s" && mark != "%I" && mark != "%L" {
-			err = sqlstate.BadData.Errorf("format takes %%s, %%I and %%L, each with an argument")
+			err = sqlstate.BadData.Errorf("format() supports only %%s, %%I and %%L, each with an argument")
 			return ""
 		}
 		return map[string]string{"%s": a[0].Data, "%I": quoteIdent(a[0].Data), "%L": pgvalue.Literal(a[0])}[mark]
@@ -167,7 +167,7 @@ func (c *catalog) setting(a values) (any, error) {
 	if len(a) > 1 && strings.HasPrefix(a[1].Data, "t") { // missing_ok
 		return nil, nil
 	}
-	return nil, sqlstate.UnknownObject.Errorf("there is no setting %.80q", a[0].Data)
+	return nil, sqlstate.UnknownObject.Errorf("unknown setting %.80q", a[0].Data)
 }
 
 // refuseSet is set_config. A driver that tries to turn a feature off learns that it does not exist.

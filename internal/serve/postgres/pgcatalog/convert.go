@@ -39,7 +39,7 @@ func (c *catalog) convert(v record.Value, from, to pgselect.Kind) (record.Value,
 	case v.Type == record.Integer, v.Type == record.Real:
 		return v, nil
 	case typeOf(to) != pgvalue.Text:
-		return v, sqlstate.BadText.Errorf("%.40q is no %v", v.Data, typeOf(to))
+		return v, sqlstate.BadText.Errorf("%.40q is not a valid %v", v.Data, typeOf(to))
 	}
 	oid, err := c.oidOf(to, v.Data)
 	if err == nil && oid.Type == record.Null {

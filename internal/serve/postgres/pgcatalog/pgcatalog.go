@@ -123,9 +123,9 @@ func (c *catalog) run(ctx context.Context, sql string) ([][]record.Value, error)
 	case c.failure != nil:
 		return nil, c.failure
 	case limited.Err() != nil:
-		return nil, sqlstate.Canceled.Errorf("the statement took longer than the catalog's limit of %v", maxTime)
+		return nil, sqlstate.Canceled.Errorf("the statement took longer than the system catalog's limit of %v", maxTime)
 	}
-	return nil, sqlstate.NotSupported.Errorf("the catalog cannot answer the statement: %v", err)
+	return nil, sqlstate.NotSupported.Errorf("the system catalog cannot answer the statement: %v", err)
 }
 
 func typeOf(kind pgselect.Kind) pgvalue.Type {

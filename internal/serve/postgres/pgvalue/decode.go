@@ -45,7 +45,7 @@ func FromText(t Type, s string) (v record.Value, err error) {
 	var texts pgtype.FlatArray[*string]
 	// An array may begin with its bounds, for which the library would allocate unchecked.
 	if !strings.HasPrefix(s, "{") || types().Scan(pgtype.TextArrayOID, pgtype.TextFormatCode, []byte(s), &texts) != nil {
-		return record.Value{}, sqlstate.BadText.Errorf("%.40q is no array, such as {1,2}", s)
+		return record.Value{}, sqlstate.BadText.Errorf("%.40q is not a valid array, such as {1,2}", s)
 	}
 	values := make([]record.Value, len(texts))
 	for i, text := range texts {
@@ -93,7 +93,7 @@ func scalarFromText(t Type, s string) (record.Value, error) {
 	default:
 		return record.Of(s), nil
 	}
-	return record.Of(s), sqlstate.BadText.Errorf("%.40q is no %s", s, what)
+	return record.Of(s), sqlstate.BadText.Errorf("%.40q is not a valid %s", s, what)
 }
 
 // IsTime reports whether t is a date or a timestamp.
@@ -103,7 +103,7 @@ func (t Type) IsTime() bool {
 
 // ErrTimeForInteger refuses a time in the place of an integer. It would be text, which SQLite sorts
 // after every number.
-var ErrTimeForInteger = sqlstate.TypeMismatch.Errorf("a time is given for an integer").
+var ErrTimeForInteger = sqlstate.TypeMismatch.Errorf("got a timestamp where an integer is expected").
 	WithHint("Give a number. The built-in tables have Unix milliseconds, such as unixepoch('2026-01-31') * 1000.")
 
 // parseTime reads a time in the forms of ISO 8601 that drivers write. One without a zone is in UTC.
@@ -129,7 +129,7 @@ func FromBinary(t Type, data []byte) (record.Value, error) {
 	}
 	v, err := decode(t, pgtype.BinaryFormatCode, data)
 	if _, ok := errors.AsType[*sqlstate.Error](err); err != nil && !ok {
-		return v, sqlstate.BadBinary.Errorf("no binary value of the type with OID %d: %v", t, err)
+		return v, sqlstate.BadBinary.Errorf("invalid binary value for the type with OID %d: %v", t, err)
 	}
 	return v, err
 }
@@ -138,7 +138,7 @@ func decode(t Type, format int16, data []byte) (record.Value, error) {
 	m := types()
 	known, ok := m.TypeForOID(uint32(t))
 	if element, _ := t.element(); !ok || !decodable(t) && !decodable(element) {
-		return record.Value{}, sqlstate.NotSupported.Errorf("SQLite has no values of the type with OID %d", t).WithHint("Send the parameter as text.")
+		return record.Value{}, sqlstate.NotSupported.Errorf("SQLite does not support the type with OID %d", t).WithHint("Send the parameter as text.")
 	}
 	if t == pgtype.JSONBOID {
 		var raw string
@@ -214,7 +214,7 @@ func fromGo(t Type, v any) (record.Value, error) {
 		}
 		return arrayOf(values), nil
 	}
-	return record.Value{}, sqlstate.NotSupported.Errorf("SQLite has no such value: %.40s", fmt.Sprint(v))
+	return record.Value{}, sqlstate.NotSupported.Errorf("SQLite cannot store this value: %.40s", fmt.Sprint(v))
 }
 
 // These texts around an array are a SELECT of its elements. JSON has no blobs, so the array has each

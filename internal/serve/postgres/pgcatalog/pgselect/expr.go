@@ -178,7 +178,7 @@ func (p *parser) aggregate(name string, args []Expr, distinct, order string) Exp
 	case !known && strings.HasPrefix(name, "pg_") && slices.ContainsFunc(args, func(e Expr) bool { return e.Kind == Void }):
 		e = void // these functions are NULL for NULL
 	case !known:
-		panic(sqlstate.UnknownFunction.Errorf("the catalog has no function %s", name))
+		panic(sqlstate.UnknownFunction.Errorf("the system catalog has no function %s", name))
 	default:
 		for i := range args {
 			if len(f.Takes) > 0 {

@@ -55,7 +55,7 @@ func (s *scope) isEmpty() bool {
 func (p *parser) column(alias, name string) Expr {
 	e, ok := p.scope.find(alias, name)
 	if !ok {
-		panic(sqlstate.UnknownColumn.Errorf("the catalog has no column %s", strings.TrimPrefix(alias+"."+name, ".")))
+		panic(sqlstate.UnknownColumn.Errorf("the system catalog has no column %s", strings.TrimPrefix(alias+"."+name, ".")))
 	}
 	e.Name = name
 	return e
@@ -144,8 +144,8 @@ func (p *parser) source() string {
 		}
 		r, ok := p.relation(schema, name)
 		if !ok {
-			panic(sqlstate.UnknownTable.Errorf("the catalog has no table %s", name).
-				WithHint("One statement cannot read both the catalog and your tables."))
+			panic(sqlstate.UnknownTable.Errorf("the system catalog has no table %s", name).
+				WithHint("One statement cannot read both the system catalog and your tables."))
 		}
 		return p.add(name, r)
 	}

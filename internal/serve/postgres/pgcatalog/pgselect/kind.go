@@ -69,7 +69,7 @@ func (p *parser) castAsWritten(e Expr) Expr {
 	case t == pgvalue.Text:
 		kind = Text
 	case kind == Untyped && e.Kind != Void && !strings.EqualFold(e.SQL, "NULL"):
-		panic(sqlstate.UnknownObject.Errorf("the catalog cannot cast to %s", name))
+		panic(sqlstate.UnknownObject.Errorf("the system catalog cannot cast to %s", name))
 	}
 	if p.take("[", "]") {
 		kind = cmp.Or(kind, Text) + "[]"
@@ -83,7 +83,7 @@ func (p *parser) castAsWritten(e Expr) Expr {
 func (p *parser) array(e Expr) Expr {
 	e = p.coerce(e, Text+"[]")
 	if _, ok := e.Kind.Element(); !ok && e.Kind != Void {
-		panic(sqlstate.TypeMismatch.Errorf("%s is no array", cmp.Or(e.Name, "a value")))
+		panic(sqlstate.TypeMismatch.Errorf("%s is not an array", cmp.Or(e.Name, "a value")))
 	}
 	return e
 }

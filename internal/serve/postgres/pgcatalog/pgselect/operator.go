@@ -136,7 +136,7 @@ func (p *parser) operator(op string, left, right Expr) Expr {
 		}
 		return p.template(kind, "($1 "+op+" $2)", p.coerce(left, kind), p.coerce(right, kind))
 	}
-	panic(sqlstate.UnknownFunction.Errorf("the catalog has no operator %q", op))
+	panic(sqlstate.UnknownFunction.Errorf("the system catalog has no operator %q", op))
 }
 
 func (p *parser) compare(op string, left, right Expr) Expr {

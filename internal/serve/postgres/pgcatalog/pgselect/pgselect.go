@@ -127,7 +127,7 @@ func (p *parser) statement(sql string) Relation {
 		panic(err)
 	}
 	if len(tokens) > maxTokens {
-		panic(sqlstate.OverLimit.Errorf("the statement has more than %d tokens, which is the catalog's limit", maxTokens))
+		panic(sqlstate.OverLimit.Errorf("the statement has more than %d tokens, which is the system catalog's limit", maxTokens))
 	}
 	rest, outer := p.rest, p.scope
 	p.rest, p.scope = tokens, nil
@@ -158,7 +158,7 @@ func (p *parser) write(format string, args ...any) string {
 
 func (p *parser) spend(bytes int) {
 	if p.written += bytes; p.written > maxWritten {
-		panic(sqlstate.OverLimit.Errorf("the statement is too long for the catalog"))
+		panic(sqlstate.OverLimit.Errorf("the statement is too long for the system catalog"))
 	}
 }
 
@@ -217,7 +217,7 @@ func (p *parser) unexpected() {
 	if len(p.rest) == 0 {
 		panic(sqlstate.SyntaxError.Errorf("the statement ends too early"))
 	}
-	panic(sqlstate.NotSupported.Errorf("the catalog does not understand the statement at %.40q", sqltext.Text(p.rest[:min(len(p.rest), 6)])))
+	panic(sqlstate.NotSupported.Errorf("the system catalog cannot parse the statement at %.40q", sqltext.Text(p.rest[:min(len(p.rest), 6)])))
 }
 
 // name reads an identifier. One without quotes is in lower case.
