@@ -656,7 +656,7 @@ func (x *Checkpoints) GetSurvives() string {
 	return ""
 }
 
-// Facts is what a process of any role measures of itself. Troubles are derived from them.
+// Facts is what a process of any role measures of itself. Alarms are derived from them.
 type Facts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ClockUnixMs   int64                  `protobuf:"varint,1,opt,name=clock_unix_ms,json=clockUnixMs,proto3" json:"clock_unix_ms,omitempty"` // its wall clock when it made this message
@@ -848,7 +848,7 @@ type Certificate struct {
 	File            string                 `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
 	NotBeforeUnixMs int64                  `protobuf:"varint,2,opt,name=not_before_unix_ms,json=notBeforeUnixMs,proto3" json:"not_before_unix_ms,omitempty"` // of its own certificate
 	NotAfterUnixMs  int64                  `protobuf:"varint,3,opt,name=not_after_unix_ms,json=notAfterUnixMs,proto3" json:"not_after_unix_ms,omitempty"`    // of the first certificate of the chain that expires
-	NoticeUnixMs    int64                  `protobuf:"varint,4,opt,name=notice_unix_ms,json=noticeUnixMs,proto3" json:"notice_unix_ms,omitempty"`            // from then on that expiry is a trouble
+	NoticeUnixMs    int64                  `protobuf:"varint,4,opt,name=notice_unix_ms,json=noticeUnixMs,proto3" json:"notice_unix_ms,omitempty"`            // from then on that expiry is an alarm
 	Issuer          string                 `protobuf:"bytes,5,opt,name=issuer,proto3" json:"issuer,omitempty"`                                               // name of that certificate if it is an issuer's; empty if it is its own
 	IssuerFile      string                 `protobuf:"bytes,6,opt,name=issuer_file,json=issuerFile,proto3" json:"issuer_file,omitempty"`                     // the file that has the issuer's certificate
 	Unusable        string                 `protobuf:"bytes,7,opt,name=unusable,proto3" json:"unusable,omitempty"`                                           // why the files on disk cannot be used; empty if they can
@@ -1121,7 +1121,7 @@ func (x *Gossip) GetDeaths() map[string]uint32 {
 	return nil
 }
 
-// Alarm is a trouble that a process finds itself: a row of docs/reference/troubles.md and its arguments.
+// Alarm is a problem that a process finds itself: a row of docs/reference/alarms.md and its arguments.
 type Alarm struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Cause         string                 `protobuf:"bytes,1,opt,name=cause,proto3" json:"cause,omitempty"`

@@ -5,7 +5,7 @@
 // source: firebreak/issuer/v1/issuer.proto
 
 // Package firebreak.issuer.v1 lets hosts join with a token, renews their certificates, and tells
-// them addresses and revocations. Every global node serves it. docs/internals/issuer.md has the rules.
+// them addresses and revocations. Every global node serves it. Package global/issuer has the rules.
 
 package issuerv1
 

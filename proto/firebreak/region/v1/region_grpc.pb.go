@@ -80,7 +80,7 @@ type RegionServiceClient interface {
 	// keeps the stream open. ALREADY_EXISTS: see `exclusive`.
 	Instructions(ctx context.Context, in *InstructionsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[InstructionsResponse], error)
 	// ReportProblems replaces the problems of this worker's exclusive daemon. The node
-	// shows them as troubles while that daemon is connected. It writes no row.
+	// shows them as alarms while that daemon is connected. It writes no row.
 	ReportProblems(ctx context.Context, in *ReportProblemsRequest, opts ...grpc.CallOption) (*ReportProblemsResponse, error)
 	// GetMachine returns every claim of one id.
 	GetMachine(ctx context.Context, in *GetMachineRequest, opts ...grpc.CallOption) (*GetMachineResponse, error)
@@ -456,7 +456,7 @@ type RegionServiceServer interface {
 	// keeps the stream open. ALREADY_EXISTS: see `exclusive`.
 	Instructions(*InstructionsRequest, grpc.ServerStreamingServer[InstructionsResponse]) error
 	// ReportProblems replaces the problems of this worker's exclusive daemon. The node
-	// shows them as troubles while that daemon is connected. It writes no row.
+	// shows them as alarms while that daemon is connected. It writes no row.
 	ReportProblems(context.Context, *ReportProblemsRequest) (*ReportProblemsResponse, error)
 	// GetMachine returns every claim of one id.
 	GetMachine(context.Context, *GetMachineRequest) (*GetMachineResponse, error)

@@ -2533,7 +2533,7 @@ func (*ForgetResponse) Descriptor() ([]byte, []int) {
 type FleetRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Edges         bool                   `protobuf:"varint,1,opt,name=edges,proto3" json:"edges,omitempty"`               // list edges among the processes
-	Certificates  bool                   `protobuf:"varint,2,opt,name=certificates,proto3" json:"certificates,omitempty"` // give all processes with their certificates, and neither statuses nor troubles
+	Certificates  bool                   `protobuf:"varint,2,opt,name=certificates,proto3" json:"certificates,omitempty"` // give all processes with their certificates, and neither statuses nor alarms
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2877,27 +2877,27 @@ func (x *Process) GetReach() string {
 	return ""
 }
 
-// Trouble is one thing that needs a person, told once however many processes say it.
+// Trouble is one alarm of the fleet, listed once however many processes report it.
 type Trouble struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`                                     // a short, stable word: docs/reference/troubles.md
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`                                     // a short, stable word: docs/reference/alarms.md
 	Where         []string               `protobuf:"bytes,2,rep,name=where,proto3" json:"where,omitempty"`                                   // regions as "region NAME", and nodes as REGION/NAME
 	SinceUnixMs   int64                  `protobuf:"varint,3,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"` // zero if unknown
 	What          string                 `protobuf:"bytes,4,opt,name=what,proto3" json:"what,omitempty"`                                     // the whole text: what is hurt, what ends it, and danger at its end
 	Commands      []string               `protobuf:"bytes,5,rep,name=commands,proto3" json:"commands,omitempty"`                             // in what: they destroy nothing, and run as they stand
 	Danger        string                 `protobuf:"bytes,6,opt,name=danger,proto3" json:"danger,omitempty"`                                 // the end of what that names what destroys something
-	Id            string                 `protobuf:"bytes,7,opt,name=id,proto3" json:"id,omitempty"`                                         // stays the same while the trouble lasts; this and the rest are empty from older routers
-	Cause         string                 `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`                                   // its row in docs/reference/troubles.md
+	Id            string                 `protobuf:"bytes,7,opt,name=id,proto3" json:"id,omitempty"`                                         // stays the same while the alarm lasts; this and the rest are empty from older routers
+	Cause         string                 `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`                                   // its row in docs/reference/alarms.md
 	Severity      string                 `protobuf:"bytes,9,opt,name=severity,proto3" json:"severity,omitempty"`                             // critical, warning or notice
 	Title         string                 `protobuf:"bytes,10,opt,name=title,proto3" json:"title,omitempty"`                                  // a few words, and the places
 	Text          string                 `protobuf:"bytes,11,opt,name=text,proto3" json:"text,omitempty"`                                    // what is wrong and what that hurts: what, without the steps
 	Args          map[string]string      `protobuf:"bytes,12,rep,name=args,proto3" json:"args,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Steps         []*Step                `protobuf:"bytes,13,rep,name=steps,proto3" json:"steps,omitempty"`     // the remedy
-	Follows       string                 `protobuf:"bytes,14,opt,name=follows,proto3" json:"follows,omitempty"` // id of the trouble that it follows from
-	Effects       []*Trouble             `protobuf:"bytes,15,rep,name=effects,proto3" json:"effects,omitempty"` // the troubles that follow from it
+	Follows       string                 `protobuf:"bytes,14,opt,name=follows,proto3" json:"follows,omitempty"` // id of the alarm that it follows from
+	Effects       []*Trouble             `protobuf:"bytes,15,rep,name=effects,proto3" json:"effects,omitempty"` // the alarms that follow from it
 	Role          string                 `protobuf:"bytes,16,opt,name=role,proto3" json:"role,omitempty"`       // this and the region are those of its first place
 	Region        string                 `protobuf:"bytes,17,opt,name=region,proto3" json:"region,omitempty"`
-	Stale         bool                   `protobuf:"varint,18,opt,name=stale,proto3" json:"stale,omitempty"` // its place does not answer, and had this trouble when it last did
+	Stale         bool                   `protobuf:"varint,18,opt,name=stale,proto3" json:"stale,omitempty"` // its place does not answer, and had this alarm when it last did
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
