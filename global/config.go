@@ -33,9 +33,9 @@ type Config struct {
 	GRPCAdvertise   string            // host:port that clients dial; empty means the bound address
 	Admin           string            // host:port of the admin listener; empty for none
 
-	CheckpointDir   string   // address of the storage for copies of the list of regions; empty makes no copies
-	CheckpointChild []string // command that writes one copy, run as a child process
-	CheckpointDrill []string // command that restores a copy to check it; empty disables these checks
+	CheckpointDir   string   // address of the storage for checkpoints of the list of regions; empty makes no checkpoints
+	CheckpointChild []string // command that writes one checkpoint, run as a child process
+	CheckpointDrill []string // command that restores a checkpoint to check it; empty disables these checks
 
 	Network      network.Network // nil means the host's network
 	Control      string          // path of the file with the operator's switches; empty for none

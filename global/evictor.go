@@ -29,12 +29,12 @@ func (e evictor) evict(ctx context.Context, node, who string, _ bool) (boot uint
 		}
 		known, boot, peer = true, p.Boot, p
 		if p.IsAlive() {
-			return 0, 0, fmt.Errorf("global node %q: %w: it runs; stop it first, and try again a few seconds later",
+			return 0, 0, fmt.Errorf("global node %q: %w: it is still running; stop it first, and try again a few seconds later",
 				node, admin.ErrInUse)
 		}
 	}
 	if name == e.self {
-		return 0, 0, fmt.Errorf("global node %q: %w: it runs; ask another global node", node, admin.ErrInUse)
+		return 0, 0, fmt.Errorf("global node %q: %w: it is running and cannot evict itself; send the request to another global node", node, admin.ErrInUse)
 	}
 	if !known || e.lanes.isEvicted(name, boot) {
 		return 0, 0, fmt.Errorf("%w among the global nodes: %q", admin.ErrNoWorker, node)

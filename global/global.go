@@ -81,7 +81,7 @@ type Node struct {
 	packing      *replica.Packing // shared by all lanes
 	grpcListener net.Listener
 	admin        *admin.Server          // nil if no address is configured
-	checkpoints  *checkpoint.Supervisor // copies of the list of regions; nil if none are configured
+	checkpoints  *checkpoint.Supervisor // checkpoints of the list of regions; nil if none are configured
 
 	followers followers
 
@@ -125,11 +125,11 @@ func (n *Node) open(ctx context.Context) (err error) {
 	}
 	db, err := n.openStore(ctx, "", ListTables())
 	if err != nil {
-		return fmt.Errorf("list of regions: %w", err)
+		return fmt.Errorf("open the list of regions: %w", err)
 	}
 	w := db.Incarnation()
 	if n.grpcListener, err = cfg.Network.Listen(cfg.GRPC); err != nil {
-		return fmt.Errorf("gRPC listener: %w", err)
+		return fmt.Errorf("listen for gRPC: %w", err)
 	}
 	conn, err := cfg.Network.ListenPacket(cfg.Gossip)
 	if err != nil {
@@ -181,7 +181,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	return err
 }
 
-// openCheckpoints sets up copies of the list of regions. Other lanes need none, because
+// openCheckpoints sets up checkpoints of the list of regions. Other lanes need none, because
 // regions report their content again.
 func (n *Node) openCheckpoints(db *sqlite.DB) error {
 	if n.cfg.CheckpointDir == "" {
@@ -234,7 +234,7 @@ func (n *Node) openReplication(laneName string, db store.Store, via runner.Sende
 		Logger: n.cfg.Logger, Metrics: n.cfg.Registry, Progress: loop.Mark,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("replication of lane %q: %w", laneName, err)
+		return nil, fmt.Errorf("replicate database %q: %w", laneName, err)
 	}
 	return newLaneStore(laneName, db, r, n.peers, loop, n.cfg.Logger), nil
 }
@@ -246,7 +246,7 @@ func (n *Node) openLane(ctx context.Context, region fleet.Region) (*lane, error)
 	n.metrics.regions.Inc()
 	led, err := n.openLaneStore(ctx, string(region), laneTables(region))
 	if err != nil {
-		n.cfg.Logger.Error("lane not opened", "region", string(region), "err", err)
+		n.cfg.Logger.Error("cannot open the database of a region", "region", string(region), "err", err)
 		return failedLane(region, core, err), err
 	}
 	return newLane(region, led, core, n.now, n.watchdog.Loop("lane "+string(region), loopTimeout)), nil

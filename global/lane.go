@@ -56,7 +56,7 @@ type submission struct {
 	outcome  chan<- outcome // capacity 1
 }
 
-var errLaneEnded = errors.New("this node's copy of the region has failed")
+var errLaneEnded = errors.New("this global node's database for the region has failed")
 
 type outcome struct {
 	verdict directory.Verdict
@@ -110,7 +110,7 @@ func (l *lane) run(ctx context.Context) {
 	if ctx.Err() != nil || err == nil {
 		return
 	}
-	l.log.Error("lane failed", "region", string(l.region), "err", err)
+	l.log.Error("the database of a region has failed", "region", string(l.region), "err", err)
 	l.mu.Lock()
 	l.failed = err
 	l.mu.Unlock()
@@ -252,7 +252,7 @@ func (l *lane) writeVerdict(tx store.Tx, v *directory.Verdict) (map[string][]sto
 			if lost, err := outranked(tx, tablePresence, r.Rank, row[:2]); err != nil {
 				return nil, err
 			} else if lost != nil {
-				v.Refused = append(v.Refused, directory.Refusal{App: r.App, Code: directory.Lost, WinningStamp: lost.Stamp, Reason: "lost to a report that came in elsewhere"})
+				v.Refused = append(v.Refused, directory.Refusal{App: r.App, Code: directory.Lost, WinningStamp: lost.Stamp, Reason: "superseded by a report that another global node received"})
 				continue
 			}
 			if err := tx.Put(tablePresence, row); err != nil {
@@ -273,7 +273,7 @@ func (l *lane) writeVerdict(tx store.Tx, v *directory.Verdict) (map[string][]sto
 		return nil, err
 	} else if lost != nil {
 		v.Region = nil
-		v.Refused = append(v.Refused, directory.Refusal{Code: directory.Lost, WinningStamp: lost.Stamp, Reason: "lost to a report that came in elsewhere"})
+		v.Refused = append(v.Refused, directory.Refusal{Code: directory.Lost, WinningStamp: lost.Stamp, Reason: "superseded by a report that another global node received"})
 		return out, nil
 	}
 	out[tableRegions] = []store.Row{row}

@@ -65,10 +65,10 @@ func (s *laneRouter) Answer(ctx context.Context, from mesh.Peer, question []byte
 	}
 	l := s.laneStore(lane)
 	if l == nil {
-		return nil, fmt.Errorf("lane %q is not open here", lane)
+		return nil, fmt.Errorf("database %q is not open on this global node", lane)
 	}
 	if len(question) == 0 || question[0] != runner.QuestionTag {
-		return nil, errors.New("unknown question")
+		return nil, errors.New("unknown request type")
 	}
 	return l.runner.Answer(ctx, from, question)
 }
@@ -80,7 +80,7 @@ func joinQuestion(lane string, question []byte) []byte {
 
 func splitQuestion(b []byte) (lane string, question []byte, err error) {
 	if len(b) < 2 || b[0] != laneTag || int(b[1]) > len(b)-2 {
-		return "", nil, errors.New("question to no lane")
+		return "", nil, errors.New("the request names no database")
 	}
 	n := 2 + int(b[1])
 	return string(b[2:n]), b[n:], nil

@@ -70,7 +70,7 @@ func (l *laneStore) follow(ctx context.Context) error {
 		case ctx.Err() != nil:
 		case errors.Is(err, store.ErrResync): // the feed no longer has all changes since then: load all rows again
 		default:
-			return fmt.Errorf("follow lane %q: %w", l.lane, err)
+			return fmt.Errorf("follow changes of database %q: %w", l.lane, err)
 		}
 	}
 	return nil
@@ -126,7 +126,7 @@ func (l *laneStore) applyRow(table string, row store.Row, at record.Position) {
 		err = l.onRow(table, row, rank)
 	}
 	if err != nil {
-		l.log.Warn("row left out", "region", l.lane, "table", table, "version", at, "err", err)
+		l.log.Warn("skipped an invalid row", "region", l.lane, "table", table, "version", at, "err", err)
 	}
 }
 
@@ -135,10 +135,10 @@ func (l *laneStore) applyRow(table string, row store.Row, at record.Position) {
 func (l *laneStore) waitCaughtUp(ctx context.Context, peers []record.Node) error {
 	for _, r := range l.runner.Survey(ctx, peers) {
 		if r.Err != nil {
-			return fmt.Errorf("lane %q: ask %s: %w", l.lane, r.Node, r.Err)
+			return fmt.Errorf("database %q: query peer %s: %w", l.lane, r.Node, r.Err)
 		}
 		if err := l.store.Reach(ctx, r.Have); err != nil {
-			return fmt.Errorf("lane %q: wait for what %s has: %w", l.lane, r.Node, err)
+			return fmt.Errorf("database %q: catch up with peer %s: %w", l.lane, r.Node, err)
 		}
 	}
 	return nil

@@ -23,15 +23,15 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
 	m := &metrics{
-		regions:  gauge("firebreak_global_regions", "Regions in the list."),
-		serving:  gauge("firebreak_global_serving", "1 once this node has caught up with its peers since its start."),
-		sessions: gauge("firebreak_global_report_sessions", "Gateways that have a report session."),
-		watches:  gauge("firebreak_global_watches", "Routers that follow the directory here."),
+		regions:  gauge("firebreak_global_regions", "Regions in the fleet's list of regions."),
+		serving:  gauge("firebreak_global_serving", "1 once this node has caught up with its peers after starting; 0 after a failed write, until it can write and has caught up again."),
+		sessions: gauge("firebreak_global_report_sessions", "Gateways that have a report session with this global node."),
+		watches:  gauge("firebreak_global_watches", "Routers that follow the directory at this global node."),
 		reports: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "firebreak_global_reports_total", Help: "Reports judged, by outcome: written, stands, held, refused."}, []string{"outcome"}),
-		confirmed:   counter("firebreak_global_confirmations_total", "Confirmations taken."),
-		badConfirm:  counter("firebreak_global_confirmations_refused_total", "Confirmations of no token of the session, or of another generation."),
-		unknownLane: counter("firebreak_global_unknown_lane_total", "Frames dropped because the list does not name their region here yet."),
+			Name: "firebreak_global_reports_total", Help: "Reports received from gateways, by outcome: written, stands (already stored), held (by the brake) or refused."}, []string{"outcome"}),
+		confirmed:   counter("firebreak_global_confirmations_total", "Confirmations accepted from gateways. A confirmation says that a region's reports are still current."),
+		badConfirm:  counter("firebreak_global_confirmations_refused_total", "Confirmations rejected because they belong to another session or generation."),
+		unknownLane: counter("firebreak_global_unknown_lane_total", "Replication frames dropped because their region is not yet in this node's list of regions."),
 		entries:     counter("firebreak_global_entries_total", "Directory entries sent to routers."),
 	}
 	if reg != nil {

@@ -46,7 +46,7 @@ func (s *operatorService) AddRegion(
 		g = presence.Generation{Number: 1, Bits: randomToken()}
 	}
 	if g.Number == 0 || g.Number > 1<<32 {
-		return nil, status.Errorf(codes.InvalidArgument, "generation number %d is not in 1 to 2^32", g.Number)
+		return nil, status.Errorf(codes.InvalidArgument, "generation number %d is out of range: want 1 to 2^32", g.Number)
 	}
 	if err := s.checkServing(); err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (s *operatorService) list(
 		return nil, status.Errorf(codes.Unavailable, "write the list of regions: %v", err)
 	}
 	if err := s.lanes.waitOpen(ctx, region); err != nil {
-		return nil, status.Errorf(codes.Unavailable, "the region is in the list, and not open here yet: %v", err)
+		return nil, status.Errorf(codes.Unavailable, "the region was added to the list, but this global node has not opened its database yet: %v", err)
 	}
 	if s.lanes.listed(region) == nil { // it was removed before; undo that
 		if err := writeOverride(ctx, s.lanes.list, tableRemovals, region, 0); err != nil {
@@ -103,7 +103,7 @@ func (s *operatorService) RemoveRegion(
 	}
 	if n := len(l.sessionSlots); n > 0 {
 		return nil, status.Errorf(codes.FailedPrecondition,
-			"region %s runs: %d of its gateways are connected; stop its nodes first", l.region, n)
+			"region %s is still running: %d of its gateways are connected; stop its nodes first", l.region, n)
 	}
 	if err := s.checkClosed(l); err != nil && !in.GetForce() {
 		return nil, err
@@ -130,12 +130,12 @@ func (s *operatorService) checkClosed(l *lane) error {
 	case heard && silent < silentBeforeRemoval:
 		return status.Errorf(codes.FailedPrecondition,
 			"region %s reported %v ago: if it is only down, start its nodes; "+
-				"removed, its apps are not found even when it is back; if it is closed for good: %s",
+				"after a removal its apps are not found even if it comes back; if it is closed permanently, run: %s",
 			l.region, silent.Round(time.Second), force)
 	case !heard && up < silentBeforeRemoval:
 		return status.Errorf(codes.FailedPrecondition,
-			"this global node started %v ago and has not heard region %s since: "+
-				"if the region is only down, start its nodes; if it is closed for good, or never was: %s",
+			"this global node started %v ago and has received no report from region %s since: "+
+				"if the region is only down, start its nodes; if it is closed permanently or never existed, run: %s",
 			up.Round(time.Second), l.region, force)
 	}
 	return nil
@@ -185,7 +185,7 @@ func untilAfter(ms, otherwise int64) (int64, error) {
 	case ms == 0:
 		return otherwise, nil
 	case ms < 0 || ms > int64(365*24*time.Hour/time.Millisecond):
-		return 0, status.Errorf(codes.InvalidArgument, "a time of %d ms is not within a year", ms)
+		return 0, status.Errorf(codes.InvalidArgument, "duration of %d ms is out of range: want at most one year", ms)
 	}
 	return time.Now().UnixMilli() + ms, nil
 }
@@ -202,7 +202,7 @@ func (s *operatorService) lane(ctx context.Context, name string) (*lane, error) 
 	}
 	l := s.lanes.listed(region)
 	if l == nil {
-		return nil, status.Errorf(codes.NotFound, "region %q is not in the list of regions (firebreak region list)", name)
+		return nil, status.Errorf(codes.NotFound, "region %q is not in the list of regions: see 'firebreak region list'", name)
 	}
 	if err := l.ready(ctx); err != nil {
 		return nil, status.Errorf(codes.Unavailable, "region %s: %v", name, err)

@@ -82,9 +82,9 @@ func TestBadReportsAreRefusedWithTheReasonAndTheRestIsTaken(t *testing.T) {
 		"a record over its size":   {bad(func(r *presence.Record) { r.App = fleet.App(strings.Repeat("a", 300)) }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "256"},
 		"a class beyond all":       {bad(func(r *presence.Record) { r.Class = 99 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "class"},
 		"another reporter":         {bad(func(r *presence.Record) { r.Rank.Reporter = "iad-2" }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "iad-2"},
-		"the maximum stamp":        {bad(func(r *presence.Record) { r.Rank.Stamp = math.MaxInt64 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "ahead"},
+		"the maximum stamp":        {bad(func(r *presence.Record) { r.Rank.Stamp = math.MaxInt64 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "in the future"},
 		"a stamp beyond integers":  {bad(func(r *presence.Record) { r.Rank.Stamp = math.MaxUint64 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "stamp"},
-		"a stamp a second ahead":   {bad(func(r *presence.Record) { r.Rank.Stamp += 60_000 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "ahead"},
+		"a stamp a second ahead":   {bad(func(r *presence.Record) { r.Rank.Stamp += 60_000 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "in the future"},
 		"the maximum generation":   {bad(func(r *presence.Record) { r.Rank.Generation.Number = math.MaxInt64 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "generation"},
 		"a withdrawal without age": {bad(func(r *presence.Record) { r.Class = 0 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "since"},
 	} {

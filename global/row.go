@@ -36,7 +36,7 @@ func rankOf(v []record.Value) presence.Rank {
 
 func rowWidth(row store.Row, want int) error {
 	if len(row) != want {
-		return fmt.Errorf("row of %d values, want %d", len(row), want)
+		return fmt.Errorf("row has %d values, want %d", len(row), want)
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func overrideTable(name, subject string) schema.Table {
 }
 
 // ListTables returns the tables of the list of regions and of the evicted global nodes.
-// Copies of a global node contain these tables.
+// Checkpoints of a global node contain these tables.
 func ListTables() []schema.Table {
 	subject := fmt.Sprintf("length(CAST(region AS BLOB)) BETWEEN 1 AND %d", fleet.MaxRegionName)
 	return []schema.Table{

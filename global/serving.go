@@ -56,7 +56,7 @@ func (g *servingGate) current() servingState {
 // check returns an error if this node does not serve routers.
 func (g *servingGate) check() error {
 	if s := g.current(); !s.serving {
-		return status.Errorf(codes.Unavailable, "this node is not serving: %s", s.because)
+		return status.Errorf(codes.Unavailable, "this global node is not serving routers: %s", s.because)
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func (g *servingGate) hasFitPeer(ctx context.Context) bool {
 
 func (g *servingGate) checkWritable() error {
 	if why := g.disk().GetWriteError(); why != "" {
-		return errors.New("it cannot write: " + why)
+		return errors.New("it cannot write to its disk: " + why)
 	}
 	return nil
 }
@@ -148,7 +148,7 @@ func (g *servingGate) catchUp(ctx context.Context, late bool) error {
 	defer cancel()
 	alive := g.alivePeers()
 	if len(alive) == 0 && g.seeded && !late {
-		return fmt.Errorf("no other global node has been met")
+		return fmt.Errorf("it has not reached any other global node yet")
 	}
 	if err := waitFor(ctx, g.lanes.list.loaded); err != nil {
 		return fmt.Errorf("read the list of regions: %w", err)
@@ -204,7 +204,7 @@ func (g *servingGate) listApplied(ctx context.Context) error {
 			return nil // following the list skips invalid rows too
 		}
 		if g.lanes.get(region) == nil {
-			return fmt.Errorf("region %s is not open yet", region)
+			return fmt.Errorf("the database of region %s is not open yet", region)
 		}
 		return nil
 	})

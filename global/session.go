@@ -57,7 +57,7 @@ func (s *reportService) Report(stream globalv1.ReportService_ReportServer) error
 	case l.sessionSlots <- struct{}{}:
 		defer func() { <-l.sessionSlots }()
 	default:
-		return status.Errorf(codes.ResourceExhausted, "region %s has %d report sessions here already", l.region, maxSessions)
+		return status.Errorf(codes.ResourceExhausted, "session limit reached: region %s already has %d report sessions with this global node", l.region, maxSessions)
 	}
 	s.metrics.sessions.Inc()
 	defer s.metrics.sessions.Dec()
@@ -93,17 +93,17 @@ func (s *reportService) Report(stream globalv1.ReportService_ReportServer) error
 // in its certificate, under its own name, and in the region's current generation.
 func (s *reportService) admit(ctx context.Context, caller identity.ID, hello *globalv1.ReportHello) (*lane, fleet.Worker, error) {
 	if hello == nil {
-		return nil, "", status.Error(codes.InvalidArgument, "a session begins with a hello")
+		return nil, "", status.Error(codes.InvalidArgument, "the first message of a report session must be a hello")
 	}
 	if (caller.Role != identity.Node && caller.Role != identity.Gateway) || caller.Region != hello.GetRegion() || caller.Name != hello.GetReporter() {
 		return nil, "", status.Errorf(codes.PermissionDenied, "%v may not report for region %q as %q", caller, shorten(hello.GetRegion()), shorten(hello.GetReporter()))
 	}
 	if s.frozen() {
-		return nil, "", status.Error(codes.Unavailable, "egress of this node is frozen")
+		return nil, "", status.Error(codes.Unavailable, "this node's outgoing traffic is frozen by its control file")
 	}
 	got := wire.DecodeGeneration(hello.GetGeneration())
 	if err := s.lanes.adoptRegion(ctx, fleet.Region(hello.GetRegion()), got); err != nil {
-		return nil, "", status.Errorf(codes.Unavailable, "take region %s into the list: %v", hello.GetRegion(), err)
+		return nil, "", status.Errorf(codes.Unavailable, "add region %s to the list of regions: %v", hello.GetRegion(), err)
 	}
 	l := s.lanes.listed(fleet.Region(hello.GetRegion()))
 	if l == nil {
@@ -119,7 +119,9 @@ func (s *reportService) admit(ctx context.Context, caller identity.ID, hello *gl
 	var g presence.Generation
 	l.withDirectory(func(c *directory.Core) { g, _ = c.Generation() })
 	if got != g {
-		return nil, "", status.Errorf(codes.FailedPrecondition, "region %s was reseeded and is in generation %v, and this node is in %v: write generation = \"%[2]v\" into the configuration files of the region's nodes, and restart them; one whose disk is from before the reseed needs an empty one", l.region, g, got)
+		return nil, "", status.Errorf(codes.FailedPrecondition, "region %s was reseeded and is in generation %v, but this node is in %v: "+
+			"set generation = \"%[2]v\" in the configuration files of the region's nodes, and restart them; "+
+			"a node whose disk predates the reseed needs an empty disk", l.region, g, got)
 	}
 	return l, fleet.Worker(hello.GetReporter()), nil
 }
@@ -185,7 +187,7 @@ func (s *session) receive(ctx context.Context) error {
 		case *globalv1.ReportRequest_Evicted:
 			s.lane.gateways.evict(p.Evicted.GetGateways())
 		case *globalv1.ReportRequest_Hello:
-			return status.Error(codes.InvalidArgument, "a second hello")
+			return status.Error(codes.InvalidArgument, "the session has already received a hello")
 		}
 		if err != nil {
 			return err

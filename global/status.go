@@ -82,7 +82,7 @@ func (n *Node) evictedNodes(peers []mesh.Peer) (out []string) {
 // alarm.
 const unheardGrace = 15 * time.Second
 
-// alarms lists the troubles that need a person, as far as this node sees them.
+// alarms lists the problems that need an operator, as far as this node sees them.
 func (n *Node) alarms() (out trouble.Alarms) {
 	out = slices.Concat(out, alarm.OfMesh(n.mesh), n.control.Alarms(), n.lanes.unlisted.alarms(time.Now()))
 	if n.checkpoints != nil {
@@ -115,7 +115,7 @@ func (n *Node) alarms() (out trouble.Alarms) {
 func (n *Node) alarmsGauge() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "firebreak_global_alarms",
-		Help: "Troubles of this node that need a person: firebreak status names them, each with what ends it.",
+		Help: "Active alarms of this global node. 'firebreak status' lists them and how to fix them.",
 	}, func() float64 { return float64(len(trouble.AlarmsOf(n.facts.Facts(n.alarms())))) })
 }
 

@@ -29,7 +29,7 @@ func (s *directoryService) Watch(stream globalv1.DirectoryService_WatchServer) e
 		return err
 	}
 	if err := fleet.Worker(first.GetRouter()).Check(); err != nil {
-		return status.Errorf(codes.InvalidArgument, "router: %v", err)
+		return status.Errorf(codes.InvalidArgument, "invalid router name: %v", err)
 	}
 	if err := s.checkServing(); err != nil {
 		return err
@@ -117,7 +117,7 @@ func (w *watch) run() error {
 			return err
 		}
 		if w.service.frozen() {
-			return status.Error(codes.Unavailable, "egress of this node is frozen")
+			return status.Error(codes.Unavailable, "this node's outgoing traffic is frozen by its control file")
 		}
 	}
 }

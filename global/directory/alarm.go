@@ -16,7 +16,7 @@ const (
 	minGrowth          = 200 // and at least this many more; tests in a pipeline may start that many
 )
 
-// Alarms returns the troubles of the region that need a person.
+// Alarms returns the problems of the region that need an operator.
 func (c *Core) Alarms(now instant.Instant) (out trouble.Alarms) {
 	region := string(c.cfg.Region)
 	lost, base, losing := c.counts.brake(now.UnixMilli()).LossAlarm(now.UnixMilli())

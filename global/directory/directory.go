@@ -1,15 +1,3 @@
-// Package directory has the state of one region at a global node and judges its
-// reports: which report wins, which is refused, which withdrawals the brake holds back,
-// and which reporters are confirmed.
-//
-// Each region has its own Core, so that no region can change the answers about another.
-// Judging a report returns a Verdict and changes nothing. The caller stores the
-// accepted records, and passes them to Put afterwards. A record is replaced by one with
-// a higher rank. Withdrawn apps are removed after 30 days.
-//
-// Readers call ChangesSince with the sequence that they have reached. They get each
-// changed entry once with its current content, however often it changed, so a slow
-// reader needs no queue. A Core does no I/O and reads no clock.
 package directory
 
 import (

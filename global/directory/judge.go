@@ -59,13 +59,13 @@ func (c *Core) Judge(now instant.Instant, reporter fleet.Worker, offers []presen
 	seen := make(map[fleet.App]bool, len(offers))
 	for _, r := range offers {
 		if seen[r.App] {
-			v.refuse(r.App, BadRecord, 0, "two records of one app in one batch")
+			v.refuse(r.App, BadRecord, 0, "the batch has two records for the same app")
 			continue
 		}
 		seen[r.App] = true
 		err := r.Check()
 		if err == nil && r.Region != c.cfg.Region {
-			err = fmt.Errorf("region %q, want %q", r.Region, c.cfg.Region)
+			err = fmt.Errorf("the record is for region %q, want %q", r.Region, c.cfg.Region)
 		}
 		if err != nil {
 			v.refuse(r.App, BadRecord, 0, "%v", err)
@@ -102,7 +102,7 @@ func (c *Core) needsNoWrite(v *Verdict, r presence.Record, have *presence.Record
 		v.Unchanged++
 		return true
 	case r.Rank.Compare(have.Rank) <= 0:
-		v.refuse(r.App, Lost, have.Rank.Stamp, "lost to stamp %d of %s", have.Rank.Stamp, have.Rank.Reporter)
+		v.refuse(r.App, Lost, have.Rank.Stamp, "superseded by the report with stamp %d from %s", have.Rank.Stamp, have.Rank.Reporter)
 		return true
 	}
 	return false
@@ -113,13 +113,13 @@ func (c *Core) judgeRank(now instant.Instant, v *Verdict, app fleet.App, reporte
 	top := max(uint64(max(now.UnixMilli(), 0))+Drift, c.maxStamp+1)
 	switch g, known := c.Generation(); {
 	case r.Reporter != reporter:
-		v.refuse(app, BadRecord, 0, "reporter %q in a session of %q", r.Reporter, reporter)
+		v.refuse(app, BadRecord, 0, "the record names reporter %q, but the session belongs to %q", r.Reporter, reporter)
 	case !known:
-		v.refuse(app, BadNode, 0, "region %q is not known here", c.cfg.Region)
+		v.refuse(app, BadNode, 0, "region %q is unknown to this global node", c.cfg.Region)
 	case r.Generation != g:
-		v.refuse(app, BadNode, 0, "generation %v is not the region's %v", r.Generation, g)
+		v.refuse(app, BadNode, 0, "the report has generation %v, but the region is in generation %v", r.Generation, g)
 	case r.Stamp > top:
-		v.refuse(app, BadNode, 0, "stamp %d is ahead of %d, the highest allowed now", r.Stamp, top)
+		v.refuse(app, BadNode, 0, "the report's timestamp %d is in the future (the limit is %d): check the clocks", r.Stamp, top)
 	default:
 		return true
 	}
@@ -131,7 +131,7 @@ func (c *Core) JudgeRegion(now instant.Instant, reporter fleet.Worker, r presenc
 	var v Verdict
 	err := r.Check()
 	if err == nil && r.Name != c.cfg.Region {
-		err = fmt.Errorf("region %q, want %q", r.Name, c.cfg.Region)
+		err = fmt.Errorf("the record is for region %q, want %q", r.Name, c.cfg.Region)
 	}
 	if err != nil {
 		v.refuse("", BadRecord, 0, "%v", err)
@@ -145,7 +145,7 @@ func (c *Core) JudgeRegion(now instant.Instant, reporter fleet.Worker, r presenc
 	case ok && have.SameContent(r) && have.Rank.Generation == r.Rank.Generation:
 		v.Unchanged++
 	case ok && r.Rank.Compare(have.Rank) <= 0:
-		v.refuse("", Lost, have.Rank.Stamp, "lost to stamp %d of %s", have.Rank.Stamp, have.Rank.Reporter)
+		v.refuse("", Lost, have.Rank.Stamp, "superseded by the report with stamp %d from %s", have.Rank.Stamp, have.Rank.Reporter)
 	default:
 		v.Region = &r
 	}

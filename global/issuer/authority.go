@@ -56,10 +56,10 @@ func (s *Issuer) authorityRows(in *issuerv1.SetAuthorityRequest) (rows []Row, er
 	if in.GetTrust() != nil {
 		trust, err := signed.CheckTrust(in.GetTrust(), s.cfg.Identity.Authorities())
 		if err != nil {
-			return nil, fmt.Errorf("%w: this global node's are in %s", err, s.cfg.Identity.Files().CA)
+			return nil, fmt.Errorf("%w: this global node's CA certificates are in %s", err, s.cfg.Identity.Files().CA)
 		}
 		if trust.Number <= a.trust.Number {
-			return nil, fmt.Errorf("the list of authorities has changed meanwhile (number %d): try again", a.trust.Number)
+			return nil, fmt.Errorf("the list of CAs was changed concurrently (it is now at number %d): try again", a.trust.Number)
 		}
 		a.trust, rows = trust, append(rows, newRow(kindTrust, "", in.GetTrust()))
 	}
@@ -79,7 +79,7 @@ func (s *Issuer) authorityRows(in *issuerv1.SetAuthorityRequest) (rows []Row, er
 		return nil, errors.New(status.Convert(errNoKey).Message())
 	}
 	if a.findIssuing(); a.issuing == "" {
-		return nil, errors.New("the list of authorities would lack that of the issuing key")
+		return nil, errors.New("the list of CAs must include the CA of the issuing key")
 	}
 	return rows, nil
 }
@@ -91,14 +91,14 @@ func (s *Issuer) checkKey(in *issuerv1.SetAuthorityRequest) (*identity.Issuer, e
 	case err != nil:
 		return nil, err
 	case key.Fleet() != s.fleet():
-		return nil, fmt.Errorf("the authority is of fleet %q, want %q", key.Fleet(), s.fleet())
+		return nil, fmt.Errorf("the CA belongs to fleet %q, want %q", key.Fleet(), s.fleet())
 	}
 	ms := min(max(in.GetTtlMs(), 0), math.MaxInt64/int64(time.Millisecond)) // so that it cannot overflow
 	if err := identity.CheckTTL(time.Duration(ms) * time.Millisecond); err != nil {
-		return nil, fmt.Errorf("life of certificates: %w", err)
+		return nil, fmt.Errorf("certificate lifetime: %w", err)
 	}
 	if err := s.cfg.Identity.Verify([]*x509.Certificate{key.Certificate()}, s.cfg.Now()); err != nil {
-		return nil, fmt.Errorf("this global node does not accept the issuing key by the authorities in %s: %w",
+		return nil, fmt.Errorf("this global node cannot verify the issuing key with the CAs in %s: %w",
 			s.cfg.Identity.Files().CA, err)
 	}
 	return key, nil

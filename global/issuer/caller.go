@@ -39,9 +39,9 @@ func (s *Issuer) joinedCaller(ctx context.Context) (member, error) {
 		return m, err
 	case m.Host == "":
 		return m, status.Error(codes.FailedPrecondition,
-			"this certificate is not from the issuer: run 'firebreak join' on its host")
+			"this certificate was not issued by the global nodes: run 'firebreak join' on its host")
 	case !s.quotas.allow(m.Holder):
-		return m, status.Error(codes.ResourceExhausted, "this process calls the issuer too often")
+		return m, status.Error(codes.ResourceExhausted, "rate limit reached: this process calls the issuer too often")
 	}
 	return m, nil
 }

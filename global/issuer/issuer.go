@@ -1,11 +1,3 @@
-// Package issuer lets hosts join a fleet with a token, renews their certificates, and tells them
-// addresses and revocations. Every global node runs one. They share the issuing key, the tokens, the
-// members and the revocations as replicated rows.
-//
-// There is no consensus. One node counts the uses of a token and the holders of a name exactly. Two
-// nodes that do not hear each other may each give away the last use, or the same name.
-//
-// Until an operator gives it an issuing key, the issuer does nothing.
 package issuer
 
 import (
@@ -115,7 +107,7 @@ func (s *Issuer) takeTurn(ctx context.Context) (release func(), err error) {
 // put stores rows. Its error is a gRPC status.
 func (s *Issuer) put(ctx context.Context, rows ...Row) error {
 	if err := s.cfg.Put(ctx, rows...); err != nil {
-		return status.Errorf(codes.Unavailable, "this global node cannot write: %v", err)
+		return status.Errorf(codes.Unavailable, "this global node cannot write to its database: %v", err)
 	}
 	return nil
 }

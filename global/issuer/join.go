@@ -34,7 +34,7 @@ func tokenCommand(role, region string, more ...string) string {
 
 // another returns the remedy for a token that admits no host any more.
 func another(t *issuerv1.Token) string {
-	return "make another with: " + tokenCommand(t.GetRole(), t.GetRegion())
+	return "create a new token with: " + tokenCommand(t.GetRole(), t.GetRegion())
 }
 
 func refuse(why issuerv1.Refusal, format string, args ...any) *issuerv1.JoinResponse {
@@ -62,7 +62,7 @@ func (s *Issuer) Join(ctx context.Context, in *issuerv1.JoinRequest) *issuerv1.J
 	}
 	if s.registry.token(hash) == nil {
 		return refuse(issuerv1.Refusal_REFUSAL_UNKNOWN_TOKEN,
-			"the token is unknown here: make another with 'firebreak token create'")
+			"this global node does not know the token: create a new one with 'firebreak token create'")
 	}
 	release, err := s.takeTurn(ctx)
 	if err != nil {
@@ -72,7 +72,7 @@ func (s *Issuer) Join(ctx context.Context, in *issuerv1.JoinRequest) *issuerv1.J
 	t := s.registry.token(hash)
 	response := s.admit(ctx, t, in)
 	if response.GetRefusal() != issuerv1.Refusal_REFUSAL_UNSPECIFIED {
-		s.cfg.Logger.Info("host refused", "token", t.GetId(), "err", response.GetReason())
+		s.cfg.Logger.Info("join request refused", "token", t.GetId(), "err", response.GetReason())
 	}
 	return response
 }
@@ -146,7 +146,7 @@ func (s *Issuer) checkToken(t *issuerv1.Token, m member) *issuerv1.JoinResponse 
 		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_REVOKED, "the token was revoked: %s", another(t))
 	case t.GetAuthority() != a.issuing:
 		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED,
-			"the token expired when the authority was replaced: %s", another(t))
+			"the token expired when the fleet's CA was replaced: %s", another(t))
 	case state == stateExpired:
 		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_EXPIRED, "the token expired at %s: %s",
 			time.UnixMilli(t.GetExpiresUnixMs()).UTC().Format(time.RFC3339), another(t))
@@ -154,7 +154,7 @@ func (s *Issuer) checkToken(t *issuerv1.Token, m member) *issuerv1.JoinResponse 
 		return refuse(issuerv1.Refusal_REFUSAL_TOKEN_USED,
 			"the token is used up (%d of %d uses): %s", t.GetUses(), t.GetMaxUses(), another(t))
 	case t.GetName() != "" && t.GetName() != m.ID.Name:
-		return refuse(issuerv1.Refusal_REFUSAL_INVALID, "the token is only for the name %s: leave out --name", t.GetName())
+		return refuse(issuerv1.Refusal_REFUSAL_INVALID, "the token is valid only for the name %s: omit --name", t.GetName())
 	case m.revocation != nil:
 		return refuse(issuerv1.Refusal_REFUSAL_HOST_REVOKED, "this host's key was revoked")
 	}
@@ -169,12 +169,12 @@ func checkName(m member, others []member) *issuerv1.JoinResponse {
 			holder = "the host at " + at
 		}
 		return refuse(issuerv1.Refusal_REFUSAL_NAME_IN_USE,
-			"%s has the name %s: choose another with --name. If this host replaces that one, join with a token from: %s",
+			"%s already has the name %s: choose another with --name. If this host replaces that one, join with a token from: %s",
 			holder, m.ID.Name, tokenCommand(string(roleOf(m.ID)), m.ID.Region, "--replace", m.ID.Name))
 	}
 	if len(others) >= maxLive {
 		return refuse(issuerv1.Refusal_REFUSAL_INVALID,
-			"this region or role has %d members, which is the limit: take some out with 'firebreak leave NAME'",
+			"member limit reached for this region or role (%d): remove some with 'firebreak leave NAME'",
 			len(others))
 	}
 	return nil
@@ -200,7 +200,7 @@ func (s *Issuer) enroll(
 	response.Directions = s.views.directions(groupOf(id))
 	if id.Role == identity.Client && len(response.GetDirections().GetRouters()) == 0 {
 		return status.Error(codes.Unavailable,
-			"this global node knows no router, and an edge needs one: let a router join first")
+			"an edge needs a router, and this global node knows none: join a router first")
 	}
 	pem, expires, err := s.issue(id, m.Host, in.GetPublicKey(), in.GetAddresses())
 	if err != nil {

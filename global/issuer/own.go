@@ -21,7 +21,7 @@ func (s *Issuer) keepOwnValid(ctx context.Context) {
 		}
 		err := s.replaceInvalidOwn(ctx)
 		if err != nil && !failed && ctx.Err() == nil {
-			s.cfg.Logger.Error("own certificate is not valid, and was not replaced", "err", err)
+			s.cfg.Logger.Error("this node's certificate is expired or not yet valid, and could not be replaced", "err", err)
 		}
 		failed = err != nil
 	}
@@ -56,7 +56,7 @@ func (s *Issuer) replaceInvalidOwn(ctx context.Context) error {
 	if err := self.Files().Switch(key, chain); err != nil {
 		return err
 	}
-	s.cfg.Logger.Warn("own certificate was not valid, and is replaced", "not_after", chain[0].NotAfter)
+	s.cfg.Logger.Warn("replaced this node's certificate, which was expired or not yet valid", "not_after", chain[0].NotAfter)
 	_, err = self.Reload(ctx)
 	return err
 }

@@ -21,7 +21,7 @@ import (
 )
 
 var errNoKey = status.Error(codes.FailedPrecondition,
-	"the fleet has no issuing key: 'firebreak authority use DIR' makes one, from the authority in DIR")
+	"the fleet has no issuing key: run 'firebreak authority use DIR' to create one from the CA in DIR")
 
 // Renew implements issuerv1.IssuerServiceServer. The certificate of the caller says all that is
 // needed, so renewal goes on if this node cannot write, or has lost its list of members.
@@ -60,7 +60,7 @@ func (s *Issuer) issue(id identity.ID, host string, publicKey []byte, at *issuer
 // hostsOf checks the addresses of a process, and returns their hosts.
 func hostsOf(id identity.ID, at *issuerv1.Addresses) (hosts []string, err error) {
 	if at.GetGrpc() == "" && id.Role != identity.Client || (at.GetGossip() == "") != (id.Cluster() == "") {
-		return nil, fmt.Errorf("the addresses do not fit the role %v", id.Role)
+		return nil, fmt.Errorf("the gRPC and gossip addresses in the request do not match the role %v", id.Role)
 	}
 	for _, address := range []string{at.GetGrpc(), at.GetGossip()} {
 		if address == "" {
@@ -74,7 +74,7 @@ func hostsOf(id identity.ID, at *issuerv1.Addresses) (hosts []string, err error)
 			return nil, err
 		}
 		if host[0] == '*' {
-			return nil, fmt.Errorf("%q: nobody can dial a wildcard", address)
+			return nil, fmt.Errorf("address %q is a wildcard, which other hosts cannot connect to", address)
 		}
 		hosts = append(hosts, host)
 	}
@@ -92,7 +92,7 @@ func (s *Issuer) record(ctx context.Context, m member, at *issuerv1.Addresses, e
 	ctx, cancel := context.WithTimeout(ctx, recordWithin)
 	defer cancel()
 	if err := s.cfg.Put(ctx, newRow(kindMember, keyOf(m.Holder), info)); err != nil {
-		s.cfg.Logger.Warn("member not recorded", "peer", m.ID.String(), "err", err)
+		s.cfg.Logger.Warn("cannot update the member list", "peer", m.ID.String(), "err", err)
 	}
 }
 

@@ -59,15 +59,15 @@ func (s *Issuer) revocationRows(
 	caller identity.Holder, all []*issuerv1.Signed,
 ) (holders []identity.Holder, rows []Row, _ error) {
 	if len(all) == 0 || len(all) > maxRevocations {
-		return nil, nil, status.Errorf(codes.InvalidArgument, "%d revocations, want 1 to %d", len(all), maxRevocations)
+		return nil, nil, status.Errorf(codes.InvalidArgument, "the request has %d revocations, want 1 to %d", len(all), maxRevocations)
 	}
 	for _, one := range all {
 		h, err := signed.CheckRevocation(one, s.cfg.Identity)
 		switch {
 		case err != nil:
-			return nil, nil, status.Errorf(codes.InvalidArgument, "revocation: %v", err)
+			return nil, nil, status.Errorf(codes.InvalidArgument, "invalid revocation: %v", err)
 		case caller.ID.Role != identity.Operator && h != caller:
-			return nil, nil, status.Error(codes.PermissionDenied, "only an operator may revoke others")
+			return nil, nil, status.Error(codes.PermissionDenied, "only an operator may revoke another member's certificate")
 		}
 		if len(one.GetHostKey()) > 0 { // the signature does not cover the rest
 			one = &issuerv1.Signed{Statement: one.GetStatement(), Signature: one.GetSignature(), HostKey: one.GetHostKey()}
@@ -89,7 +89,7 @@ func (s *Issuer) checkRevocationRow(row Row) error {
 	}
 	h, err := signed.CheckRevocation(&one, s.cfg.Identity)
 	if err == nil && (keyOf(h) != row.Key || len(row.Data) > maxRevocationBytes) {
-		return errors.New("it is for another holder, or too large")
+		return errors.New("the stored revocation is for another certificate holder, or is too large")
 	}
 	return err
 }
@@ -101,7 +101,7 @@ func (s *Issuer) checkOthersRemain(caller identity.Holder, holders []identity.Ho
 	for _, h := range holders {
 		if h == caller && h.ID.Role == identity.Operator {
 			return status.Errorf(codes.FailedPrecondition,
-				"%s is your own name, and would be refused for good: %s", h.ID.Name, force)
+				"%s is your own name, so you would lock yourself out permanently: %s", h.ID.Name, force)
 		}
 		if s.registry.member(h).revocation != nil {
 			continue
@@ -123,13 +123,13 @@ func (s *Issuer) neededOf(id identity.ID) (names []string, what string) {
 	switch id.Role {
 	case identity.Node:
 		all = s.cfg.Directory.Region(id.Region).Gateways
-		what = "gateway of region " + id.Region + ", and routers could not reach the region"
+		what = "gateway of region " + id.Region + ", so routers could no longer reach the region"
 	case identity.Router:
 		all, _ = s.views.routers()
-		what = "router, and edges would get no more changes"
+		what = "router, so edges would get no more changes"
 	case identity.Global:
 		all, _ = s.views.globals()
-		what = "global node, and no certificate would be renewed"
+		what = "global node, so no certificate could be renewed"
 	}
 	return addresses(all, nameOf), what
 }

@@ -159,10 +159,10 @@ func TestTheAuthorityChangesOnlyInWaysThatKeepTheFleetWorking(t *testing.T) {
 	hour := time.Hour.Milliseconds()
 	for want, request := range map[string]*issuerv1.SetAuthorityRequest{
 		"not signed by":        {Trust: f.Trust(2, other, own, other)},
-		"changed meanwhile":    {Trust: f.Trust(1, own, own, other)},
-		"would lack":           {Trust: f.Trust(2, own, other)},
-		"does not accept":      {Trust: f.Trust(2, own, own, other), Issuer: keyOf(other), TtlMs: hour},
-		"of fleet":             {Issuer: keyOf(certtest.New(t, "other").Authority), TtlMs: hour},
+		"changed concurrently": {Trust: f.Trust(1, own, own, other)},
+		"must include the CA":  {Trust: f.Trust(2, own, other)},
+		"cannot verify":        {Trust: f.Trust(2, own, own, other), Issuer: keyOf(other), TtlMs: hour},
+		"belongs to fleet":     {Issuer: keyOf(certtest.New(t, "other").Authority), TtlMs: hour},
 		"from 1m to":           {Issuer: keyOf(own), TtlMs: 1},
 		"holds no private key": {Issuer: own.CertPEM(), TtlMs: hour},
 	} {

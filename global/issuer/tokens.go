@@ -62,11 +62,11 @@ func (s *Issuer) CreateToken(ctx context.Context, in *issuerv1.CreateTokenReques
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	if ms := in.GetTtlMs(); ms <= 0 || ms > maxTokenLife.Milliseconds() {
-		return nil, status.Error(codes.InvalidArgument, "a token must expire, within ten years")
+		return nil, status.Error(codes.InvalidArgument, "a token must expire within ten years")
 	}
 	if active, _ := s.tokens(); len(active) >= maxActiveTokens {
 		return nil, status.Errorf(codes.ResourceExhausted,
-			"%d tokens are active, which is the limit: revoke some with 'firebreak token revoke ID'", len(active))
+			"token limit reached (%d active): revoke some with 'firebreak token revoke ID'", len(active))
 	}
 	if t.Region != "" {
 		if err := s.addRegion(ctx, t.Region); err != nil {
@@ -94,7 +94,7 @@ func (s *Issuer) addRegion(ctx context.Context, name string) error {
 	})
 	if runs && s.cfg.Directory.Region(name).Generation.Number == 0 {
 		return status.Errorf(codes.Unavailable,
-			"region %s has nodes, and has not reported here yet: start its gateways, and try again", name)
+			"region %s has nodes, but has not reported to this global node yet: start its gateways, and try again", name)
 	}
 	return s.cfg.Directory.AddRegion(ctx, name)
 }
@@ -158,5 +158,5 @@ func (s *Issuer) RevokeToken(ctx context.Context, in *issuerv1.RevokeTokenReques
 		}
 	}
 	// The id is not repeated, because it may be a whole token that was pasted here.
-	return nil, status.Error(codes.NotFound, "no token has this id: 'firebreak token list' shows them")
+	return nil, status.Error(codes.NotFound, "no token has this id: run 'firebreak token list' to see the ids")
 }

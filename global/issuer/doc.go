@@ -1,0 +1,88 @@
+// Package issuer lets hosts join a fleet with a token, renews their certificates, and sends them
+// addresses and revocations. Every global node runs an issuer. Until an operator gives it an
+// issuing key, it does nothing. The client side is in internal/serve/join, and the messages are
+// in proto/firebreak/issuer/v1.
+//
+// # Keys
+//
+//   - The key of the certificate authority (CA) stays with an operator. It signs the issuing key,
+//     operators' certificates, and the list of CAs.
+//   - The issuing key is on every global node, in _issuer/issuer.db in the data directory. It signs
+//     the certificates of processes.
+//   - The host key is X.host.key, next to a process's certificate X.pem. It signs the process's
+//     request to join, and its own revocation.
+//   - The certificate's key is X.key. It is used for TLS handshakes, and replaced at each renewal.
+//
+// A certificate from the issuing key has the fingerprint of the host key as the serial number of
+// its subject. A process with such a certificate has "joined". Everything below applies only to
+// processes that have joined.
+//
+// X.key holds the new key followed by the previous one, so key and certificate match even after a
+// crash between the two writes. X.previous.pem holds the previous certificate.
+//
+// # Joining
+//
+// A token contains a 160-bit secret, up to five global nodes, and the fingerprint of the CA. The
+// host connects to a gRPC port with the ALPN protocol firebreak-join/1, verifies the server
+// against that fingerprint, and sends one request.
+//
+//   - A name is in use while a member that is neither revoked nor expired has it.
+//   - A token expires early when the fleet switches to another CA.
+//   - The same host key may join again. It keeps its name, and does not use the token a second
+//     time.
+//   - In a region whose gateways have not joined, a host gets its seeds from those gateways, and
+//     fails if none answers.
+//   - The first three hosts of a region become gateways. The others become standbys: see package
+//     region/standby.
+//
+// Global nodes use no consensus. Hosts try them in the token's order, so normally one node sees
+// all requests, and counts uses and names exactly. Two nodes that cannot reach each other may each
+// grant the last use of a token, or the same name.
+//
+// # Renewal
+//
+// A certificate is valid for 90 days, unless --ttl set another lifetime. A process renews it after
+// a third of the lifetime plus up to a fifteenth, so a fleet runs for at least 54 days without any
+// global node. A process also renews when the issuing key was replaced, or its own address has
+// changed. After a failure it backs off, up to a minute.
+//
+// It accepts the new certificate only if all of this holds:
+//
+//   - The certificate has the same identity and host key, and comes from a CA that the process
+//     trusts.
+//   - By the process's own clock, it is valid and not yet due for renewal.
+//   - It comes from a later issuing key, or from the same key and expires no sooner than the
+//     current certificate.
+//
+// If the certificate is not yet valid after a clock correction, the process goes back to the
+// previous one. A global node whose own certificate is not valid signs a new one for itself. Any
+// other process with an expired certificate needs a token.
+//
+// # What a process learns
+//
+// Each process follows one global node, and switches to another within an hour. A global node
+// follows itself. The process saves what it receives in X.learned.json. An edge that reaches no
+// global node gets the addresses of routers from the routers that it knows.
+//
+//   - Addresses of global nodes, routers and seeds. The process uses its configured addresses,
+//     minus those that were removed from the fleet, plus the learned ones. An empty list changes
+//     nothing. To reach the issuer, it always tries the configured addresses too.
+//   - Revocations. The process verifies the signature, stores the revocation, and closes the
+//     connections to that peer. A region receives the revocations of its own nodes, and those of
+//     global nodes, routers, edges and operators.
+//   - The list of CAs. The process replaces its file tls.ca if the list is newer, is signed by a CA
+//     in that file, and includes the CA of the process's own certificate. It then closes the
+//     connections that depend on a removed CA.
+//
+// A revocation names an identity and a host key. For a certificate that the issuer did not create,
+// it names only the identity. It then applies to every such certificate with that name, including
+// later ones.
+//
+// # Storage
+//
+// The issuing key, the list of CAs, tokens, members and revocations are rows of one replicated
+// lane, _issuer. The lane is not in any checkpoint. It keeps up to three small rows for each host
+// that has ever joined. Global nodes of protocol 3 do not have the lane, and peers do not request
+// it from them. A member that is missing from the lane is added again at its next call.
+// docs/runbooks/global-gone.md says how to restore the rest.
+package issuer
