@@ -59,11 +59,11 @@ type Config struct {
 	LearnedGlobals network.Addresses
 	LearnedSeeds   network.Addresses
 
-	CheckpointDir   string   // address of the storage for copies of the database; empty makes no copies
-	CheckpointChild []string // command that writes one copy, run as a child process
-	CheckpointDrill []string // command that restores a copy to check it; empty disables these checks
+	CheckpointDir   string   // address of the storage for checkpoints of the database; empty makes no checkpoints
+	CheckpointChild []string // command that writes one checkpoint, run as a child process
+	CheckpointDrill []string // command that restores a checkpoint to check it; empty disables these checks
 
-	// Restore downloads a copy of a node's database, checks it, and writes it to the
+	// Restore downloads a checkpoint of a node's database, checks it, and writes it to the
 	// new file `to`, owned by node `as`. If nil, the node refuses every reseed.
 	Restore func(ctx context.Context, from Copy, as record.Node, to string) (Copy, error)
 
@@ -100,16 +100,16 @@ func (c Config) validate() error {
 	if c.Locality != "" {
 		errs = append(errs, fleet.CheckLocality(c.Locality))
 	}
-	need(c.Data != "", "data directory is empty")
-	need(c.Gossip != "", "gossip address is empty")
-	need(c.GRPC != "", "gRPC address is empty")
+	need(c.Data != "", "data directory is not set")
+	need(c.Gossip != "", "gossip address is not set")
+	need(c.GRPC != "", "gRPC address is not set")
 	if c.Identity == nil {
 		return errors.Join(append(errs, errors.New("identity is missing"))...)
 	}
 	id := c.Identity.ID()
 	need(id.Fleet == c.Fleet && id.Region == string(c.Region) && id.Name == string(c.Node),
-		"certificate %v is not that of node %q of region %q in fleet %q", id, c.Node, c.Region, c.Fleet)
-	need(id.Role == identity.Node || id.Role == identity.Gateway, "certificate %v is no region node's", id)
+		"certificate %v does not belong to node %q of region %q in fleet %q", id, c.Node, c.Region, c.Fleet)
+	need(id.Role == identity.Node || id.Role == identity.Gateway, "certificate %v is not a region node's certificate", id)
 	return errors.Join(errs...)
 }
 

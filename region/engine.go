@@ -39,7 +39,7 @@ func (n *Node) openStore(ctx context.Context) (err error) {
 
 // These limits apply to the records of one writer. They admit the full list of a worker
 // at once, and far more in the long run than a region is built for. See
-// docs/reference/withheld.md.
+// docs/reference/replication.md.
 const (
 	writerRate  = 5_000   // records per second
 	writerBurst = 200_000 // records

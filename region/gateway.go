@@ -37,7 +37,7 @@ func (n *Node) standBy(ctx context.Context) error {
 	if err := s.Wait(ctx); err != nil {
 		return err
 	}
-	n.log.Info("this standby is a gateway now", "address", n.grpcAddress())
+	n.log.Info("this standby is now a gateway", "address", n.grpcAddress())
 	n.gateway.Store(true)
 	n.mesh.SetGateway(n.grpcAddress())
 	n.fitness.SetGateway()

@@ -106,7 +106,7 @@ func (h *host) boot(m *regionv1.Machine, take bool, above uint64) *regionv1.Take
 	eventually(h.t, h.name+" knows what its daemon runs, and stops no copy of it", func() bool {
 		var err error
 		r, err = h.own.Publish(minute(h.t), &regionv1.PublishRequest{Machines: []*regionv1.Machine{m}, TakeOver: take, Above: above}, grpc.WaitForReady(true))
-		if err != nil && !strings.Contains(err.Error(), "repeat this") {
+		if err != nil && !strings.Contains(err.Error(), "then try again") && !strings.Contains(err.Error(), "try again with --app") {
 			h.t.Fatalf("publish on %s: %v", h.name, err)
 		}
 		return err == nil
@@ -158,7 +158,7 @@ func TestMachineIsHandedOver(t *testing.T) {
 
 	taken := w2.boot(starting(mach("m", "web")), true, 0)
 	if taken.GetEpoch() != 2 || !slices.Equal(taken.GetOthers(), []string{"iad/w1"}) ||
-		taken.GetNext() != "epoch 2; iad/w1 serves until this copy is started: firebreak machine takeover m --state started" {
+		taken.GetNext() != "epoch 2; iad/w1 serves traffic until this copy is started: firebreak machine takeover m --state started" {
 		t.Errorf("taken %v", taken)
 	}
 	if got := c.nodes["w2"].serves("web"); !slices.Equal(got, []string{"w1"}) {
@@ -215,7 +215,7 @@ func TestATakeOverEndsAContest(t *testing.T) {
 		t.Fatal(err)
 	}
 	r, err := w1.daemon.Publish(minute(t), take)
-	if err != nil || r.GetTaken()[0].GetNext() != "epoch 2; this copy serves, and that of iad/w2 stops" {
+	if err != nil || r.GetTaken()[0].GetNext() != "epoch 2; this copy serves traffic, and the copy on iad/w2 stops" {
 		t.Fatalf("%v, %v", r, err)
 	}
 	for _, n := range c.nodes {

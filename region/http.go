@@ -68,8 +68,8 @@ func (n *Node) serveHome(w http.ResponseWriter, r *http.Request) {
 	}
 	_, _ = fmt.Fprintf(w, "<p>Node %s of region %s. "+
 		"<a href=\"/api/v1/openapi.json\">/api/v1/openapi.json</a> describes its API; "+
-		"/v1 is the interface of Corrosion. "+
-		"Metrics are served at the address <code>admin</code> of its configuration.\n", n.cfg.Node, n.cfg.Region)
+		"/v1 is the Corrosion-compatible API. "+
+		"Metrics are served at the <code>admin</code> address in its configuration.\n", n.cfg.Node, n.cfg.Region)
 }
 
 // httpNode implements compat.Node.

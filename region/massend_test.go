@@ -99,7 +99,7 @@ func TestAMassEndIsAnAlarmUntilItIsUndoneOrConfirmed(t *testing.T) {
 	if _, err := c.nodes["w1"].reconcile(true, all[0]); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "a list that ended 11 of 12 machines is an alarm", func() bool { return ended("a full list that was allowed to shrink") })
+	eventually(t, "a list that ended 11 of 12 machines is an alarm", func() bool { return ended("a reconcile with allow_shrink") })
 	rows, err := os.ReadFile(filepath.Join(c.dir, "w1", "ended.ndjson"))
 	if want := `{"id":"m1","app":"web","state":"started","services":[{"name":"http","port":80}],"addresses":["10.0.0.1"],"metadata":{"note":"<1 & new>"}}`; err != nil ||
 		bytes.Count(rows, []byte("\n")) != 11 || !bytes.HasPrefix(rows, []byte(want)) {

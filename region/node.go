@@ -21,7 +21,7 @@
 //   - Other nodes: peer carries questions; member tracks who is alive; fitness decides whether
 //     this node may speak for its region; report decides what the global nodes are told;
 //     standby decides when this node becomes a gateway.
-//   - Operators: status describes the node; clock, probe and outage find troubles; evict and
+//   - Operators: status describes the node; clock, probe and outage find problems; evict and
 //     reseed repair a region.
 //
 // A new part is built in assemble.go and started in run.go. If it has alarms or fields of
@@ -73,7 +73,7 @@ type Addresses struct {
 	Boot, Bits                        uint64 // identify this start of the node
 }
 
-// Copy identifies a copy of a node's database.
+// Copy identifies a checkpoint of a node's database.
 type Copy = reseed.Copy
 
 // ErrRestart is returned by Run if a reseed was ordered: the process must be started
@@ -241,7 +241,7 @@ func (n *Node) ready() error {
 	select {
 	case <-n.hub.Ready():
 	default:
-		return errors.New("the database is being read")
+		return errors.New("the node is still loading its database")
 	}
 	if err := n.schemaFiles.Pending(); err != nil {
 		return err

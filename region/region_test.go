@@ -176,7 +176,7 @@ func TestQueriesThatWriteOrNeverEndAreRefusedAndHarmNothing(t *testing.T) {
 		for err == nil {
 			_, err = s.Recv()
 		}
-		return strings.Contains(err.Error(), "it took longer than its caller waits")
+		return strings.Contains(err.Error(), "the caller's deadline has passed")
 	})
 	if rows, _, err := n.query(`SELECT id FROM fleet_machines`); err != nil || len(rows) != 1 {
 		t.Errorf("afterwards: %v, %v", rows, err)

@@ -53,7 +53,7 @@ func (n *Node) describe(out *regionv1.StatusResponse) {
 	}
 }
 
-// alarms collects the troubles that need a person, in the order in which status shows them.
+// alarms collects the problems that need an operator, in the order in which status shows them.
 func (n *Node) alarms(stats sqlite.Stats) trouble.Alarms {
 	out := status.StoreAlarms(n.cfg.Region, stats, n.fitness.Withheld())
 	if n.checkpoints != nil {

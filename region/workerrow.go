@@ -35,7 +35,7 @@ func (r *workerRow) write(ctx context.Context) error {
 		if failed := r.failed(); failed != nil {
 			return fmt.Errorf("%s: %w", what, failed)
 		}
-		r.log.Warn("local write failed, will be repeated", "what", what, "err", err)
+		r.log.Warn("local write failed; retrying", "what", what, "err", err)
 		if backoff.Wait(ctx, pause.Next()) != nil {
 			return nil
 		}

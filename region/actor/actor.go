@@ -63,7 +63,7 @@ func ParseWrite(text string) (Write, error) {
 	id, err := uuid.Parse(actor)
 	v, err2 := strconv.ParseUint(version, 10, 63)
 	if err != nil || err2 != nil || v == 0 {
-		return Write{}, fmt.Errorf("%q: want ACTOR_ID:VERSION, as a transaction answers them", text)
+		return Write{}, fmt.Errorf("%q: want ACTOR_ID:VERSION, from the response to a transaction", text)
 	}
 	return Write{ID(id), record.Sequence(v)}, nil
 }
@@ -74,5 +74,5 @@ func (w Write) String() string { return fmt.Sprintf("%v:%d", w.Actor, w.Version)
 type UnknownError struct{ Actor ID }
 
 func (e *UnknownError) Error() string {
-	return fmt.Sprintf("actor %v is unknown here: it is no start of a node of this region", e.Actor)
+	return fmt.Sprintf("actor %v is unknown: it does not belong to any node of this region", e.Actor)
 }

@@ -137,7 +137,7 @@ func (s *Server) waitLoaded(ctx context.Context) error {
 	case <-s.Hub.Ready():
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("this node still reads its database: %w", ctx.Err())
+		return fmt.Errorf("this node is still loading its database: %w", ctx.Err())
 	}
 }
 
@@ -157,7 +157,7 @@ func positionsFromProto(ps []*clusterv1.Point) ([]record.Position, error) {
 	out := make([]record.Position, len(ps))
 	for i, p := range ps {
 		if p.GetNode() == "" || p.GetVersion() == 0 {
-			return nil, invalid("point %d names no changeset: want node, boot, bits and a version above 0", i+1)
+			return nil, invalid("point %d does not identify a write: want node, boot, bits and a version above 0", i+1)
 		}
 		out[i] = PositionFromProto(p)
 	}

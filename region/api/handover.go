@@ -37,7 +37,7 @@ func existingCopy(self fleet.Worker, m *regionv1.Machine) (in machine.Input, err
 // takeOver publishes machines with epochs above all known ones.
 func (s *Server) takeOver(ctx context.Context, l *machineList, above uint64) (*regionv1.PublishResponse, error) {
 	if above > 0 && len(l.items) != 1 {
-		return nil, invalid("above is the epoch of one machine: take %d machines over one by one", len(l.items))
+		return nil, invalid("the field above applies to a single machine: take over the %d machines one at a time", len(l.items))
 	}
 	w, taken, err := s.Ledger.TakeOver(ctx, l.items, above)
 	if err != nil {
@@ -60,15 +60,15 @@ func takeOverAdvice(t ledger.TakenOver, above uint64) string {
 	start := fleet.Command("machine", "takeover", string(t.Own.ID), "--state", "started")
 	switch {
 	case t.OnlyRow && above == 0 && t.Own.Epoch <= 2:
-		return epoch + fmt.Sprintf("no other copy is known in region %s: to take one over from another region, run on its worker there: %s, and then what that prints", t.Own.Location.Region, fleet.Command("machine", "move", string(t.Own.ID), "--to", t.Own.Location.String()))
+		return epoch + fmt.Sprintf("no other copy is known in region %s: to take over a copy in another region, run this on its worker, then the command that it prints: %s", t.Own.Location.Region, fleet.Command("machine", "move", string(t.Own.ID), "--to", t.Own.Location.String()))
 	case t.Own.State == claim.Started && len(t.Others) == 0:
-		return epoch + "this copy serves"
+		return epoch + "this copy serves traffic"
 	case t.Own.State == claim.Started:
-		return epoch + "this copy serves, and that of " + joinPlaces(t.Others) + " stops"
+		return epoch + "this copy serves traffic, and the copy on " + joinPlaces(t.Others) + " stops"
 	case len(t.Others) == 0:
-		return epoch + "this copy serves once it is started: " + start
+		return epoch + "this copy serves traffic once it is started: " + start
 	}
-	return epoch + joinPlaces(t.Others) + " serves until this copy is started: " + start
+	return epoch + joinPlaces(t.Others) + " serves traffic until this copy is started: " + start
 }
 
 // cancelledMoveAdvice tells what remains to be done if the take-over cancelled a move.
@@ -76,7 +76,7 @@ func cancelledMoveAdvice(t ledger.TakenOver) string {
 	if t.CancelledMove == "" {
 		return ""
 	}
-	return fmt.Sprintf("; it does not move to %s any more: if a copy runs there, stop that, and run there: %s", t.CancelledMove, fleet.Command("machine", "withdraw", string(t.Own.ID)))
+	return fmt.Sprintf("; the move to %s is cancelled: if a copy runs there, stop it, and run on that worker: %s", t.CancelledMove, fleet.Command("machine", "withdraw", string(t.Own.ID)))
 }
 
 // joinPlaces lists the places of rows.

@@ -100,12 +100,12 @@ func (s *Server) openWatch(ctx context.Context, req *regionv1.WatchQueryRequest)
 	}
 	id, err := uuid.Parse(req.GetId())
 	if err != nil {
-		return nil, invalid("watch id %q is no UUID", req.GetId())
+		return nil, invalid("watch id %q is not a valid UUID", req.GetId())
 	}
 	w, err := s.Live.Find(ctx, id)
 	if err == nil && req.GetSql() != "" && !w.Matches(req.GetSql(), valuesFromProto(req.GetArgs())) {
 		w.Release()
-		return nil, invalid("watch %v is of another query", id)
+		return nil, invalid("watch %v belongs to a different query", id)
 	}
 	return w, err
 }

@@ -150,11 +150,11 @@ func (a *queryAnswer) finish(finish *regionv1.QueryEnd) error {
 func queryError(caller context.Context, err error, limit time.Duration) error {
 	switch {
 	case err != nil && errors.Is(caller.Err(), context.DeadlineExceeded):
-		return status.Error(codes.DeadlineExceeded, "query was ended: it took longer than its caller waits")
+		return status.Error(codes.DeadlineExceeded, "query cancelled: the caller's deadline has passed")
 	case err == nil || caller.Err() != nil:
 		return grpcError(err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return status.Error(codes.ResourceExhausted, fmt.Sprintf("query was ended: over the limit of %v (time, the reader's included)", limit))
+		return status.Error(codes.ResourceExhausted, fmt.Sprintf("query cancelled: over the limit of %v, which includes the time to read the result", limit))
 	case grpcCode(err) == codes.Internal:
 		return grpcError(&invalidError{err})
 	}

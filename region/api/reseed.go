@@ -14,13 +14,13 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// Reseeder restores the region of a node from a copy.
+// Reseeder restores the region of a node from a checkpoint.
 type Reseeder interface {
-	// Prepare restores the copy of a node that was made before a time, or the newest if
-	// the time is zero. If there is no such copy, the error is fs.ErrNotExist.
+	// Prepare restores the checkpoint of a node that was made before a time, or the newest if
+	// the time is zero. If there is no such checkpoint, the error is fs.ErrNotExist.
 	Prepare(ctx context.Context, from, of string, at time.Time) (*regionv1.PrepareReseedResponse, error)
 	// Begin schedules the reseed and ends the process soon after it returns. `back` is
-	// a former generation to return to; zero means the prepared copy.
+	// a former generation to return to; zero means the prepared checkpoint.
 	Begin(g, back quic.Generation) error
 }
 
@@ -32,7 +32,7 @@ func (s *Server) PrepareReseed(ctx context.Context, req *regionv1.PrepareReseedR
 	}
 	out, err := s.Reseeds.Prepare(ctx, req.GetFrom(), req.GetOf(), at)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, status.Error(codes.NotFound, err.Error()) // another node may have access to the copy
+		return nil, status.Error(codes.NotFound, err.Error()) // another node may have access to the checkpoint
 	}
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())

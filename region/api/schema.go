@@ -41,7 +41,7 @@ func (s *Server) ApplySchema(ctx context.Context, req *regionv1.ApplySchemaReque
 		return nil, grpcError(err)
 	}
 	if len(req.GetWho()) > maxWho {
-		return nil, grpcError(invalid("who of %d bytes is over the limit of %d", len(req.GetWho()), maxWho))
+		return nil, grpcError(invalid("the field who has %d bytes, over the limit of %d", len(req.GetWho()), maxWho))
 	}
 	load.Who, load.Hash = req.GetWho(), req.GetHash()
 	p, err := s.Schemas.LoadSchema(ctx, load)
@@ -59,11 +59,11 @@ func (s *Server) AddSchema(ctx context.Context, req *regionv1.AddSchemaRequest) 
 	}
 	for _, t := range tables {
 		if t.Kind == 0 {
-			return nil, grpcError(invalid("table %s is local: put it into the schema files of the node", t.Name))
+			return nil, grpcError(invalid("table %s is local: define it in the node's schema files", t.Name))
 		}
 	}
 	if len(req.GetWho()) > maxWho {
-		return nil, grpcError(invalid("who of %d bytes is over the limit of %d", len(req.GetWho()), maxWho))
+		return nil, grpcError(invalid("the field who has %d bytes, over the limit of %d", len(req.GetWho()), maxWho))
 	}
 	p, err := s.Schemas.LoadSchema(ctx, ddl.Load{Tables: tables, Add: true, Who: req.GetWho()})
 	if err != nil {

@@ -31,7 +31,7 @@ func (s *Server) Wait(ctx context.Context, req *regionv1.WaitRequest) (*regionv1
 		case err == nil:
 			points = append(points, p)
 		case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
-			lacks = append(lacks, &regionv1.Lack{Reason: fmt.Sprintf("nothing of the actor of %s was received", text)})
+			lacks = append(lacks, &regionv1.Lack{Reason: fmt.Sprintf("no write was received from the actor of %s", text)})
 		default:
 			return nil, grpcError(err)
 		}

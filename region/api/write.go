@@ -39,7 +39,7 @@ func (s *Server) Publish(ctx context.Context, req *regionv1.PublishRequest) (*re
 		return out, grpcError(err)
 	}
 	if req.GetAbove() > 0 {
-		return nil, grpcError(invalid("above is for a take-over: set take_over"))
+		return nil, grpcError(invalid("the field above is valid only in a take-over: set take_over"))
 	}
 	w, err := s.Ledger.Publish(ctx, list.items)
 	if err != nil {
@@ -85,7 +85,7 @@ func (s *Server) Reconcile(stream regionv1.RegionService_ReconcileServer) error 
 	if err != nil {
 		return grpcError(err)
 	}
-	s.reportMassEnd(stream.Context(), "a full list that was allowed to shrink", r.Written.MassEnd)
+	s.reportMassEnd(stream.Context(), "a reconcile with allow_shrink", r.Written.MassEnd)
 	return stream.SendAndClose(&regionv1.ReconcileResponse{
 		Written: writtenProto(r.Written), Ended: idStrings(r.Ended), Destroyed: idStrings(r.Destroyed),
 	})
@@ -119,14 +119,14 @@ func (s *Server) reconcile(stream regionv1.RegionService_ReconcileServer) (out l
 		}
 		if o := req.GetOptions(); o != nil {
 			if !first {
-				return out, false, invalid("options come first in the stream, or not at all")
+				return out, false, invalid("options must be the first message of the stream")
 			}
 			shrink, keep, confirm = o.GetAllowShrink(), o.GetKeepAddresses(), o.GetConfirm()
 			byPerson = confirm && !o.GetCompared()
 			continue
 		}
 		if confirm {
-			return out, false, invalid("confirm takes what the node has of its worker: no machine may follow")
+			return out, false, invalid("confirm accepts the machines that the node already has for its worker: send no machines with it")
 		}
 		if err := list.add(req.GetMachine()); err != nil {
 			return out, false, err
@@ -247,7 +247,7 @@ func (l *machineList) add(m *regionv1.Machine) error {
 	at := len(l.items) + 1
 	switch {
 	case m == nil:
-		return invalid("machine %d: it is missing", at)
+		return invalid("machine %d is empty", at)
 	case at > l.maxMachines:
 		return invalid("machine %d: the list is over the limit of %d machines", at, l.maxMachines)
 	case l.usedBytes+proto.Size(m) > l.maxBytes:
@@ -262,7 +262,7 @@ func (l *machineList) add(m *regionv1.Machine) error {
 		return invalid("machine %d: %w", at, err)
 	}
 	if first, ok := l.positions[in.Machine.ID]; ok {
-		return invalid("machine %d: id %q is there already, as machine %d", at, in.Machine.ID, first)
+		return invalid("machine %d: duplicate id %q, first used by machine %d", at, in.Machine.ID, first)
 	}
 	l.positions[in.Machine.ID] = at
 	l.usedBytes += proto.Size(m)

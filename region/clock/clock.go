@@ -106,9 +106,9 @@ func (m *Monitor) setVerdict(v hlc.Verdict) {
 	switch {
 	case last.Agrees == v.Agrees:
 	case v.Agrees:
-		m.cfg.Logger.Info("this host's clock is its peers' again", "peers", v.Peers)
+		m.cfg.Logger.Info("this host's clock agrees with its peers again", "peers", v.Peers)
 	default:
-		m.cfg.Logger.Error("this host's clock differs from its peers'", "median", v.Difference(), "peers", v.Peers)
+		m.cfg.Logger.Error("this host's clock differs from the clocks of its peers", "median", v.Difference(), "peers", v.Peers)
 	}
 }
 

@@ -81,7 +81,7 @@ func (p *Peers) askTime(ctx context.Context, node record.Node) (hlc.Reading, err
 // Answer answers a question with peer.ClockTag.
 func (p *Peers) Answer(context.Context, record.Node, []byte) ([]byte, error) {
 	if p.Frozen() {
-		return nil, errors.New("egress is frozen")
+		return nil, errors.New("outgoing traffic is frozen by the control file")
 	}
 	return binary.BigEndian.AppendUint64(nil, uint64(max(0, p.Now().UnixMilli()))), nil
 }
@@ -90,11 +90,11 @@ func (p *Peers) Answer(context.Context, record.Node, []byte) ([]byte, error) {
 // versions may send.
 func readTime(b []byte) (time.Time, error) {
 	if len(b) < 8 {
-		return time.Time{}, fmt.Errorf("time of %d bytes", len(b))
+		return time.Time{}, fmt.Errorf("the peer's clock reading is too short (%d bytes)", len(b))
 	}
 	ms := binary.BigEndian.Uint64(b)
 	if ms >= maxUnixMilli {
-		return time.Time{}, errors.New("time out of range")
+		return time.Time{}, errors.New("the peer's clock reading is out of range")
 	}
 	return time.UnixMilli(int64(ms)), nil
 }

@@ -287,7 +287,7 @@ func TestPublishedRustClientResumes(t *testing.T) {
 type cutOffs struct{ seen chan string }
 
 func (c cutOffs) Write(line []byte) (int, error) {
-	if strings.Contains(string(line), "cut off") {
+	if strings.Contains(string(line), "stopped reading") {
 		select {
 		case c.seen <- string(line):
 		default:

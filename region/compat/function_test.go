@@ -32,7 +32,7 @@ func TestFunctionsOfCorrosionWorkInAllStatements(t *testing.T) {
 	s.answers("/v1/transactions", `[["UPDATE machines SET app = 'web' WHERE corro_json_contains(?, metadata)", ["{\"n\": 2}"]]]`, 200, `"rows_affected":1`)
 	s.answers("/v1/queries", `{"query": "SELECT sum(value) FROM generate_series(1, ?)", "params": [4], "named_params": { }}`, 200, `[1,[10]]`)
 	s.answers("/v1/queries", `{"query": "SELECT soundex(:a)", "params": [], "named_params": {":a": "Robert"}}`, 200, `["R163"]`)
-	s.answers("/v1/queries", `{"query": "SELECT ?", "params": [1], "named_params": {":a": 1}}`, 422, "not both")
+	s.answers("/v1/queries", `{"query": "SELECT ?", "params": [1], "named_params": {":a": 1}}`, 422, "cannot be combined")
 
 	matches := s.stream(h2, "POST", "/v1/subscriptions?skip_rows=true", quoted(`SELECT id FROM machines WHERE corro_json_contains('{"n": 9}', metadata)`))
 	series := s.stream(h2, "POST", "/v1/subscriptions?skip_rows=true", quoted(`SELECT id, value FROM generate_series(9, port), machines`))

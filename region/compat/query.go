@@ -101,7 +101,7 @@ func corrosionError(err error) error {
 	case errors.As(err, &limit) && limit.What == "time":
 		return fmt.Errorf("interrupted: %s", text)
 	case privateName.MatchString(text):
-		return fmt.Errorf("%s: this node keeps its books otherwise; to read after a write add ?after=ACTOR_ID:VERSION, from that write's answer, to /v1/queries", text)
+		return fmt.Errorf("%s: Firebreak does not have Corrosion's internal tables and functions; to read your own write, add ?after=ACTOR_ID:VERSION from the write's response to /v1/queries", text)
 	case strings.Contains(text, "statement writes"), strings.Contains(text, "is not allowed here"):
 		return fmt.Errorf("statement is not readonly: %s", text)
 	}

@@ -20,7 +20,7 @@ type statement struct {
 }
 
 // errShape tells that a JSON value is no statement.
-var errShape = errors.New("data is no statement: want a string, [string], [string, [values]], [string, {names}] or {query, params, named_params}")
+var errShape = errors.New("data is not a valid statement: want a string, [string], [string, [values]], [string, {names}] or {query, params, named_params}")
 
 // parameterError tells that the statement has no parameter of this name.
 type parameterError struct{ name string }
@@ -85,7 +85,7 @@ func parseObject(raw json.RawMessage) (statement, error) {
 	}
 	switch {
 	case !empty(o.Params) && !empty(o.Named):
-		return statement{}, fmt.Errorf("%w; not both params and named_params", errShape)
+		return statement{}, fmt.Errorf("%w; params and named_params cannot be combined", errShape)
 	case !null(o.Params) && empty(o.Named):
 		return positional(*o.Query, o.Params)
 	case !null(o.Named):

@@ -75,7 +75,7 @@ func (h *Handler) health(w http.ResponseWriter, r *http.Request) {
 		}
 		var err error
 		if most[name], err = strconv.ParseFloat(text, 64); err != nil {
-			writeError(w, http.StatusBadRequest, fmt.Errorf("%s %q is no number", name, text))
+			writeError(w, http.StatusBadRequest, fmt.Errorf("%s %q is not a number", name, text))
 			return
 		}
 	}

@@ -28,7 +28,7 @@ func parseStart(r *http.Request) (startAt, error) {
 	var err error
 	if text := q.Get("from"); text != "" {
 		if p.from, err = strconv.ParseUint(text, 10, 64); err != nil {
-			return p, fmt.Errorf("from %q is no change id", text)
+			return p, fmt.Errorf("from %q is not a valid change id", text)
 		}
 	}
 	if text := q.Get("skip_rows"); text != "" {
@@ -163,7 +163,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, watch *live.Watc
 // abort ends a response that the client does not read or has left.
 func (h *Handler) abort(r *http.Request, out *stream) {
 	if errors.Is(out.err, os.ErrDeadlineExceeded) {
-		h.Logger.Info("a client that did not read was cut off", "path", r.URL.Path, "client", r.RemoteAddr, "after", h.Stall)
+		h.Logger.Info("disconnected a subscriber that stopped reading", "path", r.URL.Path, "client", r.RemoteAddr, "after", h.Stall)
 	}
 	panic(http.ErrAbortHandler)
 }
@@ -206,7 +206,7 @@ func (h *Handler) endStream(out *stream, err error) {
 	if !mayResume {
 		out.line(errorLine(err))
 		out.flush()
-		h.Logger.Warn("a subscription ended", "err", err)
+		h.Logger.Warn("subscription closed", "err", err)
 	}
 	panic(http.ErrAbortHandler)
 }

@@ -26,7 +26,7 @@ func secondsParameter(r *http.Request, name string, other time.Duration) (time.D
 	}
 	n, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(n >= 0) { // the negated comparison is also true for NaN
-		return 0, fmt.Errorf("%s %q is no number of seconds", name, text)
+		return 0, fmt.Errorf("%s %q is not a valid number of seconds", name, text)
 	}
 	return time.Duration(min(n, maxTimeout.Seconds()) * float64(time.Second)), nil
 }

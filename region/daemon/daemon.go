@@ -49,7 +49,7 @@ type TakenError struct {
 }
 
 func (e *TakenError) Error() string {
-	return fmt.Sprintf("worker %v already has a daemon (%.100q), which is its only one: stop that first",
+	return fmt.Sprintf("worker %v already has a daemon (%.100q) and can have only one: stop that daemon first",
 		e.Worker, e.Client)
 }
 

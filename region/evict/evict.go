@@ -75,8 +75,8 @@ func (e *Evictor) Evict(
 		return 0, 0, err
 	}
 	if machines > 0 && !allowShrink {
-		return 0, 0, fmt.Errorf("worker %q: %w: it has %d machines, which would go out of service everywhere; "+
-			"if its host is gone too, allow it (--allow-shrink)", worker, admin.ErrInUse, machines)
+		return 0, 0, fmt.Errorf("worker %q: %w: it has %d machines, which would stop getting traffic; "+
+			"if its host is gone too, pass --allow-shrink", worker, admin.ErrInUse, machines)
 	}
 	boot = max(boot, at.Incarnation.Boot)
 	at, err = e.Store.Evict(ctx, name, record.Position{Incarnation: record.Incarnation{Node: name, Boot: boot}})
@@ -137,14 +137,14 @@ func (e *Evictor) findEnd(
 		at = known
 	}
 	if by != "" {
-		return 0, at, true, fmt.Errorf("node %q is connected with it; stop it first, "+
-			"or if it has just ended, try again in a few seconds", by)
+		return 0, at, true, fmt.Errorf("node %q is still connected to it; stop it first, "+
+			"or if it has just stopped, try again in a few seconds", by)
 	}
 	return boot, at, false, nil
 }
 
 var (
-	errRuns      = errors.New("its node runs; stop it first")
+	errRuns      = errors.New("its node is still running; stop it first")
 	errJustEnded = errors.New("its node does not answer, but did a few seconds ago; try again in a few seconds")
 )
 

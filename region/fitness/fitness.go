@@ -73,7 +73,7 @@ func Judge(r Round) Verdict {
 		return Verdict{Reason: "no other node of the region is known yet, and seeds are configured"}
 	}
 	slices.Sort(missing)
-	return Verdict{Missing: missing[0], Reason: fmt.Sprintf("caught up with %d of %d other known nodes, %d of them fit; missing: %s",
+	return Verdict{Missing: missing[0], Reason: fmt.Sprintf("caught up with only %d of %d other known nodes, of which %d are caught up themselves; missing: %s",
 		caught, len(r.Known), vouched-1, firstNames(missing, 5))}
 }
 

@@ -91,14 +91,14 @@ func New(cfg Config) *Monitor {
 		cfg: cfg,
 		fitGauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_region_fit",
-			Help: "1 while this node may speak for its region.",
+			Help: "1 while this node has caught up with its region.",
 		}),
 		rounds: promauto.With(cfg.Metrics).NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_region_catchup_rounds_total",
-			Help: "Rounds of catching up with every known node, by outcome.",
+			Help: "Attempts to catch up with all known nodes of the region, by outcome.",
 		}, []string{"outcome"}),
 		roundWanted: make(chan struct{}, 1),
-		lastRound:   round{verdict: Verdict{Reason: "not yet caught up since its start"}},
+		lastRound:   round{verdict: Verdict{Reason: "the node has not caught up since it started"}},
 	}
 	m.gateway.Store(cfg.Gateway)
 	return m
@@ -117,7 +117,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 	requested := false
 	for {
 		if err := m.catchUp(ctx, requested); err != nil && ctx.Err() == nil {
-			m.cfg.Logger.Warn("could not judge fitness", "err", err)
+			m.cfg.Logger.Warn("cannot check whether this node has caught up", "err", err)
 			if backoff.Wait(ctx, firstRoundInterval) != nil {
 				return nil
 			}

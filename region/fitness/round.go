@@ -157,6 +157,6 @@ func (m *Monitor) recordRound(r round) {
 		m.fitGauge.Set(1)
 	}
 	if first {
-		m.cfg.Logger.Info("fit: caught up with the region since the start")
+		m.cfg.Logger.Info("caught up with the region after starting")
 	}
 }

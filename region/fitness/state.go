@@ -68,7 +68,7 @@ func (m *Monitor) UnfitReason() string {
 	if err := m.cfg.SchemaPending(); err != nil {
 		return err.Error()
 	}
-	return "the last rounds of catching up did not end"
+	return "the last attempts to catch up did not finish"
 }
 
 // MissingNode names a node without which this one has not become fit within
@@ -87,7 +87,7 @@ func (m *Monitor) MissingNode() string {
 func (m *Monitor) WaitFitOrAlone(ctx context.Context) error {
 	last, err := m.nextRound(ctx)
 	if err == nil && !last.verdict.Fit && !m.IsAlone() {
-		return fmt.Errorf("not fit: %s", last.verdict.Reason)
+		return fmt.Errorf("not caught up with the region: %s", last.verdict.Reason)
 	}
 	return err
 }

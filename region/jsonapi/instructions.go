@@ -12,7 +12,7 @@ import (
 // instructions streams instructions to a daemon until it disconnects.
 func (h *handler) instructions(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet { // a HEAD request would never end
-		httpapi.Fail(w, httpapi.Refusal(http.StatusMethodNotAllowed, "instructions are followed with GET"))
+		httpapi.Fail(w, httpapi.Refusal(http.StatusMethodNotAllowed, "use GET to stream instructions"))
 		return
 	}
 	out := h.Stream(w, r)

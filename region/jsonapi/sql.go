@@ -52,7 +52,7 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request) {
 	}))
 	if out == nil {
 		if err == nil {
-			err = status.Error(codes.Internal, "the query gave no answer")
+			err = status.Error(codes.Internal, "the query returned no response")
 		}
 		httpapi.Fail(w, err)
 		return

@@ -34,9 +34,9 @@ func (h *handler) watch(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case r.Method != http.MethodGet: // a HEAD request would never end
-		httpapi.Fail(w, httpapi.Refusal(http.StatusMethodNotAllowed, "a watch is followed with GET"))
+		httpapi.Fail(w, httpapi.Refusal(http.StatusMethodNotAllowed, "use GET to start a watch"))
 	case given != 1:
-		httpapi.Fail(w, status.Error(codes.InvalidArgument, "want one of sql, app and table"))
+		httpapi.Fail(w, status.Error(codes.InvalidArgument, "set exactly one of the parameters sql, app and table"))
 	case q.Get("sql") != "":
 		h.watchQuery(w, r, last)
 	default:
@@ -50,7 +50,7 @@ func queryWatch(r *http.Request, last string) (*regionv1.WatchQueryRequest, erro
 	stmt := httpapi.Statement{SQL: r.URL.Query().Get("sql")}
 	if text := r.URL.Query().Get("args"); text != "" {
 		if err := httpapi.Decode([]byte(text), &stmt.Args); err != nil {
-			return nil, status.Errorf(codes.InvalidArgument, "args %.80q: want a JSON array, as [\"web\"]", text)
+			return nil, status.Errorf(codes.InvalidArgument, "args %.80q: want a JSON array, such as [\"web\"]", text)
 		}
 	}
 	args, err := stmt.Values()
@@ -64,7 +64,7 @@ func queryWatch(r *http.Request, last string) (*regionv1.WatchQueryRequest, erro
 	id, text, _ := strings.Cut(last, ":")
 	from, err := strconv.ParseUint(text, 10, 64)
 	if id == "" || err != nil {
-		return nil, status.Errorf(codes.InvalidArgument, "%q is no event id of a query's watch", last)
+		return nil, status.Errorf(codes.InvalidArgument, "%q is not a valid event id for a query watch", last)
 	}
 	req.Id, req.From = id, &from
 	return req, nil
@@ -141,7 +141,7 @@ func (h *handler) watchRows(w http.ResponseWriter, r *http.Request, last string)
 	if last != "" {
 		var err error
 		if add.Position, err = base64.RawURLEncoding.DecodeString(last); err != nil {
-			httpapi.Fail(w, status.Errorf(codes.InvalidArgument, "%q is no event id of a watch", last))
+			httpapi.Fail(w, status.Errorf(codes.InvalidArgument, "%q is not a valid event id for this watch", last))
 			return
 		}
 	}

@@ -104,7 +104,7 @@ func (l *Ledger) endMachine(tx store.Tx, id fleet.MachineID, why claim.EndReason
 type ShrinkError struct{ Ends, Claims int }
 
 func (e *ShrinkError) Error() string {
-	return fmt.Sprintf("the list would end %d of the %d machines of this worker: an empty list, or one that ends more than half and more than %d, needs allow_shrink (--allow-shrink)", e.Ends, e.Claims, fleet.UncheckedEnds)
+	return fmt.Sprintf("the list would withdraw %d of the %d machines of this worker: a list that is empty, or withdraws more than half and more than %d, needs allow_shrink (--allow-shrink)", e.Ends, e.Claims, fleet.UncheckedEnds)
 }
 
 // LostAddressError refuses a list that has no addresses for running machines that have
@@ -112,8 +112,8 @@ func (e *ShrinkError) Error() string {
 type LostAddressError struct{ IDs []fleet.MachineID }
 
 func (e *LostAddressError) Error() string {
-	return fmt.Sprintf("machine %q runs with an address, and the list has none for it (so for %d machines in all): it would get no traffic. Give its addresses, or allow this with allow_shrink (--allow-shrink). "+
-		"If every machine that this node lists for the worker still runs, confirm that: %s", e.IDs[0], len(e.IDs), fleet.Command("machine", "confirm"))
+	return fmt.Sprintf("machine %q is running with an address, but the list gives it none (machines affected: %d), so it would get no traffic. Add its addresses, or pass allow_shrink (--allow-shrink). "+
+		"If every machine that this node lists for the worker is still running, confirm them: %s", e.IDs[0], len(e.IDs), fleet.Command("machine", "confirm"))
 }
 
 // MassEnd describes a call that ended most machines of a worker. Machines that were

@@ -14,7 +14,7 @@ type DestroyedError struct {
 }
 
 func (e *DestroyedError) Error() string {
-	return fmt.Sprintf("machine %q was destroyed on worker %q: its id does not start again for 24 hours, and longer while a worker claims it; use another id", e.ID, e.By)
+	return fmt.Sprintf("machine %q was destroyed on worker %q: its id cannot be reused for 24 hours, or while a worker still claims it; use another id", e.ID, e.By)
 }
 
 // UnknownError tells that a machine does not run on a worker, or that the region has no
@@ -43,11 +43,11 @@ func (e *HandoverError) Error() string { return fmt.Sprintf("machine %q: %s", e.
 // unlistedError refuses a hand-over because the daemon has not sent its list since the
 // node started.
 func (l *Ledger) unlistedError(id fleet.MachineID) error {
-	return &HandoverError{id, fmt.Sprintf("the daemon of worker %q has not said what runs there since the node started: it must reconcile, or, if every machine that this node lists for the worker still runs, confirm that on its host: %s; then repeat this", l.cfg.Worker, fleet.Command("machine", "confirm"))}
+	return &HandoverError{id, fmt.Sprintf("the daemon of worker %q has not listed its machines since the node started: let it reconcile, or, if every machine that this node lists for the worker is still running, confirm them on its host: %s; then try again", l.cfg.Worker, fleet.Command("machine", "confirm"))}
 }
 
 func (l *Ledger) yieldsError(id fleet.MachineID) error {
-	return &HandoverError{id, fmt.Sprintf("the copy on worker %q is being stopped, as another one runs: once it has ended, boot a new copy, and repeat this with --app", l.cfg.Worker)}
+	return &HandoverError{id, fmt.Sprintf("the copy on worker %q is being stopped because another copy is running: once it has stopped, boot a new copy, and try again with --app", l.cfg.Worker)}
 }
 
 func (l *Ledger) noCopyError(id fleet.MachineID, above uint64) error {
@@ -55,9 +55,9 @@ func (l *Ledger) noCopyError(id fleet.MachineID, above uint64) error {
 	if above > 0 {
 		command += fmt.Sprintf(" --above %d", above)
 	}
-	text := fmt.Sprintf("there is no copy on worker %q to take over with: boot one, and say what it is: %s --app APP --address IP --port PORT", l.cfg.Worker, command)
+	text := fmt.Sprintf("worker %q has no copy of the machine: boot one, then run: %s --app APP --address IP --port PORT", l.cfg.Worker, command)
 	if above == 0 {
-		text += fmt.Sprintf("; if it runs in another region, run on its worker there: %s, and then what that prints", fleet.Command("machine", "move", string(id), "--to", l.self.String()))
+		text += fmt.Sprintf("; if the machine runs in another region, run this on its worker, then the command that it prints: %s", fleet.Command("machine", "move", string(id), "--to", l.self.String()))
 	}
 	return &HandoverError{id, text}
 }
@@ -70,6 +70,6 @@ func contestedError(id fleet.MachineID, rows []claim.Row) error {
 		}
 		text += " " + r.Location.String()
 	}
-	return &HandoverError{id, fmt.Sprintf("%s, which may be two machines of one id: to keep one, run on its worker: %s; to end them all: %s",
+	return &HandoverError{id, fmt.Sprintf("%s, so two machines may share this id: to keep one, run on its worker: %s; to destroy them all: %s",
 		text, fleet.Command("machine", "takeover", string(id)), fleet.Command("machine", "destroy", string(id), "--all"))}
 }

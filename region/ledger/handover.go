@@ -26,7 +26,7 @@ type TakenOver struct {
 // another region; zero means none. Either all machines are written or none.
 func (l *Ledger) TakeOver(ctx context.Context, list []machine.Input, above uint64) (out Written, taken []TakenOver, err error) {
 	if rows := countRows(list); rows > record.MaxRecords {
-		return out, nil, &LimitError{fmt.Sprintf("%d rows (machines and their health) are over the limit of %d of one take-over: take them over in parts", rows, record.MaxRecords)}
+		return out, nil, &LimitError{fmt.Sprintf("%d rows (machines and their health) are over the limit of %d per take-over: take them over in smaller batches", rows, record.MaxRecords)}
 	}
 	unlock, err := l.lockWritesIndexed(ctx)
 	if err != nil {
@@ -81,7 +81,7 @@ func (l *Ledger) takeOverRow(f machineRows, in machine.Input, above uint64) (tab
 	}
 	var ok bool
 	if m.Epoch, ok = claim.NextEpoch(f.rows, above); !ok {
-		return m, &HandoverError{m.ID, "no epoch is left for a take-over: destroy the machine, and use another id"}
+		return m, &HandoverError{m.ID, "the machine has reached the highest possible epoch and cannot be taken over again: destroy it, and use another id"}
 	}
 	m.MovedTo = ""
 	return m, nil
@@ -125,7 +125,7 @@ func (l *Ledger) Move(ctx context.Context, id fleet.MachineID, to claim.Location
 			return err
 		}
 		if f.own.State != claim.Started {
-			return &HandoverError{id, fmt.Sprintf("it is %v on worker %q: a machine moves once it is started", f.own.State, l.cfg.Worker)}
+			return &HandoverError{id, fmt.Sprintf("it is %v on worker %q: only a started machine can be moved", f.own.State, l.cfg.Worker)}
 		}
 		f.own.MovedTo = to.String()
 		own = f.own.Claim(l.cfg.Region)

@@ -28,7 +28,7 @@ func (e *LimitError) Error() string { return e.Reason }
 // Publish writes machines in one transaction: all of them, or none.
 func (l *Ledger) Publish(ctx context.Context, list []machine.Input) (out Written, err error) {
 	if rows := countRows(list); rows > record.MaxRecords {
-		return out, &LimitError{fmt.Sprintf("%d rows (machines and their health) are over the limit of %d of one publish: send them as a stream", rows, record.MaxRecords)}
+		return out, &LimitError{fmt.Sprintf("%d rows (machines and their health) are over the limit of %d per publish: send them as a stream", rows, record.MaxRecords)}
 	}
 	unlock, err := l.lockWrites(ctx)
 	if err != nil {
@@ -213,7 +213,7 @@ func splitList(list []machine.Input) [][]machine.Input {
 // (0) deletes the row.
 func (l *Ledger) SetHealth(ctx context.Context, list []table.HealthRow) (out Written, err error) {
 	if len(list) > record.MaxRecords {
-		return out, &LimitError{fmt.Sprintf("%d rows are over the limit of %d of one call", len(list), record.MaxRecords)}
+		return out, &LimitError{fmt.Sprintf("%d rows are over the limit of %d per call", len(list), record.MaxRecords)}
 	}
 	unlock, err := l.lockWrites(ctx)
 	if err != nil {

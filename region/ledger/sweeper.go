@@ -34,11 +34,11 @@ func NewSweeper(remover *Remover, log *slog.Logger, reg prometheus.Registerer) *
 		log:     log,
 		removedRows: promauto.With(reg).NewCounter(prometheus.CounterOpts{
 			Name: "firebreak_region_settled_total",
-			Help: "Rows of ended machines that were removed.",
+			Help: "Rows of ended machines that were deleted.",
 		}),
 		waitingRows: promauto.With(reg).NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_region_unsettled",
-			Help: "Rows of ended machines that wait for a node that is down: start it, or evict it.",
+			Help: "Rows of ended machines that cannot be deleted while a node is down. Start that node, or evict it.",
 		}),
 	}
 }
@@ -52,7 +52,7 @@ func (s *Sweeper) Run(ctx context.Context) error {
 		removed, waiting, err := s.remover.RemoveEnded(round)
 		cancel()
 		if err != nil {
-			s.log.Debug("ended machines wait", "waiting", waiting, "err", err)
+			s.log.Debug("cannot delete the rows of ended machines yet", "waiting", waiting, "err", err)
 		}
 		s.removedRows.Add(float64(removed))
 		s.waitingRows.Set(float64(waiting))
@@ -66,7 +66,7 @@ func (s *Sweeper) Run(ctx context.Context) error {
 		}
 	}
 	if err := s.remover.SaveDestroyTimes(); err != nil {
-		s.log.Warn("destroyed machines will be remembered for longer", "err", err)
+		s.log.Warn("cannot save when machines were destroyed: their ids will stay blocked for longer", "err", err)
 	}
 	return nil
 }

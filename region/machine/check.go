@@ -25,7 +25,7 @@ type NotOwnerError struct {
 }
 
 func (e *NotOwnerError) Error() string {
-	return fmt.Sprintf("machine %q is in the name of worker %q, its owner; this node is %q and writes only rows in its own name", e.ID, e.Owner, e.Self)
+	return fmt.Sprintf("machine %q belongs to worker %q, but this node is %q and can write only its own machines", e.ID, e.Owner, e.Self)
 }
 
 // Input is a validated machine as the daemon described it. The fields that the node
@@ -62,7 +62,7 @@ func (in *Input) checkFields(p *regionv1.Machine) error {
 		return err
 	}
 	if p.GetEpoch() != 0 || p.GetGrant() != 0 || p.GetMovedTo() != "" || p.GetWhy() != regionv1.EndWhy_END_WHY_UNSPECIFIED {
-		return fmt.Errorf("epoch, grant, moved_to and why are set by the node: leave them out")
+		return fmt.Errorf("epoch, grant, moved_to and why are set by the node: omit them")
 	}
 	var err error
 	if m.State, err = CheckState(p.GetState()); err != nil {
@@ -130,9 +130,9 @@ func CheckState(s regionv1.MachineState) (claim.State, error) {
 	case regionv1.MachineState_MACHINE_STATE_UNSPECIFIED:
 		return 0, fmt.Errorf("state is missing: want starting, started or stopping")
 	case regionv1.MachineState_MACHINE_STATE_ENDED:
-		return 0, fmt.Errorf("state ended is not published: withdraw the machine")
+		return 0, fmt.Errorf("state ended cannot be published: withdraw the machine instead")
 	}
-	return 0, fmt.Errorf("state %v is not published: want starting, started or stopping", s)
+	return 0, fmt.Errorf("state %v cannot be published: want starting, started or stopping", s)
 }
 
 func checkServices(ps []*regionv1.Service) ([]table.Service, error) {
@@ -165,7 +165,7 @@ func CheckObject(what, text string) error {
 		return nil
 	}
 	if !json.Valid([]byte(text)) || !strings.HasPrefix(strings.TrimLeft(text, " \t\r\n"), "{") {
-		return fmt.Errorf("%s is no JSON object", what)
+		return fmt.Errorf("%s is not a JSON object", what)
 	}
 	return nil
 }

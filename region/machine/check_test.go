@@ -62,8 +62,8 @@ func TestBadMachinesAreRefusedWithTheLimitOrRule(t *testing.T) {
 		{"app that ends in a dash", func(m *regionv1.Machine) { m.App = "web-" }, "lower-case"},
 		{"no state", func(m *regionv1.Machine) { m.State = 0 }, "state is missing"},
 		{"ended", func(m *regionv1.Machine) { m.State = regionv1.MachineState_MACHINE_STATE_ENDED }, "withdraw"},
-		{"moved", func(m *regionv1.Machine) { m.State = regionv1.MachineState_MACHINE_STATE_MOVED }, "not published"},
-		{"unknown state", func(m *regionv1.Machine) { m.State = 99 }, "not published"},
+		{"moved", func(m *regionv1.Machine) { m.State = regionv1.MachineState_MACHINE_STATE_MOVED }, "cannot be published"},
+		{"unknown state", func(m *regionv1.Machine) { m.State = 99 }, "cannot be published"},
 		{"unknown health", func(m *regionv1.Machine) { m.Health = 99 }, "health"},
 		{"forged epoch", func(m *regionv1.Machine) { m.Epoch = 1<<64 - 1 }, "set by the node"},
 		{"forged grant", func(m *regionv1.Machine) { m.Grant = 1 }, "set by the node"},
@@ -79,9 +79,9 @@ func TestBadMachinesAreRefusedWithTheLimitOrRule(t *testing.T) {
 		{"port 0", func(m *regionv1.Machine) { m.Services[0].Port = 0 }, "1..65535"},
 		{"port 70000", func(m *regionv1.Machine) { m.Services[0].Port = 70000 }, "1..65535"},
 		{"long metadata", func(m *regionv1.Machine) { m.Metadata = `{"a":"` + strings.Repeat("x", fleet.MaxMetadata) + `"}` }, "limit of 16384"},
-		{"metadata that is a list", func(m *regionv1.Machine) { m.Metadata = `[1]` }, "no JSON object"},
-		{"metadata that is a word", func(m *regionv1.Machine) { m.Metadata = `{} x` }, "no JSON object"},
-		{"resources that are no JSON", func(m *regionv1.Machine) { m.Resources = `{` }, "no JSON object"},
+		{"metadata that is a list", func(m *regionv1.Machine) { m.Metadata = `[1]` }, "not a JSON object"},
+		{"metadata that is a word", func(m *regionv1.Machine) { m.Metadata = `{} x` }, "not a JSON object"},
+		{"resources that are no JSON", func(m *regionv1.Machine) { m.Resources = `{` }, "not a JSON object"},
 		{"giant row", func(m *regionv1.Machine) { m.Image = strings.Repeat("x", 64<<10) }, "limit of 65536"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

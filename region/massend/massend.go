@@ -87,7 +87,7 @@ func Open(cfg Config) *Recorder {
 		err = json.Unmarshal(b, &r.last)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		cfg.Logger.Warn("it is not known whether much of this worker has just ended", "err", err)
+		cfg.Logger.Warn("cannot read the record of this worker's last mass withdrawal", "err", err)
 	}
 	return r
 }
@@ -137,10 +137,10 @@ func (r *Recorder) MassEnded(by string, loss ledger.MassEnd) {
 	sourced := func(m table.Machine) bool { return trait.Of(m.Metadata).Source != "" }
 	mass.CanRepublish = err == nil && !slices.ContainsFunc(loss.Ended, sourced) // their daemon would end them again
 	if err != nil {
-		r.cfg.Logger.Error("could not write down which machines ended", "err", err)
+		r.cfg.Logger.Error("cannot save the list of withdrawn machines", "err", err)
 	}
 	r.save(mass)
-	r.cfg.Logger.Warn("one call ended much of this worker", "ended", len(loss.Ended), "of", loss.Total, "by", by)
+	r.cfg.Logger.Warn("one call withdrew most machines of this worker", "ended", len(loss.Ended), "of", loss.Total, "by", by)
 }
 
 // stillEnded returns the lines of machinesFile for machines that an earlier call ended
@@ -180,7 +180,7 @@ func (r *Recorder) save(mass massEnd) {
 		err = renameio.WriteFile(r.path, b, 0o600)
 	}
 	if err != nil {
-		r.cfg.Logger.Error("could not write down that much of this worker ended", "err", err)
+		r.cfg.Logger.Error("cannot save the record of a mass withdrawal", "err", err)
 	}
 }
 

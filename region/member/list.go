@@ -22,7 +22,7 @@ func (t *Tracker) List(ctx context.Context) []*regionv1.Member {
 	}
 	evicted, err := read.EvictedBoots(ctx, t.cfg.Store, names...)
 	if err != nil {
-		t.cfg.Logger.Warn("the list of members may have evicted ones", "err", err)
+		t.cfg.Logger.Warn("cannot read evictions: the member list may include evicted nodes", "err", err)
 	}
 	var out []*regionv1.Member
 	for _, p := range peers {
@@ -38,7 +38,7 @@ func (t *Tracker) List(ctx context.Context) []*regionv1.Member {
 	}
 	known, err := t.cfg.Known(ctx)
 	if err != nil {
-		t.cfg.Logger.Warn("the list of members may lack dead ones", "err", err)
+		t.cfg.Logger.Warn("cannot read the known nodes: the member list may be missing dead nodes", "err", err)
 	}
 	return append(out, t.membersKnownByRows(known, names)...)
 }

@@ -76,8 +76,8 @@ func New(cfg Config) *Tracker {
 		cfg: cfg,
 		suspectsGauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_region_suspect_workers",
-			Help: "Workers whose node is dead or restarting: " +
-				"start it, or evict one that will not come back (firebreak worker evict).",
+			Help: "Workers whose node is dead or restarting. " +
+				"Start the node, or run 'firebreak worker evict' if it will not come back.",
 		}),
 		wake:          make(chan struct{}, 1),
 		everConnected: map[record.Node]bool{},

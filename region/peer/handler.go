@@ -34,7 +34,7 @@ type Handler struct {
 func NewHandler(cfg HandlerConfig) *Handler {
 	return &Handler{cfg: cfg, strayFrames: promauto.With(cfg.Metrics).NewCounter(prometheus.CounterOpts{
 		Name: "firebreak_region_stray_frames_total",
-		Help: "Frames of a lane that a region does not have; dropped.",
+		Help: "Replication frames dropped because they are for a database (lane) that region nodes do not have.",
 	})}
 }
 
@@ -58,14 +58,14 @@ func (h *Handler) PeerChanged(p mesh.Peer, connected bool) {
 // Answer implements [mesh.Handler].
 func (h *Handler) Answer(ctx context.Context, from mesh.Peer, question []byte) ([]byte, error) {
 	if len(question) == 0 {
-		return nil, errors.New("empty question")
+		return nil, errors.New("empty request from a peer")
 	}
 	if question[0] == runner.QuestionTag {
 		return h.cfg.Runner.Answer(ctx, from, question)
 	}
 	answer, ok := h.cfg.Answers[question[0]]
 	if !ok {
-		return nil, fmt.Errorf("unknown question %#x", question[0])
+		return nil, fmt.Errorf("unknown request type %#x", question[0])
 	}
 	return answer(ctx, from.Node, question[1:])
 }

@@ -16,7 +16,7 @@ func TestAQuestionGoesToTheAnswerOfItsTag(t *testing.T) {
 	}
 	h := peer.NewHandler(peer.HandlerConfig{Answers: map[byte]peer.Answer{peer.ClockTag: echo}})
 	for question, want := range map[string]string{
-		"\x03when": "w2 asks when", "\x7fwhat": "unknown question 0x7f", "": "empty question",
+		"\x03when": "w2 asks when", "\x7fwhat": "unknown request type 0x7f", "": "empty request from a peer",
 	} {
 		got, err := h.Answer(t.Context(), mesh.Peer{Node: "w2"}, []byte(question))
 		if err != nil {

@@ -81,11 +81,11 @@ func New(cfg Config) *Prober {
 		cfg: cfg,
 		written: promauto.With(cfg.Metrics).NewCounter(prometheus.CounterOpts{
 			Name: "firebreak_region_probes_total",
-			Help: "Probes that this node wrote.",
+			Help: "Probe rows that this node has written to measure replication delay.",
 		}),
 		propagation: promauto.With(cfg.Metrics).NewHistogram(prometheus.HistogramOpts{
 			Name:    "firebreak_region_propagation_seconds",
-			Help:    "Time from another node's write of its probe to its arrival here, by both clocks.",
+			Help:    "Time from another node's write of a probe row until it arrives at this node, measured with the clocks of both.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 2, 14),
 		}),
 		failed:  make(chan struct{}, 1),
@@ -117,7 +117,7 @@ func (p *Prober) Run(ctx context.Context) error {
 		case err == nil:
 			p.written.Inc()
 		case ctx.Err() == nil:
-			p.cfg.Logger.Warn("could not write the probe", "err", err)
+			p.cfg.Logger.Warn("cannot write the probe row that measures replication delay", "err", err)
 		}
 		p.mu.Lock()
 		p.writeErr = err

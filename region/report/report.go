@@ -1,34 +1,3 @@
-// Package report decides what a region reports to the global nodes: which apps have
-// machines in the region, the addresses of its gateways, and that these reports still
-// hold.
-//
-// The reports depend only on the region's rows and on the records that the global nodes
-// already hold of this region. A reporter that has just started, or a second one,
-// therefore sends only what is missing. Updates that change no app's class send
-// nothing. Sending a record twice, or from two nodes, is harmless.
-//
-// Core guarantees:
-//
-//   - The first machine of an app is reported at once; every other change after it has
-//     lasted for Hold.
-//   - A node that is not fit never lowers or withdraws a class, nor does any node while
-//     two reporters of the region are confirmed.
-//   - While another reporter is confirmed, the region's record is replaced only to correct
-//     its gateways, and only if that reporter is a gateway that this node knows, or evicted.
-//   - A withdrawal keeps the stamp of its first report until the global node accepts
-//     it. Withdrawals are sent in the order in which the brake judges them.
-//   - The gateway with the highest rendezvous hash among the live fit ones reports. The
-//     next one takes over after the global nodes have shown no confirmed reporter for
-//     Takeover.
-//   - While no gateway is fit, one that was fit before continues. It raises classes but
-//     never lowers them, and marks its confirmations with Alone. Without a reporter,
-//     every answer of the whole fleet would be partial.
-//   - While another reporter is confirmed, a node that is not fit does not raise a class
-//     that another node has reported since the class last changed here.
-//   - The digest of a confirmation includes every app that has a claim, even if the
-//     global node lacks it.
-//
-// Core does no I/O and reads no clock. Package reporter drives it.
 package report
 
 import (

@@ -1,5 +1,5 @@
 // Package reseed replaces the database of a region node when its region is reseeded:
-// the region continues from a copy, in a new generation. The node schedules the
+// the region continues from a checkpoint, in a new generation. The node schedules the
 // replacement in its data directory and restarts. The new process performs it before it
 // opens the database, and keeps the former database. If the process dies in between, the
 // next one continues.
@@ -24,9 +24,9 @@ import (
 type State struct {
 	Generation string    `json:"generation"` // of the region since the reseed
 	Began      time.Time `json:"began"`
-	Copy       string    `json:"from"`    // description of the copy, for a person
+	Copy       string    `json:"from"`    // description of the checkpoint, for a person
 	Kept       string    `json:"aside"`   // generation of the former database that is kept on this disk
-	Former     string    `json:"of"`      // generation that the database still stores; empty for a copy, and once the database stores the new one
+	Former     string    `json:"of"`      // generation that the database still stores; empty for a checkpoint, and once the database stores the new one
 	Settled    bool      `json:"settled"` // enough workers have sent their full lists
 }
 
@@ -40,7 +40,7 @@ var replaced = []string{"node.db*", ".node.db*", "watches*", "unconfirmed.json"}
 const (
 	stateFile    = "life.json"
 	scheduleFile = "reseed.json"
-	preparedDir  = "next"   // the restored copy
+	preparedDir  = "next"   // the restored checkpoint
 	keptDir      = "before" // the former database, of generation State.Kept
 	formerDir    = "old"    // the former database while the reseed is in progress
 )
@@ -59,7 +59,7 @@ func (d Dir) path(name ...string) string {
 // NewDatabase deletes a prepared database, if any, and returns the path for a new one.
 func (d Dir) NewDatabase() (path string, err error) {
 	if _, err := os.Stat(d.path(scheduleFile)); err == nil {
-		return "", errors.New("a reseed waits for the node to start")
+		return "", errors.New("a reseed is already scheduled for the node's next start")
 	}
 	if err := os.RemoveAll(d.path(preparedDir)); err != nil {
 		return "", err
@@ -71,7 +71,7 @@ func (d Dir) NewDatabase() (path string, err error) {
 // generation until then.
 func (d Dir) Schedule(s State, current string) error {
 	if _, err := os.Stat(d.path(preparedDir, "node.db")); errors.Is(err, fs.ErrNotExist) {
-		return errors.New("no copy was restored here")
+		return errors.New("no checkpoint has been restored on this node")
 	} else if err != nil {
 		return err
 	}

@@ -21,21 +21,21 @@ import (
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
-// Copy identifies a copy of a node's database. Restore adds what it found in it.
+// Copy identifies a checkpoint of a node's database. Restore adds what it found in it.
 type Copy struct {
 	Storage string    // address of the storage
 	Node    string    // node whose database was copied
-	Before  time.Time // the last copy before this time; zero means the newest
+	Before  time.Time // the last checkpoint before this time; zero means the newest
 
 	// Set by Restore.
-	TakenAt        time.Time // when the copy was made
+	TakenAt        time.Time // when the checkpoint was made
 	Fleet, Cluster string
 	Rows           int64
 }
 
 // ErrRestart is returned by Run if a reseed was ordered: the process must be started
 // again.
-var ErrRestart = errors.New("the region was reseeded: the node begins anew")
+var ErrRestart = errors.New("the region was reseeded: the node must restart")
 
 // Config configures a Reseeder. All fields except Restore are required.
 type Config struct {
@@ -44,7 +44,7 @@ type Config struct {
 	Address        string                // host:port at which clients dial this node
 	Database       string                // path of the node's database
 	Tables         func() []schema.Table // returns the tables of that database
-	// Restore writes a copy to the new file `to`. If nil, Prepare refuses.
+	// Restore writes a checkpoint to the new file `to`. If nil, Prepare refuses.
 	Restore         func(ctx context.Context, from Copy, as record.Node, to string) (Copy, error)
 	Listed          func() bool                                      // reports whether this worker's daemon has sent its full list
 	Statuses        func(context.Context) []*regionv1.StatusResponse // asks the other live nodes
@@ -54,7 +54,7 @@ type Config struct {
 	Logger          *slog.Logger
 }
 
-// Reseeder manages the reseed of a region at a running node: it restores a copy, schedules
+// Reseeder manages the reseed of a region at a running node: it restores a checkpoint, schedules
 // the switch for the next start, and tells when the region has settled afterwards. Safe for
 // concurrent use.
 type Reseeder struct {
@@ -69,9 +69,9 @@ type Reseeder struct {
 	state          State      // the last reseed; zero if there was none
 	settling       Settling   // until state.Settled
 	configOutdated bool       // the configuration file has an older generation
-	preparedCopy   string     // description of the restored copy, for the log
+	preparedCopy   string     // description of the restored checkpoint, for the log
 	scheduled      bool       // the next start performs the reseed
-	restoring      bool       // a copy is being restored
+	restoring      bool       // a checkpoint is being restored
 }
 
 // New returns the reseeder of a node that has opened its database.
@@ -82,20 +82,20 @@ func New(cfg Config, start *Start) *Reseeder {
 	}
 }
 
-// Prepare implements api.Reseeder. It restores a copy next to the database and compares
+// Prepare implements api.Reseeder. It restores a checkpoint next to the database and compares
 // both.
 func (r *Reseeder) Prepare(
 	ctx context.Context, from, of string, at time.Time,
 ) (*regionv1.PrepareReseedResponse, error) {
 	if r.cfg.Restore == nil {
-		return nil, errors.New("this process restores no copies")
+		return nil, errors.New("this process cannot restore checkpoints")
 	}
 	r.mu.Lock()
 	busy := r.restoring || r.scheduled
 	r.restoring = true
 	r.mu.Unlock()
 	if busy {
-		return nil, errors.New("another reseed is under way at this node")
+		return nil, errors.New("another reseed is in progress on this node")
 	}
 	defer func() {
 		r.mu.Lock()
@@ -108,7 +108,7 @@ func (r *Reseeder) Prepare(
 	}
 	c, err := r.cfg.Restore(ctx, Copy{Storage: from, Node: of, Before: at}, record.Node(r.cfg.Self.Worker), path)
 	if err == nil && (c.Fleet != r.cfg.Fleet || c.Cluster != r.cfg.Cluster) {
-		err = fmt.Errorf("the copy is of fleet %s, %s, and this node of fleet %s, %s",
+		err = fmt.Errorf("the checkpoint belongs to fleet %s, %s, but this node belongs to fleet %s, %s",
 			c.Fleet, c.Cluster, r.cfg.Fleet, r.cfg.Cluster)
 	}
 	if err != nil {
@@ -132,7 +132,7 @@ func (r *Reseeder) Prepare(
 		})
 	}
 	r.mu.Lock()
-	r.preparedCopy = fmt.Sprintf("the copy of node %s of %s", of, c.TakenAt.UTC().Format(time.RFC3339))
+	r.preparedCopy = fmt.Sprintf("the checkpoint of node %s from %s", of, c.TakenAt.UTC().Format(time.RFC3339))
 	r.mu.Unlock()
 	return out, nil
 }
@@ -152,9 +152,9 @@ func (r *Reseeder) Begin(g, back quic.Generation) error {
 	defer r.mu.Unlock()
 	switch {
 	case r.scheduled || r.restoring:
-		return errors.New("another reseed is under way at this node")
+		return errors.New("another reseed is in progress on this node")
 	case g.Number <= r.generation.Number:
-		return fmt.Errorf("generation %v is not above the node's %v", g, r.generation)
+		return fmt.Errorf("the new generation %v must be higher than the node's generation %v", g, r.generation)
 	}
 	begins := State{Generation: g.String(), Began: r.cfg.Now().UTC(), Copy: r.preparedCopy}
 	now := r.generation.String()
@@ -162,7 +162,7 @@ func (r *Reseeder) Begin(g, back quic.Generation) error {
 	if back == (quic.Generation{}) {
 		err = r.dir.Schedule(begins, now)
 	} else {
-		begins.Copy = "what it had in generation " + back.String()
+		begins.Copy = "its own data from generation " + back.String()
 		err = r.dir.ScheduleReturn(begins, now, back.String())
 	}
 	if err != nil {
@@ -214,11 +214,11 @@ func (r *Reseeder) UnsettledReason(ctx context.Context, known int) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.settling.Done(listed, known+1, now.Began, r.cfg.Now()) {
-		return fmt.Sprintf("the region was reseeded, and %d of %d workers have said what they run", listed, known+1)
+		return fmt.Sprintf("the region was reseeded, and only %d of %d workers have listed their machines so far", listed, known+1)
 	}
 	r.state.Settled = true
 	if err := r.dir.MarkSettled(r.state); err != nil {
-		r.cfg.Logger.Warn("could not write down that the reseed is over", "err", err)
+		r.cfg.Logger.Warn("cannot record that the reseed has finished", "err", err)
 	}
 	return ""
 }

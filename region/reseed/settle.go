@@ -11,7 +11,7 @@ const (
 )
 
 // Settling decides when a reseeded region may report its machines again. Until a worker has sent
-// its full list, the region lacks the machines that this worker has started since the copy.
+// its full list, the region lacks the machines that this worker has started since the checkpoint.
 type Settling struct {
 	mostListed time.Time // since when more than half of the workers have; zero before
 }

@@ -32,7 +32,7 @@ func Open(dir Dir, configured quic.Generation, log *slog.Logger) (*Start, error)
 	}
 	g, err := quic.ParseGeneration(state.Generation)
 	if err != nil {
-		return nil, fmt.Errorf("the last reseed: %w", err)
+		return nil, fmt.Errorf("read the state of the last reseed: %w", err)
 	}
 	if !state.Settled {
 		log.Info("the region was reseeded", "generation", g, "from", state.Copy)
@@ -54,7 +54,7 @@ type Database interface {
 
 // Adopt makes the node use the generation of its database, even if the configuration
 // differs, so that rows of an abandoned generation never reach the region. A database
-// without a generation is new, a copy, or written by an older program; it gets the
+// without a generation is new, a checkpoint, or written by an older program; it gets the
 // generation of the node.
 func (s *Start) Adopt(db Database) error {
 	text, err := db.Generation()
@@ -74,14 +74,14 @@ func (s *Start) Adopt(db Database) error {
 	}
 	g, err := quic.ParseGeneration(text)
 	if err != nil {
-		return fmt.Errorf("generation of the database: %w", err)
+		return fmt.Errorf("read the generation of the database: %w", err)
 	}
 	s.configOutdated = g.Number > s.Generation.Number
 	if s.configOutdated {
 		s.warnOfConfig(g)
 	} else {
-		s.log.Warn("the database is of another generation than the region, say of an old image of the disk: "+
-			"its peers refuse this node; 'firebreak region reseed --join' has it begin anew",
+		s.log.Warn("the database is from a different generation than the region, for example from an old disk image: "+
+			"peers refuse this node; run 'firebreak region reseed --join' to restart it with an empty database",
 			"generation", g, "configured", s.Generation)
 		s.databaseOutdated = true
 	}
@@ -91,6 +91,6 @@ func (s *Start) Adopt(db Database) error {
 
 // warnOfConfig logs that g is about to replace the configured generation.
 func (s *Start) warnOfConfig(g quic.Generation) {
-	s.log.Warn("the region was reseeded, and the configuration file has the generation before",
+	s.log.Warn("the region was reseeded, but the configuration file still has the previous generation",
 		"generation", g, "configured", s.Generation)
 }

@@ -76,7 +76,7 @@ type schemaFiles struct {
 }
 
 // errPending is the reason why a node that is new in its region is not ready.
-var errPending = errors.New("its schema files wait until it knows its region's schema")
+var errPending = errors.New("the node loads its schema files only after it has received the region's schema")
 
 // reloadResult is the result of a requested check of the files.
 type reloadResult struct {
@@ -126,7 +126,7 @@ func newFollower(cfg Config) *Follower {
 func (f *Follower) loadAtStart(ctx context.Context, before bool) error {
 	_, err := f.reload(ctx, false)
 	if err != nil && before {
-		f.cfg.Logger.Error("schema files are not loaded: the schema stays as it is", "err", err)
+		f.cfg.Logger.Error("cannot load the schema files: the schema is unchanged", "err", err)
 		return nil
 	}
 	return err
@@ -153,7 +153,7 @@ func (f *Follower) reload(ctx context.Context, asked bool) (loaded bool, err err
 	}
 	next.keptTables, err = f.load(ctx, files, !asked && now.Sub(next.since) < dropAfter)
 	if len(next.keptTables) > 0 {
-		f.cfg.Logger.Warn("tables are in no schema file any more, and will be dropped", "tables", next.keptTables, "in", dropAfter)
+		f.cfg.Logger.Warn("tables were removed from the schema files, and will be dropped", "tables", next.keptTables, "in", dropAfter)
 	}
 	if err != nil {
 		next.refusal, next.mayPass = err.Error(), !isPermanent(err)
@@ -183,7 +183,7 @@ func (e parseError) Unwrap() error { return e.error }
 func (f *Follower) Run(ctx context.Context) error {
 	if f.waitFirst != nil && f.waitFirst(ctx) == nil {
 		if _, err := f.reload(ctx, false); err != nil && ctx.Err() == nil {
-			f.cfg.Logger.Error("schema files are not loaded: the schema is that of the region", "err", err)
+			f.cfg.Logger.Error("cannot load the schema files: using the region's schema", "err", err)
 		}
 		f.cfg.OnFirstLoad()
 	}
@@ -209,9 +209,9 @@ func (f *Follower) Run(ctx context.Context) error {
 		case answer != nil:
 			answer <- reloadResult{loaded, err}
 		case loaded:
-			f.cfg.Logger.Info("schema files were loaded", "dir", f.cfg.Dir)
+			f.cfg.Logger.Info("loaded the schema files", "dir", f.cfg.Dir)
 		case err != nil && ctx.Err() == nil && f.Refused() != before: // otherwise it was logged before
-			f.cfg.Logger.Error("schema files are not loaded: the schema stays as it is", "err", err)
+			f.cfg.Logger.Error("cannot load the schema files: the schema is unchanged", "err", err)
 		}
 	}
 }

@@ -114,13 +114,13 @@ func TestSchemaKeptOutByAFullDiskIsTriedAgain(t *testing.T) {
 		if f.loaded() < 5 || f.loaded() > 8 || !strings.Contains(f.Refused(), "full") {
 			t.Errorf("%d loads in a minute, refused %q: want one each 10 s", f.loaded(), f.Refused())
 		}
-		if n := strings.Count(f.said(), "not loaded"); n != 1 {
+		if n := strings.Count(f.said(), "cannot load the schema files"); n != 1 {
 			t.Errorf("said %d times, want once:\n%s", n, f.said())
 		}
 		f.refuse(nil)
 		time.Sleep(schemaRetryInterval + schemaInterval)
 		synctest.Wait()
-		if f.Refused() != "" || !strings.Contains(f.said(), "were loaded") {
+		if f.Refused() != "" || !strings.Contains(f.said(), "loaded the schema files") {
 			t.Errorf("with room on the disk: refused %q\n%s", f.Refused(), f.said())
 		}
 		loads := f.loaded()

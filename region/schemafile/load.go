@@ -29,7 +29,7 @@ func (f *Follower) loadIntoDB(ctx context.Context, files []sqlfile.File, keep bo
 		Tables: tables, Who: "files of " + string(f.cfg.Self), May: f.checkOneVersion,
 	})
 	for _, note := range p.Notes {
-		f.cfg.Logger.Warn("schema files were loaded, and may not do what is meant", "dir", f.cfg.Dir, "note", note)
+		f.cfg.Logger.Warn("loaded the schema files with a warning", "dir", f.cfg.Dir, "note", note)
 	}
 	return kept, err
 }
@@ -71,8 +71,8 @@ func (d Database) LoadSchema(ctx context.Context, l ddl.Load) (ddl.Plan, error) 
 
 func (d Database) addNote(p ddl.Plan) ddl.Plan {
 	if dir := d.follower.cfg.Dir; dir != "" && len(p.Steps) > 0 {
-		text := "this node loads the files of " + dir +
-			" by itself, at every start and when they change: change them too"
+		text := "this node reloads the schema files in " + dir +
+			" at every start and whenever they change: update them too"
 		p.Notes = append(p.Notes, plan.Note{Table: p.Steps[0].Table, Text: text})
 	}
 	return p

@@ -1,14 +1,19 @@
-// Package standby decides when a node becomes a gateway because its region has too few. The region
-// decides that without the global nodes, and without an election: all nodes that are no gateways
-// stand in one order, and each waits longer than the one before it. When the first takes over, the
-// others see that the region has enough gateways, and stop waiting.
+// Package standby decides when a node becomes a gateway because its region has fewer than three.
+// A standby is a node that has joined with a token and has no key "gateway" in its configuration.
+// It takes over without a restart, without the global nodes, and without an election. It must have
+// caught up with its region, and other hosts must be able to dial its gRPC address.
 //
-// A node does not know which of the others are standbys. One that is none only lets its turn pass.
-// Two nodes may take over at the same moment; a gateway too many does no harm.
+// The live nodes that are not gateways are ordered by name, with draining nodes last. A standby
+// waits 10 s, plus 5 s for each node before it. When the first takes over, the others see that the
+// region has enough gateways, and stop waiting. A node does not know which of the others are
+// standbys, so a node that is not a standby just lets its turn pass.
 //
-// A dead gateway counts until it is evicted. Otherwise each outage would add gateways for good,
-// because none is ever demoted: a standby whose worker's row names it a gateway is one again after
-// a restart.
+// Two nodes may take over at the same moment, or a gateway may start after a standby has replaced
+// it. The region then has more than three gateways, which does no harm.
+//
+// A dead gateway counts until it is evicted. Otherwise each outage would add gateways permanently,
+// because none is ever demoted: the standby's row in fleet_workers records the takeover, so it is
+// a gateway again after a restart. To undo that, set gateway = false and restart the node.
 package standby
 
 import (

@@ -9,22 +9,22 @@ import (
 
 var (
 	alarmsDesc = prometheus.NewDesc("firebreak_region_alarms",
-		"Troubles that need a person: firebreak status names them, each with the command that ends it.", nil, nil)
+		"Active alarms of this region node. 'firebreak status' lists them and how to fix them.", nil, nil)
 	machinesDesc = prometheus.NewDesc("firebreak_region_machines",
-		"Rows of machines that this node knows of its region, by state.", []string{"state"}, nil)
+		"Machines of the region that this node knows, by state.", []string{"state"}, nil)
 	contestedDesc = prometheus.NewDesc("firebreak_region_contested_machines",
-		"Machines that run on several workers: "+
-			"firebreak status names them, their workers, and the command that keeps one.", nil, nil)
+		"Machines that run on several workers under one id. "+
+			"'firebreak status' lists them, their workers, and the command that keeps one.", nil, nil)
 	sizeDesc = prometheus.NewDesc("firebreak_region_database_bytes",
-		"Size of the database and its log: keep as much free on its disk.", nil, nil)
+		"Size of the database and its write-ahead log. Keep at least this much disk space free.", nil, nil)
 	freeDesc = prometheus.NewDesc("firebreak_region_disk_free_bytes",
-		"What is left of the disk that the database is on; 0 if it does not say.", nil, nil)
+		"Free space on the disk of the database; 0 if unknown.", nil, nil)
 	endedDesc = prometheus.NewDesc("firebreak_region_machines_ended_at_once",
-		"Machines of this worker that one call ended, while most of them are gone: "+
-			"firebreak status says which call, and what brings them back. "+
-			"0 after an hour, or once that is confirmed.", nil, nil)
+		"Machines of this worker that a single call withdrew, while most of them are still gone. "+
+			"'firebreak status' names the call and how to restore them. "+
+			"Returns to 0 after an hour, or once the withdrawal is confirmed.", nil, nil)
 	changesDesc = prometheus.NewDesc("firebreak_region_changes_total",
-		"Changesets of the region that this node has shown since its start: its updates.", nil, nil)
+		"Changesets from the whole region that have become visible on this node since it started.", nil, nil)
 )
 
 // Describe implements [prometheus.Collector].

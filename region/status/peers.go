@@ -84,7 +84,7 @@ func (p *Peers) ask(ctx context.Context, node record.Node, kind byte) (*regionv1
 const maxStatusesBytes = rpc.MaxMessage * 3 / 4
 
 // fitStatuses shortens the largest statuses if all together are too large for one answer. That
-// happens when every node of a large region has many troubles.
+// happens when every node of a large region has many alarms.
 func fitStatuses(all []*regionv1.StatusResponse) {
 	total := 0
 	for _, s := range all {

@@ -32,7 +32,7 @@ type Config struct {
 	Describe func(*regionv1.StatusResponse)
 	// Members lists the other nodes of the region.
 	Members func(context.Context) []*regionv1.Member
-	// Alarms lists the troubles that need a person.
+	// Alarms lists the problems that need an operator.
 	Alarms func(sqlite.Stats) trouble.Alarms
 	// MassEnded returns the number of machines of the current mass end; 0 if there is none.
 	MassEnded func() int

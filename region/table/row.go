@@ -64,7 +64,7 @@ func (m Machine) Row() store.Row {
 // row of a region, so it does not parse the JSON lists.
 func ClaimOf(region fleet.Region, r store.Row) (claim.Row, error) {
 	if len(r) != 13 {
-		return claim.Row{}, fmt.Errorf("table %s: row of %d values, want 13", Machines, len(r))
+		return claim.Row{}, fmt.Errorf("table %s: row has %d values, want 13", Machines, len(r))
 	}
 	return claim.Row{
 		Location: claim.Location{Region: region, Worker: fleet.Worker(r[0].Data)}, ID: fleet.MachineID(r[1].Data), App: fleet.App(r[2].Data),
@@ -111,7 +111,7 @@ func (h HealthRow) Row() store.Row {
 // HealthOf reads a row of fleet_health.
 func HealthOf(r store.Row) (HealthRow, error) {
 	if len(r) != 4 {
-		return HealthRow{}, fmt.Errorf("table %s: row of %d values, want 4", Health, len(r))
+		return HealthRow{}, fmt.Errorf("table %s: row has %d values, want 4", Health, len(r))
 	}
 	return HealthRow{fleet.Worker(r[0].Data), fleet.MachineID(r[1].Data), claim.ParseHealth(r[2].Data), r[3].Int}, nil
 }
@@ -140,7 +140,7 @@ func (w Worker) Row() store.Row {
 // WorkerOf reads a row of fleet_workers.
 func WorkerOf(r store.Row) (Worker, error) {
 	if len(r) != 6 {
-		return Worker{}, fmt.Errorf("table %s: row of %d values, want 6", Workers, len(r))
+		return Worker{}, fmt.Errorf("table %s: row has %d values, want 6", Workers, len(r))
 	}
 	w := Worker{Worker: fleet.Worker(r[0].Data), Locality: r[1].Data, Capacity: r[3].Data, State: r[4].Data, Gateway: r[5].Data}
 	w.Addresses, _ = decodeList[string](r[2])

@@ -96,7 +96,7 @@ func Open(cfg Config) (*Tracker, error) {
 		path: filepath.Join(cfg.Data, "unconfirmed.json"),
 		gauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_region_unconfirmed_machines",
-			Help: "Machines of this worker that changed without its daemon: the daemon must reconcile.",
+			Help: "Machines of this worker whose rows changed without its daemon. The daemon must reconcile them.",
 		}),
 		rowsChanged: make(chan struct{}, 1), saveWanted: make(chan struct{}, 1), evictions: make(chan struct{}, 1),
 		ids: map[fleet.MachineID]bool{}, changeCount: 1, markedCount: 1,
@@ -152,7 +152,7 @@ func (t *Tracker) WatchEvictions(ctx context.Context) error {
 		if err == nil {
 			t.noteEviction(boot)
 		} else if ctx.Err() == nil {
-			t.cfg.Logger.Warn("could not look whether this worker was evicted", "err", err)
+			t.cfg.Logger.Warn("cannot check whether this worker was evicted", "err", err)
 		}
 		select {
 		case <-t.evictions:
@@ -219,7 +219,7 @@ func (t *Tracker) markRows(ctx context.Context) {
 		err = t.cfg.Index.CatchUp(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
-		t.cfg.Logger.Error("could not wait for the rows of this worker: some may miss their mark", "err", err)
+		t.cfg.Logger.Error("cannot wait for this worker's rows: some may not be marked as unconfirmed", "err", err)
 	}
 	// It is not known which rows changed, so all claims of this worker are
 	// marked.
@@ -237,7 +237,7 @@ func (t *Tracker) markRows(ctx context.Context) {
 	t.publish()
 	t.saving.Unlock()
 	if !answered {
-		t.cfg.Logger.Warn("this disk did not know rows of this worker, or it was evicted while it was away: "+
+		t.cfg.Logger.Warn("this worker has rows that were missing from its disk, or it was evicted while it was down: "+
 			"its daemon must reconcile", "machines", len(keys))
 	}
 }
@@ -292,7 +292,7 @@ func (t *Tracker) save() bool {
 	defer t.saving.Unlock()
 	err := renameio.WriteFile(t.path, t.publish(), 0o600)
 	if err != nil {
-		t.cfg.Logger.Error("could not write down which machines are unconfirmed", "err", err)
+		t.cfg.Logger.Error("cannot save the list of unconfirmed machines", "err", err)
 	}
 	return err == nil
 }

@@ -100,7 +100,7 @@ func (s *session) sendRound(ctx context.Context, next func() *interest) error {
 // sendBatch sends the events of a batch. An interest with more changes gets another turn.
 func (s *session) sendBatch(ctx context.Context, in *interest, b batch, events []*regionv1.WatchResponse) error {
 	if b.overflowed {
-		return s.resync(ctx, in, "this node read everything again, or the stream was too slow")
+		return s.resync(ctx, in, "the node reloaded its data, or the client read too slowly")
 	}
 	if !b.last {
 		s.addPending(in)

@@ -12,8 +12,8 @@ import (
 )
 
 var (
-	errKey    = errors.New("the key is not one of a machine")
-	errTooOld = errors.New("too much has changed since that position: a snapshot is shorter")
+	errKey    = errors.New("the key is not a valid machine key")
+	errTooOld = errors.New("too many changes since that position: sending a snapshot instead")
 )
 
 // pastChange is a change that a resuming watch may have missed.

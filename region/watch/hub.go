@@ -109,7 +109,7 @@ func (h *Hub) Run(ctx context.Context) error {
 			return nil
 		case errors.Is(err, store.ErrResync):
 			h.metrics.reloads.Inc()
-			h.cfg.Logger.Warn("the hub fell behind the feed and reads everything again")
+			h.cfg.Logger.Warn("watches fell behind the database's changes: reloading all machines")
 		default:
 			return fmt.Errorf("watch hub: %w", err)
 		}

@@ -24,12 +24,12 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		return f.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
 	return &metrics{
-		sessions:  gauge("firebreak_watch_sessions", "Watch streams that are open."),
-		interests: gauge("firebreak_watch_interests", "Interests of all open watch streams."),
+		sessions:  gauge("firebreak_watch_sessions", "Open watch streams."),
+		interests: gauge("firebreak_watch_interests", "Apps, tables and keys that open watch streams subscribe to."),
 		events:    counter("firebreak_watch_events_total", "Events sent to watchers."),
-		snapshots: counter("firebreak_watch_snapshots_total", "Snapshots begun for watchers."),
-		resumes:   counter("firebreak_watch_resumes_total", "Watches that went on from their position."),
-		lost:      counter("firebreak_watch_lost_total", "Queues of slow watchers that overflowed and cost a snapshot."),
-		reloads:   counter("firebreak_watch_reloads_total", "Times the hub fell behind the feed and read everything again."),
+		snapshots: counter("firebreak_watch_snapshots_total", "Snapshots started for watchers that could not resume from a position."),
+		resumes:   counter("firebreak_watch_resumes_total", "Watches that resumed from their position without a snapshot."),
+		lost:      counter("firebreak_watch_lost_total", "Times that a slow watcher's queue overflowed, so that it needed a new snapshot."),
+		reloads:   counter("firebreak_watch_reloads_total", "Times that watches fell behind the database's changes and all data was reloaded."),
 	}
 }

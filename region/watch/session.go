@@ -46,8 +46,8 @@ type Server struct {
 
 // Serve returns these errors if the first message of a stream is invalid.
 var (
-	ErrHello = errors.New("the first message of a watch says who watches (hello)")
-	ErrRing  = errors.New("there are no delivery rings: leave ring empty")
+	ErrHello = errors.New("the first message of a watch must be a hello")
+	ErrRing  = errors.New("delivery rings are not supported: leave ring empty")
 )
 
 // request is a message of the client. `refused` is the reason why it is refused, or
@@ -338,11 +338,11 @@ func (s *session) checkTarget(req *regionv1.WatchInterest) (Target, error) {
 	id := req.GetId()
 	switch {
 	case id == 0:
-		return Target{}, errors.New("interest 0 is the stream itself: choose another id")
+		return Target{}, errors.New("interest id 0 is reserved for the stream itself: choose another id")
 	case s.interests[id] != nil:
-		return Target{}, fmt.Errorf("interest %d is on this stream already", id)
+		return Target{}, fmt.Errorf("interest id %d is already in use on this stream", id)
 	case len(s.interests) >= MaxInterests:
-		return Target{}, fmt.Errorf("a stream has at most %d interests: open another", MaxInterests)
+		return Target{}, fmt.Errorf("interest limit reached (%d per stream): open another stream", MaxInterests)
 	}
 	switch w := req.GetWhat().(type) {
 	case *regionv1.WatchInterest_App:
@@ -352,11 +352,11 @@ func (s *session) checkTarget(req *regionv1.WatchInterest) (Target, error) {
 		return s.checkTable(w.Table, nil)
 	case *regionv1.WatchInterest_Key:
 		if len(w.Key.GetKey()) == 0 {
-			return Target{}, errors.New("the key has no column")
+			return Target{}, errors.New("the key is empty: give at least one column value")
 		}
 		return s.checkTable(w.Key.GetTable(), w.Key.GetKey())
 	}
-	return Target{}, errors.New("an interest is an app, a table or a key")
+	return Target{}, errors.New("an interest must name an app, a table or a key")
 }
 
 // checkTable validates the name of a table and, if key is not nil, the key of a row.
@@ -381,7 +381,7 @@ func (s *session) checkTable(name string, key []*clusterv1.Value) (Target, error
 		what.Key = k
 		return what, err
 	}
-	return Target{}, fmt.Errorf("there is no replicated table %q; there are %q", name, names)
+	return Target{}, fmt.Errorf("there is no replicated table %q; the tables are %q", name, names)
 }
 
 // begin queues all current rows of an interest that needs a snapshot.

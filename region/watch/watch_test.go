@@ -167,7 +167,7 @@ func TestRefusedInterestsSayWhyAndHarmNoOther(t *testing.T) {
 		{app(2, "No"), "lower-case"},
 		{&regionv1.WatchInterest{Id: 2}, "an app, a table or a key"},
 		{&regionv1.WatchInterest{Id: 2, What: &regionv1.WatchInterest_Table{Table: "sqlite_master"}}, "no replicated table"},
-		{key(), "no column"},
+		{key(), "the key is empty"},
 		{key(&clusterv1.Value{}, &clusterv1.Value{}), "has 1 columns"},
 		{key(&clusterv1.Value{}), "NULL"},
 	} {

@@ -1,20 +1,3 @@
-// Package worker is the daemon of a worker: it keeps the node's rows equal to what runs on this
-// host. Its user gives it a [Source], which is a list of machines and a signal that the list has
-// changed. The package needs neither SQLite nor cgo.
-//
-// The daemon connects to the node and reconnects, follows its instructions, runs health checks,
-// and writes only what differs from the node's rows. It keeps no file: after a restart it reads
-// those rows, and writes nothing if they are right. It promises:
-//
-//   - A source that cannot be asked changes nothing, and no source ends another's machines.
-//   - A machine that cannot be published is left out and named. The others go on.
-//   - A machine that keeps changing costs a bounded number of writes. A write that takes traffic
-//     away is never delayed.
-//   - If a source comes back without its machines, they stay while they run.
-//   - A worker has one daemon.
-//
-// Whatever needs a person is a [Problem], which the node shows as a trouble.
-// docs/reference/sources.md has the rules in full.
 package worker
 
 import (
@@ -56,11 +39,11 @@ type Config struct {
 func (c Config) validate() error {
 	var problems []error
 	if len(c.Sources) == 0 {
-		problems = append(problems, errors.New("there is no source"))
+		problems = append(problems, errors.New("no source is configured"))
 	}
 	for i, s := range c.Sources {
 		if s.List == nil {
-			problems = append(problems, fmt.Errorf("source %q has no List", s.Name))
+			problems = append(problems, fmt.Errorf("source %q has no List function", s.Name))
 		}
 		if slices.ContainsFunc(c.Sources[:i], func(o Source) bool { return o.Name == s.Name }) {
 			problems = append(problems, fmt.Errorf("two sources are named %q", s.Name))

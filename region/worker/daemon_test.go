@@ -133,7 +133,7 @@ func TestSourceThatCannotBeAskedChangesNothing(t *testing.T) {
 		if most := 24 * 3600 / 4; n != 0 || down.watches > most || down.watches < most/4 {
 			t.Errorf("in a day: %d writes, %d attempts", n, down.watches)
 		}
-		s.reports("down: source cannot be asked: certificate has expired")
+		s.reports("down: source is unavailable: certificate has expired")
 		ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
 		defer cancel()
 		if err := s.daemon.Sync(ctx); err == nil || !strings.Contains(err.Error(), "certificate has expired") {
@@ -161,7 +161,7 @@ func TestSourceThatHangsIsNamed(t *testing.T) {
 			(&source{name: "up"}).set(web("a", 80)).Source())
 		s.has("a started")
 		time.Sleep(11 * time.Second)
-		s.reports("list: source cannot be asked: no answer within 10s\nwatch: source cannot be asked: no answer within 10s")
+		s.reports("list: source is unavailable: no answer within 10s\nwatch: source is unavailable: no answer within 10s")
 	})
 }
 
@@ -173,7 +173,7 @@ func TestSourcesAndPeopleKeepTheirOwnMachines(t *testing.T) {
 		s.start(one.Source(), two.Source())
 		two.set(web("a", 81), web("b", 82))
 		s.has("a started, b started, hand started")
-		s.reports("two: machine is left out: a: the source one has a machine with this id too")
+		s.reports("two: machine is left out: a: source one also has a machine with this id")
 		one.set()
 		s.has("a started, b started, hand started")
 		s.reports("")
@@ -196,20 +196,20 @@ func TestSourcesAndPeopleKeepTheirOwnMachines(t *testing.T) {
 
 func TestBadMachineIsLeftOutAndNamed(t *testing.T) {
 	for cause, change := range map[string]func(*worker.Machine){
-		"label x is unknown":            func(m *worker.Machine) { m.Err = errors.New("label x\nis unknown") },
-		"port 70000":                    func(m *worker.Machine) { m.Services = []worker.Service{{Port: 70000}} },
-		"no IP literal":                 func(m *worker.Machine) { m.Addresses = []string{"db.example"} },
-		"let it listen on 192.0.2.1":    func(m *worker.Machine) { m.Addresses = []string{"127.0.0.1"} },
-		"want a letter from a to z":     func(m *worker.Machine) { m.App = "日本" },
-		"not valid UTF-8":               func(m *worker.Machine) { m.Image = "\xff" },
-		"control character":             func(m *worker.Machine) { m.ID = "bad\n" },
-		"id is empty":                   func(m *worker.Machine) { m.ID = "" },
-		"no JSON object":                func(m *worker.Machine) { m.Metadata = "[]" },
-		"weight -1":                     func(m *worker.Machine) { m.Weight = new(-1) },
-		"over the limit of":             func(m *worker.Machine) { m.Metadata = `{"a":"` + strings.Repeat("x", 16000) + `"}` },
-		"TCP service admin, which":      func(m *worker.Machine) { m.Check = check.Check{Kind: check.TCP, Service: "admin"} },
-		"two machines with this id":     func(m *worker.Machine) { m.ID = "twin" },
-		`"WEB" and "web" both become t`: func(m *worker.Machine) { m.App = "WEB" },
+		"label x is unknown":                func(m *worker.Machine) { m.Err = errors.New("label x\nis unknown") },
+		"port 70000":                        func(m *worker.Machine) { m.Services = []worker.Service{{Port: 70000}} },
+		"no IP literal":                     func(m *worker.Machine) { m.Addresses = []string{"db.example"} },
+		"let it listen on 192.0.2.1":        func(m *worker.Machine) { m.Addresses = []string{"127.0.0.1"} },
+		"must contain a letter from a to z": func(m *worker.Machine) { m.App = "日本" },
+		"not valid UTF-8":                   func(m *worker.Machine) { m.Image = "\xff" },
+		"control character":                 func(m *worker.Machine) { m.ID = "bad\n" },
+		"id is empty":                       func(m *worker.Machine) { m.ID = "" },
+		"not a JSON object":                 func(m *worker.Machine) { m.Metadata = "[]" },
+		"weight -1":                         func(m *worker.Machine) { m.Weight = new(-1) },
+		"over the limit of":                 func(m *worker.Machine) { m.Metadata = `{"a":"` + strings.Repeat("x", 16000) + `"}` },
+		"TCP service admin, but":            func(m *worker.Machine) { m.Check = check.Check{Kind: check.TCP, Service: "admin"} },
+		"two machines with this id":         func(m *worker.Machine) { m.ID = "twin" },
+		`"WEB" and "web" both map to t`:     func(m *worker.Machine) { m.App = "WEB" },
 	} {
 		play(t, func(s *scene) {
 			good := worker.Machine{ID: "good", App: "web", Services: []worker.Service{{Port: 80}}}
@@ -251,7 +251,7 @@ func TestNameThatRunsKeepsItsAppAgainstOneThatCollides(t *testing.T) {
 		one, two := (&source{name: "one"}).set(named("a", "My.App"), named("b", "MY APP")), &source{name: "two"}
 		s.start(one.Source(), two.Source())
 		s.has("")
-		s.reports(`a: the names "My.App" and "MY APP" both become the app my-app`)
+		s.reports(`a: the names "My.App" and "MY APP" both map to the app name my-app`)
 		one.set(named("a", "My.App"))
 		s.has("a started")
 		one.set(named("b", "my-app"), named("a", "My.App"))
@@ -364,7 +364,7 @@ func TestGuardHoldsMachinesOnlyAfterTheSourceWasAway(t *testing.T) {
 					t.Fatalf("%d machines stay, after %d writes; want %d", got, n, c.stay)
 				}
 				if c.stay > c.has {
-					s.reports("test: machines stay that the source no longer lists: m")
+					s.reports("test: keeping machines that the source no longer lists: m")
 				}
 				if c.stay > c.has && name != "source is turned off" {
 					if n := s.writes(func() { from.set(portless(c.had)...) }); n != 0 {

@@ -64,7 +64,7 @@ func (f *feed) follow(ctx context.Context) (listed bool, err error) {
 				wakeup.Send(f.bell)
 				wakeup.Send(begun)
 			})
-			fail(cmp.Or(err, errors.New("it ended its stream of changes")))
+			fail(cmp.Or(err, errors.New("the source closed its stream of changes")))
 		})
 		select {
 		case <-begun:

@@ -22,9 +22,9 @@ type loss struct {
 
 func (l *loss) Error() string {
 	if l.destroyed {
-		return "it was destroyed: stop it, and give its successor another id"
+		return "the machine was destroyed: stop it, and give its replacement another id"
 	}
-	return fmt.Sprintf("worker %s has taken it over: stop it here", l.by)
+	return fmt.Sprintf("worker %s has taken over the machine: stop it on this host", l.by)
 }
 
 // supersede notes that a machine must stop. The node repeats this until the machine's row has ended.

@@ -31,7 +31,7 @@ type Machine struct {
 	Output string // details; a change of these alone is not written
 
 	// Err says why the source cannot describe this machine; only ID is needed then. The machine
-	// is left out, and a trouble shows the error, which should name the remedy.
+	// is left out, and an alarm shows the error, which should name the remedy.
 	Err error
 	// Keep leaves a published machine as it is if this description has Err, or is invalid.
 	Keep bool

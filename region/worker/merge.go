@@ -60,7 +60,7 @@ func (h *host) take(s *sourceState, id string, m *Machine, now time.Time) error 
 	e := h.entries[id]
 	switch {
 	case e != nil && e.source != s && !e.missing:
-		return fmt.Errorf("the source %s has a machine with this id too: rename one", e.source.Name)
+		return fmt.Errorf("source %s also has a machine with this id: rename one", e.source.Name)
 	case e == nil || e.source != s:
 		e = &entry{id: id, source: s, born: now}
 	case e.described && !e.missing && e.reserved.IsZero() && e.at == h.place && e.given.equal(m):

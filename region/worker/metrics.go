@@ -14,13 +14,13 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	with := promauto.With(reg)
 	return &metrics{
 		up: with.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "firebreak_worker_source_up", Help: "1 if the source answers.",
+			Name: "firebreak_worker_source_up", Help: "1 while the source answers, by source.",
 		}, []string{"source"}),
 		machines: with.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "firebreak_worker_machines", Help: "Machines of the source that the daemon manages.",
+			Name: "firebreak_worker_machines", Help: "Machines that the worker daemon manages, by source.",
 		}, []string{"source"}),
 		writes: with.NewCounter(prometheus.CounterOpts{
-			Name: "firebreak_worker_writes_total", Help: "Machines that the daemon has published or withdrawn.",
+			Name: "firebreak_worker_writes_total", Help: "Machines that the worker daemon has published or withdrawn. Constant while nothing changes.",
 		}),
 	}
 }

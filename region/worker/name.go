@@ -103,5 +103,5 @@ func (n appNames) check(name string) error {
 	if other == "" || app == "" {
 		return nil
 	}
-	return fmt.Errorf("the names %q and %q both become the app %s: rename one", name, other, app)
+	return fmt.Errorf("the names %q and %q both map to the app name %s: rename one", name, other, app)
 }

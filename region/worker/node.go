@@ -104,7 +104,7 @@ func (n node) place(ctx context.Context) (place, error) {
 func (n node) rows(ctx context.Context, worker string) (rows []*regionv1.Machine, err error) {
 	// A write waits until the node has recovered its rows from its peers. A read does not.
 	if _, err := n.Publish(ctx, &regionv1.PublishRequest{}); err != nil {
-		return nil, fmt.Errorf("wait until the node takes writes: %w", err)
+		return nil, fmt.Errorf("wait until the node accepts writes: %w", err)
 	}
 	stream, err := n.ListMachines(ctx, &regionv1.ListMachinesRequest{Worker: worker})
 	for err == nil {

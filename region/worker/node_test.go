@@ -268,7 +268,7 @@ func TestHandOverStopsTheOldCopyOnceTheNewOneRuns(t *testing.T) {
 		t.Fatal(back, err)
 	}
 	w2.has("")
-	w2.shows("worker iad/w1 has taken it over: stop it here", true)
+	w2.shows("worker iad/w1 has taken over the machine: stop it on this host", true)
 }
 
 func TestOperatorEndsMissingMachines(t *testing.T) {

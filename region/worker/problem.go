@@ -25,9 +25,9 @@ type ProblemKind string
 
 // The kinds of problems.
 const (
-	SourceFails ProblemKind = "source cannot be asked"
+	SourceFails ProblemKind = "source is unavailable"
 	LeftOut     ProblemKind = "machine is left out"
-	Missing     ProblemKind = "machines stay that the source no longer lists"
+	Missing     ProblemKind = "keeping machines that the source no longer lists"
 	Unsteady    ProblemKind = "machines keep changing, so their writes are delayed"
 )
 

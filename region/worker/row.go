@@ -56,7 +56,7 @@ func (at place) plainRow(s *sourceState, id string, m *Machine) (*regionv1.Machi
 	}
 	var err, appErr error
 	if row.App == "" {
-		appErr = fmt.Errorf("app name %q: want a letter from a to z or a digit in it", m.App)
+		appErr = fmt.Errorf("app name %q must contain a letter from a to z or a digit", m.App)
 	}
 	row.Addresses, err = at.addresses(s, m)
 	errs := []error{fleet.MachineID(id).Check(), appErr, err, checkText(s, m)}
@@ -74,7 +74,7 @@ func (at place) plainRow(s *sourceState, id string, m *Machine) (*regionv1.Machi
 	}
 	if !ok && m.Check.Kind != check.Command {
 		service := strings.TrimSpace("TCP service " + m.Check.Service)
-		return nil, target, fmt.Errorf("its check needs an address and a %s, which the machine lacks", service)
+		return nil, target, fmt.Errorf("its check needs an address and a %s, but the machine is missing one of them", service)
 	}
 	return row, target, m.Check.Validate()
 }
@@ -123,7 +123,7 @@ func checkText(s *sourceState, m *Machine) error {
 		return fmt.Errorf("the text %.80q is not valid UTF-8", texts[i])
 	}
 	if m.Metadata != "" && (!json.Valid([]byte(m.Metadata)) || strings.TrimSpace(m.Metadata)[0] != '{') {
-		return errors.New("metadata is no JSON object")
+		return errors.New("metadata is not a JSON object")
 	}
 	metadata, err := trait.Set(m.Metadata, givenTraits(s, m))
 	if limit := fleet.MaxMetadata - resultRoom; len(metadata) > limit {

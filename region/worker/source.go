@@ -21,7 +21,7 @@ type Source struct {
 
 	// Stop stops a machine that another worker has taken over, or that was destroyed. The
 	// machine has been published as stopping, and ends when Stop returns nil. If Stop is nil, the
-	// machine ends at once, and a trouble asks an operator to stop it.
+	// machine ends at once, and an alarm asks an operator to stop it.
 	Stop func(ctx context.Context, id string) error
 
 	// Local means that the source knows nothing of the fleet. The daemon appends ".WORKER.REGION"

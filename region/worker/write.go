@@ -126,7 +126,7 @@ func (l *loop) stopSuperseded(ctx context.Context) {
 		l.tasks.Go(func() {
 			err := stop(ctx, id)
 			if err != nil && ctx.Err() == nil {
-				l.cfg.Logger.Warn("could not stop a machine; the node will ask again", "machine", id, "err", err)
+				l.cfg.Logger.Warn("cannot stop a machine; the node will request it again", "machine", id, "err", err)
 			}
 			send(ctx, l.events, func(context.Context, *loop) { e.stopEnded(err) })
 			l.changed()

@@ -233,7 +233,7 @@ func (d *Driver) Answer(ctx context.Context, from record.Node, b []byte) ([]byte
 		epoch, n := binary.Uvarint(b)
 		size, k := binary.Uvarint(b[max(n, 0):])
 		if n <= 0 || k <= 0 || size > fleet.MaxMachineID || uint64(len(b)-n-k) < size {
-			return nil, errors.New("it names no machine")
+			return nil, errors.New("malformed hand-over request: invalid epoch or machine id")
 		}
 		b = b[n+k:]
 		id := fleet.MachineID(b[:size])

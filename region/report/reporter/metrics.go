@@ -21,17 +21,17 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		active: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_report_active", Help: "1 while this node reports for its region."}),
 		braked: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "firebreak_report_held_withdrawals", Help: "Apps of this region whose withdrawal the brake at global holds; if they are really gone: firebreak region release REGION."}),
+			Name: "firebreak_report_held_withdrawals", Help: "Apps of this region whose withdrawal is held by the brake on the global nodes. If they are really gone, run 'firebreak region release REGION'."}),
 		sent: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "firebreak_report_sent_total", Help: "Records and confirmations sent to global, by kind."}, []string{"kind"}),
+			Name: "firebreak_report_sent_total", Help: "Records and confirmations sent to global nodes, by kind."}, []string{"kind"}),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firebreak_report_refused_total", Help: "Reports that global refused."}),
+			Name: "firebreak_report_refused_total", Help: "Reports that a global node refused."}),
 		dropped: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firebreak_report_dropped_total", Help: "Messages dropped because a global node did not read; its session ends."}),
+			Name: "firebreak_report_dropped_total", Help: "Messages dropped because a global node stopped reading; its session is then closed."}),
 		unconfirmed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firebreak_report_unconfirmed_total", Help: "Tokens left unanswered because this node was not fit or did not catch up."}),
+			Name: "firebreak_report_unconfirmed_total", Help: "Confirmation requests from global nodes that went unanswered because this node had not caught up."}),
 		delayed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firebreak_report_delayed_seconds_total", Help: "Time for which global kept reports waiting, because the region writes more than its budget there."}),
+			Name: "firebreak_report_delayed_seconds_total", Help: "Time that reports waited because the region exceeded its write budget on a global node."}),
 	}
 	if reg != nil {
 		reg.MustRegister(m.sessions, m.active, m.braked, m.sent, m.refused, m.dropped, m.unconfirmed, m.delayed)

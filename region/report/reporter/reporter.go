@@ -6,6 +6,11 @@
 //
 // If a stream breaks, nothing is lost: the next session begins with the records that
 // the global node holds, and the core sends the difference.
+//
+// A gateway that has joined with a token learns new addresses of global nodes while it runs. A
+// change of that list closes no session: a removed address is just not dialed again. A revocation
+// closes the connection immediately. A refused session raises an alarm only while no global node
+// accepts one.
 package reporter
 
 import (
@@ -88,10 +93,10 @@ func (c Config) validate() error {
 		errs = append(errs, errors.New("generation is missing"))
 	}
 	if len(c.Globals) == 0 && c.LearnedGlobals == nil {
-		errs = append(errs, errors.New("no global nodes"))
+		errs = append(errs, errors.New("no global nodes are configured"))
 	}
 	if c.Dial == nil || c.View == nil {
-		errs = append(errs, errors.New("no Dial or no View"))
+		errs = append(errs, errors.New("Dial and View are required"))
 	}
 	return errors.Join(errs...)
 }

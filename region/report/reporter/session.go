@@ -43,7 +43,7 @@ func (r *Reporter) keepSession(ctx context.Context, global int, address string) 
 				r.sessionRefusal.Store(refusal)
 			}
 			if ctx.Err() == nil {
-				r.cfg.Logger.Debug("session with global ended", "peer", address, "err", err)
+				r.cfg.Logger.Debug("report session with a global node closed", "peer", address, "err", err)
 			}
 			if time.Since(begin) > stableAfter {
 				retry.Reset()

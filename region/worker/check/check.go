@@ -1,5 +1,3 @@
-// Package check runs the health check of a machine: HTTP, TCP, gRPC or a command. A check has
-// no address of its own. It names a service of its machine, and follows no redirect.
 package check
 
 import "time"

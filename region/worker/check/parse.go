@@ -67,7 +67,7 @@ func (c Check) validateKind() error {
 	switch c.Kind {
 	case HTTP, HTTPS, TCP, GRPC:
 		if c.Command != "" {
-			return fmt.Errorf("it is of the kind %s and has a command: remove one of the two", c.Kind)
+			return fmt.Errorf("a check of kind %s cannot have a command: remove the kind or the command", c.Kind)
 		}
 	case Command:
 		if strings.TrimSpace(c.Command) == "" || len(c.Command) > maxCommand || strings.Contains(c.Command, "\x00") {
@@ -80,7 +80,7 @@ func (c Check) validateKind() error {
 }
 
 func (c Check) validatePath() error {
-	const ownAddress = "a check always asks its own machine, so it takes no address or port: write "
+	const ownAddress = "a check always connects to its own machine, so it takes no address or port: write "
 	switch {
 	case c.Path == "":
 	case len(c.Path) > maxPath:

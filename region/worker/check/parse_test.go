@@ -53,7 +53,7 @@ func TestValidateNamesTheField(t *testing.T) {
 		{Kind: HTTP, Host: "[::1]:80"}:   "",
 		{Interval: time.Second}:          "kind",
 		{Kind: Command}:                  "command: want",
-		{Kind: TCP, Command: "true"}:     "has a command",
+		{Kind: TCP, Command: "true"}:     "cannot have a command",
 		{Kind: TCP, Host: "a"}:           "only HTTP",
 		{Kind: HTTP, Host: "a\r\nX: y"}:  "Host header",
 		{Kind: TCP, Interval: 5}:         "interval 5ns",

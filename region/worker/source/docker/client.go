@@ -77,7 +77,7 @@ func (c *client) get(ctx context.Context, path string, query url.Values) (*http.
 	var body struct{ Message string }
 	_ = json.NewDecoder(io.LimitReader(resp.Body, maxMessage)).Decode(&body) // the status says enough
 	why := cmp.Or(body.Message, http.StatusText(resp.StatusCode))
-	text := fmt.Sprintf("%s answers GET %s with %d: %s", c.host, path, resp.StatusCode, why)
+	text := fmt.Sprintf("%s answered GET %s with status %d: %s", c.host, path, resp.StatusCode, why)
 	return nil, &statusError{resp.StatusCode, text}
 }
 
@@ -85,11 +85,11 @@ func (c *client) explain(err error) error {
 	dial, _ := errors.AsType[*net.OpError](err)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%w: let this process run in the group that owns the socket", err)
+		return fmt.Errorf("%w: add this process's user to the group that owns the socket", err)
 	case dial != nil && dial.Op == "dial":
 		return fmt.Errorf("%w: start Docker or Podman's socket, or correct docker.host", err)
 	}
-	return fmt.Errorf("ask %s: %w", c.host, err)
+	return fmt.Errorf("query %s: %w", c.host, err)
 }
 
 // engine is a client that knows which program it talks to.
@@ -111,7 +111,7 @@ func (c *client) connect(ctx context.Context) (engine, error) {
 	resp.Body.Close()
 	version := resp.Header.Get("Api-Version")
 	if !apiVersion.MatchString(version) {
-		return engine{}, fmt.Errorf("%s does not answer like Docker or Podman: correct docker.host", c.host)
+		return engine{}, fmt.Errorf("%s is not a Docker or Podman API: correct docker.host", c.host)
 	}
 	return engine{c, "/v" + version, resp.Header.Get("Libpod-Api-Version") != ""}, nil
 }
@@ -127,7 +127,7 @@ func (e engine) decode(ctx context.Context, path string, query url.Values, into 
 		err = json.Unmarshal(body, into)
 	}
 	if err != nil {
-		return fmt.Errorf("read the answer of %s to GET %s: %w", e.host, path, err)
+		return fmt.Errorf("read the response of %s to GET %s: %w", e.host, path, err)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ const (
 	firstRetry     = time.Second // doubles after each failure, up to compareAfter
 )
 
-var errNotInspected = errors.New("it has not been inspected yet, because the engine is slow: wait")
+var errNotInspected = errors.New("the container has not been inspected yet because Docker or Podman is slow: wait")
 
 // entry is what the source knows of one container.
 type entry struct {

@@ -61,7 +61,7 @@ func parseLabels(all map[string]string) (labels, error) {
 		}
 		err := l.set(strings.TrimPrefix(key, prefix), all[key])
 		if _, ok := all[prefix+"check"]; err == nil && !ok && strings.HasPrefix(key, prefix+"check.") {
-			err = errors.New("there is no check: add a label such as firebreak.check=http:/healthz")
+			err = errors.New("the container has no check: add a label such as firebreak.check=http:/healthz")
 		}
 		if err != nil && len(problems) < mostProblems {
 			problems = append(problems, fmt.Sprintf("label %s=%.80q: %v", shorten(key), all[key], err))
@@ -99,7 +99,7 @@ func (l *labels) set(name, raw string) (err error) {
 		l.tags = parseTags(value)
 		return trait.Traits{Tags: l.tags}.Validate()
 	case group == "meta" && rest == trait.Key:
-		return errors.New("this key of the metadata is Firebreak's own: choose another")
+		return errors.New("this metadata key is reserved for Firebreak: choose another")
 	case group == "meta" && rest != "":
 		l.meta[rest] = raw
 	case name == "check":
@@ -117,7 +117,7 @@ func unknown(name string) error {
 	if near := spelling.Near(strings.NewReplacer("_", ".", "-", ".").Replace(name), names, 1); len(near) > 0 {
 		return fmt.Errorf("no such label: change it to %s%s", prefix, near[0])
 	}
-	return fmt.Errorf("no such label: after %q comes one of %s", prefix, strings.Join(names, ", "))
+	return fmt.Errorf("no such label: want %q followed by one of %s", prefix, strings.Join(names, ", "))
 }
 
 // serviceName matches the names that an SRV record can have.

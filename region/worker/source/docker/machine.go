@@ -60,7 +60,7 @@ func (cfg Config) describe(c *container) (worker.Machine, error) {
 		Boot: c.State.StartedAt.UTC().Format(time.RFC3339Nano),
 	}
 	if m.App == "" {
-		return worker.Machine{}, errors.New("it has no app: add the label firebreak.app=NAME")
+		return worker.Machine{}, errors.New("the container has no app name: add the label firebreak.app=NAME")
 	}
 	if m.Addresses, m.Services, err = c.sockets(cfg.Network, l.ports); err != nil {
 		return worker.Machine{}, err

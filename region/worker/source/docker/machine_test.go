@@ -84,7 +84,7 @@ func TestABadLabelIsNamedWithItsRemedy(t *testing.T) {
 		".ap=web":                          "change it to firebreak.app",
 		"Firebreak.App=web":                "change it to firebreak.app",
 		".check_interval=1s":               "change it to firebreak.check.interval",
-		".address=203.0.113.1":             `firebreak.address="203.0.113.1": no such label: after`,
+		".address=203.0.113.1":             `firebreak.address="203.0.113.1": no such label: want`,
 		".check=tcp .check.command=true":   `firebreak.check.command="true": no such label`,
 		".check=command:true":              `firebreak.check="command:true": `,
 		".check=http://203.0.113.1/":       "takes no address",
@@ -93,11 +93,11 @@ func TestABadLabelIsNamedWithItsRemedy(t *testing.T) {
 		".check=tcp .check.interval=5":     "such as 5s",
 		".check=tcp .check.interval=1ns":   `firebreak.check.interval="1ns": `,
 		".check=tcp .check.passes=0":       "1 or more",
-		".check.timeout=1s":                "there is no check: add",
+		".check.timeout=1s":                "the container has no check: add",
 		".enable=maybe":                    "want true or false",
 		".weight=-1 .port=80:8080":         `53/udp; label firebreak.weight="-1": want a whole number`,
 		".port=22":                         "firebreak.port: the container does not publish its port 22: run it",
-		".port.admin=32768":                "32768 is the host's port: write 8080",
+		".port.admin=32768":                "32768 is the port on the host: use the port inside the container, 8080",
 		".port.admin=1":                    "name a port inside the container, such as 8080",
 		".port.Admin=8080":                 "want lower-case letters",
 		".port=8080 .port.http=8080":       "remove one of the two",
@@ -156,7 +156,7 @@ func TestWhereAContainerIsReached(t *testing.T) {
 }
 
 func TestWhichContainersOfComposeAreMachines(t *testing.T) {
-	const noApp = "it has no app: add the label firebreak.app=NAME"
+	const noApp = "the container has no app name: add the label firebreak.app=NAME"
 	image := []string{composeProject + "=shop", composeService + "=front"}
 	service := func(more ...string) string {
 		return withLabels(slices.Concat(image, []string{composeNumber + "=1", composeOneOff + "=False"}, more)...)

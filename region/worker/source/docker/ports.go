@@ -93,7 +93,7 @@ func (c *container) sockets(network string, named map[string]port) ([]string, []
 		return c.published(network, named)
 	}
 	if named = withDefaults(named, c.ownPorts()); len(named) == 0 {
-		return nil, nil, errors.New("its port is unknown: add the label firebreak.port=PORT")
+		return nil, nil, errors.New("the container's port is unknown: add the label firebreak.port=PORT")
 	}
 	var services []worker.Service
 	for _, name := range inOrder(named) {
@@ -114,7 +114,7 @@ func (c *container) published(network string, named map[string]port) ([]string, 
 		return nil, nil, errors.New("no other host can reach it, because it publishes no port: " + remedy)
 	}
 	if bindings = slices.DeleteFunc(bindings, binding.direct); len(bindings) == 0 {
-		return nil, nil, errors.New("its ports are open only at its own address: set docker.network to its network")
+		return nil, nil, errors.New("its ports are reachable only at the container's own address: set docker.network to its network")
 	}
 	named = withDefaults(named, onOneAddress(bindings))
 	var address netip.Addr
@@ -145,7 +145,7 @@ func (c *container) published(network string, named map[string]port) ([]string, 
 func notPublished(p port, bindings []binding) error {
 	for _, b := range bindings {
 		if int(b.host.Port()) == p.number && b.inside.protocol == p.protocol {
-			return fmt.Errorf("%v is the host's port: write %v", p, b.inside)
+			return fmt.Errorf("%v is the port on the host: use the port inside the container, %v", p, b.inside)
 		}
 	}
 	return fmt.Errorf("the container does not publish its port %v: run it with -p %v, "+

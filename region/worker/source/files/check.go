@@ -26,7 +26,7 @@ type checkTable struct {
 }
 
 func (p *parser) shortCheck(value any) (c check.Check) {
-	err := errors.New(`want one table [check], or a text such as "http:/healthz"`)
+	err := errors.New(`want one [check] table, or a string such as "http:/healthz"`)
 	if text, ok := value.(string); ok {
 		c, err = check.Parse(text)
 	}
@@ -46,8 +46,8 @@ func (p *parser) decodeInto(into any, hasLine bool) error {
 		case key == "check.check", hasLine && key == "check" && tableLine.Match(p.text):
 			problems[i].Text = `the file has both a line check = "…" and a table [check]: use one of the two`
 		case hasLine && slices.Contains([]string{"interval", "timeout", "passes", "failures"}, key):
-			problems[i].Text = `the line check = "…" has no settings: write a table [check] instead, ` +
-				`with this line and one such as path = "/healthz" or kind = "tcp"`
+			problems[i].Text = `the line check = "…" cannot have settings: write a table [check] instead, ` +
+				`with this setting and a line such as path = "/healthz" or kind = "tcp"`
 		}
 	}
 	return err
@@ -56,7 +56,7 @@ func (p *parser) decodeInto(into any, hasLine bool) error {
 func (p *parser) check(t checkTable) check.Check {
 	command, isText := t.Command.(string)
 	if !isText && t.Command != nil {
-		p.add("check.command", errors.New(`want one text for the shell, such as command = "pg_isready -q"`))
+		p.add("check.command", errors.New(`want one shell command as a string, such as command = "pg_isready -q"`))
 		return check.Check{}
 	}
 	c := check.Check{
@@ -84,7 +84,7 @@ func (p *parser) duration(key string, value any) time.Duration {
 	text := fmt.Sprint(value)
 	d, err := time.ParseDuration(strings.ReplaceAll(text, " ", ""))
 	if err != nil || d == 0 {
-		p.add(key, fmt.Errorf(`%q: want a time with its unit, such as "5s" or "500ms"`, text))
+		p.add(key, fmt.Errorf(`%q: want a duration with its unit, such as "5s" or "500ms"`, text))
 	}
 	return d
 }

@@ -1,36 +1,3 @@
-// Package files is the source that reads a directory of service files. Each file NAME.toml
-// describes one machine, and the shortest one is "port = 8080". These are all keys:
-//
-//	id = "web-1"           # default: NAME
-//	app = "web"            # default: NAME
-//	address = "10.0.0.7"   # default: the host's
-//	port = 8080            # of the service "http"
-//	protocol = "http"      # of that service; default: tcp
-//	image = "web:1.4"
-//	weight = 5
-//	tags = ["blue"]
-//	state = "stopping"     # default: "running"
-//
-//	[[service]]            # more ports
-//	name = "admin"
-//	port = 9090
-//	protocol = "http"
-//
-//	[metadata]
-//	team = "shop"
-//
-//	[check]                # or, above the first table: check = "http:/healthz"
-//	kind = "http"          # default: command if there is a command, http if there is a path, else tcp
-//	path = "/healthz"
-//	host = "shop.example.com"
-//	service = "admin"
-//	# command = "pg_isready -p $MACHINE_PORT"
-//	interval = "5s"
-//	timeout = "2s"
-//	passes = 1
-//	failures = 2
-//
-// Only the removal of a file ends its machine. A file that cannot be read leaves it as it is.
 package files
 
 import (
@@ -59,7 +26,7 @@ type Config struct {
 // New returns the source. The directory need not exist yet.
 func New(cfg Config) (worker.Source, error) {
 	if cfg.Dir == "" {
-		return worker.Source{}, errors.New("files: name the directory of the service files")
+		return worker.Source{}, errors.New("files: the directory of the service files is not set")
 	}
 	dir, err := filepath.Abs(cfg.Dir)
 	if err != nil {
@@ -91,7 +58,7 @@ func (d *directory) list(ctx context.Context) ([]worker.Machine, error) {
 		case isServiceFile(name):
 			found[name] = d.read(name)
 		case isMisnamed(name):
-			found[name] = worker.Machine{ID: name, Err: fmt.Errorf("%s is not read: write it in TOML and end its "+
+			found[name] = worker.Machine{ID: name, Err: fmt.Errorf("%s is ignored: write it in TOML and end its "+
 				"name with .toml, or move it out of the directory", filepath.Join(d.path, name))}
 		}
 	}
@@ -104,7 +71,7 @@ func (d *directory) list(ctx context.Context) ([]worker.Machine, error) {
 func readDir(path string) ([]os.DirEntry, error) {
 	dir, err := os.Open(path + "/.") // fails at once for a named pipe
 	if err != nil {
-		return nil, fmt.Errorf("directory %s: %w: create it, and let the role worker read it", path, errors.Unwrap(err))
+		return nil, fmt.Errorf("directory %s: %w: create it, and let the worker daemon read it", path, errors.Unwrap(err))
 	}
 	defer dir.Close()
 	entries, err := dir.ReadDir(maxEntries + 1)

@@ -79,7 +79,7 @@ func TestEditorsFilesAreIgnoredAndMisnamedOnesAreNamed(t *testing.T) {
 	} {
 		f.write(name, "port = 80")
 	}
-	f.expect("B:80 a.json:refused a:80 c.toml.txt:refused", "c.toml.txt is not read")
+	f.expect("B:80 a.json:refused a:80 c.toml.txt:refused", "c.toml.txt is ignored")
 }
 
 func TestFilesOfOtherSystemsAreRead(t *testing.T) {

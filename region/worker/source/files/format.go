@@ -126,7 +126,7 @@ func (p *parser) services(k keys) (out []worker.Service) {
 	case len(k.Services) == 0:
 		p.add("port", errors.New("missing: write a line such as port = 8080 at the top, or remove the file"))
 	case k.Protocol != "":
-		p.add("protocol", errors.New("it belongs to the key port, which is missing: move it into a [[service]]"))
+		p.add("protocol", errors.New("it applies to the key port, which is missing: move it into a [[service]]"))
 	}
 	for i, s := range k.Services {
 		key := fmt.Sprintf("service[%d]", i+1)
@@ -135,7 +135,7 @@ func (p *parser) services(k keys) (out []worker.Service) {
 			return strings.EqualFold(o.Name, s.Name) && strings.EqualFold(o.Protocol, "udp") == strings.EqualFold(s.Protocol, "udp")
 		}
 		if slices.ContainsFunc(out, same) {
-			p.add(key, fmt.Errorf("a second service with the name %q: give it another name", s.Name))
+			p.add(key, fmt.Errorf("duplicate service name %q: give one service another name", s.Name))
 		}
 		p.add(key, fleet.CheckPort(int64(s.Port)))
 		out = append(out, worker.Service(s))
@@ -153,7 +153,7 @@ func (p *parser) state(text string) worker.State {
 		return worker.Stopping
 	case "", "running":
 	default:
-		p.add("state", fmt.Errorf(`%q: want "running" or "stopping"; remove the file to end the machine`, text))
+		p.add("state", fmt.Errorf(`%q: want "running" or "stopping"; remove the file to withdraw the machine`, text))
 	}
 	return worker.Running
 }
@@ -174,7 +174,7 @@ func (p *parser) metadata(fields map[string]any) string {
 	}
 	text, err := json.Marshal(fields)
 	if err != nil {
-		p.add("metadata", errors.New("JSON has neither nan nor inf: put the value in quotes"))
+		p.add("metadata", errors.New("JSON cannot represent nan or inf: put the value in quotes"))
 	}
 	return string(text)
 }

@@ -14,13 +14,17 @@ import (
 	"github.com/firebreak-dev/firebreak/region/worker/check"
 )
 
-// example returns the file with all keys from the reference page.
+// example returns the file with all keys from the guide.
 func example(t testing.TB) string {
-	page, err := os.ReadFile("../../../../docs/reference/service-files.md")
+	page, err := os.ReadFile("../../../../docs/guides/service-files.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return string(regexp.MustCompile("(?s)```toml\n(id = .*?)```").FindSubmatch(page)[1])
+	block := regexp.MustCompile("(?s)\n## Keys\n.*?```toml\n(.*?)```").FindSubmatch(page)
+	if block == nil {
+		t.Fatal(`the guide has no TOML block after the heading "## Keys"`)
+	}
+	return string(block[1])
 }
 
 func TestEveryKeyReachesTheMachine(t *testing.T) {
@@ -76,8 +80,8 @@ func TestErrorsNameTheLineAndTheRemedy(t *testing.T) {
 		"port = 80\ncheck = true":                "check: want",
 		"port = 80\n[[check]]\npath = '/'":       "check: want",
 		"port = 80\n[check]\nhttp = '/up'":       `did you mean "check.path"`,
-		"port = 80\n[check]\ninterval = '5'":     `a.toml:3:1: check.interval: "5": want a time with its unit`,
-		"port = 80\n[check]\ninterval = 5":       `want a time with its unit`,
+		"port = 80\n[check]\ninterval = '5'":     `a.toml:3:1: check.interval: "5": want a duration with its unit`,
+		"port = 80\n[check]\ninterval = 5":       `want a duration with its unit`,
 		"port = 80\n[check]\ntimeout = '1ms'":    "a.toml:2:2: check: timeout 1ms: want",
 		"port = 80\n[check]\nservice = 'db'":     `no service "db"`,
 		"port = 80\n[check]\nstate = 'stopping'": "Move it above the first table",
@@ -85,8 +89,8 @@ func TestErrorsNameTheLineAndTheRemedy(t *testing.T) {
 		"port = 80\nmetadata = 'a'":              "metadata: want a table",
 		"port = 80\nmetadata.a = nan":            "put the value in quotes",
 		"port = 80\nmetadata.firebreak = 1":      "is reserved",
-		"port = 80\n[[service]]\nport = 81":      `a.toml:2:3: service[1]: a second service with the name "http"`,
-		"port = 80\n[check]\ncommand = ['a']":    `a.toml:3:1: check.command: want one text for the shell, such as`,
+		"port = 80\n[[service]]\nport = 81":      `a.toml:2:3: service[1]: duplicate service name "http"`,
+		"port = 80\n[check]\ncommand = ['a']":    `a.toml:3:1: check.command: want one shell command as a string, such as`,
 		"check = 'tcp'\ninterval = '1s'":         "write a table [check] instead",
 		"check = 'tcp'\n[check]\npasses = 2":     "use one of the two",
 		"port = 80\n[check]\ncheck = 'tcp'":      "use one of the two",

@@ -22,9 +22,9 @@ func readFile(path string) (worker.Machine, error) {
 	text, info, err := readText(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return worker.Machine{}, fmt.Errorf("%s is a link to a missing file: restore that, or remove the link", path)
+		return worker.Machine{}, fmt.Errorf("%s is a link to a missing file: restore the file, or remove the link", path)
 	case errors.Is(err, fs.ErrPermission):
-		return worker.Machine{}, fmt.Errorf("%s: permission denied: let the role worker read it, with chmod a+r", path)
+		return worker.Machine{}, fmt.Errorf("%s: permission denied: let the worker daemon read it, with chmod a+r", path)
 	case err != nil:
 		return worker.Machine{}, fmt.Errorf("%s: %w", path, err)
 	}
@@ -68,7 +68,7 @@ var errTooLarge = fmt.Errorf("over the limit of %d KiB: a service file describes
 // user of this process could have written the file.
 func mayRunCommand(path string, info fs.FileInfo) error {
 	if info.Mode().Perm()&0o022 != 0 {
-		return fmt.Errorf("%s has a command, and others than its owner can write it: run chmod go-w on it", path)
+		return fmt.Errorf("%s has a command, and is writable by users other than its owner: run chmod go-w on it", path)
 	}
 	if uid := owner(info); uid == 0 || uid == os.Geteuid() {
 		return nil

@@ -77,7 +77,7 @@ func (w *watcher) addWatches() error {
 	}
 	var err error
 	if w.own, err = w.add(w.dir, fileEvents|unix.IN_MODIFY); errors.Is(err, unix.ENOSPC) {
-		return fmt.Errorf("watch %s: no inotify watch is left: raise the sysctl fs.inotify.max_user_watches", w.dir)
+		return fmt.Errorf("watch %s: inotify watch limit reached: raise the sysctl fs.inotify.max_user_watches", w.dir)
 	}
 	entries, _ := readDir(w.dir) // List reports a directory that is missing or unreadable
 	for _, e := range entries {

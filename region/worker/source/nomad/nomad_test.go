@@ -164,7 +164,7 @@ func TestAnHourAtRestCostsFewRequests(t *testing.T) {
 }
 
 func TestListWorksWithoutWatchAndRefusesAServer(t *testing.T) {
-	wants := map[string]string{`{"client": {"node_id": "n1"}}`: "web-01234567", `{}`: "no Nomad client"}
+	wants := map[string]string{`{"client": {"node_id": "n1"}}`: "web-01234567", `{}`: "not a Nomad client"}
 	for self, want := range wants {
 		answers := map[string]string{
 			"/v1/agent/self": `{"stats": ` + self + `}`, "/v1/node/n1/allocations": "[" + allocationJSON + "]",

@@ -108,14 +108,14 @@ func (c *Client) read(ctx context.Context, path string, limit time.Duration) ([]
 	case err != nil:
 		return nil, nil, c.explain(cmp.Or(ctx.Err(), err))
 	case len(body) > maxAnswer:
-		return nil, nil, c.errorf("an answer is over the limit of %d MiB: run less on this host", maxAnswer>>20)
+		return nil, nil, c.errorf("the agent's response is over the limit of %d MiB: run fewer services on this host", maxAnswer>>20)
 	case response.Header.Get("X-Nomad-Index") == "0":
 		// A client that shuts down answers the requests that wait for a server with an empty list.
 		return nil, nil, c.errorf("the agent is shutting down: start it again")
 	case response.StatusCode != http.StatusOK:
 		return nil, nil, c.refusal(response.StatusCode, string(body))
 	case response.Header.Get("X-Consul-Results-Filtered-By-ACLs") == "true":
-		return nil, nil, c.refusal(http.StatusForbidden, "ACLs hide a part of the answer")
+		return nil, nil, c.refusal(http.StatusForbidden, "ACLs hide part of the agent's response")
 	}
 	return body, response.Header, nil
 }

@@ -91,7 +91,7 @@ func readToken(path string) (string, error) {
 	token := strings.Trim(strings.TrimSpace(text), `"'`)
 	invalid := func(r rune) bool { return r <= ' ' || r > '~' }
 	if token == "" || len(token) > longest || strings.ContainsFunc(token, invalid) {
-		err := fmt.Errorf("%s holds no token", path)
+		err := fmt.Errorf("%s contains no token", path)
 		return "", &fileError{"token_file", err, "put only the token's secret ID into it"}
 	}
 	return token, nil

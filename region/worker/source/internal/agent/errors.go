@@ -16,7 +16,7 @@ import (
 )
 
 // ErrTimeout says that the agent did not answer in time.
-var ErrTimeout = errors.New("no answer in time")
+var ErrTimeout = errors.New("the request timed out")
 
 // StatusError is an answer with another status than 200.
 type StatusError struct {
@@ -77,7 +77,7 @@ func (c *Client) explain(err error) error {
 	case errors.As(err, new(x509.HostnameError)):
 		return c.errorf("%w: use one of the certificate's names in address", err)
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return c.errorf("%w: set ca to the authority that signed the agent's certificate", err)
+		return c.errorf("%w: set ca to the CA that signed the agent's certificate", err)
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return c.errorf("it does not use TLS at this port: write its HTTPS port, or http:// without ca, cert and key")
 	case errors.Is(err, context.DeadlineExceeded):
@@ -85,7 +85,7 @@ func (c *Client) explain(err error) error {
 	case errors.Is(err, os.ErrPermission):
 		return c.errorf("permission denied: let user %d write to the socket", os.Getuid())
 	case errors.As(err, &op) && op.Op == "remote error":
-		return c.errorf("it refuses the client (%w): set cert and key to a certificate from its authority", op.Err)
+		return c.errorf("the agent rejects the client certificate (%w): set cert and key to a certificate from the agent's CA", op.Err)
 	case op != nil && op.Op == "dial":
 		return c.errorf("%w: start the agent, or correct address", op.Err)
 	case op != nil:

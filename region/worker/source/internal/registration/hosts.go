@@ -63,7 +63,7 @@ func (h *hosts) update(ctx context.Context, name string, entry *host) {
 	ips, err := lookup(ctx, "ip", name)
 	entry.asked = time.Now()
 	if err != nil || len(ips) == 0 {
-		cause := "the resolver fails"
+		cause := "DNS lookup failed"
 		if dns, ok := errors.AsType[*net.DNSError](err); err == nil || ok && dns.IsNotFound {
 			cause = "no such host"
 		}

@@ -1,0 +1,40 @@
+// Package check runs the health check of a machine: HTTP, TCP, gRPC or a command. A check has
+// no address of its own. It names a service of its machine, and follows no redirect.
+//
+// A network check opens a new connection each time, uses no proxy, and reads at most 64 KiB of a
+// response. Its User-Agent starts with firebreak-check. Any outcome that the [Kind] does not name as
+// passing or warning fails.
+//
+// # Limits
+//
+//	Path              1,024 bytes
+//	Host              255 bytes
+//	Command           4,096 bytes
+//	Interval          100ms to 1h, from the start of one check to the start of the next
+//	Timeout           10ms to 5m
+//	Passes, Failures  up to 100
+//
+// # When a result is reported
+//
+//   - A new machine is checked immediately, again after 100 ms, and then with pauses that grow by
+//     a quarter, up to the interval. Failures in its first 5 s are not reported, so a normal start
+//     costs no extra write.
+//   - Failures with different causes add up. A new summary with the same status is reported once it
+//     has occurred three times in a row, or Failures times if that is more. A change of a command's
+//     output alone is not reported.
+//   - After a restart of the daemon, each machine keeps its result. A passing machine is first
+//     checked at a random point of its interval, and the others immediately.
+//   - A fault of the host does not count. That is a shortage of file descriptors, memory, processes
+//     or local ports, or a timeout that this process notices over a second late because it was
+//     paused. Machines keep their results. A new machine stays starting, with the summary "the
+//     worker cannot run the check" and the cause.
+//
+// # Commands
+//
+// A command runs as the daemon's user, in the directory /. Its environment has only PATH,
+// MACHINE_ADDRESS and MACHINE_PORT. The result keeps the first 512 bytes of its output. Every exit
+// code but 0 fails, although Consul and Nagios treat code 1 as a warning.
+//
+// The command has its own process group, which is killed when the command exits or times out. At
+// most 32 commands run concurrently. The others wait, and their timeouts start when they do.
+package check

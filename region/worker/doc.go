@@ -1,0 +1,82 @@
+// Package worker is the daemon of a worker: it keeps the node's rows equal to what runs on this
+// host. Its user gives it a [Source], which is a list of machines and a signal that the list has
+// changed. The package needs neither SQLite nor cgo.
+//
+// The daemon connects to the node and reconnects, follows its instructions, runs health checks,
+// and writes only what differs from the node's rows. It keeps no file: after a restart it reads
+// those rows, and writes nothing if they are right. It promises:
+//
+//   - A source that is unavailable changes nothing, and no source ends another's machines.
+//   - A machine that cannot be published is left out and named. The others continue.
+//   - A machine that keeps changing costs a bounded number of writes. A write that takes traffic
+//     away is never delayed.
+//   - If a source comes back without its machines, they stay while they run.
+//   - A worker has one daemon.
+//
+// Anything that needs an operator is a [Problem], which the node shows as an alarm.
+//
+// The daemon follows each source's events, and compares everything with the node's rows every 30
+// seconds. Each machine names its source in its traits. The daemon does not touch machines that
+// were published by hand. If an operator withdraws a machine that a source lists, the daemon
+// publishes it again within 30 seconds.
+//
+// # States
+//
+// A machine is starting if it is new, was restarted or has another port, and its check has not
+// passed yet. It is started once its check has passed, or if it has no check. Later failures change
+// only its health. It is stopping if it was told to stop, and it ends when its source no longer
+// lists it.
+//
+// # Names and addresses
+//
+// A machine's id is NAME.WORKER.REGION, so all hosts may use the same names. If two sources of one
+// host use the same name, the second machine is left out.
+//
+// App names are normalized. Letters become lower case, each run of characters other than a-z, 0-9,
+// "-" and "_" becomes one "-", and "-" and "_" are trimmed at both ends. A name over 63 bytes is
+// cut, and ends in a hash. If two names on one host map to the same app, the one that is already
+// published keeps it, and machines with the other name are left out. If both are new, a name that
+// needed no change wins; if both needed one, both are left out. Hosts do not compare their names.
+//
+// A machine without an address gets the configured address, or else the one that the node
+// advertises. A machine with only a loopback address is left out, unless the host's address is a
+// loopback address too.
+//
+// # Failures
+//
+//   - While a source is unavailable, its machines stay and their checks continue. The daemon retries
+//     with pauses of up to 10 s. A daemon that starts while a source is down does not know that
+//     source's checks, and cannot run them. If the node has restarted too, hand-overs on this host
+//     wait for the source, or for `firebreak machine confirm`.
+//   - If a service file becomes invalid, its machine stays as it was. After a restart of the daemon,
+//     only its port is checked.
+//   - If another worker takes a machine over, or the machine is destroyed, the daemon withdraws it.
+//     The built-in sources never stop a container or process.
+//   - While the daemon is down, its machines stay unchecked. If it has machines, the node raises an
+//     alarm within 40 s.
+//   - While the node is down, the daemon waits, and then writes what has changed.
+//
+// # The guard against mass removal
+//
+// A source that has restarted may have forgotten what runs. So the daemon distrusts the first list
+// after a failure of the source, and after its own start. If that list is empty, or is missing more
+// than half and more than 10 of the source's machines, the started ones stay. So do the machines of
+// a source that was removed from the configuration.
+//
+// The daemon then checks the first TCP port of each. While that port is closed, the machine is
+// failing. It ends when its port has been closed for 5 minutes, when a listed machine has its
+// address and port, or when an operator runs `firebreak machine withdraw --missing`. If the source
+// lists it again, it continues as usual. Machines that end while the source answers are withdrawn
+// immediately, however many there are.
+//
+// # The limit on writes
+//
+// The daemon writes immediately that a machine fails, stops, ends or has weight 0. For all other
+// changes, a machine has a burst of 10 writes, and then one every 15 seconds. A normal start needs
+// two. After the burst, a flapping check or a crash loop costs 8 writes a minute, and never more
+// than 16.
+//
+// A crash loop may create a new id each time. So each app has the same allowance for machines that
+// end within 5 seconds. While it is used up, a new machine of that app on this host is published
+// only after it has run for 5 seconds.
+package worker
