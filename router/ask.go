@@ -61,10 +61,10 @@ func (c *regionClient) ask(ctx context.Context, try request) (a answer) {
 	case c.inFlight <- struct{}{}:
 		defer func() { <-c.inFlight }()
 	default:
-		return failed(coverage.Refused, "too many questions to this region are in hand")
+		return failed(coverage.Refused, "too many requests to this region are in progress")
 	}
 	if !c.allow() {
-		return failed(coverage.Unreachable, "left alone for now: it failed several times in a row")
+		return failed(coverage.Unreachable, "skipped for now after several failures in a row")
 	}
 	begun := c.now()
 	a = c.askGateways(ctx, try)
@@ -175,7 +175,7 @@ func (c *regionClient) readAnswer(ctx context.Context, g gateway, req *regionv1.
 		resp, err := a.rows.receive(stream)
 		switch {
 		case errors.Is(err, io.EOF):
-			return answer{}, status.Error(codes.DataLoss, "the answer was cut: it has no end")
+			return answer{}, status.Error(codes.DataLoss, "the region's answer is truncated")
 		case err != nil:
 			return answer{}, err
 		}
@@ -184,7 +184,7 @@ func (c *regionClient) readAnswer(ctx context.Context, g gateway, req *regionv1.
 		}
 		for _, row := range resp.GetRows() {
 			if len(row.GetValues()) != len(a.columns) {
-				return answer{}, status.Errorf(codes.DataLoss, "a row of %d values under %d columns", len(row.GetValues()), len(a.columns))
+				return answer{}, status.Errorf(codes.DataLoss, "a row has %d values, but the answer has %d columns", len(row.GetValues()), len(a.columns))
 			}
 		}
 		if a.rows.count > maxAnswerRows || a.rows.size > maxAnswerBytes {
@@ -192,7 +192,7 @@ func (c *regionClient) readAnswer(ctx context.Context, g gateway, req *regionv1.
 		}
 		if end := resp.GetEnd(); end != nil {
 			if end.GetRows() != uint64(a.rows.count) {
-				return answer{}, status.Errorf(codes.DataLoss, "the answer has %d rows and says %d", a.rows.count, end.GetRows())
+				return answer{}, status.Errorf(codes.DataLoss, "the answer has %d rows, but announces %d", a.rows.count, end.GetRows())
 			}
 			a.part = fromRegion(end.GetCoverage(), sent)
 			if ms := end.GetNewestEndAgeMs(); ms >= 0 {
@@ -234,7 +234,7 @@ func fromRegion(c *clusterv1.Coverage, asked time.Time) coverage.Part {
 	case coverage.Stale:
 		p.AsOf = time.Time{}
 	default:
-		p = coverage.Part{State: coverage.Refused, Detail: fmt.Sprintf("it answered as %v", p.State), Withheld: p.Withheld}
+		p = coverage.Part{State: coverage.Refused, Detail: fmt.Sprintf("its gateway answered with the coverage state %v", p.State), Withheld: p.Withheld}
 	}
 	return p
 }
@@ -255,7 +255,7 @@ func (c *regionClient) classify(err error) answer {
 	case codes.DeadlineExceeded:
 		a.part.State, a.part.Detail = coverage.Timeout, "no answer in time"
 	case codes.Canceled:
-		a.part.State, a.part.Detail = coverage.Timeout, "not waited for"
+		a.part.State, a.part.Detail = coverage.Timeout, "the router stopped waiting for its answer"
 	case codes.Unavailable:
 		a.part.State = coverage.Unreachable
 	case codes.Unknown:

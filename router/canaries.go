@@ -26,16 +26,16 @@ func (s *service) logCanaryEvent(e canary.Event) {
 	switch log := s.cfg.Logger; {
 	case e.Began != nil:
 		h := e.Began
-		log.Error("an app's changes wait: the proxies that got them do not answer", "region", h.Region, "app", h.App, "node", h.Worker, "machine", h.ID, "proxies", h.Proxies)
+		log.Error("an app's changes are held: the proxies that received them do not answer", "region", h.Region, "app", h.App, "node", h.Worker, "machine", h.ID, "proxies", h.Proxies)
 	case e.Ended != nil:
-		log.Info("an app's changes flow again", "region", e.Ended.Region, "app", e.Ended.App)
+		log.Info("an app's changes are no longer held", "region", e.Ended.Region, "app", e.Ended.App)
 	default:
 		s.metrics.falls.Inc()
-		log.Info("a canary missed its answer", "client", e.Missed, "because", e.Why)
+		log.Info("a canary did not confirm a change", "client", e.Missed, "because", e.Why)
 	}
 }
 
-// canaryCounts returns the number of proxies that can be canaries now, and of waits that are troubles.
+// canaryCounts returns the number of proxies that can be canaries now, and of waits that are alarms.
 func (s *service) canaryCounts() (ready, troubles int) {
 	s.hub.Canaries(func(core *canary.Core) {
 		for _, p := range core.Proxies() {

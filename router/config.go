@@ -53,12 +53,12 @@ func (c Config) validate() error {
 	if c.Locality != "" {
 		errs = append(errs, fleet.CheckLocality(c.Locality))
 	}
-	need(c.Data != "", "data directory is empty")
+	need(c.Data != "", "data directory is not set")
 	need(c.Identity != nil, "identity is missing")
-	need(c.GRPC != "", "gRPC address is empty")
+	need(c.GRPC != "", "gRPC address is not set")
 	if c.Identity != nil {
 		if id := c.Identity.ID(); id.Role != identity.Router || id.Fleet != c.Fleet || id.Name != string(c.Node) {
-			errs = append(errs, fmt.Errorf("certificate is of %v, want router %q of fleet %q", id, c.Node, c.Fleet))
+			errs = append(errs, fmt.Errorf("certificate belongs to %v, want router %q of fleet %q", id, c.Node, c.Fleet))
 		}
 	}
 	return errors.Join(errs...)

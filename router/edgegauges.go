@@ -20,9 +20,9 @@ type edgeGauges struct {
 
 var (
 	edgeUpDesc = prometheus.NewDesc("firebreak_router_edge_up",
-		"1 if an edge follows a router; 0 if it is expected and follows none.", []string{"edge"}, nil)
+		"1 if an edge is connected to a router; 0 if it is expected but not connected. At most 1,000 edges, the worst first.", []string{"edge"}, nil)
 	edgeMapAgeDesc = prometheus.NewDesc("firebreak_router_edge_map_age_seconds",
-		"How long an edge's proxy has routed by an old map; 0 while the map is current.", []string{"edge"}, nil)
+		"How long an edge's proxy has been routing with outdated data; 0 while its data is current. For the same edges as firebreak_router_edge_up.", []string{"edge"}, nil)
 )
 
 // Describe implements [prometheus.Collector].

@@ -69,7 +69,7 @@ func (e *edgeReports) remove(w *clientWatch) *routerv1.EdgeReport {
 	return r
 }
 
-// list returns the reports, first those that have a trouble.
+// list returns the reports, first those that have an alarm.
 func (e *edgeReports) list() []*routerv1.EdgeReport {
 	e.mu.Lock()
 	out := slices.Collect(maps.Values(e.reports))

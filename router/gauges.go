@@ -20,24 +20,24 @@ type gauges struct {
 
 var (
 	directoryAgeDesc = prometheus.NewDesc("firebreak_router_directory_age_seconds",
-		"Age of this router's copy of the directory; -1 if there is none. Over 15 s answers are partial: see that a global node runs.", nil, nil)
+		"Age of this router's copy of the directory; -1 if it has none. Above 15 s, answers are partial: check that a global node is running.", nil, nil)
 	coveredDesc = prometheus.NewDesc("firebreak_router_region_covered",
-		"1 if answers cover a region; 0 means that they lack its machines or may be old: firebreak status says why.", []string{"region"}, nil)
+		"1 if answers cover the region; 0 if its machines are missing from answers or may be outdated. 'firebreak status' gives the reason.", []string{"region"}, nil)
 	contestedDesc = prometheus.NewDesc("firebreak_router_contested_machines",
-		"Machines that run in several regions under one id, of the apps that this router's clients watch: firebreak status names them and their places, and what keeps one.", nil, nil)
+		"Machines of watched apps that run in several regions under one id. 'firebreak status' lists them, where they run, and how to keep one.", nil, nil)
 	alarmsDesc = prometheus.NewDesc("firebreak_router_alarms",
-		"Troubles of this router itself that need a person: firebreak status names them, each with what ends it.", nil, nil)
+		"Active alarms of this router itself. 'firebreak status' lists them and how to fix them.", nil, nil)
 	troublesDesc = prometheus.NewDesc("firebreak_router_troubles",
-		"What needs a person in the whole fleet, as firebreak status lists it, by kind and region; region is empty for global nodes and routers.", []string{"kind", "region"}, nil)
+		"Active alarms of the whole fleet, as in 'firebreak status', by kind and region. The region is empty for global nodes and routers.", []string{"kind", "region"}, nil)
 	sinceDesc = prometheus.NewDesc("firebreak_router_trouble_since_seconds",
-		"When each trouble began, as Unix time. follows is empty for a root trouble, and else the kind of its root. At most 200 series: roots first.",
+		"Unix time at which each alarm, and each of its effects, began. The label place is its first place. The label follows is empty for a root cause, and otherwise the kind of the root cause. At most 200 series, root causes first.",
 		[]string{"kind", "cause", "severity", "region", "place", "title", "follows"}, nil)
 	canariesDesc = prometheus.NewDesc("firebreak_router_canaries",
-		"Proxies that are ready to be this router's canary; those that share a certificate count as one.", nil, nil)
+		"Proxies that are ready to be this router's canary. Proxies that share a certificate count as one.", nil, nil)
 	holdsDesc = prometheus.NewDesc("firebreak_router_canary_holds",
-		"Apps whose changes in one region have waited for a canary for over 15 s: firebreak status names each.", nil, nil)
+		"Apps whose changes in one region have waited over 15 s for a canary. 'firebreak status' lists them.", nil, nil)
 	regionAgeDesc = prometheus.NewDesc("firebreak_router_region_age_seconds",
-		"Age of what this router knows of a region; -1 if it knows nothing.", []string{"region"}, nil)
+		"Age of this router's data about a region; -1 if it has none.", []string{"region"}, nil)
 )
 
 // Describe implements [prometheus.Collector].
@@ -90,7 +90,7 @@ func (g gauges) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// troublesBy counts the troubles by kind and region.
+// troublesBy counts the alarms by kind and region.
 func troublesBy(all []trouble.Trouble) map[[2]string]int {
 	out := map[[2]string]int{}
 	for _, t := range all {
@@ -115,7 +115,7 @@ func troublesBy(all []trouble.Trouble) map[[2]string]int {
 // maxTroubleSeries limits the series of sinceDesc.
 const maxTroubleSeries = 200
 
-// troubleSeries returns the begin of each trouble in Unix milliseconds, by the labels of sinceDesc.
+// troubleSeries returns the begin of each alarm in Unix milliseconds, by the labels of sinceDesc.
 func troubleSeries(roots []trouble.Trouble) map[[7]string]int64 {
 	out := map[[7]string]int64{}
 	add := func(t trouble.Trouble, follows trouble.Kind) {

@@ -50,11 +50,11 @@ type follower struct {
 
 // errAskAnother ends a working session, to ask another global node about apps that this
 // one's snapshot lacked.
-var errAskAnother = errors.New("asking another global node about rows that this one lacks")
+var errAskAnother = errors.New("switching to another global node to look for rows that this one is missing")
 
 // Errors for sessions that the control file ends.
 var (
-	errServeLastGood = errors.New("the control file says serve_last_good: the directory stays as it is")
+	errServeLastGood = errors.New("the control file sets serve_last_good: the directory is not updated")
 	errDenied        = errors.New("the control file denies this node")
 )
 
@@ -84,7 +84,7 @@ func (f *follower) run(ctx context.Context) error {
 			level = slog.LevelWarn
 		}
 		lost = true
-		f.log.Log(ctx, level, "global node lost: another one is tried", "peer", target, "err", err)
+		f.log.Log(ctx, level, "lost the connection to a global node: trying another", "peer", target, "err", err)
 		if complete {
 			wait.Reset()
 		}
@@ -177,8 +177,8 @@ func (s *globalSession) send(ctx context.Context, stream grpc.BidiStreamingClien
 func (s *globalSession) handleSafely(resp *globalv1.WatchResponse) (answered bool, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			s.log.Error("reading the directory panicked", "peer", s.source, "panic", p)
-			err = fmt.Errorf("message could not be read: %v", p)
+			s.log.Error("panic while reading the directory", "peer", s.source, "panic", p)
+			err = fmt.Errorf("cannot read the message: %v", p)
 		}
 	}()
 	return s.handle(resp)
@@ -203,7 +203,7 @@ func (s *globalSession) handle(resp *globalv1.WatchResponse) (answered bool, err
 		return false, err
 	case resp.GetSynced() != nil:
 		if s.source == "" {
-			return false, errors.New("a snapshot ended that did not begin")
+			return false, errors.New("received the end of a snapshot without its beginning")
 		}
 		s.synced, s.syncedAt = true, s.directory.now()
 		for _, region := range s.directory.endSnapshot() {
@@ -217,14 +217,14 @@ func (s *globalSession) handle(resp *globalv1.WatchResponse) (answered bool, err
 
 func (s *globalSession) begin(snap *globalv1.DirectorySnapshot) error {
 	if snap.GetFleet() != s.directory.fleet {
-		return fmt.Errorf("global node %q is of fleet %q, not %q", snap.GetNode(), snap.GetFleet(), s.directory.fleet)
+		return fmt.Errorf("global node %q belongs to fleet %q, not %q", snap.GetNode(), snap.GetFleet(), s.directory.fleet)
 	}
 	if err := fleet.Worker(snap.GetNode()).Check(); err != nil {
 		return fmt.Errorf("snapshot: %w", err)
 	}
 	s.source = snap.GetNode()
 	if s.directory.beginSnapshot(s.source) {
-		s.log.Warn("copy of the directory is too old to be merged: it is replaced", "peer", s.source, "limit", directory.MaxAge)
+		s.log.Warn("the router's copy of the directory is too old to merge: replacing it", "peer", s.source, "limit", directory.MaxAge)
 	}
 	s.log.Info("following global node", "peer", s.source, "address", s.target)
 	return nil
@@ -234,7 +234,7 @@ func (s *globalSession) handleEntry(e *globalv1.DirectoryEntry) {
 	entry, err := directory.FromEntry(e)
 	if err != nil {
 		s.metrics.badEntries.Inc()
-		s.log.Debug("directory entry dropped", "peer", s.source, "err", err)
+		s.log.Debug("dropped an invalid directory entry", "peer", s.source, "err", err)
 		return
 	}
 	if !s.directory.merge(entry) {
@@ -260,7 +260,7 @@ func (s *globalSession) handleConfirmations(c *globalv1.Confirmations) (bool, er
 		got, err := directory.FromConfirmation(conf, sent)
 		if err != nil {
 			s.metrics.badEntries.Inc()
-			s.log.Debug("confirmation dropped", "peer", s.source, "err", err)
+			s.log.Debug("dropped an invalid confirmation", "peer", s.source, "err", err)
 			continue
 		}
 		if s.directory.confirm(got) {

@@ -146,7 +146,7 @@ func TestHTTPRefuses(t *testing.T) {
 		text   string
 	}{
 		"/api/v1/nosuch":                               {404, "openapi.json"},
-		"/api/v1/nodes/iadd/x":                         {404, "there is iad"},
+		"/api/v1/nodes/iadd/x":                         {404, "known regions include iad"},
 		"/api/v1/nodes/iad/iad-w7":                     {404, "iad-w7"},
 		"/api/v1/nodes/global/g9":                      {404, "g9"},
 		"/api/v1/apps/Web":                             {400, "lower-case"},

@@ -37,7 +37,7 @@ const (
 	savedTimeStep = int64(time.Minute) // times are rounded down to this, so that the file changes at most once a minute if nothing else does
 )
 
-var errLastMachines = errors.New("file of last machines refused")
+var errLastMachines = errors.New("file of last known machines refused")
 
 // readLastMachines reads the file of the previous run. Without it, no machines are known of
 // a region until it answers.
@@ -53,7 +53,7 @@ func readLastMachines(dir, fleetName string, now instant.Instant, log *slog.Logg
 			return out
 		}
 	}
-	log.Error("last machines not read: starting without them", "path", path, "err", err)
+	log.Error("cannot read the last known machines: starting without them", "path", path, "err", err)
 	return nil
 }
 
@@ -114,7 +114,7 @@ func decodeMachines(data []byte, fleetName string, now instant.Instant) (map[fle
 	}
 	d := &varint.Reader{Rest: body[len(machinesMagic):]}
 	if of := d.String(); d.Err == nil && of != fleetName {
-		return nil, fmt.Errorf("%w: it is of fleet %q, not %q", errLastMachines, of, fleetName)
+		return nil, fmt.Errorf("%w: it belongs to fleet %q, not %q", errLastMachines, of, fleetName)
 	}
 	out := map[fleet.Region][]watch.LastKnown{}
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
@@ -143,7 +143,7 @@ func newMachineSaver(cfg Config, m *metrics, all *regions, c *directoryCopy) *st
 		return encodeMachines(cfg.Fleet, lasts)
 	}
 	return &statefile.Saver{
-		File:    lastGoodFile(cfg, m, LastMachines, "last machines not written"),
+		File:    lastGoodFile(cfg, m, LastMachines, "cannot save the last known machines"),
 		Content: content, Every: saveMachines, Costly: true,
 	}
 }

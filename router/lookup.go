@@ -27,7 +27,7 @@ const lookupTime = time.Second
 // NoRegion is the message of the codes.Unavailable error that a router returns while it
 // knows no region at all, because it has neither a last-good file nor a global node. It
 // says nothing about any app.
-const NoRegion = "router knows no region"
+const NoRegion = "the router knows no region yet"
 
 var errNoRegion = status.Error(codes.Unavailable, NoRegion)
 
@@ -106,7 +106,7 @@ func (s *service) askOneUnproven(ctx context.Context, app fleet.App, region flee
 	if !c.unprovenLookups.Allow() {
 		st, _ := s.directory.appStatus(region, app)
 		st.Part.Region, st.Part.State = region, coverage.PrunedStale
-		st.Part.Detail = "not asked: this region's budget for lookups is used up"
+		st.Part.Detail = "not queried: the lookup budget for this region is used up"
 		return plan.LookupAnswer{Part: st.Part}
 	}
 	got := c.query(ctx, &regionv1.QueryRequest{
@@ -117,7 +117,7 @@ func (s *service) askOneUnproven(ctx context.Context, app fleet.App, region flee
 	if count := got.rows.single(); count != nil {
 		a.Machines = int(count.GetInteger())
 	} else if got.part.State.Covered() || got.part.State == coverage.Stale {
-		a.Part.State, a.Part.Detail = coverage.Refused, "its answer is no count"
+		a.Part.State, a.Part.Detail = coverage.Refused, "its answer is not a valid count"
 	}
 	if got.code != codes.Canceled {
 		c.cacheAnswer(app, a)

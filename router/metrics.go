@@ -34,24 +34,24 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 	}
 	m := &metrics{
-		failovers:  counter("firebreak_router_global_failovers_total", "Times that the router left the global node it followed."),
-		entries:    counter("firebreak_router_directory_changes_total", "Directory entries that changed the router's copy."),
+		failovers:  counter("firebreak_router_global_failovers_total", "Times that the router switched from one global node to another."),
+		entries:    counter("firebreak_router_directory_changes_total", "Directory entries that changed the router's copy of the directory."),
 		badEntries: counter("firebreak_router_directory_refused_total", "Directory entries and confirmations that were malformed."),
-		asks:       counters("firebreak_router_asks_total", "Questions to a region, by the coverage they led to.", "region", "state"),
-		hedges:     counters("firebreak_router_hedges_total", "Questions that went to a second gateway too.", "region"),
+		asks:       counters("firebreak_router_asks_total", "Requests to regions, by the coverage of the answer.", "region", "state"),
+		hedges:     counters("firebreak_router_hedges_total", "Requests to regions that were also sent to a second gateway (hedged).", "region"),
 		lookups:    counters("firebreak_router_lookups_total", "Lookups, by whether the answer was complete.", "complete"),
 		watches: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "firebreak_router_watches", Help: "Watch streams of clients."}),
+			Name: "firebreak_router_watches", Help: "Open watch streams of clients."}),
 		interests: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "firebreak_router_interests", Help: "Apps that the router watches in a region."}, []string{"region"}),
-		badRows:   counters("firebreak_router_watch_refused_total", "Messages of a region's watch that were dropped as malformed.", "region"),
-		streams:   counters("firebreak_router_watch_streams_total", "Watch streams to a region that began.", "region"),
-		resumes:   counters("firebreak_router_watch_resumes_total", "Apps that clients' watches went on with in a region, by whether their position held.", "region", "result"),
-		positions: counters("firebreak_router_watch_positions_total", "Positions that clients came back with, by whether they could be read.", "result"),
+		badRows:   counters("firebreak_router_watch_refused_total", "Malformed watch messages from a region that were dropped.", "region"),
+		streams:   counters("firebreak_router_watch_streams_total", "Watch streams opened to a region.", "region"),
+		resumes:   counters("firebreak_router_watch_resumes_total", "Apps that clients tried to resume from a position, by region and result: held (resumed) or lost (sent again in full).", "region", "result"),
+		positions: counters("firebreak_router_watch_positions_total", "Positions that reconnecting clients sent, by result: read or refused.", "result"),
 		saves:     counters("firebreak_router_last_good_saves_total", "Writes of the last-good file, by result.", "result"),
-		falls:     counter("firebreak_router_canary_falls_total", "Times that a canary that had changes failed its check, answered late, or disconnected."),
+		falls:     counter("firebreak_router_canary_falls_total", "Times that a canary received changes and then failed its check, answered late, or disconnected."),
 		transit: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "firebreak_router_transit_seconds", Help: "Time of a machine's change from its commit until a proxy routes by it, by tier.",
+			Name: "firebreak_router_transit_seconds", Help: "Time from the commit of a machine's change on its worker until a proxy routes by it, by region and tier.",
 			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 16),
 		}, []string{"region", "tier"}),
 	}

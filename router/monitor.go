@@ -149,7 +149,7 @@ func (l *monitor) run(ctx context.Context) error {
 }
 
 // awaitDirectory waits a moment for a global node, so that a router does not begin each run with
-// troubles that only say that it has started.
+// alarms that only say that it has started.
 func (l *monitor) awaitDirectory(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, firstRoundWait)
 	defer cancel()
@@ -268,5 +268,5 @@ func coverageText(p coverage.Part) string {
 	if p.Detail != "" {
 		return p.Detail
 	}
-	return "no gateway confirms what it reports"
+	return "no gateway confirms its reports"
 }

@@ -73,7 +73,7 @@ func (p postgresReader) request(q postgres.Query) (*routerv1.QueryRequest, error
 	for _, name := range q.Scope.Regions {
 		if len(known) > 0 && !slices.Contains(known, fleet.Region(name)) {
 			return nil, sqlstate.BadSetting.Errorf("firebreak.regions: there is no region %q", name).
-				WithHint("The regions are %v. RESET firebreak.regions asks all.", known)
+				WithHint("The regions are %v. RESET firebreak.regions queries all of them.", known)
 		}
 	}
 	return req, nil
@@ -87,7 +87,7 @@ func statementError(message string) error {
 	switch message = strings.TrimPrefix(message, refusedStatement); message {
 	case "no such column: region":
 		return sqlstate.UnknownColumn.Errorf("%s", message).
-			WithHint("The router adds that column afterwards. Choose regions with SET firebreak.regions, or use it in firebreak.reduce.")
+			WithHint("The router adds that column after the regions have answered. Choose regions with SET firebreak.regions, or use the column in firebreak.reduce.")
 	case "no such table: rows":
 		return sqlstate.UnknownTable.Errorf("%s", message).WithHint("Only the SELECT in the setting firebreak.reduce has that table.")
 	}

@@ -53,7 +53,7 @@ func TestPostgresPortIsNeverSilentlyPartial(t *testing.T) {
 	ams, nrt := w.regions["ams"], w.regions["nrt"]
 	ams.change(func() { ams.mode = "refuse" })
 	nrt.change(func() { nrt.mode = "cut" })
-	const partial = "the answer is partial: it does not cover ams (refused: go away), nrt (refused: the answer was cut: it has no end)"
+	const partial = "the answer is partial: it does not cover ams (refused: go away), nrt (refused: the region's answer is truncated)"
 	want("", "[] 58000 "+partial)
 	want("SET LOCAL firebreak.partial = on", "[[iad web 1]] "+partial)
 	want("SET LOCAL firebreak.regions = iad", "[[iad web 1]]")

@@ -82,7 +82,7 @@ func checkQuery(req *routerv1.QueryRequest) (plan.Policy, error) {
 		return plan.Policy{Kind: plan.Any}, nil
 	case routerv1.Policy_POLICY_QUORUM:
 		if req.GetQuorum() < 1 || req.GetQuorum() > 1<<16 {
-			return plan.Policy{}, status.Errorf(codes.InvalidArgument, "a quorum of %d regions makes no sense", req.GetQuorum())
+			return plan.Policy{}, status.Errorf(codes.InvalidArgument, "invalid quorum of %d regions", req.GetQuorum())
 		}
 		return plan.Policy{Kind: plan.Quorum, Quorum: int(req.GetQuorum())}, nil
 	}
@@ -195,7 +195,7 @@ func (u *queryResult) add(a answer) error {
 			}
 		}
 		if !slices.Equal(u.columns, a.columns) {
-			a.part.State, a.part.Detail = coverage.Refused, "its columns differ from those of the regions before it"
+			a.part.State, a.part.Detail = coverage.Refused, "its columns differ from those that other regions returned"
 			a.rows, a.newestEnd = encodedRows{}, time.Time{}
 		}
 	} else {
@@ -205,7 +205,7 @@ func (u *queryResult) add(a answer) error {
 		u.invalid = append(u.invalid, a)
 	}
 	if u.reduce != "" && len(u.rows)+a.rows.count > reduce.MaxRows {
-		a.part.State, a.part.Detail, a.rows = coverage.Refused, "with its rows the union is over the limit of what can be reduced", encodedRows{}
+		a.part.State, a.part.Detail, a.rows = coverage.Refused, "its rows would exceed the row limit for reduce", encodedRows{}
 	}
 	u.parts = append(u.parts, a.part)
 	if a.newestEnd.After(u.newestEnd) {

@@ -74,7 +74,7 @@ type gateway struct {
 	conn    *grpc.ClientConn
 }
 
-var errNoGateway = errors.New("the directory names no gateway of the region that this router may talk to")
+var errNoGateway = errors.New("the directory lists no gateway of the region that this router is allowed to use")
 
 // gateways returns the region's gateways in the order in which to try them: each router has
 // its own order, and gateways that failed recently come last. It opens and closes
@@ -223,7 +223,7 @@ func (c *regionClient) cacheAnswer(app fleet.App, a plan.LookupAnswer) {
 // this region only. Call it with defer.
 func (c *regionClient) recoverPanic(err *error) {
 	if p := recover(); p != nil {
-		c.log.Error("reading a region's answer panicked", "region", c.name, "panic", p)
-		*err = fmt.Errorf("region %s: its answer could not be read: %v", c.name, p)
+		c.log.Error("panic while reading a region's answer", "region", c.name, "panic", p)
+		*err = fmt.Errorf("region %s: cannot read its answer: %v", c.name, p)
 	}
 }

@@ -143,13 +143,13 @@ func (h *regionWatch) logLost(err error) {
 	if h.failures++; h.failures == 1 {
 		level = slog.LevelWarn
 	}
-	h.client.log.Log(context.Background(), level, "watch of a region lost: it is tried for as long as it takes", "region", h.name, "err", err)
+	h.client.log.Log(context.Background(), level, "lost the watch of a region: retrying until it answers", "region", h.name, "err", err)
 }
 
 // logRecovered logs once that an outage is over.
 func (h *regionWatch) logRecovered(since time.Duration) {
 	if h.failures > 0 && since >= recoveredAfter {
-		h.client.log.Info("watch of a region holds again", "region", h.name, "lost", h.failures)
+		h.client.log.Info("the watch of a region is working again", "region", h.name, "lost", h.failures)
 		h.failures = 0
 	}
 }
@@ -166,8 +166,8 @@ func lostReason(err error) string { return fmt.Sprintf("its watch was lost: %v",
 
 var (
 	errIdle   = errors.New("nothing is watched")
-	errSilent = errors.New("the gateway fell silent")
-	errUnfit  = errors.New("the gateway is not fit, and another one is")
+	errSilent = errors.New("the gateway stopped answering")
+	errUnfit  = errors.New("the gateway has not caught up, and another one has")
 )
 
 // runStream opens one stream to one gateway and serves it until it ends.
@@ -300,7 +300,7 @@ func (h *regionWatch) receive(stream watchStream) (err error) {
 		h.feed.Update(func(core *watch.Region) {
 			if err := core.Handle(msg, h.client.now()); err != nil {
 				h.client.metrics.badRows.WithLabelValues(string(h.name)).Inc()
-				h.client.log.Warn("region sent what cannot be read", "region", h.name, "err", err)
+				h.client.log.Warn("a region sent a malformed watch message", "region", h.name, "err", err)
 			}
 		})
 	}

@@ -11,7 +11,7 @@
 //     its own connections, limits, circuit breaker, latency record, watch stream,
 //     lock and share of a canary's batches.
 //   - A row that crashes or hangs proxies costs two of them and delays only its own app,
-//     within the limits in docs/reference/canary.md.
+//     within the limits that package canary lists.
 //   - It keeps answering without any global node, also after a restart: it uses
 //     its last copy of the directory and says how old that is.
 //
@@ -240,7 +240,7 @@ func (r *Router) openHTTP(api, page http.Handler) (err error) {
 func refuseGlobalNodes(api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if caller, _ := rpc.PeerID(r.Context()); caller.Role == identity.Global {
-			http.Error(w, "role global may not use the HTTP API of a router", http.StatusForbidden)
+			http.Error(w, "a global node's certificate may not use the HTTP API of a router", http.StatusForbidden)
 			return
 		}
 		api.ServeHTTP(w, r)

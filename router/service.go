@@ -105,7 +105,7 @@ func withoutRenewed(callers []*clusterv1.Caller, reports []*routerv1.EdgeReport)
 	})
 }
 
-// Fleet describes every process of the fleet and lists the troubles.
+// Fleet describes every process of the fleet and lists the alarms.
 func (s *service) Fleet(ctx context.Context, req *routerv1.FleetRequest) (*routerv1.FleetResponse, error) {
 	recent := time.Now().Add(-roundEvery).UnixMilli()
 	p, err := s.monitor.await(ctx, func(p *overview.Snapshot) bool { return p.AllNodes && p.Fleet.AtMS > recent }, 0)

@@ -115,7 +115,7 @@ func (v webRouter) checkRegion(region string) error {
 	if near := spelling.Near(region, names, 3); len(near) > 0 {
 		names = near
 	}
-	return status.Errorf(codes.NotFound, "%s: there is %s", text, strings.Join(names[:min(len(names), 10)], ", "))
+	return status.Errorf(codes.NotFound, "%s: known regions include %s", text, strings.Join(names[:min(len(names), 10)], ", "))
 }
 
 // Node implements [web.Router].

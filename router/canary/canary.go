@@ -1,28 +1,3 @@
-// Package canary decides which proxy gets an app's changes first, and when the others get them.
-// Two lost proxies never prove that a row is bad, so it judges nobody. It makes a wrong guess
-// small and short:
-//
-//  1. An app's changes go to the quickest proxy. When a proxy that has them answers, however
-//     late, all get them.
-//  2. After 250 ms, or when that proxy is gone, the next one that has just answered a ping gets
-//     them too.
-//  3. With two proxies that have not answered, that app waits in that region. Nothing else does.
-//  4. One more proxy tries the newest rows: one of the two after 2 s, or any other after 10 s
-//     if both are gone or a row that they got has changed. The pause doubles. No further proxy
-//     is tried while a quarter of them are lost this way.
-//
-// If no canary of an app works, its changes go to all. They wait up to 10 s first if a canary
-// can be expected: see Core.expectsReturn and Core.expectsSubscriber.
-//
-// A change takes this path:
-//
-//	Core.Note    its region reports it
-//	Core.Take    a proxy's watch takes it in a batch
-//	Core.Answer  the proxy has passed its check
-//	Core.Orders  the region takes the order to send it to all
-//
-// The Core does no I/O and has no clock: call Advance before each other method, and at least
-// once a second.
 package canary
 
 import (
@@ -102,7 +77,7 @@ const (
 type Event struct {
 	Missed string // name of a proxy that had changes, and was late, failed its check or left
 	Why    string // of Missed
-	Began  *Hold  // a wait has become a trouble
+	Began  *Hold  // a wait has become an alarm
 	Ended  *Hold  // such a wait is over
 }
 

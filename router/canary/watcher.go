@@ -110,7 +110,7 @@ func (c *Core) Leave(id Watcher) {
 		t.remove(w)
 	}
 	if w.Checks {
-		c.missed(w, "its connection ended")
+		c.missed(w, "its connection closed")
 		c.restartIfLarge(w)
 		c.rememberLeft(w)
 		w.has = nil

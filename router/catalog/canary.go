@@ -66,7 +66,7 @@ func (ch *checker) finish(err error) *routerv1.BatchAnswer {
 	if err != nil {
 		c.metrics.checks.WithLabelValues("failed").Inc()
 		c.cfg.Logger.Warn("the proxy's check failed", "err", err)
-		text := cmp.Or(err.Error(), "no reason")
+		text := cmp.Or(err.Error(), "no reason given")
 		return &routerv1.BatchAnswer{Batch: ch.batch, Failure: strings.ToValidUTF8(text[:min(len(text), maxFailure)], "?")}
 	}
 	c.metrics.checks.WithLabelValues("ok").Inc()

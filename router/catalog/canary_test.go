@@ -169,7 +169,7 @@ func TestAliveSeesTheBatchAndALateReturnIsAnswered(t *testing.T) {
 func TestAFailureIsToldAsShortValidText(t *testing.T) {
 	c := startCanary(t)
 	c.check(1, errors.New("no route"), "no route")
-	c.check(2, errors.New(""), "no reason") // an empty text would mean success
+	c.check(2, errors.New(""), "no reason given") // an empty text would mean success
 	c.check(3, errors.New("a"+strings.Repeat("ü", 200)), "a"+strings.Repeat("ü", 127)+"?")
 	c.check(4, nil, "")
 }

@@ -17,7 +17,7 @@
 // # An answer without endpoints
 //
 //	known  Complete  meaning                                    what to do
-//	false  false     no router has said anything of the app     wait a moment, or answer 503
+//	false  false     no router has sent data about the app      wait a moment, or answer 503
 //	true   false     all machines are idle, or a region that    answer 503
 //	                 may have one does not answer
 //	true   true      the app has no machine anywhere            answer 404
@@ -26,6 +26,10 @@
 // has no healthy machine that is sure to answer. Machines may share an IP address. A machine
 // that only repeats the addresses and ports of a better one is left out. Machines of
 // weight 0 are left out too.
+//
+// Try the endpoints that have your service in their order, and share the load among equally
+// good ones by Weight. An answer without endpoints ages too, while a region that may run the
+// app is not covered.
 //
 // An app must be watched before it can be looked up. Its regions answer one after the
 // other; Wait returns once all have. If no router answers, Err returns the reason. Get does
@@ -40,14 +44,15 @@
 // passed its check. Only a catalog with Config.Alive has a check, and can be such a canary.
 // Give each proxy a certificate of its own: those that share one count as one.
 //
-// It guarantees:
+// # Guarantees
 //
 //   - A lookup takes no lock and allocates nothing.
 //   - Known machines stay available when all routers and regions are down, and after
 //     a restart of the process, which reads them from the last-good file. Age then
 //     says how old the answer is.
-//   - A machine is removed only on its region's word. A region that cannot be
-//     reached, or answers from old state, never empties an app.
+//   - A machine is removed only when its region reports that. A region that cannot be
+//     reached, or answers from old state, never empties an app. So use an answer even if it
+//     is old.
 package catalog
 
 import (
@@ -116,13 +121,13 @@ type Config struct {
 func (c Config) validate() error {
 	var errs []error
 	if len(c.Routers) == 0 && c.RouterList == nil {
-		errs = append(errs, errors.New("no routers"))
+		errs = append(errs, errors.New("no routers are configured"))
 	}
 	switch {
 	case c.TLS != nil && c.Cert+c.Key+c.CA != "":
-		errs = append(errs, errors.New("want the files Cert, Key and CA, or TLS, not both"))
+		errs = append(errs, errors.New("set either the files Cert, Key and CA, or TLS, not both"))
 	case c.TLS == nil && (c.Cert == "" || c.Key == "" || c.CA == ""):
-		errs = append(errs, errors.New("want the files Cert, Key and CA, or TLS"))
+		errs = append(errs, errors.New("set either the files Cert, Key and CA, or TLS"))
 	}
 	if c.AliveWithin < 0 || c.AliveWithin > maxAliveWithin {
 		errs = append(errs, fmt.Errorf("AliveWithin is %v: want at most %v, or zero for the default", c.AliveWithin, maxAliveWithin))

@@ -72,7 +72,7 @@ func (c *Client) follow(ctx context.Context) error {
 		c.setErr(fmt.Errorf("router %s: %w", addr, err))
 		if text := err.Error(); said[addr] != text {
 			said[addr] = text
-			c.cfg.Logger.Warn("router lost", "peer", addr, "err", err)
+			c.cfg.Logger.Warn("lost the connection to a router", "peer", addr, "err", err)
 		}
 		if time.Since(begun) > stableSession {
 			wait.Reset()
@@ -131,7 +131,7 @@ func (c *Client) session(ctx context.Context, addr string) (err error) {
 		})
 		defer func() {
 			if release(); distrusted.Load() {
-				err = errors.New("its certificate is no longer trusted")
+				err = errors.New("the router's certificate is no longer trusted")
 			}
 		}()
 	}

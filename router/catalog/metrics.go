@@ -16,15 +16,15 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
 	m := &metrics{
-		installs:  counter("firebreak_catalog_installs_total", "Times that changed apps were shown to lookups."),
-		messages:  counter("firebreak_catalog_messages_total", "Messages of routers' watches."),
-		failovers: counter("firebreak_catalog_failovers_total", "Times that a router was lost."),
-		apps:      prometheus.NewGauge(prometheus.GaugeOpts{Name: "firebreak_catalog_apps", Help: "Apps that are known."}),
+		installs:  counter("firebreak_catalog_installs_total", "Times that updates from a router changed the results of lookups."),
+		messages:  counter("firebreak_catalog_messages_total", "Messages received from routers."),
+		failovers: counter("firebreak_catalog_failovers_total", "Times that the connection to a router was lost."),
+		apps:      prometheus.NewGauge(prometheus.GaugeOpts{Name: "firebreak_catalog_apps", Help: "Apps in the catalog."}),
 		saves: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_catalog_last_good_saves_total", Help: "Writes of the last-good file, by result.",
 		}, []string{"result"}),
 		checks: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "firebreak_catalog_checks_total", Help: "Checks of the proxy that a router asked for, by result.",
+			Name: "firebreak_catalog_checks_total", Help: "Canary checks of this proxy that a router requested, by result.",
 		}, []string{"result"}),
 	}
 	if reg != nil {

@@ -74,7 +74,7 @@ func TestTheLastErrorNamesRouterAndReason(t *testing.T) {
 		cfg  catalog.Config
 		want string
 	}{
-		{"a node", catalog.Config{Routers: []string{node.addr}, TLS: plainTLS(t, cert, key, ca)}, "no router of this fleet"},
+		{"a node", catalog.Config{Routers: []string{node.addr}, TLS: plainTLS(t, cert, key, ca)}, "not a router of this fleet"},
 		{"a node, by files", catalog.Config{Routers: []string{node.addr}, Cert: cert, Key: key, CA: ca}, "want router"},
 		{"another authority", catalog.Config{Routers: []string{foreign.addr}, TLS: plainTLS(t, cert, key, ca)}, "unknown authority"},
 	} {

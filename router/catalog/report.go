@@ -26,10 +26,10 @@ type Report struct {
 	Facts     *clusterv1.Facts // the proxy's disk, crashes and certificate; nil for none. The catalog sets the clock
 }
 
-// Alarm is a trouble that needs a person.
+// Alarm is a problem that needs an operator.
 type Alarm struct {
-	Kind string // as in docs/reference/troubles.md; empty for any other trouble
-	Text string // what is wrong, and what ends it
+	Kind string // as in docs/reference/alarms.md; empty for any other problem
+	Text string // what is wrong, and how to fix it
 }
 
 // SetReport replaces the report of this proxy. The router that it follows shows the report

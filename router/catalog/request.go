@@ -97,7 +97,7 @@ func (r *requester) accepts(msg *routerv1.WatchResponse) bool {
 	if !r.answered {
 		r.answered, r.sendsAll = true, msg.GetApp() == AllApps
 		if cfg := r.catalog.cfg; cfg.AllApps && !r.sendsAll {
-			cfg.Logger.Warn("the router is of an older release and sends no new apps: upgrade it, or list the apps by name")
+			cfg.Logger.Warn("the router runs an older release that cannot list all apps: upgrade it, or list the apps by name")
 		}
 	}
 	r.confirm = r.confirm || msg.GetConfirm()

@@ -34,14 +34,24 @@ var ErrNoMachine = errors.New("no machine runs this app")
 var ErrUnavailable = errors.New("no machine of this app can take the request now")
 
 // Transport is an http.RoundTripper that sends a request to a machine of its app. Equally
-// good machines share the load by their weights. If a machine refuses the connection or cannot
-// be reached, the next one is tried.
+// good machines share the load by their weights. If a machine refuses the connection or does not
+// accept it within a second, the next one is tried. That machine is then tried last for 5 seconds.
+//
+// The first request for an app waits up to 5 seconds for its machines. Requests for an app without
+// machines wait too, once the router has announced one.
 //
 // A request that may have reached a machine is sent again only if it has no effect: a GET,
 // HEAD, OPTIONS or TRACE request without a body. It is sent again once, on a new connection.
+// So a request that crashes machines reaches two at most. The first machine is then tried last
+// only if the second one answered, and the first connection was a new one.
+//
+// On Linux, the default Base closes a connection whose host has acknowledged nothing for 4
+// seconds. The limit is a minute during an upgraded connection, and while a body of over 32 KiB or
+// of unknown size is sent or received.
 //
 // A request for an https URL is sent with TLS, to the service https if the machine has one
-// and Service is the default. The certificate must be valid for the request's host.
+// and Service is the default. The certificate must be valid for the request's host. To trust
+// your own CAs, set TLSClientConfig of Base, which is an *http.Transport by default.
 //
 // Fields must not be changed after the first request. Otherwise a Transport is safe for
 // concurrent use.
@@ -199,15 +209,15 @@ func (t *Transport) machines(ctx context.Context, app string, service endpoint.S
 	case !known && !t.catalog.watches(app):
 		return nil, fmt.Errorf("%w: the app is not watched", ErrUnavailable)
 	case !known:
-		return nil, fmt.Errorf("%w: nothing was heard of the app yet: %v", ErrUnavailable, t.catalog.Err())
+		return nil, fmt.Errorf("%w: no router has sent data about the app yet: %v", ErrUnavailable, t.catalog.Err())
 	case len(view.Endpoints) > 0 && service.Tag != "":
 		return nil, fmt.Errorf("%w: none has the tag %q and the service %q", ErrUnavailable, service.Tag, t.Service)
 	case len(view.Endpoints) > 0:
 		return nil, fmt.Errorf("%w: none has an address and the service %q; they have %q", ErrUnavailable, t.Service, endpoint.Services(view.Candidates))
 	case view.Idle > 0:
-		return nil, fmt.Errorf("%w: all %d start, stop or lack an address, or have weight 0", ErrUnavailable, view.Idle)
+		return nil, fmt.Errorf("%w: all %d are starting or stopping, have no address, or have weight 0", ErrUnavailable, view.Idle)
 	case !view.Complete:
-		return nil, fmt.Errorf("%w: none is known, and a region is silent that may have one", ErrUnavailable)
+		return nil, fmt.Errorf("%w: none is known, and a region that may have one does not answer", ErrUnavailable)
 	}
 	return nil, ErrNoMachine
 }

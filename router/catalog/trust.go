@@ -34,24 +34,24 @@ func verifyRouters(cfg *tls.Config) *tls.Config {
 // fleet accepts any fleet.
 func checkRouter(certs []*x509.Certificate, roots *x509.CertPool, fleet string) error {
 	if len(certs) == 0 {
-		return errors.New("the router showed no certificate")
+		return errors.New("the router presented no certificate")
 	}
 	between := x509.NewCertPool()
 	for _, c := range certs[1:] {
 		between.AddCert(c)
 	}
 	if _, err := certs[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between}); err != nil {
-		return fmt.Errorf("the router's certificate is not good: %w", err)
+		return fmt.Errorf("the router's certificate is not valid: %w", err)
 	}
 	id, err := identity.FromCertificate(certs[0])
 	if err != nil {
-		return fmt.Errorf("the router's certificate is none of a fleet: %w", err)
+		return fmt.Errorf("the router's certificate is not a Firebreak certificate: %w", err)
 	}
 	if fleet == "" {
 		fleet = id.Fleet
 	}
 	if err := identity.HasRole(fleet, identity.Router)(id); err != nil {
-		return fmt.Errorf("%v is no router of this fleet: %w", id, err)
+		return fmt.Errorf("%v is not a router of this fleet: %w", id, err)
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func FromEntry(e *globalv1.DirectoryEntry) (Entry, error) {
 		return Entry{}, fmt.Errorf("directory entry: %w", err)
 	}
 	if len(out.Rank) == 0 || len(out.Rank) > maxRank {
-		return Entry{}, fmt.Errorf("directory entry of %s: rank of %d bytes", out.Region, len(out.Rank))
+		return Entry{}, fmt.Errorf("directory entry of %s: rank has an invalid length (%d bytes)", out.Region, len(out.Rank))
 	}
 	var err error
 	switch p, r, g := e.GetPresence(), e.GetRecord(), e.GetGeneration(); {
@@ -104,12 +104,12 @@ func FromConfirmation(c *globalv1.Confirmation, sent instant.Instant) (Confirmat
 	}
 	digest, ok := presence.ParseDigest(c.GetDigest())
 	if !ok {
-		return Confirmation{}, fmt.Errorf("confirmation of %s: digest of %d bytes", out.Region, len(c.GetDigest()))
+		return Confirmation{}, fmt.Errorf("confirmation of %s: digest has an invalid length (%d bytes)", out.Region, len(c.GetDigest()))
 	}
 	const week = int64(7 * 24 * time.Hour / time.Millisecond)
 	age := c.GetAgeMs()
 	if age < 0 || age > week {
-		return Confirmation{}, fmt.Errorf("confirmation of %s: age of %d ms", out.Region, age)
+		return Confirmation{}, fmt.Errorf("confirmation of %s: invalid age (%d ms)", out.Region, age)
 	}
 	out.Digest = digest
 	out.At = sent.Add(-time.Duration(age) * time.Millisecond)

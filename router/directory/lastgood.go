@@ -127,7 +127,7 @@ func ReadFile(data []byte, fleetName string, now instant.Instant) (f File, refus
 	head := d.Bytes(d.Uvarint())
 	sum := d.Uint64()
 	if d.Err != nil {
-		return File{}, nil, fmt.Errorf("%w: it ends within its header", ErrFile)
+		return File{}, nil, fmt.Errorf("%w: its header is truncated", ErrFile)
 	}
 	if sum != xxh3.Hash(head) {
 		return File{}, nil, fmt.Errorf("%w: its header does not match its checksum", ErrFile)
@@ -139,7 +139,7 @@ func ReadFile(data []byte, fleetName string, now instant.Instant) (f File, refus
 		return File{}, nil, fmt.Errorf("%w: bad header", ErrFile)
 	}
 	if f.Fleet != fleetName {
-		return File{}, nil, fmt.Errorf("%w: it is of fleet %q, not %q", ErrFile, f.Fleet, fleetName)
+		return File{}, nil, fmt.Errorf("%w: it belongs to fleet %q, not %q", ErrFile, f.Fleet, fleetName)
 	}
 	for range n {
 		name, size, sum := fleet.Region(h.String()), h.Uvarint(), h.Uint64()
@@ -149,7 +149,7 @@ func ReadFile(data []byte, fleetName string, now instant.Instant) (f File, refus
 		s := section{name, d.Bytes(size)}
 		switch {
 		case d.Err != nil:
-			refused = append(refused, fmt.Errorf("region %q: the file ends within its section", name))
+			refused = append(refused, fmt.Errorf("region %q: its section is truncated", name))
 		case sectionSum(s) != sum:
 			refused = append(refused, fmt.Errorf("region %q: its section does not match its checksum", name))
 		default:
@@ -197,7 +197,7 @@ func readRegion(s section, fleetName string, now instant.Instant) (*Region, erro
 		r.putRow(app, w, withdrawnAt, now)
 	}
 	if d.Err == nil && len(d.Rest) > 0 {
-		d.Err = errors.New("bytes are left over")
+		d.Err = errors.New("unexpected trailing bytes")
 	}
 	return r, d.Err
 }

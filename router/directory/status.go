@@ -48,11 +48,11 @@ func (r *Region) AppStatus(app fleet.App, now instant.Instant) AppStatus {
 		s.Part.Age, s.Part.AsOf, s.Part.Withheld = 0, best.At.Time(), best.Withheld
 		if w.class > 0 && best.Isolated {
 			s.Part.State, s.Part.Age, s.Part.AsOf = coverage.Stale, now.Since(best.At), time.Time{}
-			s.Part.Detail = "too many of its nodes do not answer, and may run more of the app"
+			s.Part.Detail = "too many of its nodes do not answer, and they may run more machines of the app"
 		}
 	case fenced != nil:
 		s.Part.State = coverage.Fenced
-		s.Part.Detail = fmt.Sprintf("reports in generation %v, the directory has %v", fenced.Generation, r.generation)
+		s.Part.Detail = fmt.Sprintf("it reports generation %v, but the directory has generation %v", fenced.Generation, r.generation)
 	}
 	s.Part = s.Cover(s.Part)
 	return s
@@ -64,7 +64,7 @@ func (r *Region) AppStatus(app fleet.App, now instant.Instant) AppStatus {
 func (s AppStatus) Cover(p coverage.Part) coverage.Part {
 	if s.Braked && p.State <= coverage.Stale {
 		p.State, p.Age = coverage.Braked, 0
-		p.Detail = fmt.Sprintf("it withdrew the app with most others, which the brake holds; if they are really gone: firebreak region release %s", s.Region)
+		p.Detail = fmt.Sprintf("it withdrew this app and most others at once, so the brake holds the withdrawal; if they are really gone: firebreak region release %s", s.Region)
 	}
 	return p
 }

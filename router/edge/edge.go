@@ -11,6 +11,14 @@
 //
 // The edge reports its facts to the router that it follows, for `firebreak status`. As a
 // canary, it answers the router once its proxy has taken a change.
+//
+// An edge can be a canary if it has xDS, or a template with a check or a reload. An edge that also
+// fails without the change is not a canary until it works again.
+//
+// With "*", an edge follows at most 250,000 apps. While a region has more than 50,000 (10,000 if
+// its gateway runs an older release), no further app of that region is added, and the router raises
+// an alarm. Beyond either limit the list is incomplete, so a new edge needs the key partial. The
+// limits for apps that clients name are at catalog.Client.Get and catalog.Client.Hold.
 package edge
 
 import (
@@ -100,7 +108,7 @@ type Edge struct {
 // listeners at its end; if New fails, it closes them itself.
 func New(cfg Config) (*Edge, error) {
 	if cfg.Identity == nil {
-		return nil, errors.New("edge config: no identity")
+		return nil, errors.New("edge config: identity is missing")
 	}
 	cfg.Logger, cfg.Registry = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.Registry, prometheus.NewRegistry())
 	e := &Edge{cfg: cfg}

@@ -57,8 +57,8 @@ func (e *Edge) allAlarms() trouble.Alarms { return trouble.AlarmsOf(e.facts.Fact
 type gauges struct{ e *Edge }
 
 var (
-	alarmsDesc = prometheus.NewDesc("firebreak_edge_alarms", "Troubles of this edge that need a person: /readyz names them, and so does firebreak status while a router answers.", nil, nil)
-	ageDesc    = prometheus.NewDesc("firebreak_edge_router_silent_seconds", "Time since this edge last followed a router; 0 while it does.", nil, nil)
+	alarmsDesc = prometheus.NewDesc("firebreak_edge_alarms", "Active alarms of this edge. /readyz lists them, and so does 'firebreak status' while a router answers.", nil, nil)
+	ageDesc    = prometheus.NewDesc("firebreak_edge_router_silent_seconds", "Time since this edge was last connected to a router; 0 while it is connected.", nil, nil)
 )
 
 // Describe implements [prometheus.Collector].

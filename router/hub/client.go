@@ -27,7 +27,7 @@ const (
 // Errors that end a watch. Any other error means that a request is malformed.
 var (
 	ErrTooManyApps = errors.New("too many apps on one watch")
-	ErrWatchAgain  = errors.New("watch again")
+	ErrWatchAgain  = errors.New("restart the watch")
 )
 
 // Connection describes the stream of a client. Its functions must not block.

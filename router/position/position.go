@@ -1,8 +1,3 @@
-// Package position encodes the positions from which a client's watch can resume, one per
-// app and region. A position has the token that a gateway issued, and the gateway's hash.
-// Clients treat it as opaque bytes and can give it to any router. If it cannot be used, the
-// client gets all machines of that app in that region again. docs/internals/positions.md
-// describes the format.
 package position
 
 import (
@@ -113,21 +108,21 @@ func Decode(b []byte) (Position, error) {
 func decode(b []byte) (p Position, size int, err error) {
 	n, width := binary.Uvarint(b[1:])
 	if width <= 0 || n > maxBody || uint64(len(b)) < uint64(1+width+sumSize)+n {
-		return Position{}, 0, fmt.Errorf("%w: its length", ErrPosition)
+		return Position{}, 0, fmt.Errorf("%w: invalid length", ErrPosition)
 	}
 	end := 1 + width + int(n)
 	size = end + sumSize
 	if b[0] != version {
-		return Position{}, size, fmt.Errorf("%w: version %d", ErrPosition, b[0])
+		return Position{}, size, fmt.Errorf("%w: unknown version %d", ErrPosition, b[0])
 	}
 	if binary.BigEndian.Uint32(b[end:]) != uint32(xxh3.Hash(b[:end])) {
-		return Position{}, size, fmt.Errorf("%w: its checksum", ErrPosition)
+		return Position{}, size, fmt.Errorf("%w: wrong checksum", ErrPosition)
 	}
 	body := b[1+width : end]
 	region, body, ok := field(body)
 	app, body, also := field(body)
 	if !ok || !also || len(body) <= 8 || len(body) > 8+MaxToken {
-		return Position{}, size, fmt.Errorf("%w: its body", ErrPosition)
+		return Position{}, size, fmt.Errorf("%w: malformed body", ErrPosition)
 	}
 	p = Position{
 		Region: fleet.Region(region), App: fleet.App(app),

@@ -17,7 +17,7 @@ func of(region, app, at string) position.Position {
 }
 
 // Clients hold positions of other versions, so these bytes change only with the version:
-// docs/internals/positions.md.
+// see the package comment.
 func TestBytesAreThoseOfTheVersion(t *testing.T) {
 	for _, tc := range []struct {
 		what string

@@ -144,9 +144,9 @@ func (r *appResolver) whyNone(view catalog.View) string {
 	case len(view.Endpoints) > 0:
 		return fmt.Sprintf("no machine has an address and the service %q", r.service.Names[0])
 	case view.Idle > 0:
-		return fmt.Sprintf("all %d machines start, stop or lack an address, or have weight 0", view.Idle)
+		return fmt.Sprintf("all %d machines are starting or stopping, have no address, or have weight 0", view.Idle)
 	case !view.Complete:
-		return "no machine is known, and a region that may have one is silent"
+		return "no machine is known, and a region that may have one does not answer"
 	}
 	return catalog.ErrNoMachine.Error()
 }

@@ -136,7 +136,7 @@ func TestACallThatCannotBeRoutedSaysWhy(t *testing.T) {
 	for target, want := range map[string]string{
 		"firebreak:///orders":            `no machine has an address and the service "grpc"`,
 		"firebreak:///absent":            "no machine runs this app",
-		"firebreak:///starts":            "all 1 machines start",
+		"firebreak:///starts":            "all 1 machines are starting",
 		"firebreak:///orders+blue/admin": `no machine has the tag "blue"`,
 		"firebreak:///Orders":            "lower-case",
 		"firebreak://orders":             "firebreak:///orders",

@@ -96,7 +96,7 @@ func (s *Session) sendMachine(app fleet.App, region fleet.Region, m *regionv1.Ma
 }
 
 // movedAway is why a claim that another region hides gets no traffic.
-const movedAway = "the worker in another region that it moved to runs it"
+const movedAway = "it moved to a worker in another region, which runs it now"
 
 // ResolveClaims returns the claims of one machine with the marks that follow from all
 // regions together. regions[i] is the region of claims[i].

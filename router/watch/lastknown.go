@@ -79,7 +79,7 @@ func (r *Region) wasLastKnown(it *interest, m packed.Machine) bool {
 // LoadLastKnown adds the last known machines of a previous run, the oldest first.
 func (r *Region) LoadLastKnown(lasts []LastKnown) {
 	for _, l := range lasts {
-		// In the file of release 72471ec, machines on trial come last.
+		// In the file of release 0.3, machines on trial come last.
 		slices.SortFunc(l.Machines, func(a, b packed.Machine) int { return compareKeys(keyOf(a), keyOf(b)) })
 		r.lastKnown.put(l)
 	}
@@ -155,6 +155,6 @@ func (r *Region) restoreLastKnown(it *interest) {
 // last known machines; the stream can still open.
 func (r *Region) ConnectLate(now instant.Instant) {
 	if !r.connected && r.lostReason == "" && len(r.interests) > 0 {
-		r.Lost("no gateway has taken a watch yet", now)
+		r.Lost("no gateway has accepted a watch yet", now)
 	}
 }

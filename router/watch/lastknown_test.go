@@ -151,7 +151,7 @@ func TestAnUnfitGatewayIsHeardOut(t *testing.T) {
 	}
 }
 
-// Release 72471ec did not always sort the machines that it saved.
+// Release 0.3 did not always sort the machines that it saved.
 func TestLastKnownMachinesNeedNoTrialInAnyOrder(t *testing.T) {
 	notes := func(known []watch.LastKnown) ([]canary.Note, *watch.Region) {
 		r := watch.NewRegion("iad")

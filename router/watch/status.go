@@ -31,16 +31,16 @@ func (r *Region) part(it *interest, now instant.Instant) coverage.Part {
 	case it.fault != "":
 		p.State, p.Detail = coverage.Refused, it.fault
 	case !r.connected:
-		p.Detail = cmp.Or(r.lostReason, "no stream yet")
+		p.Detail = cmp.Or(r.lostReason, "not connected to a gateway yet")
 		if !it.everComplete {
 			p.State = coverage.Unreachable
 		}
 	case !r.hasStatus || now.Since(r.statusAt) > coverage.MaxAge:
-		p.Detail = "the gateway does not say how it stands"
+		p.Detail = "the gateway has not reported its status recently"
 	case r.gatewayStatus.State == coverage.Stale:
-		p.Age, p.Withheld, p.Detail = max(p.Age, r.gatewayStatus.Age), r.gatewayStatus.Withheld, "the gateway is not fit"
+		p.Age, p.Withheld, p.Detail = max(p.Age, r.gatewayStatus.Age), r.gatewayStatus.Withheld, "the gateway has not caught up with its region"
 	case r.gatewayStatus.State != coverage.Live:
-		p.State, p.Detail = coverage.Refused, fmt.Sprintf("the gateway stands as %v", r.gatewayStatus.State)
+		p.State, p.Detail = coverage.Refused, fmt.Sprintf("the gateway reports the coverage state %v", r.gatewayStatus.State)
 	case !it.complete:
 		p.Detail = "the snapshot is not complete yet"
 	default:

@@ -97,7 +97,7 @@ func (r *Region) Handle(msg *regionv1.WatchResponse, now instant.Instant) error 
 	case *regionv1.WatchResponse_Bookmark:
 		quiet = true
 	case *regionv1.WatchResponse_Refused:
-		it.fault = "the region refuses to be watched: " + e.Refused.GetReason()
+		it.fault = "the region refused the watch: " + e.Refused.GetReason()
 	}
 	if err != nil {
 		it.fault = err.Error()
@@ -113,7 +113,7 @@ func (r *Region) upsert(it *interest, m *regionv1.Machine) error {
 	k := Key{fleet.Worker(m.GetWorker()), fleet.MachineID(m.GetId())}
 	switch {
 	case k.Worker.Check() != nil || k.ID.Check() != nil:
-		return fmt.Errorf("it sent a machine without a proper name: %q of worker %q", m.GetId(), m.GetWorker())
+		return fmt.Errorf("it sent a machine with an invalid name: %q of worker %q", m.GetId(), m.GetWorker())
 	case m.GetApp() != string(it.app):
 		return fmt.Errorf("it sent a machine of app %q to the watch of %q", m.GetApp(), it.app)
 	}

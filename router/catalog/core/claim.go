@@ -101,7 +101,7 @@ func readClaim(d *varint.Reader) (key string, c claim) {
 	if flags&flagTraits != 0 {
 		next, nextFlags, _ := readRecord(d)
 		if d.Err == nil && (flags&flagMetadata != 0 || services > 0 || next != key || nextFlags&flagTraits != 0) {
-			d.Err = errors.New("a weight and tags belong to no machine")
+			d.Err = errors.New("a record of weight and tags has no matching machine")
 		}
 	}
 	return key, claim{data: string(begin[:len(begin)-len(d.Rest)])}

@@ -97,7 +97,7 @@ func (c *Core) Load(data []byte, fleet string, now time.Time) (current time.Time
 		current = now // the clock was set back: the age counts from now
 	}
 	if d.Err == nil && fleet != "" && of != fleet {
-		return time.Time{}, fmt.Errorf("%w: it is of fleet %q, not %q", ErrFile, of, fleet)
+		return time.Time{}, fmt.Errorf("%w: it belongs to fleet %q, not %q", ErrFile, of, fleet)
 	}
 	apps, localities := map[string]*app{}, map[string]string{}
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
@@ -111,7 +111,7 @@ func (c *Core) Load(data []byte, fleet string, now time.Time) (current time.Time
 		apps[name] = a
 	}
 	if d.Err == nil && len(d.Rest) > 0 {
-		d.Err = errors.New("bytes are left over")
+		d.Err = errors.New("unexpected trailing bytes")
 	}
 	if d.Err != nil {
 		return time.Time{}, fmt.Errorf("%w: %w", ErrFile, d.Err)

@@ -1,6 +1,14 @@
 // Package example has the configurations with which proxies route by an edge. The package
 // installs them, `firebreak template --example` prints them, and the tests run them with the
 // real proxies.
+//
+// Each proxy gives up connecting after 1 s, and tries another machine. It repeats a request that
+// may have arrived only if that is safe, and on few machines, because the request may be what
+// crashes them. The proxies pass WebSockets on, and wait a minute for a response.
+//
+// Each file states its own limits, except grpc-xds.json, because JSON has no comments. A gRPC client
+// calls only machines that are connected, and does not repeat a call that may have arrived. If a
+// host dies, calls on its connections fail once the client's keepalive times out.
 package example
 
 import (

@@ -1,21 +1,3 @@
-// Package nameserver answers DNS questions about apps from a catalog. It is authoritative for
-// one domain, and forwards nothing.
-//
-//	APP.DOMAIN                      A, AAAA; SRV of the service http
-//	REGION.APP.DOMAIN               the same in one region
-//	_SERVICE._tcp.APP.DOMAIN        SRV; also _udp, and also below a region
-//	MACHINE.REGION.APP.DOMAIN       A, AAAA of the target of an SRV record
-//
-// It guarantees:
-//
-//   - The priority of an SRV record is the machine's rank. A and AAAA records have only the
-//     best rank. Equally good machines take turns at being first.
-//   - It says that a name does not exist only if every region is covered. Otherwise it gives
-//     the last known machines, and without any, SERVFAIL. SRV questions have one exception:
-//     see zone.emptiesPool.
-//   - No answer is larger than the question allows. Cut answers have the same machines.
-//   - A question that waits for the first answer about its app delays no other question of
-//     another connection or datagram.
 package nameserver
 
 import (
@@ -58,7 +40,7 @@ type Server struct {
 // Open opens the sockets. Run serves and closes them; Close closes those that are not run.
 func Open(cfg Config) (*Server, error) {
 	if cfg.Rate < 1 {
-		return nil, errors.New("DNS needs a rate above zero")
+		return nil, errors.New("the DNS rate limit must be above zero")
 	}
 	z, err := newZone(cfg.Domain, cfg.TTL, cfg.Catalog)
 	if err != nil {

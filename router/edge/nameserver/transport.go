@@ -46,7 +46,7 @@ func (s *Server) serveUDP(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		} else if err != nil {
-			return fmt.Errorf("read DNS questions: %w", err)
+			return fmt.Errorf("read DNS queries: %w", err)
 		}
 		replies := 0
 		for _, m := range in[:n] {
@@ -138,7 +138,7 @@ func (s *Server) exchangeTCP(ctx context.Context, conn net.Conn, from netip.Addr
 	}
 	x := &exchange{}
 	if !s.begin(x, in, source{from, true}) {
-		return errors.New("no question")
+		return errors.New("the message is not a DNS query")
 	}
 	s.awaitAnswer(ctx, x)
 	out := s.finish(x, nil)
@@ -180,7 +180,7 @@ func (s *Server) begin(x *exchange, message []byte, from source) bool {
 func (s *Server) finish(x *exchange, buffer []byte) []byte {
 	out, err := x.pack(buffer)
 	if err != nil {
-		s.log.Error("DNS answer cannot be encoded", "question", x.reply.Question, "err", err)
+		s.log.Error("cannot encode a DNS answer", "question", x.reply.Question, "err", err)
 		x.reply = dns.Msg{MsgHdr: dns.MsgHdr{Id: x.reply.Id, Response: true, Rcode: dns.RcodeServerFailure}}
 		out, _ = x.reply.PackBuffer(buffer) // a header alone always fits
 	}

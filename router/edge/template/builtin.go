@@ -27,7 +27,7 @@ func index(item any, keys ...any) (any, error) {
 		case isTexts:
 			item = Text("")
 		default:
-			return nil, fmt.Errorf("index %d of %d elements: put {{with …}} around a list that may be empty", at[0], list.Len())
+			return nil, fmt.Errorf("index %d is out of range for %d elements: put {{with …}} around a list that may be empty", at[0], list.Len())
 		}
 	}
 	return item, nil
@@ -39,7 +39,7 @@ func slice(item any, positions ...any) (any, error) {
 	if err != nil {
 		return nil, err
 	} else if len(at) > 3 { // a third position is a capacity, which a template cannot see
-		return nil, errors.New("want a start and an end")
+		return nil, errors.New("too many arguments: want a start and an end")
 	}
 	from, to := 0, list.Len()
 	if len(at) > 1 {
@@ -54,7 +54,7 @@ func slice(item any, positions ...any) (any, error) {
 func listAndPositions(item any, positions ...any) (list reflect.Value, at []int, _ error) {
 	list = reflect.ValueOf(item)
 	if list.Kind() != reflect.Slice && list.Kind() != reflect.String {
-		return list, nil, fmt.Errorf("want a list or a text, not %T", item)
+		return list, nil, fmt.Errorf("want a list or a string, not %T", item)
 	}
 	for _, p := range positions {
 		switch v := reflect.ValueOf(p); {

@@ -103,6 +103,6 @@ func (p *pass) hintEmpty(app string, view catalog.View, s endpoint.Selector) {
 	case s.Tag != "":
 		p.hint("app %s has no machine with the tag %q and the service %q", app, s.Tag, s.Names[0])
 	default:
-		p.hint("app %s has no service %q; it has %v", app, s.Names[0], texts(endpoint.Services(view.Endpoints)))
+		p.hint("app %s has no service %q; its services are %v", app, s.Names[0], texts(endpoint.Services(view.Endpoints)))
 	}
 }

@@ -40,7 +40,7 @@ func newChange(spec Spec, text []byte) (c *change, err error) {
 	case err != nil:
 		return nil, err
 	case !c.like.Mode().IsRegular():
-		return nil, fmt.Errorf("%s is no regular file", c.path)
+		return nil, fmt.Errorf("%s is not a regular file", c.path)
 	}
 	if c.old, err = os.ReadFile(c.backup); err == nil {
 		c.unfinished, c.existed = true, len(c.old) > 0

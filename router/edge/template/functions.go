@@ -74,7 +74,7 @@ func newPass(in *inputs, seen *snapshot) *pass {
 	return &pass{inputs: in, seen: seen, apps: map[string]bool{}, queries: map[string]bool{}}
 }
 
-// functions returns the functions of templates. docs/reference/edge.md describes them.
+// functions returns the functions of templates. docs/reference/edge.md lists them.
 func (p *pass) functions(ctx context.Context) template.FuncMap {
 	return template.FuncMap{
 		"apps":      p.appNames,
@@ -101,7 +101,7 @@ func (p *pass) env(name string) string {
 	return value
 }
 
-var errNoCatalog = errors.New("no router is asked, because no template needed one at the start: start the command again")
+var errNoCatalog = errors.New("not connected to a router, because no template needed one at startup: restart the command")
 
 // newAppWait is how long a file waits for an app that a row or metadata has named anew. Then
 // the app counts as empty, so that one row cannot hold back the news of all other apps.
@@ -184,7 +184,7 @@ func (p *pass) badName(name any, err error) error {
 		return err
 	}
 	if raw(name) != "" {
-		p.hint("a computed name has no endpoints: %.200s", err)
+		p.hint("an app name that the template computed has no endpoints: %.200s", err)
 	}
 	return nil
 }
@@ -200,7 +200,7 @@ func toJSON(v any) (string, error) {
 	}
 	b, err := json.Marshal(v)
 	if err != nil {
-		return "", fmt.Errorf("no JSON: %w", err)
+		return "", fmt.Errorf("cannot encode as JSON: %w", err)
 	}
 	return string(b), nil
 }

@@ -151,7 +151,7 @@ type limitedBuffer struct{ buffer bytes.Buffer }
 
 func (b *limitedBuffer) Write(p []byte) (int, error) {
 	if b.buffer.Len()+len(p) > maxText {
-		return 0, fmt.Errorf("the text is over the limit of %d MiB", maxText>>20)
+		return 0, fmt.Errorf("the template's output is over the limit of %d MiB", maxText>>20)
 	}
 	return b.buffer.Write(p)
 }

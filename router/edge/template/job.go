@@ -49,7 +49,7 @@ func (j *job) run(ctx context.Context) {
 	defer j.close()
 	for _, t := range j.targets {
 		if err := recoverFile(t.Spec); err != nil {
-			j.cfg.Logger.Error("the old file is not back after an unfinished change", "to", t.To, "err", err)
+			j.cfg.Logger.Error("cannot restore the previous file after an interrupted update", "to", t.To, "err", err)
 		}
 		t.edited()
 	}
@@ -179,7 +179,7 @@ func (j *job) install(ctx context.Context, changes []*change, errs []error, now 
 		}
 	}
 	if i := slices.IndexFunc(errs, waits); err != nil && i >= 0 {
-		err = fmt.Errorf("%v; it may need %s, which waits: %w", err, j.targets[i].To, errs[i])
+		err = fmt.Errorf("%v; it may depend on %s, which is not written yet: %w", err, j.targets[i].To, errs[i])
 	}
 	for i, t := range j.targets {
 		if changes[i] == nil {

@@ -17,7 +17,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "firebreak_edge_template_renders_total", Help: "Renderings of templates, by file and result: written, unchanged or failed.",
 		}, []string{"file", "result"}),
 		failing: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "firebreak_edge_template_failing", Help: "1 while a file is not kept up to date: firebreak status and the log say why.",
+			Name: "firebreak_edge_template_failing", Help: "1 while a template's output file is not kept up to date. 'firebreak status' and the log give the reason.",
 		}, []string{"file"}),
 	}
 	if reg != nil {

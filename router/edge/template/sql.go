@@ -39,7 +39,7 @@ type RowsError struct {
 func (e *RowsError) Error() string {
 	switch {
 	case e.Partial:
-		return "the region node has not caught up with its region, so it may lack rows"
+		return "the region node has not caught up with its region, so rows may be missing"
 	case e.Err != nil:
 		return "the region node does not answer: " + status.Convert(e.Err).Message()
 	}
@@ -49,7 +49,7 @@ func (e *RowsError) Error() string {
 func (p *pass) sql(ctx context.Context, statement string, args []any) ([]Row, error) {
 	in := p.inputs
 	if in.cfg.Node == nil {
-		return nil, errors.New("no region node is asked: name its socket in the key socket, or with --socket")
+		return nil, errors.New("sql needs a region node: set the key socket, or --socket, to the node's socket")
 	}
 	req := &regionv1.QueryRequest{Sql: statement}
 	key := fmt.Sprintf("%q", statement)
@@ -57,7 +57,7 @@ func (p *pass) sql(ctx context.Context, statement string, args []any) ([]Row, er
 		req.Args, key = append(req.Args, toValue(arg)), key+fmt.Sprintf(" %T %q", arg, raw(arg))
 	}
 	if p.queries[key] = true; len(p.queries) > maxQueries {
-		return nil, fmt.Errorf("more than %d different statements or arguments: use a JOIN in place of a statement for each row", maxQueries)
+		return nil, fmt.Errorf("more than %d different statements or arguments: use a JOIN instead of one statement per row", maxQueries)
 	}
 	if in.queries[key] == nil {
 		in.queries[key] = startQuery(ctx, in.cfg, req, in.rowsChanged)

@@ -148,7 +148,7 @@ func (t *target) problem(now time.Time) (trouble.Cause, error) {
 func (t *target) explain(err error) error {
 	remedy := ""
 	if isPartial(err) {
-		remedy = "; to go on with what is known, set partial = true, or give --partial"
+		remedy = "; to continue with incomplete data, set partial = true, or pass --partial"
 	}
 	if t.To == Stdout {
 		return fmt.Errorf("template %s: %w%s", t.From, err, remedy)

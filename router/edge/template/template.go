@@ -1,21 +1,3 @@
-// Package template keeps configuration files of proxies up to date. It renders templates of
-// text/template with the apps of a catalog and the rows of a region node, checks the new
-// file with the proxy's own command, and tells the proxy to reload.
-//
-// It guarantees:
-//
-//   - Changes that come together cause one reload: a template is rendered after 200 ms without
-//     a change that concerns it, and 2 s after the first one at most. The same text causes no
-//     write and no reload.
-//   - The first file is written only from answers that have covered every region, or that
-//     come from the last-good file.
-//   - The files of one proxy are rendered from the same machines, and are written, checked and
-//     reloaded together. Files belong to one proxy if they have the same reload, or the same
-//     check without NewFile.
-//   - After any failure the old files stay or come back, and the attempt is repeated.
-//   - Text from the fleet never becomes syntax: see Text. Metadata that fails the check all the
-//     same is deferred, and the other machines go on.
-//   - A template that fails delays no file of another proxy.
 package template
 
 import (
@@ -81,7 +63,7 @@ func (c Config) Validate() error {
 		from, _ := filepath.Abs(t.From)
 		switch {
 		case t.From == "" || t.To == "":
-			errs = append(errs, errors.New("a template needs the file that it comes from, and the one that it goes to"))
+			errs = append(errs, errors.New("a template needs both a source file (from) and an output file (to)"))
 		case t.To == Stdout && (c.Stdout == nil || t.Check+t.Reload != ""):
 			errs = append(errs, fmt.Errorf("template %s: want a file to write, not %q", t.From, Stdout))
 		case t.To != Stdout && isDirectory(t.To):

@@ -480,7 +480,7 @@ func TestTheFileKeepsItsModeAndItsLink(t *testing.T) {
 	if err = errors.Join(err, installErr, statErr); err != nil || read(target) != "new" || info.Mode() != 0o640 {
 		t.Errorf("%q, %v: %v", read(target), info, err)
 	}
-	for to, want := range map[string]string{filepath.Join(dir, "absent", "to"): "cannot write in directory " + dir + "/absent", dir: "no regular file"} {
+	for to, want := range map[string]string{filepath.Join(dir, "absent", "to"): "cannot write in directory " + dir + "/absent", dir: "not a regular file"} {
 		if _, err := installer(to, "", "").install(t.Context(), "new"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", to, err)
 		}

@@ -52,7 +52,7 @@ func (c *client) markDone(cursor catalog.Cursor) {
 			sub.replied = sub.sent
 		}
 		if cursor = min(cursor, sub.replied); len(sub.refused) > 0 {
-			err = fmt.Errorf("xDS client %q refuses the %s of %s: %s", c.name, t.plural, sub.refusedNames(), sub.reason)
+			err = fmt.Errorf("xDS client %q rejects the %s of %s: %s", c.name, t.plural, sub.refusedNames(), sub.reason)
 		}
 	}
 	c.done.Set(cursor, err)

@@ -49,7 +49,7 @@ func TestAliveWaitsForTheReplyAndFailsWhileAClientRefuses(t *testing.T) {
 	}
 	c.refuse(endpoints, "no thanks")
 	for range 2 { // the second time after a change that is not for this client
-		if got, want := f.alive(), `xDS client "proxy-7" refuses the endpoints of web: no thanks`; got != want {
+		if got, want := f.alive(), `xDS client "proxy-7" rejects the endpoints of web: no thanks`; got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 		r.Set("other", healthy("iad", "a", "10.0.1.1"))

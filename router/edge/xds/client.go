@@ -87,7 +87,7 @@ func (c *client) run(ctx context.Context) error {
 			c.paused = nil
 		case <-overdue.C:
 			if c.overdue = true; c.waitsFor != nil {
-				c.server.cfg.Logger.Warn("xDS client gets no list of clusters yet", "client", c.name, "err", c.waitsFor)
+				c.server.cfg.Logger.Warn("the list of clusters for an xDS client is not complete yet", "client", c.name, "err", c.waitsFor)
 			}
 		case err := <-failed:
 			return err
@@ -151,7 +151,7 @@ func (c *client) handle(req *discoveryv3.DiscoveryRequest) error {
 		c.server.metrics.nacks.WithLabelValues(sub.plural).Inc()
 		before := len(sub.refused)
 		if sub.nack(shorten(req.GetErrorDetail().GetMessage())); len(sub.refused) > before {
-			c.server.cfg.Logger.Error("xDS client refuses a response", "client", c.name, "type", sub.plural, "names", sub.refusedNames(), "err", sub.reason)
+			c.server.cfg.Logger.Error("xDS client rejected a response", "client", c.name, "type", sub.plural, "names", sub.refusedNames(), "err", sub.reason)
 		}
 	}
 	c.silent.Store(false)

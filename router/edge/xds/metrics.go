@@ -19,7 +19,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	m := &metrics{
 		streams:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "firebreak_edge_xds_streams", Help: "Open xDS streams."}),
 		responses: byType("firebreak_edge_xds_responses_total", "xDS responses, by type of resource."),
-		nacks:     byType("firebreak_edge_xds_nacks_total", "xDS responses that a client refused, by type of resource: the log names the client and its reason."),
+		nacks:     byType("firebreak_edge_xds_nacks_total", "xDS responses that a client rejected (NACKs), by type of resource. The log names the client and its reason."),
 	}
 	if reg != nil {
 		reg.MustRegister(m.streams, m.responses, m.nacks)

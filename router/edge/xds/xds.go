@@ -1,20 +1,3 @@
-// Package xds serves the apps of a catalog to Envoy and to proxyless gRPC, by the
-// state-of-the-world variant of the xDS protocol, version 3.
-//
-// A resource has the name APP or APP/SERVICE; a port after APP is ignored. There are three
-// types: clusters (CDS), their endpoints (EDS), and the listeners (LDS) with which a gRPC client
-// begins.
-//
-// It guarantees:
-//
-//   - An app that is not known yet is left out, never sent empty.
-//   - A proxy that has clusters from before gets a new list of them only once that is
-//     complete, because it would drop the missing ones.
-//   - A change of one app sends only the endpoints of that app.
-//   - A client gets the next response of a type only after it has replied to the last one. So
-//     a slow one gets the latest state, and delays no other.
-//   - A response that a client refuses is logged once and raises an alarm. Its resources are
-//     sent again one by one, so that one bad app keeps no other from the client.
 package xds
 
 import (

@@ -2,6 +2,11 @@
 # http of the app web, and "web/admin" for its service admin. "web+blue" has only the machines
 # with the tag blue. Routes of your own can name them. Here a request for web.ANYTHING goes to the
 # cluster web.
+#
+# Limits: while connections fail, a request tries up to 11 machines. A GET that may have arrived
+# reaches 2 machines at most. If a host dies with open connections, a GET is repeated after 5 s,
+# and other requests fail. Each request passes two listeners. The X-Forwarded-For, -Host and -Proto
+# of a client are replaced: change that if another proxy of yours is in front. Tested with Envoy 1.40.
 
 node: {id: envoy, cluster: edge}
 
@@ -113,7 +118,7 @@ static_resources:
                   cluster_header: x-app
                   timeout: 0s # a response may stream for any time
                   idle_timeout: 60s
-                  # The machines of a silent region stay in the cluster: try others.
+                  # The machines of an unreachable region stay in the cluster: try others.
                   retry_policy:
                     retry_on: connect-failure,refused-stream,reset-before-request
                     num_retries: 10

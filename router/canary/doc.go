@@ -1,0 +1,90 @@
+// Package canary decides which proxy gets an app's changes first, and when the others get them.
+// A bad row can crash or hang every proxy that installs it. But proxies also die for other
+// reasons, and the router cannot tell why. So it blames no row and no proxy, and keeps the cost of
+// a wrong guess small and short. Only a proxy that checks itself is a canary.
+//
+// # Rules
+//
+// The rules apply to each app in each region, at each router.
+//
+//  1. An app's changes go to the quickest proxy. When a proxy that has them answers, however
+//     late, all get them. Later changes of the app wait for that answer.
+//  2. After 250 ms, or when that proxy is gone, the next one that has just answered a ping gets
+//     them too. It gets one app at a time, so that a bad app does not block another.
+//  3. If two proxies have not answered, that app waits in that region. Nothing else does.
+//  4. One more proxy tries the newest rows: one of the two after 2 s, or any other after 10 s
+//     if both are gone or a row that they got has changed. These pauses double, up to 1 and 5
+//     minutes. No further proxy is tried while such tries have lost a quarter of the proxies.
+//
+// A proxy whose check fails gets the previous rows back, and counts as gone. The pause doubles
+// only after every third failed check. A proxy whose host is cut off is gone after 15 s.
+//
+// A good change costs one round trip to the canary, and its check. A canary that dies adds up to
+// 250 ms and two round trips. If two proxies die by chance with the same changes, that app stops
+// for 2 s, or for 10 s if neither returns. A bad row costs two proxies per router, and one more
+// after each pause if those never return.
+//
+// # When no canary works
+//
+// A canary does not work if its last two checks have failed, or while it is late. It is late when
+// its answer has been outstanding for a second, or for its Hello.Patience if that is longer (5 s
+// for an edge). If no canary of an app works, the router prefers current data to protection, and
+// sends the changes to all proxies without a trial:
+//
+//   - New changes go after 10 s, if three or more canaries are late or have disconnected in the
+//     last 10 s. They go sooner once each of those has not answered for 10 s. See
+//     Core.expectsReturn.
+//   - The first changes of an app in a region go after 2 s, if a canary that watches the app has
+//     not subscribed there yet. See Core.expectsSubscriber.
+//   - Other new changes go immediately.
+//   - Changes that are on trial go after 10 s, unless a second proxy has them and still hangs.
+//
+// A canary that answers or returns meanwhile tries the changes as usual. Such a wait has no Hold,
+// because no proxy has received the rows. If the router itself does not run for more than 1.25 s,
+// these timeouts restart, which extends them by a minute at most.
+//
+// The router saves its canaries every 10 s, in canaries.json in its data directory. After a
+// restart it counts them as just disconnected.
+//
+// # While an app waits
+//
+// Proxies keep the machines that they have. Once the wait has lasted a second and both proxies are
+// late, the app's answers age and are no longer complete. After 15 s in which other proxies did
+// answer, the wait raises an alarm.
+//
+// # Limits
+//
+//   - Connections with the same certificate name count as one proxy that returns, so a bad row
+//     reaches all of them in turn.
+//   - A bad row is caught only if it hurts the canary before the canary answers.
+//   - A row that goes to all without a trial counts as good, so a bad one costs every proxy. With
+//     only one or two canaries, that happens if they are late or reconnect when the row arrives.
+//     It also happens if the app has watchers at a router, but no canary among them. Canaries that
+//     connect to that router later get the row too.
+//   - Each app with a bad row costs its own two proxies. If a slow proxy disconnects while it tries
+//     more than 32 apps, one more proxy gets all of them, once. A bad row then costs three.
+//   - An app's lost proxies are remembered for 10 minutes after the last try, even if the bad
+//     machine is withdrawn.
+//   - Waits and denials are kept in memory only. After a restart, the router tries every row again
+//     that is missing from its last-good file, so a bad row costs two more proxies. The router has
+//     no previous version of such a row, so a canary that fails its check may lose that machine
+//     until the row passes.
+//   - A new proxy starts with the rows that the others have. If the router has no good list of an
+//     app yet, an edge waits up to 15 s for one before it writes its first file.
+//   - Two things never have a trial: the coverage of regions, and the end of a machine that the
+//     router learns from a first list or from the directory.
+//   - A dishonest proxy can let a bad row through. Two dishonest certificates can make an app wait
+//     until an operator releases it.
+//
+// # Use
+//
+// A change takes this path:
+//
+//	Core.Note    its region reports it
+//	Core.Take    a proxy's watch takes it in a batch
+//	Core.Answer  the proxy has passed its check
+//	Core.Orders  the region takes the order to send it to all
+//
+// The Core does no I/O and has no clock: call Advance before each other method, and at least
+// once a second.
+package canary

@@ -1,0 +1,44 @@
+// Package nameserver answers DNS queries about apps from a catalog. It is authoritative for
+// one domain, and forwards nothing.
+//
+//	APP.DOMAIN                      A, AAAA; SRV of the service http
+//	REGION.APP.DOMAIN               the same in one region
+//	_SERVICE._tcp.APP.DOMAIN        SRV; also _udp, and also below a region
+//	TAG._tag.APP.DOMAIN             only machines with a tag; also below a region, and after a service
+//	MACHINE.REGION.APP.DOMAIN       A, AAAA of the target of an SRV record
+//
+// MACHINE is made from the machine's id and a hash. The priority of an SRV record is the machine's
+// rank, and its weight is 256 times the machine's. A and AAAA records have only the best rank.
+// Equally good machines come in random order, by weight. A name that has only failing machines
+// gets those.
+//
+// # Answers
+//
+// A region counts as covered for 15 s after its last message.
+//
+//   - Known machines are returned, also from an unreachable region or the last-good file. If they
+//     have no record of the requested type, the answer is empty if every region was covered once,
+//     and SERVFAIL otherwise.
+//   - Without a machine, the answer is NXDOMAIN if every region is covered. That includes the time
+//     in which the app's machines are starting or stopping.
+//   - An SRV query also gets NXDOMAIN while a region is unreachable, if a router is connected and
+//     the app was covered once or has other machines that get traffic. So a proxy drops machines
+//     that have ended. See zone.emptiesPool.
+//   - Any other query without a machine gets SERVFAIL. A query waits up to 3 s for the first answer
+//     about its app, but not if no router is connected. It delays no query of another connection or
+//     datagram.
+//   - ANY gets the records of one type.
+//   - Another domain or class, or a zone transfer, gets REFUSED.
+//   - A query that is malformed or over 4 KiB, or has another opcode or EDNS version, gets FORMERR,
+//     NOTIMP or BADVERS.
+//   - A query over the rate limit gets no records: TC on UDP, and REFUSED on TCP.
+//
+// No answer is larger than the query allows. UDP allows 512 bytes without EDNS, and at most 1,232
+// to other hosts. Additional records are dropped first, then the worst machines, with TC set on
+// UDP. Every truncated answer has the same machines.
+//
+// # Limits
+//
+// The server accepts 256 connections per address and 1,024 in total. At most 1,024 datagrams wait
+// for a first answer. A machine has at most 8 addresses of each type.
+package nameserver

@@ -1,0 +1,65 @@
+// Package template keeps configuration files of proxies up to date. It renders templates of
+// text/template with the apps of a catalog and the rows of a region node, checks the new
+// file with the proxy's own command, and tells the proxy to reload.
+//
+// It guarantees:
+//
+//   - Changes that come together cause one reload: a template is rendered after 200 ms without
+//     a change that concerns it, and 2 s after the first one at most. The same text causes no
+//     write and no reload.
+//   - The first file is written only from answers that have covered every region, or that
+//     come from the last-good file.
+//   - The files of one proxy are rendered from the same machines, and are written, checked and
+//     reloaded together. Files belong to one proxy if they have the same reload, or the same
+//     check without NewFile.
+//   - After any failure the old files stay or come back, and the attempt is repeated.
+//   - Text from the fleet never becomes syntax: see Text. Metadata that still fails the
+//     check is deferred, and the other machines continue.
+//   - A template that fails delays no file of another proxy.
+//
+// # From a change to a reload
+//
+//  1. Render. A change of the template or of the output file also causes a rendering.
+//  2. Write, atomically, with the old file's mode and owner. A first file gets 0644 minus the
+//     umask. Until the proxy has accepted the change, the old text is in .NAME.old next to the file.
+//  3. Check. {} stands for the path of the new text. That is a copy next to the file, or in a
+//     temporary directory if there is no reload command. A check without {} runs after the write.
+//     If several files of one proxy change, they are written first, and {} is the real path.
+//  4. Reload. The command should wait until the proxy has loaded the file. A proxy that it starts
+//     keeps running, and that proxy's output is discarded.
+//
+// A minimum interval delays the reload until the last successful one is that old. It delays the
+// write and the check only if there is no reload command.
+//
+// A failed attempt is repeated within 10 s. After a failed reload, a first file stays, and so do
+// the files that passed a check with it. If one template of a proxy fails, its file stays, and the
+// check decides about the others.
+//
+// # Metadata that fails the check
+//
+// The check is repeated to find the machines whose new metadata causes the failure. Such a machine
+// keeps the metadata that last passed, and a new machine is left out. An alarm names it, and it is
+// tried again within 10 s. This covers .Meta, .Tags and .HasTag, but not the rows of sql. It needs
+// one file that has passed since the process started and the template last changed. Until then the
+// mistake may be in the template, so the old file stays.
+//
+// # Computed names and SQL
+//
+// If a template computes the name of an app, an invalid name gives an empty list. So does a name
+// without an answer after 3 s, which also raises an alarm.
+//
+// The last rows of a statement stay while the node is down or has not caught up. They are not in
+// the last-good file, so after a restart the template waits for the node. A template may use 256
+// different statements, counting their arguments, and may produce 256 MiB of text.
+//
+// # As a canary
+//
+// An edge answers the router after the reload, or immediately if the change concerns no template.
+// It reports a failure while the last rendering, check or reload has failed. It does not notice:
+//
+//   - a proxy that fails after the reload command has returned;
+//   - the result of a reload that the minimum interval postpones, so such a template needs a check;
+//   - changes while the template waits for the first answer about an app.
+//
+// A single rendering (--once) is never a canary.
+package template

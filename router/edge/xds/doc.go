@@ -1,0 +1,49 @@
+// Package xds serves the apps of a catalog to Envoy and to proxyless gRPC, by the
+// state-of-the-world variant of the xDS protocol, version 3.
+//
+// A resource has the name APP, APP/SERVICE, APP+TAG or APP+TAG/SERVICE; a port after APP is
+// ignored. There are three types: clusters (CDS), their endpoints (EDS), and the listeners (LDS)
+// with which a gRPC client begins.
+//
+// It guarantees:
+//
+//   - An app that is not known yet is left out, never sent empty.
+//   - A proxy that has clusters from before gets a new list of them only once that is
+//     complete, because it would drop the missing ones.
+//   - A change of one app sends only the endpoints of that app.
+//   - A client gets the next response of a type only after it has replied to the last one. So
+//     a slow one gets the latest state, and delays no other.
+//   - A response that a client refuses is logged once and raises an alarm. Its resources are
+//     sent again one by one, so that one bad app keeps no other from the client.
+//
+// The server offers ADS, and EDS alone, on loopback and without TLS. It does not serve delta xDS.
+//
+// # Resources
+//
+//   - A cluster gets its endpoints by ADS. It uses HTTP/2 if most machines name the service grpc, or
+//     give it the protocol grpc, h2c or http2. By default it allows 100,000 connections and 100,000
+//     open requests, all of which may be retries.
+//   - Endpoints have a locality for each region, a priority for each rank, and the machines'
+//     weights. Failing machines are listed only when they should get traffic. Envoy uses only the
+//     best priority while 1% of its machines work.
+//   - For a gRPC client, APP means the service grpc, or else http.
+//   - The cluster of a tag exists only while a machine with that tag and service can get traffic.
+//     So a route that names it needs validate_clusters: false.
+//
+// Envoy ejects a machine for 2 s when a connection to it fails, and for up to 30 s when that
+// repeats. The status of a response does not count. If over 99% are ejected, Envoy uses all again.
+//
+// After a response with endpoints, the server pauses: 50 ms for a client with 1,000 clusters, and
+// 5 ms for one with 100.
+//
+// # As a canary
+//
+// An edge answers the router after every client has replied, or after 2 s. It reports a failure
+// while a client rejects a resource. It does not notice a client that hangs or exits.
+//
+// # Limits
+//
+// The server accepts 4,096 streams. The list of all clusters has at most 16 services per app, with
+// names that would be valid for an app, and 32 clusters with a tag per app and region. Those that
+// most machines have are listed.
+package xds
