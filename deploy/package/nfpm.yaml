@@ -7,10 +7,10 @@ section: net
 priority: optional
 maintainer: The Firebreak authors
 description: |-
-  Which machines run where, across regions, in milliseconds
-  Firebreak tells a whole fleet which machines run where, and keeps one
-  region's trouble in that region. This package has the program, a unit for
-  each role, and examples of their configuration.
+  Service discovery for fleets that span regions
+  Firebreak tells a whole fleet which machines run where, and keeps a failure
+  in one region from spreading to the others. This package contains the
+  program, a systemd unit for each role, and example configuration files.
 homepage: https://github.com/firebreak-dev/firebreak
 license: Apache-2.0
 umask: 0o022
@@ -34,6 +34,7 @@ scripts:
 overrides:
   deb:
     depends: [libc6 (>= 2.34)]
-    recommends: [systemd]
+    recommends: [systemd, ca-certificates]
   rpm:
     depends: [glibc >= 2.34]
+    recommends: [ca-certificates]
