@@ -15,7 +15,7 @@ GO ?= go
 # Programs and tests are compiled alike, so each package is compiled once.
 export GOFLAGS := -trimpath $(filter-out -trimpath,$(GOFLAGS))
 # A test that fails runs once more, after the others of its target. If it passes then it is flaky,
-# which is a fault of ours: make test ends with the names of these tests. The target vet checks
+# which is a bug: make test lists these tests at the end. The target vet checks
 # everything once, so the tests need not. Packages that start fleets mostly wait, so more of them
 # run at once than there are processors.
 FLAKY := $(TOOLS)/flaky
@@ -36,18 +36,18 @@ build: compiler ## Build bin/firebreak
 	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/firebreak ./cmd/firebreak
 
 .PHONY: lab
-lab: compiler ## Build bin/lab: the simulator, the benches and the checks of the claims
+lab: compiler ## Build bin/lab: the simulator, the benchmarks and the claim checker
 	$(GO) build -buildvcs=false -ldflags -w -o bin/lab ./cmd/lab
 
 .PHONY: demo
-demo: build ## Run a whole federation with a little traffic until Ctrl-C (EXIT_AFTER=20s checks itself and exits)
+demo: build ## Run a dev fleet with light traffic until Ctrl-C (EXIT_AFTER=20s: check the fleet after 20 s and exit)
 	bin/firebreak dev --traffic 20/s $(if $(EXIT_AFTER),--exit-after $(EXIT_AFTER))
 
 # Two lanes share the machine. The tests in the foreground have timeouts, and often wait. The
 # background only computes. It gets a processor only while the foreground wants none.
 TIMES := $(TOOLS)/times
 .PHONY: test foreground background
-test: ## Everything CI runs: installs what the tests need, runs them, and prints the time of each stage
+test: ## Run everything that CI runs: install test dependencies, run all tests, and print the time of each stage
 	@rm -rf $(FLAKY) $(TIMES) && mkdir -p $(TIMES)
 	@.ci/stages $(TIMES)/at-first form-check deps && $(MAKE) -j2 foreground background || status=$$?; \
 	  tail -v -n +1 $(TIMES)/* | sed 's|$(TIMES)/||'; echo "make test took $$SECONDS s"; \
@@ -58,7 +58,7 @@ background:
 	@chrt --idle 0 .ci/stages $(TIMES)/$@ race-build vet lint sim-memory
 
 # Compilers, linters and simulations spend a third of their time collecting garbage, unless their
-# heaps may grow. The stages that judge time, the claims and the package keep Go's defaults.
+# heaps may grow. The timing-sensitive tests, the claims and the package keep Go's defaults.
 ROOMY := go-test check race race-build vet lint previous lab sim-equal
 $(ROOMY): export GOGC := 400
 $(ROOMY): export GOMEMLIMIT := 2GiB
@@ -71,12 +71,12 @@ go-test: $(TOOLS)/gotestsum
 # Each of these tests needs about half a processor, so two run at once.
 .PHONY: alone
 alone: export ALONE := 1
-alone: $(TOOLS)/gotestsum ## The tests that judge time, two at once: run no other load beside them
+alone: $(TOOLS)/gotestsum ## Run the timing-sensitive tests, two at a time (keep the machine otherwise idle)
 	@.ci/alone tests >/dev/null
 	$(call TEST,$$(.ci/alone packages),-p 2 -parallel 1 -count=1 -timeout 30m -run "$$(.ci/alone tests)")
 
 .PHONY: deps downloads programs
-deps: ## Install what the tests need (Debian packages, if root)
+deps: ## Install the test dependencies (Debian packages only when run as root)
 	$(MAKE) -j2 --output-sync=recurse downloads programs
 downloads:
 	@.ci/deps
@@ -84,11 +84,11 @@ programs:
 	$(MAKE) -j1 $(TOOLS)/versitygw previous
 
 .PHONY: previous
-previous: compiler ## Build the previous release from the history, into .tools/previous
+previous: compiler ## Build the previous release from the git history into .tools/previous
 	@.ci/previous $(TOOLS)/previous
 
 .PHONY: check
-check: static $(TOOLS)/gotestsum ## The quick part: format, vet, lint, tidy, generated code, short tests
+check: static $(TOOLS)/gotestsum ## Run the quick checks: format, vet, lint, go.mod, generated code and short tests
 	@rm -rf $(FLAKY)
 	$(call TEST,./...,-p 6 -short -timeout 5m)
 	@.ci/flaky $(FLAKY)
@@ -115,7 +115,7 @@ tidy-check:
 	$(GO) mod tidy -diff
 
 .PHONY: generate
-generate: $(TOOLS)/stamp ## Lint the proto files, and write the Go code and its checksums
+generate: $(TOOLS)/stamp ## Lint the proto files, then regenerate their Go code and checksums
 	cd proto && $(TOOLS)/buf lint && PATH="$(TOOLS):$$PATH" $(TOOLS)/buf generate
 	cd proto && find . -type f ! -name checksums | LC_ALL=C sort | xargs sha256sum >checksums
 
@@ -123,7 +123,7 @@ generate: $(TOOLS)/stamp ## Lint the proto files, and write the Go code and its 
 .PHONY: generate-check
 generate-check:
 	@cd proto && find . -type f ! -name checksums | LC_ALL=C sort | xargs sha256sum | cmp -s - checksums || \
-	  { echo "proto: the files are not those that were last linted and generated: run make generate" >&2; exit 1; }
+	  { echo "files in proto/ have changed since the code was last generated: run make generate" >&2; exit 1; }
 
 $(TOOLS)/staticcheck: TOOL := honnef.co/go/tools/cmd/staticcheck
 $(TOOLS)/gotestsum: TOOL := gotest.tools/gotestsum
@@ -139,19 +139,19 @@ $(TOOLS)/stamp: internal/tools/go.mod internal/tools/go.sum go.mod
 
 RACED = $$(.ci/concurrent internal/host internal/engine internal/serve region global router)
 .PHONY: race race-build
-race: $(TOOLS)/gotestsum ## Short tests of the packages with goroutines, under the race detector
+race: $(TOOLS)/gotestsum ## Run the short tests of concurrent packages under the race detector
 	$(call TEST,$(RACED),-p 6 -race -short -timeout 20m)
 # Compiles these tests into the build cache, and neither links nor runs them.
 race-build:
 	$(GO) list -race -test -export $(RACED) >/dev/null
 
-# With SEED, one seed again: make sim SEED=157 (and SIM='-nodes 128 …' as the failure says).
+# To replay one seed: make sim SEED=157 (and SIM='-nodes 128 …' as the failure says).
 SIMULATE := bin/lab sim
 SIM_LONG ?= 1h
 SIM_EQUAL ?= 30
 
 .PHONY: sim
-sim: lab ## Replication under the simulator: 1,000 small seeds, each twice, and one of 128 nodes (SEED=n runs one again)
+sim: lab ## Simulate replication: 1,000 seeds on small clusters, each twice, and one on 128 nodes (SEED=n replays a seed)
 ifdef SEED
 	$(SIMULATE) -v $(SIM) -seed $(SEED)
 else
@@ -169,39 +169,40 @@ sim-memory: lab sim-equal
 	$(SIMULATE) -contain all -seeds 5
 
 .PHONY: sim-equal
-sim-equal: lab ## The same seeds take one course on one processor, on two, and under the race detector
+sim-equal: lab ## Check that the simulator is deterministic on one CPU, on two, and under the race detector
 	@lab='$(SIMULATE) -once' race='$(GO) test -race -vet=off -count=1 -timeout 0 -v ./internal/lab/sim/kernel -run PrintTheirTraces'; \
 	for how in "GOMAXPROCS=1 $$lab" "GOMAXPROCS=2 $$lab" "GOMAXPROCS=2 $$race"; do \
 	  out=$$(env $$how -seeds $(SIM_EQUAL)) || { echo "$$out"; exit 1; }; \
 	  got=$$(grep -oE '[0-9]+ events|traces [0-9a-f]+' <<< "$$out" | xargs); \
 	  echo "$$how -seeds $(SIM_EQUAL): $$got"; \
-	  if [ "$$got" != "$${first:=$$got}" ]; then echo "the same seeds took another course"; exit 1; fi; \
+	  if [ "$$got" != "$${first:=$$got}" ]; then echo "the simulator is not deterministic: the same seeds gave different traces"; exit 1; fi; \
 	done
 
 .PHONY: soak
-soak: lab ## Real processes under churn and restarts for 30 minutes: memory, files and disk must end flat (FOR=2h)
+soak: lab ## Run real processes under churn and restarts for 30 minutes, and check for memory, file and disk leaks (FOR=2h)
 	bin/lab soak $(if $(FOR),-for $(FOR))
 
 # The commands of the page say go run too, so all share one program in the build cache.
 .PHONY: claims
-claims: compiler ## Run every command of docs/claims.md (SHORT=1, ONLY=word, CORROSION=program, REWRITE=1)
+claims: compiler ## Run and check every command in docs/claims.md (SHORT=1, ONLY=word, CORROSION=program, REWRITE=1)
 	$(GO) run ./cmd/lab claims $(if $(SHORT),-short) $(if $(REWRITE),-rewrite) -only '$(ONLY)'
 
 # The same as a test, so that a claim which fails runs once more. The target alone has the
-# claims that judge time.
+# timing-sensitive claims.
 .PHONY: claims-short
 claims-short: export CLAIMS := 1
 claims-short: $(TOOLS)/gotestsum
 	$(call TEST,./internal/lab/claims,-count=1 -parallel 3 -timeout 30m -run ShortForm)
 
 .PHONY: package
-package: build $(TOOLS)/nfpm ## Build dist/: a tarball, a deb and an rpm
+package: build $(TOOLS)/nfpm ## Build a tarball, a deb and an rpm in dist/
 	deploy/package/build $(TOOLS)/nfpm
 
 .PHONY: package-test
-package-test: package
+package-test: package $(TOOLS)/versitygw
 	deploy/examples/node/run
 	deploy/package/test
+	deploy/package/test-image $(TOOLS)/versitygw
 
 $(TOOLS)/nfpm: internal/tools/nfpm/go.mod
 	@mkdir -p $(TOOLS)
@@ -213,11 +214,11 @@ $(TOOLS)/versitygw: internal/tools/s3/go.mod
 	$(GO) build -C internal/tools/s3 -ldflags '-s -w' -o $@ github.com/versity/versitygw/cmd/versitygw
 
 .PHONY: mutants
-mutants: ## Leave out each rule of replication, one at a time: the simulator must notice
+mutants: ## Disable each replication rule in turn, and check that the simulator detects it
 	$(GO) test -count=1 -v -timeout 30m -run TestMutants ./internal/lab/sim -mutant-seeds 2000 | grep -v --line-buffered '^=== '
 
 .PHONY: sim-long
-sim-long: lab ## The same for SIM_LONG (1h), with 256 nodes too, from a seed of this moment
+sim-long: lab ## Run long simulations with new seeds and up to 256 nodes (SIM_LONG=1h for each of three stages)
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -must-hit
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -sqlite -once
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -regions 1 -nodes 256 -globals -1 -actions 300
@@ -225,10 +226,10 @@ sim-long: lab ## The same for SIM_LONG (1h), with 256 nodes too, from a seed of 
 	$(SIMULATE) -contain all -seeds 200
 
 .PHONY: bench
-bench: lab ## Measure against the targets, within 10 minutes; writes the results and the table in docs/performance.md
+bench: lab ## Run the benchmarks (up to 10 minutes), save the results, and update the table in docs/performance.md
 	bin/lab bench
 	bin/lab bench -docs
 
 .PHONY: clean
-clean: ## Remove what was built
+clean: ## Remove bin/, dist/ and .tools/
 	rm -rf bin dist $(TOOLS)

@@ -1,6 +1,6 @@
 // Looks up an app at a router and follows its machines: node watch.js APP [COUNT]
 // Finds the router and a certificate in the dev.json of a running `firebreak dev`
-// (FIREBREAK_DEV names its directory). Ends after COUNT events, if given.
+// (FIREBREAK_DEV names its directory). Exits after COUNT events, if given.
 const fs = require('fs');
 const path = require('path');
 const grpc = require('@grpc/grpc-js');

@@ -16,13 +16,13 @@ import (
 )
 
 func main() {
-	listen := flag.String("listen", "127.0.0.1:8080", "where the proxy answers")
-	routers := flag.String("routers", "", "host:port of routers, with commas between")
-	apps := flag.String("apps", "", "apps that it serves, with commas between")
-	cert := flag.String("cert", "", "certificate of role client")
-	key := flag.String("key", "", "its key")
-	ca := flag.String("ca", "", "authorities of the fleet")
-	dir := flag.String("dir", "", "where the last answers are kept over a restart")
+	listen := flag.String("listen", "127.0.0.1:8080", "address to listen on")
+	routers := flag.String("routers", "", "comma-separated router addresses (host:port)")
+	apps := flag.String("apps", "", "comma-separated apps to serve")
+	cert := flag.String("cert", "", "client certificate file")
+	key := flag.String("key", "", "private key file")
+	ca := flag.String("ca", "", "file with the fleet's CA certificates")
+	dir := flag.String("dir", "", "directory that keeps the last known endpoints across restarts")
 	flag.Parse()
 	listener, err := net.Listen("tcp", *listen)
 	if err != nil {
@@ -46,7 +46,7 @@ func main() {
 	log.Fatal(http.Serve(listener, &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetXForwarded()
-			r.Out.URL.Scheme = "http" // or a client could choose
+			r.Out.URL.Scheme = "http" // otherwise the client could choose the scheme
 		},
 		Transport: c.Transport(), // chooses the machine
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {

@@ -22,12 +22,12 @@ import (
 
 var bucket = []byte("machines")
 
-// host is what runs here: machines as JSON, by id.
+// host stores this host's machines as JSON, by id.
 type host struct{ db *bolt.DB }
 
 func main() {
-	socket := flag.String("socket", worker.DefaultSocket, "the node's unix socket")
-	file := flag.String("db", "workerd.db", "this daemon's own database")
+	socket := flag.String("socket", worker.DefaultSocket, "path of the region node's unix socket")
+	file := flag.String("db", "workerd.db", "path of this daemon's database file")
 	flag.Parse()
 	db, err := bolt.Open(*file, 0o600, nil)
 	check(err)
@@ -58,8 +58,8 @@ func main() {
 			check(db.Update(func(tx *bolt.Tx) error { return tx.Bucket(bucket).Put([]byte(m.ID), []byte(line)) }))
 		}
 		check(daemon.Sync(ctx))
-		if len(daemon.Problems()) == 0 { // the log names the others
-			fmt.Println("the node has it")
+		if len(daemon.Problems()) == 0 { // problems go to the log
+			fmt.Println("the node is up to date")
 		}
 	}
 }
