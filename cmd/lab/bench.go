@@ -17,12 +17,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/bench/fleetbench"
 )
 
-// The latest results, and the page that shows them.
-const (
-	resultsFile = "internal/lab/bench/results.json"
-	document    = "docs/performance.md"
-)
-
 // runBench measures Firebreak against its targets, and prints a verdict for each figure.
 func runBench(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 	s := bench.Suite{All: slices.Concat(fleetbench.Benches(), enginebench.Benches())}
@@ -31,17 +25,14 @@ func runBench(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 		s.Only = strings.Split(names, ",")
 		return nil
 	})
-	flags.StringVar(&s.File, "results", resultsFile, "file for the results of a run of all benches; empty keeps none")
-	flags.BoolVar(&s.Keep, "keep", false, "with -only: replace the results of these benches in the file of -results")
-	flags.StringVar(&s.Memory, "memory", "/dev/shm", "directory on tmpfs, for what is judged by CPU time")
-	flags.StringVar(&s.Disk, "disk", os.TempDir(), "directory on a disk, for what waits for it")
-	flags.Uint64Var(&s.Seed, "seed", 1, "of everything random")
-	flags.Float64Var(&s.Scale, "scale", 1, "share of their size at which large benches run, such as 0.1")
-	flags.StringVar(&s.Incumbent, "incumbent", "", `program of Corrosion, which the bench "region" then measures too`)
-	output := flags.String("o", "table", "table or json")
+	flags.StringVar(&s.Memory, "memory", "/dev/shm", "directory on tmpfs, for benches that measure CPU time")
+	flags.StringVar(&s.Disk, "disk", os.TempDir(), "directory on a disk, for benches that wait for fsync")
+	flags.Uint64Var(&s.Seed, "seed", 1, "random seed")
+	flags.Float64Var(&s.Scale, "scale", 1, "size factor for the large benches, such as 0.1")
+	flags.StringVar(&s.Incumbent, "incumbent", "", `Corrosion binary, which the bench "region" then measures too`)
+	output := flags.String("o", "table", "output format: table or json")
 	profile := flags.String("cpuprofile", "", "file for a CPU profile of this process")
 	list := flags.Bool("list", false, "list the benches and exit")
-	docs := flags.Bool("docs", false, "show the latest results in "+document+" and exit")
 	if err := parse(flags, args); err != nil {
 		return err
 	}
@@ -51,12 +42,8 @@ func runBench(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 		return exit.With(exit.Usage, err)
 	case *output != "table" && *output != "json":
 		return usageError("-o %s: want table or json", *output)
-	case s.Keep && s.File == "":
-		return usageError("-keep: want a file in -results")
 	case !(s.Scale > 0 && s.Scale <= 10):
 		return usageError("-scale %v: want more than 0, and at most 10", s.Scale)
-	case *docs:
-		return bench.WriteDocument(document, s.File)
 	case *list:
 		if len(s.Only) == 0 {
 			chosen = s.All

@@ -2,32 +2,11 @@ package main
 
 import (
 	"bytes"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 )
-
-const root = "../../"
-
-// After another run, `go run ./cmd/lab bench -docs` makes them equal.
-func TestTheDocumentShowsTheLatestResults(t *testing.T) {
-	r, err := bench.Load(root + resultsFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(root + document)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want, err := bench.Splice(string(text), r.Markdown())
-	if err != nil || want != string(text) {
-		t.Errorf("%s does not show the latest results: run go run ./cmd/lab bench -docs (%v)", document, err)
-	}
-}
 
 func call(t *testing.T, args ...string) (code int, out, errs string) {
 	t.Helper()
@@ -37,16 +16,12 @@ func call(t *testing.T, args ...string) (code int, out, errs string) {
 }
 
 func TestBadInputIsAClearError(t *testing.T) {
-	damaged := filepath.Join(t.TempDir(), "results.json")
-	if err := os.WriteFile(damaged, []byte(`{"benches": [`), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	for _, c := range []struct {
 		args []string
 		code int
 		want string
 	}{
-		{[]string{"bench", "-only", "apply,B99"}, exit.Usage, `unknown bench "B99": there are path`},
+		{[]string{"bench", "-only", "apply,B99"}, exit.Usage, `unknown bench "B99": want one of path`},
 		{[]string{"soak", "-for", "0s"}, exit.Usage, "want -for above zero"},
 		{nil, exit.Usage, "usage: lab COMMAND"},
 		{[]string{"prove", "nothing"}, exit.Usage, "want one of canaries"},
@@ -56,8 +31,7 @@ func TestBadInputIsAClearError(t *testing.T) {
 		{[]string{"claims", "-page", "/nonexistent"}, exit.Failed, "from the repository's root"},
 		{[]string{"bench", "-o", "yaml"}, exit.Usage, "table or json"},
 		{[]string{"bench", "apply"}, exit.Usage, "unexpected argument"},
-		{[]string{"bench", "-docs", "-results", damaged}, exit.Failed, "restore the file from git"},
-		{[]string{"bench", "-only", "apply", "-results", "", "-memory", "/nonexistent"}, exit.Failed, "/nonexistent"},
+		{[]string{"bench", "-only", "apply", "-memory", "/nonexistent"}, exit.Failed, "/nonexistent"},
 	} {
 		if code, _, errs := call(t, c.args...); code != c.code || !strings.Contains(errs, c.want) {
 			t.Errorf("%v: exit %d, want %d: %q, want %q", c.args, code, c.code, errs, c.want)

@@ -1,13 +1,3 @@
-// Package bench measures Firebreak on a machine that other processes use too, so
-// that a verdict is the same on the next run. A figure is one of three kinds:
-//
-//   - a count: rows, bytes, allocations ([Run.Count]);
-//   - a ratio: the CPU time of two ways to do the same work, which take turns
-//     ([Run.Compare]);
-//   - a latency: that of the quietest of several blocks, because other processes
-//     can only make one longer ([Run.Quietest]).
-//
-// Every figure has a target. The benches themselves are in the folders below.
 package bench
 
 import (
@@ -92,11 +82,11 @@ func (r *Run) dir(in string, need uint64) (string, error) {
 		return "", err
 	}
 	if free < need {
-		return "", fmt.Errorf("no space: %d MB are free in %s, the bench needs %d", free>>20, in, need>>20)
+		return "", fmt.Errorf("no space: %d MB are free in %s, but the bench needs %d MB", free>>20, in, need>>20)
 	}
 	dir, err := os.MkdirTemp(in, "bench-")
 	if err != nil {
-		return "", fmt.Errorf("directory of the bench: %w", err)
+		return "", fmt.Errorf("create the bench's directory: %w", err)
 	}
 	r.Cleanup(func() error { return os.RemoveAll(dir) })
 	return dir, nil

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/google/go-cmp/cmp"
 )
 
 // virtual is a machine whose clocks go on by what its work costs.
@@ -142,14 +140,15 @@ func TestAFailedBenchHasNoFiguresAndLeavesNoFiles(t *testing.T) {
 	}
 }
 
-func TestLoadReadsWhatSaveWrote(t *testing.T) {
-	path := t.TempDir() + "/results.json"
-	want := Results{Machine: Machine{Commit: "abc"}, Benches: []Result{{Name: "a", Figures: []Figure{{Name: "rows", Value: 1.5, Target: AtLeast(1), Verdict: Met}}}}}
-	if err := want.Save(path); err != nil {
+func TestPrintShowsEachFigureAndExplainsEachVerdict(t *testing.T) {
+	figure := Figure{Name: "rows", Value: 1.5, Target: AtLeast(1), Verdict: Met}
+	var b strings.Builder
+	if err := (Results{Benches: []Result{{Name: "a", Figures: []Figure{figure}}}}).Print(&b); err != nil {
 		t.Fatal(err)
 	}
-	got, err := Load(path)
-	if diff := cmp.Diff(want, got); diff != "" || err != nil {
-		t.Errorf("%v (-want +got):\n%s", err, diff)
+	for _, want := range []string{"rows    1.50   ≥ 1     met\n", "\n  " + Met, "\n  " + Close, "\n  " + Short} {
+		if !strings.Contains(b.String(), want) {
+			t.Errorf("%q is missing from:\n%s", want, &b)
+		}
 	}
 }

@@ -27,14 +27,14 @@ func sharedTable() schema.Table {
 func apply(ctx context.Context, r *bench.Run) error {
 	err := applyTo(ctx, r, machinesTable(),
 		workload{name: "an update", rows: 1, writers: 1, limit: 1.3},
-		workload{name: "100 updates of 10 writers", rows: 100, writers: 10, limit: 1.3},
+		workload{name: "100 updates from 10 writers", rows: 100, writers: 10, limit: 1.3},
 		workload{name: "1000 new rows", rows: 1000, writers: 1, fresh: true, limit: 2})
 	if err != nil {
 		return err
 	}
 	err = applyTo(ctx, r, sharedTable(),
 		workload{name: "an update, shared table", rows: 1, writers: 1, limit: 1.8},
-		workload{name: "100 updates of 10 writers, shared table", rows: 100, writers: 10, limit: 1.8})
+		workload{name: "100 updates from 10 writers, shared table", rows: 100, writers: 10, limit: 1.8})
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func compareSizes(ctx context.Context, r *bench.Run) error {
 		sides[i] = workload{rows: 1, writers: 1}.apply(e, workers)
 	}
 	return r.Compare(ctx, bench.Pair{
-		Name: "an update among 250,000 rows, beside 1,000", Subject: sides[0], Baseline: sides[1],
+		Name: "an update among 250,000 rows vs. 1,000", Subject: sides[0], Baseline: sides[1],
 		CPU: new(bench.AtMost(1.5)),
 	})
 }

@@ -65,7 +65,7 @@ func commitIn(ctx context.Context, r *bench.Run, dir string, durability sqlite.D
 			Do: func(context.Context, int) error { return p.run() },
 		}
 		err := r.Compare(ctx, bench.Pair{
-			Name: fmt.Sprintf("%s, %d at once", name, writers), Subject: ours, Baseline: plain, Step: writers,
+			Name: fmt.Sprintf("%s, %d concurrent", name, writers), Subject: ours, Baseline: plain, Step: writers,
 			CPU: new(bench.AtMost(1.5)),
 		})
 		if err != nil {

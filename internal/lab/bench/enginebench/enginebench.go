@@ -8,12 +8,12 @@ import "github.com/firebreak-dev/firebreak/internal/lab/bench"
 func Benches() []bench.Bench {
 	return []bench.Bench{
 		{Name: "apply", Run: apply,
-			About: "Changesets of peers go into a table of 100,000 rows, beside the same rows in plain SQLite."},
+			About: "Applies changesets from peers to a table of 100,000 rows, compared with plain SQLite."},
 		{Name: "commit", Run: commit,
-			About: "1 and 128 goroutines update one row a transaction, beside one writer in plain SQLite."},
+			About: "1 and 128 goroutines update one row per transaction, compared with one writer in plain SQLite."},
 		{Name: "spread", Run: spread,
-			About: "Simulated regions: random nodes write 200 rows a second in all, without and with 5 % loss."},
+			About: "Simulated regions: random nodes write 200 rows a second in total, with and without 5 % packet loss."},
 		{Name: "bytes", Run: countBytes,
-			About: "Bytes of a row of 190: in frames between simulated nodes, and on disk."},
+			About: "Size of a 190-byte row on the wire between simulated nodes, and on disk."},
 	}
 }

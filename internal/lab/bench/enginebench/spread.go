@@ -52,9 +52,9 @@ func spreadIn(ctx context.Context, r *bench.Run, nodes int, loss float64) error 
 	if loss > 0 {
 		name, limit = fmt.Sprintf("%s, %.0f %% loss", name, 100*loss), 1.5
 	}
-	r.Count(name+": copies for each delivery", float64(arrived)/float64(taken), "", bench.AtMost(limit))
+	r.Count(name+": sends per delivery", float64(arrived)/float64(taken), "", bench.AtMost(limit))
 	if loss == 0 {
-		r.Count(name+": control beside the payload", 100*float64(control)/float64(payload), "%", bench.AtMost(10))
+		r.Count(name+": control bytes relative to payload", 100*float64(control)/float64(payload), "%", bench.AtMost(10))
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 // Speed is what a client of the HTTP interface /v1 gets from a cluster of three nodes.
 type Speed struct {
 	VisibleMS    float64 // median, from the acknowledgement of a write until a query at another node shows it
-	NotifiedMS   float64 // the same, until a subscription at another node tells of it
+	NotifiedMS   float64 // the same, until a subscription at another node reports it
 	Transactions float64 // of one row each, per second, from one client at one node
 	RowBytes     float64 // of the database, for each row
 }
@@ -32,7 +32,7 @@ func Beside(ctx context.Context, cfg bench.Config, writes int) (ours Speed, thei
 		}
 		theirs = &Speed{}
 		if err := theirs.measure(ctx, r, startIncumbent, writes); err != nil {
-			return fmt.Errorf("incumbent: %w", err)
+			return fmt.Errorf("measure Corrosion: %w", err)
 		}
 		return nil
 	}

@@ -26,7 +26,7 @@ type ceilingSize struct {
 	regions, nodes, machines, apps int // the last three of each region
 	rest                           time.Duration
 	seconds                        float64 // goal for the next change after a restart
-	newEdge                        float64 // goal in seconds until a new edge has all apps
+	newEdge                        float64 // goal in seconds until time for a new edge to load all apps
 }
 
 func manyMachines(ctx context.Context, r *bench.Run) error {
@@ -144,7 +144,7 @@ func (f *ceilingFleet) startEdge(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	name := fmt.Sprintf("%d machines, %d pairs: a new edge has all", f.size.regions*f.size.machines, f.size.regions*f.size.apps)
+	name := fmt.Sprintf("%d machines, %d pairs: time for a new edge to load all", f.size.regions*f.size.machines, f.size.regions*f.size.apps)
 	f.run.Count(name, time.Since(began).Seconds(), "s", bench.AtMost(f.size.newEdge))
 	return nil
 }
@@ -225,7 +225,7 @@ func (f *ceilingFleet) restartRouter(ctx context.Context) error {
 		return err
 	}
 	took, err := f.nextChange(ctx, writer)
-	f.run.Count("next change after the router is killed and started", took, "s", bench.AtMost(f.size.seconds))
+	f.run.Count("next change after the router is killed and restarted", took, "s", bench.AtMost(f.size.seconds))
 	return err
 }
 

@@ -195,7 +195,7 @@ func (c *crowd) measureChanges(ctx context.Context, d time.Duration) error {
 	if err != nil {
 		return err
 	}
-	name := fmt.Sprintf("%d proxies, from the write of a change until a proxy has it", len(c.catalogs))
+	name := fmt.Sprintf("%d proxies, from a write until a proxy has it", len(c.catalogs))
 	c.run.Count(name+": p50", 1000*latency.Quantile(0.5).Seconds(), "ms", bench.AtMost(20))
 	c.run.Count(name+": p99", 1000*latency.Quantile(0.99).Seconds(), "ms", bench.AtMost(100))
 	c.run.Note("%d changes a second: router %s; all proxies together %s", crowdRate, after[0].rates(before[0]), after[1].rates(before[1]))
@@ -219,7 +219,7 @@ func (c *crowd) restartRouter(ctx context.Context) error {
 	if err := c.awaitCurrent(ctx); err != nil {
 		return err
 	}
-	c.run.Count("the router is killed and started: all proxies are current", time.Since(begun).Seconds(), "s", bench.AtMost(10))
+	c.run.Count("the router is killed and restarted: all proxies are current", time.Since(begun).Seconds(), "s", bench.AtMost(10))
 	router, err := usagesOf(c.PID(c.router))
 	if err != nil {
 		return err

@@ -178,7 +178,7 @@ func (f *directoryFleet) askQuestions(ctx context.Context) error {
 		f.run.Say("  %s: %v", path, time.Since(begun).Round(time.Millisecond))
 		slowest = max(slowest, time.Since(begun))
 	}
-	f.run.Count("slowest answer to the page", 1000*slowest.Seconds(), "ms", bench.AtMost(1000))
+	f.run.Count("slowest response of the page", 1000*slowest.Seconds(), "ms", bench.AtMost(1000))
 	_, _, err := f.usages()
 	return err
 }
@@ -211,7 +211,7 @@ func (f *directoryFleet) restart(ctx context.Context, n lab.Node) error {
 	if err := f.awaitProven(ctx); err != nil {
 		return err
 	}
-	f.run.Count(fmt.Sprintf("%s is killed and started: all is confirmed again", n.Role), time.Since(begun).Seconds(), "s", bench.AtMost(30))
+	f.run.Count(fmt.Sprintf("%s is killed and restarted: all regions are confirmed again", n.Role), time.Since(begun).Seconds(), "s", bench.AtMost(30))
 	global, router, err := f.usages()
 	f.run.Note("after the restart of the %s: global node %s; router %s", n.Role, global.total(), router.total())
 	return err

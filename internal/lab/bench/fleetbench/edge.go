@@ -167,8 +167,8 @@ func measureUpdates(ctx context.Context, r *bench.Run, f processes, subjects []s
 		r.Note("%s: %.0f MB without machines, %.0f MB with them; %.1f %% of a core at %d updates/s",
 			s.name, float64(s.empty)/1e6, float64(resident)/1e6, 100*cpu[i]/wall, edgeRate)
 		if i > 0 {
-			r.Count(s.name+", beside a bare catalog: memory of the machines", memory[i]/memory[0], "×", bench.AtMost(2))
-			r.Count(s.name+", beside a bare catalog: CPU time", cpu[i]/cpu[0], "×", bench.AtMost(2))
+			r.Count(s.name+" vs. a bare catalog: memory for the machines", memory[i]/memory[0], "×", bench.AtMost(2))
+			r.Count(s.name+" vs. a bare catalog: CPU time", cpu[i]/cpu[0], "×", bench.AtMost(2))
 		}
 	}
 	return nil
@@ -211,6 +211,6 @@ func measureDNS(ctx context.Context, r *bench.Run, host *proxy.Host) error {
 	}
 	after, err := bench.CPUTime(host.EdgePID())
 	rate := questions / (after - before).Seconds()
-	r.Count("DNS answers of 10 addresses in a second of CPU time", rate, "", bench.AtLeast(50_000))
+	r.Count("DNS answers of 10 addresses per CPU second", rate, "", bench.AtLeast(50_000))
 	return err
 }

@@ -36,7 +36,7 @@ func formationGoal(nodes int) float64 {
 }
 
 // formation starts all nodes of a region at once, kills half of them, and pauses all. After each
-// step it measures the time until the region is whole.
+// step it measures the time until the region has formed.
 func formation(ctx context.Context, r *bench.Run, size formationSize) error {
 	f, err := open(ctx, r, real.Config{Spec: oneRegion(size.nodes), Portable: true})
 	if err != nil {
@@ -51,7 +51,7 @@ func formation(ctx context.Context, r *bench.Run, size formationSize) error {
 	if err != nil {
 		return err
 	}
-	r.Count(fmt.Sprintf("%d nodes start at once: until the region is whole", len(nodes)), first, "s", bench.AtMost(formationGoal(len(nodes))))
+	r.Count(fmt.Sprintf("%d nodes start at once: until the region has formed", len(nodes)), first, "s", bench.AtMost(formationGoal(len(nodes))))
 	if err := f.noteRest(ctx, r, size.rest, nodes); err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func formation(ctx context.Context, r *bench.Run, size formationSize) error {
 	if err != nil {
 		return fmt.Errorf("after half were killed: %w", err)
 	}
-	r.Count("half are killed and started", again, "s", bench.AtMost(first))
+	r.Count("half are killed and restarted", again, "s", bench.AtMost(first))
 
 	if err := errors.Join(f.pauseAll(nodes, true), pause(ctx, size.paused)); err != nil {
 		return err
@@ -98,13 +98,13 @@ func (f processes) timeUntilWhole(ctx context.Context, r *bench.Run, event func(
 			return 0, err
 		}
 	}
-	r.Say("all nodes are fit and connected after %.1f s", time.Since(began).Seconds())
+	r.Say("all nodes are caught up and connected after %.1f s", time.Since(began).Seconds())
 	var warnings []string
-	err := awaitFor(ctx, formationLimit, every, "a fleet without critical troubles", func() (err error) {
+	err := awaitFor(ctx, formationLimit, every, "a fleet without critical alarms", func() (err error) {
 		warnings, err = f.warnings(ctx)
 		return err
 	})
-	r.Say("troubles that are left: %v", warnings)
+	r.Say("remaining alarms: %v", warnings)
 	return time.Since(began).Seconds(), err
 }
 
@@ -113,7 +113,7 @@ func (f processes) warnings(ctx context.Context) (causes []string, err error) {
 	answer, err := f.Router(f.Plan().Of(lab.Router)[0]).Fleet(ctx, &routerv1.FleetRequest{})
 	for _, t := range answer.GetTroubles() {
 		if t.GetSeverity() == "critical" {
-			return nil, fmt.Errorf("trouble %s", t.GetCause())
+			return nil, fmt.Errorf("alarm %s", t.GetCause())
 		}
 		causes = append(causes, t.GetCause())
 	}

@@ -46,7 +46,7 @@ func nodeCost(ctx context.Context, r *bench.Run) error {
 			return err
 		}
 		name := fmt.Sprintf("%.0f updates/s", rate)
-		r.Count(name+" of a peer: CPU of a node", 100*used[0]/wall, "%", bench.AtMost(restTarget+rate*updateTarget/10))
+		r.Count(name+" from a peer: CPU of a node", 100*used[0]/wall, "%", bench.AtMost(restTarget+rate*updateTarget/10))
 		r.Note("%s: the node that writes them takes %.1f %% of a CPU, a bare node %.1f %%",
 			name, 100*used[1]/wall, 100*used[2]/wall)
 	}

@@ -123,7 +123,7 @@ func probesOf(host *proxy.Host, kinds []proxy.Kind) (out []probe) {
 
 // dnsProbe asks the edge before each request, as libc does.
 func (c *changer) dnsProbe(host *proxy.Host) probe {
-	return probe{"a client that asks DNS each time", 10, 30, func(ctx context.Context) (string, error) {
+	return probe{"a client that queries DNS each time", 10, 30, func(ctx context.Context) (string, error) {
 		question := new(dns.Msg).SetQuestion("web.firebreak.internal.", dns.TypeA)
 		reply, err := dns.ExchangeContext(ctx, question, host.DNS)
 		if err != nil || len(reply.Answer) == 0 {
@@ -170,8 +170,8 @@ func (c *changer) measureSlow(ctx context.Context, r *bench.Run, probes []probe)
 		r.Count(p.name+": p50", load.Quantile(all[i], 0.5), "ms", bench.AtMost(p.p50))
 		r.Count(p.name+": p99", load.Quantile(all[i], 0.99), "ms", bench.AtMost(p.p99))
 	}
-	r.Note("figures by file and by a proxy's DNS are of all %d changes, with these proxies side by side. "+
-		"Files wait for 200 ms of quiet; the proxies ask DNS every %v", slowChanges, dnsRefresh)
+	r.Note("the figures by file and by DNS cover all %d changes, with these proxies running side by side. "+
+		"Files wait for 200 ms of quiet; the proxies query DNS every %v", slowChanges, dnsRefresh)
 	return nil
 }
 

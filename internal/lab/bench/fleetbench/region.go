@@ -37,13 +37,13 @@ func region(ctx context.Context, r *bench.Run) error {
 		if err != nil {
 			return fmt.Errorf("%s%w", name, err)
 		}
-		const each = "CPU time for an update at each node"
+		const each = "CPU time per update at each node"
 		r.Count(name+each, ours.update, "ms", bench.AtMost(updateTarget))
-		r.Count(name+"updates a second that fill the CPUs", ours.ceiling, "", bench.AtLeast(s.least))
+		r.Count(name+"updates a second that saturate the CPUs", ours.ceiling, "", bench.AtLeast(s.least))
 		if i == 0 {
 			smallest = ours
 		} else {
-			beside := fmt.Sprintf(", beside %d nodes", sizes[0].nodes)
+			beside := fmt.Sprintf(" vs. %d nodes", sizes[0].nodes)
 			r.Count(name+each+beside, ours.update/smallest.update, "×", bench.AtMost(1))
 		}
 		if s.nodes == 16 {
@@ -56,9 +56,9 @@ func region(ctx context.Context, r *bench.Run) error {
 		if err != nil {
 			return fmt.Errorf("%sCorrosion: %w", name, err)
 		}
-		r.Count(name+"Corrosion's "+each+", beside ours", theirs.update/ours.update, "×", bench.AtLeast(10))
-		r.Count(name+"our updates a second, beside Corrosion's", ours.ceiling/theirs.ceiling, "×", bench.AtLeast(10))
-		r.Count(name+"our CPU at rest, beside Corrosion's", ours.rest/theirs.rest, "×", bench.AtMost(0.5))
+		r.Count(name+"Corrosion's "+each+" vs. ours", theirs.update/ours.update, "×", bench.AtLeast(10))
+		r.Count(name+"our updates a second vs. Corrosion's", ours.ceiling/theirs.ceiling, "×", bench.AtLeast(10))
+		r.Count(name+"our CPU at rest vs. Corrosion's", ours.rest/theirs.rest, "×", bench.AtMost(0.5))
 	}
 	return nil
 }

@@ -41,7 +41,7 @@ func router(ctx context.Context, r *bench.Run) error {
 
 	more := new(bench.AtMost(2.2))
 	err = r.Compare(ctx, bench.Pair{
-		Name: "one region, beside asking it directly", Processes: f.PIDs(), CPU: more, Added: new(bench.AtMost(80)),
+		Name: "one region vs. a direct query", Processes: f.PIDs(), CPU: more, Added: new(bench.AtMost(80)),
 		Subject:  oneByOne(func(ctx context.Context) error { return ask(ctx, client, first, 1) }),
 		Baseline: oneByOne(func(ctx context.Context) error { return askDirectly(ctx, f, nodes[:1]) }),
 	})
@@ -49,7 +49,7 @@ func router(ctx context.Context, r *bench.Run) error {
 		return err
 	}
 	err = r.Compare(ctx, bench.Pair{
-		Name: "20 regions, beside asking them directly", Processes: f.PIDs(), CPU: more, Added: new(bench.AtMost(1000)),
+		Name: "20 regions vs. direct queries", Processes: f.PIDs(), CPU: more, Added: new(bench.AtMost(1000)),
 		Subject:  oneByOne(func(ctx context.Context) error { return ask(ctx, client, all, manyRegions) }),
 		Baseline: oneByOne(func(ctx context.Context) error { return askDirectly(ctx, f, nodes) }),
 	})

@@ -47,7 +47,7 @@ func watch(ctx context.Context, r *bench.Run) error {
 		return err
 	}
 	return r.Compare(ctx, bench.Pair{
-		Name: "a change, beside a node with 1 watch", Subject: sides[1], Baseline: sides[0],
+		Name: "a change vs. on a node with 1 watch", Subject: sides[1], Baseline: sides[0],
 		Processes: f.PIDs(), CPU: new(bench.AtMost(2)),
 	})
 }

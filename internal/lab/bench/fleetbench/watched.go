@@ -44,7 +44,7 @@ func watched(ctx context.Context, r *bench.Run, size directorySize) error {
 		err = errors.Join(err, readErr)
 	}
 	r.Note("afterwards: router %s", rested.rates(listed))
-	r.Count(fmt.Sprintf("%d watched pairs: most memory of the router", f.pairs), f.routerMB, "MB", bench.AtMost(2000))
+	r.Count(fmt.Sprintf("%d watched pairs: peak memory of the router", f.pairs), f.routerMB, "MB", bench.AtMost(2000))
 	return err
 }
 

@@ -40,13 +40,13 @@ type Operation func(ctx context.Context, i uint64, due time.Time) error
 // calls have returned. It fails only for a bad Config.
 func Run(ctx context.Context, cfg Config, do Operation) (*Report, error) {
 	if cfg.Rate <= 0 || cfg.Rate > 1e7 {
-		return nil, fmt.Errorf("load: rate %v is not in 0..10,000,000 per second", cfg.Rate)
+		return nil, fmt.Errorf("load: rate %v must be from 0 to 10,000,000 per second", cfg.Rate)
 	}
 	if cfg.Workers == 0 {
 		cfg.Workers = 64
 	}
 	if cfg.Workers < 0 || cfg.Duration <= 0 {
-		return nil, errors.New("load: want workers and a duration above zero")
+		return nil, errors.New("load: the number of workers and the duration must be above zero")
 	}
 	start := time.Now()
 	operations := make(chan arrival) // unbuffered: an operation without a free worker waits, and is late

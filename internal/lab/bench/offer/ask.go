@@ -46,7 +46,7 @@ func openQuery(_ context.Context, cfg Config) (operations, error) {
 			}
 		}
 		if errors.Is(err, io.EOF) {
-			err = errors.New("the answer was cut: it has no end")
+			err = errors.New("the response was truncated")
 		}
 		return nil, err
 	})
@@ -62,7 +62,7 @@ func (a *asker) do(ctx context.Context, i uint64, _ time.Time) error {
 	r := a.routers.turn(i)
 	got, err := a.ask(ctx, routerv1.NewRouterServiceClient(r.conn))
 	if err == nil && !got.GetComplete() {
-		err = errors.New("not complete: " + uncovered(got.GetCoverage()))
+		err = errors.New("incomplete answer: " + uncovered(got.GetCoverage()))
 	}
 	return at(r, err)
 }
@@ -81,7 +81,7 @@ func uncovered(cov []*clusterv1.Coverage) string {
 		}
 	}
 	if len(out) == 0 {
-		return "the list of regions may be old"
+		return "the list of regions may be out of date"
 	}
 	return strings.Join(out, ", ")
 }

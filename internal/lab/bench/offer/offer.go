@@ -80,7 +80,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
 	defer cancel()
 	if undo := ops.close(cleanup); undo != nil {
-		faults.add(fmt.Errorf("take back what was written: %w", undo))
+		faults.add(fmt.Errorf("remove the benchmark's data: %w", undo))
 	}
 	if err != nil {
 		return Report{}, exit.With(exit.Usage, err)

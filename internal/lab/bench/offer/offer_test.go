@@ -31,7 +31,7 @@ type fleet struct {
 
 func newFleet(t *testing.T) *fleet {
 	t.Helper()
-	t.Setenv("FIREBREAK_DEV", t.TempDir()) // no dev federation of the machine's
+	t.Setenv("FIREBREAK_DEV", t.TempDir()) // no dev fleet of the machine's
 	ca, err := identity.NewAuthority("acme", time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -220,5 +220,5 @@ func TestWatchMeasuresFromTheWriteToTheEvent(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	cfg.Target.Nodes, cfg.Timeout = []string{f.node(&node{})}, time.Second // written, and never seen
-	wantFailures(t, f.run(cfg), "not seen by the watch")
+	wantFailures(t, f.run(cfg), "the watch did not report it")
 }

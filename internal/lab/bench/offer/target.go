@@ -15,12 +15,12 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 )
 
-// Target says which processes get the load. Without addresses, all those of a dev federation do.
+// Target says which processes get the load. Without addresses, all those of a dev fleet do.
 type Target struct {
 	Routers  []string       // host:port of each
 	Nodes    []string       // host:port of region nodes to write on
-	Identity identity.Files // zero means that of the dev federation's operator
-	Dev      string         // directory of a dev federation; empty means the default
+	Identity identity.Files // zero means that of the dev fleet's operator
+	Dev      string         // directory of a dev fleet; empty means the default
 }
 
 // place is one process that is called.
@@ -51,15 +51,15 @@ func (t Target) dial(role string) (places, error) {
 		given = t.Nodes
 	}
 	nobody := fmt.Errorf("no %s to call: give its address, or start 'firebreak dev'", role)
-	var dev *devfile.Dev // if addresses are given, a federation that happens to run is ignored
+	var dev *devfile.Dev // if addresses are given, a fleet that happens to run is ignored
 	if t.Dev != "" || len(t.Routers)+len(t.Nodes) == 0 {
 		var err error
 		if dev, err = client.Federation(t.Dev); err != nil {
 			return nil, err
 		}
 		if dev == nil {
-			where := cmp.Or(t.Dev, "its default directory")
-			return nil, exit.With(exit.Usage, fmt.Errorf("%w (none runs in %s)", nobody, where))
+			where := cmp.Or(t.Dev, "the default directory")
+			return nil, exit.With(exit.Usage, fmt.Errorf("%w (no dev fleet is running in %s)", nobody, where))
 		}
 	}
 	source, err := client.LoadIdentity(t.Identity, dev)

@@ -35,7 +35,7 @@ func openWatch(ctx context.Context, cfg Config) (operations, error) {
 	limit := time.AfterFunc(cfg.Timeout, stop)
 	stream, err := w.open(follow)
 	if !limit.Stop() {
-		err = fmt.Errorf("app %s is not synced after %v", cfg.App, cfg.Timeout)
+		err = fmt.Errorf("the watch of app %s did not sync within %v", cfg.App, cfg.Timeout)
 	}
 	if err != nil {
 		stop()
@@ -91,9 +91,9 @@ func (w *watcher) do(ctx context.Context, i uint64, due time.Time) error {
 	case <-seen:
 		return nil
 	case <-w.ended:
-		return fmt.Errorf("the watch ended: %w", w.err)
+		return fmt.Errorf("the watch closed: %w", w.err)
 	case <-ctx.Done():
-		return fmt.Errorf("%s: written, and not seen by the watch: %w", w.nodes.turn(i).name, ctx.Err())
+		return fmt.Errorf("%s was written, but the watch did not report it: %w", w.nodes.turn(i).name, ctx.Err())
 	}
 }
 
