@@ -27,14 +27,14 @@ func runSim(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 	flags.IntVar(&p.Machines, "machines", 0, "machines that a region hands over; 0 means the default, negative none")
 	flags.IntVar(&p.Reseeds, "reseeds", 0, "reseeds from a checkpoint; 0 means the default, negative never")
 	flags.IntVar(&p.Actions, "actions", 0, "actions of a script; 0 means the default")
-	flags.DurationVar(&p.Spread, "spread", 0, "virtual time over which they come; 0 means the default")
+	flags.DurationVar(&p.Spread, "spread", 0, "virtual time over which the actions are spread; 0 means the default")
 	flags.BoolVar(&p.Once, "once", false, "run each seed once, not twice")
-	flags.BoolVar(&p.SQLite, "sqlite", false, "stores are real databases, in a folder for temporary files")
-	flags.StringVar((*string)(&p.Mutant), "mutant", "", "break a rule")
-	flags.BoolVar(&p.Whole, "whole", false, "do not make the script of a failure smaller")
-	script := flags.String("script", "", "play the script in this file, as a failure prints it, not the seed's own")
-	bound := flags.Duration("for", 0, "begin no seed after so long; 0 means no bound")
-	must := flags.Bool("must-hit", false, "fail if a state on the list was never reached")
+	flags.BoolVar(&p.SQLite, "sqlite", false, "use real SQLite databases in a temporary directory")
+	flags.StringVar((*string)(&p.Mutant), "mutant", "", "disable the named protocol rule, to check that the simulator notices")
+	flags.BoolVar(&p.Whole, "whole", false, "do not minimize the script of a failure")
+	script := flags.String("script", "", "run the script in this file (as printed by a failure) instead of the seed's script")
+	bound := flags.Duration("for", 0, "start no new seed after this duration; 0 means no limit")
+	must := flags.Bool("must-hit", false, "fail if a state listed in sim.MustHit was never reached")
 	verbose := flags.Bool("v", false, "print the states that were reached and the checks that were made")
 	kind := flags.String("contain", "",
 		"compare runs with and without an event in one region: all, or one of "+strings.Join(contain.Kinds(), ", "))
@@ -85,7 +85,7 @@ func printSummary(sum sim.Summary, must, verbose bool, stdout io.Writer) (err er
 		err = errReported
 	}
 	if must && len(sum.Missing()) > 0 {
-		fmt.Fprintf(stdout, "FAILED: the run is no evidence, for it never reached: %q\n", sum.Missing())
+		fmt.Fprintf(stdout, "FAILED: the run is inconclusive, because it never reached these states: %q\n", sum.Missing())
 		err = errReported
 	}
 	fmt.Fprintln(stdout, sum)

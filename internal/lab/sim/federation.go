@@ -1,10 +1,3 @@
-// Package sim simulates whole fleets from a seed, in virtual time and one goroutine: the
-// replication of several regions, their reports, the global directories and a router, all with
-// the cores that ship. Stores are in memory or real databases. A script breaks things while
-// nodes write; then everything is healed and must become equal. The properties of this package
-// are checked after every event, and again when all nodes are equal.
-//
-// A script may also have commands of package lab, which break fleets of real nodes too.
 package sim
 
 import (

@@ -15,7 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
-// Stage is a federation that another package directs: the regions r0 and r1 with 3 or 4 nodes
+// Stage is a fleet that another package directs: the regions r0 and r1 with 3 or 4 nodes
 // each, two global nodes, and a router's copies of the directories. It checks no property.
 // Instead it notes what each node hears, and what its store has received after each event.
 //
@@ -40,7 +40,7 @@ type Report struct {
 	Judge func(fleet.Region) global.Verdict
 }
 
-// NewStage starts the federation of a seed. A background script lasts for spread. The function
+// NewStage starts the fleet of a seed. A background script lasts for spread. The function
 // arrives gets every report, and must have it judged.
 func NewStage(seed uint64, spread time.Duration, arrives func(Report)) (*Stage, error) {
 	f, err := newFederation(Options{Seed: seed, Regions: 2, Nodes: 3 + int(seed/60%2), Machines: 4, Spread: spread}.withDefaults())

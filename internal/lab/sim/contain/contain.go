@@ -1,14 +1,3 @@
-// Package contain checks that trouble stays in its region. It plays a federation twice from one
-// seed, with and without an event in region r0. Outside r0 the two runs must have the same
-// records, in the same order and at the same virtual times: the nodes of r1, and global nodes,
-// routers, watches, catalogs and queries as far as they are about r1. Both runs have the same
-// work in both regions, and the same faults in r1, at the global nodes and in the network.
-//
-// A pair of runs counts only if the event has happened. Each kind of event names measures that
-// must be higher with it than without it, and every stream that is compared must have records.
-//
-// The cores and the router's hub are those that ship. The code around them stands in for the
-// goroutines of packages region, global and router. docs/internals/simulation.md lists both.
 package contain
 
 import (
@@ -33,7 +22,7 @@ type Plan struct {
 // Errors that a Failure wraps.
 var (
 	ErrLeak       = errors.New("the event left a trace outside its region")
-	ErrNoEvidence = errors.New("the runs are no evidence")
+	ErrNoEvidence = errors.New("the runs are inconclusive")
 )
 
 // Failure is a pair of runs that differ outside, or that prove nothing.
@@ -161,7 +150,7 @@ func compare(k kind, with, without *log) (Row, error) {
 func checkEvidence(k kind, row Row, with, without *log) error {
 	var errs []error
 	if with.inside == without.inside {
-		errs = append(errs, fmt.Errorf("the nodes of %s take the same course", faulted))
+		errs = append(errs, fmt.Errorf("the event changed nothing at the nodes of %s", faulted))
 	}
 	for _, m := range slices.Concat(k.inside, k.seen) {
 		if row.Measures[m] <= 0 {

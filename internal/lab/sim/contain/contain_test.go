@@ -115,7 +115,7 @@ func TestForgedClaimsMarkCopiesOfTheOtherRegion(t *testing.T) {
 	}
 }
 
-// This is a known limit, which docs/internals/simulation.md names: a catalog lists each address of
+// This is a known limit, which the package comment names: a catalog lists each address of
 // an app once, whichever regions publish it.
 func TestForeignRowWithTheSameAddressReplacesAnEndpoint(t *testing.T) {
 	t.Parallel()

@@ -23,15 +23,15 @@ type measure string
 // Measures inside the faulted region.
 const (
 	commits        measure = "writes"
-	peersApplied   measure = "at peers"
-	rowsVanished   measure = "rows gone"
+	peersApplied   measure = "applied by peers"
+	rowsVanished   measure = "rows removed"
 	poisonWithheld measure = "nodes withhold it"
 	schemaWithheld measure = "records withheld"
 	nodesReseeded  measure = "nodes reseeded"
 	clocksAhead    measure = "clocks ahead"
 	writesRefused  measure = "writes refused"
 	nodesDown      measure = "nodes dead"
-	forgedClaims   measure = "claims"
+	forgedClaims   measure = "forged claims"
 	hung           measure = "proxies hung"
 )
 
@@ -48,11 +48,11 @@ const (
 	routerGone        measure = "rows that vanished at routers"
 	routerSawBrake    measure = "apps braked"
 	routerGeneration  measure = "generation at the router"
-	toldWithheld      measure = "answers that tell of withheld records"
+	toldWithheld      measure = "answers that report withheld records"
 	toldStale         measure = "answers from a full disk that are marked stale"
 	routerUnproven    measure = "seconds without a proof at the router"
 	catalogStale      measure = "catalogs that keep its endpoints as stale"
-	unanswered        measure = "questions that a dead gateway left unanswered"
+	unanswered        measure = "requests that a dead gateway left unanswered"
 	contested         measure = "copies shown as contested"
 	spared            measure = "proxies that the canaries spared"
 )

@@ -76,10 +76,10 @@ func (r Row) cells() []string {
 // Table has a row for each kind.
 type Table []Row
 
-// String returns the table in Markdown, and a paragraph that explains its columns.
+// String returns the table in Markdown, and the longest delay behind canaries.
 func (t Table) String() string {
 	var b strings.Builder
-	b.WriteString("| kind | seeds | inside, per seed | records compared outside | differed | touched outside, per seed |\n|---|--:|---|--:|--:|---|\n")
+	b.WriteString("| event in r0 | seeds | effect in r0, per seed | r1 records compared | differed | r0 records changed elsewhere, per seed |\n|---|---|---|---|---|---|\n")
 	var slowest Row
 	for _, r := range t {
 		fmt.Fprintf(&b, "| %s |\n", strings.Join(r.cells(), " | "))
@@ -87,11 +87,7 @@ func (t Table) String() string {
 			slowest = r
 		}
 	}
-	fmt.Fprintf(&b, `
-The event is in %[1]s. Compared are the records of the nodes of %[2]s, and those about %[2]s at global nodes, routers, watches,
-catalogs and queries. Touched are records about %[1]s that the event changed: directory records that global stored or
-refused, rows and coverage at routers, updates of catalogs, and answers to queries; and copies in %[2]s shown as contested.
-Behind canaries, which all regions share, only the final endpoints are compared. There a row of %[2]s came at most %[3]v later (%[4]s).
-`, faulted, observed, slowest.Delay.Round(time.Millisecond), slowest.Kind)
+	fmt.Fprintf(&b, "\nAll regions share the canaries, which delayed a row of %s by at most %v (%s).\n",
+		observed, slowest.Delay.Round(time.Millisecond), slowest.Kind)
 	return b.String()
 }

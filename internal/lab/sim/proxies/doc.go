@@ -1,8 +1,18 @@
-// Package proxies has the simulation of routers and their proxies, in its tests. It plays the
-// router's hub and the catalog's core, as they ship, in virtual time. Proxies are far away, crash,
-// hang, fail, lie, lose power and return under new names. All machines share one IP.
+// Package proxies simulates routers and their proxies, to test canaries. All code is in its tests.
+// They run the production code of router/hub and of the catalog's core in virtual time.
 //
-// TestSeeds plays random lives, TestHistories one history for each rule of package canary,
-// TestDays the bad days of a healthy fleet, and TestMutantsAreCaught shows that the properties
-// notice a missing rule.
+// Proxies are up to 300 ms away. They crash, hang, fail their checks, lie, lose power and return
+// under new names. Routers restart, regions reconnect, and the host can be starved of CPU. All
+// machines share one IP address. These properties must hold:
+//
+//   - A bad row reaches a third proxy only after a pause.
+//   - A proxy knows when an app is stale.
+//   - No proxy loses a running machine.
+//   - All proxies converge in the end, without an operator.
+//
+// TestSeeds runs 100 random seeds, TestHistories one scenario for each rule of package canary, and
+// TestDays the ordinary failures of a healthy fleet. TestMutantsAreCaught shows that the
+// properties detect a missing rule. To see the events of one seed:
+//
+//	go test ./internal/lab/sim/proxies -run Seeds -seed N -seeds 1 -trace-events
 package proxies
