@@ -10,7 +10,7 @@ import (
 // runClaims runs the commands of docs/claims.md, and fails if a claim does not hold.
 func runClaims(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 	var cfg claims.Config
-	flags.StringVar(&cfg.Page, "page", "docs/claims.md", "the page")
+	flags.StringVar(&cfg.Page, "page", "docs/claims.md", "Markdown file with the claims")
 	flags.StringVar(&cfg.Only, "only", "", "run the claims whose title contains this text")
 	flags.BoolVar(&cfg.Short, "short", false, "run the short forms")
 	flags.BoolVar(&cfg.Rewrite, "rewrite", false, "write the output of each claim that held into the page")

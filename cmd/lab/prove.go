@@ -25,11 +25,11 @@ var experiments = map[string]func(context.Context, proof.Config) (proof.Table, e
 // runProve runs the experiment that its first argument names, and fails if the claim does not hold.
 func runProve(flags *flag.FlagSet, args []string, stdout io.Writer) (err error) {
 	cfg := proof.Config{Say: func(line string) { fmt.Fprintln(flags.Output(), line) }}
-	flags.StringVar(&cfg.Binary, "program", "", "the program firebreak, for all but speed (default: built from source)")
-	flags.StringVar(&cfg.Incumbent, "incumbent", "", "the program of Corrosion, for speed")
-	flags.IntVar(&cfg.Rounds, "rounds", 5, "of each fault of lost and deleted; speed times 20 writes for each")
+	flags.StringVar(&cfg.Binary, "program", "", "firebreak binary for every experiment except speed (default: built from source)")
+	flags.StringVar(&cfg.Incumbent, "incumbent", "", "Corrosion binary; speed then also requires Firebreak to beat it")
+	flags.IntVar(&cfg.Rounds, "rounds", 5, "repetitions of each fault in lost and deleted; speed times 20 writes per round")
 	flags.DurationVar(&cfg.Hold, "hold", 20*time.Second, "how long each fault of complete, canaries and starved lasts")
-	flags.StringVar(&cfg.Only, "only", "", "play the days of canaries whose name contains this `text`")
+	flags.StringVar(&cfg.Only, "only", "", "run only the canaries scenarios whose name contains this `text`")
 	if len(args) == 0 || experiments[args[0]] == nil {
 		flags.Usage()
 		return usageError("want one of %s", strings.Join(slices.Sorted(maps.Keys(experiments)), ", "))

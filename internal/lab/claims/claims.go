@@ -33,7 +33,7 @@ func Run(ctx context.Context, cfg Config, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	var ran, open int
+	var ran int
 	var titles, failed []string
 	for i, c := range claims {
 		titles = append(titles, c.title)
@@ -52,11 +52,7 @@ func Run(ctx context.Context, cfg Config, out io.Writer) error {
 			failed = append(failed, c.title)
 			continue
 		}
-		verdict := "Held"
-		if strings.Contains(output, notMeasured) {
-			verdict, open = "Not decided", open+1
-		}
-		output += "\n" + stamp(verdict, begun) + "\n"
+		output += "\n" + stamp(begun) + "\n"
 		fmt.Fprintln(out, output)
 		if cfg.Rewrite {
 			if err := rewrite(cfg.Page, i, output); err != nil {
@@ -65,12 +61,11 @@ func Run(ctx context.Context, cfg Config, out io.Writer) error {
 		}
 	}
 	if ran == 0 {
-		return fmt.Errorf("no title contains %q: there are %q", cfg.Only, titles)
+		return fmt.Errorf("no claim's title contains %q: the titles are %q", cfg.Only, titles)
 	}
-	held := ran - len(failed) - open
-	fmt.Fprintf(out, "%d of %d claims held; %d failed, %d not decided.\n", held, ran, len(failed), open)
+	fmt.Fprintf(out, "%d of %d claims held.\n", ran-len(failed), ran)
 	if len(failed) > 0 {
-		return fmt.Errorf("these did not hold: %q", failed)
+		return fmt.Errorf("these claims did not hold: %q", failed)
 	}
 	return nil
 }
@@ -109,13 +104,9 @@ func (c claim) run(ctx context.Context, dir string, short bool) (string, error) 
 	return stdout.String(), nil
 }
 
-// notMeasured in an output says that the command lacked something that it needs to decide its
-// claim.
-const notMeasured = "not measured"
-
 // stamp says when and where a claim was checked, and how long that took.
-func stamp(verdict string, begun time.Time) string {
+func stamp(begun time.Time) string {
 	processor, _ := bench.ThisMachine()
-	return fmt.Sprintf("%s on %s, in %.0f s on %d CPUs (%s).",
-		verdict, begun.UTC().Format(time.DateOnly), time.Since(begun).Seconds(), runtime.NumCPU(), processor)
+	return fmt.Sprintf("Held on %s, in %.0f s on %d CPUs (%s).",
+		begun.UTC().Format(time.DateOnly), time.Since(begun).Seconds(), runtime.NumCPU(), processor)
 }

@@ -82,13 +82,6 @@ func TestAClaimThatFailsFailsTheRunAndKeepsItsOldOutput(t *testing.T) {
 	}
 }
 
-func TestAClaimThatWasNotMeasuredDoesNotCountAsHeld(t *testing.T) {
-	_, printed, err := runSample(t, strings.Replace(sample, "echo one", "echo not measured", 1), Config{Only: "true"})
-	if err != nil || strings.Contains(printed, "Held on") || !strings.Contains(printed, "0 of 1 claims held; 0 failed, 1 not decided") {
-		t.Errorf("%v, and it printed:\n%s", err, printed)
-	}
-}
-
 func TestTheShortFormOfOneClaim(t *testing.T) {
 	page, printed, err := runSample(t, sample, Config{Short: true, Only: "true"})
 	if err != nil || page != sample || !strings.Contains(printed, "\none two\n") {

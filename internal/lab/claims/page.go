@@ -19,7 +19,8 @@ type claim struct {
 var (
 	heading = regexp.MustCompile(`(?m)^## (.+)$`)
 	blocks  = regexp.MustCompile("(?s)\n```sh\n(.*?)\n```\n(.*?)```text\n(.*?)```\n")
-	short   = regexp.MustCompile("The short form adds `([^`]+)`")
+	short   = regexp.MustCompile("The\\s+short\\s+form\\s+adds\\s+`([^`]+)`")
+	timed   = regexp.MustCompile(`It\s+(judges|measures)\s+time`)
 )
 
 // parse returns the claims of a page. Every section must be one.
@@ -33,13 +34,13 @@ func parse(page string) (claims []claim, err error) {
 		c, section := claim{title: page[h[2]:h[3]]}, page[start:end]
 		at := blocks.FindStringSubmatchIndex(section)
 		if at == nil || strings.Count(section, "```sh") > 1 {
-			return nil, fmt.Errorf("section %q: want one block of sh, and after it one of text", c.title)
+			return nil, fmt.Errorf("section %q: want one sh code block, followed by a text code block", c.title)
 		}
 		c.command, c.output = section[at[2]:at[3]], [2]int{start + at[6], start + at[7]}
 		if m := short.FindStringSubmatch(section); m != nil {
 			c.short = m[1]
 		}
-		c.timed = strings.Contains(section, "It judges time")
+		c.timed = timed.MatchString(section)
 		claims = append(claims, c)
 	}
 	return claims, nil

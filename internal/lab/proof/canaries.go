@@ -59,7 +59,7 @@ var days = []day{
 	{name: "12 proxies, 150 ms: rolling kill -9", proxies: 12, distance: 150 * time.Millisecond,
 		every:  1250 * time.Millisecond,
 		strike: func(ctx context.Context, r *dayRun) error { return r.restart(ctx, r.proxies[0]) }},
-	{name: "12 proxies, 80 ms: two go to the other router", routers: 2, proxies: 12, distance: 80 * time.Millisecond,
+	{name: "12 proxies, 80 ms: two switch to the other router", routers: 2, proxies: 12, distance: 80 * time.Millisecond,
 		every:  6 * time.Second,
 		strike: func(ctx context.Context, r *dayRun) error { return r.resetQuickest(ctx, 2) }},
 	{name: "12 proxies: two at a time lose power", proxies: 12, every: 12 * time.Second,
@@ -78,10 +78,10 @@ var days = []day{
 
 // Canaries shows that canaries stop a bad row, and do little harm on days without one.
 func Canaries(ctx context.Context, cfg Config) (Table, error) {
-	table := Table{{"day", "proxies lost", "oldest app", "oldest other app", "requests to stopped machines", "status names"}}
+	table := Table{{"scenario", "proxies lost", "stalest app", "stalest other app", "requests to stopped machines", "alarms"}}
 	chosen := slices.DeleteFunc(slices.Clone(days), func(d day) bool { return !strings.Contains(d.name, cfg.Only) })
 	if len(chosen) == 0 {
-		return nil, fmt.Errorf("no day's name contains %q", cfg.Only)
+		return nil, fmt.Errorf("no scenario's name contains %q", cfg.Only)
 	}
 	var broken []error
 	spec := lab.Spec{Regions: []fleet.Region{near}, Workers: 4, Globals: 1, Routers: 2}
@@ -134,7 +134,7 @@ func (o outcome) row(d day) []string {
 	return []string{
 		d.name, fmt.Sprint(len(o.lost)), seconds(o.oldest), seconds(o.other),
 		fmt.Sprintf("%.1f %%", 100*o.stopped/float64(max(1, o.lookups))),
-		cmp.Or(strings.Join(slices.Sorted(maps.Keys(o.troubles)), ", "), "nothing"),
+		cmp.Or(strings.Join(slices.Sorted(maps.Keys(o.troubles)), ", "), "none"),
 	}
 }
 
@@ -146,17 +146,17 @@ func (o outcome) check(d day) error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	broken(o.lookups == 0, "no proxy was asked")
+	broken(o.lookups == 0, "no proxy was queried")
 	broken(!d.starved && o.other > maxOtherAge, "a second app was %v old", o.other)
 	broken(!d.starved && !d.badRow && o.oldest > firstPause+roundTrips, "an app was %v old", o.oldest)
 	broken((d.badRow || d.accident) && len(o.lost) == 0, "the row reached no proxy")
 	broken(o.tooMany != "", "%s", o.tooMany)
 	broken(d.badRow && o.shownAge < o.lasted-maxOtherAge,
-		"after %v, a proxy showed the waiting app with an Age of %v", o.lasted, o.shownAge)
+		"after %v, a proxy showed the held app with an Age of %v", o.lasted, o.shownAge)
 	for kind, text := range o.troubles {
 		isSo := d.badRow && kind == string(trouble.Held) && strings.Contains(text, dayApps[0]) ||
 			d.starved && kind == string(trouble.RouterStarved)
-		broken(!isSo, "status names %s: %s", kind, text)
+		broken(!isSo, "unexpected alarm %s: %s", kind, text)
 	}
 	return errors.Join(errs...)
 }

@@ -26,7 +26,7 @@ const addressPrefix = "127.64."
 
 // Cold shows that an edge and a router start from their own files while all else is down.
 func Cold(ctx context.Context, cfg Config) (Table, error) {
-	table := Table{{"starts after kill -9 of all nodes", "machines at the edge", "after", "apps called complete"}}
+	table := Table{{"started after kill -9 of all nodes", "machines at the edge", "after", "apps marked complete"}}
 	err := withMachines(ctx, cfg, twoWorkers, func(s *stage) error {
 		apps, r := appNames(coldApps), s.Plan().Of(lab.Router)[0]
 		if err := errors.Join(s.warmUp(ctx, apps), s.Kill(ctx, s.Plan().Nodes...)); err != nil {
@@ -38,7 +38,7 @@ func Cold(ctx context.Context, cfg Config) (Table, error) {
 			dir   string
 			want  int
 		}{
-			{"an edge, with its file", func() error { return nil }, s.dir, coldApps * coldMachines},
+			{"an edge with its last-good file", func() error { return nil }, s.dir, coldApps * coldMachines},
 			{"a router with its files, and a new edge", func() error { return s.Start(ctx, r) }, "", coldApps * coldMachines},
 			{"a router and an edge, both without files", func() error {
 				return errors.Join(s.Kill(ctx, r), s.Wipe(r), s.Start(ctx, r))
@@ -64,7 +64,7 @@ func Cold(ctx context.Context, cfg Config) (Table, error) {
 			stop()
 			table = append(table, []string{c.name, lab.OutOf(machines, coldApps*coldMachines), after, strconv.Itoa(complete)})
 			if machines != c.want || complete > 0 {
-				return fmt.Errorf("%s: want %d machines, and no app that is called complete", c.name, c.want)
+				return fmt.Errorf("%s: want %d machines, and no app marked complete", c.name, c.want)
 			}
 		}
 		return nil

@@ -25,7 +25,7 @@ const (
 
 // Complete shows that no answer is called complete while it lacks a region.
 func Complete(ctx context.Context, cfg Config) (Table, error) {
-	table := Table{{"fault", "answers", "called complete", "falsely"}}
+	table := Table{{"fault", "answers", "marked complete", "wrongly"}}
 	err := withMachines(ctx, cfg, twoRegions, func(s *stage) error {
 		nodes, router := s.Plan().In(far), s.Plan().Of(lab.Router)[0]
 		edge, stop, err := s.edge(ctx, "", farApp)
@@ -42,7 +42,7 @@ func Complete(ctx context.Context, cfg Config) (Table, error) {
 			do   func() error
 		}{
 			{"a region is killed", func() error { return s.Kill(ctx, nodes...) }},
-			{"a region is cut off, and writes on", func() error {
+			{"a region is cut off and keeps writing", func() error {
 				s.cutOff(nodes...)
 				return s.publish(ctx, nodes[2], 1, farApp, lateApp)
 			}},
@@ -60,7 +60,7 @@ func Complete(ctx context.Context, cfg Config) (Table, error) {
 			}
 			table = append(table, []string{f.name, strconv.Itoa(t.answers), strconv.Itoa(t.complete), strconv.Itoa(t.falsely)})
 			if t.falsely > 0 {
-				return fmt.Errorf("%s: %d answers were falsely called complete", f.name, t.falsely)
+				return fmt.Errorf("%s: %d answers were wrongly marked complete", f.name, t.falsely)
 			}
 		}
 		return nil

@@ -151,7 +151,7 @@ func (r *dayRun) calm(ctx context.Context, within time.Duration) error {
 	for _, p := range r.proxies {
 		for _, app := range dayApps {
 			if view, _ := p.catalog.Lookup(app); !view.Whole || len(view.Endpoints) == 0 {
-				return fmt.Errorf("%s lacks %s", p.name, app)
+				return fmt.Errorf("%s is missing %s", p.name, app)
 			}
 		}
 	}
@@ -162,7 +162,7 @@ func (r *dayRun) calm(ctx context.Context, within time.Duration) error {
 	if err := r.troubles(ctx, left, runs); err != nil || len(left) == 0 {
 		return err
 	}
-	return fmt.Errorf("status names %v", left)
+	return fmt.Errorf("unexpected alarms: %v", left)
 }
 
 // look adds what the working proxies show now to the outcome. It returns the greatest age.

@@ -15,7 +15,7 @@ import (
 // Down shows what still works in one region, and at an edge, while other parts are down.
 func Down(ctx context.Context, cfg Config) (Table, error) {
 	table := Table{{
-		"killed", "a node writes", "its peer gets it", "a router answers", "an edge keeps all machines", "it gets new ones",
+		"killed", "a node writes", "its peer gets the write", "a router answers", "an edge keeps all machines", "the edge gets new ones",
 	}}
 	err := withMachines(ctx, cfg, twoRegions, func(s *stage) error {
 		p := s.Plan()
@@ -33,7 +33,7 @@ func Down(ctx context.Context, cfg Config) (Table, error) {
 			nodes []lab.Node
 			want  string
 		}{
-			{"one gateway of its region", p.In(near)[:1], "yes yes yes yes yes"},
+			{"one gateway of this region", p.In(near)[:1], "yes yes yes yes yes"},
 			{"all of another region", p.In(far), "yes yes partly yes yes"},
 			{"all global nodes", p.Of(lab.Global), "yes yes yes yes yes"},
 			{"all routers", p.Of(lab.Router), "yes yes no yes no"},
@@ -81,7 +81,7 @@ func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, k
 		return func(ctx context.Context) error {
 			v, err := s.audit.AtNode(ctx, n)
 			if err == nil && !v.Current() {
-				err = errors.New("it lacks the write")
+				err = errors.New("the write is missing")
 			}
 			return err
 		}

@@ -23,7 +23,7 @@ const growthWait = 4 * time.Second
 // Growth shows that the global tier grows with apps and regions, and that neither the number of
 // machines nor their changes add to it.
 func Growth(ctx context.Context, cfg Config) (Table, error) {
-	table := Table{{"step, in each of 2 regions", "machines", "writes of machines", "rows at global", "global wrote"}}
+	table := Table{{"step, in each of 2 regions", "machines", "machine writes", "global rows", "global writes"}}
 	err := withStage(ctx, cfg, twoWorkers, func(s *stage) error {
 		var before map[fleet.Region]lab.View
 		for _, step := range []struct {
@@ -42,7 +42,7 @@ func Growth(ctx context.Context, cfg Config) (Table, error) {
 			if err != nil {
 				return fmt.Errorf("%s: %w", step.name, err)
 			}
-			wrote := map[bool]string{true: "yes", false: "nothing"}[!reflect.DeepEqual(lanes, before)]
+			wrote := map[bool]string{true: "yes", false: "none"}[!reflect.DeepEqual(lanes, before)]
 			table = append(table, []string{
 				step.name, strconv.Itoa(2 * step.apps * step.machines), strconv.Itoa(written),
 				strconv.Itoa(rowsOf(lanes)), wrote,

@@ -31,11 +31,11 @@ func Lost(ctx context.Context, cfg Config) (Table, error) {
 		{"kill -9 of all nodes at once", func(ctx context.Context, s *stage, a, b, c lab.Node) error {
 			return s.whileWriting(ctx, func() error { return s.Kill(ctx, a, b, c) }, a, b, c)
 		}},
-		{"a node is cut off, writes on, and is killed", func(ctx context.Context, s *stage, a, b, c lab.Node) error {
+		{"a node is cut off, keeps writing, and is killed", func(ctx context.Context, s *stage, a, b, c lab.Node) error {
 			s.cutOff(a)
 			return s.whileWriting(ctx, func() error { return s.Kill(ctx, a) }, a, b, c)
 		}},
-		{"a node loses its disk, once a peer has its rows", func(ctx context.Context, s *stage, a, b, c lab.Node) error {
+		{"a node loses its disk after a peer has its rows", func(ctx context.Context, s *stage, a, b, c lab.Node) error {
 			if err := s.fill(ctx, a, b, c); err != nil {
 				return err
 			}
@@ -51,17 +51,17 @@ func Deleted(ctx context.Context, cfg Config) (Table, error) {
 		{"a peer is down during the delete", func(ctx context.Context, s *stage, a, b, _ lab.Node) error {
 			return errors.Join(s.fill(ctx, a), s.Kill(ctx, b), s.audit.DeleteHalf(ctx, a))
 		}},
-		{"a peer is cut off, and returns after the deleter has died", func(ctx context.Context, s *stage, a, b, c lab.Node) error {
+		{"a peer is cut off until the deleting node has died", func(ctx context.Context, s *stage, a, b, c lab.Node) error {
 			err := s.fill(ctx, a)
 			s.cutOff(b)
 			err = errors.Join(err, s.deleteAndSpread(ctx, a, c), s.Kill(ctx, a))
 			s.HealNetwork()
 			return errors.Join(err, s.audit.Spread(ctx, b, c))
 		}},
-		{"both peers get their disks from before the delete", func(ctx context.Context, s *stage, a, b, c lab.Node) error {
+		{"both peers' disks are rolled back to before the delete", func(ctx context.Context, s *stage, a, b, c lab.Node) error {
 			return s.withOldDisks(ctx, a, b, c)
 		}},
-		{"the deleter gets its disk from before the delete", func(ctx context.Context, s *stage, a, _, _ lab.Node) error {
+		{"the deleting node's disk is rolled back likewise", func(ctx context.Context, s *stage, a, _, _ lab.Node) error {
 			return s.withOldDisks(ctx, a, a)
 		}},
 	})
@@ -92,7 +92,7 @@ func rounds(
 			all, wrong := count(v)
 			table = append(table, []string{f.name, strconv.Itoa(cfg.Rounds), strconv.Itoa(all - earlier), strconv.Itoa(wrong)})
 			if !v.Current() || all <= earlier {
-				return fmt.Errorf("%s: of %d more rows, the nodes lack %d, and show %d deleted ones",
+				return fmt.Errorf("%s: after %d more rows, the nodes are missing %d rows and show %d deleted rows",
 					f.name, all-earlier, v.Missing, v.Returned)
 			}
 		}

@@ -10,8 +10,12 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/bench/fleetbench"
 )
 
-// Speed measures Firebreak, and Corrosion beside it if Config.Incumbent names its program. The
-// claim fails in each row in which Corrosion is better.
+// maxMedianMS is the limit for both medians of Speed.
+const maxMedianMS = 50
+
+// Speed shows that replication takes milliseconds: the median times until another node shows a
+// write, and until a subscription there reports it, must be below 50 ms. If Config.Incumbent names
+// a Corrosion binary, the claim also fails for each row in which Corrosion is better.
 func Speed(ctx context.Context, cfg Config) (Table, error) {
 	const writesOfARound = 20
 	say := func(format string, args ...any) { cfg.Say(fmt.Sprintf(format, args...)) }
@@ -23,25 +27,33 @@ func Speed(ctx context.Context, cfg Config) (Table, error) {
 }
 
 func compare(ours fleetbench.Speed, theirs *fleetbench.Speed) (table Table, err error) {
-	table = Table{{"3 nodes, over /v1", "Firebreak", "Corrosion"}}
+	table = Table{{"3 nodes, over /v1", "Firebreak"}}
+	if theirs != nil {
+		table[0] = append(table[0], "Corrosion")
+	}
 	for _, row := range []struct {
 		name, format string
 		better       float64 // 1 if more is better, -1 if less is
+		limit        float64 // our value must be below it; zero for none
 		of           func(fleetbench.Speed) float64
 	}{
-		{"a write is visible on another node, median", "%.1f ms", -1, func(s fleetbench.Speed) float64 { return s.VisibleMS }},
-		{"a subscription on another node tells of it, median", "%.1f ms", -1, func(s fleetbench.Speed) float64 { return s.NotifiedMS }},
-		{"transactions of one row a second, from one client", "%.0f", 1, func(s fleetbench.Speed) float64 { return s.Transactions }},
-		{"disk for a row of about 190 bytes", "%.0f B", -1, func(s fleetbench.Speed) float64 { return s.RowBytes }},
+		{"a write is visible on another node, median", "%.1f ms", -1, maxMedianMS, func(s fleetbench.Speed) float64 { return s.VisibleMS }},
+		{"a subscription on another node reports it, median", "%.1f ms", -1, maxMedianMS, func(s fleetbench.Speed) float64 { return s.NotifiedMS }},
+		{"one-row transactions a second, from one client", "%.0f", 1, 0, func(s fleetbench.Speed) float64 { return s.Transactions }},
+		{"disk space for a row of about 190 bytes", "%.0f B", -1, 0, func(s fleetbench.Speed) float64 { return s.RowBytes }},
 	} {
-		other := "not measured"
+		value := row.of(ours)
+		cells := []string{row.name, fmt.Sprintf(row.format, value)}
+		if row.limit > 0 && value >= row.limit {
+			err = errors.Join(err, fmt.Errorf("%s: %s, want less than %s", row.name, cells[1], fmt.Sprintf(row.format, row.limit)))
+		}
 		if theirs != nil {
-			other = fmt.Sprintf(row.format, row.of(*theirs))
-			if row.better*row.of(*theirs) > row.better*row.of(ours) {
-				err = errors.Join(err, fmt.Errorf("the incumbent is better: %s", row.name))
+			cells = append(cells, fmt.Sprintf(row.format, row.of(*theirs)))
+			if row.better*row.of(*theirs) > row.better*value {
+				err = errors.Join(err, fmt.Errorf("%s: Corrosion is better", row.name))
 			}
 		}
-		table = append(table, []string{row.name, fmt.Sprintf(row.format, row.of(ours)), other})
+		table = append(table, cells)
 	}
 	return table, err
 }

@@ -82,13 +82,13 @@ func starve(ctx context.Context, cfg Config, dir string, pid int) (Table, error)
 	real.Starve(starving, pid)
 	err = backoff.Wait(ctx, afterStarving)
 	stop()
-	names := cmp.Or(strings.Join(slices.Sorted(maps.Keys(troubles)), ", "), "nothing")
+	names := cmp.Or(strings.Join(slices.Sorted(maps.Keys(troubles)), ", "), "none")
 	delete(troubles, string(trouble.RouterStarved)) // that is so
 	if answers == 0 || len(troubles) > 0 {
-		err = errors.Join(err, fmt.Errorf("the page answered %d times, and named %v", answers, troubles))
+		err = errors.Join(err, fmt.Errorf("the page answered %d times, with unexpected alarms %v", answers, troubles))
 	}
 	return Table{
-		{"make demo is starved for", "answers of the page", "the slowest", "it names"},
+		{"starved of CPU for", "page responses", "slowest", "alarms"},
 		{cfg.Hold.String(), fmt.Sprint(answers), fmt.Sprintf("%.1f s", slowest.Seconds()), names},
 	}, err
 }
