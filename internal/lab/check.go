@@ -110,17 +110,17 @@ func (r Result) waits() string {
 			names = append(names, c.Name)
 		}
 	}
-	return "still checking; not equal yet: " + strings.Join(names, ", ")
+	return "still waiting for these checks to pass: " + strings.Join(names, ", ")
 }
 
-// quiet checks that no region changed between two looks.
+// quiet checks that no region's data is still changing.
 func quiet(before, now map[fleet.Region]RegionReport) Check {
 	for r, is := range now {
 		if is.Root == "" || before[r].Root != is.Root {
-			return NewCheck("quiet", []string{"a region still changes"}, "")
+			return NewCheck("quiet", []string{"a region's data is still changing"}, "")
 		}
 	}
-	return NewCheck("quiet", nil, "no region changed between two looks")
+	return NewCheck("quiet", nil, "no region's data is still changing")
 }
 
 // Look is one look at everything.
@@ -197,7 +197,7 @@ func (l *Look) daemons(ctx context.Context) Check {
 	if err := l.World.Idle(ctx); err != nil {
 		differs = strings.Split(err.Error(), "\n")
 	}
-	return NewCheck("daemons", differs, fmt.Sprintf("%d have told their nodes everything", len(l.World.Plan().Places())))
+	return NewCheck("daemons", differs, fmt.Sprintf("%d worker daemons have published all their changes", len(l.World.Plan().Places())))
 }
 
 // nodes checks that every node says that it is ready.
@@ -209,7 +209,7 @@ func (l *Look) nodes(ctx context.Context) Check {
 			differs = append(differs, fmt.Sprintf("%v: %v", n.of, n.err))
 		}
 	}
-	return NewCheck("nodes", differs, fmt.Sprintf("%d are ready", len(all)))
+	return NewCheck("nodes", differs, fmt.Sprintf("%d nodes are ready", len(all)))
 }
 
 // onePlace checks that every machine runs on one worker only: a hand-over must leave no copy.
@@ -218,11 +218,11 @@ func (l *Look) onePlace() Check {
 	var differs []string
 	for _, m := range l.Truth {
 		if other, twice := at[m.ID]; twice {
-			differs = append(differs, fmt.Sprintf("%v runs on %v too", other, m.Place))
+			differs = append(differs, fmt.Sprintf("machine %v also runs on %v", other, m.Place))
 		}
 		at[m.ID] = m
 	}
-	return NewCheck("one place", differs, fmt.Sprintf("each of %d machines has one", len(l.Truth)))
+	return NewCheck("one place", differs, fmt.Sprintf("each of %d machines runs on exactly one worker", len(l.Truth)))
 }
 
 // equal checks that all nodes of a region have received the same changes, and lack none.
@@ -249,16 +249,16 @@ func equal(r fleet.Region, nodes []seen[Node, View]) (c Check, root string) {
 			add("%d changesets are missing", n.view.Gaps)
 		}
 		if n.view.Root != first.view.Root {
-			add("root %s, %v has %s", n.view.Root, first.of, first.view.Root)
+			add("root hash is %s, but %v has %s", n.view.Root, first.of, first.view.Root)
 		}
 		if n.view.Rows != first.view.Rows {
-			add("%d rows, %v has %d", n.view.Rows, first.of, first.view.Rows)
+			add("has %d rows, but %v has %d", n.view.Rows, first.of, first.view.Rows)
 		}
 	}
 	good := ""
 	if len(differs) == 0 && first != nil {
 		root = first.view.Root
-		good = fmt.Sprintf("%d nodes, %d rows, root %s, nothing withheld", len(nodes), first.view.Rows, root)
+		good = fmt.Sprintf("%d nodes, %d rows, root hash %s, nothing withheld", len(nodes), first.view.Rows, root)
 	}
 	return NewCheck("region "+string(r)+" equal", differs, good), root
 }
@@ -273,5 +273,5 @@ func machinesOf(r fleet.Region, nodes []seen[Node, View], want Snapshot) Check {
 			differs = append(differs, fmt.Sprintf("%v: %s", n.of, d))
 		}
 	}
-	return NewCheck("region "+string(r)+" machines", differs, fmt.Sprintf("%d on every node", len(want)))
+	return NewCheck("region "+string(r)+" machines", differs, fmt.Sprintf("every node shows the expected %d machines", len(want)))
 }

@@ -56,7 +56,7 @@ func TestNodesOfARegionMustBeEqual(t *testing.T) {
 		words  []string
 	}{
 		{"equal", func(*seen[Node, View]) {}, nil},
-		{"root", func(n *seen[Node, View]) { n.view.Root = "bb" }, []string{"iad/iad-2: root bb", "iad/iad-1 has aa"}},
+		{"root", func(n *seen[Node, View]) { n.view.Root = "bb" }, []string{"iad/iad-2: root hash is bb", "iad/iad-1 has aa"}},
 		{"rows", func(n *seen[Node, View]) { n.view.Rows = 6 }, []string{"6 rows", "has 5"}},
 		{"withheld", func(n *seen[Node, View]) { n.view.Withheld = 2 }, []string{"2 records are withheld"}},
 		{"gaps", func(n *seen[Node, View]) { n.view.Gaps = 3 }, []string{"3 changesets are missing"}},
@@ -101,8 +101,8 @@ func TestADirectoryMustHaveTheClassOfEveryAppAndFreshRegions(t *testing.T) {
 			l.braked[Listing{"iad", "web"}] = true
 		}, []string{"class of web in iad"}},
 		{"unknown region", func(_ *Look, d *Directory) { delete(d.Confirmed, "ams") }, []string{"region ams is not listed"}},
-		{"old", func(_ *Look, d *Directory) { d.Confirmed["iad"] = 16 * time.Second }, []string{"region iad was confirmed 16000 ms ago"}},
-		{"never", func(_ *Look, d *Directory) { d.Confirmed["iad"] = -time.Millisecond }, []string{"region iad was confirmed -1 ms ago"}},
+		{"old", func(_ *Look, d *Directory) { d.Confirmed["iad"] = 16 * time.Second }, []string{"region iad was last confirmed 16000 ms ago"}},
+		{"never", func(_ *Look, d *Directory) { d.Confirmed["iad"] = -time.Millisecond }, []string{"region iad was last confirmed -1 ms ago"}},
 		{"withheld", func(_ *Look, d *Directory) { d.Lanes = map[fleet.Region]View{"iad": {Withheld: 1}} }, []string{"lane iad: 1 records are withheld"}},
 	} {
 		l := newLook(t)
@@ -120,7 +120,7 @@ func TestLanesOfAllGlobalNodesMustBeEqual(t *testing.T) {
 		return seen[Node, Directory]{of: Node{Role: Global, Name: name}, view: Directory{Lanes: map[fleet.Region]View{"iad": {Root: root}}}}
 	}
 	expect(t, "equal", lanesEqual([]seen[Node, Directory]{node("g1", "aa"), node("g2", "aa")}))
-	expect(t, "unequal", lanesEqual([]seen[Node, Directory]{node("g1", "aa"), node("g2", "bb")}), "global/g2: lane iad has root bb, another node aa")
+	expect(t, "unequal", lanesEqual([]seen[Node, Directory]{node("g1", "aa"), node("g2", "bb")}), "global/g2: lane iad has root hash bb, but another node has aa")
 }
 
 func TestALookupMustFindTheRegionsOfTheTruth(t *testing.T) {
@@ -134,7 +134,7 @@ func TestALookupMustFindTheRegionsOfTheTruth(t *testing.T) {
 		{"extra", Found{Regions: []fleet.Region{"ams", "iad", "nrt"}, Complete: true}, []string{"region nrt: 1, want 0"}},
 		{"extra while its withdrawal is held", Found{Regions: []fleet.Region{"ams", "iad", "lhr"}, Braked: []fleet.Region{"lhr"}, Complete: true}, nil},
 		{"incomplete", Found{Regions: []fleet.Region{"ams", "iad"}}, []string{"is not complete"}},
-		{"held by nobody", Found{Regions: []fleet.Region{"ams", "iad"}, Braked: []fleet.Region{"nrt"}, Complete: true}, []string{"region nrt is held"}},
+		{"held by nobody", Found{Regions: []fleet.Region{"ams", "iad"}, Braked: []fleet.Region{"nrt"}, Complete: true}, []string{"region nrt is shown as held"}},
 	} {
 		l := newLook(t)
 		l.braked[Listing{"lhr", "web"}] = true

@@ -60,7 +60,7 @@ func (c Command) String() string {
 // Parse reads a command. Check reports whether its names exist.
 func Parse(words []string) (Command, error) {
 	if len(words) == 0 {
-		return Command{}, errors.New("no command")
+		return Command{}, errors.New("no command given")
 	}
 	c, all := Command{Kind: Kind(words[0])}, Kinds()
 	if !slices.Contains(all, words[0]) {
@@ -68,7 +68,7 @@ func Parse(words []string) (Command, error) {
 	}
 	rest, err := c.parse(words[1:])
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%q is too much", strings.Join(rest, " "))
+		err = fmt.Errorf("unexpected argument %q", strings.Join(rest, " "))
 	}
 	if err != nil {
 		return c, fmt.Errorf("%s: %w", c.Kind, err)
@@ -111,7 +111,7 @@ func parseTarget(words []string) (t Target, rest []string, err error) {
 		return t, nil, errTarget
 	}
 	if len(words) < 2 || words[1] == "" {
-		return t, nil, fmt.Errorf("%s: want its name", words[0])
+		return t, nil, fmt.Errorf("the %s name is missing", words[0])
 	}
 	if words[0] == "region" {
 		return Target{Region: fleet.Region(words[1])}, words[2:], nil
@@ -138,7 +138,7 @@ func (c Command) Check(p Plan) error {
 	return nil
 }
 
-// Resolve returns the nodes of a target. A region of a flat federation is the
+// Resolve returns the nodes of a target. A region of a flat fleet is the
 // part of it that would be that region.
 func (t Target) Resolve(p Plan) ([]Node, error) {
 	switch {
@@ -147,7 +147,7 @@ func (t Target) Resolve(p Plan) ([]Node, error) {
 	case t.Region != "":
 		nodes := p.At(t.Region)
 		if len(nodes) == 0 {
-			return nil, fmt.Errorf("there is no region %q", string(t.Region))
+			return nil, fmt.Errorf("unknown region %q", string(t.Region))
 		}
 		return nodes, nil
 	}
@@ -156,14 +156,14 @@ func (t Target) Resolve(p Plan) ([]Node, error) {
 	for _, name := range t.Nodes {
 		i := slices.IndexFunc(all, func(n Node) bool { return name == nameOf(n) })
 		if i < 0 {
-			return nil, fmt.Errorf("there is no node %q", name)
+			return nil, fmt.Errorf("unknown node %q", name)
 		}
 		out = append(out, all[i])
 	}
 	return out, nil
 }
 
-// nameOf returns a node's name in commands. In a flat federation it is the name that the node
+// nameOf returns a node's name in commands. In a flat fleet it is the name that the node
 // would have in a region, so that the same script runs on both.
 func nameOf(n Node) string {
 	if n.Site != "" {
@@ -175,8 +175,8 @@ func nameOf(n Node) string {
 // spared describes what the command should not affect.
 func (c Command) spared(p Plan, nodes []Node) string {
 	if c.Kind == PoisonEdge {
-		return "should stay unaffected: all nodes; with canaries, all but two edges of each router, " +
-			"and the changes of all other apps"
+		return "should stay unaffected: all nodes; with canaries, all but two edges per router, " +
+			"and updates of all other apps"
 	}
 	regions, tiers := scope(nodes)
 	var others []string
@@ -185,21 +185,21 @@ func (c Command) spared(p Plan, nodes []Node) string {
 			others = append(others, string(r))
 		}
 	}
-	what := "rows, restarts and requests in " + strings.Join(others, ", ")
+	what := "nodes, data and requests in " + strings.Join(others, ", ")
 	switch {
 	case len(others) == 0:
-		what = "nothing: it is everybody"
+		what = "nothing, because the fault covers every region"
 	case slices.Contains(tiers, Global):
-		what += "; every region reads and writes, routers and catalogs keep what they know; " +
-			"apps that come to or leave a region show late"
+		what += "; reads and writes in every region; data that routers and catalogs already have. " +
+			"Apps that enter or leave a region will show up late"
 	case slices.Contains(tiers, Router):
-		what += "; every region reads and writes, catalogs keep what they know"
+		what += "; reads and writes in every region; data that catalogs already have"
 	case c.kind().writes:
 	default:
-		what += "; requests to its machines too, which run on"
+		what += "; also requests to the target's machines, which keep running"
 	}
 	if len(p.Spec.Sites) > 0 {
-		what = "nothing for certain: this federation is flat, and every node takes every row"
+		what = "nothing is guaranteed, because in a flat fleet every node stores every row"
 	}
 	return "should stay unaffected: " + what
 }

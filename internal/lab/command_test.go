@@ -58,7 +58,7 @@ func TestScriptsAreReadInTheOrderOfTheirTimes(t *testing.T) {
 		t.Error(err)
 	}
 	if err := s.Check(plan(t, spec().Flat())); err != nil {
-		t.Errorf("the same script on a flat federation: %v", err)
+		t.Errorf("the same script on a flat fleet: %v", err)
 	}
 }
 
@@ -72,22 +72,22 @@ func TestUsageHasEveryKind(t *testing.T) {
 
 func TestBadLinesAreNamed(t *testing.T) {
 	for line, want := range map[string]string{
-		"kill region iad":             `"kill" is no time`,
-		"-1s heal":                    `"-1s" is no time`,
+		"kill region iad":             `"kill" is not a valid time`,
+		"-1s heal":                    `"-1s" is not a valid time`,
 		"5s":                          "no command",
 		"5s explode region iad":       `unknown fault "explode"`,
-		"5s heal now":                 `"now" is too much`,
+		"5s heal now":                 `unexpected argument "now"`,
 		"5s kill":                     "kill: want a target",
 		"5s kill iad":                 "kill: want a target",
-		"5s kill region":              "region: want its name",
-		"5s delay globals":            "want a time after the target",
+		"5s kill region":              "the region name is missing",
+		"5s delay globals":            "want a delay after the target",
 		"5s delay globals soon":       `delay "soon"`,
 		"5s loss globals 5":           `loss "5"`,
 		"5s storm globals":            `storm: want "region R"`,
 		"5s upgrade node iad/iad-1":   `upgrade: want "region R"`,
 		"5s mass-delete routers":      `mass-delete: want "region R" or "node R/N"`,
 		"5s poison node iad/iad-1":    "poison: want \"region R\"",
-		"5s upgrade region iad later": `"later" is too much`,
+		"5s upgrade region iad later": `unexpected argument "later"`,
 	} {
 		_, err := ParseScript(strings.NewReader("1s heal\n" + line + "\n"))
 		if err == nil || !strings.Contains(err.Error(), "line 2: ") || !strings.Contains(err.Error(), want) {
@@ -95,9 +95,9 @@ func TestBadLinesAreNamed(t *testing.T) {
 		}
 	}
 	for line, want := range map[string]string{
-		"1s kill region lhr":           `line 1: kill: there is no region "lhr"`,
-		"1s kill node iad/iad-3":       `line 1: kill: there is no node "iad/iad-3"`,
-		"1s mass-delete node global/1": `there is no node "global/1"`,
+		"1s kill region lhr":           `line 1: kill: unknown region "lhr"`,
+		"1s kill node iad/iad-3":       `line 1: kill: unknown node "iad/iad-3"`,
+		"1s mass-delete node global/1": `unknown node "global/1"`,
 	} {
 		s, err := ParseScript(strings.NewReader(line))
 		if err != nil {

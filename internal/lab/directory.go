@@ -63,7 +63,7 @@ func (l *Look) directoryDiffers(d Directory) (differs []string) {
 			got[key] = int(class)
 		}
 	}
-	if s := DiffCounts("class of", want, got); s != "" {
+	if s := DiffCounts("size class of", want, got); s != "" {
 		differs = append(differs, s)
 	}
 	for _, r := range l.World.Plan().Spec.Regions {
@@ -72,7 +72,7 @@ func (l *Look) directoryDiffers(d Directory) (differs []string) {
 		case !listed:
 			differs = append(differs, fmt.Sprintf("region %s is not listed", r))
 		case age < 0 || age > fresh:
-			differs = append(differs, fmt.Sprintf("region %s was confirmed %d ms ago", r, age.Milliseconds()))
+			differs = append(differs, fmt.Sprintf("region %s was last confirmed %d ms ago", r, age.Milliseconds()))
 		}
 	}
 	for _, r := range slices.Sorted(maps.Keys(d.Lanes)) {
@@ -94,12 +94,12 @@ func lanesEqual(all []seen[Node, Directory]) Check {
 		for r, lane := range d.view.Lanes {
 			want, ok := roots[r]
 			if ok && want != lane.Root {
-				differs = append(differs, fmt.Sprintf("%v: lane %s has root %s, another node %s", d.of, r, lane.Root, want))
+				differs = append(differs, fmt.Sprintf("%v: lane %s has root hash %s, but another node has %s", d.of, r, lane.Root, want))
 			}
 			roots[r] = lane.Root
 		}
 	}
-	return NewCheck("directory equal", differs, fmt.Sprintf("%d nodes, %d lanes", len(all), len(roots)))
+	return NewCheck("directory equal", differs, fmt.Sprintf("%d global nodes agree on %d lanes", len(all), len(roots)))
 }
 
 // unknownApp has no machine. A router may say so only in a complete answer.
@@ -122,7 +122,7 @@ func (l *Look) router(ctx context.Context, n Node) []Check {
 	if d := l.Truth.Diff(machines); d != "" {
 		differs = append(differs, d)
 	}
-	return append(checks, NewCheck("router "+string(n.Name)+" query", differs, fmt.Sprintf("%d machines of all regions, coverage complete", len(l.Truth))))
+	return append(checks, NewCheck("router "+string(n.Name)+" query", differs, fmt.Sprintf("%d machines across all regions, coverage complete", len(l.Truth))))
 }
 
 // lookups looks up apps at a node, and returns the differences from the truth.
@@ -160,7 +160,7 @@ func (l *Look) foundDiffers(app fleet.App, runs map[fleet.Region]int, found Foun
 	}
 	for _, r := range found.Braked {
 		if !l.braked[Listing{r, app}] {
-			differs = append(differs, fmt.Sprintf("region %s is held, and no global node says so", r))
+			differs = append(differs, fmt.Sprintf("region %s is shown as held by a brake, but no global node reports that brake", r))
 		}
 	}
 	return differs
@@ -209,7 +209,7 @@ func unlisted(ctx context.Context, w World) error {
 		}
 		for _, r := range w.Plan().Spec.Regions {
 			if age, ok := d.Confirmed[r]; !ok || age < 0 || age > fresh || got[r] < want[r] {
-				return fmt.Errorf("%s has %d apps of %d in %s, confirmed %v ago", n.Name, got[r], want[r], r, age)
+				return fmt.Errorf("%s lists %d of %d apps in %s, last confirmed %v ago", n.Name, got[r], want[r], r, age)
 			}
 		}
 	}

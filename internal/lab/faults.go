@@ -93,7 +93,7 @@ type injection struct {
 }
 
 // who names the target in a message.
-func (in injection) who() string { return fmt.Sprintf("%v (%d nodes)", in.Target, len(in.nodes)) }
+func (in injection) who() string { return fmt.Sprintf("%v (%s)", in.Target, Plural(len(in.nodes), "node")) }
 
 func (f *Faults) inject(ctx context.Context, c Command, say func(string)) error {
 	plan, k := f.cfg.World.Plan(), c.kind()
@@ -139,7 +139,7 @@ func (f *Faults) heal(ctx context.Context, say func(string)) error {
 	if err := f.restartEdges(ctx, say); err != nil {
 		return err
 	}
-	say(fmt.Sprintf("healed: the network is whole, %d nodes were started again, all are ready", len(down)))
+	say(fmt.Sprintf("healed: network restored, %s restarted, all nodes are ready", Plural(len(down), "node")))
 	return nil
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/link"
 )
 
-// nodes is a federation that notes what is done to it.
+// nodes is a fleet that notes what is done to it.
 type nodes struct {
 	plan Plan
 
@@ -145,7 +145,7 @@ func TestWhatWasKilledIsStartedByHeal(t *testing.T) {
 	if diff := cmp.Diff([]string{"kill iad/iad-1", "kill iad/iad-2"}, w.fleet.did); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if got := strings.Join(w.said, "\n"); !strings.Contains(got, "should stay unaffected: rows, restarts and requests in ams") {
+	if got := strings.Join(w.said, "\n"); !strings.Contains(got, "should stay unaffected: nodes, data and requests in ams") {
 		t.Errorf("it said %s", got)
 	}
 	if len(w.Active()) != 1 {
@@ -252,12 +252,12 @@ func TestRulesOfTheLinksAreOfTheirTarget(t *testing.T) {
 
 func TestEveryWayToTouchAnotherRegionFailsTheVerdict(t *testing.T) {
 	for name, change := range map[string]func(*Count){
-		"rows that no daemon of it asked for": func(c *Count) { c.Unasked = 1 },
-		"nodes ended":                         func(c *Count) { c.Restarts++ },
+		"rows changed that none of its worker daemons wrote": func(c *Count) { c.Unasked = 1 },
+		"nodes exited":                         func(c *Count) { c.Restarts++ },
 		"deliveries were rejected":            func(c *Count) { c.ApplyErrors++ },
 		"records are withheld":                func(c *Count) { c.Withheld++ },
 		"requests failed":                     func(c *Count) { c.Errors++ },
-		"bytes more than its traffic":         func(c *Count) { c.Bytes = 1 + bytesAnyway + c.Rows*bytesPerRow },
+		"more bytes were sent than its traffic":         func(c *Count) { c.Bytes = 1 + bytesAnyway + c.Rows*bytesPerRow },
 	} {
 		for _, where := range []string{"iad/iad-2", "ams/ams-2"} {
 			w := start(t, spec())
@@ -269,7 +269,7 @@ func TestEveryWayToTouchAnotherRegionFailsTheVerdict(t *testing.T) {
 			after.Nodes[where] = c
 			w.sample = after
 			v := w.Judge(t.Context(), time.Now())[0]
-			if ok := where == "iad/iad-2"; v.OK != ok || !ok && !(strings.HasPrefix(v.Detail, "region ams was touched: ") && strings.Contains(v.Detail, name)) {
+			if ok := where == "iad/iad-2"; v.OK != ok || !ok && !(strings.HasPrefix(v.Detail, "region ams was affected: ") && strings.Contains(v.Detail, name)) {
 				t.Errorf("%s in %s: ok %v, %s", name, where, v.OK, v.Detail)
 			}
 			if len(v.Touched) != 1 || v.Regions["ams"].Rows != 10 {

@@ -31,20 +31,19 @@ const (
 	Heal       Kind = "heal"
 )
 
-// Usage lists every command.
-const Usage = `  partition TARGET               nothing passes between TARGET and everybody else
-  delay TARGET TIME              what TARGET sends and receives is late: delay globals 200ms
-  loss TARGET SHARE              some of it is lost: loss region iad 5%
-  kill TARGET                    nodes end without a farewell (SIGKILL with --processes)
-  stop TARGET                    nodes are told to stop
-  storm region R                 100 times the writes in one region
-  mass-delete region R           all machines of a region, or of one worker, are withdrawn
-  mass-delete node R/N
-  upgrade region R [at-once]     every node is restarted, one after the other or all at once
-  poison region R                a row that the program of every node but its writer's fails on
-  poison-edge region R [crash]   a machine at which the program of every edge hangs, or crashes
-  heal                           ends all faults
-TARGET is "region R", "node R/N,R/N" (also global/N, router/N), "globals" or "routers".`
+// Usage lists every command. Its lines fit in 80 columns.
+const Usage = `  partition TARGET              cut the network between TARGET and other nodes
+  delay TARGET TIME             delay TARGET's traffic: delay globals 200ms
+  loss TARGET PERCENT           drop some of its traffic: loss region iad 5%
+  kill TARGET                   kill nodes abruptly (SIGKILL with --processes)
+  stop TARGET                   shut nodes down cleanly
+  storm region R                write at 100 times the normal rate in a region
+  mass-delete region R          withdraw all machines of a region
+  mass-delete node R/N          withdraw all machines of a worker
+  upgrade region R [at-once]    restart its nodes, one at a time or all at once
+  poison region R               write a row that triggers a bug in other nodes
+  poison-edge region R [crash]  publish a machine that hangs (or crashes) edges
+  heal                          undo all faults and wait until nodes are ready`
 
 // kind has all that differs between two kinds of faults.
 type kind struct {
@@ -72,19 +71,21 @@ const (
 func kinds() []kind {
 	return []kind{{
 		name: Partition, inject: (*Faults).impair,
-		effect: func(in injection) string { return "cutting off " + in.who() + " from everybody else" },
+		effect: func(in injection) string { return "cutting off " + in.who() + " from all other nodes" },
 	}, {
 		name: Delay, argument: parseDelay, inject: (*Faults).impair,
-		effect: func(in injection) string { return fmt.Sprintf("%s sends and receives %v later", in.who(), in.Delay) },
+		effect: func(in injection) string {
+			return fmt.Sprintf("delaying traffic to and from %s by %v", in.who(), in.Delay)
+		},
 	}, {
 		name: Loss, argument: parseLoss, inject: (*Faults).impair,
 		effect: func(in injection) string {
-			return fmt.Sprintf("%s loses %v%% of what it sends and receives", in.who(), in.Loss*100)
+			return fmt.Sprintf("dropping %v%% of the traffic to and from %s", in.Loss*100, in.who())
 		},
 	}, {
 		name:   Kill,
 		inject: func(f *Faults, ctx context.Context, in injection) error { return f.cfg.World.Kill(ctx, in.nodes...) },
-		effect: func(in injection) string { return "killing " + in.who() + ": no farewell, nothing more is sent" },
+		effect: func(in injection) string { return "killing " + in.who() + " without a clean shutdown" },
 	}, {
 		name:   Stop,
 		inject: func(f *Faults, ctx context.Context, in injection) error { return f.cfg.World.Stop(ctx, in.nodes...) },
@@ -92,7 +93,7 @@ func kinds() []kind {
 	}, {
 		name: Poison, targets: oneRegion, inject: (*Faults).poison,
 		effect: func(in injection) string {
-			return "a row of " + nameOf(in.nodes[0]) + " that the program of every node but its own fails on"
+			return nameOf(in.nodes[0]) + " writes a row that triggers a bug in every other node that applies it"
 		},
 	}, {
 		name: PoisonEdge, targets: oneRegion, argument: parseCrash, inject: (*Faults).poisonEdge, writes: true,
@@ -101,22 +102,24 @@ func kinds() []kind {
 			if in.Crash {
 				how = "crashes"
 			}
-			return nameOf(in.nodes[0]) + " publishes a machine at which the program of every edge " + how
+			return nameOf(in.nodes[0]) + " publishes a machine that " + how + " every edge that receives it"
 		},
 	}, {
 		name: Storm, targets: oneRegion, inject: (*Faults).storm, writes: true,
-		effect: func(in injection) string { return fmt.Sprintf("%d times the writes in %s", stormFactor, in.who()) },
+		effect: func(in injection) string {
+			return fmt.Sprintf("writing at %d times the normal rate in %s", stormFactor, in.who())
+		},
 	}, {
 		name: MassDelete, targets: someWorkers, inject: (*Faults).massDelete, writes: true,
 		effect: func(in injection) string { return "withdrawing every machine of " + in.who() },
 	}, {
 		name: Upgrade, targets: oneRegion, argument: parseAtOnce, inject: (*Faults).upgrade, passes: true,
 		effect: func(in injection) string {
-			how := "one after the other"
+			how := "one at a time"
 			if in.AtOnce {
 				how = "all at once"
 			}
-			return "restarting the nodes of " + in.who() + " " + how + "; their machines run on"
+			return "restarting the nodes of " + in.who() + " " + how + "; their machines keep running"
 		},
 	}}
 }
@@ -141,7 +144,7 @@ func (c Command) kind() kind {
 
 func parseDelay(c *Command, words []string) (rest []string, err error) {
 	if len(words) == 0 {
-		return nil, errors.New("want a time after the target")
+		return nil, errors.New("want a delay after the target, as in 200ms")
 	}
 	c.Delay, err = link.ParseDelay(words[0])
 	return words[1:], err
@@ -149,7 +152,7 @@ func parseDelay(c *Command, words []string) (rest []string, err error) {
 
 func parseLoss(c *Command, words []string) (rest []string, err error) {
 	if len(words) == 0 {
-		return nil, errors.New("want a share after the target")
+		return nil, errors.New("want a percentage after the target, as in 5%")
 	}
 	c.Loss, err = link.ParseLoss(words[0])
 	return words[1:], err
@@ -205,7 +208,7 @@ func (f *Faults) upgrade(ctx context.Context, in injection) error {
 			return err
 		}
 		done += len(step)
-		in.say(fmt.Sprintf("upgraded %d of %d", done, len(in.nodes)))
+		in.say(fmt.Sprintf("upgraded %d of %d nodes", done, len(in.nodes)))
 	}
 	return nil
 }
@@ -225,6 +228,6 @@ func (f *Faults) massDelete(ctx context.Context, in injection) error {
 	if err := f.withdraw(ctx, all); err != nil {
 		return err
 	}
-	in.say(fmt.Sprintf("withdrawn: %d machines of %d workers", n, len(in.nodes)))
+	in.say(fmt.Sprintf("withdrew %d machines from %d workers", n, len(in.nodes)))
 	return nil
 }

@@ -85,10 +85,10 @@ func (c Count) touched() []string {
 		n    int64
 		what string
 	}{
-		{c.Unasked, "rows that no daemon of it asked for"},
-		{c.Unexplained, "bytes more than its traffic explains"},
+		{c.Unasked, "rows changed that none of its worker daemons wrote"},
+		{c.Unexplained, "more bytes were sent than its traffic explains"},
 		{c.Errors, "requests failed"},
-		{c.Restarts, "nodes ended"},
+		{c.Restarts, "nodes exited"},
 		{c.ApplyErrors, "deliveries were rejected"},
 		{c.Withheld, "records are withheld"},
 	} {

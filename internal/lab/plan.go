@@ -39,29 +39,29 @@ const (
 	Router Role = "router"
 )
 
-// Spec says how large a federation is.
+// Spec says how large a fleet is.
 type Spec struct {
 	Regions []fleet.Region `json:"regions"`
 	Workers int            `json:"workers"` // of each region
 	Globals int            `json:"globals"`
 	Routers int            `json:"routers"`
 
-	// Sites are set only in a flat federation. Its one region has the workers of all sites.
+	// Sites are set only in a flat fleet. Its one region has the workers of all sites.
 	// Their names are those that they would have if each site were a region.
 	Sites []fleet.Region `json:"sites,omitempty"`
 }
 
-// FlatRegion is the name of the one region of a flat federation.
+// FlatRegion is the name of the one region of a flat fleet.
 const FlatRegion fleet.Region = "flat"
 
-// Flat returns the same federation as one region.
+// Flat returns the same fleet as one region.
 func (s Spec) Flat() Spec {
 	s.Sites, s.Regions = s.Regions, []fleet.Region{FlatRegion}
 	s.Workers *= len(s.Sites)
 	return s
 }
 
-// Where lists the sites of a flat federation, and the regions of any other.
+// Where lists the sites of a flat fleet, and the regions of any other.
 func (s Spec) Where() []fleet.Region {
 	if len(s.Sites) > 0 {
 		return s.Sites
@@ -84,7 +84,7 @@ func (s Spec) Check() error {
 	}
 	within := func(what string, n, lo, hi int) {
 		if n < lo || n > hi {
-			errs = append(errs, fmt.Errorf("%s: %d is not in %d..%d", what, n, lo, hi))
+			errs = append(errs, fmt.Errorf("%s: %d is out of range (%d to %d)", what, n, lo, hi))
 		}
 	}
 	within("regions", len(s.Regions), 0, maxRegions)
@@ -92,7 +92,7 @@ func (s Spec) Check() error {
 	within("globals", s.Globals, 1, maxGlobals)
 	within("routers", s.Routers, 1, maxRouters)
 	if n := len(s.Regions)*s.Workers + s.Globals + s.Routers; len(errs) == 0 && n > maxNodes {
-		errs = append(errs, fmt.Errorf("%d nodes are over the limit of %d on one machine", n, maxNodes))
+		errs = append(errs, fmt.Errorf("%d nodes exceed the limit of %d on one host", n, maxNodes))
 	}
 	return errors.Join(errs...)
 }
@@ -113,7 +113,7 @@ type Node struct {
 }
 
 // String gives region/name, global/name or router/name: also the node's
-// directory below that of the federation.
+// directory below that of the fleet.
 func (n Node) String() string {
 	if n.Role == Region {
 		return string(n.Region) + "/" + string(n.Name)
@@ -121,7 +121,7 @@ func (n Node) String() string {
 	return string(n.Role) + "/" + string(n.Name)
 }
 
-// Where returns the node's site in a flat federation, and its region in any other.
+// Where returns the node's site in a flat fleet, and its region in any other.
 func (n Node) Where() fleet.Region {
 	if n.Site != "" {
 		return n.Site
@@ -148,7 +148,7 @@ func (n Node) ID() identity.ID {
 	return id
 }
 
-// Plan lists the nodes of a federation. It is saved in the federation's directory, where
+// Plan lists the nodes of a fleet. It is saved in the fleet's directory, where
 // --resume finds it.
 type Plan struct {
 	Spec        Spec                                 `json:"spec"`

@@ -16,7 +16,7 @@ import (
 // one.
 const BesideApp = fleet.App("beside")
 
-var errTooLong = errors.New("it takes too long")
+var errTooLong = errors.New("timed out")
 
 // maxEnds is how often a poisoned row may end a node: once in a batch, and twice alone.
 const maxEnds = 3
@@ -47,7 +47,7 @@ func (f *Faults) poison(ctx context.Context, in injection) error {
 		if err != nil {
 			return fmt.Errorf("poison: node %s: %w", nameOf(n), err)
 		}
-		in.say(fmt.Sprintf("%s ended %d times, shows the rows beside it, and withholds %s %s (%s): "+
+		in.say(fmt.Sprintf("%s crashed %d times, applied the healthy rows, and withholds %s %s (%s); to release it: "+
 			"firebreak withheld release %s --node %v",
 			nameOf(n), ends, withheld.Table, withheld.Key, withheld.Reason, withheld.Hash, n))
 	}
@@ -64,7 +64,7 @@ func (f *Faults) awaitWithheld(
 		if slices.Contains(w.Down(), n) {
 			ends++
 			if ends > maxEnds {
-				return withheld, ends, fmt.Errorf("it ended %d times: a crash loop", ends)
+				return withheld, ends, fmt.Errorf("crash loop: the node crashed %d times", ends)
 			}
 			if err := w.Start(ctx, n); err != nil {
 				return withheld, ends, err
@@ -82,7 +82,7 @@ func (f *Faults) awaitWithheld(
 			}
 		}
 		if stop := w.Wait(ctx, awaitEvery); stop != nil || w.Now().After(until) {
-			return withheld, ends, fmt.Errorf("it does not withhold %s and show the rows beside it: %w",
+			return withheld, ends, fmt.Errorf("wait for the node to withhold %s and apply the healthy rows: %w",
 				bad, errors.Join(err, stop, errTooLong))
 		}
 	}
@@ -123,19 +123,19 @@ func (f *Faults) release(ctx context.Context, say func(string)) error {
 			return err
 		})
 		if err != nil {
-			return fmt.Errorf("release what a node withholds: %w", errors.Join(err, errTooLong))
+			return fmt.Errorf("release withheld records: %w", errors.Join(err, errTooLong))
 		}
 		for _, h := range all {
 			if h.Reason != string(store.ReasonPanic) && h.Reason != string(store.ReasonCrash) {
 				continue
 			}
 			if err := w.Release(ctx, n, h.Hash); err != nil {
-				return fmt.Errorf("release what a node withholds: %w", err)
+				return fmt.Errorf("release withheld records: %w", err)
 			}
 			released++
 		}
 	}
-	say(fmt.Sprintf("the program is repaired: %d withheld records are released", released))
+	say(fmt.Sprintf("removed the injected bug and released %d withheld records", released))
 	f.broken = false
 	return nil
 }

@@ -54,7 +54,7 @@ func TestANodeThatAPoisonedRowEndsIsStartedUntilItWithholdsIt(t *testing.T) {
 	w.bug.ends = 2
 	w.must(t, "poison region iad")
 	said := strings.Join(w.said, "\n")
-	if !strings.Contains(said, "iad/iad-2 ended 2 times") || !strings.Contains(said, "firebreak withheld release abc --node iad/iad-2") {
+	if !strings.Contains(said, "iad/iad-2 crashed 2 times") || !strings.Contains(said, "firebreak withheld release abc --node iad/iad-2") {
 		t.Errorf("it said %s", said)
 	}
 	if !w.bug.broken || len(w.workers.truth.Snapshot()) != 3 || len(w.fleet.Down()) != 0 {
@@ -77,7 +77,7 @@ func TestACrashLoopIsNamed(t *testing.T) {
 	if err == nil {
 		err = w.Do(t.Context(), c, func(string) {})
 	}
-	if err == nil || !strings.Contains(err.Error(), "node iad/iad-2: it ended 4 times: a crash loop") {
+	if err == nil || !strings.Contains(err.Error(), "node iad/iad-2: crash loop: the node crashed 4 times") {
 		t.Errorf("it said %v", err)
 	}
 }

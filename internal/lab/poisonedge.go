@@ -68,7 +68,7 @@ func (f *Faults) poisonEdge(ctx context.Context, in injection) error {
 		for _, name := range edges.Names() {
 			spared := func(h Hold) bool { return slices.Contains(h.Proxies, name) }
 			if works(name) && !slices.ContainsFunc(holds, spared) {
-				return fmt.Errorf("the row has not reached %s, and no router holds it", name)
+				return fmt.Errorf("the bad row has not reached edge %s, and no router is holding it back", name)
 			}
 		}
 		return nil
@@ -79,7 +79,7 @@ func (f *Faults) poisonEdge(ctx context.Context, in injection) error {
 	lost := edges.Lost()
 	in.say(fmt.Sprintf("edges lost: %d of %d (%s)", len(lost), len(edges.Names()), some(lost)))
 	for _, h := range holds {
-		in.say(fmt.Sprintf("%v keeps app %s waiting in %s; all other apps go on", h.Router, h.App, h.Region))
+		in.say(fmt.Sprintf("%v is holding back changes of app %s in %s; all other apps continue", h.Router, h.App, h.Region))
 	}
 	return nil
 }
@@ -141,16 +141,16 @@ func (f *Faults) restartEdges(ctx context.Context, say func(string)) error {
 			restarted[name] = true
 		}
 		if len(lost) > 0 {
-			return fmt.Errorf("edges are lost again and again: %s", some(lost))
+			return fmt.Errorf("these edges keep hanging or crashing: %s", some(lost))
 		}
 		if len(holds) > 0 {
-			return fmt.Errorf("%v still keeps app %s waiting", holds[0].Router, holds[0].App)
+			return fmt.Errorf("%v is still holding back changes of app %s", holds[0].Router, holds[0].App)
 		}
 		return nil
 	})
 	if err != nil {
 		return fmt.Errorf("restart the lost edges: %w", err)
 	}
-	say(fmt.Sprintf("the bad rows are withdrawn, %d edges were started again, and no app waits for them", len(restarted)))
+	say(fmt.Sprintf("withdrew the bad rows and restarted %d edges; no app is held any more", len(restarted)))
 	return nil
 }

@@ -52,7 +52,7 @@ func TestHealRestartsEdgesUntilTheyStayAndTheirFailedRequestsTouchNoRegion(t *te
 		if err := w.Do(t.Context(), Command{Kind: PoisonEdge, Target: Target{Region: "iad"}}, func(s string) { said = append(said, s) }); err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff([]string{"edges lost: 2 of 3 (a, b)", "router/r keeps app poison-hang waiting in iad; all other apps go on"}, said[2:]); diff != "" {
+		if diff := cmp.Diff([]string{"edges lost: 2 of 3 (a, b)", "router/r is holding back changes of app poison-hang in iad; all other apps continue"}, said[2:]); diff != "" {
 			t.Errorf("said (-want +got):\n%s", diff)
 		}
 		if later := time.Now().Add(time.Minute); w.Heard("iad", later) != later {
@@ -77,7 +77,7 @@ func TestPoisonEdgeFailsIfItCannotReachTheEdges(t *testing.T) {
 			t.Errorf("without edges: %v", err)
 		}
 		w.cfg.Edges, w.cfg.Routers = edges, edges
-		if err := w.Do(t.Context(), c, func(string) {}); err == nil || !strings.Contains(err.Error(), "the row has not reached a") {
+		if err := w.Do(t.Context(), c, func(string) {}); err == nil || !strings.Contains(err.Error(), "the bad row has not reached edge a") {
 			t.Errorf("with edges that get nothing: %v", err)
 		}
 	})

@@ -61,7 +61,7 @@ func ReadScript(r io.Reader, take func(line int, at time.Duration, words []strin
 	return link.ReadLines(r, func(line int, words []string) error {
 		at, err := time.ParseDuration(words[0])
 		if err != nil || at < 0 {
-			return fmt.Errorf("%q is no time: want one and a command, as in \"5s kill region iad\"", words[0])
+			return fmt.Errorf("%q is not a valid time: want a time followed by a command, as in \"5s kill region iad\"", words[0])
 		}
 		return take(line, at, words[1:])
 	})

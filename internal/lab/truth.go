@@ -217,9 +217,9 @@ func (s Snapshot) Diff(got []Machine) string {
 		app, ok := want[k]
 		switch {
 		case !ok:
-			lines = append(lines, fmt.Sprintf("extra %v", m))
+			lines = append(lines, fmt.Sprintf("unexpected %v", m))
 		case app != m.App:
-			lines = append(lines, fmt.Sprintf("%v should be of app %s", m, app))
+			lines = append(lines, fmt.Sprintf("%v should belong to app %s", m, app))
 		}
 		delete(want, k) // a second one of the same key is extra
 	}

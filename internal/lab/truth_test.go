@@ -79,7 +79,7 @@ func TestDiffNamesEveryKindOfDifference(t *testing.T) {
 	}
 	got := []lab.Machine{want[0], want[0], {Place: iad1, ID: "a", App: "api"}, {Place: iad2, ID: "b", App: "web"}}
 	d := want.Diff(got)
-	for _, s := range []string{"extra ams/w1/c", "extra iad/w2/b", "iad/w1/a (api) should be of app web", "missing iad/w1/b (web)"} {
+	for _, s := range []string{"unexpected ams/w1/c", "unexpected iad/w2/b", "iad/w1/a (api) should belong to app web", "missing iad/w1/b (web)"} {
 		if !strings.Contains(d, s) {
 			t.Errorf("%q does not say %q", d, s)
 		}

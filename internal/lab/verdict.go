@@ -149,7 +149,7 @@ func (f *Fault) delays(r fleet.Region) bool {
 }
 
 // Verdict is what one fault has done, up to the next fault after its heal.
-// The keys are a contract: docs/reference/dev-report.md.
+// The keys are a contract: see `firebreak dev --help`.
 type Verdict struct {
 	Fault       string                 `json:"fault"`
 	Began       float64                `json:"began_s"`  // since Start
@@ -244,10 +244,10 @@ func judge(p Plan, f *Fault, all []*Fault, until Sample) Verdict {
 		v.Touched = append(v.Touched, r)
 		allowed := slices.ContainsFunc(all, func(o *Fault) bool { return slices.Contains(o.regions, r) })
 		if flat := len(p.Spec.Sites) > 0; !allowed && !flat { // every node of a flat fleet takes every row
-			bad = append(bad, fmt.Sprintf("region %s was touched: %s", r, strings.Join(signs, ", ")))
+			bad = append(bad, fmt.Sprintf("region %s was affected: %s", r, strings.Join(signs, ", ")))
 		}
 	}
 	v.OK = len(bad) == 0
-	v.Detail = cmp.Or(strings.Join(bad, "; "), "no other region was touched")
+	v.Detail = cmp.Or(strings.Join(bad, "; "), "no other region was affected")
 	return v
 }

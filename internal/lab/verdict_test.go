@@ -12,7 +12,7 @@ func TestAFaultOfGlobalOrRoutersMayTouchNoRegion(t *testing.T) {
 		w := start(t, spec())
 		w.must(t, command)
 		w.sample = Sample{Nodes: map[string]Count{"iad/iad-1": {Errors: 1}}}
-		if v := w.Judge(t.Context(), time.Now())[0]; v.OK || v.Detail != "region iad was touched: 1 requests failed" {
+		if v := w.Judge(t.Context(), time.Now())[0]; v.OK || v.Detail != "region iad was affected: 1 requests failed" {
 			t.Errorf("%s: %+v", command, v)
 		}
 	}

@@ -24,38 +24,33 @@ type comparison struct {
 func compareCommand(version string) *cobra.Command {
 	c := comparison{flags: flags{globals: 3, routers: 1, moveRate: "off", brakes: "observe"}}
 	cmd := &cobra.Command{
-		Use:   "compare --fault FAULT",
-		Short: "Show what a fault does to regions, and to one flat cluster",
-		Long: `Run the same nodes, traffic and fault twice, one after the other: as regions, and
-as one flat region. Print what the fault did to each, side by side. The fault is
-of the first region; it begins after a quarter of the duration.
-
-With poison-edge the flat region also has no canaries. Its edges hang; with
---fault 'poison-edge crash' they crash.`,
+		Use:     "compare --fault FAULT",
+		Short:   "Compare the effect of a fault on regions and on one flat cluster",
+		Long:    compareHelp,
 		Example: "  firebreak dev compare --fault storm",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return c.run(cmd, version) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.fault, "fault", "", "storm, mass-delete, poison, poison-edge, upgrade, kill, stop or partition")
+	f.StringVar(&c.fault, "fault", "", "fault to inject: storm, mass-delete, poison, poison-edge, upgrade, kill, stop or partition")
 	faults := []string{"storm", "mass-delete", "poison", "poison-edge", "upgrade", "kill", "stop", "partition"}
 	offered := cobra.FixedCompletions(faults, cobra.ShellCompDirectiveNoFileComp)
 	if err := cmd.RegisterFlagCompletionFunc("fault", offered); err != nil {
 		panic(err) // only if there is no such flag
 	}
 	f.StringSliceVar(&c.regions, "regions", []string{"iad", "ams", "nrt"}, "names of the regions")
-	f.IntVar(&c.workers, "workers", 3, "workers of each region")
+	f.IntVar(&c.workers, "workers", 3, "number of workers in each region")
 	f.StringVar(&c.edges, "edges", "",
 		"`number` of edges (default: 30 with poison-edge, else one in each of the first 3 regions)")
-	f.DurationVar(&c.exitAfter, "duration", 20*time.Second, "of each run, from when it is ready")
-	f.StringVar(&c.traffic, "traffic", "20/s", "invented changes, as N/s")
-	f.StringVar(&c.requestRate, "requests", defaultRequests, "requests through the edges, as N/s, or off")
-	f.Uint64Var(&c.seed, "seed", 1, "seed of the invented traffic")
-	f.StringVarP(&c.output, "output", "o", "table", "table or json")
+	f.DurationVar(&c.exitAfter, "duration", 20*time.Second, "length of each run, counted from when the fleet is ready")
+	f.StringVar(&c.traffic, "traffic", "20/s", "rate of simulated machine changes, as N/s")
+	f.StringVar(&c.requestRate, "requests", defaultRequests, "rate of HTTP requests through the edges, as N/s, or off")
+	f.Uint64Var(&c.seed, "seed", 1, "random seed for the simulated changes")
+	f.StringVarP(&c.output, "output", "o", "table", "output format: table or json")
 	return cmd
 }
 
-// config returns the configuration of the federation with two levels, and the fault.
+// config returns the configuration of the fleet with two levels, and the fault.
 func (c *comparison) config() (session.Config, lab.Command, error) {
 	cfg, err := c.parse(map[string]bool{"data": true})
 	errs := []error{err}
@@ -71,7 +66,7 @@ func (c *comparison) config() (session.Config, lab.Command, error) {
 	}
 	cmd := lab.Command{}
 	if words := strings.Fields(c.fault); len(words) == 0 {
-		errs = append(errs, errors.New("--fault: want one, as in --fault storm"))
+		errs = append(errs, errors.New("--fault is required, as in --fault storm"))
 	} else if len(cfg.Spec.Regions) > 0 {
 		if cmd, err = lab.Parse(slices.Insert(words, 1, "region", string(cfg.Spec.Regions[0]))); err != nil {
 			errs = append(errs, fmt.Errorf("--fault: %w", err))

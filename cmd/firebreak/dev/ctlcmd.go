@@ -20,9 +20,9 @@ func ctlCommand() *cobra.Command {
 	var data, to string
 	cmd := &cobra.Command{
 		Use:   "ctl COMMAND…",
-		Short: "Break or heal the federation of a running dev",
-		Long: "Break or heal the federation of a running dev. Each command says what it does and what\n" +
-			"should stay unaffected.\n\n" + session.Usage,
+		Short: "Inject a fault into the running dev fleet, or heal it",
+		Long: "Inject a fault into the running dev fleet, or heal it. Each fault prints what\n" +
+			"it does and what should stay unaffected.\n\n" + session.Usage,
 		Example: "  firebreak dev ctl status",
 		ValidArgsFunction: func(_ *cobra.Command, words []string, _ string) ([]string, cobra.ShellCompDirective) {
 			if len(words) == 3 && words[0] == string(lab.PoisonEdge) {
@@ -35,7 +35,7 @@ func ctlCommand() *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if to != "" && (len(words) == 0 || words[0] != "migrate") {
-				return exit.With(exit.Usage, errors.New("--to is for migrate"))
+				return exit.With(exit.Usage, errors.New("--to applies only to the migrate command"))
 			}
 			if to != "" {
 				words = append(words, to)
@@ -60,6 +60,6 @@ func ctlCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&data, "data", "", dataUsage)
-	cmd.Flags().StringVar(&to, "to", "", "of migrate: the region to move to")
+	cmd.Flags().StringVar(&to, "to", "", "for migrate: the destination region")
 	return cmd
 }

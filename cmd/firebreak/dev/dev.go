@@ -20,18 +20,9 @@ func Command(version string) *cobra.Command {
 	var f flags
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a whole federation on this machine",
-		Long: `Run a whole federation on this machine: regions, global nodes and routers on
-loopback ports, with certificates of a throw-away authority, and invented
-traffic or the replay of a trace.
-
-With --exit-after, or at --trace-until, it stops the traffic, waits until all
-is quiet, and checks that every node of each region is equal and that the
-directory, the routers and a catalog show what is true. It exits 0, or 1 and
-says what differs.
-
-The other commands find it by --dev DIR, else $FIREBREAK_DEV, else the default.`,
-		Args: cobra.NoArgs,
+		Short: "Run a complete fleet on this machine",
+		Long:  devHelp,
+		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := f.parse(givenIn(cmd.Flags()))
 			if err != nil {

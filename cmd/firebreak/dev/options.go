@@ -24,7 +24,7 @@ import (
 const defaultRequests = "50/s"
 
 // dataUsage is the help of --data.
-const dataUsage = "directory of the federation (default $" + devfile.EnvDir + ", else firebreak/dev in $XDG_STATE_HOME)"
+const dataUsage = "data directory of the dev fleet (default $" + devfile.EnvDir + ", else firebreak/dev in $XDG_STATE_HOME)"
 
 // flags are the command's flags as they were given.
 type flags struct {
@@ -49,39 +49,39 @@ type flags struct {
 
 func (f *flags) register(set *pflag.FlagSet) {
 	set.StringSliceVar(&f.regions, "regions", []string{"iad", "ams", "nrt"}, "names of the regions")
-	set.IntVar(&f.workers, "workers", 3, "workers of each region; the first two are gateways")
-	set.IntVar(&f.globals, "globals", 3, "global nodes")
-	set.IntVar(&f.routers, "routers", 1, "routers")
-	set.Uint64Var(&f.seed, "seed", 1, "seed of the invented traffic")
+	set.IntVar(&f.workers, "workers", 3, "number of workers in each region; the first two are gateways")
+	set.IntVar(&f.globals, "globals", 3, "number of global nodes")
+	set.IntVar(&f.routers, "routers", 1, "number of routers")
+	set.Uint64Var(&f.seed, "seed", 1, "random seed for the simulated changes")
 	set.StringVar(&f.data, "data", "", dataUsage)
-	set.BoolVar(&f.resume, "resume", false, "go on with what the directory holds, instead of emptying it")
-	set.BoolVar(&f.processes, "processes", false, "run each node as a process of its own")
+	set.BoolVar(&f.resume, "resume", false, "continue with the data of the last run instead of deleting it")
+	set.BoolVar(&f.processes, "processes", false, "run each node as a separate process")
 	set.StringVar(&f.brakes, "brakes", "observe",
-		"what mass withdrawals of apps that ran for a minute meet (a day with --processes): observe or enforce")
-	set.StringVar(&f.traffic, "traffic", "20/s", "invented changes, as N/s, or off")
+		"mode of the brake on mass withdrawals: observe or enforce; it counts apps that ran for a minute (a day with --processes)")
+	set.StringVar(&f.traffic, "traffic", "20/s", "rate of simulated machine changes, as N/s, or off")
 	set.StringVar(&f.requestRate, "requests", defaultRequests,
-		"requests through the edges, as N/s, or off (default with --trace)")
+		"rate of HTTP requests through the edges, as N/s, or off; --trace changes the default to off")
 	set.StringVar(&f.moveRate, "migrations", "off",
-		"machines that move to another worker while they serve, as N/s: one of four to another region")
-	set.StringVar(&f.trace, "trace", "", "CSV file with the churn of a fleet to replay, plain or gzip")
-	set.StringVar(&f.traceColumns, "trace-columns", "", "its columns, as id=NAME,app=NAME,create=NAME,delete=NAME")
-	set.Float64Var(&f.traceSpeed, "trace-speed", 3600, "trace seconds per second")
-	set.StringVar(&f.traceUntil, "trace-until", "", "stop at this trace time, in seconds, check, and exit")
-	set.DurationVar(&f.exitAfter, "exit-after", 0, "check and exit after this long (default: run until Ctrl-C)")
+		"rate of live machine moves between workers, as N/s; one in four goes to another region")
+	set.StringVar(&f.trace, "trace", "", "CSV file (plain or gzip) of machine creations and deletions to replay")
+	set.StringVar(&f.traceColumns, "trace-columns", "", "column names in the trace, as id=NAME,app=NAME,create=NAME,delete=NAME")
+	set.Float64Var(&f.traceSpeed, "trace-speed", 3600, "replay speed, in trace seconds per real second")
+	set.StringVar(&f.traceUntil, "trace-until", "", "run the self-check and exit at this trace time, in seconds")
+	set.DurationVar(&f.exitAfter, "exit-after", 0, "run the self-check and exit after this duration (default: run until Ctrl-C)")
 	set.DurationVar(&f.upgrades, "upgrades", 0,
-		"restart a region node this often, while its machines run on (default: never)")
-	set.StringVar(&f.script, "script", "", "file of faults, a line each: 5s kill region iad")
+		"restart one region node at this interval; its machines keep running (default: never)")
+	set.StringVar(&f.script, "script", "", "file of timed faults, one per line, such as \"5s kill region iad\"")
 	set.StringVar(&f.schema, "schema", "",
-		"schema files for every region node: a directory of *.sql, or one file; followed while it runs")
+		"schema files for every region node: a directory of *.sql, or one file; changes are applied while dev runs")
 	set.StringVar(&f.checkpoints, "checkpoints", "",
-		"directory for copies of the databases, from which 'firebreak region reseed' restores a region")
-	set.StringVar(&f.latency, "latency", "none", "of the network between the nodes: none, wan, or a file")
-	set.StringVar(&f.proxy, "edge", "", "run the role edge with this proxy, which must be installed: "+proxy.Names())
+		"directory for database checkpoints, from which 'firebreak region reseed' restores a region")
+	set.StringVar(&f.latency, "latency", "none", "network latency between nodes: none, wan, or a file")
+	set.StringVar(&f.proxy, "edge", "", "run 'firebreak edge' with this proxy, which must be installed: "+proxy.Names())
 	set.StringVar(&f.edges, "edges", "",
-		"`number` of dev's own edges, spread over the regions (default: one in each of the first 3)")
-	set.BoolVar(&f.noCanary, "no-canary", false, "routers send each change to all edges at once, to see the difference")
-	set.BoolVar(&f.flat, "flat", false, "put the workers of all regions into one, to see the difference")
-	set.StringVar(&f.report, "report", "", "write a JSON report to this file after the check")
+		"`number` of built-in edges, spread over the regions (default: one in each of the first 3 regions)")
+	set.BoolVar(&f.noCanary, "no-canary", false, "turn canaries off: routers send each change to all edges at once")
+	set.BoolVar(&f.flat, "flat", false, "put all workers into one region, to compare with a flat cluster")
+	set.StringVar(&f.report, "report", "", "write a JSON report to this file after the self-check")
 }
 
 // parse checks the flags and reports every problem at once. Given has the names of those
@@ -119,13 +119,13 @@ func (f flags) parse(given map[string]bool) (session.Config, error) {
 		problem("--checkpoints %q: want a directory", f.checkpoints)
 	}
 	if f.exitAfter < 0 || f.exitAfter == 0 && given["exit-after"] {
-		problem("--exit-after %v: want a time above zero, as in 20s", f.exitAfter)
+		problem("--exit-after %v: want a duration above zero, as in 20s", f.exitAfter)
 	}
 	if f.upgrades < 0 || f.upgrades == 0 && given["upgrades"] {
-		problem("--upgrades %v: want a time above zero, as in 30s", f.upgrades)
+		problem("--upgrades %v: want a duration above zero, as in 30s", f.upgrades)
 	}
 	if f.upgrades > 0 && f.script != "" {
-		problem("--upgrades: not with --script: its verdicts would count these restarts")
+		problem("--upgrades cannot be combined with --script: the restarts would count as effects of the script's faults")
 	}
 	var err error
 	if cfg.Edges, err = f.parseEdges(); err != nil {
@@ -169,7 +169,7 @@ func (f flags) parseEdges() (n int, err error) {
 		errs = append(errs, fmt.Errorf("--edges %s: want a number; to run that proxy, write firebreak dev --edge %[1]s",
 			f.edges))
 	} else if f.edges != "" && (err != nil || n < 1 || n > session.MaxEdges) {
-		errs = append(errs, fmt.Errorf("--edges %q: want a number in 1..%d", f.edges, session.MaxEdges))
+		errs = append(errs, fmt.Errorf("--edges %q: want a number from 1 to %d", f.edges, session.MaxEdges))
 	}
 	return n, errors.Join(errs...)
 }
@@ -179,7 +179,7 @@ func (f flags) parseReplay(given map[string]bool) (*session.Replay, error) {
 	if f.trace == "" {
 		for _, name := range []string{"trace", "trace-columns", "trace-speed", "trace-until"} {
 			if given[name] {
-				errs = append(errs, fmt.Errorf("--%s: want --trace FILE", name))
+				errs = append(errs, fmt.Errorf("--%s requires --trace FILE", name))
 			}
 		}
 		return nil, errors.Join(errs...)

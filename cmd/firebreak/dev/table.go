@@ -35,14 +35,14 @@ func (t table) write(w io.Writer) error {
 // nodeRows are the rows for a fault of region nodes.
 func (t table) nodeRows() []row {
 	rows := []row{
-		{"region nodes touched", func(s session.Side) string { return lab.OutOf(s.Touched, s.Nodes) }},
+		{"region nodes affected", func(s session.Side) string { return lab.OutOf(s.Touched, s.Nodes) }},
 		{"rows written", func(s session.Side) string { return fmt.Sprint(s.Rows) }},
 		{"bytes between region nodes", func(s session.Side) string { return size(s.Bytes) }},
 		{"restarts", func(s session.Side) string { return fmt.Sprint(s.Restarts) }},
 	}
 	if t.TwoLevels.Withheld+t.Flat.Withheld > 0 {
 		withholding := func(s session.Side) string { return lab.OutOf(s.Withheld, s.Nodes) }
-		rows = append(rows, row{"nodes that withhold a row", withholding})
+		rows = append(rows, row{"nodes withholding a row", withholding})
 	}
 	return append(rows, row{"failed requests", served})
 }
@@ -52,15 +52,15 @@ func edgeRows() []row {
 	return []row{
 		{"edges lost", func(s session.Side) string { return lab.OutOf(s.Lost, s.Edges) }},
 		{"failed requests", served},
-		{"of them at edges that still ran", func(s session.Side) string { return fmt.Sprint(s.Failed - s.AtLost) }},
-		{"tries of machines that had stopped", func(s session.Side) string { return fmt.Sprint(s.Stopped) }},
+		{"of those, at working edges", func(s session.Side) string { return fmt.Sprint(s.Failed - s.AtLost) }},
+		{"requests sent to stopped machines", func(s session.Side) string { return fmt.Sprint(s.Stopped) }},
 	}
 }
 
 // served says how many requests failed, if there were any.
 func served(s session.Side) string {
 	if s.Requests == 0 {
-		return "nothing was served"
+		return "no requests served"
 	}
 	return lab.OutOf(s.Failed, s.Requests)
 }

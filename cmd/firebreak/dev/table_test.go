@@ -19,8 +19,8 @@ func TestTheTableIsMarkdown(t *testing.T) {
 		Flat:      session.Side{Nodes: 9, Touched: 9, Rows: 300, Bytes: 20 << 20, Restarts: 1, Requests: 50, Failed: 2},
 	}.write(&b)
 	want := `| storm region iad, 3 regions × 3 workers | two levels | one flat cluster |
-|---                                      |---         |---               |
-| region nodes touched                    | 3 of 9     | 9 of 9           |
+|-----------------------------------------|------------|------------------|
+| region nodes affected                   | 3 of 9     | 9 of 9           |
 | rows written                            | 100        | 300              |
 | bytes between region nodes              | 900 B      | 20 MiB           |
 | restarts                                | 0          | 1                |
@@ -33,7 +33,7 @@ func TestTheTableIsMarkdown(t *testing.T) {
 
 func TestASideWithoutRequestsGetsNoVerdict(t *testing.T) {
 	var b strings.Builder
-	if err := (table{TwoLevels: session.Side{Requests: 3}}).write(&b); err != nil || !strings.Contains(b.String(), "| 0 of 3     | nothing was served |") {
+	if err := (table{TwoLevels: session.Side{Requests: 3}}).write(&b); err != nil || !strings.Contains(b.String(), "| 0 of 3     | no requests served |") {
 		t.Errorf("%s%v", &b, err)
 	}
 }
@@ -45,12 +45,12 @@ func TestTheTableOfPoisonedEdgesShowsWhetherOtherAppsWereLate(t *testing.T) {
 		TwoLevels: session.Side{Edges: 30, Lost: 2, Requests: 90, Failed: 7, AtLost: 6, Stopped: 4},
 		Flat:      session.Side{Edges: 30, Lost: 30, Requests: 90, Failed: 70, AtLost: 70},
 	}.write(&b)
-	want := `| poison-edge region iad, 30 edges   | two levels, canaries | one flat cluster, no canaries |
-|---                                 |---                   |---                            |
-| edges lost                         | 2 of 30              | 30 of 30                      |
-| failed requests                    | 7 of 90              | 70 of 90                      |
-| of them at edges that still ran    | 1                    | 0                             |
-| tries of machines that had stopped | 4                    | 0                             |
+	want := `| poison-edge region iad, 30 edges  | two levels, canaries | one flat cluster, no canaries |
+|-----------------------------------|----------------------|-------------------------------|
+| edges lost                        | 2 of 30              | 30 of 30                      |
+| failed requests                   | 7 of 90              | 70 of 90                      |
+| of those, at working edges        | 1                    | 0                             |
+| requests sent to stopped machines | 4                    | 0                             |
 `
 	if diff := cmp.Diff(want, b.String()); diff != "" || err != nil {
 		t.Errorf("(-want +got):\n%s%v", diff, err)
@@ -59,7 +59,7 @@ func TestTheTableOfPoisonedEdgesShowsWhetherOtherAppsWereLate(t *testing.T) {
 
 func TestCompareShowsThatOneRegionKeepsItsFault(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs two federations one after the other, 20 s for each fault")
+		t.Skip("runs two fleets one after the other, 20 s for each fault")
 	}
 	t.Parallel()
 	for _, fault := range []string{"mass-delete", "storm", "kill"} {

@@ -15,7 +15,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// Other terminals use a dev while it runs: all of these share one federation. Ctrl-C with a
+// Other terminals use a dev while it runs: all of these share one fleet. Ctrl-C with a
 // report still checks.
 func TestARunningDevServesOtherTerminals(t *testing.T) {
 	t.Parallel()
@@ -48,7 +48,7 @@ func TestARunningDevServesOtherTerminals(t *testing.T) {
 	if n := r.Apps["hello"].Machines; n != 1 || !r.OK || len(r.Checks) == 0 {
 		t.Errorf("%d machines of a person at the end, checks %+v", n, r.Checks)
 	}
-	if _, code, errText := command(t, "ctl", "--data", data, "heal"); code != 1 || !strings.Contains(errText, "no dev runs there") {
+	if _, code, errText := command(t, "ctl", "--data", data, "heal"); code != 1 || !strings.Contains(errText, "no dev fleet is running there") {
 		t.Errorf("after the end: exit %d, %s", code, errText)
 	}
 }
@@ -76,14 +76,14 @@ func injectFromOutside(t *testing.T, data string) {
 		code  int
 		want  string
 	}{
-		{[]string{"stop", "node", "ams/ams-2"}, 0, "stopping node ams/ams-2 (1 nodes)\nshould stay unaffected: rows, restarts and requests in iad"},
-		{[]string{"status"}, 0, "! broken: [stop node ams/ams-2]"},
-		{[]string{"heal"}, 0, "1 nodes were started again"},
-		{[]string{"kill", "region", "lhr"}, 1, `there is no region "lhr"`},
+		{[]string{"stop", "node", "ams/ams-2"}, 0, "stopping node ams/ams-2 (1 node)\nshould stay unaffected: nodes, data and requests in iad"},
+		{[]string{"status"}, 0, "! active faults: [stop node ams/ams-2]"},
+		{[]string{"heal"}, 0, "1 node restarted"},
+		{[]string{"kill", "region", "lhr"}, 1, `unknown region "lhr"`},
 		{[]string{"explode"}, 2, `unknown fault "explode"`},
 		{[]string{"poison", "globals"}, 2, `want "region R"`},
 		{[]string{"migrate"}, 2, "want an app or a machine"},
-		{[]string{"heal", "--to", "ams"}, 2, "--to is for migrate"},
+		{[]string{"heal", "--to", "ams"}, 2, "--to applies only to the migrate command"},
 		{nil, 2, "no command"},
 	} {
 		out, code, errText := command(t, append([]string{"ctl", "--data", data}, c.words...)...)

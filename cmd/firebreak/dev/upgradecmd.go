@@ -28,29 +28,24 @@ type rehearsal struct {
 func upgradeCommand(version string) *cobra.Command {
 	r := rehearsal{flags: flags{globals: 3, routers: 2, brakes: "observe", processes: true}}
 	cmd := &cobra.Command{
-		Use:   "upgrade --from PROGRAM",
-		Short: "Rehearse an upgrade and the way back, under traffic",
-		Long: `Run a federation of processes with an older program. Restart them one by one with
-this program, and then one by one with the older one again. Meanwhile machines
-change, edges pass requests, and every node and router is written to or asked.
-
-Exit code 0: no request failed or went to a wrong machine, no answer was older
-than 15 seconds, no row was lost, and no deleted row came back. Otherwise it is 1.`,
+		Use:     "upgrade --from BINARY",
+		Short:   "Rehearse an upgrade and a rollback under traffic",
+		Long:    upgradeHelp,
 		Example: "  firebreak dev upgrade --from /usr/bin/firebreak",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return r.run(cmd, version) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&r.from, "from", "", "the older `program`, such as /usr/bin/firebreak")
-	f.StringVar(&r.to, "to", "", "the newer `program` (default: this one)")
+	f.StringVar(&r.from, "from", "", "the older firebreak `binary`, such as /usr/bin/firebreak")
+	f.StringVar(&r.to, "to", "", "the newer firebreak `binary` (default: this one)")
 	f.StringSliceVar(&r.regions, "regions", []string{"iad", "ams"}, "names of the regions")
-	f.IntVar(&r.workers, "workers", 3, "workers of each region")
-	f.DurationVar(&r.pause, "pause", 2*time.Second, "between two restarts")
-	f.StringVar(&r.traffic, "traffic", "20/s", "invented changes, as N/s")
-	f.StringVar(&r.requestRate, "requests", defaultRequests, "requests through the edges, as N/s")
-	f.StringVar(&r.moveRate, "migrations", "1/s", "machines that move to another worker, as N/s, or off")
-	f.Uint64Var(&r.seed, "seed", 1, "seed of the invented traffic")
-	f.StringVarP(&r.output, "output", "o", "table", "table or json")
+	f.IntVar(&r.workers, "workers", 3, "number of workers in each region")
+	f.DurationVar(&r.pause, "pause", 2*time.Second, "time to wait between restarts")
+	f.StringVar(&r.traffic, "traffic", "20/s", "rate of simulated machine changes, as N/s")
+	f.StringVar(&r.requestRate, "requests", defaultRequests, "rate of HTTP requests through the edges, as N/s")
+	f.StringVar(&r.moveRate, "migrations", "1/s", "rate of machine moves between workers, as N/s, or off")
+	f.Uint64Var(&r.seed, "seed", 1, "random seed for the simulated changes")
+	f.StringVarP(&r.output, "output", "o", "table", "output format: table or json")
 	return cmd
 }
 
@@ -60,20 +55,20 @@ func (r *rehearsal) config() (session.Config, error) {
 	errs := []error{err}
 	problem := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if err == nil && (cfg.Rate == 0 || cfg.Requests == 0) {
-		problem("--traffic and --requests: want a rate, because an upgrade without traffic shows nothing")
+		problem("--traffic and --requests cannot be off: the rehearsal needs traffic to measure")
 	}
 	if r.workers < 2 {
 		problem("--workers %d: want at least 2, because a region of one node does not answer while it restarts",
 			r.workers)
 	}
 	if r.pause < 0 {
-		problem("--pause %v: want a time, as in 2s", r.pause)
+		problem("--pause %v: want a duration of zero or more, as in 2s", r.pause)
 	}
 	if r.output != "table" && r.output != "json" {
 		problem("--output %q: want table or json", r.output)
 	}
 	if r.from == "" {
-		problem("--from: want the older program, as in --from /usr/bin/firebreak")
+		problem("--from is required: give the older binary, as in --from /usr/bin/firebreak")
 	} else if r.from, err = findProgram(r.from); err != nil {
 		problem("--from: %w", err)
 	}
@@ -114,7 +109,7 @@ func (r *rehearsal) run(cmd *cobra.Command, version string) error {
 
 // writeRehearsal prints both rolls side by side.
 func writeRehearsal(out io.Writer, r *session.Rehearsal) error {
-	rows := [][]string{{fmt.Sprintf("%s to %s", r.Up.From, r.Up.To), "up", "back"}}
+	rows := [][]string{{fmt.Sprintf("%s to %s", r.Up.From, r.Up.To), "upgrade", "rollback"}}
 	back := column(r.Back)
 	for i, row := range column(r.Up) {
 		rows = append(rows, append(row, back[i][1]))
@@ -129,14 +124,14 @@ func column(r upgrade.Result) [][]string {
 	return [][]string{
 		{"processes restarted", fmt.Sprintf("%d in %.0f s", r.Restarts, r.Seconds)},
 		{"longest restart", fmt.Sprintf("%.1f s", r.AwaySeconds)},
-		{"requests that failed", lab.OutOf(r.Requests.Failed, r.Requests.Sent)},
-		{"requests lost to a stall of this machine", fmt.Sprint(r.Requests.Excused)},
+		{"failed requests", lab.OutOf(r.Requests.Failed, r.Requests.Sent)},
+		{"requests lost while this host stalled", fmt.Sprint(r.Requests.Excused)},
 		{"requests to a wrong machine", lab.OutOf(r.Requests.WrongMachine, r.Requests.Sent)},
-		{"writes and queries that failed", lab.OutOf(r.Answers.Failed, r.Answers.Calls)},
+		{"failed writes and queries", lab.OutOf(r.Answers.Failed, r.Answers.Calls)},
 		{"answers marked as partial", fmt.Sprint(r.Answers.Partial)},
-		{"oldest answer", fmt.Sprintf("%.2f s", r.Answers.OldestSeconds)},
+		{"age of the stalest answer", fmt.Sprintf("%.2f s", r.Answers.OldestSeconds)},
 		{"rows lost", lab.OutOf(r.Rows.Lost, r.Rows.Live)},
 		{"deleted rows that came back", lab.OutOf(r.Rows.Returned, r.Rows.Deleted)},
-		{"messages that a node did not know", fmt.Sprint(r.Unknown)},
+		{"messages of an unknown type", fmt.Sprint(r.Unknown)},
 	}
 }

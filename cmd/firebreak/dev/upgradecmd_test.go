@@ -11,9 +11,9 @@ import (
 
 func TestUpgradeNamesEveryBadFlagBeforeItStartsAnything(t *testing.T) {
 	for args, wants := range map[string][]string{
-		"": {"--from: want the older program"},
+		"": {"--from is required"},
 		"--from /no/such --to /nor/this --workers 1 -o xml --pause -1s": {"--from", "/no/such", "--to", "/nor/this", "--workers 1", "--output", "--pause"},
-		"--from " + os.Args[0] + " --requests off":                      {"without traffic"},
+		"--from " + os.Args[0] + " --requests off":                      {"needs traffic"},
 	} {
 		cmd := upgradeCommand("test")
 		cmd.SetArgs(append([]string{}, strings.Fields(args)...))

@@ -13,6 +13,6 @@ import (
 func Require(t *testing.T) {
 	t.Helper()
 	if os.Getenv("ALONE") == "" {
-		t.Skip("judges time, so it needs a quiet machine: run make alone, or set ALONE=1")
+		t.Skip("measures time, so it needs a quiet machine: run make alone, or set ALONE=1")
 	}
 }

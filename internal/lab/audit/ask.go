@@ -65,7 +65,7 @@ func add(rows lab.Rows, cells json.RawMessage) error {
 	return nil
 }
 
-var errCut = errors.New("the answer has no end")
+var errCut = errors.New("the response was truncated")
 
 // AtNode asks a region node for all rows through /v1, and judges the answer.
 func (a *Auditor) AtNode(ctx context.Context, n lab.Node) (lab.Lag, error) {
@@ -90,7 +90,7 @@ func (a *Auditor) atNode(ctx context.Context, n lab.Node, asked time.Time) (lab.
 		err = errCut
 	}
 	if err != nil {
-		return lab.Lag{}, fmt.Errorf("ask %v: %w", n, err)
+		return lab.Lag{}, fmt.Errorf("query %v: %w", n, err)
 	}
 	return a.truth.Judge(n.Region, rows, asked), nil
 }
@@ -135,7 +135,7 @@ func (a *Auditor) AtRouter(ctx context.Context, router lab.Node, regions []fleet
 		err = errCut
 	}
 	if err != nil {
-		return Answer{}, fmt.Errorf("ask %v: %w", router, err)
+		return Answer{}, fmt.Errorf("query %v: %w", router, err)
 	}
 	answer := Answer{Complete: last.Complete, Regions: map[fleet.Region]Part{}}
 	for _, r := range regions {
@@ -175,7 +175,7 @@ func (a *Auditor) Settle(ctx context.Context, nodes ...lab.Node) (sum lab.Lag, e
 func (a *Auditor) Spread(ctx context.Context, nodes ...lab.Node) error {
 	v, err := a.Settle(ctx, nodes...)
 	if err == nil && !v.Current() {
-		err = fmt.Errorf("%v lack %d rows, and show %d deleted ones", nodes, v.Missing, v.Returned)
+		err = fmt.Errorf("nodes %v are missing %d rows and still show %d deleted rows", nodes, v.Missing, v.Returned)
 	}
 	return err
 }

@@ -19,7 +19,7 @@ func CheckCatalog(l *lab.Look, check string, from Catalog) lab.Check {
 		from.Watch(string(app)) // one that is watched already stays so
 		view, ok := from.Lookup(string(app))
 		if !ok {
-			differs = append(differs, fmt.Sprintf("app %s is not known yet", app))
+			differs = append(differs, fmt.Sprintf("app %s is not in the catalog yet", app))
 			continue
 		}
 		var got []lab.Machine
@@ -36,7 +36,7 @@ func CheckCatalog(l *lab.Look, check string, from Catalog) lab.Check {
 			differs = append(differs, fmt.Sprintf("app %s: %s", app, d))
 		}
 		if !view.Complete && view.Idle == 0 && !l.IsBraked(app) {
-			differs = append(differs, fmt.Sprintf("app %s is not complete", app))
+			differs = append(differs, fmt.Sprintf("the catalog's view of app %s is incomplete", app))
 		}
 	}
 	return lab.NewCheck(check, differs, fmt.Sprintf("%d endpoints of %d apps", len(routable), len(l.Apps)))
@@ -49,17 +49,17 @@ func (t *Tally) Check(broken bool) lab.Check {
 	const name = "edge requests"
 	c := t.Report()
 	if c.Requests == 0 {
-		return lab.NewCheck(name, nil, "none was made, so nothing is said about them")
+		return lab.NewCheck(name, nil, "no requests were sent, so none were checked")
 	}
-	said := fmt.Sprintf("%d; %d went to the wrong machine, %d to stopped ones; %d retries", c.Requests, c.WrongMachine, c.StoppedMachine, c.Retries)
+	said := fmt.Sprintf("%d sent; %d went to the wrong machine, %d to stopped machines; %d retries", c.Requests, c.WrongMachine, c.StoppedMachine, c.Retries)
 	if c.LostEdge > 0 {
-		said += fmt.Sprintf("; %d failed at lost edges", c.LostEdge)
+		said += fmt.Sprintf("; %d failed at hung or crashed edges", c.LostEdge)
 	}
 	if c.Errors > c.LostEdge {
-		said += fmt.Sprintf("; %d failed, which is not judged: a machine may end while it answers", c.Errors-c.LostEdge)
+		said += fmt.Sprintf("; %d failed (allowed, because a machine may stop during a request)", c.Errors-c.LostEdge)
 	}
 	if c.Failure != "" {
-		said += "; the first that failed: " + c.Failure
+		said += "; first failure: " + c.Failure
 	}
 	if broken || c.WrongMachine == 0 && c.StoppedMachine == 0 {
 		return lab.NewCheck(name, nil, said)

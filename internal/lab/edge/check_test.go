@@ -31,12 +31,12 @@ func TestACatalogMustShowEveryEndpointAndNoOther(t *testing.T) {
 		want   string
 	}{
 		{"true", func(endpoints) {}, ""},
-		{"app missing", func(e endpoints) { delete(e, "api") }, "app api is not known yet"},
+		{"app missing", func(e endpoints) { delete(e, "api") }, "app api is not in the catalog yet"},
 		{"endpoint missing", func(e endpoints) { e["web"] = catalog.View{Complete: true, Endpoints: e["web"].Endpoints[:1]} }, "app web: missing iad/iad-1/a"},
 		{"endpoint of an app without machines", func(e endpoints) {
 			e["old"] = catalog.View{Complete: true, Endpoints: e["api"].Endpoints}
-		}, "app old: extra iad/iad-1/b"},
-		{"incomplete", func(e endpoints) { e["api"] = catalog.View{Endpoints: e["api"].Endpoints} }, "app api is not complete"},
+		}, "app old: unexpected iad/iad-1/b"},
+		{"incomplete", func(e endpoints) { e["api"] = catalog.View{Endpoints: e["api"].Endpoints} }, "app api is incomplete"},
 		{"suspect", func(e endpoints) { e["api"].Endpoints[0].Suspect = true }, "iad/iad-1/b is suspect"},
 	} {
 		e := endpoints{

@@ -67,7 +67,7 @@ func Listen(ctx context.Context, cfg Config) (*Edge, error) {
 	var lc net.ListenConfig
 	lis, err := lc.Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, fmt.Errorf("listener of the edge in %s: %w", cfg.Region, err)
+		return nil, fmt.Errorf("open the listener of the edge in %s: %w", cfg.Region, err)
 	}
 	e := &Edge{
 		cfg: cfg, listener: lis, rnd: rand.New(rand.NewPCG(cfg.Seed, 0x65646765)),
@@ -111,7 +111,7 @@ func (e *Edge) serve(ctx context.Context, h http.Handler) error {
 	return nil
 }
 
-var errNoMachine = errors.New("no machine of this app is known")
+var errNoMachine = errors.New("no known machine for this app")
 
 // refuse answers a request that no machine has answered.
 func refuse(w http.ResponseWriter, _ *http.Request, err error) {

@@ -164,7 +164,7 @@ func (p *Program) alive(ctx context.Context) error {
 	req.Host = aliveHost
 	resp, err := p.self.RoundTrip(req)
 	if err != nil {
-		return fmt.Errorf("request through itself: %w", err)
+		return fmt.Errorf("send a health-check request through the edge's own port: %w", err)
 	}
 	return resp.Body.Close()
 }

@@ -41,7 +41,7 @@ func (all Programs) Await(ctx context.Context, app fleet.App) error {
 func (all Programs) Restart(ctx context.Context, name string) error {
 	i := slices.Index(all.Names(), name)
 	if i < 0 {
-		return fmt.Errorf("there is no edge %q", name)
+		return fmt.Errorf("unknown edge %q", name)
 	}
 	return all[i].Restart(ctx)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Counts are what became of requests. The keys are a contract:
-// docs/reference/dev-report.md.
+// see `firebreak dev --help`.
 type Counts struct {
 	Requests       int `json:"requests"`        // that the load generator sent
 	Excused        int `json:"excused"`         // of them: not answered, while this process itself hardly ran

@@ -143,7 +143,7 @@ func (e *Edge) judge(ep catalog.Endpoint, resp *http.Response, chosen time.Time)
 	got := resp.Header.Get(worker.MachineHeader)
 	switch {
 	case got != name(ep):
-		err := fmt.Errorf("wrong machine: the edge in %s asked for %s of app %s, and %q answered with status %d",
+		err := fmt.Errorf("wrong machine: the edge in %s sent a request to %s of app %s, but %q answered with status %d",
 			e.cfg.Region, name(ep), ep.App, got, resp.StatusCode)
 		e.cfg.Tally.Add(Counts{WrongMachine: 1}, err.Error(), fleet.Region(ep.Region))
 		return err
@@ -159,7 +159,7 @@ var errStopped = errors.New("stopped machine")
 func (e *Edge) stopped(ep catalog.Endpoint, resp *http.Response, chosen time.Time) error {
 	told := resp.Header.Get(worker.StoppedHeader)
 	if told == "" {
-		return fmt.Errorf("%w: %s of app %s, whose node does not know yet", errStopped, name(ep), ep.App)
+		return fmt.Errorf("%w: %s of app %s, whose stop has not reached its node yet", errStopped, name(ep), ep.App)
 	}
 	nanos, err := strconv.ParseInt(told, 10, 64)
 	if err != nil {
@@ -167,7 +167,7 @@ func (e *Edge) stopped(ep catalog.Endpoint, resp *http.Response, chosen time.Tim
 	}
 	since := time.Unix(0, nanos)
 	ago := chosen.Sub(since) - e.cfg.Pulse.Lost(since, chosen)
-	err = fmt.Errorf("%w: the edge in %s chose %s of app %s %v of running time after its node knew of the stop", errStopped, e.cfg.Region, name(ep), ep.App, ago.Round(time.Millisecond))
+	err = fmt.Errorf("%w: the edge in %s chose %s of app %s, %v after its node recorded the stop (not counting stalls of this host)", errStopped, e.cfg.Region, name(ep), ep.App, ago.Round(time.Millisecond))
 	if ago > forgiven {
 		e.cfg.Tally.Add(Counts{StoppedMachine: 1}, err.Error(), fleet.Region(ep.Region))
 	}

@@ -54,7 +54,7 @@ const (
 func ParseDelay(s string) (time.Duration, error) {
 	d, err := time.ParseDuration(s)
 	if err != nil || d < 0 || d > MaxDelay {
-		return 0, fmt.Errorf("delay %q: want a time of up to %v, as in 80ms", s, MaxDelay)
+		return 0, fmt.Errorf("delay %q: want a duration of up to %v, as in 80ms", s, MaxDelay)
 	}
 	return d, nil
 }
@@ -103,13 +103,13 @@ func ParseMap(r io.Reader, sites []Site) (Map, error) {
 
 func parseWay(words []string, known map[Site]bool) (a, b Site, q Quality, err error) {
 	if len(words) < 3 || len(words) > 4 {
-		return a, b, q, errors.New("want SITE SITE DELAY [LOSS], as in \"iad nrt 80ms 1%\"")
+		return a, b, q, errors.New("want REGION REGION DELAY [LOSS], as in \"iad nrt 80ms 1%\"")
 	}
 	a, b = Site(words[0]), Site(words[1])
 	var errs []error
 	for _, s := range []Site{a, b} {
 		if !known[s] {
-			errs = append(errs, fmt.Errorf("there is no site %q", s))
+			errs = append(errs, fmt.Errorf("unknown region %q", s))
 		}
 	}
 	if q.Delay, err = ParseDelay(words[2]); err != nil {
@@ -134,7 +134,7 @@ func ReadLines(r io.Reader, take func(line int, words []string) error) error {
 			continue
 		}
 		if n > maxLines {
-			return fmt.Errorf("more than %d lines", maxLines)
+			return fmt.Errorf("the file has more than %d lines", maxLines)
 		}
 		if err := take(n, words); err != nil {
 			errs = append(errs, fmt.Errorf("line %d: %w", n, err))

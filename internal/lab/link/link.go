@@ -1,4 +1,4 @@
-// Package link is the network between the nodes of a federation. It adds latency, loss and
+// Package link is the network between the nodes of a fleet. It adds latency, loss and
 // cuts, without special privileges. The sender does all of it: it drops a packet or sends it
 // later, and sends the bytes of a connection later and in order.
 //
@@ -59,7 +59,7 @@ type Config struct {
 	Quality func(from, to Node) Quality // of a link without rules; nil means perfect ones
 }
 
-// Links are all links of a federation. Safe for concurrent use.
+// Links are all links of a fleet. Safe for concurrent use.
 type Links struct {
 	// Set by New, then constant.
 	cfg Config

@@ -249,7 +249,7 @@ func TestMapsAreRead(t *testing.T) {
 		}
 	}
 	_, err = ParseMap(strings.NewReader("iad ams\niad lhr 5s\n* * 1h 101%\n"), []Site{"iad", "ams"})
-	for _, want := range []string{"line 1: want SITE", `line 2: there is no site "lhr"`, `line 3: delay "1h"`, `loss "101%"`} {
+	for _, want := range []string{"line 1: want REGION", `line 2: unknown region "lhr"`, `line 3: delay "1h"`, `loss "101%"`} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v does not say %q", err, want)
 		}

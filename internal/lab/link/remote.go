@@ -77,7 +77,7 @@ func Join(ctx context.Context, conn net.Conn) (*Follower, error) {
 	f := &Follower{conn: conn, in: json.NewDecoder(conn)}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	if err := f.next(); err != nil {
-		return nil, fmt.Errorf("hear of the links of this node: %w", err)
+		return nil, fmt.Errorf("receive this node's simulated network settings: %w", err)
 	}
 	return f, nil
 }

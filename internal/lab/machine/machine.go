@@ -59,7 +59,7 @@ type Machine struct {
 func Open(name, ip string) (*Machine, error) {
 	addr, err := netip.ParseAddr(ip)
 	if err != nil || !addr.IsLoopback() {
-		return nil, fmt.Errorf("machine %s: %q is no address of loopback", name, ip)
+		return nil, fmt.Errorf("machine %s: %q is not a loopback address", name, ip)
 	}
 	var lc net.ListenConfig
 	lc.SetMultipathTCP(false) // its sockets take no filter
@@ -197,7 +197,7 @@ func echo(w http.ResponseWriter, r *http.Request) {
 
 func upgrade(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Upgrade") != "websocket" || r.Header.Get("Connection") == "" {
-		http.Error(w, "the request asks for no WebSocket", http.StatusUpgradeRequired)
+		http.Error(w, "the request is not a WebSocket upgrade", http.StatusUpgradeRequired)
 		return
 	}
 	conn, buffered, err := http.NewResponseController(w).Hijack()

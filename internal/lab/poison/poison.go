@@ -43,7 +43,7 @@ func has(row store.Row) bool {
 }
 
 // Panic fails in a process that has other nodes too.
-func Panic() { panic("a bug on purpose: the row is of app " + App) }
+func Panic() { panic("deliberate bug, triggered by a row of app " + App) }
 
 // Kill ends the process at once, as a fault in C code does. No recover can prevent it.
 func Kill() {

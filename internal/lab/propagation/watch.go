@@ -88,7 +88,7 @@ func (w *Watches) Synced(ctx context.Context) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for o, reason := range w.waiting {
-		err = fmt.Errorf("%d watches are not complete, one of them of %s %s (%w): %w", len(w.waiting), o.Tier, o.Node, reason, err)
+		err = fmt.Errorf("%d watches are not complete, including the watch of %s %s (%w): %w", len(w.waiting), o.Tier, o.Node, reason, err)
 		break
 	}
 	return err

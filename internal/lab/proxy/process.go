@@ -53,7 +53,7 @@ func start(dir string, env []string, program string, args ...string) (*process, 
 func (p *process) err() error {
 	select {
 	case <-p.ended:
-		return fmt.Errorf("it has ended (%v)", p.result)
+		return fmt.Errorf("the process exited (%v)", p.result)
 	default:
 		return nil
 	}

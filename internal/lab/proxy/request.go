@@ -70,5 +70,5 @@ func (h *Host) Check(kind Kind, truth lab.Snapshot) lab.Check {
 			differs = append(differs, fmt.Sprintf("app %s: machine %s answered", app, got))
 		}
 	}
-	return lab.NewCheck("proxy "+string(kind), differs, fmt.Sprintf("a machine of each of %d apps answers", len(apps)))
+	return lab.NewCheck("proxy "+string(kind), differs, fmt.Sprintf("all %d apps answer through the proxy", len(apps)))
 }

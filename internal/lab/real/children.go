@@ -76,7 +76,7 @@ type thread struct{ todo chan func() }
 
 func newThread(binary string) (*thread, error) {
 	if _, err := exec.LookPath(binary); err != nil {
-		return nil, fmt.Errorf("program of the nodes: %w", err)
+		return nil, fmt.Errorf("find the binary for the nodes: %w", err)
 	}
 	t := &thread{todo: make(chan func())}
 	go func() {
@@ -163,12 +163,12 @@ func (f *Fleet) launchChild(ctx context.Context, r *run) error {
 func socketPair() (ours net.Conn, theirs *os.File, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return nil, nil, fmt.Errorf("socket of a node's links: %w", err)
+		return nil, nil, fmt.Errorf("create the socket for a node's simulated network: %w", err)
 	}
 	file, theirs := os.NewFile(uintptr(fds[0]), "links"), os.NewFile(uintptr(fds[1]), "links")
 	defer file.Close() // the connection has a copy
 	if ours, err = net.FileConn(file); err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("socket of a node's links: %w", err), theirs.Close())
+		return nil, nil, errors.Join(fmt.Errorf("create the socket for a node's simulated network: %w", err), theirs.Close())
 	}
 	return ours, theirs, nil
 }

@@ -144,7 +144,7 @@ func TestAChildThatDiesIsReportedAndTheOthersGoOn(t *testing.T) {
 	<-victim.ended
 	select {
 	case line := <-said:
-		for _, want := range []string{"ams/ams-1", strconv.Itoa(victim.pid), "signal: killed", "not started again", filepath.Join("ams", "ams-1", "log")} {
+		for _, want := range []string{"ams/ams-1", strconv.Itoa(victim.pid), "signal: killed", "will not be restarted", filepath.Join("ams", "ams-1", "log")} {
 			if !strings.Contains(line, want) {
 				t.Errorf("%q does not say %q", line, want)
 			}

@@ -36,7 +36,7 @@ type Client struct {
 func (c *Client) dial(n lab.Node, as *identity.Source, socket string) error {
 	conn, err := rpc.Dial(n.GRPC, as, func(id identity.ID) error {
 		if id != n.ID() {
-			return fmt.Errorf("it is %v, want %v", id, n.ID())
+			return fmt.Errorf("the peer is %v, want %v", id, n.ID())
 		}
 		return nil
 	})
@@ -100,7 +100,7 @@ func (c *Client) Withheld(ctx context.Context, n lab.Node) ([]lab.Withheld, erro
 		}
 	}
 	if !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("node %v: list what is withheld: %w", n, err)
+		return nil, fmt.Errorf("node %v: list withheld records: %w", n, err)
 	}
 	return out, nil
 }

@@ -16,7 +16,7 @@ const controlFile = "control.toml"
 // paths has the places of a fleet's files.
 type paths struct {
 	dir       string
-	sockets   string // directory of the unix sockets; empty if each is in its node's
+	sockets   string // create the directory for Unix sockets; empty if each is in its node's
 	temporary string // directory to remove at the end; empty for none
 }
 
@@ -63,7 +63,7 @@ func (p paths) Wipe(n lab.Node) error {
 // of app [poison.App]. A process of its own ends, else the store panics.
 func (p paths) Break() error {
 	if err := os.WriteFile(p.bug(), nil, 0o600); err != nil {
-		return fmt.Errorf("break the nodes' program: %w", err)
+		return fmt.Errorf("inject the bug into the nodes: %w", err)
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ func (p paths) Break() error {
 // Repair takes the bug away.
 func (p paths) Repair() error {
 	if err := os.Remove(p.bug()); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("repair the nodes' program: %w", err)
+		return fmt.Errorf("remove the injected bug from the nodes: %w", err)
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (p *paths) shortenSockets(nodes []lab.Node) (err error) {
 			continue
 		}
 		if p.sockets, err = os.MkdirTemp("", "firebreak-dev-"); err != nil {
-			return fmt.Errorf("directory of the unix sockets: %w", err)
+			return fmt.Errorf("create the directory for Unix sockets: %w", err)
 		}
 		return nil
 	}

@@ -19,7 +19,7 @@ func (f *Fleet) Holds(ctx context.Context) ([]lab.Hold, error) {
 		}
 		list, err := f.Router(n).ListCanaries(ctx, &routerv1.ListCanariesRequest{})
 		if err != nil {
-			return nil, fmt.Errorf("holds of %v: %w", n, err)
+			return nil, fmt.Errorf("list the holds of %v: %w", n, err)
 		}
 		var proxies []string
 		for _, c := range list.GetCanaries() {

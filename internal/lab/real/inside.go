@@ -52,7 +52,7 @@ func (f *Fleet) launchInside(ctx context.Context, r *run) error {
 	return nil
 }
 
-var errUnasked = errors.New("it returned without being told to")
+var errUnasked = errors.New("the node stopped unexpectedly")
 
 func (f *Fleet) openRole(
 	ctx context.Context, n lab.Node, port *link.Port, reg *prometheus.Registry, log *slog.Logger,

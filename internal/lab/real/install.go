@@ -23,7 +23,7 @@ func (f *Fleet) program(n lab.Node) string {
 }
 
 // withoutNewKeys removes the keys from a configuration file that an older release may
-// refuse: the list of routers, which b727739 lacks, and all that have their zero value.
+// refuse: the list of routers, which 0.2 lacks, and all that have their zero value.
 func withoutNewKeys(text []byte) ([]byte, error) {
 	var keys map[string]any
 	if err := toml.Unmarshal(text, &keys); err != nil {

@@ -90,7 +90,7 @@ func (f *Fleet) start(ctx context.Context, m *member) error {
 		select {
 		case <-r.ended:
 		case <-ctx.Done():
-			return fmt.Errorf("it has not ended: %w", ctx.Err())
+			return fmt.Errorf("the previous instance has not stopped: %w", ctx.Err())
 		}
 	}
 	f.ports.release(m.node)
@@ -130,12 +130,12 @@ func (f *Fleet) watch(r *run) {
 	switch {
 	case r.asked.Load():
 	case beginsAnew(r.err):
-		f.cfg.Progress(fmt.Sprintf("node %v begins anew after a reseed", r.node))
+		f.cfg.Progress(fmt.Sprintf("node %v is restarting after a reseed", r.node))
 		if err := f.Start(context.Background(), r.node); err != nil && !errors.Is(err, errClosed) {
 			f.cfg.Progress(err.Error())
 		}
 	default:
-		f.cfg.Progress(fmt.Sprintf("node %v (pid %d) ended: %v; it is not started again", r.node, r.pid, r.err))
+		f.cfg.Progress(fmt.Sprintf("node %v (pid %d) exited: %v; it will not be restarted", r.node, r.pid, r.err))
 	}
 }
 
@@ -173,7 +173,7 @@ func (f *Fleet) end(ctx context.Context, nodes []lab.Node, first func(*run)) err
 		select {
 		case <-r.ended:
 		case <-ctx.Done():
-			return fmt.Errorf("end node %v: %w", r.node, ctx.Err())
+			return fmt.Errorf("stop node %v: %w", r.node, ctx.Err())
 		}
 	}
 	return nil
@@ -183,7 +183,7 @@ func (f *Fleet) end(ctx context.Context, nodes []lab.Node, first func(*run)) err
 func (f *Fleet) Pause(n lab.Node, on bool) error {
 	r := f.members[n.String()].run.Load()
 	if r == nil || r.pause == nil {
-		return fmt.Errorf("pause node %v: it is no process of its own", n)
+		return fmt.Errorf("pause node %v: it does not run as a separate process", n)
 	}
 	return r.pause(on)
 }

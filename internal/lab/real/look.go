@@ -31,7 +31,7 @@ func machine(region fleet.Region, row *clusterv1.Row) (m lab.Machine, metadata s
 	return lab.Machine{Place: at, ID: fleet.MachineID(cell(1)), App: fleet.App(cell(2))}, cell(3)
 }
 
-var errCut = errors.New("the answer was cut")
+var errCut = errors.New("the response was truncated")
 
 // look asks a region node for its state and its machines. Each is told the metadata of
 // a machine.
@@ -105,7 +105,7 @@ func (c *Client) Directory(ctx context.Context, n lab.Node) (lab.Directory, erro
 			d.Classes[at] = presence.Class(e.Presence.Class)
 		}
 	}
-	return d, fmt.Errorf("the directory's watch ended before it was complete: %w", err)
+	return d, fmt.Errorf("the directory watch closed before it was complete: %w", err)
 }
 
 // Lookup asks a global node or a router for an app's regions.
@@ -179,12 +179,12 @@ func (c *Client) uncovered(end *routerv1.QueryEnd) error {
 			errs = append(errs, fmt.Errorf("region %s withholds %d records", cover.Region, cover.Withheld))
 		}
 		if cover.State != clusterv1.CoverageState_COVERAGE_STATE_LIVE {
-			errs = append(errs, fmt.Errorf("region %s is covered as %v: %s", cover.Region, cover.State, cover.Detail))
+			errs = append(errs, fmt.Errorf("region %s has coverage %v: %s", cover.Region, cover.State, cover.Detail))
 		}
 	}
 	for _, r := range c.plan.Spec.Regions {
 		if !covered[string(r)] {
-			errs = append(errs, fmt.Errorf("region %s is not in the coverage", r))
+			errs = append(errs, fmt.Errorf("region %s is missing from the answer's coverage", r))
 		}
 	}
 	return errors.Join(errs...)

@@ -66,7 +66,7 @@ func (p *ports) assign(nodes []lab.Node, postgres bool) error {
 			var err error
 			if *addr, err = p.take(network, *addr); err != nil {
 				p.releaseAll()
-				return fmt.Errorf("ports of node %v: %w", *n, err)
+				return fmt.Errorf("allocate ports for node %v: %w", *n, err)
 			}
 		}
 	}

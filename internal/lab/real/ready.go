@@ -21,7 +21,7 @@ const (
 	poll         = 100 * time.Millisecond // between two questions to a node that is not ready
 )
 
-var errTooLong = errors.New("it takes too long")
+var errTooLong = errors.New("timed out")
 
 // until calls ok until it returns nil, the time is over, or a node ends by itself.
 func (f *Fleet) until(ctx context.Context, ok func(context.Context) error) error {
@@ -38,7 +38,7 @@ func (f *Fleet) until(ctx context.Context, ok func(context.Context) error) error
 		}
 		for _, r := range f.runs() {
 			if r.isOver() && !r.asked.Load() {
-				return fmt.Errorf("node %v ended: %w", r.node, r.err)
+				return fmt.Errorf("node %v exited: %w", r.node, r.err)
 			}
 		}
 		select {
@@ -96,7 +96,7 @@ func (f *Fleet) status(ctx context.Context, n lab.Node) (version string, err err
 	case lab.Global:
 		s, err := f.Global(n).Status(ctx, &globalv1.StatusRequest{})
 		if err == nil && !s.Serving {
-			err = fmt.Errorf("it does not serve: %s", s.NotServingBecause)
+			err = fmt.Errorf("it is not serving: %s", s.NotServingBecause)
 		}
 		return s.GetVersion(), err
 	case lab.Router:
@@ -115,7 +115,7 @@ func (f *Fleet) status(ctx context.Context, n lab.Node) (version string, err err
 
 func (f *Fleet) connected(n lab.Node, s *regionv1.StatusResponse) error {
 	if !s.Fit {
-		return fmt.Errorf("it is not fit: %s", s.UnfitBecause)
+		return fmt.Errorf("it has not caught up: %s", s.UnfitBecause)
 	}
 	connected := map[string]bool{string(n.Name): true}
 	for _, m := range s.Members {
@@ -123,7 +123,7 @@ func (f *Fleet) connected(n lab.Node, s *regionv1.StatusResponse) error {
 	}
 	for _, r := range f.runs() {
 		if r.node.Region == n.Region && !r.isOver() && !connected[string(r.node.Name)] {
-			return fmt.Errorf("it is not connected with %v", r.node)
+			return fmt.Errorf("it is not connected to %v", r.node)
 		}
 	}
 	return nil
@@ -141,7 +141,7 @@ func (f *Fleet) knowsRegions(s *routerv1.StatusResponse) error {
 		switch state[r] {
 		case clusterv1.CoverageState_COVERAGE_STATE_LIVE, clusterv1.CoverageState_COVERAGE_STATE_PRUNED:
 		default:
-			return fmt.Errorf("region %s is %v to it", r, state[r])
+			return fmt.Errorf("it sees region %s as %v", r, state[r])
 		}
 	}
 	return nil

@@ -117,7 +117,7 @@ func Start(ctx context.Context, cfg Config) (*Fleet, error) {
 func (f *Fleet) open() (err error) {
 	if f.cfg.Dir == nil {
 		if f.paths.temporary, err = os.MkdirTemp("", "firebreak-"); err != nil {
-			return fmt.Errorf("directory of the fleet: %w", err)
+			return fmt.Errorf("prepare the fleet's data directory: %w", err)
 		}
 		if f.cfg.Dir, err = devfile.Take(f.paths.temporary); err != nil {
 			return err

@@ -11,9 +11,12 @@ import (
 
 // Usage lists the commands of `dev ctl`.
 const Usage = lab.Usage + `
-  migrate APP|MACHINE [--to REGION]  machines move to other workers while they serve
-  lose-host R/N                  a host goes, with all that runs there, and its machines run elsewhere
-  status                         what a terminal shows below the progress, once`
+  migrate APP|MACHINE [--to R]  move machines to other workers while they serve
+  lose-host R/N                 kill a host and start its machines elsewhere
+  status                        print node, machine and request counts
+
+R is a region and N is a node. TARGET is "region R", "globals", "routers", or a
+list of nodes: "node R/N,global/N,router/N".`
 
 // Commands lists the first words of the commands of `dev ctl`.
 func Commands() []string { return append(lab.Kinds(), "lose-host", "migrate", "status") }

@@ -12,7 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab"
 )
 
-// Comparison shows what one fault did to two federations of the same nodes: one of two levels, and
+// Comparison shows what one fault did to two fleets of the same nodes: one of two levels, and
 // one that is flat. It is the output of `dev compare -o json`.
 type Comparison struct {
 	Fault     string  `json:"fault"`
@@ -24,10 +24,10 @@ type Comparison struct {
 	TwoLevels Side    `json:"two_levels"`
 	Flat      Side    `json:"flat"`
 
-	OfEdges bool `json:"-"` // the fault is about edges, and the flat federation had no canaries
+	OfEdges bool `json:"-"` // the fault is about edges, and the flat fleet had no canaries
 }
 
-// Side is what a fault did to one federation.
+// Side is what a fault did to one fleet.
 type Side struct {
 	Nodes    int   `json:"nodes"`             // of regions, all in all
 	Touched  int   `json:"nodes_touched"`     // region nodes that took rows of the faulted workers, or ended
@@ -58,7 +58,7 @@ func Compare(ctx context.Context, cfg Config, fault lab.Command) (Comparison, er
 	}
 	dir, err := os.MkdirTemp("", "firebreak-compare-")
 	if err != nil {
-		return c, fmt.Errorf("directory of the federations: %w", err)
+		return c, fmt.Errorf("create a temporary directory: %w", err)
 	}
 	defer os.RemoveAll(dir)
 	if c.OfEdges {
@@ -70,7 +70,7 @@ func Compare(ctx context.Context, cfg Config, fault lab.Command) (Comparison, er
 		spec lab.Spec
 		into *Side
 	}{{"two-levels", cfg.Spec, &c.TwoLevels}, {"flat", cfg.Spec.Flat(), &c.Flat}} {
-		say.sayf("running %s for %v; with its start and its check that takes a minute or two",
+		say.sayf("running the %s fleet for %v; with startup and self-check this takes a minute or two",
 			federation.name, cfg.ExitAfter)
 		cfg.Spec, cfg.Data, cfg.Out = federation.spec, filepath.Join(dir, federation.name), io.Discard
 		cfg.NoCanary = c.OfEdges && federation.into == &c.Flat
@@ -79,7 +79,7 @@ func Compare(ctx context.Context, cfg Config, fault lab.Command) (Comparison, er
 		}
 	}
 	if cfg.Requests > 0 && min(c.TwoLevels.Requests, c.Flat.Requests) == 0 {
-		say.sayf("nothing was served within %v, so the table says nothing about requests: take a longer --duration",
+		say.sayf("no requests were served within %v, so the table has no request figures: use a longer --duration",
 			cfg.ExitAfter)
 	}
 	return c, nil
@@ -87,7 +87,7 @@ func Compare(ctx context.Context, cfg Config, fault lab.Command) (Comparison, er
 
 var errInterrupted = errors.New("interrupted")
 
-// measure runs one federation, and returns what the fault did to it.
+// measure runs one fleet, and returns what the fault did to it.
 func measure(ctx context.Context, cfg Config, fault lab.Command, say *progress) (Side, error) {
 	s := &session{Config: cfg, say: say, throwAway: true}
 	s.steps = lab.Script{{At: cfg.ExitAfter / 4, Command: fault, Line: 1}}

@@ -14,7 +14,7 @@ import (
 
 // Config of a session. Spec, Data, Out and Progress are required.
 type Config struct {
-	// The federation.
+	// The fleet.
 	Spec        lab.Spec
 	Data        string // its directory
 	Resume      bool   // go on with what Data holds, instead of emptying it

@@ -74,11 +74,11 @@ func (s *session) runEdges(ctx context.Context) error {
 func (s *session) checkEdges(l *lab.Look) []lab.Check {
 	var lost []string
 	for _, name := range s.edges.Lost() {
-		lost = append(lost, name+" hangs or has crashed")
+		lost = append(lost, name+" has hung or crashed")
 	}
 	checks := []lab.Check{
 		edge.CheckCatalog(l, "catalog", s.catalog),
-		lab.NewCheck("edges", lost, fmt.Sprintf("%d run", len(s.edges))),
+		lab.NewCheck("edges", lost, fmt.Sprintf("%d edges are running", len(s.edges))),
 	}
 	checks = append(checks, s.edges.CheckCatalogs(l)...)
 	if s.proxyHost != nil {
@@ -89,13 +89,13 @@ func (s *session) checkEdges(l *lab.Look) []lab.Check {
 
 // How long after the start of a machine every edge must know it. Time in which this process
 // could not run does not count. Whether other processes could run is not known, so a
-// federation of processes has longer: half of the ten seconds that are promised.
+// fleet of processes has longer: half of the ten seconds that are promised.
 const (
 	settled         = 2 * time.Second
 	settledByOthers = 5 * time.Second
 )
 
-// users returns the users of the federation. They send requests only for apps that every edge
+// users returns the users of the fleet. They send requests only for apps that every edge
 // must know: those with a machine that has served for long enough, also before present faults.
 func (s *session) users() edge.UsersConfig {
 	within := cmp.Or(s.foundWithin, settled)

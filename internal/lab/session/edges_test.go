@@ -81,7 +81,7 @@ func TestAnEdgeThatIgnoresRemovalsIsFound(t *testing.T) {
 	if err == nil {
 		t.Fatal("nothing was found")
 	}
-	for _, want := range []string{"edge requests: ", "stopped machine: the edge in iad chose iad/", "edge iad catalog: ", "extra iad/"} {
+	for _, want := range []string{"edge requests: ", "stopped machine: the edge in iad chose iad/", "edge iad catalog: ", "unexpected iad/"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%v does not say %q", err, want)
 		}

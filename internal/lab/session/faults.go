@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/link"
 )
 
-// readFaults reads the files of --script and --latency, and checks that the federation has the
+// readFaults reads the files of --script and --latency, and checks that the fleet has the
 // nodes and regions that they name.
 func (s *session) readFaults(former *lab.Plan) (*link.Links, error) {
 	p, err := lab.NewPlan(s.Spec)

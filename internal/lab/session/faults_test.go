@@ -113,7 +113,7 @@ func TestTheCheckFailsIfAFaultTouchesAnotherRegion(t *testing.T) {
 	}
 	stop() // it heals, and checks
 	err := <-done
-	if err == nil || !strings.Contains(err.Error(), "fault kill node iad/iad-2: region ams was touched: 1 nodes ended") {
+	if err == nil || !strings.Contains(err.Error(), "fault kill node iad/iad-2: region ams was affected: 1 nodes exited") {
 		t.Errorf("the check said %v", err)
 	}
 	if r := readReport(t, s.Report); r.OK || !slices.Contains(r.Faults[0].Touched, "ams") {

@@ -105,7 +105,7 @@ func (s *session) upgradeNodes(ctx context.Context) error {
 			return nil
 		}
 		n := nodes[i%len(nodes)]
-		s.say.sayf("upgrading node %v; its machines run on", n)
+		s.say.sayf("upgrading node %v; its machines keep running", n)
 		// One that has begun is finished, so that the check finds every node.
 		if err := s.upgrade(context.WithoutCancel(ctx), n); err != nil {
 			return fmt.Errorf("upgrade node %v: %w", n, err)

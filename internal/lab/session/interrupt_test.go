@@ -59,7 +59,7 @@ func TestCtrlCAtAnyMomentLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-// checkNothingLeft looks for processes of a federation, for its lock and
+// checkNothingLeft looks for processes of a fleet, for its lock and
 // socket, and for files that were not written to their end.
 func checkNothingLeft(t *testing.T, data string) {
 	t.Helper()

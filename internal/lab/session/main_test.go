@@ -16,13 +16,13 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
-// asNode makes this binary a node's: a federation of processes starts it again
+// asNode makes this binary a node's: a fleet of processes starts it again
 // with the arguments of `firebreak run`.
 const asNode = "FIREBREAK_TEST_AS_NODE"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asNode) == "" {
-		// Federations wait far more than they compute. A -parallel that is given counts.
+		// Fleets wait far more than they compute. A -parallel that is given counts.
 		if err := flag.Set("test.parallel", "4"); err != nil {
 			panic(err)
 		}
@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	os.Exit(exit.Code(root.ExecuteContext(ctx)))
 }
 
-// nodeBinary is this test's binary as the nodes of a federation of processes.
+// nodeBinary is this test's binary as the nodes of a fleet of processes.
 func nodeBinary(t *testing.T) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "firebreak")

@@ -51,7 +51,7 @@ func (s *session) migrate(ctx context.Context, name string, to fleet.Region, say
 	defer cancel()
 	machines := s.world.Platform.Find(name)
 	if len(machines) == 0 {
-		return fmt.Errorf("there is no app and no machine %q that could move", name)
+		return fmt.Errorf("no app or machine named %q can be moved", name)
 	}
 	places := make([]lab.Place, len(machines))
 	for i, m := range machines {
@@ -59,7 +59,7 @@ func (s *session) migrate(ctx context.Context, name string, to fleet.Region, say
 		place, ok := s.world.Platform.Target(m, region)
 		places[i] = place
 		if !ok {
-			return fmt.Errorf("region %q has no other worker than %v: 'firebreak status' lists them", region, m.Place)
+			return fmt.Errorf("region %q has no worker other than %v: 'firebreak status' lists the workers", region, m.Place)
 		}
 	}
 	var mu sync.Mutex
@@ -79,7 +79,7 @@ func (s *session) migrate(ctx context.Context, name string, to fleet.Region, say
 			if err != nil {
 				return err
 			}
-			say(fmt.Sprintf("%s runs on %v after %v, and its copy on %v stops",
+			say(fmt.Sprintf("%s moved to %v in %v; its old copy on %v is stopping",
 				m.ID, place, time.Since(began).Round(time.Millisecond), m.Place))
 			return nil
 		})
@@ -96,7 +96,7 @@ func (s *session) loseHost(ctx context.Context, name string, say func(string)) e
 	}
 	nodes, err := kill.Target.Resolve(s.federation.Plan())
 	if err != nil || len(nodes) != 1 || s.world.Daemons[nodes[0].Place()] == nil {
-		return fmt.Errorf("%s is no worker: 'firebreak status' lists them", name)
+		return fmt.Errorf("%s is not a worker: 'firebreak status' lists the workers", name)
 	}
 	place := nodes[0].Place()
 	s.world.Hosts.SetLost(place, true)
@@ -106,7 +106,7 @@ func (s *session) loseHost(ctx context.Context, name string, say func(string)) e
 	if err := s.world.Platform.Evacuate(ctx, place); err != nil {
 		return err
 	}
-	say("its machines run elsewhere")
+	say("the host's machines now run on other workers")
 	return nil
 }
 
@@ -115,7 +115,7 @@ func (s *session) arrive(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, migrateWithin)
 	defer cancel()
 	if n := s.world.Platform.Moved(); n > 0 {
-		s.say.sayf("%d machines have moved while they served", n)
+		s.say.sayf("%d machines moved while serving requests", n)
 	}
 	return s.world.Platform.Idle(ctx)
 }

@@ -16,7 +16,7 @@ import (
 // time, so TestAPoisonedRegionIsReseededWhileItServes has those.
 func TestAPoisonedRowIsWithheldInItsRegionAlone(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs two federations, one of processes that end six times")
+		t.Skip("runs two fleets, one of processes that end six times")
 	}
 	t.Parallel()
 	for name, processes := range map[string]bool{"in one process": false, "processes": true} {
@@ -30,7 +30,7 @@ func TestAPoisonedRowIsWithheldInItsRegionAlone(t *testing.T) {
 				reason, ends = "crash", 6
 			}
 			fed := make(chan struct{})
-			s.say = newProgress(&awaited{testWriter{t}, "Ctrl-C ends it", sync.OnceFunc(func() { close(fed) })})
+			s.say = newProgress(&awaited{testWriter{t}, "press Ctrl-C to stop", sync.OnceFunc(func() { close(fed) })})
 			ok := func() bool {
 				select {
 				case <-fed:
@@ -76,17 +76,17 @@ func poisonAndHeal(t *testing.T, s *session, reason string) {
 	for _, n := range []string{"iad-2", "iad-3"} {
 		want := "withholds fleet_machines"
 		at := slices.IndexFunc(strings.Split(out, "\n"), func(line string) bool {
-			return strings.HasPrefix(line, "iad/"+n+" ended") && strings.Contains(line, want) && strings.Contains(line, "("+reason+")") &&
+			return strings.HasPrefix(line, "iad/"+n+" crashed") && strings.Contains(line, want) && strings.Contains(line, "("+reason+")") &&
 				strings.HasSuffix(line, "--node iad/"+n)
 		})
 		if at < 0 {
 			t.Errorf("nothing is said of %s: %s", n, out)
 		}
 	}
-	if got := mustCtl(t, s, "status"); !strings.Contains(got, "broken: [poison region iad]") {
+	if got := mustCtl(t, s, "status"); !strings.Contains(got, "active faults: [poison region iad]") {
 		t.Errorf("status: %s", got)
 	}
-	if got := mustCtl(t, s, "heal"); !strings.Contains(got, "2 withheld records are released") {
+	if got := mustCtl(t, s, "heal"); !strings.Contains(got, "released 2 withheld records") {
 		t.Errorf("heal: %s", got)
 	}
 }

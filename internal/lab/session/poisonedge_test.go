@@ -16,7 +16,7 @@ import (
 // come before the heal.
 func TestARowThatPoisonsEdgesCostsTwoWithCanariesAndAllWithout(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs four federations")
+		t.Skip("runs four fleets")
 	}
 	t.Parallel()
 	const edges = 6
@@ -52,13 +52,13 @@ func TestARowThatPoisonsEdgesCostsTwoWithCanariesAndAllWithout(t *testing.T) {
 			if lost := len(s.edges.Lost()); !allowed(lost) || !strings.Contains(out, "edges lost: ") {
 				t.Errorf("%d edges are lost, want %d: %s", lost, c.lost, out)
 			}
-			if strings.Contains(out, "router/router-1 keeps app poison-"+c.how+" waiting in iad") == c.noCanary {
+			if strings.Contains(out, "router/router-1 is holding back changes of app poison-"+c.how+" in iad") == c.noCanary {
 				t.Errorf("want an app that waits only with canaries: %s", out)
 			}
 			if c.how == "crash" { // a request to an edge that hangs fails only after seconds
 				await(t, done, func() bool { return s.tally.Report().LostEdge > 0 })
 			}
-			if out, want := mustCtl(t, s, "heal"), "edges were started again"; !strings.Contains(out, want) {
+			if out, want := mustCtl(t, s, "heal"), "withdrew the bad rows and restarted"; !strings.Contains(out, want) {
 				t.Errorf("want %q: %s", want, out)
 			}
 			stop() // it checks

@@ -38,7 +38,7 @@ func (s *session) sayProxy(ctx context.Context, app fleet.App) {
 	address := s.proxyHost.Addr(s.Proxy)
 	_, port, _ := net.SplitHostPort(address)
 	dnsHost, dnsPort, _ := net.SplitHostPort(s.proxyHost.DNS)
-	s.say.sayf("%s listens on %s; its files and those of its edge are in %s", s.Proxy, address, s.proxyHost.Dir)
+	s.say.sayf("%s listens on %s; the files of the proxy and its edge are in %s", s.Proxy, address, s.proxyHost.Dir)
 	for {
 		if _, err := proxy.Request(ctx, address, app); err == nil {
 			break
@@ -47,6 +47,6 @@ func (s *session) sayProxy(ctx context.Context, app fleet.App) {
 			return
 		}
 	}
-	s.say.sayf("ask the edge by DNS: dig @%s -p %s SRV %s.firebreak.internal", dnsHost, dnsPort, app)
+	s.say.sayf("query the edge's DNS server: dig @%s -p %s SRV %s.firebreak.internal", dnsHost, dnsPort, app)
 	s.say.sayf("open app %s through %s in a browser: http://%s.localhost:%s/", app, s.Proxy, app, port)
 }

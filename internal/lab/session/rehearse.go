@@ -18,23 +18,23 @@ import (
 )
 
 // Rehearsal is the result of an upgrade and the way back. Its keys are a contract:
-// docs/reference/dev-report.md.
+// see `firebreak dev upgrade --help`.
 type Rehearsal struct {
 	Back   upgrade.Result `json:"back"`
-	Checks []lab.Check    `json:"checks"` // of both rolls, and of the federation after them
+	Checks []lab.Check    `json:"checks"` // of both rolls, and of the fleet after them
 	OK     bool           `json:"ok"`
 	Up     upgrade.Result `json:"up"`
 
 	Catalogs lab.Check `json:"-"` // also among Checks
 }
 
-// Rehearse starts a federation of processes with one program, and rolls it to another and back,
+// Rehearse starts a fleet of processes with one program, and rolls it to another and back,
 // with a pause between two restarts. The result is nil if the run did not reach its check. The
-// federation's temporary directory stays after a failure, and the error names it.
+// fleet's temporary directory stays after a failure, and the error names it.
 func Rehearse(ctx context.Context, cfg Config, from, to string, pause time.Duration) (*Rehearsal, error) {
 	dir, err := os.MkdirTemp("", "firebreak-upgrade-")
 	if err != nil {
-		return nil, fmt.Errorf("directory of the federation: %w", err)
+		return nil, fmt.Errorf("create a temporary directory: %w", err)
 	}
 	cfg.Data, cfg.Checkpoints, cfg.Out = filepath.Join(dir, "fleet"), filepath.Join(dir, "copies"), io.Discard
 	if cfg.Schema, err = audit.WriteSchema(dir); err != nil {
@@ -58,7 +58,7 @@ func Rehearse(ctx context.Context, cfg Config, from, to string, pause time.Durat
 	return r, os.RemoveAll(dir)
 }
 
-// roll rolls the federation to the newer program and back.
+// roll rolls the fleet to the newer program and back.
 func (r *Rehearsal) roll(ctx context.Context, s *session, from, to string, pause time.Duration) (err error) {
 	if !s.awaitRequests(ctx) {
 		return nil
@@ -75,7 +75,7 @@ func (r *Rehearsal) roll(ctx context.Context, s *session, from, to string, pause
 }
 
 // judge collects the checks, and returns those that failed as an error. Final describes the
-// federation after both rolls.
+// fleet after both rolls.
 func (r *Rehearsal) judge(final Report) error {
 	r.Catalogs = upgrade.CheckCatalogs(final.Propagation[propagation.Catalog])
 	r.Checks = slices.Concat(r.Up.Checks("up"), r.Back.Checks("back"), []lab.Check{r.Catalogs}, final.Checks)

@@ -22,7 +22,7 @@ import (
 )
 
 // Report is the file of --report. Its keys are a contract:
-// docs/reference/dev-report.md.
+// see `firebreak dev --help`.
 type Report struct {
 	TraceTime   *float64                                 `json:"trace_time"`
 	Apps        map[fleet.App]AppReport                  `json:"apps"`
@@ -48,7 +48,7 @@ type AppReport struct {
 	Machines int `json:"machines"`
 }
 
-// judge checks the federation, prints the results, and writes the report.
+// judge checks the fleet, prints the results, and writes the report.
 func (s *session) judge(ctx context.Context) error {
 	if s.beforeCheck != nil {
 		s.beforeCheck(s.world.Truth())
@@ -60,12 +60,12 @@ func (s *session) judge(ctx context.Context) error {
 		return err
 	}
 	s.federation.StopProbes()
-	s.say.say("traffic has stopped; checking")
+	s.say.say("traffic has stopped; running the self-check")
 	result := lab.CheckAll(ctx, lab.CheckConfig{
 		World: s.world, Apps: s.apps(), More: s.checkEdges, Within: s.checkWithin, Progress: s.say.say,
 	})
 	if ctx.Err() != nil {
-		return errors.New("the check was interrupted, and says nothing")
+		return errors.New("the self-check was interrupted and has no result")
 	}
 	verdicts := s.faults.Judge(ctx, s.say.start)
 	for _, v := range verdicts {

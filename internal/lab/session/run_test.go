@@ -16,8 +16,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/edge"
-	"github.com/firebreak-dev/firebreak/internal/lab/propagation"
 	"github.com/firebreak-dev/firebreak/internal/lab/session/ctl"
 	"github.com/firebreak-dev/firebreak/internal/lab/trace"
 )
@@ -51,7 +49,7 @@ func liveRows(t *testing.T, db string) int {
 	return n
 }
 
-// small is a session of the smallest federation, which checks itself soon.
+// small is a session of the smallest fleet, which checks itself soon.
 func small(t *testing.T, data string) *session {
 	t.Helper()
 	return &session{
@@ -85,7 +83,7 @@ func TestTheCheckSeesAWithdrawalThatTheTruthLacksAndOneThatTheNodesLack(t *testi
 	if err == nil {
 		t.Fatal("the check saw nothing")
 	}
-	for _, want := range []string{"region iad machines: ", "router router-1 query: ", "catalog: ", "missing iad/", "/ends (web)", "extra iad/", "/stays (web)"} {
+	for _, want := range []string{"region iad machines: ", "router router-1 query: ", "catalog: ", "missing iad/", "/ends (web)", "unexpected iad/", "/stays (web)"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%v does not say %q", err, want)
 		}
@@ -174,45 +172,6 @@ func TestResumeGoesOnWithWhatWasThereAndANewRunDoesNot(t *testing.T) {
 	}
 }
 
-func TestTheReportHasItsDocumentedKeys(t *testing.T) {
-	zero := 0.0
-	b, err := json.Marshal(Report{
-		TraceTime: &zero, Apps: map[fleet.App]AppReport{"web": {1}}, Regions: map[fleet.Region]lab.RegionReport{"iad": {}},
-		Propagation: map[propagation.Tier]propagation.Summary{"region": {}}, Checks: []lab.Check{{}},
-		Faults:   []lab.Verdict{{Regions: map[fleet.Region]lab.Count{"iad": {}}}},
-		Versions: map[string]int{"v1": 13}, Bytes: map[string]int64{"push": 1},
-		Edges: edge.Report{Regions: map[fleet.Region]edge.Counts{"iad": {}}},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	doc, err := os.ReadFile("../../../docs/reference/dev-report.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var walk func(v any)
-	walk = func(v any) {
-		switch v := v.(type) {
-		case map[string]any:
-			for k, x := range v {
-				if k != "web" && k != "v1" && k != "iad" && !bytes.Contains(doc, []byte("`"+k+"`")) && !bytes.Contains(doc, []byte(`"`+k+`"`)) {
-					t.Errorf("key %q is not documented", k)
-				}
-				walk(x)
-			}
-		case []any:
-			for _, x := range v {
-				walk(x)
-			}
-		}
-	}
-	var v any
-	if err := json.Unmarshal(b, &v); err != nil {
-		t.Fatal(err)
-	}
-	walk(v)
-}
-
 // replayOf replays the first three seconds of a trace with these rows.
 func replayOf(t *testing.T, rows string) *Replay {
 	t.Helper()
@@ -233,7 +192,7 @@ func TestResumeRefusesAnotherFederationThanTheFormer(t *testing.T) {
 	}
 	cfg.Given = map[string]bool{"workers": true, "regions": true, "routers": true}
 	_, err = cfg.former(former)
-	if err == nil || !strings.Contains(err.Error(), "--workers 3, but the directory has 2") ||
+	if err == nil || !strings.Contains(err.Error(), "--workers 3, but the earlier run used 2") ||
 		!strings.Contains(err.Error(), "--routers 2") || strings.Contains(err.Error(), "--regions") {
 		t.Errorf("got %v", err)
 	}

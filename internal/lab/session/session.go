@@ -1,9 +1,9 @@
-// Package session is a run of `firebreak dev`: a whole federation on one machine, with real
-// sockets and real certificates. It feeds the federation with the churn of a fleet, sends requests
+// Package session is a run of `firebreak dev`: a whole fleet on one machine, with real
+// sockets and real certificates. It feeds the fleet with the churn of a fleet, sends requests
 // through edges, injects faults, and checks at the end that every tier shows exactly what is true.
 //
 // [Run] is one such run. [Compare] runs the same fault against regions and against one flat
-// cluster. [Rehearse] upgrades a federation and rolls it back.
+// cluster. [Rehearse] upgrades a fleet and rolls it back.
 //
 // An error in the caller's input carries the exit code exit.Usage and names the flag.
 package session
@@ -69,7 +69,7 @@ type session struct {
 	result    Report      // made by judge
 }
 
-// Run runs a federation until Config.ExitAfter, the end of the replay, or the end of ctx. It
+// Run runs a fleet until Config.ExitAfter, the end of the replay, or the end of ctx. It
 // returns an error if the final check fails. After ctx has ended, it checks only for a report.
 func Run(ctx context.Context, cfg Config) error {
 	s := &session{Config: cfg, say: newProgress(cfg.Progress)}
@@ -96,7 +96,7 @@ func (s *session) run(ctx context.Context) (err error) {
 	defer func() {
 		err = errors.Join(err, s.federation.Close())
 		if !s.throwAway {
-			s.say.say("stopped; the files stay in " + dir.Path)
+			s.say.say("stopped; data and logs remain in " + dir.Path)
 		}
 	}()
 	// The socket opens before dev.json says that all nodes are ready. Commands wait until they are.
@@ -115,7 +115,7 @@ func (s *session) run(ctx context.Context) (err error) {
 	return err
 }
 
-// open reads the files that the configuration names, and opens the federation. It starts no node.
+// open reads the files that the configuration names, and opens the fleet. It starts no node.
 func (s *session) open(dir *devfile.Dir) error {
 	former, err := s.formerPlan(dir)
 	if err != nil {
@@ -145,7 +145,7 @@ func (s *session) open(dir *devfile.Dir) error {
 
 // ageOfBrake returns how long an app must have run in a region for its withdrawal to count for
 // the brake: a minute instead of a day, so that people can try the brake. It is longer if the
-// jobs of the invented traffic last longer.
+// jobs of the simulated traffic last longer.
 func (s *session) ageOfBrake() time.Duration {
 	if s.Rate > 0 {
 		return cmp.Or(s.brakeAge, max(time.Minute, traffic.LongestJob(s.Rate)))
@@ -176,7 +176,7 @@ func (s *session) formerPlan(dir *devfile.Dir) (*lab.Plan, error) {
 		return nil, err
 	}
 	if !found {
-		s.say.sayf("nothing to go on with in %s: starting anew", dir.Path)
+		s.say.sayf("no earlier run to resume in %s: starting a new fleet", dir.Path)
 		return nil, nil
 	}
 	return s.former(p)
@@ -185,12 +185,12 @@ func (s *session) formerPlan(dir *devfile.Dir) (*lab.Plan, error) {
 // former returns the plan of an earlier run, unless a flag that was given contradicts it.
 func (c Config) former(p lab.Plan) (*lab.Plan, error) {
 	if err := p.Spec.Check(); err != nil {
-		return nil, fmt.Errorf("--resume: the directory's plan: %w", err)
+		return nil, fmt.Errorf("--resume: invalid fleet layout in the data directory: %w", err)
 	}
 	var errs []error
 	same := func(flag string, got, former any) {
 		if c.Given[flag] && fmt.Sprint(got) != fmt.Sprint(former) {
-			errs = append(errs, fmt.Errorf("--resume: --%s %v, but the directory has %v", flag, got, former))
+			errs = append(errs, fmt.Errorf("--resume: --%s %v, but the earlier run used %v", flag, got, former))
 		}
 	}
 	same("regions", c.Spec.Regions, p.Spec.Regions)

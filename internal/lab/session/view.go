@@ -17,7 +17,7 @@ import (
 // viewEvery is how often a terminal is drawn anew.
 const viewEvery = time.Second
 
-// view shows the state of the federation at the bottom of the terminal until ctx ends. Without a
+// view shows the state of the fleet at the bottom of the terminal until ctx ends. Without a
 // terminal it shows nothing.
 func (s *session) view(ctx context.Context) error {
 	width, ok := screen.Terminal(s.Out)
@@ -88,9 +88,9 @@ func (p picture) lines() []string {
 	}
 	c := p.requests.Counts
 	out = append(out,
-		mark(wrong(c))+fmt.Sprintf("edges: %d requests, %d failed, %d to the wrong machine, %d to stopped ones",
+		mark(wrong(c))+fmt.Sprintf("edges: %d requests, %d failed, %d to the wrong machine, %d to stopped machines",
 			c.Requests, c.Errors, c.WrongMachine, c.StoppedMachine),
-		"  seen in ms, p50/p99: "+strings.Join(p.times(), ", "),
+		"  propagation in ms, p50/p99: "+strings.Join(p.times(), ", "),
 	)
 	if len(p.down) > 0 {
 		out = append(out, fmt.Sprintf("%sdown: %v", screen.Alert, p.down))
@@ -99,7 +99,7 @@ func (p picture) lines() []string {
 		out = append(out, fmt.Sprintf("%s%d edges lost: %v", screen.Alert, len(p.lost), p.lost))
 	}
 	if len(p.faults) > 0 {
-		out = append(out, fmt.Sprintf("%sbroken: %v", screen.Alert, p.faults))
+		out = append(out, fmt.Sprintf("%sactive faults: %v", screen.Alert, p.faults))
 	}
 	return out
 }

@@ -30,10 +30,10 @@ func TestAViewShowsEachRegionAndMarksWhatIsWrong(t *testing.T) {
 		"  region nodes machines requests failed retries",
 		"  iad 3/3 1 7 0 0",
 		"! ams 2/3 0 0 0 0",
-		"! edges: 7 requests, 0 failed, 0 to the wrong machine, 1 to stopped ones",
-		"  seen in ms, p50/p99: region 0.5/2.0, global -, router -, catalog -",
+		"! edges: 7 requests, 0 failed, 0 to the wrong machine, 1 to stopped machines",
+		"  propagation in ms, p50/p99: region 0.5/2.0, global -, router -, catalog -",
 		"! down: [ams/ams-2]",
-		"! broken: [stop node ams/ams-2]",
+		"! active faults: [stop node ams/ams-2]",
 	}
 	var got []string
 	for _, line := range p.lines() {

@@ -24,7 +24,7 @@ import (
 // syncWithin bounds the wait for the first load and for the watches.
 const syncWithin = 2 * time.Minute
 
-// prepare makes everything that connects to the federation, which is ready. It starts nothing.
+// prepare makes everything that connects to the fleet, which is ready. It starts nothing.
 func (s *session) prepare(ctx context.Context) (err error) {
 	plan := s.federation.Plan()
 	routers := plan.Addresses(lab.Router)
@@ -57,7 +57,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	return nil
 }
 
-// work runs traffic through the federation, which is ready, and checks it.
+// work runs traffic through the fleet, which is ready, and checks it.
 func (s *session) work(ctx context.Context) error {
 	defer s.close()
 	if err := s.prepare(ctx); err != nil {
@@ -135,7 +135,7 @@ func (s *session) live(ctx context.Context) error {
 	if ctx.Err() != nil && s.Report == "" {
 		return nil // after Ctrl-C there is a check only for a report
 	}
-	// From here on the next Ctrl-C ends it.
+	// From here on the next press Ctrl-C to stop.
 	ctx, cancel := signal.NotifyContext(context.WithoutCancel(ctx), syscall.SIGINT, syscall.SIGTERM)
 	defer cancel()
 	return s.judge(ctx)
@@ -176,10 +176,11 @@ func (s *session) sayReady() {
 		hint = " (with FIREBREAK_DEV=" + s.Data + ")"
 	}
 	app := s.exampleApp()
-	s.say.say("see all of it in a browser: http://" + plan.Of(lab.Router)[0].HTTP)
-	s.say.sayf("ready: %d regions with %d workers each, %d global nodes, %d routers",
-		len(plan.Spec.Regions), plan.Spec.Workers, plan.Spec.Globals, plan.Spec.Routers)
-	s.say.say("try, in another terminal" + hint + ":")
+	s.say.say("open the live page in a browser: http://" + plan.Of(lab.Router)[0].HTTP)
+	s.say.sayf("ready: %s with %s each, %s, %s",
+		lab.Plural(len(plan.Spec.Regions), "region"), lab.Plural(plan.Spec.Workers, "worker"),
+		lab.Plural(plan.Spec.Globals, "global node"), lab.Plural(plan.Spec.Routers, "router"))
+	s.say.say("try these in another terminal" + hint + ":")
 	lines := []string{
 		bin + " status",
 		bin + " where " + string(app),
@@ -195,6 +196,6 @@ func (s *session) sayReady() {
 		s.say.say("  " + line)
 	}
 	if s.ExitAfter == 0 && (s.Replay == nil || s.Replay.Until == trace.Never) {
-		s.say.say("Ctrl-C ends it")
+		s.say.say("press Ctrl-C to stop")
 	}
 }

@@ -166,7 +166,7 @@ func (f *fleet) kill() {
 func (p *process) check() error {
 	select {
 	case <-p.ended:
-		return fmt.Errorf("%v ended by itself (%v): see %s", p, p.cmd.ProcessState, p.file(".log"))
+		return fmt.Errorf("%v exited unexpectedly (%v): see %s", p, p.cmd.ProcessState, p.file(".log"))
 	default:
 		return nil
 	}

@@ -98,7 +98,7 @@ func (m *meter) measureCopier(node *process) {
 			oldest = stat
 		}
 	}
-	_ = m.measureProcess(node.String()+", copier", oldest.PID) // fails while the node restarts it
+	_ = m.measureProcess(node.String()+", checkpoint process", oldest.PID) // fails while the node restarts it
 }
 
 func (m *meter) measureDisk(name, dir string) {
@@ -123,7 +123,7 @@ func (m *meter) upkeep() []Work {
 		{"measurements", m.looks.Done, m.looks.Failed},
 		{"renewals of a node's certificate", count(`firebreak_certificate_renewals_total{result="ok"}`), count(`firebreak_certificate_renewals_total{result="failed"}`)},
 		{What: "tombstones that it dropped", Done: count(`firebreak_replica_events_total{event="collected",lane=""}`)},
-		{What: "ended machines that it removed", Done: count("firebreak_region_settled_total")},
+		{What: "withdrawn machines that it removed", Done: count("firebreak_region_settled_total")},
 		{What: "drills of its checkpoints", Done: m.drills},
 	}
 }

@@ -64,7 +64,7 @@ func Read(r io.Reader, name string, cols Columns) ([]Machine, error) {
 		rd.line = row.Line
 		m, err := rd.machine(row)
 		if err == nil && len(out) == MaxMachines {
-			err = rd.fail("more than %d machines", MaxMachines)
+			err = rd.fail("the trace has more than %d machines", MaxMachines)
 		}
 		out = append(out, m)
 		return err
@@ -77,7 +77,7 @@ func Read(r io.Reader, name string, cols Columns) ([]Machine, error) {
 		return nil, rd.fail("%s", ioReason(err))
 	case len(out) == 0:
 		rd.line++
-		return nil, rd.fail("no rows")
+		return nil, rd.fail("the trace has no rows")
 	}
 	return out, nil
 }
@@ -134,7 +134,7 @@ func (r *reader) machine(row csvfile.Row) (Machine, error) {
 		return Machine{}, r.fail("%s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 	if at, twice := r.first[m.ID]; twice {
-		return Machine{}, r.fail("machine id %q stands in line %d too", m.ID, at)
+		return Machine{}, r.fail("machine id %q already appears in line %d", m.ID, at)
 	}
 	r.first[m.ID] = r.line
 	return m, nil
@@ -160,7 +160,7 @@ func (r *reader) times(m *Machine, create, del string) (err error) {
 func ioReason(err error) string {
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return "the gzip data ends too early: the file is truncated"
+		return "the gzip file is truncated"
 	case errors.Is(err, gzip.ErrChecksum), errors.Is(err, gzip.ErrHeader):
 		return "the gzip data is damaged: " + err.Error()
 	}

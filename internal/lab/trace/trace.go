@@ -44,15 +44,15 @@ func ParseTime(s string) (Time, error) {
 	f, err := strconv.ParseFloat(s, 64)
 	switch {
 	case errors.Is(err, strconv.ErrRange):
-		return 0, fmt.Errorf("time %q is over the limit of %g seconds", s, float64(MaxSeconds))
+		return 0, fmt.Errorf("time %q exceeds the limit of %g seconds", s, float64(MaxSeconds))
 	case err != nil, strings.ContainsAny(s, "xXpP_"):
-		return 0, fmt.Errorf("time %q is no number of seconds", s)
+		return 0, fmt.Errorf("time %q is not a number of seconds", s)
 	case math.IsNaN(f), math.IsInf(f, 0):
 		return 0, fmt.Errorf("time %q is not finite", s)
 	case f < 0:
 		return 0, fmt.Errorf("time %q is negative", s)
 	case f > MaxSeconds:
-		return 0, fmt.Errorf("time %q is over the limit of %g seconds", s, float64(MaxSeconds))
+		return 0, fmt.Errorf("time %q exceeds the limit of %g seconds", s, float64(MaxSeconds))
 	}
 	return Time(math.Round(f * 1e9)), nil
 }
@@ -92,7 +92,7 @@ func ParseColumns(s string) (Columns, error) {
 		case !ok || column == "":
 			errs = append(errs, fmt.Errorf("trace columns: %q: want NAME=COLUMN", part))
 		case field == nil:
-			errs = append(errs, fmt.Errorf("trace columns: %q is none of id, app, create, delete", name))
+			errs = append(errs, fmt.Errorf("trace columns: unknown name %q: want id, app, create or delete", name))
 		case seen[name]:
 			errs = append(errs, fmt.Errorf("trace columns: %s is given twice", name))
 		default:

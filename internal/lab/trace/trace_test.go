@@ -112,7 +112,7 @@ func TestParseColumns(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	_, err = trace.ParseColumns("id=a,id=b,when=c,app=,delete")
-	for _, want := range []string{"id is given twice", `"when" is none of`, `"app="`, `"delete"`} {
+	for _, want := range []string{"id is given twice", `unknown name "when"`, `"app="`, `"delete"`} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v does not say %s", err, want)
 		}

@@ -11,7 +11,7 @@ import (
 // MaxAge is the promised bound on the age of an answer during an upgrade.
 const MaxAge = 15 * time.Second
 
-// Result is what one roll did. Its keys are a contract: docs/reference/dev-report.md.
+// Result is what one roll did. Its keys are a contract: see `firebreak dev upgrade --help`.
 type Result struct {
 	From        string   `json:"from"` // version
 	To          string   `json:"to"`
@@ -55,19 +55,19 @@ func (r Result) Checks(name string) []lab.Check {
 	check := func(what string, ok bool, failure, format string, args ...any) lab.Check {
 		c := lab.Check{Name: name + ": " + what, OK: ok, Detail: fmt.Sprintf(format, args...)}
 		if !ok && failure != "" {
-			c.Detail += "; the first that failed: " + failure
+			c.Detail += "; first failure: " + failure
 		}
 		return c
 	}
 	q, a, rows := r.Requests, r.Answers, r.Rows
 	return []lab.Check{
 		check("requests", q.Sent > 0 && q.Failed == 0 && q.WrongMachine == 0, q.Failure,
-			"%d through the edges, %d failed, %d went to a wrong machine", q.Sent, q.Failed, q.WrongMachine),
+			"%d sent through the edges, %d failed, %d went to a wrong machine", q.Sent, q.Failed, q.WrongMachine),
 		check("answers", a.Calls > 0 && a.Failed == 0 && a.OldestSeconds <= MaxAge.Seconds(), a.Failure,
-			"%d writes and queries, %d failed; the oldest answer was %.2f s old", a.Calls, a.Failed, a.OldestSeconds),
+			"%d writes and queries, %d failed; the stalest answer was %.2f s old", a.Calls, a.Failed, a.OldestSeconds),
 		check("rows", rows.Live > 0 && rows.Lost == 0 && rows.Returned == 0, "",
-			"%d of %d are lost, %d of %d deleted ones are back", rows.Lost, rows.Live, rows.Returned, rows.Deleted),
-		check("messages", r.Unknown == 0, "", "nodes of %s skipped %d that they do not know", r.From, r.Unknown),
+			"%d of %d rows were lost, %d of %d deleted rows came back", rows.Lost, rows.Live, rows.Returned, rows.Deleted),
+		check("messages", r.Unknown == 0, "", "nodes running %s skipped %d messages of an unknown type", r.From, r.Unknown),
 	}
 }
 

@@ -108,7 +108,7 @@ type disk string
 const (
 	kept     disk = ""
 	emptied  disk = " on an empty disk"
-	restored disk = " on a checkpoint of the other program"
+	restored disk = " from a checkpoint of the other release"
 )
 
 // diskOf chooses two nodes of the first region that do not keep their database. The first node

@@ -111,7 +111,7 @@ func (w *witness) askRouter(ctx context.Context, n lab.Node) (one Answers, err e
 	a, err := w.audit.AtRouter(ctx, n, w.plan.Spec.Regions)
 	for region, part := range a.Regions {
 		if part.State != "live" && part.State != "stale" {
-			return one, fmt.Errorf("ask %v: region %s is %q: %s", n, region, part.State, part.Detail)
+			return one, fmt.Errorf("query %v: region %s is %q: %s", n, region, part.State, part.Detail)
 		}
 		one.OldestSeconds = max(one.OldestSeconds, part.Age.Seconds())
 	}

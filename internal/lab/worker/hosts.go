@@ -65,7 +65,7 @@ func OpenHosts(ctx context.Context) (*Hosts, error) {
 	lc := net.ListenConfig{Control: loopbackOnly}
 	lis, err := lc.Listen(ctx, "tcp4", ":0")
 	if err != nil {
-		return nil, fmt.Errorf("listener of the machines: %w", err)
+		return nil, fmt.Errorf("open the listener of the simulated machines: %w", err)
 	}
 	return &Hosts{
 		listener: loopback{lis}, port: netip.MustParseAddrPort(lis.Addr().String()).Port(),
@@ -101,7 +101,7 @@ func (l loopback) Accept() (net.Conn, error) {
 // Close closes the listener.
 func (h *Hosts) Close() error {
 	if err := h.listener.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
-		return fmt.Errorf("close the listener of the machines: %w", err)
+		return fmt.Errorf("close the listener of the simulated machines: %w", err)
 	}
 	return nil
 }

@@ -127,7 +127,7 @@ func (p *Platform) Move(ctx context.Context, m lab.Machine, to lab.Place) error 
 }
 
 // ErrMoves is returned for a machine that cannot be moved now.
-var ErrMoves = errors.New("it is on its way already, or has ended")
+var ErrMoves = errors.New("the machine is already moving or was removed")
 
 func (p *Platform) move(ctx context.Context, m lab.Machine, to lab.Place) error {
 	if !p.begin(m) {
@@ -239,7 +239,7 @@ func (p *Platform) Moved() int {
 // Idle waits until no machine moves.
 func (p *Platform) Idle(ctx context.Context) error {
 	if err := lab.WaitFor(ctx, p.changed, func() bool { return p.moving == 0 }); err != nil {
-		return fmt.Errorf("machines are still on their way: %w", err)
+		return fmt.Errorf("machines are still moving: %w", err)
 	}
 	return nil
 }
@@ -311,7 +311,7 @@ func (p *Platform) Target(m lab.Machine, region fleet.Region) (out lab.Place, ok
 // tells the host.
 func (p *Platform) Evacuate(ctx context.Context, gone lab.Place) error {
 	if _, ok := p.Target(lab.Machine{Place: gone}, gone.Region); !ok {
-		return fmt.Errorf("region %s has no other worker than %v", gone.Region, gone)
+		return fmt.Errorf("region %s has no worker other than %v", gone.Region, gone)
 	}
 	p.offers.Lock()
 	lost := p.cfg.Daemons[gone].Lose()

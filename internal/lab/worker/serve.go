@@ -60,9 +60,9 @@ func (h *Hosts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	asked := fleet.App(r.Header.Get(AppHeader))
 	switch {
 	case known == nil:
-		status, a.Refused = StatusUnknown, "it never ran here"
+		status, a.Refused = StatusUnknown, "the machine never ran on this host"
 	case !m.running || asked != "" && asked != m.App: // the machine of the other app is over
-		status, a.Refused, a.StoppedMs = StatusStopped, "it has stopped", time.Since(m.since).Milliseconds()
+		status, a.Refused, a.StoppedMs = StatusStopped, "the machine has stopped", time.Since(m.since).Milliseconds()
 		if !m.told.IsZero() {
 			w.Header().Set(StoppedHeader, strconv.FormatInt(m.told.UnixNano(), 10))
 		}

@@ -51,9 +51,9 @@ func (d *Daemon) inTurn(ctx context.Context, do func(context.Context) error) err
 	switch {
 	case ctx.Err() != nil:
 	case before == nil && err != nil:
-		d.cfg.Progress(fmt.Sprintf("worker %v cannot tell its node: %v; it will reconcile", d.cfg.Place, err))
+		d.cfg.Progress(fmt.Sprintf("worker %v cannot publish to its node: %v; it will reconcile later", d.cfg.Place, err))
 	case before != nil && err == nil:
-		d.cfg.Progress(fmt.Sprintf("worker %v has reconciled", d.cfg.Place))
+		d.cfg.Progress(fmt.Sprintf("worker %v has reconciled its machines with its node", d.cfg.Place))
 	}
 	return err
 }

@@ -44,7 +44,7 @@ type Server struct {
 func Listen(dir string, do func(ctx context.Context, words []string, say func(string)) error) (*Server, error) {
 	d, path, err := short(dir)
 	if err != nil {
-		return nil, fmt.Errorf("socket of dev ctl: %w", err)
+		return nil, fmt.Errorf("dev ctl socket: %w", err)
 	}
 	if err = os.Remove(path); err == nil || errors.Is(err, fs.ErrNotExist) {
 		var lis *net.UnixListener
@@ -55,7 +55,7 @@ func Listen(dir string, do func(ctx context.Context, words []string, say func(st
 			err = errors.Join(err, lis.Close())
 		}
 	}
-	return nil, errors.Join(fmt.Errorf("socket of dev ctl: %w", err), d.Close())
+	return nil, errors.Join(fmt.Errorf("dev ctl socket: %w", err), d.Close())
 }
 
 // short opens dir and returns a path of the socket that is short enough for
@@ -89,7 +89,7 @@ func (s *Server) Run(ctx context.Context) error {
 			if ctx.Err() != nil {
 				return nil
 			}
-			return fmt.Errorf("socket of dev ctl: %w", err)
+			return fmt.Errorf("dev ctl socket: %w", err)
 		}
 		calls.Go(func() { s.serve(ctx, conn) })
 	}
@@ -134,10 +134,10 @@ func (s *Server) serve(ctx context.Context, conn *net.UnixConn) {
 }
 
 // ErrNone means that no dev runs on the directory.
-var ErrNone = errors.New("no dev runs there")
+var ErrNone = errors.New("no dev fleet is running there")
 
 // errCut means that dev went away before it was done.
-var errCut = errors.New("dev ended before the command was done")
+var errCut = errors.New("firebreak dev exited before the command finished")
 
 // Call sends a command to the dev that uses a directory, and calls say with each message.
 func Call(ctx context.Context, dir string, words []string, say func(string)) error {
