@@ -1,6 +1,7 @@
 package internal
 
 import (
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -124,5 +125,48 @@ func TestArchitectureFitsOnAFewPages(t *testing.T) {
 	}
 	if n := strings.Count(string(data), "\n"); n > 250 {
 		t.Errorf("docs/architecture.md has %d lines, want at most 250", n)
+	}
+}
+
+// manual returns the README and the pages below docs, by path.
+func manual(t *testing.T) map[string]string {
+	t.Helper()
+	pages := markdown(t)
+	maps.DeleteFunc(pages, func(path, _ string) bool {
+		return path != filepath.Join(root, "README.md") && !strings.HasPrefix(path, filepath.Join(root, "docs"))
+	})
+	return pages
+}
+
+func TestManualStaysShort(t *testing.T) {
+	words := 0
+	for _, text := range manual(t) {
+		words += len(strings.Fields(text))
+	}
+	if words > 35000 {
+		t.Errorf("the manual has %d words, want at most 35,000: move details to --help or to package comments", words)
+	}
+}
+
+func TestEveryPageIsInTheIndex(t *testing.T) {
+	pages := manual(t)
+	index := pages[filepath.Join(root, "docs/README.md")] + pages[filepath.Join(root, "docs/when-it-is-down.md")]
+	for path := range pages {
+		name := strings.TrimPrefix(path, filepath.Join(root, "docs")+"/")
+		if filepath.Base(name) != "README.md" && filepath.Dir(name) != "adr" && !strings.Contains(index, "("+name) {
+			t.Errorf("docs/README.md does not link to %s", name)
+		}
+	}
+}
+
+// Releases have numbers. The outputs of the claims name the build that printed them.
+func TestOnlyTheTableOfReleasesNamesCommits(t *testing.T) {
+	commit := regexp.MustCompile(`\b[0-9a-f]{7,8}\b`)
+	for path, text := range manual(t) {
+		for _, word := range commit.FindAllString(code.ReplaceAllString(text, ""), -1) {
+			if filepath.Base(path) != "upgrade.md" && strings.ContainsAny(word, "0123456789") {
+				t.Errorf("%s names the commit %s: write the number of the release", path, word)
+			}
+		}
 	}
 }

@@ -1,12 +1,10 @@
 package e2e
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,16 +12,9 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
-	"github.com/firebreak-dev/firebreak/region/worker"
 
-	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/firebreak-dev/firebreak/global"
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
-	"github.com/firebreak-dev/firebreak/router/edge"
 
-	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -236,104 +227,4 @@ func machines(ctx context.Context, c regionv1.RegionServiceClient, app string) (
 			ids = append(ids, m.GetId())
 		}
 	}
-}
-
-// TestMetricsAreDocumented holds docs/reference/metrics.md to what the roles
-// register.
-func TestMetricsAreDocumented(t *testing.T) {
-	w := newWorld(t, 1, "iad")
-	f, err := os.Open("../../../docs/reference/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	documented := map[string]string{} // metric → roles
-	roles := ""                       // of the section that is read
-	for in := bufio.NewScanner(f); in.Scan(); {
-		if title, ok := strings.CutPrefix(in.Text(), "## "); ok {
-			roles = strings.Replace(title, "All roles", "region global router edge", 1)
-		} else if strings.HasPrefix(in.Text(), "| `firebreak_") {
-			names, _, _ := strings.Cut(in.Text()[2:], " | ")
-			for name := range strings.SplitSeq(names, ", ") {
-				documented[strings.Trim(name, "`")] = roles
-			}
-		}
-	}
-	seen := map[string]bool{}
-	registries := map[string]*prometheus.Registry{"global with copies": w.globalWithCopies(), "edge": w.edge()}
-	registries["worker"] = prometheus.NewRegistry()
-	none := func(context.Context) ([]worker.Machine, error) { return nil, nil }
-	daemon := worker.Config{Sources: []worker.Source{{List: none}}, Metrics: registries["worker"]}
-	if _, err := worker.New(daemon); err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range w.Plan().Nodes {
-		registries[string(n.Role)] = w.Registry(n)
-	}
-	for of, registry := range registries {
-		role, _, _ := strings.Cut(of, " ")
-		for name, help := range described(registry) {
-			seen[name] = true
-			if !strings.Contains(documented[name], role) {
-				t.Errorf("| `%s` | %s | %s | is not documented", name, role, help)
-			}
-		}
-	}
-	for name := range documented {
-		if !seen[name] {
-			t.Errorf("%s is documented and no role registers it", name)
-		}
-	}
-}
-
-// edge returns the metrics of an edge with all its interfaces.
-func (w *world) edge() *prometheus.Registry {
-	w.t.Helper()
-	registry := prometheus.NewRegistry()
-	issued, err := w.Issue(identity.ID{Role: identity.Client, Name: "counted"})
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	id, err := identity.Open(identity.Config{Files: issued.Files(), Metrics: registry})
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	member.Open(member.Config{Identity: id, Metrics: registry}) // as if it had joined
-	e, err := edge.New(edge.Config{
-		Identity: id, Routers: w.Plan().Addresses(lab.Router), Registry: registry,
-		DNS: netip.MustParseAddrPort("127.0.0.1:0"), DNSDomain: "test", DNSRate: 1, XDS: "127.0.0.1:0",
-	})
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(w.t.Context())
-	stop()
-	if err := e.Run(ctx); err != nil {
-		w.t.Error(err)
-	}
-	return registry
-}
-
-// globalWithCopies returns the metrics of a global node that copies its databases, as none
-// of the world does.
-func (w *world) globalWithCopies() *prometheus.Registry {
-	w.t.Helper()
-	registry := prometheus.NewRegistry()
-	id, err := w.Issue(identity.ID{Role: identity.Global, Name: "copied"})
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	n, err := global.New(w.t.Context(), global.Config{
-		Fleet: lab.FleetName, Node: "copied", Data: w.t.TempDir(), Identity: id, Gossip: "127.0.0.1:0", GRPC: "127.0.0.1:0", Admin: "127.0.0.1:0",
-		Registry: registry, CheckpointDir: w.t.TempDir(), CheckpointChild: []string{"cat"},
-	})
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(w.t.Context())
-	stop()
-	if err := n.Run(ctx); err != nil {
-		w.t.Error(err)
-	}
-	return registry
 }

@@ -23,7 +23,7 @@ import (
 
 const guides = "../../../../docs/guides"
 
-// page is a page of a chain: its blocks go on in the shell of the page before.
+// page is a page of a chain: it finds the fleet as the page before has left it.
 type page struct {
 	name  string
 	host  string   // runs on this host, if it is for the shell of one
@@ -209,7 +209,6 @@ var demoPages = []page{
 	{name: "migrate.md"},
 	{name: "dev.md"},
 	{name: "worker-daemon.md", means: []string{"/tmp/workerd.db", "$PWD/workerd.db", "go run ./deploy/examples/workerd", "workerd"}},
-	{name: "containment.md"},
 }
 
 // terminals plays both: dev runs until the next one starts, or until it ends by

@@ -31,11 +31,10 @@ var tokenPages = []page{
 	{name: "checkpoints.md", host: "iad-1", means: []string{
 		"--node w1", "--node iad-1",
 		"--at 2026-11-25T13:00:00Z", `--at "$(date -u +%FT%TZ)"`,
-		"--to copy.db", "--to second.db",
 	}},
 	{name: "replace-authority.md", before: startTraffic, after: stopTraffic},
 	{
-		name: "operate.md", means: []string{"sleep 8", "sleep 2"},
+		name: "operate.md",
 		after: `ssh root@iad-1 firebreak machine get m-1 # though the region's first host has lost its disk
 			until firebreak region list --json | grep 192.0.2.14:7401; do sleep 1; done # iad-4 replaces a gateway`,
 	},
@@ -45,8 +44,7 @@ var tokenPages = []page{
 	done`},
 	{name: "upgrade.md", means: []string{
 		"apt install --allow-downgrades ./firebreak_OLD.deb", "ln -sf " + previous + " /usr/bin/firebreak",
-		// From this version: there is no copy of before.
-		"firebreak checkpoint discard", "'touch /var/lib/firebreak/region/node.db.format5 && firebreak checkpoint discard'",
+		"sleep 8", "sleep 2",
 	}},
 	{
 		name:   "certificates.md",
@@ -90,7 +88,7 @@ func TestGuidesForRealHostsWorkAsPasted(t *testing.T) {
 }
 
 func TestGuideForYourOwnAuthorityWorksAsPasted(t *testing.T) {
-	onHosts(t, "laptop", byHandPages, "72471ec")
+	onHosts(t, "laptop", byHandPages, "0.3.0")
 }
 
 func TestTheSetUpOnlyInitsAndJoins(t *testing.T) {
@@ -133,7 +131,10 @@ func onHosts(t *testing.T, reader string, pages []page, want ...string) {
 	if err := buildPrevious(); err != nil {
 		t.Fatal(err)
 	}
-	text := "PS4='+ ${SECONDS}s '; set -x\n" + script(t, pages)
+	text := "PS4='+ ${SECONDS}s '; set -x\n"
+	for _, p := range pages { // each page stands alone, so it gets a new shell and an empty directory
+		text += "(\ncd \"$(mktemp -d -p \"$HOME\")\"\n" + script(t, []page{p}) + ")\n"
+	}
 	if err := os.WriteFile(filepath.Join(dir, "script"), []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ firebreak() { [ "$FAULT $last" != "trouble h2" ] || return 4; }
 
 func TestRestartStopsAtTheFirstHostThatDoesNotComeBack(t *testing.T) {
 	need(t, "bash")
-	function := regexp.MustCompile(`(?ms)^restart\(\) \{.*?^\}\n`).FindString(script(t, []page{{name: "operate.md"}}))
+	function := regexp.MustCompile(`(?ms)^restart\(\) \{.*?^\}\n`).FindString(script(t, []page{{name: "upgrade.md"}}))
 	for fault, want := range map[string][]string{"none": {"h1", "h2", "h3"}, "key": {"h1"}, "start": {"h1", "h2"}, "trouble": {"h1", "h2"}} {
 		// Without -e, as in a reader's shell.
 		out, err := exec.CommandContext(t.Context(), "bash", "-c", "FAULT="+fault+brokenFleet+function+"restart region h1 h2 h3").CombinedOutput()
