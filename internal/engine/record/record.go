@@ -1,15 +1,3 @@
-// Package record defines what nodes replicate. A Record is one whole row, or the
-// tombstone of a deleted one. Of two records of a shared or ranked row the one with the
-// higher rank wins, whole, in whatever order they arrive. Owned rows need no rank: the
-// latest copy of their node's rows counts.
-//
-// A node numbers its changesets within each Incarnation, which is one start of it. What
-// a node has received is the Position of every other node, and a version Vector for
-// shared rows.
-//
-// The package also fixes the bytes that must never change by accident: keys,
-// cells, ids, ranks and content hashes. docs/internals/records.md describes them,
-// and a test holds its examples.
 package record
 
 import (
@@ -195,7 +183,7 @@ func EachCell(b string, fn func(Cell)) error {
 		}
 		id := ColumnID(beUint64(b))
 		if !first && id <= last {
-			return errors.New("cells: column ids do not ascend")
+			return errors.New("cells: column ids are not in ascending order")
 		}
 		v, rest, err := readValue(b[8:])
 		if err != nil {

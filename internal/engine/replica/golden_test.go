@@ -9,7 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 )
 
-// Nodes of several versions exchange these bytes: docs/internals/replication.md.
+// Nodes of several versions exchange these bytes: see doc.go.
 func TestFramesAreThoseOfEveryVersion(t *testing.T) {
 	key, err := record.EncodeKey(record.Of("w1"), record.Of(7))
 	if err != nil {

@@ -1,14 +1,3 @@
-// Package replica decides when a node asks a peer for changesets that it lacks. A Core does
-// so for one node, or for one lane of it. It is a pure value: its methods tell it what
-// happened and when, and Ready returns what to do. It has no goroutine, clock or I/O.
-// Package runner drives it with a store and a mesh, and the simulator with its own.
-//
-// A node sends each of its changesets once to every connected peer. Three things show that
-// one was lost: the next changeset of the same node does not follow, a peer connects, or the
-// digests of two nodes differ. The node then waits a moment, in case the changeset is only
-// late, and asks one peer for all that it lacks (store.Question).
-//
-// The protocol is described in docs/internals/replication.md.
 package replica
 
 import (

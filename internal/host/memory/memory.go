@@ -2,7 +2,11 @@
 // over.
 //
 // Go collects garbage when its heap has doubled, so a process that falls quiet keeps up to twice its
-// largest heap for minutes. The C library keeps what SQLite has freed for ever.
+// largest heap for minutes. The C library keeps what SQLite has freed forever.
+//
+// [Tighten] also limits the growth of the heap between two collections. While a process allocates
+// little, its heap grows by 15 % or 8 MiB, whichever is more. Under load it may double, or grow by
+// 35 % on a global node. GOGC in the environment replaces that rule.
 package memory
 
 import (

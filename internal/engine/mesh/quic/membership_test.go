@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 )
 
-// steps are the rows of the table in docs/internals/mesh.md, with the values of a cluster.
+// steps are the rows of the table in the package comment, with the values of a cluster.
 func (t tuning) steps() []string {
 	suspicion := time.Duration(t.suspicionMult) * t.probeInterval
 	return []string{
@@ -28,17 +28,22 @@ func (t tuning) steps() []string {
 	}
 }
 
-func TestThePageHasTheTimesOfMembership(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/internals/mesh.md")
+func TestThePackageCommentHasTheTimesOfMembership(t *testing.T) {
+	source, err := os.ReadFile("doc.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	region, global := tuningOf("region/iad"), tuningOf("global")
-	_, table, _ := strings.Cut(string(page), "|---|---|---|\n")
-	rows := strings.Split(table, "\n")
+	_, table, _ := strings.Cut(string(source), "//\tstep ")
+	table, _, _ = strings.Cut(table, "\n//\n")
+	rows := strings.Split(table, "\n")[1:] // without the heading
+	if len(rows) != len(region.steps()) {
+		t.Fatalf("the table has %d rows, want %d", len(rows), len(region.steps()))
+	}
 	for i, want := range region.steps() {
-		if want = fmt.Sprintf(" | %s | %s |", want, global.steps()[i]); !strings.HasSuffix(rows[i], want) {
-			t.Errorf("row %q, want %q at its end", rows[i], want)
+		row := strings.Join(strings.Fields(rows[i]), " ")
+		if want = " " + want + " " + global.steps()[i]; !strings.HasSuffix(row, want) {
+			t.Errorf("row %q, want %q at its end", row, want)
 		}
 	}
 	for _, want := range []string{fmt.Sprintf("%d others are asked", region.indirectProbes), fmt.Sprintf("to %d random nodes", region.fanOut)} {

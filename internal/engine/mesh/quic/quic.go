@@ -1,26 +1,3 @@
-// Package quic implements package mesh: one UDP port, QUIC with mutual TLS, and
-// memberlist over the same connections. Every node keeps one connection to every live
-// peer.
-//
-// A peer must first prove with its certificate that it is a node of this fleet and
-// cluster. The first message on a connection is the hello. Nothing else is read until
-// fleet, cluster, generation, protocol version and name in it match. If not, the
-// connection is closed with a reason that both sides log. So two clusters cannot merge.
-// Of two live processes with the same name, the second one is refused; a process can
-// take the name of a dead one.
-//
-// Frames that fit into a UDP packet are sent as one packet without acknowledgement: they
-// can be lost or arrive in another order. Larger frames share one stream per connection.
-// They are lost only if the send queue is full, which Send reports, or if the connection
-// ends.
-//
-// The node connects to all peers that the membership calls alive, and closes connections
-// to dead ones. It keeps trying to reach lost seeds and peers, so a partition heals
-// however long it lasted.
-//
-// A frame goes from [Mesh.Send] through the sender to the peer's receiver, which calls the
-// handler. The peerTable has the state of all peers and never waits. The connector makes
-// links. The maintainer and the rejoiner decide when.
 package quic
 
 import (
@@ -189,7 +166,7 @@ func (m *Mesh) SetGateway(address string) {
 // *DuplicateNameError if another live node has this node's name.
 func (m *Mesh) Run(ctx context.Context, h mesh.Handler) error {
 	if m.ran.Swap(true) {
-		return errors.New("mesh: Run was called before, or Close")
+		return errors.New("mesh: Run or Close was already called")
 	}
 	now := time.Now()
 	m.receiver.handler, m.refusals.started, m.rejoiner.started = h, now, now
@@ -237,7 +214,7 @@ func (m *Mesh) announceLeaving(ml *memberlist.Memberlist) {
 	}
 	for _, err := range []error{ml.UpdateNode(wait), ml.Leave(wait), ml.Shutdown()} {
 		if err != nil {
-			m.log.Debug("farewell", "err", err) // peers will notice anyway
+			m.log.Debug("cannot announce that this node is leaving", "err", err) // peers will notice anyway
 		}
 	}
 }
@@ -254,7 +231,7 @@ func (m *Mesh) announceSelf(ctx context.Context, ml *memberlist.Memberlist) {
 			l.sendControl(controlHello, m.self.hello())
 		}
 		if err := ml.UpdateNode(time.Second); err != nil {
-			m.log.Debug("announce this node's new data", "err", err) // gossip repeats it
+			m.log.Debug("cannot announce this node's changed metadata yet", "err", err) // gossip repeats it
 		}
 	}
 }

@@ -23,7 +23,7 @@ var (
 	}
 )
 
-// The messages of docs/internals/mesh.md. Their bytes change only with the protocol.
+// The messages that doc.go describes. Their bytes change only with the protocol.
 func TestWireBytesAreTheDocumentedOnes(t *testing.T) {
 	for _, g := range []struct {
 		name string

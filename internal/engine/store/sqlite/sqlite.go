@@ -1,30 +1,3 @@
-// Package sqlite implements the store of a real node: one SQLite database in WAL mode, which one
-// process has open.
-//
-// Replicated tables are ordinary tables under their own names, which any tool can read while the
-// node runs. Beside each is a table with metadata, which is empty for most owned tables. Names of
-// internal tables start with _fb_, and with _fb_local_ if their rows are not replicated. The log
-// (_fb_log) has every changeset, of this node and of others, in order of arrival. It serves peers
-// that are a little behind, watches, and the next start of this node.
-//
-// One connection writes, under the write lock: see writer. Update records what its function
-// writes. For users' SQL, triggers do so. They call a function that only the writing connection
-// has, so another program cannot change a replicated table unnoticed. Readers have connections of
-// their own.
-//
-// A write takes this way:
-//
-//	Update, Exec  run the transaction (local.go)
-//	commitLocal   make a changeset of the rows that changed
-//	commit        write the log and commit, for all waiting writes (write.go)
-//	publish       pass the changeset to feeds, and to replication, which pushes it
-//	Push          at each peer: merge the changeset (push.go, merge.go)
-//
-// Package ddl decides how the tables of users change, and when. This package carries that out: see
-// catalogue.
-//
-// If the disk fails, writes return its error. After a failed fsync, when it is unknown what is
-// durable, the store refuses all further writes (see [DB.Failed]), and the process should end.
 package sqlite
 
 import (
