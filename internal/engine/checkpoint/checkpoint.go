@@ -1,14 +1,14 @@
 // Package checkpoint copies a node's database continuously, so that it can be
 // restored as of a point in time.
 //
-// Litestream makes the copies. It uses its own build of SQLite, and two builds
+// Litestream makes the checkpoints. It uses its own build of SQLite, and two builds
 // that open one file in one process corrupt it. So Litestream runs in a child
 // process of the same binary (package child), which the Supervisor of the node
 // controls. It kills a child that sends no status or lets the database's
 // write-ahead log (WAL) grow too long, restarts the WAL, and then starts
-// another child. If the child crashes, only the copies of a moment are missing.
+// another child. If the child crashes, only the checkpoints of a moment are missing.
 //
 // Every incarnation of a node copies to its own folder, named by node, boot and
 // random bits. So two processes with the same node name never write to the same
-// chain of copies, and no lease is needed.
+// chain of checkpoints, and no lease is needed.
 package checkpoint

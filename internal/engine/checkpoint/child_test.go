@@ -97,7 +97,7 @@ func openStoreOf(ctx context.Context, path, node string) (*sqlite.DB, error) {
 func TestAProcessOpensDatabasesWithOneSQLiteOnly(t *testing.T) {
 	for _, what := range []string{"both", "reverse"} {
 		out, err := runChild(t, what, t.TempDir())
-		if err == nil || !strings.Contains(out, "may open no database in this process") {
+		if err == nil || !strings.Contains(out, "must not open a database in this process") {
 			t.Errorf("%s: %v: %s", what, err, out)
 		}
 	}

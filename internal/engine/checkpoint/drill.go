@@ -19,18 +19,18 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 )
 
-// A drill restores a copy to check that it works. Each node does it regularly,
+// A drill restores a checkpoint to check that it works. Each node does it regularly,
 // in a child process and a directory next to the database.
 
 // drillResult is the result of the last drill. It is saved for the next start of
 // the node.
 type drillResult struct {
 	At      time.Time `json:"at"`                // end of the drill
-	Sound   time.Time `json:"sound"`             // end of the last drill that found an intact copy; zero if there is none
+	Sound   time.Time `json:"sound"`             // end of the last drill that found an intact checkpoint; zero if there is none
 	Trouble string    `json:"trouble,omitempty"` // what was wrong in the last drill; empty if nothing was
 
-	Unread time.Time `json:"unread,omitzero"` // since when no copy could be read; zero if the last attempt succeeded
-	Why    string    `json:"why,omitempty"`   // why no copy could be read
+	Unread time.Time `json:"unread,omitzero"` // since when no checkpoint could be read; zero if the last attempt succeeded
+	Why    string    `json:"why,omitempty"`   // why no checkpoint could be read
 }
 
 const (
@@ -40,7 +40,7 @@ const (
 )
 
 // noResultCodes lists the exit codes of drills without a result: the storage did not
-// answer, or has no copies yet.
+// answer, or has no checkpoints yet.
 var noResultCodes = map[int]bool{3: true, 5: true}
 
 func (s *Supervisor) drillFile() string { return s.cfg.State + "-drill.json" }
@@ -59,7 +59,7 @@ func (s *Supervisor) runDrills(ctx context.Context) error {
 			return nil
 		}
 		if !found {
-			s.cfg.Logger.Warn("no copy could be restored to check it", "err", err)
+			s.cfg.Logger.Warn("restore test could not read any checkpoint", "err", err)
 			if last.Unread.IsZero() {
 				last.Unread = time.Now()
 			}
@@ -71,7 +71,7 @@ func (s *Supervisor) runDrills(ctx context.Context) error {
 		last.At, last.Trouble, last.Unread, last.Why = time.Now(), "", time.Time{}, ""
 		if err != nil {
 			last.Trouble = err.Error()
-			s.cfg.Logger.Error("a copy that was restored to check it is not sound", "err", err)
+			s.cfg.Logger.Error("restore test found a damaged checkpoint", "err", err)
 		} else {
 			last.Sound = last.At
 		}
@@ -89,12 +89,12 @@ func (s *Supervisor) saveDrill(last drillResult) {
 		err = renameio.WriteFile(s.drillFile(), b, 0o600)
 	}
 	if err != nil {
-		s.cfg.Logger.Warn("could not write down the last drill", "err", err)
+		s.cfg.Logger.Warn("cannot save the result of the restore test", "err", err)
 	}
 }
 
-// drill restores a copy. found is false if no copy could be read; err then says
-// why. Otherwise err says what is wrong with the copy, or is nil.
+// drill restores a checkpoint. found is false if no checkpoint could be read; err then says
+// why. Otherwise err says what is wrong with the checkpoint, or is nil.
 func (s *Supervisor) drill(ctx context.Context) (found bool, err error) {
 	scratch := filepath.Join(filepath.Dir(s.cfg.State), filepath.Base(s.cfg.State)+"-drill")
 	if err := errors.Join(os.RemoveAll(scratch), os.Mkdir(scratch, 0o700)); err != nil {
@@ -114,7 +114,7 @@ func (s *Supervisor) drill(ctx context.Context) (found bool, err error) {
 	if err := cmd.Wait(); err != nil {
 		return !noResultCodes[cmd.ProcessState.ExitCode()], fmt.Errorf("%w: %s", err, strings.TrimSpace(string(said.b)))
 	}
-	s.cfg.Logger.Info("a copy was restored to check it", "found", strings.TrimSpace(out.String()))
+	s.cfg.Logger.Info("restore test of a checkpoint passed", "found", strings.TrimSpace(out.String()))
 	return true, nil
 }
 

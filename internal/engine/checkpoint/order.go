@@ -14,17 +14,17 @@ type Order struct {
 	To       string             // address of the storage
 	Writer   record.Incarnation // incarnation whose database is copied
 	State    string             // directory for the child's own files
-	Every    time.Duration      // interval between copies
+	Every    time.Duration      // interval between checkpoints
 	Mark     time.Duration      // minimum interval between writes of complete.json
 	Patience time.Duration      // how long a disk or the storage may fail before it is reported; a busy database fails now and then
 }
 
 // ChildStatus is a child's status. The child writes it as one line of JSON to its
-// standard output about once a second, also during a long copy.
+// standard output about once a second, also during a long checkpoint.
 type ChildStatus struct {
-	Copied   uint64    // number of the last transaction in the chain; zero before the first copy
+	Copied   uint64    // number of the last transaction in the chain; zero before the first checkpoint
 	Complete time.Time // everything written before this time is in the chain
 	Trouble  string    // why nothing was copied recently; empty if all is well
-	Kept     string    // why old copies could not be removed; empty if they could
+	Kept     string    // why old checkpoints could not be removed; empty if they could
 	Survives string    // see address.Address.Survives
 }

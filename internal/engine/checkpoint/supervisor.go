@@ -40,16 +40,16 @@ type Config struct {
 	Store    Store           // the store that has the database open
 	Command  []string        // command that runs a child; required
 	Env      []string        // additional environment for children and drills
-	Every    time.Duration   // interval between copies; zero means 1s, or 5s for object storage, where each request costs money
-	MaxLog   int64           // size of the WAL at which the child is killed, in bytes; four times as much before the first copy; zero means 256 MiB
+	Every    time.Duration   // interval between checkpoints; zero means 1s, or 5s for object storage, where each request costs money
+	MaxLog   int64           // size of the WAL at which the child is killed, in bytes; four times as much before the first checkpoint; zero means 256 MiB
 	Silence  time.Duration   // how long the child may send no status before it is killed; zero means 10s
 	Patience time.Duration   // how long the storage may fail before an alarm; zero means 10s
-	Late     time.Duration   // age of the newest copy that raises an alarm; zero means 10m
+	Late     time.Duration   // age of the newest checkpoint that raises an alarm; zero means 10m
 	Logger   *slog.Logger    // nil discards
 
-	Drill      []string      // command that restores and checks a copy; empty disables drills
+	Drill      []string      // command that restores and checks a checkpoint; empty disables drills
 	DrillEvery time.Duration // interval between drills; zero means 24h
-	Unread     time.Duration // how long no copy could be read before an alarm; zero means 24h
+	Unread     time.Duration // how long no checkpoint could be read before an alarm; zero means 24h
 
 	Metrics prometheus.Registerer // nil leaves metrics unregistered
 }
@@ -109,17 +109,17 @@ func New(cfg Config) (*Supervisor, error) {
 	return s, nil
 }
 
-// Status describes the copies of a node's database.
+// Status describes the checkpoints of a node's database.
 type Status struct {
 	To       string    // address of the storage
-	Complete time.Time // everything written before this time is copied; zero before the first copy
-	Restored time.Time // when a drill last found an intact copy; zero if never
-	Survives string    // the largest loss that the copies survive: see address.Address.Survives
+	Complete time.Time // everything written before this time is copied; zero before the first checkpoint
+	Restored time.Time // when a drill last found an intact checkpoint; zero if never
+	Survives string    // the largest loss that the checkpoints survive: see address.Address.Survives
 
 	// Problems for an operator to fix; each is empty if all is well.
 	Trouble string // see Supervisor.Trouble
-	Unread  string // since when no drill could read a copy, and why
-	Unsound string // when a drill found a damaged copy, and how it is damaged
+	Unread  string // since when no drill could read a checkpoint, and why
+	Unsound string // when a drill found a damaged checkpoint, and how it is damaged
 }
 
 // Proto converts the status to the message that nodes send.
@@ -149,7 +149,7 @@ func (s *Supervisor) Status() Status {
 	return out
 }
 
-// Trouble says why there are no recent copies, or why old ones are not removed.
+// Trouble says why there are no recent checkpoints, or why old ones are not removed.
 // It returns "" if all is well.
 func (s *Supervisor) Trouble() string {
 	if t := s.trouble.Load(); t != nil {
@@ -187,8 +187,8 @@ func (s *Supervisor) superviseChildren(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		s.setTrouble(fmt.Sprintf("no checkpoints are made: %v", err))
-		s.cfg.Logger.Warn("checkpoint child ended", "err", err, "after", time.Since(start).Round(time.Millisecond))
+		s.setTrouble(fmt.Sprintf("checkpoints are failing: %v", err))
+		s.cfg.Logger.Warn("checkpoint process exited", "err", err, "after", time.Since(start).Round(time.Millisecond))
 		s.metrics.ended.WithLabelValues(endReason(err)).Inc()
 		s.restartLog(ctx)
 		if time.Since(start) > time.Minute {
@@ -231,8 +231,8 @@ func (s *Supervisor) order(w record.Incarnation) Order {
 
 // Reasons for killing a child.
 var (
-	errSilent  = errors.New("the child was silent for too long")
-	errLongLog = errors.New("the database's log has grown too long")
+	errSilent  = errors.New("the checkpoint process stopped responding")
+	errLongLog = errors.New("the database's write-ahead log has grown too large")
 )
 
 // runChild runs one child until it ends or must be killed.
@@ -304,11 +304,11 @@ func (s *Supervisor) monitorChild(ctx context.Context, lines <-chan ChildStatus)
 				limit, good = s.cfg.MaxLog, l.Complete
 			}
 			if late := time.Since(good).Round(time.Second); l.Trouble != "" {
-				s.setTrouble(fmt.Sprintf("no checkpoints are made, for %v: %s", late, l.Trouble))
+				s.setTrouble(fmt.Sprintf("checkpoints have been failing for %v: %s", late, l.Trouble))
 			} else if late > s.cfg.Late {
-				s.setTrouble(fmt.Sprintf("the checkpoints are %v behind: see what slows %s", late, s.cfg.To.Short()))
+				s.setTrouble(fmt.Sprintf("the checkpoints are %v behind: check why the storage %s is slow", late, s.cfg.To.Short()))
 			} else if l.Kept != "" {
-				s.setTrouble("old checkpoints are not removed, and cost room: " + l.Kept)
+				s.setTrouble("old checkpoints cannot be removed and are using up space: " + l.Kept)
 			} else if l.Copied > 0 {
 				s.trouble.Store(nil)
 			}
@@ -328,8 +328,8 @@ func (s *Supervisor) monitorChild(ctx context.Context, lines <-chan ChildStatus)
 	}
 }
 
-// firstCopyFactor is the factor by which the WAL may be longer before the first copy.
-// The first copy contains the whole database, and a killed child would have to
+// firstCopyFactor is the factor by which the WAL may be longer before the first checkpoint.
+// The first checkpoint contains the whole database, and a killed child would have to
 // start it again.
 const firstCopyFactor = 4
 
@@ -343,15 +343,15 @@ func (s *Supervisor) restartLog(ctx context.Context) {
 	ctx, stop := context.WithTimeout(ctx, restartTime)
 	defer stop()
 	if err := s.cfg.Store.RestartLog(ctx); err != nil {
-		s.cfg.Logger.Warn("log did not start over", "err", err)
+		s.cfg.Logger.Warn("cannot reset the write-ahead log", "err", err)
 	}
 }
 
 func childError(err error, stderr *tail) error {
 	if text := strings.TrimSpace(string(stderr.b)); err != nil && text != "" {
-		return fmt.Errorf("child: %w: %s", err, text)
+		return fmt.Errorf("checkpoint process: %w: %s", err, text)
 	} else if err != nil {
-		return fmt.Errorf("child: %w", err)
+		return fmt.Errorf("checkpoint process: %w", err)
 	}
 	return nil
 }
@@ -366,7 +366,7 @@ const maxTail = 2000
 
 func (t *tail) Write(p []byte) (int, error) {
 	if text := strings.TrimSpace(string(p)); t.log != nil && text != "" {
-		t.log.Warn("the checkpoint child says", "text", text)
+		t.log.Warn("output of the checkpoint process", "text", text)
 	}
 	t.b = append(t.b, p...)
 	t.b = t.b[max(0, len(t.b)-maxTail):]

@@ -286,7 +286,7 @@ func TestCopyOfAnotherNodeIsStripped(t *testing.T) {
 	if db.Incarnation().Node != "w2" {
 		t.Errorf("writes as %v", db.Incarnation())
 	}
-	if _, err := openStoreOf(t.Context(), w.path, "w2"); err == nil || !strings.Contains(err.Error(), `node "w1", wanted "w2"`) {
+	if _, err := openStoreOf(t.Context(), w.path, "w2"); err == nil || !strings.Contains(err.Error(), `node "w1", not "w2"`) {
 		t.Errorf("the file as it was, opened by w2: %v", err)
 	}
 }
@@ -356,8 +356,8 @@ func TestOldCopiesThatCannotBeRemovedAreTold(t *testing.T) {
 	})
 	w := newWorld(t, checkpoint.Config{To: parse(t, server.Address)})
 	w.put("1", "web")
-	eventually(t, "it is told", func() bool { return strings.Contains(w.sup.Trouble(), "old checkpoints are not removed") })
-	if s := w.sup.Status(); !strings.Contains(s.Trouble, "remove objects") || s.Survives != "host" || s.Complete.IsZero() {
+	eventually(t, "it is told", func() bool { return strings.Contains(w.sup.Trouble(), "old checkpoints cannot be removed") })
+	if s := w.sup.Status(); !strings.Contains(s.Trouble, "delete its objects") || s.Survives != "host" || s.Complete.IsZero() {
 		t.Errorf("status %+v", s)
 	}
 }
@@ -373,7 +373,7 @@ func TestSilentChildIsKilled(t *testing.T) {
 	if err := syscall.Kill(first, 0); err == nil {
 		t.Error("the silent child is alive")
 	}
-	if !strings.Contains(w.sup.Trouble(), "silent") {
+	if !strings.Contains(w.sup.Trouble(), "stopped responding") {
 		t.Errorf("trouble: %q", w.sup.Trouble())
 	}
 	w.put("1", "web")
@@ -435,7 +435,7 @@ func TestAnOutageOfTheStorageCostsNoWrite(t *testing.T) {
 	write("the first copy", w.told())
 	for what, fault := range map[string]func(end <-chan struct{}) http.HandlerFunc{
 		"EOF":       func(<-chan struct{}) http.HandlerFunc { return s3test.Gone },
-		"make room": func(<-chan struct{}) http.HandlerFunc { return s3test.Refuse(http.StatusInsufficientStorage, "Full") },
+		"free some space": func(<-chan struct{}) http.HandlerFunc { return s3test.Refuse(http.StatusInsufficientStorage, "Full") },
 		"silence": func(end <-chan struct{}) http.HandlerFunc {
 			return func(w http.ResponseWriter, r *http.Request) { <-end; s3test.Gone(w, r) }
 		},

@@ -24,7 +24,7 @@ var (
 )
 
 // ErrExhausted says that no higher timestamp exists.
-var ErrExhausted = errors.New("no stamp is left before the year 3000")
+var ErrExhausted = errors.New("the logical clock has reached its limit, the year 3000")
 
 // Timestamp is a time of the hybrid clock. Zero is before every other.
 type Timestamp uint64
@@ -66,7 +66,7 @@ func (c *Clock) Last() Timestamp { return c.last }
 func (c *Clock) Next(wall time.Time, seen Timestamp) (Timestamp, error) {
 	next := max(min(At(wall), maxWallTime), c.last+1, seen+1)
 	if next >= maxTimestamp {
-		return 0, fmt.Errorf("stamp after %v: %w", max(c.last, seen).Wall().UTC().Format(time.DateOnly), ErrExhausted)
+		return 0, fmt.Errorf("create a timestamp after %v: %w", max(c.last, seen).Wall().UTC().Format(time.DateOnly), ErrExhausted)
 	}
 	c.last = next
 	return next, nil

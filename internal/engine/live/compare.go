@@ -45,7 +45,7 @@ func (c *comparison) run(ctx context.Context, sql string, extra int, args []reco
 	_, err := c.db.Query(ctx, query(sql, args), func(columns []string, r store.Row) error {
 		if r == nil {
 			if len(columns) != width+extra || !slices.Equal(columns[:width], c.plan.columns) {
-				return fmt.Errorf("its columns are %v now", columns) // column numbers would refer to other columns
+				return fmt.Errorf("the query's columns changed to %v", columns) // column numbers would refer to other columns
 			}
 			return nil
 		}
@@ -71,7 +71,7 @@ func (c *comparison) run(ctx context.Context, sql string, extra int, args []reco
 }
 
 func (c *comparison) tooMany(n int) error {
-	return fmt.Errorf("%w: it has %d rows or more, and may have %d; watch a narrower query", ErrTooLarge, n, c.maxRows)
+	return fmt.Errorf("%w: it has at least %d rows, and the limit is %d; watch a narrower query", ErrTooLarge, n, c.maxRows)
 }
 
 // identity returns the values that identify a row.

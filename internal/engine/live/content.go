@@ -22,9 +22,9 @@ type content struct {
 func (c *content) check(after uint64) error {
 	switch p := c.progress; {
 	case after > p.last:
-		return fmt.Errorf("%w: %d is after %d, the last", ErrFuture, after, p.last)
+		return fmt.Errorf("%w: requested change %d, but the latest is %d", ErrFuture, after, p.last)
 	case after+1 < p.from:
-		return fmt.Errorf("%w: %d is before %d, the oldest", ErrBehind, after+1, p.from)
+		return fmt.Errorf("%w: requested change %d, but the oldest available is %d", ErrBehind, after+1, p.from)
 	}
 	return nil
 }

@@ -47,11 +47,11 @@ var (
 	ErrFuture   = errors.New("no such change yet")
 	ErrBehind   = errors.New("the change is no longer kept")
 	ErrStopping = errors.New("the node is stopping")
-	ErrSchema   = errors.New("the schema changed, and the query must be watched anew")
-	ErrTooLarge = errors.New("the result is over the limit of a watch")
-	ErrFault    = errors.New("the query fails on the rows that there are now, and can be watched anew when it does not")
-	ErrLost     = errors.New("the journal of watches is damaged, and the query must be watched anew")
-	ErrTooMany  = errors.New("this node has as many watches as it may")
+	ErrSchema   = errors.New("the schema changed, so the watch must be started again")
+	ErrTooLarge = errors.New("the query result is over the limit for a watch")
+	ErrFault    = errors.New("the query fails on the current rows; start the watch again once it succeeds")
+	ErrLost     = errors.New("the watch journal is damaged, so the watch must be started again")
+	ErrTooMany  = errors.New("watch limit reached")
 )
 
 // Limits of one watch.
@@ -149,7 +149,7 @@ func New(cfg Config) (*Engine, error) {
 		return nil, err
 	}
 	if anew != "" {
-		cfg.Logger.Warn("earlier watches are forgotten, their clients begin anew", "reason", anew)
+		cfg.Logger.Warn("saved watches were discarded; their clients must start them again", "reason", anew)
 	}
 	e.journal.Store(j)
 	for _, k := range known {
@@ -234,7 +234,7 @@ func (e *Engine) follow(ctx context.Context) error {
 		if !errors.Is(err, store.ErrResync) {
 			return ended(ctx, err)
 		}
-		e.cfg.Logger.Warn("watches fell behind the feed; every query is looked at again")
+		e.cfg.Logger.Warn("watches fell behind the change feed; running all watched queries again")
 	}
 	return nil
 }
@@ -254,7 +254,7 @@ func (e *Engine) continueFrom(from store.Position) {
 	all := e.index.all()
 	for _, of := range e.updates {
 		for u := range of {
-			u.end(fmt.Errorf("%w: the node fell behind its own changes", ErrBehind))
+			u.end(fmt.Errorf("%w: the node could not keep up with its change feed", ErrBehind))
 		}
 	}
 	e.mu.Unlock()
@@ -320,7 +320,7 @@ func (e *Engine) markAffected(entries []store.Entry) {
 func (e *Engine) reserveBytes(grown int) error {
 	if total := e.bytes.Add(int64(grown)); total > int64(e.cfg.MaxBytes) && grown > 0 {
 		e.bytes.Add(int64(-grown))
-		return fmt.Errorf("%w: all watches together may hold %d bytes; watch a narrower query", ErrTooLarge, e.cfg.MaxBytes)
+		return fmt.Errorf("%w: all watches together are limited to %d bytes; watch a narrower query", ErrTooLarge, e.cfg.MaxBytes)
 	}
 	return nil
 }

@@ -89,7 +89,7 @@ func openJournal(path string, keep uint64, onLine func(store.Position) bool) (*j
 		}
 	}
 	if err != nil {
-		anew = "they are damaged: " + err.Error()
+		anew = "the watch journal is damaged: " + err.Error()
 	}
 	if anew == "" {
 		return j, all, "", nil
@@ -181,14 +181,14 @@ func (j *journal) check(onLine func(store.Position) bool) (anew string, err erro
 		case at == nil:
 			return nil // it is empty
 		case machine != "clean" && !j.machineStart().same(parseStart(machine)):
-			anew = "the machine ended without an orderly stop"
+			anew = "the host restarted without a clean shutdown of this node"
 		default:
 			var p store.Position
 			if err := json.Unmarshal(at, &p); err != nil {
 				return err
 			}
 			if !onLine(p) {
-				anew = "the database has another history"
+				anew = "the watch journal does not match the database's history"
 			}
 		}
 		return nil

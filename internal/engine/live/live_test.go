@@ -105,7 +105,7 @@ func TestRefusals(t *testing.T) {
 		"SELECT id FROM m WHERE note < datetime('NOW')": "time of day",
 		"SELECT id, date() FROM m":                      "time of day",
 		"SELECT id FROM m WHERE note = CURRENT_DATE":    "changes without any write",
-		"SELECT name FROM sqlite_schema":                "database's own",
+		"SELECT name FROM sqlite_schema":                "is internal",
 		"SELECT id FROM m WHERE app = ?":                "1 parameters",
 	} {
 		_, err := n.e.Open(n.ctx(), sql, nil)

@@ -18,10 +18,10 @@ func (e *Engine) recoverJournal(ctx context.Context) error {
 		err := e.replaceJournal()
 		if err == nil {
 			e.metrics.renewed.Inc()
-			e.cfg.Logger.Error("the journal of watches was damaged and is begun anew; look at the disk", "path", e.cfg.Path)
+			e.cfg.Logger.Error("the watch journal was damaged and has been recreated; check the disk", "path", e.cfg.Path)
 			continue
 		}
-		e.cfg.Logger.Error("the damaged journal of watches cannot be begun anew yet; no query can be watched", "err", err)
+		e.cfg.Logger.Error("cannot recreate the damaged watch journal yet; queries cannot be watched until then", "err", err)
 		if backoff.Wait(ctx, sweepEvery) != nil {
 			return nil
 		}

@@ -277,7 +277,7 @@ func (e *Engine) forget(w *Watch) {
 		return
 	}
 	if err := e.currentJournal().drop(w.id); err != nil {
-		e.cfg.Logger.Warn("a forgotten watch stays in the journal", "err", err)
+		e.cfg.Logger.Warn("cannot remove a discarded watch from the watch journal", "err", err)
 	}
 }
 
@@ -302,7 +302,7 @@ func (e *Engine) makeRoom() error {
 	case !full:
 		return nil
 	case oldest == nil:
-		return fmt.Errorf("%w: %d, all of them read", ErrTooMany, e.cfg.Watches)
+		return fmt.Errorf("%w (%d), and every watch has a client: close some, or use another node", ErrTooMany, e.cfg.Watches)
 	}
 	e.forget(oldest)
 	return nil

@@ -67,14 +67,14 @@ func (e *Engine) newPlan(ctx context.Context, sql string, args []record.Value) (
 		return nil, &RefusedError{err.Error()}
 	}
 	if keyword != "SELECT" && keyword != "WITH" && keyword != "VALUES" {
-		return nil, refused("only a SELECT can be watched, and this is %s", keyword)
+		return nil, refused("only a SELECT can be watched, not %s", keyword)
 	}
 	d, err := e.descriptions.describe(ctx, stmt)
 	if err != nil {
 		return nil, describeError(err)
 	}
 	if d.Parameters != len(args) {
-		return nil, refused("the statement has %d parameters, %d values are given", d.Parameters, len(args))
+		return nil, refused("the statement has %d parameters, but %d values were given", d.Parameters, len(args))
 	}
 	tables, err := dependencies(db, d)
 	if err != nil {
@@ -114,9 +114,9 @@ func dependencies(db *sqlite.DB, d sqlite.Description) (map[string]schema.Table,
 		t, ok := known[name]
 		switch {
 		case strings.HasPrefix(name, "sqlite_") || strings.HasPrefix(name, "pragma_") || strings.HasPrefix(name, "_fb_"):
-			return nil, refused("table %s is the database's own: it cannot be watched", name)
+			return nil, refused("table %s is internal and cannot be watched", name)
 		case !ok || t.Kind == 0:
-			return nil, refused("table %s is local to this node: its changes are not followed, so it cannot be watched", name)
+			return nil, refused("table %s is local to this node: its changes are not tracked, so it cannot be watched", name)
 		}
 		out[name] = t
 	}

@@ -37,7 +37,7 @@ func (e *Engine) replanAll() {
 	for table, of := range e.updates {
 		for u := range of {
 			if !known[table] {
-				u.end(fmt.Errorf("%w: table %s is gone", ErrSchema, table))
+				u.end(fmt.Errorf("%w: table %s was dropped", ErrSchema, table))
 			}
 		}
 	}
@@ -68,7 +68,7 @@ func (w *Watch) replan(ctx context.Context) error {
 	case err != nil:
 		return err
 	case !slices.Equal(p.columns, w.Columns()):
-		return fmt.Errorf("%w: its columns are %q now", ErrSchema, p.columns)
+		return fmt.Errorf("%w: the query's columns changed to %q", ErrSchema, p.columns)
 	}
 	w.e.mu.Lock()
 	defer w.e.mu.Unlock()

@@ -125,7 +125,7 @@ func (s *oldResults) page(r *result, at int) ([]Row, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.rows == nil {
-		return nil, fmt.Errorf("%w: the rows changed, and the old ones were read too slowly", ErrBehind)
+		return nil, fmt.Errorf("%w: the rows changed before the client finished reading the snapshot", ErrBehind)
 	}
 	end, size := at, 0
 	for ; end < len(r.rows) && end-at < pageRows && size < pageSize; end++ {

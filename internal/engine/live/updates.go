@@ -73,7 +73,7 @@ func (u *Updates) add(c store.Change) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if len(u.waiting) >= maxUpdates {
-		u.waiting, u.err = nil, fmt.Errorf("%w: more than %d changes of %s waited to be read", ErrBehind, maxUpdates, u.table)
+		u.waiting, u.err = nil, fmt.Errorf("%w: the client fell more than %d changes behind on table %s", ErrBehind, maxUpdates, u.table)
 	}
 	if u.err == nil {
 		u.waiting = append(u.waiting, waitingKey{c.Key, c.New == nil})

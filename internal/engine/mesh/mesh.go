@@ -17,7 +17,7 @@ import (
 // Errors of Send.
 var (
 	ErrNoPeer = errors.New("no connection to that peer")
-	ErrFull   = errors.New("send queue of that peer is full")
+	ErrFull   = errors.New("the send queue for that peer is full")
 )
 
 // MaxFrame is the greatest size of a frame in bytes.

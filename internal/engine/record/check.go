@@ -16,15 +16,15 @@ func (r Record) Check() error {
 	case r.Kind < Owned || r.Kind > Ranked:
 		return fmt.Errorf("record: unknown %v", r.Kind)
 	case r.Deleted && len(r.Cells) > 0:
-		return errors.New("record: tombstone with cells")
+		return errors.New("record: a tombstone must not have column values")
 	case r.Stub != nil && len(r.Cells) > 0:
-		return errors.New("record: stub with cells")
+		return errors.New("record: the stub of a discarded record must not have column values")
 	case r.Stub != nil && (r.Stub.Reason == "" || len(r.Stub.Reason) > maxReason):
-		return fmt.Errorf("record: stub with a reason of %d bytes", len(r.Stub.Reason))
+		return fmt.Errorf("record: the stub of a discarded record has a reason of invalid length (%d bytes)", len(r.Stub.Reason))
 	case len(r.Key)+len(r.Cells) > MaxRow:
-		return fmt.Errorf("record: row of %d bytes is over the cap of %d", len(r.Key)+len(r.Cells), MaxRow)
+		return fmt.Errorf("record: row of %d bytes is over the limit of %d", len(r.Key)+len(r.Cells), MaxRow)
 	case r.Kind == Owned && r.Order != "", r.Kind == Shared && len(r.Order) != 8:
-		return fmt.Errorf("record: order of %d bytes in a record of kind %v", len(r.Order), r.Kind)
+		return fmt.Errorf("record: an order field of %d bytes is invalid in a record of kind %v", len(r.Order), r.Kind)
 	}
 	if err := r.Key.check(); err != nil {
 		return err
@@ -47,7 +47,7 @@ func CheckAll(rs []Record) error {
 			return err
 		}
 		if size += len(r.Key) + len(r.Order) + len(r.Cells); size > MaxChangeset {
-			return fmt.Errorf("more than %d bytes", MaxChangeset)
+			return fmt.Errorf("the records are over the limit of %d bytes", MaxChangeset)
 		}
 	}
 	compare := func(a, b Record) int {
@@ -58,7 +58,7 @@ func CheckAll(rs []Record) error {
 	}
 	for i := 1; i < len(rs); i++ {
 		if compare(rs[i-1], rs[i]) == 0 {
-			return errors.New("two records of one key")
+			return errors.New("two records have the same key")
 		}
 	}
 	return nil
@@ -74,13 +74,13 @@ func (c Changeset) Check() error {
 	err := error(nil)
 	switch w := c.Incarnation; {
 	case w.Node == "" || len(w.Node) > maxNode:
-		err = errors.New("bad node name")
+		err = errors.New("invalid node name")
 	case w.Boot == 0 || w.Boot > MaxBoot:
-		err = errors.New("no node has such a start")
+		err = errors.New("boot number out of range")
 	case c.Sequence > maxSequence, c.Sequence == 0 && len(c.Records) > 0, !c.Before().Before(c.Position()) && c.Sequence > 0:
-		err = errors.New("bad version")
+		err = errors.New("invalid sequence number")
 	case len(c.Records) > MaxRecords:
-		err = fmt.Errorf("%d records are over the cap of %d", len(c.Records), MaxRecords)
+		err = fmt.Errorf("%d records are over the limit of %d", len(c.Records), MaxRecords)
 	default:
 		err = CheckAll(c.Records)
 	}

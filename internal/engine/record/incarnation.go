@@ -54,7 +54,7 @@ func ParseIncarnation(s string) (Incarnation, error) {
 		break
 	}
 	if _, err := fmt.Sscanf(boot, "%d", &w.Boot); err != nil || fmt.Sprint(w.Boot) != boot {
-		return Incarnation{}, fmt.Errorf("writer %q: boot %q is no number", s, boot)
+		return Incarnation{}, fmt.Errorf("writer %q: boot %q is not a number", s, boot)
 	}
 	b, err := hex.DecodeString(bits)
 	if err != nil || len(b) != 8 {

@@ -121,7 +121,7 @@ func readOrdered(b string) (Value, string, error) {
 			case 1:
 				return Value{Type: t, Data: string(data)}, b[i+2:], nil
 			default:
-				return Value{}, "", fmt.Errorf("key: bad escape %#x", b[i+1])
+				return Value{}, "", fmt.Errorf("key: invalid escape byte %#x", b[i+1])
 			}
 		}
 		return Value{}, "", fmt.Errorf("key: %w", errTruncated)

@@ -297,7 +297,7 @@ func ReadVector(b []byte) (Vector, []byte, error) {
 	v := make(Vector, countPositions(b))
 	rest, err := readPositions(b, func(p Position) error {
 		if _, twice := v[p.Incarnation]; twice || p.Sequence == 0 {
-			return fmt.Errorf("vector: bad entry %v", p)
+			return fmt.Errorf("version vector: invalid entry %v", p)
 		}
 		v[p.Incarnation] = p.Sequence
 		return nil
@@ -315,7 +315,7 @@ func countPositions(b []byte) int {
 func readPositions(b []byte, fn func(Position) error) ([]byte, error) {
 	n, b, err := readUvarint(b)
 	if err != nil || n > MaxStarts || n > uint64(len(b)/minPosition) {
-		return nil, errors.New("bad count of positions")
+		return nil, errors.New("invalid number of replication positions")
 	}
 	for range n {
 		var p Position
@@ -345,7 +345,7 @@ func ReadReceived(b []byte) (Received, []byte, error) {
 	h := Received{Nodes: make(map[Node]Position, countPositions(b))}
 	rest, err := readPositions(b, func(p Position) error {
 		if _, twice := h.Nodes[p.Incarnation.Node]; twice || p.Incarnation.Node == "" && !p.Evicted() {
-			return fmt.Errorf("positions: bad entry %v", p)
+			return fmt.Errorf("replication positions: invalid entry %v", p)
 		}
 		h.Nodes[p.Incarnation.Node] = p
 		return nil

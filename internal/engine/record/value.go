@@ -147,7 +147,7 @@ func readValue[B []byte | string](b B) (Value, B, error) {
 		}
 		f := math.Float64frombits(u)
 		if math.IsNaN(f) {
-			return Value{}, none, errors.New("value: NaN is stored as NULL")
+			return Value{}, none, errors.New("value: NaN is invalid; it must be encoded as NULL")
 		}
 		return Value{Type: Real, Real: f}, b[8:], nil
 	case Text, Blob:

@@ -70,7 +70,7 @@ func AppendRecords(b []byte, records []Record) []byte {
 }
 
 // ErrRoom refuses a message that would take more memory than its reader allows.
-var ErrRoom = errors.New("takes too much memory for its bytes")
+var ErrRoom = errors.New("decoding the message would exceed the memory limit")
 
 // The memory that a decoded record takes beside its strings, and the size of the shortest
 // encoded one. A changeset counts several times, because the slice that it is in grows.
@@ -115,7 +115,7 @@ func ReadChangeset(b []byte, room *int) (c Changeset, rest []byte, err error) {
 		}
 		c.Prev.Sequence = Sequence(before)
 		if c.Prev == (Position{Incarnation: Incarnation{Node: c.Incarnation.Node}}) {
-			return fail(errors.New("the position before it is none"))
+			return fail(errors.New("the previous position is flagged as present but is zero"))
 		}
 	}
 	zigzag, b, err := readUvarint(b)
@@ -133,7 +133,7 @@ func ReadChangeset(b []byte, room *int) (c Changeset, rest []byte, err error) {
 func ReadRecords(b []byte, room *int) ([]Record, []byte, error) {
 	n, b, err := readUvarint(b)
 	if err != nil || n > MaxRecords || n > uint64(len(b)/recordBytes) {
-		return nil, nil, errors.New("bad record count")
+		return nil, nil, errors.New("invalid record count")
 	}
 	if err := takeRoom(room, int(n)*recordMemory); err != nil {
 		return nil, nil, err
@@ -191,7 +191,7 @@ func readBytes(b []byte, limit uint64) ([]byte, []byte, error) {
 		return nil, nil, err
 	}
 	if n > limit {
-		return nil, nil, fmt.Errorf("%d bytes are over the cap of %d", n, limit)
+		return nil, nil, fmt.Errorf("%d bytes are over the limit of %d", n, limit)
 	}
 	if n > uint64(len(b)) {
 		return nil, nil, errTruncated

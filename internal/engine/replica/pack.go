@@ -48,11 +48,11 @@ func NewPacking(dictionaries ...Dictionary) (*Packing, error) {
 	p := &Packing{}
 	var err error
 	if p.without, err = zstd.NewWriter(nil, encode...); err != nil {
-		return nil, fmt.Errorf("packing: %w", err)
+		return nil, fmt.Errorf("set up compression: %w", err)
 	}
 	for i, d := range dictionaries {
 		if d.Number == 0 || len(d.Bytes) == 0 {
-			return nil, fmt.Errorf("packing: dictionary %d is empty or has no number", d.Number)
+			return nil, fmt.Errorf("set up compression: dictionary %d is empty or has no number", d.Number)
 		}
 		decode = append(decode, zstd.WithDecoderDictRaw(d.Number, d.Bytes))
 		if i == len(dictionaries)-1 {
@@ -60,10 +60,10 @@ func NewPacking(dictionaries ...Dictionary) (*Packing, error) {
 		}
 	}
 	if p.with, err = zstd.NewWriter(nil, encode...); err != nil {
-		return nil, fmt.Errorf("packing: %w", err)
+		return nil, fmt.Errorf("set up compression: %w", err)
 	}
 	if p.decoder, err = zstd.NewReader(nil, decode...); err != nil {
-		return nil, fmt.Errorf("packing: %w", err)
+		return nil, fmt.Errorf("set up compression: %w", err)
 	}
 	return p, nil
 }
@@ -110,7 +110,7 @@ func (p *Packing) Changesets(frame []byte) int {
 
 // errDictionary says that a newer program compressed a frame with a dictionary that this one
 // lacks.
-var errDictionary = fmt.Errorf("packed with a dictionary that is %w", ErrUnknown)
+var errDictionary = fmt.Errorf("compressed with a dictionary that is %w", ErrUnknown)
 
 // unpack returns the frame in a packed one. More than maxUnpacked bytes are an error.
 func (p *Packing) unpack(frame []byte) ([]byte, error) {
@@ -120,19 +120,19 @@ func (p *Packing) unpack(frame []byte) ([]byte, error) {
 	var h zstd.Header
 	whole := append(append(make([]byte, 0, len(frame)+len(magic)-1), magic...), frame[1:]...)
 	if err := h.Decode(whole); err != nil {
-		return nil, fmt.Errorf("packed frame: %w", err)
+		return nil, fmt.Errorf("decompress frame: %w", err)
 	}
 	if h.Skippable || !h.HasFCS || h.FrameContentSize == 0 || h.FrameContentSize > maxUnpacked {
-		return nil, fmt.Errorf("packed frame of %d bytes, cap %d", h.FrameContentSize, maxUnpacked)
+		return nil, fmt.Errorf("compressed frame declares an invalid size of %d bytes (limit %d)", h.FrameContentSize, maxUnpacked)
 	}
 	out, err := p.decoder.DecodeAll(whole, make([]byte, 0, h.FrameContentSize))
 	switch {
 	case errors.Is(err, zstd.ErrUnknownDictionary):
 		return nil, errDictionary
 	case err != nil:
-		return nil, fmt.Errorf("packed frame: %w", err)
+		return nil, fmt.Errorf("decompress frame: %w", err)
 	case out[0] == kindPacked:
-		return nil, errors.New("packed frame in a packed frame")
+		return nil, errors.New("compressed frame contains another compressed frame")
 	}
 	return out, nil
 }

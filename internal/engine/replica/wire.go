@@ -75,7 +75,7 @@ func ReadFrame(b []byte, p *Packing) (f Frame, err error) {
 }
 
 // ErrUnknown says that a frame is of a kind that this program does not know.
-var ErrUnknown = errors.New("unknown here")
+var ErrUnknown = errors.New("unknown to this release")
 
 // readChangesets reads changesets up to the end of b.
 func readChangesets(b []byte, room *int) (out []record.Changeset, err error) {
@@ -132,7 +132,7 @@ func (r *reader) bytes() []byte {
 
 func (r *reader) end() error {
 	if r.err == nil && len(r.b) > 0 {
-		return fmt.Errorf("%d bytes too many: %w", len(r.b), errFrame)
+		return fmt.Errorf("%d unexpected trailing bytes: %w", len(r.b), errFrame)
 	}
 	return r.err
 }
@@ -216,7 +216,7 @@ func ReadQuestion(b []byte) (q store.Question, err error) {
 	}
 	q.Have = r.have()
 	if err := r.end(); err != nil {
-		return store.Question{}, fmt.Errorf("question: %w", err)
+		return store.Question{}, fmt.Errorf("decode sync request: %w", err)
 	}
 	return q, nil
 }
@@ -284,7 +284,7 @@ func ReadPage(b []byte) (p store.Page, err error) {
 		p.Sets = append(p.Sets, s)
 	}
 	if err := r.end(); err != nil {
-		return store.Page{}, fmt.Errorf("page: %w", err)
+		return store.Page{}, fmt.Errorf("decode sync page: %w", err)
 	}
 	return p, nil
 }
@@ -315,13 +315,13 @@ func ReadSums(b []byte) (s store.Sums, err error) {
 		s.Rows[i] = r.sum()
 	}
 	if err := r.end(); err != nil {
-		return store.Sums{}, fmt.Errorf("sums: %w", err)
+		return store.Sums{}, fmt.Errorf("decode row checksums: %w", err)
 	}
 	return s, nil
 }
 
-// NewAnswer encodes a page as the answer to a question: a byte that is 1 if it is
-// the last, and the page.
+// NewAnswer encodes a page as the answer to a question: kindPage or kindLastPage, and the
+// page.
 func NewAnswer(p store.Page, last bool) []byte {
 	b := []byte{kindPage}
 	if last {
@@ -338,7 +338,7 @@ func ReadAnswer(b []byte, p *Packing) (page store.Page, last bool, err error) {
 		}
 	}
 	if len(b) == 0 || b[0] != kindPage && b[0] != kindLastPage {
-		return page, false, fmt.Errorf("answer of %d bytes: %w", len(b), errFrame)
+		return page, false, fmt.Errorf("sync response of %d bytes: %w", len(b), errFrame)
 	}
 	page, err = ReadPage(b[1:])
 	return page, b[0] == kindLastPage, err

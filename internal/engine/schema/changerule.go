@@ -20,7 +20,7 @@ const (
 	RuleLimit           Rule = "limit"                  // too many tables, columns or indexes
 )
 
-// ChangeRules lists the rules for changes, in the order of docs/reference/limits.md.
+// ChangeRules lists the rules for changes.
 var ChangeRules = [...]Rule{
 	RuleNewNotNull, RuleNewExpression, RuleNewStored, RuleCheckChange, RuleColumnChange, RuleGeneratedChange, RuleKeyChange,
 	RuleKindChange, RuleOptionChange, RuleColumnUsed, RuleNameTaken, RuleLocalChange, RuleRanked, RuleNumber, RuleLimit,

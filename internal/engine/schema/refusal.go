@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// Rule is the name of a rule for schemas. docs/reference/limits.md lists the rules.
+// Rule is the name of a rule for schemas. docs/reference/limits.md names each rule;
+// its refusal says what is wrong and what to write instead.
 type Rule string
 
 // The rules for schema files.
@@ -33,8 +34,7 @@ const (
 	RuleDropIndex    Rule = "drop-index"    // DROP INDEX without IF EXISTS, or of an index that the files create
 )
 
-// FileRules lists the rules for schema files, in the order of
-// docs/reference/limits.md.
+// FileRules lists the rules for schema files.
 var FileRules = [...]Rule{
 	RuleStatement, RuleSyntax, RuleName, RuleMark, RuleNoKey, RuleNullableKey, RuleChosenKey, RuleRealKey, RuleKeyCollation,
 	RuleOwner, RuleRank, RuleUnique, RuleForeignKey, RuleConflict, RuleTime, RuleColumns, RuleColumnType, RuleDefault,

@@ -39,7 +39,7 @@ func (t Table) Record(row []record.Value, stamp string) (record.Record, error) {
 // the row's record, and much cheaper.
 func (t Table) Rank(row []record.Value, p record.Position) (record.Rank, error) {
 	if t.Kind != record.Ranked || len(row) != t.Width() {
-		return "", fmt.Errorf("table %s: a row of %d values has no rank", t.Name, len(row))
+		return "", fmt.Errorf("table %s: cannot compute the rank of a row of %d values", t.Name, len(row))
 	}
 	order, err := t.order(row)
 	return record.Record{Kind: t.Kind, Order: order}.Rank(p), err

@@ -206,7 +206,7 @@ func Single(sql string) (stmt, keyword string, err error) {
 	case len(sql) > MaxStatement:
 		return "", "", fmt.Errorf("statement of %d bytes is over the limit of %d", len(sql), MaxStatement)
 	case strings.IndexByte(sql, 0) >= 0:
-		return "", "", errors.New("statement holds a NUL byte")
+		return "", "", errors.New("statement contains a NUL byte")
 	}
 	end := len(sql)
 	var ended, trigger bool
@@ -222,9 +222,9 @@ func Single(sql string) (stmt, keyword string, err error) {
 			}
 			ended = true
 		case ended && trigger:
-			return "", "", errors.New("CREATE TRIGGER is not allowed here: write what it would do in the same transaction")
+			return "", "", errors.New("CREATE TRIGGER is not allowed here: make its writes in the same transaction instead")
 		case ended:
-			return "", "", fmt.Errorf("one statement is allowed, and there is another: %s", t.Text)
+			return "", "", fmt.Errorf("only one statement is allowed, but a second one starts at: %s", t.Text)
 		case keyword == "":
 			keyword = strings.ToUpper(t.Text)
 		case t.Is("TRIGGER"):

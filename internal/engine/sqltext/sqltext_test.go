@@ -26,7 +26,7 @@ func TestSingleRefusesNoneOrSeveral(t *testing.T) {
 	for sql, want := range map[string]string{
 		"-- nothing":         "statement is empty",
 		"; SELECT 1":         "statement is empty",
-		"SELECT 1; SELECT 2": "there is another: SELECT",
+		"SELECT 1; SELECT 2": "a second one starts at: SELECT",
 		"SELECT '\x00'":      "NUL byte",
 		"CREATE TRIGGER t AFTER INSERT ON a BEGIN SELECT 1; END": "CREATE TRIGGER is not allowed",
 	} {

@@ -124,7 +124,7 @@ func (s Set) Check() error {
 	err := record.Changeset{Incarnation: s.At.Incarnation, Sequence: max(s.At.Sequence, 1), Records: s.Records}.Check()
 	for _, r := range s.Records {
 		if r.Kind != record.Owned || r.Deleted || r.ForeignOwner(s.At.Incarnation) {
-			return fmt.Errorf("rows of node %s: record %q is none of them", n, r.Key)
+			return fmt.Errorf("rows of node %s: record %q is not a row that this node owns", n, r.Key)
 		}
 	}
 	return err

@@ -25,12 +25,12 @@ import (
 // Errors a caller branches on.
 var (
 	ErrClosed   = errors.New("store is closed")
-	ErrResync   = errors.New("feed position is not on this store's line: resync")
-	ErrTooLarge = errors.New("over the cap")
+	ErrResync   = errors.New("the change feed cannot resume from this position: read a new snapshot")
+	ErrTooLarge = errors.New("over the limit")
 	ErrFenced   = errors.New("writes are fenced")
 	// ErrOvertaken refuses a write to a ranked row that would rank at or below the
 	// record that is there: it would never be seen.
-	ErrOvertaken = errors.New("overtaken")
+	ErrOvertaken = errors.New("the write would have no effect")
 	// ErrNotWithheld says that no record with this hash is withheld.
 	ErrNotWithheld = errors.New("not withheld")
 	// ErrWithheld refuses to release a record that its table still cannot show.
@@ -49,13 +49,13 @@ var (
 	ErrTooManyBytes = fmt.Errorf("transaction is %w of 64 MiB of rows%s", ErrTooLarge, inParts)
 )
 
-const inParts = "; write it in several, as in: DELETE FROM t WHERE id IN (SELECT id FROM t LIMIT 1000)"
+const inParts = "; split it into several transactions, for example: DELETE FROM t WHERE id IN (SELECT id FROM t LIMIT 1000)"
 
 // NotBegunError refuses a write before Begin: the node may not have its own rows yet.
 type NotBegunError struct{ Err error }
 
 func (e *NotBegunError) Error() string {
-	return "this node does not write before a peer has given it its own rows: start those that may have them, or, if none is left, this node without seeds"
+	return "this node cannot write until it has recovered its own rows from a peer: start the peers that may have them or, if none is left, start this node without seeds"
 }
 
 func (e *NotBegunError) Unwrap() error { return e.Err }
@@ -69,7 +69,7 @@ type NotOwnerError struct {
 }
 
 func (e *NotOwnerError) Error() string {
-	return fmt.Sprintf("table %s: row %v belongs to %q; node %q writes only rows in its own name", e.Table, e.Key, e.Owner, e.Node)
+	return fmt.Sprintf("table %s: row %v belongs to %q; node %q can write only its own rows", e.Table, e.Key, e.Owner, e.Node)
 }
 
 // Row is the values of one row: the key columns, then the others, in the order of schema.Table.

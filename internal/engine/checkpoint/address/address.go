@@ -1,4 +1,4 @@
-// Package address parses where copies of databases are stored: the path of a
+// Package address parses where checkpoints of databases are stored: the path of a
 // directory, or s3://BUCKET/PREFIX in S3-compatible object storage. An address
 // contains no secrets.
 package address
@@ -48,7 +48,7 @@ func (a Address) Short() string {
 	return short
 }
 
-// Remote reports whether the copies go to object storage.
+// Remote reports whether the checkpoints go to object storage.
 func (a Address) Remote() bool { return a.Dir == "" }
 
 // parameters sets the fields of an address from its URL parameters.
@@ -68,7 +68,7 @@ var parameters = map[string]func(a *Address, value string) error{
 	},
 	"credentials": func(a *Address, v string) error {
 		if a.Credentials = v; v != Role && !filepath.IsAbs(v) {
-			return fmt.Errorf("credentials %q: want the absolute path of a file, or role", v)
+			return fmt.Errorf("credentials %q: want the absolute path of a credentials file, or the word role", v)
 		}
 		return nil
 	},
@@ -95,7 +95,7 @@ func Parse(text string) (Address, error) {
 	scheme, _, ok := strings.Cut(text, "://")
 	switch {
 	case text == "":
-		return Address{}, errors.New("the address is empty: want a directory or s3://BUCKET/PREFIX")
+		return Address{}, errors.New("the checkpoint address is empty: want a directory or s3://BUCKET/PREFIX")
 	case !ok:
 		return Address{Dir: text, text: text}, nil
 	case scheme != "s3":
@@ -111,7 +111,7 @@ func Parse(text string) (Address, error) {
 		return Address{}, err // url.Parse names the text
 	}
 	if u.User != nil { // the error must not repeat the credentials
-		return Address{}, errors.New("an address of object storage holds no credentials: they come from the environment, or from a file that credentials=FILE names")
+		return Address{}, errors.New("an object storage address must not contain credentials: set them in the environment, or add credentials=FILE")
 	}
 	a := Address{Bucket: u.Host, Prefix: strings.Trim(u.Path, "/"), text: text}
 	if point != nil {
@@ -119,10 +119,10 @@ func Parse(text string) (Address, error) {
 	}
 	var errs []error
 	if a.Bucket == "" {
-		errs = append(errs, errors.New("it names no bucket: want s3://BUCKET/PREFIX"))
+		errs = append(errs, errors.New("the address has no bucket name: want s3://BUCKET/PREFIX"))
 	}
 	if u.Fragment != "" {
-		errs = append(errs, fmt.Errorf("%q begins a fragment, which no address has", "#"))
+		errs = append(errs, fmt.Errorf("the address must not contain %q, which starts a URL fragment", "#"))
 	}
 	query, err := url.ParseQuery(u.RawQuery)
 	errs = append(errs, err)
@@ -133,13 +133,13 @@ func Parse(text string) (Address, error) {
 		case !ok:
 			errs = append(errs, fmt.Errorf("unknown parameter %q: want %s", name, strings.Join(known, ", ")))
 		case len(query[name]) > 1:
-			errs = append(errs, fmt.Errorf("parameter %q is there twice", name))
+			errs = append(errs, fmt.Errorf("parameter %q is given twice", name))
 		default:
 			errs = append(errs, set(&a, query[name][0]))
 		}
 	}
 	if a.Key != "" && a.Encryption != "aws:kms" {
-		errs = append(errs, errors.New("a key goes with encryption=aws:kms alone"))
+		errs = append(errs, errors.New("the parameter key requires encryption=aws:kms"))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return Address{}, fmt.Errorf("%s: %w", text, err)

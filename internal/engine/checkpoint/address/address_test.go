@@ -37,8 +37,8 @@ func TestAWrongAddressSaysWhatIsWantedAndNoSecret(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                 "is empty",
 		"gs://copies":                      "s3://BUCKET/PREFIX",
-		"s3://":                            "names no bucket",
-		"s3:///x":                          "names no bucket",
+		"s3://":                            "has no bucket name",
+		"s3:///x":                          "has no bucket name",
 		"s3://AK:hidden@copies/x":          "credentials=FILE",
 		"s3://c?endpont=http://x":          "endpoint, key, region, style",
 		"s3://c?endpoint=s3.example.net":   "https://s3.example.net",

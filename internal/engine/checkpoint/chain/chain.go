@@ -1,17 +1,17 @@
-// Package chain reads the copies of a database that one incarnation of a node
+// Package chain reads the checkpoints of a database that one incarnation of a node
 // has made. It finds which points in time can be restored and which files are
 // damaged or missing, and restores the database.
 //
 // A chain is a folder of files in Litestream's format (LTX). Each file has the
 // pages that a range of transactions changed. Every transaction is in several
-// files: files for a second, for half a minute and for an hour, and copies of
+// files: files for a second, for half a minute and for an hour, and checkpoints of
 // the whole database. So a damaged file loses only the points in time that no
 // other file has. The name of each file contains the time of its last
 // transaction, so a chain can be moved with any tool.
 //
-// The file complete.json says up to which time and transaction the copies were
+// The file complete.json says up to which time and transaction the checkpoints were
 // complete. It distinguishes a node that wrote nothing from one whose latest
-// copies are lost.
+// checkpoints are lost.
 package chain
 
 import (
@@ -51,7 +51,7 @@ func WriteComplete(ctx context.Context, in storage.Storage, folder string, c Com
 }
 
 // maxCopyAge is the accepted difference between the requested time and the latest
-// copy. Copies are made about once a second.
+// checkpoint. Checkpoints are made about once a second.
 const maxCopyAge = 5 * time.Second
 
 // Chain is the list of files of one incarnation.
@@ -134,14 +134,14 @@ func (c *Chain) readComplete(ctx context.Context) error {
 		err = json.Unmarshal(b, &c.complete)
 	}
 	if err != nil {
-		c.completeErr = fmt.Errorf("%s, which says how far the copies went, is damaged: %w; move it away to restore what the other files have", c.in.Path(name), err)
+		c.completeErr = fmt.Errorf("%s, which records the latest checkpoint, is damaged: %w; move it away to restore from the remaining files", c.in.Path(name), err)
 	}
 	return nil
 }
 
 // latestWithin returns the latest time of the smaller files whose transactions f
 // also contains; zero if there are none. The last transaction of f is not older
-// than that. It ignores copies of the whole database, which may be made much
+// than that. It ignores checkpoints of the whole database, which may be made much
 // later than their last transaction.
 func (c *Chain) latestWithin(f *file) (at time.Time) {
 	for _, x := range c.files {
@@ -183,7 +183,7 @@ func (c *Chain) states() (out []state) {
 		case f.damage != nil || f.from > last.to+1:
 		case f.to > last.to:
 			out = append(out, state{f.to, f.at})
-		case f.at.Before(last.at): // copies of the whole database have the time of the copy instead of the last write
+		case f.at.Before(last.at): // checkpoints of the whole database have the time of the checkpoint instead of the last write
 			out[len(out)-1].at = f.at
 		}
 	}

@@ -212,7 +212,7 @@ func TestOtherFilesMakeUpForADamagedOne(t *testing.T) {
 func TestAMomentBeforeTheFirstCopyIsToldThatOne(t *testing.T) {
 	dir, _ := fill(t)
 	put(t, dir, 9, 1, 9)
-	if _, err := restore(t, dir, noon.Add(-time.Hour)); err == nil || !strings.Contains(err.Error(), "the first copy is of "+chain.FormatTime(noon)) {
+	if _, err := restore(t, dir, noon.Add(-time.Hour)); err == nil || !strings.Contains(err.Error(), "the first checkpoint is from "+chain.FormatTime(noon)) {
 		t.Error(err)
 	}
 }
@@ -291,7 +291,7 @@ func TestLostLastFilesAreMissed(t *testing.T) {
 	if err := errors.Join(os.Remove(path(8)), os.Remove(path(9))); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := restore(t, dir, time.Time{}); err == nil || !strings.Contains(err.Error(), "0000000000000008: it is missing") {
+	if _, err := restore(t, dir, time.Time{}); err == nil || !strings.Contains(err.Error(), "0000000000000008: the file is missing") {
 		t.Errorf("restored without the last files: %v", err)
 	}
 	if n, err := restore(t, dir, second(7)); n != 7 || err != nil {

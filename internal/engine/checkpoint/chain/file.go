@@ -33,8 +33,8 @@ func (f *file) String() string { return fmt.Sprintf("%s: %v", f.in.Path(f.name),
 func (f *file) covers(n ltx.TXID) bool { return f.from <= n && n <= f.to }
 
 var (
-	errMissing = errors.New("it is missing")
-	errCut     = errors.New("it is cut off")
+	errMissing = errors.New("the file is missing")
+	errCut     = errors.New("the file is truncated")
 )
 
 // inspect reads the header and the end of a file whose name contains no time and
@@ -62,7 +62,7 @@ func (f *file) inspect(ctx context.Context) error {
 	case err != nil:
 		f.damage = err
 	case head.MinTXID != f.from || head.MaxTXID != f.to:
-		f.damage = errors.New("it is another file under this name")
+		f.damage = errors.New("the file's content does not match its name")
 	default:
 		f.at = time.UnixMilli(head.Timestamp).UTC()
 		if f.damage = f.checkEnd(ctx); storage.Unreachable(f.damage) {
@@ -139,7 +139,7 @@ func (f *file) apply(ctx context.Context, db io.WriterAt, tell func(n int)) (siz
 	}
 	head := dec.Header()
 	if head.MinTXID != f.from || head.MaxTXID != f.to {
-		return 0, errors.New("it is another file under this name")
+		return 0, errors.New("the file's content does not match its name")
 	}
 	page := make([]byte, head.PageSize)
 	for {
@@ -178,7 +178,7 @@ func (s *progressReader) Read(p []byte) (int, error) {
 }
 
 // writeError is an error of writing the restored database, not of reading a
-// copy.
+// checkpoint.
 type writeError struct{ error }
 
 func (e writeError) Unwrap() error { return e.error }

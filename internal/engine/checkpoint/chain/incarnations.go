@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 )
 
-// Folder returns the folder for the copies of one incarnation of a node.
+// Folder returns the folder for the checkpoints of one incarnation of a node.
 func Folder(w record.Incarnation) string {
 	return nodeFolder(w.Node) + "/" + startFolder(w)
 }
@@ -21,7 +21,7 @@ func Folder(w record.Incarnation) string {
 func nodeFolder(n record.Node) string         { return url.PathEscape(string(n)) }
 func startFolder(w record.Incarnation) string { return fmt.Sprintf("%d-%016x", w.Boot, w.Bits) }
 
-// Incarnations lists the incarnations that have copies, for each node the newest
+// Incarnations lists the incarnations that have checkpoints, for each node the newest
 // first. An empty node means all nodes.
 func Incarnations(ctx context.Context, in storage.Storage, node record.Node) ([]record.Incarnation, error) {
 	nodes := []string{nodeFolder(node)}
@@ -63,13 +63,13 @@ func parseStart(node record.Node, folder string) (record.Incarnation, bool) {
 
 // Prune keeps this many incarnations. Those that ended within an hour are
 // counted separately, so that a node that crashes repeatedly neither fills the
-// storage nor displaces the copies from before.
+// storage nor displaces the checkpoints from before.
 const (
 	keptStarts = 8    // incarnations of each kind, short and long
 	shortStart = 3600 // seconds
 )
 
-// Prune removes the copies of a node's oldest incarnations.
+// Prune removes the checkpoints of a node's oldest incarnations.
 func Prune(ctx context.Context, in storage.Storage, node record.Node) error {
 	starts, err := Incarnations(ctx, in, node)
 	if err != nil {

@@ -28,9 +28,9 @@ type NotRestorableError struct {
 
 func (e *NotRestorableError) Error() string {
 	if e.Last.IsZero() {
-		return e.Why + "; nothing before that can be restored"
+		return e.Why + "; no earlier checkpoint can be restored"
 	}
-	return fmt.Sprintf("%s; the last moment before that can be restored is %s", e.Why, FormatTime(e.Last))
+	return fmt.Sprintf("%s; the latest time that can be restored is %s", e.Why, FormatTime(e.Last))
 }
 
 // find returns the state as of a time, or the last one if at is zero.
@@ -50,7 +50,7 @@ func (c *Chain) find(at time.Time) (state, error) {
 			end = c.complete.At
 		}
 		if at.After(end.Add(maxCopyAge)) {
-			return s, &NotRestorableError{fmt.Sprintf("the copies end at %s, before %s", FormatTime(end), FormatTime(at)), false, s.at}
+			return s, &NotRestorableError{fmt.Sprintf("the checkpoints end at %s, before the requested time %s", FormatTime(end), FormatTime(at)), false, s.at}
 		}
 		return s, nil
 	}
@@ -73,7 +73,7 @@ func (c *Chain) find(at time.Time) (state, error) {
 		return s, &NotRestorableError{next.String(), true, s.at}
 	}
 	if s.to == 0 {
-		return s, &NotRestorableError{fmt.Sprintf("the first copy is of %s, after %s", FormatTime(next.at), FormatTime(at)), false, s.at}
+		return s, &NotRestorableError{fmt.Sprintf("the first checkpoint is from %s, after the requested time %s", FormatTime(next.at), FormatTime(at)), false, s.at}
 	}
 	return s, nil
 }
@@ -102,7 +102,7 @@ func progressCounter(tell Progress, files []*file) func(n int) {
 }
 
 // Restore writes the database as of a time to a new file. If at is zero, it
-// restores the latest copy. It returns the time of the restored copy.
+// restores the latest checkpoint. It returns the time of the restored checkpoint.
 func (c *Chain) Restore(ctx context.Context, at time.Time, to string, tell Progress) (time.Time, error) {
 	for {
 		s, err := c.find(at)

@@ -25,16 +25,16 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timescale"
 )
 
-// Retention: every copy for an hour, one per half minute for a day.
+// Retention: every checkpoint for an hour, one per half minute for a day.
 const (
 	fine          = time.Hour
 	retention     = 24 * time.Hour
 	snapshotEvery = 6 * time.Hour
 	statusEvery   = time.Second      // interval of status messages
-	maxLastSync   = 30 * time.Second // for the remaining copies when the child ends
+	maxLastSync   = 30 * time.Second // for the remaining checkpoints when the child ends
 )
 
-// levels are the intervals to which copies are merged as they get older.
+// levels are the intervals to which checkpoints are merged as they get older.
 func levels() litestream.CompactionLevels {
 	return litestream.CompactionLevels{
 		{Level: 0},
@@ -50,11 +50,11 @@ func Copy(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) er
 	r := bufio.NewReader(in)
 	line, err := r.ReadBytes('\n')
 	if err != nil {
-		return fmt.Errorf("read the order: %w", err)
+		return fmt.Errorf("read the checkpoint settings from the parent process: %w", err)
 	}
 	var o checkpoint.Order
 	if err := json.Unmarshal(line, &o); err != nil {
-		return fmt.Errorf("read the order: %w", err)
+		return fmt.Errorf("read the checkpoint settings from the parent process: %w", err)
 	}
 	at, err := address.Parse(o.To)
 	if err != nil {
@@ -85,7 +85,7 @@ func Copy(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) er
 		return err
 	}
 	if err := s.Open(ctx); err != nil {
-		return fmt.Errorf("copy %s: %w", o.Database, err)
+		return fmt.Errorf("checkpoint %s: %w", o.Database, err)
 	}
 	err = c.run(ctx)
 	if errors.Is(err, errNewChain) {

@@ -26,7 +26,7 @@ type client struct {
 	folder string            // folder of the incarnation
 	state  string            // local directory for temporary files
 	merged func(to ltx.TXID) // called after files up to a transaction were merged
-	// removed is called with the result of each removal of old copies, and returns
+	// removed is called with the result of each removal of old checkpoints, and returns
 	// it.
 	removed func(context.Context, removal, error) error
 
@@ -116,7 +116,7 @@ func (c *client) OpenLTXFile(ctx context.Context, level int, from, to ltx.TXID, 
 }
 
 // WriteLTXFile first copies a stream to a local file. Litestream produces a
-// copy of the whole database while it reads the database, which keeps the WAL
+// checkpoint of the whole database while it reads the database, which keeps the WAL
 // from restarting; a slow storage must not prolong that.
 func (c *client) WriteLTXFile(ctx context.Context, level int, from, to ltx.TXID, r io.Reader) (_ *ltx.FileInfo, err error) {
 	whole, ok := r.(*os.File)

@@ -28,10 +28,10 @@ const (
 	// database.
 	logStep = 4 << 20
 	// maxWaiting limits the local files that wait for the storage: this many bytes
-	// more than the database has. After an outage that exceeds it, a new copy of
+	// more than the database has. After an outage that exceeds it, a new checkpoint of
 	// the whole database is made.
 	maxWaiting = 1 << 30
-	// pruneRetry is the wait before another attempt to remove old copies.
+	// pruneRetry is the wait before another attempt to remove old checkpoints.
 	pruneRetry = 10 * time.Minute
 )
 
@@ -56,9 +56,9 @@ func newCopier(o checkpoint.Order, to storage.Storage) *copier {
 	return &copier{order: o, to: to, giveUpStorage: make(chan struct{}), logCopied: make(chan struct{}, 1)}
 }
 
-// errNewChain ends the child. The next one begins with a copy of the whole
+// errNewChain ends the child. The next one begins with a checkpoint of the whole
 // database.
-var errNewChain = errors.New("the copies begin anew")
+var errNewChain = errors.New("starting over with a full checkpoint")
 
 func (c *copier) run(ctx context.Context) error {
 	loops, ctx := errgroup.WithContext(ctx)
@@ -143,7 +143,7 @@ func (c *copier) copyLog(ctx context.Context) error {
 		case failed.IsZero(): // count from the first failure, however long that attempt took
 			failed = time.Now()
 		case time.Since(failed) > c.order.Patience:
-			return fmt.Errorf("copy %s: %w", c.order.Database, err)
+			return fmt.Errorf("checkpoint %s: %w", c.order.Database, err)
 		}
 		if backoff.Wait(ctx, c.order.Every) != nil {
 			return nil
@@ -172,14 +172,14 @@ func (c *copier) checkDiskSpace() error {
 		}
 	}
 	if room < 0 {
-		return fmt.Errorf("%w: too much waits for the storage", errNewChain)
+		return fmt.Errorf("%w: too much data is waiting for upload to the storage", errNewChain)
 	}
 	return nil
 }
 
 // send copies the local files to the storage.
 func (c *copier) send(ctx context.Context) error {
-	for prune := time.Now(); ; { // time of the next attempt to remove old copies; zero after it has succeeded
+	for prune := time.Now(); ; { // time of the next attempt to remove old checkpoints; zero after it has succeeded
 		select {
 		case <-c.logCopied:
 		case <-ctx.Done():
@@ -213,7 +213,7 @@ func (c *copier) send(ctx context.Context) error {
 	}
 }
 
-// removal is a kind of old copies. A success with one kind says nothing about the other.
+// removal is a kind of old checkpoints. A success with one kind says nothing about the other.
 type removal int
 
 const (
@@ -221,7 +221,7 @@ const (
 	oldFiles                 // of this incarnation's chain
 )
 
-// recordRemoval records the result of removing old copies, and returns it.
+// recordRemoval records the result of removing old checkpoints, and returns it.
 func (c *copier) recordRemoval(ctx context.Context, of removal, err error) error {
 	if ctx.Err() != nil {
 		return err // not a failure of the storage
@@ -249,7 +249,7 @@ func (c *copier) markComplete(ctx context.Context, at time.Time, last bool) erro
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.status.Copied, c.status.Complete, c.status.Trouble = n, at, "" // the copy has succeeded, so any problem is over
+	c.status.Copied, c.status.Complete, c.status.Trouble = n, at, "" // the checkpoint has succeeded, so any problem is over
 	return nil
 }
 
@@ -294,7 +294,7 @@ func (c *copier) writeBackLog(ctx context.Context) (err error) {
 // "PASSIVE", but not for this spelling.
 const withoutLock = "passive"
 
-// reportStatus writes the status to out once a second, also during a copy of
+// reportStatus writes the status to out once a second, also during a checkpoint of
 // the whole database, which can take minutes.
 func (c *copier) reportStatus(ctx context.Context, out io.Writer) {
 	tick := time.NewTicker(statusEvery)

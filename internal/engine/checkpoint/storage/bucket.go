@@ -80,14 +80,14 @@ func (b *bucket) pages(ctx context.Context, folder, delimiter string, each func(
 			return b.explain("list", folder, err)
 		}
 		if out.Name == nil && out.IsTruncated == nil { // an empty answer, for example from a proxy, is not an empty list
-			return unreachable{fmt.Errorf("list %s: the answer is no list", b.Path(folder))}
+			return unreachable{fmt.Errorf("list %s: the storage's response is not an object listing", b.Path(folder))}
 		}
 		each(out)
 		if !aws.ToBool(out.IsTruncated) {
 			return nil
 		}
 		if next := aws.ToString(out.NextContinuationToken); next == "" || next == aws.ToString(in.ContinuationToken) {
-			return unreachable{fmt.Errorf("list %s: the storage says that its list goes on, and not where", b.Path(folder))}
+			return unreachable{fmt.Errorf("list %s: the storage returned a truncated listing without a new continuation token", b.Path(folder))}
 		}
 		in.ContinuationToken = out.NextContinuationToken
 	}
@@ -185,7 +185,7 @@ func (b *bucket) Write(ctx context.Context, name string, from io.ReaderAt, size 
 	in.ServerSideEncryption, in.SSEKMSKeyId = b.encryption()
 	out, err := c.PutObject(ctx, in)
 	if err == nil && aws.ToString(out.ETag) == "" {
-		err = errors.New("the answer does not say that it is stored")
+		err = errors.New("the storage did not confirm the upload: its response has no ETag")
 	}
 	return b.explain("write", name, err)
 }
@@ -244,7 +244,7 @@ func (b *bucket) parts(ctx context.Context, c *s3.Client, name string, from io.R
 		defer cancel()
 		_, aborted := c.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &b.at.Bucket, Key: b.key(name), UploadId: upload.UploadId})
 		if aborted != nil { // they use storage until a lifecycle rule of the bucket removes them
-			err = fmt.Errorf("%w; and the parts that were sent are not removed: %w", err, aborted)
+			err = fmt.Errorf("%w; aborting the multipart upload also failed, so its parts remain: %w", err, aborted)
 		}
 	}
 	return err

@@ -70,12 +70,12 @@ func newClient(ctx context.Context, at address.Address) (*s3.Client, error) {
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 	})
 	if client.Options().Region == "" {
-		return nil, errors.New("its region is not known: add region=NAME to the address")
+		return nil, errors.New("the bucket's region is unknown: add region=NAME to the address")
 	}
 	if _, err := cfg.Credentials.Retrieve(ctx); err != nil && file {
 		return nil, err
 	} else if err != nil {
-		return nil, fmt.Errorf("there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment, or add credentials=FILE or credentials=role to the address: %w", err)
+		return nil, fmt.Errorf("no credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment, or add credentials=FILE or credentials=role to the address: %w", err)
 	}
 	return client, nil
 }
@@ -102,17 +102,17 @@ func keysIn(file string) aws.CredentialsProvider {
 
 // remedies says how to fix an error, by its S3 error code.
 var remedies = map[string]string{
-	"NoSuchBucket":                 "there is no such bucket: make it, or correct its name",
-	"InvalidAccessKeyId":           "the storage does not know these credentials: correct them",
+	"NoSuchBucket":                 "the bucket does not exist: create it, or correct its name",
+	"InvalidAccessKeyId":           "the storage does not know this access key: correct the credentials",
 	"SignatureDoesNotMatch":        "the secret key is wrong: correct the credentials",
 	"InvalidToken":                 "the credentials are not valid: renew them",
-	"ExpiredToken":                 "the credentials have ended: renew them",
-	"AccessDenied":                 "the credentials may not do this: let them list the bucket, and read, write and remove objects in it",
+	"ExpiredToken":                 "the credentials have expired: renew them",
+	"AccessDenied":                 "access denied: allow the credentials to list the bucket and to read, write and delete its objects",
 	"RequestTimeTooSkewed":         "this host's clock and the storage's differ too much: set the clock",
-	"PermanentRedirect":            "the bucket is in another region: name that one with region=NAME",
-	"AuthorizationHeaderMalformed": "the bucket is in another region: name that one with region=NAME",
-	"QuotaExceeded":                "the storage is full: make room",
-	"InternalError":                "the storage itself has failed: its log says why",
+	"PermanentRedirect":            "the bucket is in another region: add the correct region=NAME to the address",
+	"AuthorizationHeaderMalformed": "the bucket is in another region: add the correct region=NAME to the address",
+	"QuotaExceeded":                "the storage is full: free some space or raise the quota",
+	"InternalError":                "the storage had an internal error: see its log",
 }
 
 // byStatus maps HTTP status codes to error codes, for answers without a known
@@ -140,7 +140,7 @@ func (b *bucket) host() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.made == nil || b.made.Options().BaseEndpoint == nil {
-		return "Amazon's storage"
+		return "Amazon S3"
 	}
 	return *b.made.Options().BaseEndpoint
 }
@@ -162,9 +162,9 @@ func (b *bucket) explain(what, name string, err error) error {
 		remedy = remedies[byStatus[answer.HTTPStatusCode()]]
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		remedy = "the storage's certificate is not believed: name the file of its authority in AWS_CA_BUNDLE"
+		remedy = "the storage's certificate is not trusted: set AWS_CA_BUNDLE to the file with its CA certificate"
 	} else if _, ok := errors.AsType[*smithyhttp.RequestSendError](err); ok {
-		remedy = fmt.Sprintf("%s does not answer: see whether it runs, and whether this host reaches it", b.host())
+		remedy = fmt.Sprintf("%s does not answer: check that it is running and that this host can reach it", b.host())
 	}
 	err = fmt.Errorf("%s %s: %w", what, b.Path(name), err)
 	if remedy != "" {

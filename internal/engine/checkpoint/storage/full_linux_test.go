@@ -21,7 +21,7 @@ func TestAFullStorageIsNamedWithTheRemedy(t *testing.T) {
 	})
 	const size = 1 << 20
 	err := open(t, server.Address).Write(t.Context(), "file", bytes.NewReader(make([]byte, size)), size)
-	if err == nil || !strings.Contains(err.Error(), "the storage is full: make room") {
+	if err == nil || !strings.Contains(err.Error(), "the storage is full: free some space") {
 		t.Errorf("written to a full storage: %v", err)
 	}
 }

@@ -1,6 +1,6 @@
-// Package storage stores the copies of databases in a directory or in a bucket
+// Package storage stores the checkpoints of databases in a directory or in a bucket
 // of S3-compatible object storage. Both contain the same files under the same
-// names, so any tool can move copies between them.
+// names, so any tool can move checkpoints between them.
 package storage
 
 import (

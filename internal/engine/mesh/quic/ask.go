@@ -41,7 +41,7 @@ func (m *Mesh) Ask(ctx context.Context, to record.Node, question []byte) ([]byte
 	result := "ok"
 	if err != nil {
 		result = "failed"
-		err = fmt.Errorf("ask %s: %w", to, err)
+		err = fmt.Errorf("request to %s: %w", to, err)
 	}
 	m.metrics.asks.WithLabelValues(result).Inc()
 	return answer, err
@@ -50,7 +50,7 @@ func (m *Mesh) Ask(ctx context.Context, to record.Node, question []byte) ([]byte
 // ask sends a question over l, which may be nil.
 func ask(ctx context.Context, l *link, question []byte) ([]byte, error) {
 	if len(question) > mesh.MaxFrame {
-		return nil, fmt.Errorf("question of %d bytes is over the limit of %d", len(question), mesh.MaxFrame)
+		return nil, fmt.Errorf("request of %d bytes is over the limit of %d", len(question), mesh.MaxFrame)
 	}
 	if l == nil {
 		return nil, mesh.ErrNoPeer
@@ -183,7 +183,7 @@ func (r *receiver) answer(ctx context.Context, l *link, s *quicgo.Stream, questi
 	}
 	body, err := r.handler.Answer(ctx, l.info.Load().peer(mesh.Alive), question)
 	if err == nil && len(body) > mesh.MaxFrame {
-		err = fmt.Errorf("the answer of %d bytes is over the limit of %d", len(body), mesh.MaxFrame)
+		err = fmt.Errorf("response of %d bytes is over the limit of %d", len(body), mesh.MaxFrame)
 	}
 	if err != nil {
 		text := err.Error()

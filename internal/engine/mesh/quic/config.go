@@ -72,20 +72,20 @@ func ParseGeneration(s string) (Generation, error) {
 func (c Config) validate() error {
 	var errs []error
 	if c.Identity == nil {
-		return errors.New("no identity")
+		return errors.New("a certificate is required")
 	}
 	id := c.Identity.ID()
 	if err := identity.SameCluster(c.Fleet, c.Cluster)(id); err != nil {
-		errs = append(errs, fmt.Errorf("certificate %v does not fit: %w", id, err))
+		errs = append(errs, fmt.Errorf("certificate %v does not match this node's configuration: %w", id, err))
 	}
 	if id.Name != string(c.Node) {
-		errs = append(errs, fmt.Errorf("certificate %v does not fit node %q", id, c.Node))
+		errs = append(errs, fmt.Errorf("certificate %v was not issued for node %q", id, c.Node))
 	}
 	if c.Locality != "" {
 		errs = append(errs, fleet.CheckLocality(c.Locality))
 	}
 	if c.Boot == 0 {
-		errs = append(errs, errors.New("boot is zero"))
+		errs = append(errs, errors.New("the boot number must not be zero"))
 	}
 	if len(c.Gateway) > maxHostPort {
 		errs = append(errs, fmt.Errorf("gateway address of %d bytes is over the limit of %d", len(c.Gateway), maxHostPort))
@@ -121,10 +121,10 @@ func (c Config) advertised(local net.Addr) (netip.AddrPort, error) {
 func parseAddress(s string) (netip.AddrPort, error) {
 	addr, err := netip.ParseAddrPort(s)
 	if err != nil {
-		return addr, fmt.Errorf("address %q is no IP literal and port", s)
+		return addr, fmt.Errorf("address %q is not an IP address with a port", s)
 	}
 	if addr.Addr().IsUnspecified() || addr.Addr().IsMulticast() || addr.Port() == 0 {
-		return addr, fmt.Errorf("address %q cannot be dialed", s)
+		return addr, fmt.Errorf("address %q cannot be dialed: it needs a specific unicast IP address and a port other than 0", s)
 	}
 	return netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port()), nil
 }

@@ -40,7 +40,7 @@ const (
 	readAhead   = 64 << 10 // bytes that are allocated before the frame's data has arrived
 )
 
-var errTooLong = errors.New("frame is over its limit")
+var errTooLong = errors.New("frame is too large")
 
 // appendFrame appends the length of body as an unsigned varint, and body.
 func appendFrame(b, body []byte) []byte {
@@ -58,7 +58,7 @@ func readFrame(r *bufio.Reader, limit int) ([]byte, error) {
 		return nil, err
 	}
 	if n > uint64(limit) {
-		return nil, fmt.Errorf("frame of %d bytes, at most %d: %w", n, limit, errTooLong)
+		return nil, fmt.Errorf("frame of %d bytes (limit %d): %w", n, limit, errTooLong)
 	}
 	if n <= readAhead {
 		b := make([]byte, n)
@@ -104,10 +104,10 @@ func openEnvelope(b []byte) (f mesh.Flow, frame []byte, err error) {
 
 func checkFlow(f mesh.Flow) error {
 	if f.Class != mesh.Push && f.Class != mesh.Sync {
-		return fmt.Errorf("class %d is unknown", byte(f.Class))
+		return fmt.Errorf("unknown frame class %d", byte(f.Class))
 	}
 	if len(f.Lane) > maxLane {
-		return fmt.Errorf("lane of %d bytes is over the limit of %d", len(f.Lane), maxLane)
+		return fmt.Errorf("lane name of %d bytes is over the limit of %d", len(f.Lane), maxLane)
 	}
 	return nil
 }

@@ -117,7 +117,7 @@ func (c *connector) checkIdentity(id identity.ID) error {
 		return err
 	}
 	if c.isDenied(record.Node(id.Name)) {
-		return fmt.Errorf("node %q is denied by a switch of %q", id.Name, c.peers.self)
+		return fmt.Errorf("node %q is denied by a kill switch on node %q", id.Name, c.peers.self)
 	}
 	return nil
 }
@@ -177,7 +177,7 @@ func (c *connector) listenerHandshake(ctx context.Context, conn *quicgo.Conn, s 
 		return noEOF(err)
 	}
 	if kind != kindControl {
-		return &RefusedError{Code: closeMalformed, Reason: fmt.Sprintf("the first stream is of kind %#x", kind)}
+		return &RefusedError{Code: closeMalformed, Reason: fmt.Sprintf("the first stream has kind %#x, want the control stream", kind)}
 	}
 	about, err := c.readHello(conn, r)
 	if err != nil {
@@ -207,7 +207,7 @@ func (c *connector) readHello(conn *quicgo.Conn, r *bufio.Reader) (nodeInfo, err
 		return nodeInfo{}, noEOF(err)
 	}
 	if len(b) == 0 || b[0] != controlHello {
-		return nodeInfo{}, &RefusedError{Code: closeMalformed, Reason: "the first frame is no hello"}
+		return nodeInfo{}, &RefusedError{Code: closeMalformed, Reason: "the first frame is not a hello message"}
 	}
 	about, odd, refused := decodeHello(c.self.cluster, b[1:])
 	if refused != nil {
@@ -221,7 +221,7 @@ func (c *connector) readHello(conn *quicgo.Conn, r *bufio.Reader) (nodeInfo, err
 		return nodeInfo{}, err
 	}
 	if string(about.node) != id.Name {
-		return nodeInfo{}, &RefusedError{Code: closeName, Reason: fmt.Sprintf("it calls itself %q, its certificate %q", about.node, id.Name)}
+		return nodeInfo{}, &RefusedError{Code: closeName, Reason: fmt.Sprintf("the peer calls itself %q, but its certificate names %q", about.node, id.Name)}
 	}
 	return about, nil
 }
@@ -317,7 +317,7 @@ func (c *connector) checkNameFree(ctx context.Context, conn *quicgo.Conn, about 
 	self := *c.self.info.Load()
 	if about.node == self.node {
 		if about.incarnation == self.incarnation {
-			return &RefusedError{Code: closeSelf, Reason: "that is this node itself"}
+			return &RefusedError{Code: closeSelf, Reason: "this node connected to itself"}
 		}
 		return &RefusedError{Code: closeDuplicate, Reason: fmt.Sprintf("node name %s is in use by %v", self.node, self.address)}
 	}
@@ -354,9 +354,9 @@ func (c *connector) refuse(conn *quicgo.Conn, err error, by string) error {
 		}
 		return refused
 	}
-	hangUp(conn, closeMalformed, "no hello in time")
+	hangUp(conn, closeMalformed, "timed out waiting for the hello message")
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%s %s: it closed the stream before its hello", by, addr)
+		return fmt.Errorf("%s %s: the peer closed the stream before it sent its hello message", by, addr)
 	}
 	return fmt.Errorf("%s %s: %w", by, addr, err)
 }

@@ -143,24 +143,24 @@ func decodeHello(c cluster, b []byte) (nodeInfo, bool, *RefusedError) {
 	}
 	var h clusterv1.Hello
 	if err := proto.Unmarshal(b, &h); err != nil {
-		return refuse(closeMalformed, "hello cannot be read: %v", err)
+		return refuse(closeMalformed, "cannot decode the hello message: %v", err)
 	}
 	g := Generation{h.GetGeneration().GetNumber(), h.GetGeneration().GetBits()}
 	switch {
 	case h.Fleet != c.fleet:
-		return refuse(closeFleet, "it is of fleet %q, not %q", truncate(h.Fleet), c.fleet)
+		return refuse(closeFleet, "the peer belongs to fleet %q, not %q", truncate(h.Fleet), c.fleet)
 	case h.Cluster != c.name:
-		return refuse(closeCluster, "it is of cluster %q, not %q", truncate(h.Cluster), c.name)
+		return refuse(closeCluster, "the peer belongs to cluster %q, not %q", truncate(h.Cluster), c.name)
 	case g != c.generation:
-		_, _, refused := refuse(closeGeneration, "it is of generation %v, not %v", g, c.generation)
+		_, _, refused := refuse(closeGeneration, "the peer has generation %v, not %v", g, c.generation)
 		refused.generation = g
 		return nodeInfo{}, false, refused
 	case !speaks(h.ProtocolMin, h.ProtocolMax):
-		return refuse(closeProtocol, "node %q speaks protocol %d to %d, not %d to %d: upgrade a cluster by one release at a time", truncate(h.Node), h.ProtocolMin, h.ProtocolMax, protocolMin, protocolMax)
+		return refuse(closeProtocol, "node %q speaks protocol %d to %d, not %d to %d: upgrade a cluster one release at a time", truncate(h.Node), h.ProtocolMin, h.ProtocolMax, protocolMin, protocolMax)
 	}
 	i, err := decodeInfo(&h)
 	if err != nil {
-		return refuse(closeMalformed, "hello: %v", err)
+		return refuse(closeMalformed, "invalid hello message: %v", err)
 	}
 	return i, len(h.ProtoReflect().GetUnknown()) > 0, nil
 }
@@ -174,13 +174,13 @@ func decodeInfo(h *clusterv1.Hello) (nodeInfo, error) {
 	var errs []error
 	errs = append(errs, fleet.Worker(h.Node).Check())
 	if h.Boot == 0 {
-		errs = append(errs, errors.New("boot is zero"))
+		errs = append(errs, errors.New("the boot number must not be zero"))
 	}
 	if h.Locality != "" {
 		errs = append(errs, fleet.CheckLocality(h.Locality))
 	}
 	if len(h.Gateway) > maxHostPort {
-		errs = append(errs, fmt.Errorf("gateway of %d bytes", len(h.Gateway)))
+		errs = append(errs, fmt.Errorf("gateway address of %d bytes is too long", len(h.Gateway)))
 	}
 	var err error
 	i.address, err = parseAddress(h.Address)
@@ -208,22 +208,22 @@ func encodeMeta(s mesh.State, i nodeInfo) []byte {
 
 func decodeMeta(name string, b []byte) (mesh.State, nodeInfo, error) {
 	if len(b) == 0 {
-		return 0, nodeInfo{}, errors.New("metadata is empty")
+		return 0, nodeInfo{}, errors.New("member metadata is empty")
 	}
 	s := mesh.State(b[0])
 	if s != mesh.Alive && s != mesh.Restarting && s != mesh.Draining {
-		return 0, nodeInfo{}, fmt.Errorf("metadata: state %d is unknown", b[0])
+		return 0, nodeInfo{}, fmt.Errorf("member metadata: unknown state %d", b[0])
 	}
 	var h clusterv1.Hello
 	if err := proto.Unmarshal(b[1:], &h); err != nil {
-		return 0, nodeInfo{}, fmt.Errorf("metadata: %w", err)
+		return 0, nodeInfo{}, fmt.Errorf("member metadata: %w", err)
 	}
 	i, err := decodeInfo(&h)
 	if err != nil {
-		return 0, nodeInfo{}, fmt.Errorf("metadata: %w", err)
+		return 0, nodeInfo{}, fmt.Errorf("member metadata: %w", err)
 	}
 	if string(i.node) != name {
-		return 0, nodeInfo{}, fmt.Errorf("metadata of %q in the name of %q", i.node, truncate(name))
+		return 0, nodeInfo{}, fmt.Errorf("member metadata describes node %q, but was sent for node %q", i.node, truncate(name))
 	}
 	return s, i, nil
 }

@@ -124,7 +124,7 @@ func (r *receiver) readUni(ctx context.Context, l *link, s *quicgo.ReceiveStream
 	}
 	if isProtocolError(err) {
 		r.metrics.unknown.WithLabelValues("malformed").Inc()
-		r.log.Warn("peer broke the protocol", "peer", l.node, "err", err)
+		r.log.Warn("peer violated the protocol", "peer", l.node, "err", err)
 		l.close(closeMalformed, err.Error())
 	}
 }
@@ -207,14 +207,14 @@ func (r *receiver) readControl(l *link) {
 	for {
 		b, err := readFrame(l.reader, maxControl)
 		if err != nil || len(b) == 0 {
-			l.close(closeMalformed, "the control stream ended")
+			l.close(closeMalformed, "the control stream was closed")
 			return
 		}
 		switch kind, body := b[0], b[1:]; kind {
 		case controlHello:
 			about, odd, refused := decodeHello(r.self.cluster, body)
 			if refused == nil && about.node != l.node {
-				refused = &RefusedError{Code: closeName, Reason: "it changed its name"}
+				refused = &RefusedError{Code: closeName, Reason: "the peer changed its node name on an open connection"}
 			}
 			if refused != nil {
 				l.close(refused.Code, refused.Reason)

@@ -31,7 +31,7 @@ func TestNodesThatBeganAloneMeetThroughLearnedSeeds(t *testing.T) {
 		})
 		b := s.start(t, 1, 10, func(c *Config) { c.Seeds = []string{} })
 		time.Sleep(2 * firstNeighbour)
-		if len(a.Peers()) > 0 || log.has("could be joined") {
+		if len(a.Peers()) > 0 || log.has("cannot join any seed") {
 			t.Errorf("a node that is its only seed has peers %v, or warns that it has none", a.Peers())
 		}
 		learned.Store(true)

@@ -148,7 +148,7 @@ func (m *maintainer) closeLinks() {
 	for _, l := range m.peers.links() {
 		switch {
 		case m.connector.isDenied(l.node):
-			l.close(closeDenied, "denied by a switch of "+string(m.peers.self))
+			l.close(closeDenied, "denied by a kill switch on node "+string(m.peers.self))
 		case !l.rotateAt.IsZero() && now.After(l.rotateAt):
 			l.close(closeRotate, "the certificate was replaced")
 		}
@@ -163,7 +163,7 @@ func (m *maintainer) verify(ctx context.Context, l *link) {
 	defer cancel()
 	_, err := l.ping(ctx)
 	if m.peers.endPing(l, err == nil, ctx.Err() != nil) {
-		m.log.Info("peer does not answer, and is not alive in the membership", "peer", l.node)
+		m.log.Info("peer does not answer pings and gossip does not list it as alive; treating it as dead", "peer", l.node)
 	}
 }
 

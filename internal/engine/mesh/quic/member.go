@@ -85,7 +85,9 @@ func (e events) seen(n *memberlist.Node) {
 	}
 	switch l, dead := e.peers.memberAlive(s, about); {
 	case dead:
-		e.wg.Go(func() { l.close(closeBye, "a later start of "+string(l.node)+" is alive") })
+		e.wg.Go(func() {
+			l.close(closeBye, "node "+string(l.node)+" has restarted; closing the connection to its old process")
+		})
 	case l != nil:
 		// If the peer has crashed, its new process answers with a stateless reset. That ends the link,
 		// so this node dials again. A ping is too short for QUIC to answer it that way.

@@ -44,23 +44,23 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		return out
 	}
 	m := &metrics{
-		sent: traffics(counter("frames_sent_total", "Frames written to peers.", "class"),
-			counter("bytes_sent_total", "Bytes of frames written to peers.", "class")),
-		received: traffics(counter("frames_received_total", "Frames received from peers.", "class"),
-			counter("bytes_received_total", "Bytes of frames received from peers.", "class")),
-		dropped:        counter("frames_dropped_total", "Frames not sent: the queue was full, there was no connection, or it ended.", "class", "reason"),
-		packetsIn:      counter("packets_received_total", "Membership packets received.", "via").WithLabelValues("datagram"),
-		packetsDropped: counter("packets_dropped_total", "Packets dropped.", "reason"),
-		connections:    counter("connections_total", "Connections established.", "direction"),
-		closed:         counter("connections_closed_total", "Connections that ended, by the reason given by either side.", "reason"),
+		sent: traffics(counter("frames_sent_total", "Frames (replication messages) sent to peers, by class.", "class"),
+			counter("bytes_sent_total", "Bytes of frames (replication messages) sent to peers, by class.", "class")),
+		received: traffics(counter("frames_received_total", "Frames (replication messages) received from peers, by class.", "class"),
+			counter("bytes_received_total", "Bytes of frames (replication messages) received from peers, by class.", "class")),
+		dropped:        counter("frames_dropped_total", "Frames (replication messages) not sent because the queue was full or there was no connection, by class and reason.", "class", "reason"),
+		packetsIn:      counter("packets_received_total", "Membership (gossip) packets received from peers.", "via").WithLabelValues("datagram"),
+		packetsDropped: counter("packets_dropped_total", "Packets of any kind from or to peers that this node dropped, by reason.", "reason"),
+		connections:    counter("connections_total", "Connections established with peers, by direction: dialed or accepted.", "direction"),
+		closed:         counter("connections_closed_total", "Peer connections that closed, by the reason given by either side.", "reason"),
 		refused:        counter("connections_refused_total", "Connections refused after the TLS handshake, by who refused and why.", "by", "reason"),
-		unknown:        counter("unknown_total", "Things of peers that were not understood and skipped.", "what"),
-		asks:           counter("asks_total", "Questions asked, by result.", "result"),
+		unknown:        counter("unknown_total", "Messages from peers that were skipped because this node does not understand them, such as those of a later release, by kind.", "what"),
+		asks:           counter("asks_total", "Requests sent to peers, by result: ok or failed.", "result"),
 		peers: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "firebreak_mesh_peers", Help: "Known peers by state.",
 		}, []string{"state"}),
 		unsent: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firebreak_mesh_packets_unsent_total", Help: "Packets that this host refused to send, by a firewall or without a route.",
+			Name: "firebreak_mesh_packets_unsent_total", Help: "Packets that this host refused to send, for example because of a firewall or a missing route.",
 		}),
 	}
 	if reg != nil {

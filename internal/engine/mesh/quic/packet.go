@@ -38,8 +38,8 @@ const (
 )
 
 var (
-	errReplayed = errors.New("packet has arrived before, or is too old to tell")
-	errKeyWorn  = errors.New("too many forged packets under one key")
+	errReplayed = errors.New("packet is a duplicate, or too old to check for replay")
+	errKeyWorn  = errors.New("too many packets failed authentication with the same key")
 )
 
 // packetKey encrypts and decrypts the packets of one direction of a connection. Safe for concurrent
@@ -59,14 +59,14 @@ func packetKeys(conn *quicgo.Conn, dialed bool) (out, in *packetKey, err error) 
 	tls := conn.ConnectionState().TLS
 	secret, err := tls.ExportKeyingMaterial("EXPORTER-firebreak-packets", nil, 2*size)
 	if err != nil {
-		return nil, nil, fmt.Errorf("keys of packets: %w", err)
+		return nil, nil, fmt.Errorf("derive packet keys: %w", err)
 	}
 	var keys [2]*packetKey
 	for i := range keys {
 		part := secret[i*size : (i+1)*size]
 		aead, err := chacha20poly1305.New(part[8:])
 		if err != nil {
-			return nil, nil, fmt.Errorf("keys of packets: %w", err)
+			return nil, nil, fmt.Errorf("derive packet keys: %w", err)
 		}
 		keys[i] = &packetKey{id: binary.BigEndian.Uint64(part), aead: aead}
 	}

@@ -62,7 +62,7 @@ func loadPeers(path string, log *slog.Logger, problems *problemLog) *savedPeers 
 	}
 	f, err := readPeerFile(path)
 	if err != nil {
-		log.Warn("known peers not read", "path", path, "err", err)
+		log.Warn("cannot read the file of known peers", "path", path, "err", err)
 	}
 	if len(f.ResetKey) != len(quicgo.StatelessResetKey{}) {
 		f.ResetKey = make([]byte, len(quicgo.StatelessResetKey{}))
@@ -113,7 +113,7 @@ func (s *savedPeers) save(peers *peerTable, force bool) {
 	}
 	if err := renameio.WriteFile(s.path, b, 0o600); err != nil {
 		if s.problems.isNews(peersFile, "not written") {
-			s.log.Warn("known peers not written", "path", s.path, "err", err)
+			s.log.Warn("cannot write the file of known peers", "path", s.path, "err", err)
 		}
 		return
 	}

@@ -190,12 +190,12 @@ func (t *peerTable) install(l *link) (*link, error) {
 	about := *l.info.Load()
 	p := t.entry(l.node)
 	if p == nil || t.stopped {
-		return nil, &RefusedError{Code: closeBye, Reason: "this node takes no more peers"}
+		return nil, &RefusedError{Code: closeBye, Reason: "this node accepts no more peers"}
 	}
 	old := p.link
 	if old != nil && old.alive() && old.info.Load().incarnation == about.incarnation &&
 		l.since.Sub(old.since) < simultaneous && t.preferred(old) && !t.preferred(l) {
-		return nil, &RefusedError{Code: closeExtra, Reason: "another connection of this pair stays"}
+		return nil, &RefusedError{Code: closeExtra, Reason: "these two nodes already have a connection"}
 	}
 	p.link, p.info, p.version = l, about, ""
 	t.markChanged(l.node)

@@ -78,7 +78,7 @@ func (r *refusals) watchHandshake(ctx context.Context, c *quicgo.ClientInfo) (co
 	context.AfterFunc(ctx, func() {
 		err, ok := errors.AsType[*quicgo.TransportError](context.Cause(ctx))
 		if ok && err.Remote && err.ErrorCode >= 0x100 && err.ErrorCode < 0x200 && r.problems.isNews(certificateAt+c.RemoteAddr.String(), err.Error()) && r.limit.Allow() {
-			r.log.Warn("a dialer refused this node's certificate", "peer", c.RemoteAddr.String(), "err", err)
+			r.log.Warn("a connecting peer rejected this node's certificate", "peer", c.RemoteAddr.String(), "err", err)
 		}
 	})
 	return ctx, nil

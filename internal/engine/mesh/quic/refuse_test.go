@@ -114,7 +114,7 @@ func TestStrangersAreRefusedInTheHandshakeAndNamed(t *testing.T) {
 			if err := knock(t, addr.String(), conf, nil); !isCrypto(err) {
 				t.Errorf("the stranger saw %v, want a refused handshake", err)
 			}
-			waitLine(t, log, "refused in the handshake", "peer=127.0.0.1:", c.want)
+			waitLine(t, log, "refused in the TLS handshake", "peer=127.0.0.1:", c.want)
 		})
 	}
 	if peers := victim.Peers(); len(peers) != 0 {
@@ -200,10 +200,10 @@ func TestHellosThatDoNotAgreeAreRefusedByCode(t *testing.T) {
 		{"protocol", hello(func(h *clusterv1.Hello) { h.ProtocolMin, h.ProtocolMax = 1, 1 }), closeProtocol, "protocol 1 to 1"},
 		{"later protocol", hello(func(h *clusterv1.Hello) { h.ProtocolMin, h.ProtocolMax = protocolMax+1, protocolMax+1 }), closeProtocol, fmt.Sprintf("protocol %d to %[1]d", protocolMax+1)},
 		{"name", hello(func(h *clusterv1.Hello) { h.Node = "w2" }), closeName, "w2"},
-		{"boot", hello(func(h *clusterv1.Hello) { h.Boot = 0 }), closeMalformed, "boot is zero"},
-		{"address", hello(func(h *clusterv1.Hello) { h.Address = "host:1" }), closeMalformed, "no IP literal"},
+		{"boot", hello(func(h *clusterv1.Hello) { h.Boot = 0 }), closeMalformed, "boot number must not be zero"},
+		{"address", hello(func(h *clusterv1.Hello) { h.Address = "host:1" }), closeMalformed, "not an IP address"},
 		{"first stream", []byte{kindAsk}, closeMalformed, "kind 0x2"},
-		{"first frame", append([]byte{kindControl}, appendFrame(nil, []byte{controlLeaving, 4})...), closeMalformed, "no hello"},
+		{"first frame", append([]byte{kindControl}, appendFrame(nil, []byte{controlLeaving, 4})...), closeMalformed, "not a hello"},
 		{"long hello", append([]byte{kindControl}, appendLength(nil, maxControl+1)...), closeMalformed, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -288,7 +288,7 @@ func TestClustersNeverMergeThroughASeedOfAnother(t *testing.T) {
 	l.ca = ca
 	foreign.Identity = l.source(t, identity.ID{Fleet: "emca", Role: identity.Node, Region: "iad", Name: "w2"})
 	o := l.node(t, foreign)
-	waitLine(t, log, "level=WARN", "node=w2", "refused", "spiffe://acme/region/iad/node/w0", "not of our authority")
+	waitLine(t, log, "level=WARN", "node=w2", "refused", "spiffe://acme/region/iad/node/w0", "not signed by a trusted CA")
 	for _, n := range []*Node{a, x, g, o} {
 		if peers := n.Peers(); len(peers) != 0 {
 			t.Errorf("%s has peers %+v", n.Name, peers)
@@ -339,7 +339,7 @@ func TestASeedThatIsTheNodeItselfIsSkipped(t *testing.T) {
 	n := l.node(t, cfg)
 	waitLine(t, log, "this node itself", cfg.Advertise)
 	waitLine(t, log, "this node itself", "127.0.0.2")
-	waitLine(t, log, "waiting for the first neighbour")
+	waitLine(t, log, "waiting for the first peer")
 	if err := n.Stop(); err != nil || len(n.Peers()) != 0 {
 		t.Errorf("peers %+v, end %v", n.Peers(), err)
 	}
@@ -473,5 +473,5 @@ func TestADialerThatRefusesTheServerIsLogged(t *testing.T) {
 	if _, ok := errors.AsType[*identity.RefusedError](err); !ok {
 		t.Errorf("the dialer saw %v, want its own refusal", err)
 	}
-	waitLine(t, log, "refused this node's certificate", "peer=")
+	waitLine(t, log, "rejected this node's certificate", "peer=")
 }

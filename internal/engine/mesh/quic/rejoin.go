@@ -85,9 +85,9 @@ func (r *rejoiner) run(ctx context.Context) {
 		if !r.peers.alone() {
 			r.problems.isNews(joined, "")
 		} else if first := time.Since(r.started) < firstNeighbour; alone && len(seeds) > 0 && first && r.problems.isNews(joined, "first") {
-			r.log.Info("waiting for the first neighbour", "tried", len(addrs))
+			r.log.Info("waiting for the first peer", "tried", len(addrs))
 		} else if alone && len(seeds) > 0 && !first && r.problems.isNews(joined, "no") {
-			r.log.Warn("no seed or known peer could be joined yet; this is tried for as long as it takes", "tried", len(addrs))
+			r.log.Warn("cannot join any seed or known peer yet; retrying until one answers", "tried", len(addrs))
 		}
 		d := r.peers.overload.stretch(r.tuning.rejoinInterval/2 + rand.N(r.tuning.rejoinInterval/2))
 		if r.peers.alone() {
@@ -108,9 +108,9 @@ func (r *rejoiner) lostAddresses(ctx context.Context, names []string) []netip.Ad
 	for _, seed := range names {
 		addrs, err := resolve(ctx, seed)
 		if err != nil && r.problems.isNews(seedAt+seed, resolveErrorKey(err)) {
-			r.log.Warn("seed not resolved", "seed", seed, "err", err)
+			r.log.Warn("cannot resolve seed address", "seed", seed, "err", err)
 		} else if err == nil && r.problems.isNews(seedAt+seed, "") {
-			r.log.Info("seed resolved again", "seed", seed)
+			r.log.Info("seed address resolves again", "seed", seed)
 		}
 		seeds = append(seeds, addrs...)
 	}
@@ -127,7 +127,7 @@ func (r *rejoiner) join(ctx context.Context, addr netip.AddrPort) {
 		r.mu.Lock()
 		r.own[addr] = true
 		r.mu.Unlock()
-		r.log.Info("a seed is this node itself: skipped", "address", addr.String())
+		r.log.Info("skipping a seed that is this node itself", "address", addr.String())
 		return
 	}
 	if err == nil {
@@ -149,7 +149,7 @@ func (r *rejoiner) joinConnected() {
 			continue
 		}
 		if err := memberJoin(r.members, l.node); err != nil {
-			r.log.Debug("exchange memberships", "peer", l.node, "err", err)
+			r.log.Debug("cannot exchange member lists with peer", "peer", l.node, "err", err)
 			r.peers.doubt(l)
 		}
 	}
@@ -175,7 +175,7 @@ func resolve(ctx context.Context, seed string) ([]netip.AddrPort, error) {
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || number == 0 {
-		return nil, fmt.Errorf("port %q is no number of 1..65535", port)
+		return nil, fmt.Errorf("port %q is not a number from 1 to 65535", port)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

@@ -55,7 +55,9 @@ func (s *sharedSocket) filter(err error) error {
 		return err
 	}
 	s.unsent.Inc()
-	s.limit.Do(func() { s.log.Warn("this host did not send a packet", "err", err) })
+	s.limit.Do(func() {
+		s.log.Warn("this host refused to send a UDP packet; check its firewall and routes", "err", err)
+	})
 	return nil
 }
 

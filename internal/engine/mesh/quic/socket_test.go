@@ -155,7 +155,7 @@ func TestALastingTroubleIsLoggedOnce(t *testing.T) {
 			c.PeersFile = filepath.Join(t.TempDir(), "gone", "peers")
 		})
 		time.Sleep(10 * time.Minute)
-		for _, text := range []string{"seed not resolved", "10.0.0.77", "known peers not written"} {
+		for _, text := range []string{"cannot resolve seed address", "10.0.0.77", "cannot write the file of known peers"} {
 			if n := strings.Count(log.String(), text); n == 0 || n > 2 {
 				t.Errorf("%q was logged %d times in ten minutes:\n%s", text, n, log)
 			}

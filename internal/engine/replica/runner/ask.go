@@ -51,12 +51,12 @@ type Report struct {
 	Err        error           // why it did not answer; nil if it did
 }
 
-var errFrozen = errors.New("egress is frozen")
+var errFrozen = errors.New("outgoing replication is frozen by a kill switch")
 
 // Answer answers a peer's question.
 func (r *Runner) Answer(ctx context.Context, from mesh.Peer, question []byte) ([]byte, error) {
 	if len(question) < 2 || question[0] != QuestionTag {
-		return nil, errors.New("unknown question")
+		return nil, errors.New("unknown replication request")
 	}
 	if r.cfg.Freeze() {
 		return nil, errFrozen
@@ -75,7 +75,7 @@ func (r *Runner) Answer(ctx context.Context, from mesh.Peer, question []byte) ([
 		}
 		return answer, err
 	}
-	return nil, fmt.Errorf("question of kind %d: %w", question[1], replica.ErrUnknown)
+	return nil, fmt.Errorf("request of kind %d: %w", question[1], replica.ErrUnknown)
 }
 
 // answerHave returns a byte that is 1 if the node is fit, its boot and bits (8 bytes each), and
@@ -114,13 +114,13 @@ func (r *Runner) askReceived(ctx context.Context, n record.Node) Report {
 func (r *Runner) compareReceived(ctx context.Context, n record.Node, have record.Received, digest [16]byte) Report {
 	b, err := r.ask(ctx, n, receivedTime, askHave, digest[:])
 	if err == nil && len(b) < 17 {
-		err = fmt.Errorf("answer of %d bytes", len(b))
+		err = fmt.Errorf("response of %d bytes is too short", len(b))
 	}
 	if err == nil && len(b) > 17 {
 		have, _, err = record.ReadReceived(b[17:]) // what follows is a later program's
 	}
 	if err != nil {
-		return Report{Node: n, Err: fmt.Errorf("ask %s what it has: %w", n, err)}
+		return Report{Node: n, Err: fmt.Errorf("request the replication state of %s: %w", n, err)}
 	}
 	return Report{Node: n, Fit: b[0]&1 != 0, Boot: binary.BigEndian.Uint64(b[1:]), Bits: binary.BigEndian.Uint64(b[9:]), Have: have}
 }
@@ -166,12 +166,12 @@ func (r *Runner) sync(ctx context.Context, n record.Node, q store.Question, why 
 		a := <-next
 		if a.err != nil {
 			if !q.Repairs() && number > 0 && r.cut.Add(1) == maxCut {
-				r.cfg.Logger.Warn("answers of peers keep breaking off: readers may see part of a transaction until a sync completes", "peer", n, "err", a.err)
+				r.cfg.Logger.Warn("syncs from peers keep getting interrupted: readers may see part of a transaction until a sync completes", "peer", n, "err", a.err)
 			}
 			return a.err
 		}
 		if !a.last && time.Since(began) > syncTime {
-			return fmt.Errorf("its answer has no end after %v", syncTime)
+			return fmt.Errorf("the peer's sync response is still incomplete after %v", syncTime)
 		}
 		if !a.last {
 			next = ask(number + 1)
@@ -259,14 +259,14 @@ const (
 	answerIdle = 10 * time.Second // after which an answer ends, if its peer asks for no page
 )
 
-var errBusy = errors.New("busy with other peers: ask again, or another node")
+var errBusy = errors.New("this node is busy syncing other peers: retry, or sync from another node")
 
 // page returns the encoded page that a peer asks for.
 func (d *donor) page(ctx context.Context, to record.Node, body []byte) ([]byte, error) {
 	id, n := binary.Uvarint(body)
 	number, m := binary.Uvarint(body[max(n, 0):])
 	if n <= 0 || m <= 0 {
-		return nil, errors.New("malformed question for a page")
+		return nil, errors.New("malformed request for a sync page")
 	}
 	var g *openAnswer
 	var err error
@@ -284,7 +284,7 @@ func (d *donor) page(ctx context.Context, to record.Node, body []byte) ([]byte, 
 			g = d.answers[by]
 		}
 		if g == nil || g.id != id {
-			err = errors.New("that answer is over: ask anew")
+			err = errors.New("this sync is no longer open: start a new one")
 		} else {
 			g.used = time.Now()
 		}
@@ -296,7 +296,7 @@ func (d *donor) page(ctx context.Context, to record.Node, body []byte) ([]byte, 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.answer == nil || g.next != number {
-		return nil, fmt.Errorf("page %d is not the next one", number)
+		return nil, fmt.Errorf("sync page %d was requested out of order", number)
 	}
 	g.next++
 	p, err := g.nextPage()

@@ -23,7 +23,7 @@ func (r *Runner) begin(ctx context.Context) error {
 			return err
 		}
 		if err := r.takeLatestCopy(ctx, start, &known, &took); err != nil {
-			return fmt.Errorf("begin: %w", err)
+			return fmt.Errorf("recover this node's rows from peers: %w", err)
 		}
 		if !r.missedCopy(start, &missed) {
 			if took {
@@ -36,7 +36,7 @@ func (r *Runner) begin(ctx context.Context) error {
 		}
 	}
 	if err := r.cfg.Store.Begin(ctx, known); err != nil {
-		return fmt.Errorf("begin: %w", err)
+		return fmt.Errorf("recover this node's rows from peers: %w", err)
 	}
 	r.announce()
 	r.mu.Lock()
@@ -140,7 +140,7 @@ func (r *Runner) takeLatestCopy(ctx context.Context, start *replica.Start, known
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		r.logFailure("take this node's rows", from, err)
+		r.logFailure("cannot fetch this node's rows from a peer", from, err)
 		r.mu.Lock()
 		if err == nil {
 			*took = true

@@ -41,7 +41,7 @@ func (r *Runner) Frame(from mesh.Peer, class mesh.Class, frame []byte) {
 	for _, c := range f.Changesets {
 		if c.Incarnation.Node != from.Node && c.Sequence > 0 { // anybody may evict a node
 			r.counts.foreign.Add(1)
-			r.blame(from.Node, fmt.Errorf("changeset %v of another node", c.Position()))
+			r.blame(from.Node, fmt.Errorf("the peer pushed changeset %v, which belongs to another node", c.Position()))
 			return
 		}
 	}
@@ -64,7 +64,7 @@ func (r *Runner) merge(ctx context.Context) {
 		for cs := r.in.drain(); len(cs) > 0 && ctx.Err() == nil; {
 			n := min(len(cs), maxMerge)
 			if err := r.mergeBatch(ctx, cs[:n:n]); err != nil {
-				r.logFailure("merge changesets", cs[0].Incarnation.Node, err)
+				r.logFailure("cannot apply changesets", cs[0].Incarnation.Node, err)
 			}
 			cs = cs[n:]
 		}
@@ -110,7 +110,7 @@ func (r *Runner) mergeBatch(ctx context.Context, cs []record.Changeset) error {
 			r.keepEarly(cs[i])
 		case store.Refused:
 			r.counts.malformed.Add(1)
-			r.logFailure("merge a changeset", cs[i].Incarnation.Node, o.Err)
+			r.logFailure("rejected a changeset", cs[i].Incarnation.Node, o.Err)
 		}
 	}
 	return nil
@@ -134,7 +134,7 @@ func (r *Runner) keepEarly(c record.Changeset) {
 
 // blame counts a violation of the protocol by a peer, and disconnects it after maxBlame.
 func (r *Runner) blame(n record.Node, err error) {
-	r.logFailure("a peer broke the protocol", n, err)
+	r.logFailure("a peer violated the protocol", n, err)
 	r.mu.Lock()
 	p := r.peers[n]
 	drop := false
@@ -145,6 +145,6 @@ func (r *Runner) blame(n record.Node, err error) {
 	r.mu.Unlock()
 	if m, ok := r.cfg.Mesh.(interface{ Drop(record.Node, string) }); ok && drop {
 		r.counts.dropped.Add(1)
-		m.Drop(n, fmt.Sprintf("it broke the protocol %d times, the last time: %v", maxBlame, err))
+		m.Drop(n, fmt.Sprintf("the peer violated the protocol %d times, most recently: %v", maxBlame, err))
 	}
 }

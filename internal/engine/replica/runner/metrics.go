@@ -80,6 +80,14 @@ type metrics struct {
 	bytes   *prometheus.Desc
 }
 
+const eventsHelp = "Replication events, by event. " +
+	"Changesets: written (on this node), arrived (pushed by peers), taken (arrived and applied), duplicate (already known), " +
+	"early (arrived before an earlier one), push_dropped and queue_dropped (the send or receive queue was full; a sync delivers them later). " +
+	"Messages: malformed (unreadable or rejected), foreign (with another node's changeset), unknown (from a later release). " +
+	"Others: disconnected (peers dropped after ten malformed or foreign messages), listing (syncs of more than one page), " +
+	"collected (tombstones removed), damaged and repaired (rows differed from a peer's: check the disk of the node that the log names). " +
+	"The remaining events are always 0."
+
 func newMetrics(r *Runner) *metrics {
 	lane := prometheus.Labels{"lane": r.cfg.Lane}
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
@@ -89,17 +97,17 @@ func newMetrics(r *Runner) *metrics {
 	return &metrics{
 		r: r,
 		numbers: []number{
-			{desc("writers", "Nodes of which something was received."), func(s Stats) float64 { return float64(s.Starts) }},
-			{desc("gap_versions", "Changesets that came before others, and wait for them."), func(s Stats) float64 { return float64(s.Early) }},
-			{desc("queue_deliveries", "Changesets of peers that wait to be merged."), func(s Stats) float64 { return float64(s.Waiting) }},
-			{desc("queue_bytes", "Their bytes, about."), func(s Stats) float64 { return float64(s.WaitingBytes) }},
-			{desc("behind_versions", "Changesets that some peer had and this node lacked at the last look."), behind},
-			{desc("closing_waiting_nodes", "Always 0: no node waits for another."), never},
-			{desc("owed_peers", "Always 0: a peer notices by itself what it missed."), never},
+			{desc("writers", "Nodes whose writes this node has received."), func(s Stats) float64 { return float64(s.Starts) }},
+			{desc("gap_versions", "Changesets that arrived out of order and are waiting for earlier ones."), func(s Stats) float64 { return float64(s.Early) }},
+			{desc("queue_deliveries", "Changesets from peers that are waiting to be applied."), func(s Stats) float64 { return float64(s.Waiting) }},
+			{desc("queue_bytes", "Approximate size in bytes of the changesets from peers that are waiting to be applied."), func(s Stats) float64 { return float64(s.WaitingBytes) }},
+			{desc("behind_versions", "Changesets that this node was missing at the last comparison with the peer furthest ahead. Above 0 for minutes means that syncs are failing."), behind},
+			{desc("closing_waiting_nodes", "Always 0; kept for compatibility with earlier releases."), never},
+			{desc("owed_peers", "Always 0; kept for compatibility with earlier releases."), never},
 		},
-		events: desc("events_total", "What happened to changesets and frames.", "event"),
-		frames: desc("frames_total", "Frames by class and direction.", "class", "direction"),
-		bytes:  desc("bytes_total", "Bytes of frames by class and direction.", "class", "direction"),
+		events: desc("events_total", eventsHelp, "event"),
+		frames: desc("frames_total", "Replication messages, by class (push or sync) and direction.", "class", "direction"),
+		bytes:  desc("bytes_total", "Bytes of replication messages, by class (push or sync) and direction.", "class", "direction"),
 	}
 }
 

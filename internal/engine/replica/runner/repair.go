@@ -70,7 +70,7 @@ func (r *Runner) repair(ctx context.Context, n record.Node) error {
 		return nil
 	}
 	r.counts.damaged.Add(1)
-	r.cfg.Logger.Error("shared rows differ from a peer's that has received the same; they are repaired", "peer", string(n), "buckets", len(buckets))
+	r.cfg.Logger.Error("shared rows differ from a peer's although both nodes received the same changes; repairing them", "peer", string(n), "buckets", len(buckets))
 	return r.sync(ctx, n, store.Question{Buckets: buckets}, store.Repair)
 }
 
@@ -91,7 +91,7 @@ func (r *Runner) repairNode(ctx context.Context, peer, of record.Node) error {
 		return nil // the peer fetches them from here
 	}
 	r.counts.damaged.Add(1)
-	r.cfg.Logger.Error("the rows of a node differ from a peer's at the same position; they are repaired", "node", string(of), "peer", string(peer))
+	r.cfg.Logger.Error("a node's rows differ from a peer's copy although both received the same changes; repairing them", "node", string(of), "peer", string(peer))
 	r.mu.Lock()
 	there := r.peers[of] != nil
 	r.mu.Unlock()

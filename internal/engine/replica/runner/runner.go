@@ -78,7 +78,7 @@ func (c Config) validate() error {
 		what    string
 	}{{c.Node == "", "node"}, {c.Store == nil, "store"}, {c.Mesh == nil, "mesh"}} {
 		if x.missing {
-			errs = append(errs, fmt.Errorf("no %s", x.what))
+			errs = append(errs, fmt.Errorf("%s is required", x.what))
 		}
 	}
 	return errors.Join(errs...)
@@ -245,7 +245,7 @@ func (r *Runner) do(ctx context.Context, g *errgroup.Group, todo replica.Ready) 
 	if n := todo.Sync; n != "" {
 		g.Go(func() error {
 			err := r.sync(ctx, n, store.Question{Have: r.cfg.Store.Received()}, store.Sync)
-			r.logFailure("sync", n, err)
+			r.logFailure("cannot sync from a peer", n, err)
 			if slowdown := r.cfg.Slowdown(); slowdown > 1 {
 				_ = backoff.Wait(ctx, time.Duration(slowdown)*overloadRest) // fails only when ctx ends
 			}
@@ -255,7 +255,7 @@ func (r *Runner) do(ctx context.Context, g *errgroup.Group, todo replica.Ready) 
 	}
 	if n := todo.Repair; n != "" {
 		g.Go(func() error {
-			r.logFailure("compare rows", n, r.repair(ctx, n))
+			r.logFailure("cannot compare rows with a peer", n, r.repair(ctx, n))
 			return nil
 		})
 	}
@@ -431,7 +431,7 @@ func (r *Runner) forget(ctx context.Context) {
 			err = r.cfg.Store.ForgetNodes(ctx, maxEnded, met...)
 		}
 		if err != nil && ctx.Err() == nil {
-			r.cfg.Logger.Warn("drop what is old", "err", err)
+			r.cfg.Logger.Warn("cannot remove old tombstones and entries of evicted nodes", "err", err)
 		}
 	}
 }

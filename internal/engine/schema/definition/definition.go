@@ -205,7 +205,7 @@ const MaxNumber = 1 << 40
 func Read(row []record.Value, parse func(sql string) ([]schema.Table, error)) (Definition, error) {
 	d, err := read(row, parse)
 	if err != nil {
-		return d, fmt.Errorf("definition: %w", err)
+		return d, fmt.Errorf("read table definition: %w", err)
 	}
 	return d, nil
 }
@@ -213,7 +213,7 @@ func Read(row []record.Value, parse func(sql string) ([]schema.Table, error)) (D
 func read(row []record.Value, parse func(sql string) ([]schema.Table, error)) (d Definition, err error) {
 	types := []record.Type{record.Integer, record.Text, record.Integer, record.Blob, record.Text}
 	if !slices.EqualFunc(row, types, func(v record.Value, t record.Type) bool { return v.Type == t }) {
-		return d, errors.New("its values are not of their types")
+		return d, errors.New("its fields have the wrong types")
 	}
 	id, name, number, text := record.TableID(row[0].Int), row[1].Data, row[2].Int, row[4].Data
 	var b body
@@ -221,17 +221,17 @@ func read(row []record.Value, parse func(sql string) ([]schema.Table, error)) (d
 		return d, err
 	}
 	if b.Made < 0 || number < 1 || number > MaxNumber || row[3].Data != string(rankWithinNumber(b.Made, []byte(text))) {
-		return d, errors.New("its rank is not what it says")
+		return d, errors.New("its rank does not match its content")
 	}
 	tables, err := parse(b.SQL)
 	if err != nil {
 		return d, err
 	}
 	if len(tables) != 1 || tables[0].Name != name || tables[0].Kind != record.Owned && tables[0].Kind != record.Shared {
-		return d, fmt.Errorf("its text is not that of table %s", name)
+		return d, fmt.Errorf("its SQL does not define table %s", name)
 	}
 	if !idMatches(id, tables[0]) {
-		return d, fmt.Errorf("its id is not that of table %s", name)
+		return d, fmt.Errorf("its id does not match table %s", name)
 	}
 	d = Definition{Number: uint64(number), Dropped: b.Dropped, Made: b.Made, Changes: b.Changes, Again: b.Again}
 	d.Table.ID = id
@@ -239,7 +239,7 @@ func read(row []record.Value, parse func(sql string) ([]schema.Table, error)) (d
 	seen := map[record.ColumnID]bool{}
 	for _, c := range d.Table.Columns {
 		if seen[c.ID] {
-			return d, fmt.Errorf("two columns of table %s have one id", name)
+			return d, fmt.Errorf("two columns of table %s have the same id", name)
 		}
 		seen[c.ID] = true
 	}

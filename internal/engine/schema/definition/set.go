@@ -122,9 +122,9 @@ func (s *Set) Assemble() Schema {
 		switch top := PartsOf(d.Table)[0]; {
 		case d.Dropped:
 		case taken:
-			out.Idle = append(out.Idle, Idle{top, d.Table.Name, "nodes that did not see each other have defined this name twice, and the other definition stands: take that one into the files that have this one, or give this one another name there: " + top.SQL, true})
+			out.Idle = append(out.Idle, Idle{top, d.Table.Name, "two nodes defined this name independently, and the other definition is in effect; copy that one into the schema files, or rename this one: " + top.SQL, true})
 		case n == schema.MaxTables:
-			out.Idle = append(out.Idle, Idle{top, d.Table.Name, fmt.Sprintf("there are %d tables already", schema.MaxTables), false})
+			out.Idle = append(out.Idle, Idle{top, d.Table.Name, fmt.Sprintf("table limit reached (%d)", schema.MaxTables), false})
 		default:
 			out.Tables = append(out.Tables, d.Table)
 			continue
@@ -146,7 +146,7 @@ func (o *Schema) nameIndexes() {
 		var kept []schema.Index
 		for _, x := range t.Indexes {
 			if taken[x.Name] {
-				o.Idle = append(o.Idle, Idle{Part{Index, x.Name, x.SQL(t.Name)}, t.Name, "another index or table has its name; drop one of them", true})
+				o.Idle = append(o.Idle, Idle{Part{Index, x.Name, x.SQL(t.Name)}, t.Name, "another index or table has the same name; drop one of them", true})
 				continue
 			}
 			taken[x.Name] = true

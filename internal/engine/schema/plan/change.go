@@ -20,7 +20,7 @@ func (d *differ) change(was *schema.Table, is schema.Table, now definition.Defin
 	after, there := definition.PartsOf(is), definition.PartsOf(now.Table)
 	if after[0].SQL != there[0].SQL {
 		if before != nil && before[0].SQL == after[0].SQL && !d.Whole {
-			d.note(is.Name, "another node has defined it with other CHECKs or options, and its definition stands; %s", forceAdvice)
+			d.note(is.Name, "another node defined this table with different CHECKs or options, and that definition is in effect; %s", forceAdvice)
 		} else {
 			d.otherOptions(now.Table, is)
 		}
@@ -41,9 +41,9 @@ func (d *differ) change(was *schema.Table, is schema.Table, now definition.Defin
 			if now.Last(p) != nil {
 				why = "another node has dropped it"
 			}
-			d.note(is.Name, "%s %s is in the files, and %s; %s", p.What, p.Name, why, forceAdvice)
+			d.note(is.Name, "%s %s is in the schema files, but %s; %s", p.What, p.Name, why, forceAdvice)
 		case w != nil && w.SQL == p.SQL && !d.Whole:
-			d.note(is.Name, "%s %s is in the files, and another node has defined it otherwise; %s", p.What, p.Name, forceAdvice)
+			d.note(is.Name, "%s %s is in the schema files, but another node has defined it differently; %s", p.What, p.Name, forceAdvice)
 		case n != nil && p.What == definition.Index:
 			c.drop(*n)
 			c.add(p, is)
@@ -57,7 +57,7 @@ func (d *differ) change(was *schema.Table, is schema.Table, now definition.Defin
 	switch {
 	case len(c.steps) == 0:
 	case d.First:
-		d.note(is.Name, "this node has never loaded files before, and they differ from what the region has (%s %s …); %s", c.steps[0].Act, c.steps[0].Name, forceAdvice)
+		d.note(is.Name, "this node is loading schema files for the first time, and they differ from the region's schema (%s %s …); %s", c.steps[0].Act, c.steps[0].Name, forceAdvice)
 	default:
 		d.define(now.WithTable(c.table), c.steps...)
 	}
@@ -103,7 +103,7 @@ func (c *change) add(p definition.Part, is schema.Table) {
 		}
 	case definition.Generated:
 		if c.table.Generated[len(c.table.Generated)-1].Stored {
-			c.refuse(schema.RuleNewStored, is.Name, "make it VIRTUAL", "new generated column %s is STORED, and would be written into every row", p.Name)
+			c.refuse(schema.RuleNewStored, is.Name, "make it VIRTUAL, and index it if needed", "new generated column %s is STORED, and would be written into every row", p.Name)
 		}
 	}
 }
@@ -111,33 +111,33 @@ func (c *change) add(p definition.Part, is schema.Table) {
 // checkNew refuses a new column for which existing rows would have no value.
 func (c *change) checkNew(x schema.Column) {
 	if x.Expr != "" {
-		c.refuse(schema.RuleNewExpression, c.table.Name, "give it a constant default, or none and write the value",
+		c.refuse(schema.RuleNewExpression, c.table.Name, "use a constant default, or no default and set the value in each write",
 			"new column %s has an expression as default, which every node would compute for itself", x.Name)
 	} else if x.NotNull && x.Default.Type == record.Null {
-		c.refuse(schema.RuleNewNotNull, c.table.Name, "write DEFAULT and a constant, or leave NOT NULL out", "new column %s is NOT NULL without a constant default", x.Name)
+		c.refuse(schema.RuleNewNotNull, c.table.Name, "add a constant DEFAULT, or remove NOT NULL", "new column %s is NOT NULL without a constant default", x.Name)
 	}
 }
 
 // otherOptions refuses a change of the key, the CHECKs or the options of a
 // table.
 func (d *differ) otherOptions(now, is schema.Table) {
-	const do = "leave the table out in one load and put it into the next: the rows that pass come back; or make a new table"
+	const do = "remove the table in one schema load and add it back in the next (rows that satisfy the new definition return, others are withheld), or create a new table"
 	switch {
 	case !slices.Equal(now.Checks, is.Checks):
-		d.refuse(schema.RuleCheckChange, is.Name, do, "a CHECK cannot be added, dropped or changed while the table is there: rows of other nodes may not pass it")
+		d.refuse(schema.RuleCheckChange, is.Name, do, "a CHECK cannot be added, dropped or changed on an existing table, because rows of other nodes might violate it")
 	case now.Strict != is.Strict || now.WithoutRowID != is.WithoutRowID:
-		d.refuse(schema.RuleOptionChange, is.Name, do, "STRICT and WITHOUT ROWID cannot change")
+		d.refuse(schema.RuleOptionChange, is.Name, do, "STRICT and WITHOUT ROWID cannot be changed on an existing table")
 	default:
-		d.refuse(schema.RuleKeyChange, is.Name, do, "its key columns would change")
+		d.refuse(schema.RuleKeyChange, is.Name, do, "the definition of its primary key columns cannot be changed")
 	}
 }
 
 // otherColumn refuses a change of a column.
 func (d *differ) otherColumn(table string, now, is definition.Part) {
 	if now.What == definition.Generated && is.What == definition.Generated {
-		d.refuse(schema.RuleGeneratedChange, table, recreateAdvice, "generated column %s would change", is.Name)
+		d.refuse(schema.RuleGeneratedChange, table, recreateAdvice, "the expression of generated column %s cannot be changed", is.Name)
 		return
 	}
-	d.refuse(schema.RuleColumnChange, table, fmt.Sprintf("%s: values that it has now are kept aside, and come back with the old definition; or give the new one another name", recreateAdvice),
-		"column %s would change: it is %s, and %s in the files", is.Name, now.SQL, is.SQL)
+	d.refuse(schema.RuleColumnChange, table, fmt.Sprintf("%s (its current values are kept, and return only with the old definition), or give the new column another name", recreateAdvice),
+		"column %s cannot be changed: it is %s in the database and %s in the schema files", is.Name, now.SQL, is.SQL)
 }

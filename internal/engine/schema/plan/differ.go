@@ -30,7 +30,7 @@ func (d *differ) note(table, format string, args ...any) {
 func (d *differ) define(def definition.Definition, steps ...Step) {
 	def.Number, def.Made = d.next.Next(def.Table.Name), 0
 	if def.Number > definition.MaxNumber {
-		d.refuse(schema.RuleNumber, def.Table.Name, "use another name", "it was changed too often")
+		d.refuse(schema.RuleNumber, def.Table.Name, "use another table name", "its definition has been changed too many times")
 		return
 	}
 	d.next = d.next.With(def)
@@ -40,8 +40,8 @@ func (d *differ) define(def definition.Definition, steps ...Step) {
 
 // Advice in notes and refusals.
 const (
-	forceAdvice    = "to have it as in the files: firebreak schema apply DIR --node HOST:PORT; to keep it as it is, change the files"
-	recreateAdvice = "leave it out in one load and put it into the next"
+	forceAdvice    = "to apply the files anyway, run firebreak schema apply DIR --node HOST:PORT; to keep the current schema, change the files"
+	recreateAdvice = "remove it in one schema load and add it back in the next"
 )
 
 // table compares one table. was is the table as this node last loaded it, is
@@ -53,14 +53,14 @@ func (d *differ) table(was, is *schema.Table) {
 	case is == nil:
 		d.drop(*was)
 	case is.Kind == record.Ranked:
-		d.refuse(schema.RuleRanked, is.Name, "mark it `owned by COLUMN`, or leave the mark out", "ranked tables are the product's own")
+		d.refuse(schema.RuleRanked, is.Name, "mark it `owned by COLUMN`, or remove the comment for a shared table", "ranked tables are reserved for Firebreak itself")
 	case was == nil && is.Kind == 0:
 		d.plan.Steps = append(d.plan.Steps, Step{Act: CreateLocal, Table: is.Name, SQL: is.Local[0], Local: *is})
 	case was != nil && was.Kind != is.Kind && (was.Kind == 0 || is.Kind == 0):
-		d.refuse(schema.RuleKindChange, is.Name, "give the new one another name", "it was %s and is to be %s", kindWord(was.Kind), kindWord(is.Kind))
+		d.refuse(schema.RuleKindChange, is.Name, "give the new table another name", "its kind cannot change from %s to %s", kindWord(was.Kind), kindWord(is.Kind))
 	case is.Kind == 0:
 		if !slices.Equal(was.Local, is.Local) {
-			d.refuse(schema.RuleLocalChange, is.Name, recreateAdvice+": its rows go; or give it another name", "a local table cannot be changed")
+			d.refuse(schema.RuleLocalChange, is.Name, recreateAdvice+" (its rows are lost), or give it another name", "a local table cannot be changed")
 		}
 	default:
 		d.replicated(was, *is)
@@ -94,7 +94,7 @@ func (d *differ) replicated(was *schema.Table, is schema.Table) {
 	case there:
 		d.change(was, is, now)
 	case asLoaded || d.First && known:
-		d.note(is.Name, "it is in the files, and another node has dropped it; %s", forceAdvice)
+		d.note(is.Name, "the table is in the schema files, but another node has dropped it; %s", forceAdvice)
 	default:
 		d.create(is, last)
 	}
@@ -107,23 +107,23 @@ func (d *differ) replicated(was *schema.Table, is schema.Table) {
 func (d *differ) otherTable(was *schema.Table, is, now schema.Table, asLoaded bool) {
 	do := recreateAdvice
 	if was == nil || was.Identity(0) != now.Identity(0) { // files of other nodes have the other table
-		do = fmt.Sprintf("drop the other one first, by hand: firebreak schema apply DIR --node HOST:PORT, with DROP TABLE IF EXISTS %s; in its place", schema.Quote(is.Name))
+		do = fmt.Sprintf("first drop the existing table: replace its CREATE TABLE with DROP TABLE IF EXISTS %s; and run firebreak schema apply DIR --node HOST:PORT", schema.Quote(is.Name))
 	}
-	do += "; or give the new one another name"
+	do += ", or give the new table another name"
 	switch {
 	case asLoaded:
-		d.note(is.Name, "it is in the files as it was, and is not in effect: another node has defined that name otherwise, and its definition stands: %s; take that one over, or %s", definition.PartsOf(now)[0].SQL, do)
+		d.note(is.Name, "the definition in the schema files is not in effect, because another node defined this table differently: %s; copy that definition into the files, or %s", definition.PartsOf(now)[0].SQL, do)
 	case now.Kind != is.Kind:
-		d.refuse(schema.RuleKindChange, is.Name, do, "it is %s and would become %s", kindWord(now.Kind), kindWord(is.Kind))
+		d.refuse(schema.RuleKindChange, is.Name, do, "its kind cannot change from %s to %s", kindWord(now.Kind), kindWord(is.Kind))
 	default:
-		d.refuse(schema.RuleKeyChange, is.Name, do, "its key would change")
+		d.refuse(schema.RuleKeyChange, is.Name, do+"; either way it starts empty", "its primary key cannot be changed")
 	}
 }
 
 // create creates a table, or restores a dropped one.
 func (d *differ) create(is schema.Table, last definition.Definition) {
 	if last.Dropped {
-		d.note(is.Name, "it was dropped before, and has the rows again that it had then")
+		d.note(is.Name, "the table was dropped earlier; the rows that it had then are restored")
 	}
 	d.define(last.WithTable(is), Step{Act: CreateTable, Table: is.Name, SQL: is.SQL()})
 }
@@ -150,12 +150,12 @@ func (d *differ) checkResult() {
 			if find(next.Tables, s.Table) != nil || slices.ContainsFunc(next.Tables, func(t schema.Table) bool {
 				return slices.ContainsFunc(t.Indexes, func(x schema.Index) bool { return x.Name == s.Table })
 			}) {
-				d.refuse(schema.RuleNameTaken, s.Table, "give the local one another name", "a replicated table or index has its name")
+				d.refuse(schema.RuleNameTaken, s.Table, "give the local table another name", "a replicated table or index has the same name")
 			}
 		case DropColumn, DropComputed:
 			if t := find(next.Tables, s.Table); t != nil && !slices.Contains(t.ColumnOrder(), s.Name) {
 				if by := usedBy(*t, s.Name); by != "" {
-					d.refuse(schema.RuleColumnUsed, s.Table, "drop that first", "column %s is needed by %s, which another node's files have", s.Name, by)
+					d.refuse(schema.RuleColumnUsed, s.Table, "drop that first", "column %s is used by %s, which is in another node's schema files", s.Name, by)
 				}
 			}
 		}
@@ -170,12 +170,12 @@ func (d *differ) noteRenames() {
 			switch {
 			case was.Act == DropColumn && is.Act == AddColumn && was.Table == is.Table:
 				t := schema.Quote(is.Table)
-				d.note(is.Table, "column %s goes and %s comes, without its values; if that is a new name: load the files with both, UPDATE %s SET %s = %s, then load them without %s",
+				d.note(is.Table, "column %s is dropped and %s is added without its values; to rename a column, load the files with both, run UPDATE %s SET %s = %s, then load them without %s",
 					was.Name, is.Name, t, schema.Quote(is.Name), schema.Quote(was.Name), was.Name)
 			case was.Act == DropTable && is.Act == CreateTable:
 				old, new := find(d.Loaded, was.Table), find(d.Files, is.Table)
 				if old != nil && new != nil && slices.Equal(old.Names(), new.Names()) {
-					d.note(is.Table, "it has the columns of %s, which goes, and not its rows; if that is a new name: load the files with both, INSERT INTO %s SELECT * FROM %s, then load them without %s",
+					d.note(is.Table, "it has the same columns as the dropped table %s but does not get its rows; to rename a table, load the files with both, run INSERT INTO %s SELECT * FROM %s, then load them without %s",
 						was.Table, schema.Quote(is.Table), schema.Quote(was.Table), was.Table)
 				}
 			}

@@ -33,7 +33,7 @@ func planned(t *testing.T, was, is string) (plan.Plan, error) {
 	return plan.Make(plan.Load{Files: parseFiles(t, is), Loaded: loaded, Now: now})
 }
 
-// The rules of docs/reference/limits.md for changes of a schema.
+// The rules for changes of a schema: see schema.ChangeRules.
 func TestChangesAreAllowedOrRefusedByRule(t *testing.T) {
 	const base = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT, n INTEGER NOT NULL DEFAULT 1, g TEXT AS (a) VIRTUAL, CHECK (n > 0)); CREATE INDEX t_a ON t (a);"
 	edit := func(old, new string) string { return strings.Replace(base, old, new, 1) }

@@ -32,7 +32,7 @@ const (
 	maxTables  = 1000    // in all files, including local tables
 	maxRefused = 100     // reasons that are reported for one file
 	nameAdvice = "choose a name that does not begin with _fb_, fleet_ or sqlite_"
-	timeAdvice = "other nodes judge the row at other times; write the time into a column, and compare in the statement"
+	timeAdvice = "each node would evaluate it at a different time; store the time in a column (a DEFAULT may use the current time) and compare it in your statements"
 )
 
 // File is a schema file. Error messages use its name, if it has one.
@@ -138,8 +138,8 @@ func (f *source) statements() []statement {
 	tokens := sqltext.Lex(sql)
 	for _, t := range tokens {
 		if odd, ok := t.Lookalike(); ok {
-			f.refuse(t.Pos+strings.IndexRune(t.Text, odd), "", schema.RuleSyntax, "type it anew on the keyboard, or quote the name if it belongs there",
-				"%+q has the character %U, which SQLite takes for a letter", t.Text, odd)
+			f.refuse(t.Pos+strings.IndexRune(t.Text, odd), "", schema.RuleSyntax, "retype it in plain ASCII, or quote the name if the character is intended",
+				"%+q contains the character %U, which SQLite treats as a letter", t.Text, odd)
 		}
 		if t.Kind != sqltext.Comment || mark.MatchString(t.Text) {
 			continue

@@ -91,10 +91,10 @@ func TestIndexesMayBeInAnotherFileThanTheirTable(t *testing.T) {
 	files[2].SQL = "CREATE INDEX a ON nowhere (v);\nCREATE TABLE notes (k TEXT NOT NULL PRIMARY KEY);"
 	files[0].SQL += "\nDROP INDEX IF EXISTS notes_kv;\nPRAGMA x;"
 	_, err = sqlfile.Parse(files)
-	want := "00-indexes.sql: schema: line 3: index notes_kv is made and dropped by the schema files: leave the DROP INDEX out: an index whose statement changes is made anew (rule drop-index)\n" +
-		"line 4: PRAGMA X is not allowed in a schema file: it holds CREATE TABLE, CREATE INDEX, DROP TABLE IF EXISTS and DROP INDEX IF EXISTS; rows are written through the API once the schema is loaded (rule statement)\n" +
-		"20-more.sql: schema: line 1: index a is on table nowhere, which the schema files do not make: put its CREATE TABLE into one of them (rule syntax)\n" +
-		"line 2: table notes: it is there twice, first in 10-notes.sql: keep one (rule name)"
+	want := "00-indexes.sql: schema: line 3: the schema files both create and drop index notes_kv: remove the DROP INDEX; an index is rebuilt automatically when its definition changes (rule drop-index)\n" +
+		"line 4: PRAGMA X is not allowed in a schema file: use only CREATE TABLE, CREATE INDEX, DROP TABLE IF EXISTS and DROP INDEX IF EXISTS; to add a column, edit its CREATE TABLE; write rows through the API once the schema is loaded (rule statement)\n" +
+		"20-more.sql: schema: line 1: index a is on table nowhere, which the schema files do not create: add its CREATE TABLE to one of them (rule syntax)\n" +
+		"line 2: table notes: it is defined twice, first in 10-notes.sql: keep one definition (rule name)"
 	if err == nil || err.Error() != want {
 		t.Errorf("error %v\nwant  %s", err, want)
 	}
@@ -105,7 +105,7 @@ func TestIndexesMayBeInAnotherFileThanTheirTable(t *testing.T) {
 func TestAffinitiesThatSurpriseAreToldOf(t *testing.T) {
 	tables := parse(t, "CREATE TABLE t (k TEXT NOT NULL PRIMARY KEY, v ANY, j JSON, at TIMESTAMP, up BOOLEAN, on1 BOOL, day DATE, dt DATETIME (6), tz TIMESTAMP WITH TIME ZONE, price MONEY, s STRING, n INTEGER, d DECIMAL(10, 2), x, b BLOB);\nCREATE TABLE u (k TEXT NOT NULL PRIMARY KEY, v ANY) STRICT")
 	got := sqlfile.Warnings(tables[:1])
-	if len(got) != 3 || !strings.Contains(got[0], "column v: ANY is no type of SQLite") || !strings.Contains(got[2], "column s: STRING") {
+	if len(got) != 3 || !strings.Contains(got[0], "column v: ANY is not an SQLite type") || !strings.Contains(got[2], "column s: STRING") {
 		t.Errorf("warnings %q", got)
 	}
 	if got := sqlfile.Warnings(tables[1:]); got != nil {

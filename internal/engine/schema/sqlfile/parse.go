@@ -130,7 +130,7 @@ func (r *reader) create(s statement) {
 	name, body := nameAt(s.tokens[2:])
 	t := &table{statement: s, Table: schema.Table{Name: schema.Lower(name), Kind: record.Shared}, body: body}
 	if other := r.byName[t.Name]; other != nil {
-		s.refuseStatement(t.Name, schema.RuleName, "keep one", "it is there twice%s", strings.TrimSuffix(", first in "+other.File.Name, ", first in "))
+		s.refuseStatement(t.Name, schema.RuleName, "keep one definition", "it is defined twice%s", strings.TrimSuffix(", first in "+other.File.Name, ", first in "))
 		return
 	}
 	r.byName[t.Name] = t
@@ -214,16 +214,16 @@ func (r *reader) index(s statement) {
 	case dbfile.ReservedName(x.Name) || len(x.Name) > schema.MaxName:
 		no(schema.RuleName, nameAdvice, "has a name that is reserved or too long")
 	case t == nil && len(terms) > 0:
-		no(schema.RuleSyntax, "put its CREATE TABLE into one of them", "is on table "+schema.Lower(on)+", which the schema files do not make")
+		no(schema.RuleSyntax, "add its CREATE TABLE to one of them", "is on table "+schema.Lower(on)+", which the schema files do not create")
 	case t != nil && t.columns == nil || !r.accepts(s, false) || t == nil: // its table was refused, or the index is invalid
 	case r.indexes[x.Name]:
-		no(schema.RuleName, "keep one", "is there twice")
+		no(schema.RuleName, "keep one definition", "is defined twice")
 	case t.Kind == 0:
 		t.Local = append(t.Local, s.sql)
 	case s.is("CREATE", "UNIQUE"):
-		no(schema.RuleUnique, "two nodes could each take the value; leave UNIQUE out, or make it the key", "is UNIQUE")
+		no(schema.RuleUnique, "two nodes could insert the same value at the same time; remove UNIQUE, or make these columns the primary key", "is UNIQUE")
 	case sqltext.DependsOnTime(x.Terms) || sqltext.DependsOnTime(x.Where):
-		no(schema.RuleTime, timeAdvice, "asks for the present time")
+		no(schema.RuleTime, timeAdvice, "depends on the current time or time zone")
 	default:
 		t.Indexes = append(t.Indexes, x)
 	}
@@ -239,22 +239,22 @@ func (r *reader) checkOther(s statement) {
 		return // create has checked its marks
 	case len(s.tokens) == 0 || s.is("CREATE", "INDEX") || s.is("CREATE", "UNIQUE", "INDEX"):
 	case s.is("DROP", "TABLE", "IF", "EXISTS") && r.byName[name] != nil:
-		s.refuseStatement(name, schema.RuleStatement, "leave the DROP TABLE out", "it is made and dropped by the schema files")
+		s.refuseStatement(name, schema.RuleStatement, "remove the DROP TABLE", "the schema files both create and drop it")
 	case s.is("DROP", "INDEX", "IF", "EXISTS") && r.indexes[name]:
-		s.refuseStatement("", schema.RuleDropIndex, "leave the DROP INDEX out: an index whose statement changes is made anew", "index %s is made and dropped by the schema files", name)
+		s.refuseStatement("", schema.RuleDropIndex, "remove the DROP INDEX; an index is rebuilt automatically when its definition changes", "the schema files both create and drop index %s", name)
 	case s.is("DROP", "TABLE", "IF", "EXISTS"), s.is("DROP", "INDEX", "IF", "EXISTS"):
 		r.accepts(s, false)
 	case s.is("DROP", "INDEX"):
-		s.refuseStatement("", schema.RuleDropIndex, "write DROP INDEX IF EXISTS, or leave it out: an index that no file makes is dropped", "DROP INDEX needs IF EXISTS")
+		s.refuseStatement("", schema.RuleDropIndex, "write DROP INDEX IF EXISTS, or remove the statement; an index that is in no schema file is dropped automatically", "DROP INDEX needs IF EXISTS")
 	case s.is("CREATE", "VIEW"):
-		s.refuseStatement("", schema.RuleView, "put its SELECT into the query", "CREATE VIEW is not supported")
+		s.refuseStatement("", schema.RuleView, "put its SELECT into your queries", "CREATE VIEW is not supported")
 	case s.is("CREATE", "TRIGGER"):
-		s.refuseStatement("", schema.RuleTrigger, "write what it would do in the same transaction", "CREATE TRIGGER is not supported")
+		s.refuseStatement("", schema.RuleTrigger, "it would run only on the writing node; make its writes in the same transaction instead", "CREATE TRIGGER is not supported")
 	default:
-		s.refuseStatement("", schema.RuleStatement, "it holds CREATE TABLE, CREATE INDEX, DROP TABLE IF EXISTS and DROP INDEX IF EXISTS; rows are written through the API once the schema is loaded",
+		s.refuseStatement("", schema.RuleStatement, "use only CREATE TABLE, CREATE INDEX, DROP TABLE IF EXISTS and DROP INDEX IF EXISTS; to add a column, edit its CREATE TABLE; write rows through the API once the schema is loaded",
 			"%.40s is not allowed in a schema file", schema.Upper(sqltext.Text(s.tokens[:min(2, len(s.tokens))])))
 	}
 	for _, m := range s.marks {
-		s.refuse(m.Pos, "", schema.RuleMark, "put it before a CREATE TABLE", "comment %q stands at no table", strings.TrimSpace(m.Text))
+		s.refuse(m.Pos, "", schema.RuleMark, "put it before a CREATE TABLE", "comment %q does not belong to any table", strings.TrimSpace(m.Text))
 	}
 }

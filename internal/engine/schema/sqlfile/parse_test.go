@@ -149,7 +149,7 @@ func TestParsedTableHasTheIdsOfItsDefinition(t *testing.T) {
 	same(t, "tables", a, parse(t, a[0].SQL()))
 }
 
-// The rules of docs/reference/limits.md: each refusal has its line, table and
+// The rules of schema.FileRules: each refusal has its line, table and
 // rule, and what to write instead.
 func TestParseRefusesByName(t *testing.T) {
 	for _, c := range []struct {
@@ -167,7 +167,7 @@ func TestParseRefusesByName(t *testing.T) {
 		{many(1, "CREATE TABLE t%d (a TEXT NOT NULL PRIMARY KEY);") + many(65, "CREATE INDEX i%d ON t0 (a);"), schema.RuleLimit, "65 indexes"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b CHECK (date(", schema.RuleSyntax, ""}, // an incomplete file
 		{"PRAGMA x", schema.RuleStatement, "PRAGMA X is not allowed"},
-		{"INSERT INTO t VALUES (1)", schema.RuleStatement, "rows are written through the API"},
+		{"INSERT INTO t VALUES (1)", schema.RuleStatement, "write rows through the API"},
 		{"CREATE VIRTUAL TABLE t USING fts5(a)", schema.RuleStatement, "CREATE VIRTUAL is not allowed"},
 		{"CREATE TEMP TABLE t (a TEXT NOT NULL PRIMARY KEY)", schema.RuleStatement, "CREATE TEMP is not allowed"},
 		{"CREATE TABLE t AS SELECT 1", schema.RuleStatement, "list its columns"},
@@ -178,8 +178,8 @@ func TestParseRefusesByName(t *testing.T) {
 		{"CREATE TABLE t (a INTEGER PRIMARY KEY)", schema.RuleChosenKey, "write a INTEGER NOT NULL and give the key"},
 		{"CREATE TABLE t (a INTEGER PRIMARY KEY) STRICT", schema.RuleChosenKey, "SQLite would choose"},
 		{"\nCREATE TABLE t (\na TEXT PRIMARY KEY)", schema.RuleNullableKey, "line 3: table t: key column a may be NULL: write a TEXT NOT NULL (rule nullable-key)"},
-		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b TEXT UNIQUE)", schema.RuleUnique, "make it the key"},
-		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b TEXT, UNIQUE (b))", schema.RuleUnique, "make it the key"},
+		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b TEXT UNIQUE)", schema.RuleUnique, "make these columns the primary key"},
+		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b TEXT, UNIQUE (b))", schema.RuleUnique, "make these columns the primary key"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b);\nCREATE UNIQUE INDEX i ON t (b)", schema.RuleUnique, "line 2: index i is UNIQUE"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b TEXT REFERENCES t (a) ON DELETE SET NULL DEFERRABLE INITIALLY DEFERRED)", schema.RuleForeignKey, "REFERENCES"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, FOREIGN KEY (a) REFERENCES t)", schema.RuleForeignKey, "REFERENCES"},
@@ -187,13 +187,13 @@ func TestParseRefusesByName(t *testing.T) {
 		{"CREATE TABLE t (a TEXT NOT NULL, PRIMARY KEY (a COLLATE rtrim))", schema.RuleKeyCollation, "COLLATE RTRIM"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY ON CONFLICT REPLACE)", schema.RuleConflict, "INSERT OR REPLACE"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b NOT NULL ON CONFLICT IGNORE)", schema.RuleConflict, "INSERT OR IGNORE"},
-		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b CHECK (b > CURRENT_TIMESTAMP))", schema.RuleTime, "CHECK (b > CURRENT_TIMESTAMP) asks for the present time"},
-		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b, CHECK (b IS NULL OR b <= unixepoch()))", schema.RuleTime, "unixepoch()) asks"},
-		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b, late AS (b < datetime('now', '-1 day')))", schema.RuleTime, "AS (b < datetime('now', '-1 day')) asks"},
-		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b, c AS (datetime(b, 'unixepoch', 'localtime')))", schema.RuleTime, "'localtime')) asks"},
-		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b);\nCREATE INDEX i ON t (a) WHERE b > date('now')", schema.RuleTime, "line 2: index i asks"},
+		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b CHECK (b > CURRENT_TIMESTAMP))", schema.RuleTime, "CHECK (b > CURRENT_TIMESTAMP) depends on the current time"},
+		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b, CHECK (b IS NULL OR b <= unixepoch()))", schema.RuleTime, "unixepoch()) depends on the current time"},
+		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b, late AS (b < datetime('now', '-1 day')))", schema.RuleTime, "AS (b < datetime('now', '-1 day')) depends on the current time"},
+		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b, c AS (datetime(b, 'unixepoch', 'localtime')))", schema.RuleTime, "'localtime')) depends on the current time"},
+		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b);\nCREATE INDEX i ON t (a) WHERE b > date('now')", schema.RuleTime, "line 2: index i depends on the current time"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b CHECK (b IN ('now', 'utc')), c DEFAULT (datetime('now')), d AS (date(b, '+1 day')), e AS (strftime('%Y', b)), date CHECK (date > 0))", "", ""},
-		{"CREATE TABLE t (a REAL NOT NULL PRIMARY KEY)", schema.RuleRealKey, "1 and 1.0 would be one key"},
+		{"CREATE TABLE t (a REAL NOT NULL PRIMARY KEY)", schema.RuleRealKey, "1 and 1.0 would be equal keys"},
 		{"CREATE TABLE t (a TEXT)", schema.RuleNoKey, "no primary key"},
 		{"CREATE TABLE t (a TEXT, b AS (a), PRIMARY KEY (b))", schema.RuleSyntax, "generated columns cannot be part of the PRIMARY KEY"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, _fb_w TEXT)", schema.RuleName, `"_fb_w" is reserved`},
@@ -204,29 +204,29 @@ func TestParseRefusesByName(t *testing.T) {
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY); CREATE INDEX _fb_i ON t (a)", schema.RuleName, "reserved"},
 		{"CREATE TABLE t (" + strings.Repeat("x", 129) + " TEXT NOT NULL PRIMARY KEY)", schema.RuleName, "129 bytes"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY" + many(199, ", c%d") + ")", "", ""},
-		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY" + many(1999, ", c%d") + ")", schema.RuleColumns, "2000 columns are over the cap of 200"},
+		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY" + many(1999, ", c%d") + ")", schema.RuleColumns, "2000 columns are over the limit of 200"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY" + many(2000, ", c%d") + ")", schema.RuleSyntax, "too many columns"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b 'my type')", schema.RuleColumnType, "column b"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b INTEGER DEFAULT 'x') STRICT", schema.RuleDefault, "column b: default 'x'"},
-		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY);\nCREATE TABLE t (a TEXT NOT NULL PRIMARY KEY)", schema.RuleName, "line 2: table t: it is there twice"},
-		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY);\nCREATE TABLE IF NOT EXISTS T (a TEXT NOT NULL PRIMARY KEY)", schema.RuleName, "line 2: table t: it is there twice"},
+		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY);\nCREATE TABLE t (a TEXT NOT NULL PRIMARY KEY)", schema.RuleName, "line 2: table t: it is defined twice"},
+		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY);\nCREATE TABLE IF NOT EXISTS T (a TEXT NOT NULL PRIMARY KEY)", schema.RuleName, "line 2: table t: it is defined twice"},
 		{"-- firebreak: owned by b\nCREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b TEXT)", schema.RuleOwner, "owner column b is not the first"},
 		{"-- firebreak: owned by a\nCREATE TABLE t (a INTEGER NOT NULL PRIMARY KEY)", schema.RuleOwner, "owner column is not TEXT"},
 		{"-- firebreak: ranked by n\nCREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, n INTEGER)", schema.RuleRank, "may be NULL"},
 		{"-- firebreak: something\nCREATE TABLE t (a TEXT NOT NULL PRIMARY KEY)", schema.RuleMark, `"firebreak: something" is not understood`},
 		{"-- firebreak: local\n-- firebreak: shared\nCREATE TABLE t (a TEXT NOT NULL PRIMARY KEY)", schema.RuleMark, "has 2 `-- firebreak:` comments"},
-		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY);\n-- firebreak: local\nDROP INDEX IF EXISTS x", schema.RuleMark, "stands at no table"},
-		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY);\n-- firebreak: owned by a\n", schema.RuleMark, `line 2: comment "firebreak: owned by a" stands at no table`},
+		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY);\n-- firebreak: local\nDROP INDEX IF EXISTS x", schema.RuleMark, "does not belong to any table"},
+		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY);\n-- firebreak: owned by a\n", schema.RuleMark, `line 2: comment "firebreak: owned by a" does not belong to any table`},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY", schema.RuleSyntax, "incomplete input"},
 		{"CREATE TABLE t (a\x00 TEXT NOT NULL PRIMARY KEY)", schema.RuleSyntax, "NUL"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY) -- \xff", schema.RuleSyntax, "UTF-8"},
 		{strings.Repeat(" ", 1<<20+1), schema.RuleSyntax, "over the limit"},
-		{"CREATE INDEX i ON Nowhere (a)", schema.RuleSyntax, "index i is on table nowhere, which the schema files do not make"},
+		{"CREATE INDEX i ON Nowhere (a)", schema.RuleSyntax, "index i is on table nowhere, which the schema files do not create"},
 		{"CREATE TABLE t (a TEXT NOT NULL, b TEXT NOT NULL, UNIQUE (a), PRIMARY KEY (a, b))", schema.RuleUnique, "line 1: table t: UNIQUE beyond"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b TEXT, UNIQUE (a COLLATE NOCASE, b))", schema.RuleUnique, "UNIQUE beyond"},
 		{"DROP INDEX i", schema.RuleDropIndex, "IF EXISTS"},
 		{"DROP TABLE t", schema.RuleStatement, "DROP TABLE IF EXISTS"},
-		{"DROP TABLE IF EXISTS T;\nCREATE TABLE t (a TEXT NOT NULL PRIMARY KEY)", schema.RuleStatement, "line 1: table t: it is made and dropped"},
+		{"DROP TABLE IF EXISTS T;\nCREATE TABLE t (a TEXT NOT NULL PRIMARY KEY)", schema.RuleStatement, "line 1: table t: the schema files both create and drop it"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY);\nDROP TABLE IF EXISTS u", "", ""},
 		{"\n-- firebreak local\nCREATE TABLE t (a TEXT NOT NULL PRIMARY KEY)", schema.RuleMark, "line 2: comment \"firebreak local\" is not understood: write it as a comment of its own, with a colon: -- firebreak: local"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY) -- Firebreak - owned by a", schema.RuleMark, "-- firebreak: owned by a"},
@@ -235,14 +235,14 @@ func TestParseRefusesByName(t *testing.T) {
 		{"-- firebrake: owned by a\nCREATE TABLE t (a TEXT NOT NULL PRIMARY KEY)", schema.RuleMark, `"firebrake: owned by a" is not understood: write it as a comment of its own, with a colon: -- firebreak: owned by a`},
 		{"/* rows stay local\n@Fire-break owned_by=a */\nCREATE TABLE t (a TEXT NOT NULL PRIMARY KEY)", schema.RuleMark, "line 2: comment \"Fire-break owned_by=a\" is not understood: write it as a comment of its own, with a colon: -- firebreak: owned by a"},
 		{"-- firebreaks: local\nCREATE TABLE t (a TEXT NOT NULL PRIMARY KEY)", schema.RuleMark, "-- firebreak: local"},
-		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY,\nholder\u202fTEXT)", schema.RuleSyntax, "line 2: \"holder\\u202fTEXT\" has the character U+202F"},
+		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY,\nholder\u202fTEXT)", schema.RuleSyntax, "line 2: \"holder\\u202fTEXT\" contains the character U+202F"},
 		{"CREATE TABLE t (a\u200b TEXT NOT NULL PRIMARY KEY)", schema.RuleSyntax, "U+200B"},
 		{"CREATE\u00a0TABLE t (a TEXT NOT NULL PRIMARY KEY)", schema.RuleSyntax, "U+00A0"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY, b TEXT DEFAULT “nobody”)", schema.RuleSyntax, "U+201C"},
 		{"CREATE TABLE t (a TEXT NOT NULL PRIMARY KEY， b TEXT)", schema.RuleSyntax, "U+FF0C"},
 		{"CREATE TABLE t (straße TEXT NOT NULL PRIMARY KEY, \"a\u200bb\" TEXT DEFAULT '“nobody”') -- that’s fine", "", ""},
-		{"CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a);\nCREATE INDEX i ON t (a);\nDROP INDEX IF EXISTS I", schema.RuleDropIndex, "line 3: index i is made and dropped"},
-		{"CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a);\nDROP INDEX IF EXISTS i;\nCREATE INDEX i ON t (a)", schema.RuleDropIndex, "line 2: index i is made and dropped"},
+		{"CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a);\nCREATE INDEX i ON t (a);\nDROP INDEX IF EXISTS I", schema.RuleDropIndex, "line 3: the schema files both create and drop index i"},
+		{"CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a);\nDROP INDEX IF EXISTS i;\nCREATE INDEX i ON t (a)", schema.RuleDropIndex, "line 2: the schema files both create and drop index i"},
 	} {
 		_, err := sqlfile.ParseSQL(c.sql)
 		if c.rule == "" {
@@ -293,8 +293,8 @@ CREATE TABLE good (id TEXT NOT NULL PRIMARY KEY, v TEXT);
 INSERT INTO routes (id, app) VALUES ('r1', 'web');
 `)
 	want := "schema: line 2: table routes: key column id may be NULL: write id TEXT NOT NULL (rule nullable-key)\n" +
-		"line 6: INSERT INTO is not allowed in a schema file: it holds CREATE TABLE, CREATE INDEX, DROP TABLE IF EXISTS and DROP INDEX IF EXISTS; " +
-		"rows are written through the API once the schema is loaded (rule statement)"
+		"line 6: INSERT INTO is not allowed in a schema file: use only CREATE TABLE, CREATE INDEX, DROP TABLE IF EXISTS and DROP INDEX IF EXISTS; to add a column, edit its CREATE TABLE; " +
+		"write rows through the API once the schema is loaded (rule statement)"
 	if err == nil || err.Error() != want {
 		t.Errorf("error %v\nwant  %s", err, want)
 	}

@@ -61,7 +61,7 @@ func (t *table) complete() {
 		return len(item) > 0 && schema.Lower(item[0].Ident()) == c.Name
 	}
 	if n := len(t.columns); n == 0 || n > len(items) || !slices.EqualFunc(t.columns, items[:n], written) {
-		t.refuseStatement(t.Name, schema.RuleSyntax, "", "its columns are not understood")
+		t.refuseStatement(t.Name, schema.RuleSyntax, "", "cannot parse its column list")
 		return
 	}
 	var order []string
@@ -92,15 +92,15 @@ func (t *table) complete() {
 		t.constraints(item, nil)
 	}
 	if t.Kind == record.Owned && (len(t.Key) == 0 || t.Key[0].Name != t.owner) {
-		t.refuse(t.marks[0].Pos, t.Name, schema.RuleOwner, "write PRIMARY KEY ("+t.owner+", …)", "owner column %s is not the first of the key", t.owner)
+		t.refuse(t.marks[0].Pos, t.Name, schema.RuleOwner, "write PRIMARY KEY ("+t.owner+", …)", "owner column %s is not the first column of the primary key", t.owner)
 	}
 	t.Table = t.WithIDs()
 }
 
 // unsupported lists constraints that replication does not support.
 var unsupported = map[string]schema.Refusal{
-	"REFERENCES":    {Rule: schema.RuleForeignKey, Remedy: "rows of other nodes arrive in any order; leave it out and join"},
-	"AUTOINCREMENT": {Rule: schema.RuleChosenKey, Remedy: "two nodes would choose the same key; give the key by yourself, such as a UUID"},
+	"REFERENCES":    {Rule: schema.RuleForeignKey, Remedy: "a child row may arrive before its parent; remove the constraint and use a join"},
+	"AUTOINCREMENT": {Rule: schema.RuleChosenKey, Remedy: "two nodes would choose the same key; declare the key NOT NULL and give it in every INSERT, for example a UUID, or the node name and a counter"},
 	"ON CONFLICT":   {Rule: schema.RuleConflict, Remedy: "write it in the statement, as INSERT OR REPLACE or INSERT OR IGNORE"},
 }
 
@@ -125,7 +125,7 @@ func (t *table) constraints(ts []sqltext.Token, c *column) {
 			c.Expr = sqltext.Text(in)
 		case "COLLATE":
 			if by := strings.TrimPrefix(schema.Upper(next), "BINARY"); by != "" && (c == nil || c.place > 0) {
-				t.refuse(ts[i].Pos, t.Name, schema.RuleKeyCollation, "two spellings would be one key at some nodes only; store the key in one spelling", "COLLATE %s is not supported in a key", by)
+				t.refuse(ts[i].Pos, t.Name, schema.RuleKeyCollation, "nodes would disagree on whether two spellings are the same key; store the key in one spelling, or use the collation in an index", "COLLATE %s is not supported in a key", by)
 			} else if c != nil {
 				c.Collate = by
 			}
@@ -139,7 +139,7 @@ func (t *table) constraints(ts []sqltext.Token, c *column) {
 				return !slices.ContainsFunc(in, func(x sqltext.Token) bool { return schema.Lower(x.Ident()) == name })
 			}
 			if !lacks("collate") || slices.ContainsFunc(t.columns, func(c *column) bool { return c.place > 0 && lacks(c.Name) }) {
-				t.refuse(ts[i].Pos, t.Name, schema.RuleUnique, "two nodes could each take the value; make it the key", "UNIQUE beyond the primary key is not supported")
+				t.refuse(ts[i].Pos, t.Name, schema.RuleUnique, "two nodes could insert the same value at the same time; remove UNIQUE, include the whole primary key in it, or make these columns the primary key", "UNIQUE beyond the primary key is not supported")
 			}
 		case "ON":
 			word += " " + schema.Upper(next)
@@ -148,7 +148,7 @@ func (t *table) constraints(ts []sqltext.Token, c *column) {
 			t.refuse(ts[i].Pos, t.Name, x.Rule, x.Remedy, "%s is not supported", word)
 		}
 		if (word == "CHECK" || word == "AS") && sqltext.DependsOnTime(sqltext.Text(in)) {
-			t.refuse(ts[i].Pos, t.Name, schema.RuleTime, timeAdvice, "%s (%s) asks for the present time", word, sqltext.Text(in))
+			t.refuse(ts[i].Pos, t.Name, schema.RuleTime, timeAdvice, "%s (%s) depends on the current time or time zone", word, sqltext.Text(in))
 		}
 		if i = end; word != "NOT" && word != "NULL" {
 			name = ""
@@ -165,10 +165,10 @@ func (t *table) checkColumn(item []sqltext.Token, c *column) {
 	typ := sqltext.Lex(c.Type)
 	written := schema.Upper(sqltext.Text(item[1:min(len(item), 1+len(typ))]))
 	if written != sqltext.Text(typ) || strings.ContainsAny(written, "\"'`[") || len(c.Type) > schema.MaxName {
-		t.refuse(item[0].Pos, t.Name, schema.RuleColumnType, "write a short one without quotes", "column %s: type %.40q is not supported", c.Name, c.Type)
+		t.refuse(item[0].Pos, t.Name, schema.RuleColumnType, "use a type name of at most 128 bytes, without quotes", "column %s: type %.40q is not supported", c.Name, c.Type)
 	}
 	if is := strictTypes[c.Type]; t.Strict && is != record.Null && c.Default.Type != record.Null && c.Default.Type != is {
-		t.refuse(item[0].Pos, t.Name, schema.RuleDefault, "", "column %s: default %s is no %s", c.Name, c.written, c.Type)
+		t.refuse(item[0].Pos, t.Name, schema.RuleDefault, "use a default of the column's type", "column %s: default %s is not a valid %s in a STRICT table", c.Name, c.written, c.Type)
 	}
 	if c.place > 0 && !c.NotNull && c.Type == "INTEGER" {
 		t.refuse(item[0].Pos, t.Name, schema.RuleChosenKey, "write "+c.Name+" INTEGER NOT NULL and give the key in every INSERT", "key column %s may be NULL, and SQLite would choose the key", c.Name)

@@ -20,7 +20,7 @@ func Warnings(tables []schema.Table) []string {
 	for _, t := range tables {
 		for _, c := range slices.Concat(t.Key, t.Columns) {
 			if !t.Strict && t.Affinity(c.Type) == schema.AffinityNumeric && !numberTypes.MatchString(c.Type) {
-				out = append(out, fmt.Sprintf("table %s: column %s: %s is no type of SQLite, which stores the text '007' there as the number 7; to keep such texts, declare a new column TEXT", t.Name, c.Name, c.Type))
+				out = append(out, fmt.Sprintf("table %s: column %s: %s is not an SQLite type, so SQLite stores the text '007' in this column as the number 7; to keep such text, add a new TEXT column", t.Name, c.Name, c.Type))
 			}
 		}
 	}

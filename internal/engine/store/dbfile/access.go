@@ -31,7 +31,7 @@ func ExplainAccess(path string, err error) error {
 		if s, ok := at.Sys().(*syscall.Stat_t); ok {
 			owner = userName(int(s.Uid))
 		}
-		return fmt.Errorf("%s belongs to user %s (%v), and this process runs as %s, which may not write it: chown -R %s %s && chmod -R u+rwX %s: %w",
+		return fmt.Errorf("%s belongs to user %s (%v), but this process runs as %s and cannot write to it: run chown -R %s %s && chmod -R u+rwX %s: %w",
 			p, owner, at.Mode(), me, me, dir, dir, err)
 	}
 	return err

@@ -17,7 +17,7 @@ import (
 type ParametersError struct{ Want, Given int }
 
 func (e *ParametersError) Error() string {
-	return fmt.Sprintf("statement has %d parameters, %d values are given", e.Want, e.Given)
+	return fmt.Sprintf("statement has %d parameters, but %d values were given", e.Want, e.Given)
 }
 
 // Bind returns the values for the parameters of a prepared statement, in their order.
@@ -30,7 +30,7 @@ func Bind(p *sqlite3.SQLiteStmt, s Statement) ([]record.Value, error) {
 		return s.Args, nil
 	}
 	if len(s.Args) > 0 {
-		return nil, errors.New("parameters are given by place and by name: choose one")
+		return nil, errors.New("both positional and named parameters were given: use only one kind")
 	}
 	n, err := native.Of(p)
 	if err != nil {
@@ -39,14 +39,14 @@ func Bind(p *sqlite3.SQLiteStmt, s Statement) ([]record.Value, error) {
 	names := n.Params()
 	for name := range s.Named {
 		if !slices.Contains(names, name) {
-			return nil, fmt.Errorf("parameter %q is not in the statement (names are given with their mark, as in %q)", name, ":name")
+			return nil, fmt.Errorf("parameter %q is not in the statement (include the prefix in the name, as in %q)", name, ":name")
 		}
 	}
 	args := make([]record.Value, want)
 	for i, name := range names {
 		v, ok := s.Named[name]
 		if !ok {
-			return nil, fmt.Errorf("parameter %d (%q) is not given", i+1, name)
+			return nil, fmt.Errorf("parameter %d (%q) has no value", i+1, name)
 		}
 		args[i] = v
 	}

@@ -221,7 +221,7 @@ func (c *Conn) many(sql string, args []byte, n int) (rows native.Rows, done int,
 func (c *Conn) free(sql string) (*OwnStatement, error) {
 	s, err := c.Kept(sql)
 	if err == nil && s.Busy {
-		return nil, fmt.Errorf("statement is being read: %q", sql)
+		return nil, fmt.Errorf("prepared statement is still in use: %q", sql)
 	}
 	return s, err
 }

@@ -60,7 +60,7 @@ func damageNote(path string) string { return path + ".damaged" }
 // itself.
 func (f *File) noteDamage(why error) {
 	if err := os.WriteFile(damageNote(f.cfg.Path), []byte(why.Error()+"\n"), 0o644); err != nil {
-		f.cfg.Logger.Warn("damage not noted for the next start", "err", err)
+		f.cfg.Logger.Warn("cannot record the database damage for the next start", "err", err)
 	}
 }
 
@@ -73,18 +73,18 @@ func (f *File) Check() error {
 		return err
 	}
 	if free := disk.Bavail * uint64(disk.Bsize); free < roomToOpen && disk.Blocks > 0 { // file systems that report zero blocks do not tell their free space
-		return fmt.Errorf("the disk is full: a start needs %d bytes, %d are free: %w", roomToOpen, free, unix.ENOSPC)
+		return fmt.Errorf("the disk is full: starting needs %d bytes, but only %d are free: %w", roomToOpen, free, unix.ENOSPC)
 	}
 	why, err := os.ReadFile(damageNote(cfg.Path))
 	if err == nil {
-		return fmt.Errorf("%w: the last start met this: %s", ErrDamaged, strings.TrimSpace(string(why)))
+		return fmt.Errorf("%w: the previous run reported: %s", ErrDamaged, strings.TrimSpace(string(why)))
 	}
 	if err := DropForeignLog(cfg.Path); err != nil {
 		return err
 	}
 	lost, err := checkLog(cfg.Path)
 	if err == nil && lost > 0 {
-		cfg.Logger.Warn("the log ends before the last commits: they are gone from this disk", "path", cfg.Path, "pages", lost)
+		cfg.Logger.Warn("the write-ahead log is truncated: the last commits are lost from this disk", "path", cfg.Path, "pages", lost)
 	}
 	return err
 }
@@ -97,16 +97,16 @@ func SetAside(path string, now time.Time) (string, error) {
 		return "", err
 	}
 	if len(had) >= maxAside {
-		return "", fmt.Errorf("%d damaged files lie beside it already (%s): look at the disk, then remove them", len(had), filepath.Dir(path))
+		return "", fmt.Errorf("%d damaged database files were already set aside in %s: check the disk, then remove them", len(had), filepath.Dir(path))
 	}
 	to := path + ".aside-" + now.UTC().Format("20060102T150405.000Z")
 	for _, part := range []string{"-wal", "-shm", ""} {
 		if err := os.Rename(path+part, to+part); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("set aside: %w", err)
+			return "", fmt.Errorf("set the damaged database aside: %w", err)
 		}
 	}
 	if err := os.Remove(damageNote(path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("set aside: %w", err)
+		return "", fmt.Errorf("set the damaged database aside: %w", err)
 	}
 	return to, nil
 }

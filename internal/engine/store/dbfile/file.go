@@ -131,7 +131,7 @@ func (f *File) Fail(err error) error {
 	if !MustEnd(err) {
 		return err
 	}
-	err = fmt.Errorf("store takes no more writes: %w", err)
+	err = fmt.Errorf("the database accepts no more writes: %w", err)
 	if f.failed.CompareAndSwap(nil, &err) {
 		if errors.Is(err, ErrDamaged) {
 			f.noteDamage(err)
@@ -190,7 +190,7 @@ func (f *File) SlowestSync() time.Duration { return f.timer.slowest() }
 func (f *File) CheckServing() {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	done, err := f.Readers.Add(Reading{Caller: "check of the file"}, stop)
+	done, err := f.Readers.Add(Reading{Caller: "integrity check"}, stop)
 	if err != nil {
 		return
 	}
@@ -208,10 +208,10 @@ func (f *File) CheckServing() {
 	}
 	switch {
 	case err == nil:
-		f.cfg.Logger.Info("file that was not closed is sound", "path", f.cfg.Path, "took", time.Since(start))
+		f.cfg.Logger.Info("database passed the integrity check after an unclean shutdown", "path", f.cfg.Path, "took", time.Since(start))
 	case ctx.Err() == nil && !errors.Is(err, store.ErrClosed):
 		if _ = f.Fail(err); f.Failed() == nil {
-			f.cfg.Logger.Warn("file that was not closed could not be looked over", "path", f.cfg.Path, "err", err)
+			f.cfg.Logger.Warn("cannot run the database integrity check after an unclean shutdown", "path", f.cfg.Path, "err", err)
 		}
 	}
 }

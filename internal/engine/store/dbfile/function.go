@@ -52,7 +52,7 @@ func jsonContains(part, whole any) (any, error) {
 func decodeJSON(arg any) (value any, err error) {
 	text, ok := arg.(string)
 	if !ok {
-		return nil, errors.New("is no text: convert it with json()")
+		return nil, errors.New("is not text: convert it with json()")
 	}
 	if len(text) > maxContains {
 		return nil, fmt.Errorf("has %d bytes, over the limit of %d", len(text), maxContains)

@@ -39,7 +39,7 @@ func TestAddedFunctions(t *testing.T) {
 		"corro_json_contains('{}', NULL)":                "NULL",
 		contains(`{}`, `{} x`):                           "error: argument 2 is not JSON",
 		contains(``, `{}`):                               "error: argument 1 is not JSON",
-		"corro_json_contains(jsonb('{}'), '{}')":         "error: argument 1 is no text",
+		"corro_json_contains(jsonb('{}'), '{}')":         "error: argument 1 is not text",
 		"corro_json_contains(json(jsonb('{}')), '{}')":   "1",
 		"corro_json_contains('{}', hex(zeroblob(1e6)))":  "error: over the limit",
 

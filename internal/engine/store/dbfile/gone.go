@@ -33,7 +33,7 @@ func (f *File) Opened() error {
 	for _, p := range []string{f.cfg.Path, f.cfg.Path + "-wal"} {
 		info, err := os.Stat(p)
 		if err != nil {
-			return fmt.Errorf("find what was opened: %w", err)
+			return fmt.Errorf("stat the open database files: %w", err)
 		}
 		found[p] = info
 	}
@@ -46,9 +46,9 @@ func (f files) check() error {
 	for path, was := range f {
 		switch now, err := os.Stat(path); {
 		case errors.Is(err, fs.ErrNotExist):
-			return fmt.Errorf("%w: %s is not there", ErrGone, path)
+			return fmt.Errorf("%w: %s no longer exists", ErrGone, path)
 		case err == nil && !os.SameFile(was, now):
-			return fmt.Errorf("%w: %s is another file", ErrGone, path)
+			return fmt.Errorf("%w: %s is now a different file", ErrGone, path)
 		}
 	}
 	return nil

@@ -103,7 +103,7 @@ func (g *Guard) judge(op int, a, b string) string {
 			return "function " + b
 		}
 		if g.stores && addedFunctions[b] != nil {
-			return "function " + b + " in a CHECK, index or generated column (earlier releases and other SQLite programs lack it: call it in the query)"
+			return "function " + b + " in a CHECK, index or generated column (earlier releases and other SQLite programs do not have it: call it in the query)"
 		}
 		return ""
 	case OpPragma:
@@ -134,14 +134,14 @@ func (g *Guard) judgeWrite(table string) string {
 	case g.reader && g.plans:
 		return ""
 	case g.reader:
-		return "writing (this is a read)"
+		return "writing in a read-only query"
 	case g.DDL && (table == "sqlite_master" || table == "sqlite_sequence"):
 		return "" // as a part of CREATE and DROP
 	case g.DDL && table == "sqlite_temp_master":
-		return "a temporary table (CREATE TABLE makes one of this node alone)"
+		return "a temporary table (use CREATE TABLE for a table local to this node)"
 	case g.Writable == nil || !g.Writable(table) && !(g.DDL && g.made == table):
 		if strings.HasPrefix(table, apiPrefix) {
-			return "writing table " + table + " (only the API does)"
+			return "writing table " + table + " (only the API can write it)"
 		}
 		return "writing table " + table
 	}
@@ -161,23 +161,23 @@ func (g *Guard) judgeSchema(op int, name, table string) string {
 			return "" // of AUTOINCREMENT
 		}
 		if g.made = name; ReservedName(name) {
-			return "making table " + name + " (the name is reserved)"
+			return "creating table " + name + " (the name is reserved)"
 		}
 		return ""
 	case opDropTable:
 		if !g.Local(name) {
-			return "dropping table " + name + " (it is not of this node alone)"
+			return "dropping table " + name + " (it is not a local table)"
 		}
 		g.made = name
 		return ""
 	case opCreateIndex:
 		if ReservedName(name) && !strings.HasPrefix(name, "sqlite_autoindex_") {
-			return "making index " + name + " (the name is reserved)"
+			return "creating index " + name + " (the name is reserved)"
 		}
 		fallthrough
 	case opDropIndex:
 		if !g.Local(table) && table != g.made {
-			return "an index on " + table + " (it is replicated: its indexes are of the schema file)"
+			return "an index on " + table + " (the table is replicated: define its indexes in the schema files)"
 		}
 	}
 	return ""
@@ -189,7 +189,7 @@ func (c *Conn) PrepareUser(sql string, allowed ...string) (*sqlite3.SQLiteStmt, 
 	if err != nil {
 		for _, t := range sqltext.Lex(sql) {
 			if odd, ok := t.Lookalike(); ok {
-				return nil, fmt.Errorf("%w: %+q has the character %U, which SQLite takes for a letter: type it anew on the keyboard", err, t.Text, odd)
+				return nil, fmt.Errorf("%w: %+q contains the character %U, which SQLite treats as a letter: retype it in plain ASCII", err, t.Text, odd)
 			}
 		}
 		if noRowID.MatchString(err.Error()) {
@@ -234,16 +234,16 @@ func (c *Conn) prepareUser(sql string, allowed []string) (*sqlite3.SQLiteStmt, e
 func instead(keyword string, reading bool) string {
 	switch keyword {
 	case "BEGIN", "COMMIT", "END", "ROLLBACK", "SAVEPOINT", "RELEASE":
-		return ": a request is one transaction already"
+		return ": each request already runs as one transaction"
 	case "ALTER":
-		return ": replicated tables change with the schema files, and one of this node alone is made anew"
+		return ": change a replicated table in the schema files; drop and recreate a local table"
 	case "ANALYZE", "REINDEX", "VACUUM":
-		return ": a node looks after its file by itself"
+		return ": the node maintains its database file automatically"
 	case "SELECT", "VALUES", "EXPLAIN":
-		return ": this writes; ask for rows by a query"
+		return ": this request is for writes; use a query to read rows"
 	case "INSERT", "REPLACE", "UPDATE", "DELETE":
 		if reading {
-			return ": this reads; write by a transaction"
+			return ": this request is read-only; use a transaction to write"
 		}
 	}
 	return ""

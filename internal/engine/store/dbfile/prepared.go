@@ -77,7 +77,7 @@ func (c *Conn) PrepareRead(sql string) (*UserStatement, error) {
 	}
 	if !p.Readonly() && !c.Guard.plans {
 		_ = p.Close()
-		return nil, errors.New("statement writes, and this is a read")
+		return nil, errors.New("statement writes, but this request is read-only")
 	}
 	return &UserStatement{Stmt: p}, nil
 }

@@ -42,7 +42,7 @@ func (k *Log) lookForPins(size int64, blocked bool) {
 	k.pins.Store(&who)
 	if len(who) > 0 && time.Since(k.warned) > time.Minute {
 		k.warned = time.Now()
-		k.f.cfg.Logger.Warn("log cannot start over while it is read", "bytes", size, "readers", strings.Join(who, "; "))
+		k.f.cfg.Logger.Warn("long-running readers prevent the write-ahead log from being reset", "bytes", size, "readers", strings.Join(who, "; "))
 	}
 }
 

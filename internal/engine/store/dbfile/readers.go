@@ -23,7 +23,7 @@ const maxShown = 200 // bytes of a statement in logs and status
 func (r Reading) String() string {
 	s := r.Caller
 	if s == "" {
-		s = "a caller without a name"
+		s = "an unnamed caller"
 	}
 	if r.Statement != "" {
 		s += ": " + r.Statement

@@ -48,7 +48,7 @@ func DropForeignLog(path string) error {
 func LeaveLog(path string) error {
 	for _, part := range []string{"-wal", "-shm"} {
 		if err := os.Rename(path+part, path+part+".left"); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("log of an earlier database: %w", err)
+			return fmt.Errorf("move aside the write-ahead log of an earlier database: %w", err)
 		}
 	}
 	return nil

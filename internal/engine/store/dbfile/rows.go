@@ -69,7 +69,7 @@ func fromDriver(v driver.Value) (record.Value, error) {
 	case []byte:
 		return record.Value{Type: record.Blob, Data: string(v)}, nil
 	}
-	return record.Value{}, fmt.Errorf("driver gave a %T", v)
+	return record.Value{}, fmt.Errorf("the SQLite driver returned a value of unexpected type %T", v)
 }
 
 // ToDriver converts values to arguments for the driver.

@@ -87,7 +87,7 @@ func (k *Log) Wrote(pages int) {
 // pause sets whether peers' records wait for a shorter log, and logs a change.
 func (k *Log) pause(on bool) {
 	if k.paused.Swap(on) != on {
-		k.f.cfg.Logger.Warn("peers' records wait for the log", "paused", on, "bytes", k.used.Load(), "limit", k.Max)
+		k.f.cfg.Logger.Warn("applying changes from peers is paused while the write-ahead log is over its limit", "paused", on, "bytes", k.used.Load(), "limit", k.Max)
 	}
 }
 
@@ -205,7 +205,7 @@ func (k *Log) checkpoint() {
 	}
 	k.f.cfg.Checkpointed()
 	if err = k.f.FailRead(err); err != nil {
-		k.f.cfg.Logger.Warn("WAL checkpoint", "err", err)
+		k.f.cfg.Logger.Warn("cannot checkpoint the write-ahead log", "err", err)
 	}
 	k.lookForPins(pages*walPage, moved < pages)
 	k.mu.Lock()

@@ -46,7 +46,7 @@ func checkLog(path string) (lost int, err error) {
 	case !same && index.movedTry == index.moved:
 		return int(index.frames - index.moved), nil
 	case !same || have < max(index.moved, index.movedTry):
-		return 0, fmt.Errorf("%w: the log holds %d pages, and %d were on their way into the file", ErrDamaged, have, max(index.moved, index.movedTry))
+		return 0, fmt.Errorf("%w: the write-ahead log has %d pages, but %d were being copied into the database file", ErrDamaged, have, max(index.moved, index.movedTry))
 	}
 	return int(max(have, index.frames) - have), nil
 }
@@ -64,14 +64,14 @@ func readLogIndex(path string) (x logIndex, ok bool, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return x, false, nil
 	} else if err != nil {
-		return x, false, fmt.Errorf("index of the log: %w", err)
+		return x, false, fmt.Errorf("read the write-ahead log index: %w", err)
 	}
 	defer f.Close()
 	b := make([]byte, 136)
 	if _, err := io.ReadFull(f, b); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return x, false, nil
 	} else if err != nil {
-		return x, false, fmt.Errorf("index of the log: %w", err)
+		return x, false, fmt.Errorf("read the write-ahead log index: %w", err)
 	}
 	if !bytes.Equal(b[:48], b[48:96]) || b[12] != 1 {
 		return x, false, nil // the process ended while it wrote the head
@@ -89,7 +89,7 @@ func framesOf(path string, index logIndex) (have uint32, same bool, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, false, nil
 	} else if err != nil {
-		return 0, false, fmt.Errorf("log: %w", err)
+		return 0, false, fmt.Errorf("read the write-ahead log: %w", err)
 	}
 	defer f.Close()
 	r := bufio.NewReaderSize(f, 1<<20)

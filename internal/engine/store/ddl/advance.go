@@ -29,7 +29,7 @@ func (k *Schema) Advance() {
 	if k.dirty {
 		if err := k.Refresh(); err != nil {
 			k.sleep(time.Now().Add(schemaRest))
-			k.cfg.Logger.Warn("definitions cannot be read", "err", err)
+			k.cfg.Logger.Warn("cannot read the table definitions", "err", err)
 			return
 		}
 		k.publishStatus()
@@ -37,7 +37,7 @@ func (k *Schema) Advance() {
 	ops, err := k.steps()
 	if err != nil {
 		k.sleep(time.Now().Add(schemaRest))
-		k.cfg.Logger.Warn("steps of the schema", "err", err)
+		k.cfg.Logger.Warn("cannot plan the pending schema changes", "err", err)
 		return
 	}
 	did, tasks := false, k.db.Unfinished()
@@ -149,7 +149,7 @@ func (k *Schema) tryStep(o Step) bool {
 	err := k.db.Alter(o)
 	if err != nil {
 		step.failed, step.again = err.Error(), time.Now().Add(schemaRetry)
-		k.cfg.Logger.Warn("step of the schema failed, and will be tried again", "step", string(o.Act), "table", o.Want.Name, "name", o.Part.Name, "err", err)
+		k.cfg.Logger.Warn("schema change step failed; will retry", "step", string(o.Act), "table", o.Want.Name, "name", o.Part.Name, "err", err)
 		return true
 	}
 	took := time.Since(start)

@@ -136,7 +136,7 @@ func (k *Schema) Refresh() error {
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("definitions: %w", err)
+		return fmt.Errorf("read table definitions: %w", err)
 	}
 	loaded, _, err := k.db.Loaded()
 	if err != nil {

@@ -18,11 +18,11 @@ import (
 )
 
 // ErrSchemaMoved refuses a load because the schema has changed since its plan was made.
-var ErrSchemaMoved = errors.New("the schema has moved since the plan was made: plan again")
+var ErrSchemaMoved = errors.New("the schema has changed since the plan was made: plan again")
 
 // ErrSchemaRests refuses a load while nodes with another version of the program could not apply
 // it.
-var ErrSchemaRests = errors.New("the schema rests while another version of the program")
+var ErrSchemaRests = errors.New("the schema cannot be changed while another version of the program")
 
 // Load describes a load of schema files.
 type Load struct {
@@ -109,7 +109,7 @@ func checkDefinitions(all []definition.Definition) error {
 		row := d.Row()
 		_, err := definition.Read(row, sqlfile.ParseSQL)
 		if n := len(row[4].Data); n > definition.MaxBody {
-			errs = append(errs, &schema.Refusal{Rule: schema.RuleLimit, Table: d.Table.Name, Why: fmt.Sprintf("its definition of %d bytes is over the limit of %d", n, definition.MaxBody), Remedy: "make two tables of it"})
+			errs = append(errs, &schema.Refusal{Rule: schema.RuleLimit, Table: d.Table.Name, Why: fmt.Sprintf("its definition of %d bytes is over the limit of %d", n, definition.MaxBody), Remedy: "split the table in two"})
 		} else if err != nil {
 			errs = append(errs, &schema.Refusal{Rule: schema.RuleSyntax, Table: d.Table.Name, Why: err.Error()})
 		}
@@ -134,8 +134,8 @@ func (k *Schema) checkNames(p plan.Plan) error {
 				return err
 			}
 			if r != nil && !k.defined(n) {
-				errs = append(errs, &schema.Refusal{Rule: schema.RuleNameTaken, Table: d.Table.Name, Why: fmt.Sprintf("a table or index of this node alone has the name %s", n),
-					Remedy: "drop that by SQL, or give the new one another name"})
+				errs = append(errs, &schema.Refusal{Rule: schema.RuleNameTaken, Table: d.Table.Name, Why: fmt.Sprintf("a local table or index on this node is already named %s", n),
+					Remedy: "drop the local one with SQL, or give the new one another name"})
 			}
 		}
 	}
@@ -151,7 +151,7 @@ func (k *Schema) defined(name string) bool {
 
 // ErrTextLost refuses a load that would drop tables because a schema file is empty or missing,
 // probably by mistake.
-var ErrTextLost = errors.New("they stay")
+var ErrTextLost = errors.New("they were not dropped")
 
 // HasLoadedSchema reports whether this node has ever loaded schema files.
 func (k *Schema) HasLoadedSchema(ctx context.Context) (has bool, err error) {
@@ -183,9 +183,9 @@ func (k *Schema) LoadedBeside(ctx context.Context, files []sqlfile.File, tables 
 func checkLost(files []sqlfile.File, gone []schema.Table) error {
 	why, meant := "", sqlfile.Drops(files)
 	if i := slices.IndexFunc(files, sqlfile.File.Blank); i >= 0 {
-		why = files[i].Name + " holds no statement"
+		why = files[i].Name + " contains no statement"
 	} else if len(files) == 0 {
-		why = "no file ends in .sql"
+		why = "no schema file name ends in .sql"
 	}
 	var names []string
 	for _, t := range gone {
@@ -196,7 +196,7 @@ func checkLost(files []sqlfile.File, gone []schema.Table) error {
 	if why == "" || len(names) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s, and tables are in no file any more (%s): %w; for each that is to go, write into a schema file: DROP TABLE IF EXISTS %s;",
+	return fmt.Errorf("%s, and some tables are no longer in any file (%s): %w; to drop them, add a statement like this to a schema file for each: DROP TABLE IF EXISTS %s;",
 		why, strings.Join(names, ", "), ErrTextLost, schema.Quote(names[0]))
 }
 
@@ -230,7 +230,7 @@ func (k *Schema) loadPlanned(ctx context.Context, l Load) (Plan, error) {
 	case l.Hash != "" && l.Hash != p.Hash:
 		return p, ErrSchemaMoved
 	case len(l.Who) > 200:
-		return p, errors.New("who: at most 200 bytes")
+		return p, errors.New("the name of the schema change's author (who) is over the limit of 200 bytes")
 	case l.May != nil && len(p.Define) > 0:
 		if err := l.May(); err != nil {
 			return p, err
@@ -301,7 +301,7 @@ func LintFiles(files []sqlfile.File) (warnings []string, err error) {
 	}
 	for _, f := range files {
 		if f.Blank() {
-			warnings = append(warnings, f.Name+" holds no statement: while it is there, no table is dropped for being in no file")
+			warnings = append(warnings, f.Name+" contains no statement: as long as it is empty, tables that are missing from the schema files are not dropped")
 		}
 	}
 	return append(warnings, sqlfile.Warnings(tables)...), nil

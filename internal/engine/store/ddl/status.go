@@ -20,7 +20,7 @@ import (
 
 // ErrNoDefinitions says that this store has no definitions of users, only the tables of its
 // configuration.
-var ErrNoDefinitions = errors.New("this store has no schema of users")
+var ErrNoDefinitions = errors.New("this database does not support user-defined tables")
 
 // Status is the state of the users' schema on this node. It never changes.
 type Status struct {
@@ -183,7 +183,7 @@ func (k *Schema) SchemaHistory(context.Context) (out []Change, err error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("history of the schema: %w", err)
+		return nil, fmt.Errorf("read the schema history: %w", err)
 	}
 	for _, d := range set.All() {
 		parts := definition.PartsOf(d.Table)

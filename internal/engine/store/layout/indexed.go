@@ -89,7 +89,7 @@ func CreateIndexes(c *dbfile.Conn, t *Table) error {
 	for _, x := range t.Indexes {
 		was, there := have[x.Name]
 		if there && was.table != t.Name {
-			return fmt.Errorf("index %s: an index of table %s has the name", x.Name, was.table)
+			return fmt.Errorf("index %s: table %s already has an index with this name", x.Name, was.table)
 		}
 		if sql := x.SQL(t.Name); was.sql != sql {
 			if err := c.Script("DROP INDEX IF EXISTS " + schema.Quote(x.Name) + "; " + sql); err != nil {

@@ -108,7 +108,7 @@ func NewTable(s schema.Table) *Table {
 // FitsKey refuses a key that SQLite would refuse because of the type of an INTEGER PRIMARY KEY.
 func (t *Table) FitsKey(key []record.Value) error {
 	if len(key) == 1 && key[0].Type != record.Integer && t.IntegerKey() {
-		return fmt.Errorf("table %s: key %v is no integer: datatype mismatch", t.Name, key[0])
+		return fmt.Errorf("table %s: key %v is not an integer: datatype mismatch", t.Name, key[0])
 	}
 	return nil
 }

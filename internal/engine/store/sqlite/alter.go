@@ -208,7 +208,7 @@ func (a *alteration) createUser(s schema.Table) (*layout.Table, error) {
 			return nil, err
 		}
 		if r != nil {
-			return nil, fmt.Errorf("a local %s of this node has the name %s; drop it by SQL", r[0].Data, n)
+			return nil, fmt.Errorf("a local %s on this node is already named %s; drop it with SQL", r[0].Data, n)
 		}
 	}
 	t := a.db.catalogue.table(s)

@@ -48,7 +48,7 @@ func (s *snapshot) Answer(q store.Question) (store.Answer, error) {
 		return a.plan(ctx, c)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("answer a peer: %w", err)
+		return nil, fmt.Errorf("answer a peer's sync request: %w", err)
 	}
 	return a, nil
 }
@@ -109,7 +109,7 @@ func (a *answer) tails(ctx context.Context, c *dbfile.Conn) (from int64, tails *
 		}
 		if cs.Sequence <= 1 { // its position does not tell which changeset came before
 			if cs, _, err = record.ReadChangeset([]byte(r[4].Data), new(record.MaxChangeset*8)); err != nil {
-				return fmt.Errorf("%w: entry %d of the log: %w", ErrDamaged, r[0].Int, err)
+				return fmt.Errorf("%w: change log entry %d: %w", ErrDamaged, r[0].Int, err)
 			}
 		}
 		from = r[0].Int - 1
@@ -140,7 +140,7 @@ func (a *answer) log(after int64, nodes map[record.Node]bool) part {
 			room := record.MaxChangeset * 8
 			cs, _, err := record.ReadChangeset([]byte(r[3].Data), &room)
 			if err != nil {
-				return fmt.Errorf("%w: entry %d of the log: %w", ErrDamaged, after, err)
+				return fmt.Errorf("%w: change log entry %d: %w", ErrDamaged, after, err)
 			}
 			p.Log = append(p.Log, cs)
 			size += len(r[3].Data)
@@ -253,7 +253,7 @@ func (a *answer) table(t *layout.Table, owner record.Node, add func(*store.Page,
 				return io.EOF
 			}
 			if s.deleted == 0 && s.row[0].Type == record.Null {
-				return fmt.Errorf("%w: table %s: row %v is gone", ErrDamaged, t.Name, key)
+				return fmt.Errorf("%w: table %s: row %v is missing", ErrDamaged, t.Name, key)
 			}
 			rec, err := s.record(t, key)
 			if err != nil {
@@ -314,7 +314,7 @@ func (a *answer) Next(limit int) (store.Page, error) {
 		return nil
 	})
 	if err != nil {
-		return store.Page{}, fmt.Errorf("answer a peer: %w", err)
+		return store.Page{}, fmt.Errorf("answer a peer's sync request: %w", err)
 	}
 	return p, nil
 }

@@ -32,10 +32,10 @@ func (db *DB) Begin(ctx context.Context, known record.Position) error {
 		return w.openIncarnation()
 	})
 	if err != nil {
-		return fmt.Errorf("begin to write: %w", err)
+		return fmt.Errorf("enable writes: %w", err)
 	}
 	if err := db.writer.locked(func() error { db.recalled = store.Set{}; return nil }); err != nil {
-		return fmt.Errorf("begin to write: %w", err)
+		return fmt.Errorf("enable writes: %w", err)
 	}
 	return ctx.Err()
 }
@@ -87,7 +87,7 @@ func (w *work) laterCopyFound(known record.Position) error {
 	if err := w.newIncarnation(known); err != nil {
 		return err
 	}
-	w.db.cfg.Logger.Info("a peer has a later copy of this node's rows; they stand, under a new start", "start", w.st.self.String(), "met", known.String())
+	w.db.cfg.Logger.Info("a peer has a later version of this node's rows; keeping the local rows, which will replace it", "start", w.st.self.String(), "met", known.String())
 	return w.openIncarnation()
 }
 
@@ -105,7 +105,7 @@ func (db *DB) Evict(_ context.Context, node record.Node, known record.Position) 
 	err = db.writer.write(mode{durable: true}, func(w *work) error {
 		boot := max(known.Incarnation.Boot, db.writer.st.have.At(node).Incarnation.Boot, uint64(max(0, db.cfg.Now().Unix()-1))) + 1
 		if boot >= record.MaxBoot || node == db.cfg.Node {
-			return fmt.Errorf("no start is left above %d", boot-1)
+			return fmt.Errorf("no boot number above %d is available", boot-1)
 		}
 		at = record.Position{Incarnation: record.Incarnation{Node: node, Boot: boot, Bits: db.cfg.Rand()}}
 		if err := w.replaceRows(at, nil, store.Sync); err != nil {

@@ -69,13 +69,13 @@ func (db *DB) delay(ctx context.Context, sql bool) (waited time.Duration, err er
 	for left := db.budget.left(sql); left < 0; left = db.budget.left(sql) {
 		refill := time.Duration(-left / float64(perSecond) * float64(time.Second))
 		if err := backoff.Wait(ctx, refill+time.Millisecond); err != nil {
-			return 0, fmt.Errorf("delayed: this node writes more than %d records a second: %w", perSecond, err)
+			return 0, fmt.Errorf("write was delayed by this node's rate limit of %d records a second: %w", perSecond, err)
 		}
 		waited = time.Since(start)
 	}
 	db.metrics.delayed.Add(waited.Seconds())
 	if waited > time.Second {
-		db.cfg.Logger.Warn("local write was delayed: this node writes more than its budget",
+		db.cfg.Logger.Warn("local write was delayed: this node is over its write rate limit",
 			"rate", perSecond, "waited", waited)
 	}
 	return waited, nil

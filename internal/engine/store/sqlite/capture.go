@@ -108,7 +108,7 @@ func (c *capture) touch(args []record.Value) error {
 		t = c.tables().ByName[args[0].Data]
 	}
 	if t == nil {
-		return fmt.Errorf("a table that is not known to this node")
+		return fmt.Errorf("write to a table that this node does not know")
 	}
 	op, vals := args[1].Data, args[2:]
 	n, width := len(t.Key), t.Width()
@@ -123,7 +123,7 @@ func (c *capture) touch(args []record.Value) error {
 	case op == "update" && len(vals) == width+n:
 		return c.moved(t, vals[:width], vals[width:])
 	}
-	return fmt.Errorf("table %s: bad call of the capture function", t.Name)
+	return fmt.Errorf("table %s: invalid call of the internal function that records changes", t.Name)
 }
 
 // moved records that the row old now has the key to. Old is nil for a new row, and to is nil for a

@@ -306,7 +306,7 @@ func TestTablesOfTheAPIAreOnlyRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, sql := range []string{"DELETE FROM fleet_things", "INSERT INTO Fleet_Things VALUES ('b')", "UPDATE fleet_things SET id = 'c'"} {
-		if _, _, err := execute(db, t, sql); err == nil || !strings.Contains(err.Error(), "writing table fleet_things (only the API does) is not allowed") {
+		if _, _, err := execute(db, t, sql); err == nil || !strings.Contains(err.Error(), "writing table fleet_things (only the API can write it) is not allowed") {
 			t.Errorf("%s: %v", sql, err)
 		}
 	}

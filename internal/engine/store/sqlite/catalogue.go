@@ -69,7 +69,7 @@ func (k *catalogue) Loaded() (tables []schema.Table, any bool, err error) {
 		tables, err = readTables(k.db.writer.c, keptLoaded)
 	}
 	if err != nil {
-		return nil, false, fmt.Errorf("the schema last loaded: %w", err)
+		return nil, false, fmt.Errorf("read the last loaded schema: %w", err)
 	}
 	return tables, r != nil, nil
 }
@@ -108,7 +108,7 @@ func writeTables(c *dbfile.Conn, name string, tables []schema.Table) error {
 func (k *catalogue) addFormer() (other []*layout.Table, err error) {
 	former, err := readTables(k.db.writer.c, keptConfig)
 	if err != nil {
-		return nil, fmt.Errorf("tables of former configurations: %w", err)
+		return nil, fmt.Errorf("read the tables of earlier configurations: %w", err)
 	}
 	all := slices.Clone(k.db.tables().All)
 	for _, s := range former {
@@ -163,7 +163,7 @@ func (k *catalogue) open() error {
 	}
 	kept, err := readTables(k.db.writer.c, keptEffect)
 	if err != nil {
-		return fmt.Errorf("the schema in effect: %w", err)
+		return fmt.Errorf("read the current schema: %w", err)
 	}
 	at, err := value(k.db.writer.c, valueSchema)
 	if err != nil {

@@ -45,11 +45,11 @@ func (r *rowWrite) keyProblem(w *work) (refusal, error) {
 		w.db.Schema.UnknownTableSeen(r.Table)
 		return refusal{store.ReasonSchema, "table is unknown"}, nil
 	case t.Kind != r.Kind || len(r.key) != len(t.Key):
-		return refusal{store.ReasonConstraint, "kind or key is not the table's"}, nil
+		return refusal{store.ReasonConstraint, "the record's kind or primary key does not match the table"}, nil
 	}
 	for i := range t.Key {
 		if same, err := storesAsIs(w.c, t.Keys[i], r.key[i]); err != nil || !same {
-			return refusal{store.ReasonConstraint, "kind or key is not the table's"}, err
+			return refusal{store.ReasonConstraint, "the record's kind or primary key does not match the table"}, err
 		}
 	}
 	if err := t.FitsKey(r.key); err != nil {
@@ -59,7 +59,7 @@ func (r *rowWrite) keyProblem(w *work) (refusal, error) {
 }
 
 func discarded(s *record.Stub) refusal {
-	return refusal{store.Reason(s.Reason), "its cells were discarded"}
+	return refusal{store.Reason(s.Reason), "its values were discarded"}
 }
 
 // rowProblem decodes the row of r, or says why the table cannot show it.
@@ -72,7 +72,7 @@ func (r *rowWrite) rowProblem(w *work) (refusal, error) {
 	case r.Stub != nil:
 		return discarded(r.Stub), nil
 	case !r.Stamp().Valid():
-		return refusal{store.ReasonClock, fmt.Sprintf("stamped in the year %d, which no clock shows", r.Stamp().Wall().Year())}, nil
+		return refusal{store.ReasonClock, fmt.Sprintf("its timestamp is in the year %d, which is implausible", r.Stamp().Wall().Year())}, nil
 	case r.Deleted:
 		return refusal{}, nil
 	}
@@ -93,7 +93,7 @@ func (r *rowWrite) rowProblem(w *work) (refusal, error) {
 		}
 	}
 	if !canonical {
-		return refuse("rank or cells are not in their canonical form")
+		return refuse("its rank or values are not in their canonical encoding")
 	}
 	if t.Engine {
 		if err := w.db.Schema.CheckDefinition(row); err != nil {

@@ -82,12 +82,12 @@ func (c Config) validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	need(c.Path != "", "path is empty")
-	need(c.Fleet != "", "fleet is empty")
-	need(c.Cluster != "", "cluster is empty")
-	need(c.Node != "", "node is empty")
+	need(c.Path != "", "database path is empty")
+	need(c.Fleet != "", "fleet name is empty")
+	need(c.Cluster != "", "cluster name is empty")
+	need(c.Node != "", "node name is empty")
 	need(len(c.Node) <= layout.MaxNode, "node %q of %d bytes is over the limit of %d", c.Node, len(c.Node), layout.MaxNode)
-	need(c.FeedKeep >= 0, "feed keep %d is negative", c.FeedKeep)
+	need(c.FeedKeep >= 0, "the number of change log entries to keep is negative (%d)", c.FeedKeep)
 	seen := map[string]bool{}
 	for _, t := range c.Tables {
 		need(!seen[t.Name], "table %s is listed twice", t.Name)

@@ -84,7 +84,7 @@ func isReplicated(c *dbfile.Conn, table string) (bool, error) {
 func createLocal(c *dbfile.Conn, t *layout.Table, have map[string]string) error {
 	if len(have) == 0 {
 		if len(t.Local) == 0 {
-			return fmt.Errorf("no statement says how to make it")
+			return fmt.Errorf("it has no CREATE TABLE statement")
 		}
 		for _, sql := range t.Local {
 			if err := c.Script(sql); err != nil {
@@ -96,11 +96,11 @@ func createLocal(c *dbfile.Conn, t *layout.Table, have map[string]string) error 
 	if was, err := isReplicated(c, t.Name); err != nil {
 		return err
 	} else if was {
-		return fmt.Errorf("it is replicated in the file, and local in the schema; give the local one another name")
+		return fmt.Errorf("it is replicated in the database but local in the schema; give the local table another name")
 	}
 	for _, n := range t.ColumnOrder() {
 		if _, ok := have[n]; !ok || len(have) != len(t.ColumnOrder()) {
-			return fmt.Errorf("the local table in the file has other columns than the schema; DROP TABLE %s by SQL, or give the new one another name", t.Name)
+			return fmt.Errorf("the local table has different columns in the database and in the schema; run DROP TABLE %s, or give the new table another name", t.Name)
 		}
 	}
 	for _, sql := range t.Local[min(1, len(t.Local)):] {
@@ -127,23 +127,23 @@ func ifNotExists(sql string) string {
 // alterTable adds the columns that the table in the file lacks.
 func alterTable(c *dbfile.Conn, t *layout.Table, have map[string]string) (added bool, err error) {
 	if was, err := isReplicated(c, t.Name); err != nil || !was {
-		return false, cmp.Or(err, fmt.Errorf("a local table has the name; DROP TABLE %s by SQL, or give this one another name", t.Name))
+		return false, cmp.Or(err, fmt.Errorf("a local table has the same name; run DROP TABLE %s, or give the new table another name", t.Name))
 	}
 	for name := range have {
 		if !slices.Contains(t.ColumnOrder(), name) {
-			return false, fmt.Errorf("the file has column %s, the schema has not", name)
+			return false, fmt.Errorf("column %s is in the database but not in the schema", name)
 		}
 	}
 	for _, k := range slices.Concat(t.Key, t.Columns) {
 		got, ok := have[k.Name]
 		if ok && got != k.Type {
-			return false, fmt.Errorf("column %s is %s in the file and %s in the schema", k.Name, got, k.Type)
+			return false, fmt.Errorf("column %s is %s in the database and %s in the schema", k.Name, got, k.Type)
 		}
 		if ok {
 			continue
 		}
 		if k.Expr != "" || k.NotNull && k.Default.Type == record.Null || slices.ContainsFunc(t.Key, func(x schema.Column) bool { return x.Name == k.Name }) {
-			return false, fmt.Errorf("column %s cannot be added: it needs a constant default or no NOT NULL", k.Name)
+			return false, fmt.Errorf("column %s cannot be added: give it a constant default, or remove NOT NULL", k.Name)
 		}
 		if err := addColumn(c, t, k.SQL()); err != nil {
 			return added, err
@@ -185,7 +185,7 @@ func createViews(c *dbfile.Conn, views []string) error {
 	}
 	for _, v := range views {
 		if err := c.Script(v); err != nil {
-			return fmt.Errorf("view: %w", err)
+			return fmt.Errorf("create view: %w", err)
 		}
 	}
 	return nil

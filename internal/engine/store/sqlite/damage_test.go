@@ -130,7 +130,7 @@ func TestDisksThatBreakAgainAndAgainAreNotFilled(t *testing.T) {
 			if err := db.Close(); err != nil {
 				t.Fatal(err)
 			}
-		} else if !strings.Contains(err.Error(), "3 damaged files") {
+		} else if !strings.Contains(err.Error(), "3 damaged database files") {
 			t.Errorf("start %d: %v", i, err)
 		}
 	}
@@ -307,7 +307,7 @@ func TestTableThatAnotherProgramDroppedIsDamage(t *testing.T) {
 	if _, _, err := db.Exec(t.Context(), sqlite.Request{Statements: statements("UPDATE machines SET app = 'x' WHERE 0")}); !errors.Is(err, sqlite.ErrDamaged) {
 		t.Errorf("the next statement: %v", err)
 	}
-	if err := db.Watch(t.Context()); !errors.Is(err, sqlite.ErrDamaged) || !strings.Contains(err.Error(), "table notes is gone") {
+	if err := db.Watch(t.Context()); !errors.Is(err, sqlite.ErrDamaged) || !strings.Contains(err.Error(), "table notes is missing") {
 		t.Errorf("the store ends with %v", err)
 	}
 	_ = db.Close()

@@ -13,7 +13,7 @@ import (
 func (db *DB) Withheld(ctx context.Context, hash record.Hash) (store.Withheld, record.Record, error) {
 	s, err := db.snapshot(ctx)
 	if err != nil {
-		return store.Withheld{}, record.Record{}, fmt.Errorf("withheld %v: %w", hash, err)
+		return store.Withheld{}, record.Record{}, fmt.Errorf("read withheld record %v: %w", hash, err)
 	}
 	defer s.Close()
 	var out store.Withheld
@@ -55,11 +55,11 @@ func (db *DB) Release(ctx context.Context, hash record.Hash) error {
 	}
 	switch {
 	case h.reason == store.ReasonOwner:
-		return fmt.Errorf("release %v: %w: it is not in the name of its writer's node and is never shown; discard it",
+		return fmt.Errorf("release %v: %w: it was written by a node that does not own the row, so it can never be applied; discard it",
 			hash, store.ErrWithheld)
 	case h.Stub != nil:
-		return fmt.Errorf("release %v: %w: its cells were discarded; "+
-			"it is shown once the whole record comes from a node that has it", hash, store.ErrWithheld)
+		return fmt.Errorf("release %v: %w: its values were discarded; "+
+			"it is applied once the whole record arrives from a node that has it", hash, store.ErrWithheld)
 	}
 	if err := db.merger.releaseAlone(h, true); err != nil {
 		return fmt.Errorf("release %v: %w", hash, err)

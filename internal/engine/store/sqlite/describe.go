@@ -47,7 +47,7 @@ func (db *DB) Describe(ctx context.Context, q Query) (Description, error) {
 		}
 		defer s.Close()
 		if !s.Readonly() {
-			return errors.New("statement writes, and this is a read")
+			return errors.New("statement writes, but this request is read-only")
 		}
 		d.Parameters = s.NumInput()
 		d.Functions = slices.Sorted(maps.Keys(functions))

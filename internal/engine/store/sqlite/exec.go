@@ -159,7 +159,7 @@ func prepareWrite(c *dbfile.Conn, sql string, local bool) (*dbfile.UserStatement
 	}
 	if p.Readonly() {
 		_ = p.Close()
-		return nil, errors.New("statement does not write")
+		return nil, errors.New("statement does not write: use a query to read rows")
 	}
 	return &dbfile.UserStatement{Stmt: p, Wrote: c.Guard.Wrote, DDL: c.Guard.DDL}, nil
 }

@@ -137,7 +137,7 @@ func TestFailedFsyncEndsWrites(t *testing.T) {
 		t.Fatalf("a write that the disk did not confirm: %v; failed: %v", err, db.Failed())
 	}
 	db.file.Fsync = real
-	if err := db.putRow(t, bigRow("w1", 2)); err == nil || !strings.Contains(err.Error(), "takes no more writes") {
+	if err := db.putRow(t, bigRow("w1", 2)); err == nil || !strings.Contains(err.Error(), "accepts no more writes") {
 		t.Errorf("the next write: %v", err)
 	}
 	s, err := db.Snapshot(t.Context())

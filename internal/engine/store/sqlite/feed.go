@@ -293,7 +293,7 @@ func (f *feed) Close() error {
 func (db *DB) feedFromDisk(ctx context.Context, seq uint64) ([]store.Entry, error) {
 	s, err := db.snapshot(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("read the feed: %w", err)
+		return nil, fmt.Errorf("read the change feed: %w", err)
 	}
 	defer s.Close()
 	var out []store.Entry
@@ -313,7 +313,7 @@ func (db *DB) feedFromDisk(ctx context.Context, seq uint64) ([]store.Entry, erro
 			}
 			records, err := recordsOf(logKind(r[3].Int), []byte(r[4].Data))
 			if err != nil {
-				return fmt.Errorf("%w: entry %d of the log: %w", ErrDamaged, r[0].Int, err)
+				return fmt.Errorf("%w: change log entry %d: %w", ErrDamaged, r[0].Int, err)
 			}
 			for _, rec := range records {
 				if t := s.tables.ByID[rec.Table]; t != nil && !t.Internal() {
@@ -340,7 +340,7 @@ func (db *DB) feedFromDisk(ctx context.Context, seq uint64) ([]store.Entry, erro
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read the feed: %w", err)
+		return nil, fmt.Errorf("read the change feed: %w", err)
 	}
 	return out, nil
 }

@@ -28,7 +28,7 @@ type ForeignTable struct {
 func OpenForeign(path string) (*Foreign, error) {
 	info, err := os.Stat(path)
 	if err == nil && !info.Mode().IsRegular() {
-		err = errors.New("is no regular file")
+		err = errors.New("not a regular file")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open database %s: %w", path, err)

@@ -37,7 +37,7 @@ func (db *DB) Forget(ctx context.Context, before time.Time, limit int) (dropped 
 		until = db.age.Before(now.Sub(before))
 		return w.c.Exec(sqlPutValue, valueAge, at)
 	}); err != nil {
-		return 0, fmt.Errorf("forget tombstones: %w", err)
+		return 0, fmt.Errorf("remove old tombstones: %w", err)
 	}
 	for _, t := range db.tables().All {
 		if t.Kind != record.Shared && t.Kind != record.Ranked || dropped >= limit {
@@ -55,7 +55,7 @@ func (db *DB) Forget(ctx context.Context, before time.Time, limit int) (dropped 
 			err = db.writer.write(mode{}, func(w *work) error { return w.forget(t, due, until, &dropped) })
 		}
 		if err != nil {
-			return dropped, fmt.Errorf("forget tombstones of table %s: %w", t.Name, err)
+			return dropped, fmt.Errorf("remove old tombstones of table %s: %w", t.Name, err)
 		}
 	}
 	return dropped, nil
@@ -108,7 +108,7 @@ func (db *DB) ForgetNodes(ctx context.Context, most int, met ...record.Node) err
 		err = db.dropIncarnations(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("forget nodes: %w", err)
+		return fmt.Errorf("remove the entries of evicted nodes: %w", err)
 	}
 	return nil
 }

@@ -48,7 +48,7 @@ func (r *rest5) flag() bool   { return r.next().Int != 0 }
 func (r *rest5) each(fn func()) {
 	n := r.next().Int
 	if n > int64(len(r.data)) {
-		r.err = errors.New("it is cut off")
+		r.err = errors.New("the data is truncated")
 	}
 	for ; n > 0 && r.err == nil; n-- {
 		fn()
@@ -126,7 +126,7 @@ func (u *upgrade) kept(name string) ([]schema.Table, error) {
 	r := rest5{data: row[0].Data}
 	tables := r.tables()
 	if r.err != nil {
-		return nil, fmt.Errorf("%w: the tables of the file: %w", ErrDamaged, r.err)
+		return nil, fmt.Errorf("%w: read its table list: %w", ErrDamaged, r.err)
 	}
 	return tables, writeTables(u.c, name, tables)
 }

@@ -85,7 +85,7 @@ func (u *upgrade) starts() (out []start5, err error) {
 			received, floors = state[0].Data, state[len(state)-1].Data
 		}
 		if s.before, s.head, err = beforeGap([]byte(received)); err != nil {
-			return fmt.Errorf("%w: what was received of %v: %w", ErrDamaged, s.at, err)
+			return fmt.Errorf("%w: replication state of %v: %w", ErrDamaged, s.at, err)
 		}
 		s.horizon = floorOf([]byte(floors))
 		out = append(out, s)
@@ -108,7 +108,7 @@ func (u *upgrade) own() (id int64, state []record.Value, err error) {
 		state = append(state, v)
 	}
 	if err != nil || len(state) != 6 {
-		return 0, nil, fmt.Errorf("%w: the newest entry of the feed lacks the state of its writer", ErrDamaged)
+		return 0, nil, fmt.Errorf("%w: the newest change log entry is missing the state of the node that wrote it", ErrDamaged)
 	}
 	return state[0].Int, state[1:], nil
 }
@@ -120,14 +120,14 @@ func beforeGap(b []byte) (before, head record.Sequence, err error) {
 	for i := range n {
 		v, size := binary.Uvarint(b)
 		if size <= 0 {
-			return 0, 0, errors.New("it is cut off")
+			return 0, 0, errors.New("the data is truncated")
 		}
 		if n[i], b = v, b[size:]; i == 1 && v == 0 {
 			return record.Sequence(n[0]), record.Sequence(n[0]), nil
 		}
 	}
 	if n[2] == 0 || n[2] > n[0] {
-		return 0, 0, errors.New("it has a bad gap")
+		return 0, 0, errors.New("it contains an invalid range of missing changesets")
 	}
 	return record.Sequence(n[2] - 1), record.Sequence(n[0]), nil
 }

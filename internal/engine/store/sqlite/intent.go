@@ -116,7 +116,7 @@ func readIntent(b []byte) (in intent, err error) {
 	}
 	at, rest, err := record.ReadPosition(b)
 	if err == nil && (len(rest) > 0 || at.Sequence == 0) {
-		err = errors.New("bad entry")
+		err = errors.New("invalid entry in the intent journal")
 	}
 	return intent{at: at}, err
 }

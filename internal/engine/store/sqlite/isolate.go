@@ -56,7 +56,7 @@ func (w *work) refusalOf(r *rowWrite, err error) refusal {
 	if !errors.As(err, &p) {
 		return refusal{store.ReasonConstraint, err.Error()}
 	}
-	w.db.cfg.Logger.Error("a record makes the program fail; it is withheld", "writer", r.from.at.Incarnation.String(), "version", uint64(r.from.at.Sequence), "err", p.what, "stack", string(p.stack))
+	w.db.cfg.Logger.Error("applying a record caused a panic; the record is withheld", "writer", r.from.at.Incarnation.String(), "version", uint64(r.from.at.Sequence), "err", p.what, "stack", string(p.stack))
 	return refusal{store.ReasonPanic, err.Error()}
 }
 
@@ -77,7 +77,7 @@ func (w *work) mergeAlone(r *rowWrite) error {
 	hash := w.db.merger.hasher.Hash(r.Record, r.from.at)
 	crashes := w.db.merger.suspects.crashes[hash]
 	if crashes >= maxCrashes {
-		r.refusal = refusal{store.ReasonCrash, fmt.Sprintf("the process ended %d times while it merged this record alone", crashes)}
+		r.refusal = refusal{store.ReasonCrash, fmt.Sprintf("the process crashed %d times while applying only this record", crashes)}
 		return w.attempt(r)
 	}
 	w.db.merger.intents.addAlone(hash)

@@ -66,7 +66,7 @@ func TestATransactionOverTheLimitsIsRefusedAndTheRemedyWorks(t *testing.T) {
 		if !errors.Is(err, want) || !errors.Is(err, store.ErrTooLarge) {
 			t.Fatalf("%s: %v, want %v", sql, err, want)
 		}
-		_, remedy, _ = strings.Cut(err.Error(), "as in: ")
+		_, remedy, _ = strings.Cut(err.Error(), "for example: ")
 	}
 	p.write(fill(1001, 1))
 	p.write(remedy)

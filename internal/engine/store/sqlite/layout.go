@@ -87,16 +87,16 @@ func checkIdentity(c *dbfile.Conn, cfg Config) error {
 		return err
 	}
 	if id == nil {
-		return fmt.Errorf("%w: it does not say whose it is", ErrForeign)
+		return fmt.Errorf("%w: it does not record which node it belongs to", ErrForeign)
 	}
 	if id[0].Int != format {
-		return fmt.Errorf("%w: its layout is number %d, this program knows %d", ErrForeign, id[0].Int, format)
+		return fmt.Errorf("%w: it has data format %d, but this release uses format %d", ErrForeign, id[0].Int, format)
 	}
 	for i, w := range []struct{ what, want string }{
 		{"fleet", cfg.Fleet}, {"cluster", cfg.Cluster}, {"lane", cfg.Lane}, {"node", string(cfg.Node)},
 	} {
 		if got := id[i+1].Data; got != w.want {
-			return fmt.Errorf("%w: it is of %s %q, wanted %q", ErrForeign, w.what, got, w.want)
+			return fmt.Errorf("%w: it belongs to %s %q, not %q", ErrForeign, w.what, got, w.want)
 		}
 	}
 	return nil

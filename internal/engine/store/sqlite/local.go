@@ -81,7 +81,7 @@ func (x *tx) commitLocal(touched []*touch, large bool) (store.Commit, error) {
 	}
 	parts := whole.Split()
 	if len(parts) > 1 && !large {
-		return store.Commit{}, fmt.Errorf("%d rows are %w of one changeset, 1,000 rows and 1 MiB; write them in several transactions", len(writes), store.ErrTooLarge)
+		return store.Commit{}, fmt.Errorf("%d rows are %w of one changeset (1,000 rows and 1 MiB); write them in several transactions", len(writes), store.ErrTooLarge)
 	}
 	for i, c := range parts {
 		if i > 0 { // keeps the memory for the log small
@@ -106,7 +106,7 @@ func (x *tx) writePart(c record.Changeset, writes []rowWrite) error {
 		r := &writes[i]
 		r.Record, r.from = c.Records[i], from
 		if r.Kind == record.Ranked && !record.Wins(r.Rank(from.at), max(x.rankOf(r.Kind, r.visible), r.here.Withheld)) {
-			return fmt.Errorf("table %s: row %v ranks at or below the record that is there: %w", r.table.Name, r.key, store.ErrOvertaken)
+			return fmt.Errorf("table %s: row %v does not rank higher than the stored row: %w", r.table.Name, r.key, store.ErrOvertaken)
 		}
 		// The row is in its table already, so the verdict only matters for what is withheld.
 		r.verdict = merge.Decide(merge.Incoming{Record: r.Record, At: from.at}, merge.Existing{Withheld: r.here.Withheld})
@@ -171,7 +171,7 @@ func (x *tx) stamp(writes []rowWrite) (string, error) {
 	}
 	t, err := x.st.clock.Next(x.db.cfg.Now(), seen)
 	if err != nil {
-		return "", fmt.Errorf("table %s is shared: %w", shared, err)
+		return "", fmt.Errorf("write to shared table %s: %w", shared, err)
 	}
 	return record.StampOrder(t), nil
 }
@@ -187,7 +187,7 @@ func localRecord(r *rowWrite, order string) (record.Record, error) {
 	case record.Shared:
 		out.Order = order
 	case record.Ranked:
-		return out, fmt.Errorf("table %s: row %v: ranked rows are outranked, not deleted", r.table.Name, r.key)
+		return out, fmt.Errorf("table %s: row %v: a ranked row cannot be deleted, only replaced by one with a higher rank", r.table.Name, r.key)
 	}
 	return out, nil
 }

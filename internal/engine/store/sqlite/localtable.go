@@ -43,7 +43,7 @@ func (l *localTables) read(ddl bool) error {
 func checkMetadata(names map[string]bool) error {
 	for name := range names {
 		if of, ok := strings.CutPrefix(name, sidePrefix); ok && !names[of] {
-			return fmt.Errorf("%w: table %s is gone: another program has dropped it", ErrDamaged, of)
+			return fmt.Errorf("%w: table %s is missing: another program has dropped it", ErrDamaged, of)
 		}
 	}
 	return nil

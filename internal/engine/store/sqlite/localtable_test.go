@@ -68,18 +68,18 @@ func TestLocalTablesTouchNothingElse(t *testing.T) {
 	db := openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{Durability: sqlite.OS})
 	mustExec(t, db, "INSERT INTO notes (id, body) VALUES ('a', 'x')")
 	for _, c := range []struct{ sql, want string }{
-		{"DROP TABLE notes", "dropping table notes (it is not of this node alone) is not allowed"},
-		{"DROP TABLE IF EXISTS Notes", "dropping table notes (it is not of this node alone) is not allowed"},
+		{"DROP TABLE notes", "dropping table notes (it is not a local table) is not allowed"},
+		{"DROP TABLE IF EXISTS Notes", "dropping table notes (it is not a local table) is not allowed"},
 		{"DROP TABLE _fb_rows_notes", "not allowed"},
 		{"DROP TABLE _fb_writers", "not allowed"},
-		{"DROP TABLE sqlite_schema", "not of this node alone"},
+		{"DROP TABLE sqlite_schema", "not a local table"},
 		{"DROP VIEW _fb_changes", "changing the schema is not allowed"},
 		{"DROP TRIGGER _fb_on_insert_notes", "changing the schema is not allowed"},
 		{"CREATE TABLE _fb_x (a)", "the name is reserved"},
 		{"CREATE TABLE fleet_x (a)", "the name is reserved"},
 		{"CREATE TABLE notes (a)", "already exists"},
-		{"CREATE TEMP TABLE x (a)", "a temporary table (CREATE TABLE makes one of this node alone) is not allowed"},
-		{"CREATE TABLE temp.x (a)", "a temporary table (CREATE TABLE makes one of this node alone) is not allowed"},
+		{"CREATE TEMP TABLE x (a)", "a temporary table (use CREATE TABLE for a table local to this node) is not allowed"},
+		{"CREATE TABLE temp.x (a)", "a temporary table (use CREATE TABLE for a table local to this node) is not allowed"},
 		{"CREATE INDEX i ON notes (body)", "is replicated"},
 		{"CREATE INDEX _fb_i ON scratch (v)", "the name is reserved"},
 		{"CREATE TRIGGER x AFTER INSERT ON scratch BEGIN DELETE FROM notes; END", "CREATE TRIGGER is not allowed here"},
@@ -119,9 +119,9 @@ func TestNameOfALocalTableIsNotReplicated(t *testing.T) {
 		t.Fatal(err)
 	}
 	for sql, want := range map[string]string{
-		"CREATE TABLE later (id TEXT NOT NULL PRIMARY KEY, v)":        "table later: a local table has the name; DROP TABLE later by SQL",
-		"-- firebreak: local\nCREATE TABLE notes (id)":                "table notes: it is replicated in the file, and local in the schema",
-		"-- firebreak: local\nCREATE TABLE scratch (id, v, w UNIQUE)": "the local table in the file has other columns than the schema; DROP TABLE scratch by SQL",
+		"CREATE TABLE later (id TEXT NOT NULL PRIMARY KEY, v)":        "table later: a local table has the same name; run DROP TABLE later",
+		"-- firebreak: local\nCREATE TABLE notes (id)":                "table notes: it is replicated in the database but local in the schema",
+		"-- firebreak: local\nCREATE TABLE scratch (id, v, w UNIQUE)": "the local table has different columns in the database and in the schema; run DROP TABLE scratch",
 	} {
 		if _, err := sqlite.Open(t.Context(), config(t, path, sqlite.Config{Tables: parse(t, sql)})); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want %q", sql, err, want)

@@ -52,20 +52,20 @@ func newMetrics(reg prometheus.Registerer, db *DB) *metrics {
 		reg:         reg,
 		local:       prometheus.NewCounterVec(prometheus.CounterOpts(name("local_writes_total", "Local transactions, by outcome.")), []string{"outcome"}),
 		deliveries:  prometheus.NewCounterVec(prometheus.CounterOpts(name("deliveries_total", "Changesets that peers pushed, by outcome.")), []string{"outcome"}),
-		commits:     histogram("local_commit_seconds", "Time of a group of local writes, commit included, without the fsync.", upTo2s),
-		writes:      histogram("write_seconds", "Time of one local write, with its wait for the write lock and the fsync.", upTo30s),
-		fsyncs:      histogram("fsync_seconds", "Time of one fsync of the write-ahead log.", upTo30s),
-		slices:      histogram("apply_slice_seconds", "Time of merging what a peer sent at once, commit included.", upTo2s),
-		checkpoints: prometheus.NewCounter(prometheus.CounterOpts(name("wal_checkpoints_total", "WAL checkpoints run."))),
+		commits:     histogram("local_commit_seconds", "Duration of one group commit of local writes, excluding the fsync.", upTo2s),
+		writes:      histogram("write_seconds", "Duration of one local write, including the wait for the write lock and the fsync, excluding any delay by the write rate limit.", upTo30s),
+		fsyncs:      histogram("fsync_seconds", "Duration of one fsync of the write-ahead log, recorded when it returns.", upTo30s),
+		slices:      histogram("apply_slice_seconds", "Duration of applying one batch of changes from peers, including the commit.", upTo2s),
+		checkpoints: prometheus.NewCounter(prometheus.CounterOpts(name("wal_checkpoints_total", "SQLite checkpoints of the write-ahead log (not the checkpoints used for backups)."))),
 		queries:     prometheus.NewCounterVec(prometheus.CounterOpts(name("queries_total", "Read-only statements, by outcome.")), []string{"outcome"}),
 	}
 	m.applied = m.deliveries.WithLabelValues("applied")
-	m.capped = prometheus.NewCounter(prometheus.CounterOpts(name("withheld_cap_total", "Changesets refused because too much of their node is withheld.")))
-	m.delayed = prometheus.NewCounter(prometheus.CounterOpts(name("local_delayed_seconds_total", "Time that local writes waited for this node's own budget.")))
-	m.isolated = prometheus.NewCounter(prometheus.CounterOpts(name("isolated_total", "Batches that failed to merge and were merged record by record.")))
+	m.capped = prometheus.NewCounter(prometheus.CounterOpts(name("withheld_cap_total", "Changesets rejected because the withheld records from their node are over the size limit.")))
+	m.delayed = prometheus.NewCounter(prometheus.CounterOpts(name("local_delayed_seconds_total", "Total time that local writes were delayed by this node's write rate limit.")))
+	m.isolated = prometheus.NewCounter(prometheus.CounterOpts(name("isolated_total", "Batches of changes from peers that failed to apply and were retried record by record.")))
 	m.schemaSteps = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Namespace: "firebreak", Subsystem: "store", Name: "schema_step_seconds", ConstLabels: labels,
-		Help: "Time for which a step of a schema change kept the database, by step.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 10),
+		Help: "Time that one step of a schema change blocked other writes, by step.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 10),
 	}, []string{"step"})
 	told := func(n func(*ddl.Status) int) func() float64 {
 		return func() float64 {
@@ -80,22 +80,22 @@ func newMetrics(reg prometheus.Registerer, db *DB) *metrics {
 	}
 	m.all = []prometheus.Collector{
 		m.local, m.deliveries, m.commits, m.writes, m.fsyncs, m.slices, m.checkpoints, m.queries, m.capped, m.isolated, m.delayed, m.schemaSteps,
-		gauge("schema_pending_steps", "Steps of schema changes that are still to be done here.", told(func(s *ddl.Status) int { return len(s.Pending) })),
-		gauge("schema_idle_definitions", "Parts of the schema that are there and cannot be in effect.", told(func(s *ddl.Status) int { return len(s.Idle) })),
-		gauge("withheld_records", "Records received and not visible.", func() float64 { return float64(db.withheld().all()) }),
-		gauge("wal_bytes", "Size of the write-ahead log.", func() float64 { return float64(db.file.Log.Size()) }),
-		gauge("log_readers", "Readers that keep a long log from starting over.", func() float64 { return float64(len(db.file.Log.Pinned())) }),
-		gauge("apply_paused", "1 while peers' records wait because the log is too long.", func() float64 {
+		gauge("schema_pending_steps", "Schema change steps that this node has not applied yet.", told(func(s *ddl.Status) int { return len(s.Pending) })),
+		gauge("schema_idle_definitions", "Tables and indexes that are defined but cannot take effect, because of a name conflict or the table limit.", told(func(s *ddl.Status) int { return len(s.Idle) })),
+		gauge("withheld_records", "Withheld records: received from peers but not applied to their table.", func() float64 { return float64(db.withheld().all()) }),
+		gauge("wal_bytes", "Size of the write-ahead log in bytes.", func() float64 { return float64(db.file.Log.Size()) }),
+		gauge("log_readers", "Readers that prevent a large write-ahead log from being reset.", func() float64 { return float64(len(db.file.Log.Pinned())) }),
+		gauge("apply_paused", "1 while changes from peers are not applied because the write-ahead log is too large, usually because a program keeps a read transaction open.", func() float64 {
 			if !db.file.Log.Paused() {
 				return 0
 			}
 			return 1
 		}),
-		prometheus.NewCounter(prometheus.CounterOpts(name("apply_passed_total", "Always 0: no delivery is passed over."))),
-		gauge("apply_queue", "Writes that wait.", func() float64 { return float64(db.writer.waiting.Load()) }),
+		prometheus.NewCounter(prometheus.CounterOpts(name("apply_passed_total", "Always 0; kept for compatibility with earlier releases."))),
+		gauge("apply_queue", "Writes that are waiting for the database's write lock.", func() float64 { return float64(db.writer.waiting.Load()) }),
 	}
 	for _, r := range store.Reasons {
-		o := name("withheld_by_reason", "Records received and not visible, by reason.")
+		o := name("withheld_by_reason", "Withheld records (received from peers but not applied to their table), by reason.")
 		o.ConstLabels = prometheus.Labels{"lane": db.cfg.Lane, "reason": string(r)}
 		m.all = append(m.all, prometheus.NewGaugeFunc(prometheus.GaugeOpts(o), func() float64 { return float64(db.withheld()[reasonIndex(r)]) }))
 	}

@@ -66,7 +66,7 @@ func (db *DB) upgradeFile(ctx context.Context, c *dbfile.Conn) error {
 	}
 	was, want := Owner{id[0].Data, id[1].Data, id[2].Data, record.Node(id[3].Data)}, Owner{db.cfg.Fleet, db.cfg.Cluster, db.cfg.Lane, db.cfg.Node}
 	if was != want {
-		return fmt.Errorf("%w: it is of %+v, wanted %+v", ErrForeign, was, want)
+		return fmt.Errorf("%w: it belongs to %+v, not %+v", ErrForeign, was, want)
 	}
 	err = copyFormer(ctx, path)
 	if err == nil {
@@ -75,7 +75,7 @@ func (db *DB) upgradeFile(ctx context.Context, c *dbfile.Conn) error {
 	if err != nil {
 		return fmt.Errorf("%w from format 5 to %d: %w", errUpgrade, format, err)
 	}
-	db.cfg.Logger.Info("database upgraded; a copy as it was is kept for a day", "path", path, "copy", path+format5, "took", time.Since(start))
+	db.cfg.Logger.Info("database upgraded; a backup in the old format is kept for a day", "path", path, "copy", path+format5, "took", time.Since(start))
 	return nil
 }
 
@@ -119,7 +119,7 @@ func roomFor(path string) error {
 		return err
 	}
 	if free := int64(disk.Bavail) * int64(disk.Bsize); free < need && disk.Blocks > 0 { // file systems that report zero blocks do not tell their free space
-		return fmt.Errorf("it needs %d MB beside the file, for a copy and the change, and %d MB are free: make room and start again: %w", need>>20, free>>20, unix.ENOSPC)
+		return fmt.Errorf("the upgrade and its backup need %d MB of disk space, but only %d MB are free: free some space and start again: %w", need>>20, free>>20, unix.ENOSPC)
 	}
 	return nil
 }
@@ -131,10 +131,10 @@ func (t *tender) dropFormer() {
 		return
 	}
 	if _, err := DiscardFormer(t.db.cfg.Path); err != nil {
-		t.db.cfg.Logger.Warn("the copy of the former format stays", "err", err)
+		t.db.cfg.Logger.Warn("cannot remove the backup in the old database format", "err", err)
 		return
 	}
-	t.db.cfg.Logger.Info("the copy of the former format is removed, a day after the upgrade", "path", t.db.cfg.Path)
+	t.db.cfg.Logger.Info("removed the backup in the old database format, a day after the upgrade", "path", t.db.cfg.Path)
 }
 
 // DiscardFormer deletes the copy that an upgrade has left beside the database at path, and returns
@@ -146,7 +146,7 @@ func DiscardFormer(path string) (int64, error) {
 		err = os.Remove(path + format5)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("discard the copy of the former format: %w", err)
+		return 0, fmt.Errorf("remove the backup in the old database format: %w", err)
 	}
 	return fi.Size(), nil
 }
@@ -223,7 +223,7 @@ func (u *upgrade) run(configured []schema.Table) error {
 	}
 	left, err := u.c.Row(`SELECT group_concat(name, ', ') FROM sqlite_schema WHERE type = 'table' AND name LIKE '\_fb\_rows\_%' ESCAPE '\' AND sql LIKE '%\_fb\_hash%' ESCAPE '\'`)
 	if err == nil && left[0].Type != record.Null {
-		err = fmt.Errorf("%w: it does not say of what kind these tables are: %s", ErrDamaged, left[0].Data)
+		err = fmt.Errorf("%w: it does not record the kind (owned or shared) of these tables: %s", ErrDamaged, left[0].Data)
 	}
 	if err != nil {
 		return err

@@ -543,7 +543,7 @@ func TestUpgradeWithoutRoomSaysSo(t *testing.T) {
 		t.Skip("this file system has no such files: ", err)
 	}
 	_, err = sqlite.Open(t.Context(), formerConfig(t, path, "a"))
-	if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "make room and start again") {
+	if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "free some space and start again") {
 		t.Errorf("%v", err)
 	}
 	if left, _ := filepath.Glob(path + ".format5*"); len(left) > 0 {
@@ -583,8 +583,8 @@ func TestDamagedFormerFileIsNamed(t *testing.T) {
 func TestFilesOfOthersAreNotUpgraded(t *testing.T) {
 	for name, c := range map[string]struct{ change, node, want string }{
 		"another node":   {"SELECT 1", "b", "Node:a"},
-		"a later format": {"UPDATE _fb_local_identity SET format = 7", "a", "number 7"},
-		"an old format":  {"UPDATE _fb_local_identity SET format = 4", "a", "number 4"},
+		"a later format": {"UPDATE _fb_local_identity SET format = 7", "a", "data format 7"},
+		"an old format":  {"UPDATE _fb_local_identity SET format = 4", "a", "data format 4"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := former(t, "a")

@@ -44,7 +44,7 @@ func openSound(ctx context.Context, cfg Config) (*DB, error) {
 		err = fmt.Errorf("%w: %w", what, err)
 	}
 	if errors.Is(err, errUpgrade) {
-		err = fmt.Errorf("%w; the file is as it was: the program before opens it", err)
+		err = fmt.Errorf("%w; the file is unchanged, and the previous release can still open it", err)
 	} else if errors.Is(err, ErrDamaged) && !cfg.SetAside {
 		err = fmt.Errorf("%w; move it away, and the node fetches everything from its peers", err)
 	} else if errors.Is(err, ErrDamaged) {

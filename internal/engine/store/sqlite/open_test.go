@@ -38,14 +38,14 @@ func TestForeignFileIsRefusedByName(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, change := range map[string]func(*sqlite.Config){
-		`node "w1", wanted "w2"`:            func(c *sqlite.Config) { c.Node = "w2" },
-		`fleet "test", wanted "other"`:      func(c *sqlite.Config) { c.Fleet = "other" },
-		`"region/iad", wanted "region/ams"`: func(c *sqlite.Config) { c.Cluster = "region/ams" },
-		`lane "", wanted "iad"`:             func(c *sqlite.Config) { c.Lane = "iad" },
-		"column app, the schema has not": func(c *sqlite.Config) {
+		`node "w1", not "w2"`:            func(c *sqlite.Config) { c.Node = "w2" },
+		`fleet "test", not "other"`:      func(c *sqlite.Config) { c.Fleet = "other" },
+		`"region/iad", not "region/ams"`: func(c *sqlite.Config) { c.Cluster = "region/ams" },
+		`lane "", not "iad"`:             func(c *sqlite.Config) { c.Lane = "iad" },
+		"column app is in the database but not in the schema": func(c *sqlite.Config) {
 			c.Tables = changed(c.Tables, func(t *schema.Table) { t.Columns = t.Columns[1:] })
 		},
-		"at is TIMESTAMP in the file and TEXT": func(c *sqlite.Config) {
+		"at is TIMESTAMP in the database and TEXT": func(c *sqlite.Config) {
 			c.Tables = changed(c.Tables, func(t *schema.Table) { t.Columns[1].Type = "TEXT" })
 		},
 	} {
@@ -119,7 +119,7 @@ func TestDamagedFileIsRefused(t *testing.T) {
 
 func TestConfigNamesEveryProblem(t *testing.T) {
 	_, err := sqlite.Open(t.Context(), sqlite.Config{Tables: []schema.Table{{Name: "_fb_x", Kind: record.Owned}}})
-	for _, want := range []string{"path is empty", "fleet is empty", "cluster is empty", "node is empty", `"_fb_x" is reserved`} {
+	for _, want := range []string{"path is empty", "fleet name is empty", "cluster name is empty", "node name is empty", `"_fb_x" is reserved`} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v lacks %q", err, want)
 		}

@@ -29,7 +29,7 @@ func (db *DB) Push(ctx context.Context, cs []record.Changeset) ([]store.Outcome,
 		db.metrics.delivered(o.Status).Inc()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("push: %w", err)
+		return nil, fmt.Errorf("apply changesets from peers: %w", err)
 	}
 	return out, nil
 }
@@ -61,7 +61,7 @@ func (m *merger) run(fn func(*work) error) error {
 		return err
 	}
 	m.db.metrics.isolated.Inc()
-	m.db.cfg.Logger.Warn("a record makes the merge fail: records are merged one by one", "err", err)
+	m.db.cfg.Logger.Warn("cannot apply a batch of records from peers; retrying them one by one", "err", err)
 	return attempt(true)
 }
 
@@ -80,7 +80,7 @@ func (m *merger) refuseMalformed(cs []record.Changeset) []store.Outcome {
 // a higher one.
 func (m *merger) checkOwn(w record.Incarnation) error {
 	if w.Node == m.db.cfg.Node && w.Boot >= record.MaxBoot {
-		return fmt.Errorf("start %v of this node: none is left above it", w)
+		return fmt.Errorf("incarnation %v of this node has the highest possible boot number", w)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (w *work) admit(c record.Changeset, at record.Position) (store.Outcome, err
 	}
 	if w.st.withheldBytes[n] > w.db.merger.maxWithheld {
 		w.db.metrics.capped.Inc()
-		return store.Outcome{Status: store.Refused, Err: fmt.Errorf("more than %d bytes of node %s are withheld", w.db.merger.maxWithheld, n)}, nil
+		return store.Outcome{Status: store.Refused, Err: fmt.Errorf("more than %d bytes of records from node %s are withheld: release or discard them", w.db.merger.maxWithheld, n)}, nil
 	}
 	return store.Outcome{Status: store.Applied}, nil
 }

@@ -42,7 +42,7 @@ type LimitError struct {
 }
 
 func (e *LimitError) Error() string {
-	return fmt.Sprintf("query was ended: over the limit of %s (%s)", e.Limit, e.What)
+	return fmt.Sprintf("query was canceled: over the limit of %s (%s)", e.Limit, e.What)
 }
 
 var errCut = errors.New("cut")
@@ -119,7 +119,7 @@ func read(ctx context.Context, c *dbfile.Conn, q Query, limit Limits, cut bool, 
 	var columns []string
 	err = dbfile.ReadRows(ctx, u.Stmt, dbfile.ToDriver(args), func(names []string) error {
 		if q.Begin != nil && !slices.Equal(names, begun) {
-			return errors.New("the schema changed just now")
+			return errors.New("the schema changed while the query was starting: try again")
 		}
 		columns = append(columns, names...)
 		return row(columns, nil)
@@ -174,7 +174,7 @@ func (db *DB) endedQuery(q Query, err error) {
 	_ = db.file.FailRead(err)
 	if l, ok := errors.AsType[*LimitError](err); ok {
 		r := q.reading()
-		db.cfg.Logger.Warn("query ended", "limit", l.What, "of", l.Limit, "caller", r.Caller, "statement", r.Statement)
+		db.cfg.Logger.Warn("query canceled because it exceeded a limit", "limit", l.What, "of", l.Limit, "caller", r.Caller, "statement", r.Statement)
 	}
 }
 

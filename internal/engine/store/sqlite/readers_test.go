@@ -80,7 +80,7 @@ func TestEndedQueryIsNamed(t *testing.T) {
 	if l, ok := errors.AsType[*sqlite.LimitError](err); !ok || l.What != "time" {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"query ended", `caller="client bob"`, "WITH RECURSIVE n(i)"} {
+	for _, want := range []string{"query canceled", `caller="client bob"`, "WITH RECURSIVE n(i)"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log lacks %q: %s", want, log.String())
 		}

@@ -35,7 +35,7 @@ func (db *DB) Receive(why store.Purpose) store.Receiver {
 
 func (r *receiver) Take(ctx context.Context, pages ...store.Page) error {
 	if err := r.take(ctx, pages); err != nil {
-		return fmt.Errorf("take the answer of a peer: %w", err)
+		return fmt.Errorf("apply a peer's sync response: %w", err)
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func (r *receiver) collectSet(s store.Set) error {
 		r.staged += len(rec.Key) + len(rec.Cells) + 128
 	}
 	if r.staged > maxStaged {
-		return fmt.Errorf("rows of node %s: more than %d bytes", s.At.Incarnation.Node, maxStaged)
+		return fmt.Errorf("the rows of node %s are over the limit of %d bytes", s.At.Incarnation.Node, maxStaged)
 	}
 	r.set = append(r.set, s.Records...)
 	return nil

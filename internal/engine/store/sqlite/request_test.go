@@ -25,15 +25,15 @@ func TestBadRequestsChangeNothingAndTheNextWorks(t *testing.T) {
 	db := openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{Tables: tables, Durability: sqlite.OS})
 	mustExec(t, db, "INSERT INTO notes (id, body) VALUES ('old', 'stays')")
 	for _, c := range []struct{ sql, want string }{
-		{"INSERT INTO notes (id) VALUES ('x'); DELETE FROM notes", "there is another: DELETE"},
-		{"INSERT INTO notes (id) VALUES ('x');;SELECT 1", "there is another: SELECT"},
+		{"INSERT INTO notes (id) VALUES ('x'); DELETE FROM notes", "a second one starts at: DELETE"},
+		{"INSERT INTO notes (id) VALUES ('x');;SELECT 1", "a second one starts at: SELECT"},
 		{"", "statement is empty"},
 		{" ;", "statement is empty"},
 		{"-- only a comment", "statement is empty"},
 		{"/* only a comment", "statement is empty"},
-		{"DELETE FROM notes\u00a0WHERE id = 'old'", "has the character U+00A0, which SQLite takes for a letter"},
+		{"DELETE FROM notes\u00a0WHERE id = 'old'", "contains the character U+00A0, which SQLite treats as a letter"},
 		{"UPDATE notes SET body = “x”", "U+201C"},
-		{"BEGIN", "BEGIN is not allowed here: a request is one transaction already"},
+		{"BEGIN", "BEGIN is not allowed here: each request already runs as one transaction"},
 		{"COMMIT", "COMMIT is not allowed"},
 		{"END", "END is not allowed"},
 		{"ROLLBACK", "ROLLBACK is not allowed"},
@@ -48,12 +48,12 @@ func TestBadRequestsChangeNothingAndTheNextWorks(t *testing.T) {
 		{"REINDEX", "REINDEX is not allowed"},
 		{"ANALYZE", "ANALYZE is not allowed"},
 		{"EXPLAIN DELETE FROM notes", "EXPLAIN is not allowed"},
-		{"SELECT 1", "SELECT is not allowed here: this writes; ask for rows by a query"},
+		{"SELECT 1", "SELECT is not allowed here: this request is for writes; use a query to read rows"},
 		{"VALUES (1)", "VALUES is not allowed"},
 		{"DROP TABLE notes", "not allowed"},
 		{"ALTER TABLE notes ADD COLUMN x", "ALTER is not allowed"},
-		{"ALTER TABLE scratch RENAME TO y", "ALTER is not allowed here: replicated tables change with the schema files"},
-		{"CREATE TRIGGER x AFTER INSERT ON scratch BEGIN DELETE FROM notes; END", "CREATE TRIGGER is not allowed here: write what it would do"},
+		{"ALTER TABLE scratch RENAME TO y", "ALTER is not allowed here: change a replicated table in the schema files"},
+		{"CREATE TRIGGER x AFTER INSERT ON scratch BEGIN DELETE FROM notes; END", "CREATE TRIGGER is not allowed here: make its writes"},
 		{"CREATE TABLE x (a)", "not allowed"},
 		{endless + "INSERT INTO scratch (id) SELECT -i FROM n", "over the limit of 150ms (time)"},
 		{endless + "INSERT INTO notes (id) SELECT count(*) FROM n", "over the limit of 150ms (time)"},
@@ -62,7 +62,7 @@ func TestBadRequestsChangeNothingAndTheNextWorks(t *testing.T) {
 		{"INSERT INTO notes (id, body) VALUES ('big', randomblob(1000000000))", "too big"},
 		{"INSERT INTO notes (id, body) VALUES ('big', replace(hex(zeroblob(1000000)), '0', 'a hundred'))", "too big"},
 		{"INSERT INTO notes (id, body) VALUES ('big', printf('%1000000000d', 1))", "too big"},
-		{"INSERT INTO notes (id, body) VALUES ('big', zeroblob(1000000))", "over the cap"},
+		{"INSERT INTO notes (id, body) VALUES ('big', zeroblob(1000000))", "over the limit"},
 		{"INSERT INTO notes (id) VALUES (_fb_touch('notes', 'delete', 'old', 'x', 7))", "function _fb_touch is not allowed"},
 		{`UPDATE notes SET n = [_FB_Touch]('notes', 'insert', 'x')`, "function _fb_touch is not allowed"},
 		{"UPDATE notes SET n = _fb_capture()", "function _fb_capture is not allowed"},
@@ -71,7 +71,7 @@ func TestBadRequestsChangeNothingAndTheNextWorks(t *testing.T) {
 		{"UPDATE notes SET body = (SELECT node FROM _fb_local_identity)", "reading _fb_local_identity is not allowed"},
 		{"UPDATE notes SET body = load_extension('x')", "load_extension"},
 		{"INSERT INTO notes (id) VALUES ('\x00')", "NUL byte"},
-		{"INSERT INTO notes (id) VALUES (?)", "1 parameters, 0 values"},
+		{"INSERT INTO notes (id) VALUES (?)", "1 parameters, but 0 values"},
 		{"INSERT INTO nowhere VALUES (1)", "no such table"},
 		{"INSERT INTO notes (id) VALUES ('old')", "UNIQUE constraint failed"},
 		{"UPDATE notes SET id = NULL", "NOT NULL constraint failed"},
@@ -177,10 +177,10 @@ func TestParametersByName(t *testing.T) {
 		want string
 	}{
 		{named("UPDATE notes SET n = :p", map[string]record.Value{"p": record.Of(1)}), `parameter "p" is not in the statement`},
-		{named("UPDATE notes SET n = :p + :q", map[string]record.Value{":p": record.Of(1)}), `parameter 2 (":q") is not given`},
-		{named("UPDATE notes SET n = ? + :q", map[string]record.Value{":q": record.Of(1)}), `parameter 1 ("") is not given`},
-		{sqlite.Statement{SQL: "UPDATE notes SET n = :p", Args: []record.Value{record.Of(1)}, Named: both}, "choose one"},
-		{sqlite.Statement{SQL: "UPDATE notes SET n = ?", Args: []record.Value{record.Of(1), record.Of(2)}}, "1 parameters, 2 values"},
+		{named("UPDATE notes SET n = :p + :q", map[string]record.Value{":p": record.Of(1)}), `parameter 2 (":q") has no value`},
+		{named("UPDATE notes SET n = ? + :q", map[string]record.Value{":q": record.Of(1)}), `parameter 1 ("") has no value`},
+		{sqlite.Statement{SQL: "UPDATE notes SET n = :p", Args: []record.Value{record.Of(1)}, Named: both}, "use only one kind"},
+		{sqlite.Statement{SQL: "UPDATE notes SET n = ?", Args: []record.Value{record.Of(1), record.Of(2)}}, "1 parameters, but 2 values"},
 	} {
 		if _, _, err := p.request(c.s); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.s.SQL, err, c.want)

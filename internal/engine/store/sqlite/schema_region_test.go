@@ -193,7 +193,7 @@ func TestFilesThatWereLoadedAreNoChangeWhoeverWon(t *testing.T) {
 			continue
 		}
 		notes++
-		if !strings.Contains(p.Notes[0].String(), "table leases: it is in the files as it was, and is not in effect") {
+		if !strings.Contains(p.Notes[0].String(), "table leases: the definition in the schema files is not in effect") {
 			t.Errorf("%s is told %q", n, p.Notes)
 		}
 		st, err := r.nodes[n].SchemaStatus(t.Context())

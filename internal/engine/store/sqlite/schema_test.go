@@ -231,7 +231,7 @@ func TestPlanTellsOfAColumnThatAnotherNodeDropped(t *testing.T) {
 	r.heal()
 	load := ddl.Load{Tables: parse(t, shop+later)}
 	p, err := r.nodes["w2"].PlanSchema(t.Context(), load)
-	if err != nil || len(p.Steps) != 1 || len(p.Notes) != 1 || !strings.Contains(p.Notes[0].String(), "table items: column c is in the files, and another node has dropped it; to have it") {
+	if err != nil || len(p.Steps) != 1 || len(p.Notes) != 1 || !strings.Contains(p.Notes[0].String(), "table items: column c is in the schema files, but another node has dropped it; to apply the files anyway") {
 		t.Errorf("%+v, %v", p, err)
 	}
 	load.Whole = true // as the note says
@@ -268,7 +268,7 @@ func TestOneDefinitionOfTwoStandsWhole(t *testing.T) {
 			continue
 		}
 		told++
-		if x := s.Idle[0]; len(s.Idle) != 1 || x.Table != "t" || !strings.Contains(x.Why, "is in the files, and the region does not have it; to have it as in the files: firebreak schema apply DIR") {
+		if x := s.Idle[0]; len(s.Idle) != 1 || x.Table != "t" || !strings.Contains(x.Why, "is in the schema files, but the region does not have it; to apply the files anyway, run firebreak schema apply DIR") {
 			t.Errorf("%s says %+v", n, s.Idle)
 		}
 		if _, err := r.nodes[n].LoadSchema(t.Context(), ddl.Load{Tables: parse(t, sql), Whole: true}); err != nil {
@@ -300,7 +300,7 @@ func TestFirstFilesOfANodeChangeNoTableOfItsRegion(t *testing.T) {
 		t.Fatalf("%+v, %v", s.Idle, err)
 	}
 	for _, x := range s.Idle {
-		if !strings.Contains(x.Why, "is in the files, and another node has dropped it") && !strings.Contains(x.Why, "column d is in the files, and the region does not have it") {
+		if !strings.Contains(x.Why, "is in the schema files, but another node has dropped it") && !strings.Contains(x.Why, "column d is in the schema files, but the region does not have it") {
 			t.Errorf("%+v", x)
 		}
 	}
@@ -410,8 +410,8 @@ func TestLoadsAtOneMomentAllSucceed(t *testing.T) {
 func TestPlanWarnsOfTypesThatAreNone(t *testing.T) {
 	r := newRegion(t, "w1")
 	for _, c := range []struct{ files, want string }{
-		{"CREATE TABLE docs (id TEXT NOT NULL PRIMARY KEY, j JSON)", "column j: JSON is no type"},
-		{"CREATE TABLE docs (id TEXT NOT NULL PRIMARY KEY, j JSON, Ref UUID)", "column ref: UUID is no type"},
+		{"CREATE TABLE docs (id TEXT NOT NULL PRIMARY KEY, j JSON)", "column j: JSON is not an SQLite type"},
+		{"CREATE TABLE docs (id TEXT NOT NULL PRIMARY KEY, j JSON, Ref UUID)", "column ref: UUID is not an SQLite type"},
 		{"CREATE TABLE docs (id TEXT NOT NULL PRIMARY KEY, j JSON, Ref UUID, n INTEGER)", ""},
 	} {
 		files := parse(t, c.files)
@@ -419,7 +419,7 @@ func TestPlanWarnsOfTypesThatAreNone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if all := fmt.Sprint(p.Notes); strings.Count(all, "is no type") != min(1, len(c.want)) || !strings.Contains(all, c.want) {
+		if all := fmt.Sprint(p.Notes); strings.Count(all, "is not an SQLite type") != min(1, len(c.want)) || !strings.Contains(all, c.want) {
 			t.Errorf("%s: notes %q, want %q", c.files, all, c.want)
 		}
 		r.load("w1", c.files)

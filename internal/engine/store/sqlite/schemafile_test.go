@@ -79,7 +79,7 @@ func TestFileWithoutStatementDropsNothing(t *testing.T) {
 			t.Errorf("files %q: %v", sql, err)
 			continue
 		}
-		_, drop, _ := strings.Cut(err.Error(), "into a schema file: ")
+		_, drop, _ := strings.Cut(err.Error(), "to a schema file for each: ")
 		if _, err := beside(append(sql, drop)...); err != nil && strings.Contains(err.Error(), "leases") {
 			t.Errorf("files %q with %q: %v", sql, drop, err)
 		}

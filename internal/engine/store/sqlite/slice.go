@@ -26,7 +26,7 @@ const (
 func (k *catalogue) Slice() bool {
 	for id, after := range k.release {
 		var next record.Key
-		done := k.inSlice("release of withheld records", func(a *alteration) (err error) {
+		done := k.inSlice("apply withheld records", func(a *alteration) (err error) {
 			next, err = a.releaseOf(id, after)
 			return err
 		})
@@ -44,7 +44,7 @@ func (k *catalogue) Slice() bool {
 			continue
 		}
 		var next []record.Value
-		done := k.inSlice("taking up of columns", func(a *alteration) (err error) {
+		done := k.inSlice("fill in added columns", func(a *alteration) (err error) {
 			if next, err = a.fillSlice(t, after); err == nil && next == nil {
 				err = a.c.Exec(`DELETE FROM _fb_local_values WHERE name = ?`, fillingName(id))
 			}
@@ -74,7 +74,7 @@ func (k *catalogue) inSlice(what string, fn func(*alteration) error) bool {
 	})
 	if err != nil {
 		k.db.Schema.Pause(schemaRest)
-		k.db.cfg.Logger.Warn("slice of a schema change, will be repeated", "what", what, "err", err)
+		k.db.cfg.Logger.Warn("part of a schema change failed; will retry", "what", what, "err", err)
 	}
 	return err == nil
 }
@@ -228,12 +228,12 @@ func (k *catalogue) saveCells(t *layout.Table, id record.ColumnID) bool {
 	if !c.Dropping {
 		if err := k.beginDrop(t, id); err != nil {
 			k.db.Schema.Pause(schemaRest)
-			k.db.cfg.Logger.Warn("drop of a column cannot begin, will be repeated", "table", t.Name, "column", c.Name, "err", err)
+			k.db.cfg.Logger.Warn("cannot start dropping a column; will retry", "table", t.Name, "column", c.Name, "err", err)
 		}
 		return true
 	}
 	var next []record.Value
-	done := k.inSlice("cells of a dropped column", func(a *alteration) (err error) {
+	done := k.inSlice("save the values of a dropped column", func(a *alteration) (err error) {
 		if next, err = a.saveSlice(t, c, k.saving[id]); err != nil || next == nil {
 			return err // the last place stays until the column is gone: a new start ends there soon
 		}

@@ -35,7 +35,7 @@ type snapshot struct {
 	deadline time.Time
 }
 
-var errExpired = errors.New("it held the log for too long and was ended")
+var errExpired = errors.New("the snapshot was open for too long and was closed")
 
 // expired returns the error of a snapshot that has lasted too long.
 func (s *snapshot) expired() error {
@@ -108,7 +108,7 @@ func (s *snapshot) begin(ctx context.Context) error {
 func (s *snapshot) place() error {
 	r, err := s.c.Row(`SELECT boot, bits, max(start, (SELECT coalesce(max(n), 0) FROM _fb_log)) FROM _fb_local_boots ORDER BY id DESC LIMIT 1`)
 	if err == nil && r == nil {
-		err = fmt.Errorf("%w: it has no start of this node", ErrDamaged)
+		err = fmt.Errorf("%w: it has no record of this node starting", ErrDamaged)
 	}
 	if err == nil {
 		s.pos = store.Position{Node: s.db.cfg.Node, Boot: uint64(r[0].Int), Bits: uint64(r[1].Int), Sequence: uint64(r[2].Int)}
@@ -182,7 +182,7 @@ func (s *snapshot) expire() {
 		return
 	}
 	err := s.expired()
-	s.db.cfg.Logger.Warn("snapshot ended", "caller", s.reading.Caller, "err", err)
+	s.db.cfg.Logger.Warn("closed a database snapshot that was open for too long", "caller", s.reading.Caller, "err", err)
 	s.end(err)
 }
 
@@ -234,7 +234,7 @@ func (s *snapshot) Scan(name string, key []record.Value, fn func(store.Row, reco
 		return fmt.Errorf("table %s is unknown", name)
 	}
 	if len(key) > len(t.Key) {
-		return fmt.Errorf("table %s: prefix of %d values, the key has %d", name, len(key), len(t.Key))
+		return fmt.Errorf("table %s: the key prefix has %d values, but the key has only %d columns", name, len(key), len(t.Key))
 	}
 	return s.read(func(ctx context.Context, c *dbfile.Conn) error {
 		tell := func(r []record.Value) error {

@@ -42,15 +42,15 @@ func TestExecRefusesByName(t *testing.T) {
 		{"REINDEX", "REINDEX is not allowed"},
 		{"SELECT 1", "SELECT is not allowed"},
 		{"WITH x AS (SELECT 1) SELECT * FROM x", "does not write"},
-		{"DELETE FROM machines; DELETE FROM notes", "there is another: DELETE"},
-		{"DELETE FROM machines; COMMIT", "there is another: COMMIT"},
+		{"DELETE FROM machines; DELETE FROM notes", "a second one starts at: DELETE"},
+		{"DELETE FROM machines; COMMIT", "a second one starts at: COMMIT"},
 		{"DELETE FROM _fb_rows_machines", "writing table _fb_rows_machines is not allowed"},
 		{"DELETE FROM _fb_local_identity", "writing table _fb_local_identity is not allowed"},
 		{"DELETE FROM sqlite_schema", "sqlite_"},
 		{"INSERT INTO notes (id, body) SELECT node, 'x' FROM _fb_local_identity", "reading _fb_local_identity is not allowed"},
 		{"INSERT INTO notes (id) VALUES (load_extension('x'))", "load_extension"},
 		{"DELETE FROM machines WHERE id = 'a\x00' ; DROP TABLE x", "NUL"},
-		{"INSERT INTO notes (id) VALUES (?)", "1 parameters, 0 values"},
+		{"INSERT INTO notes (id) VALUES (?)", "1 parameters, but 0 values"},
 		{strings.Repeat(" ", 1<<20) + "DELETE FROM machines", "over the limit"},
 	} {
 		_, commit, err := execute(db, t, c.sql)
@@ -75,7 +75,7 @@ func TestQueryRefusesByName(t *testing.T) {
 		{"", "empty"},
 		{"DELETE FROM machines", "DELETE is not allowed"},
 		{"WITH x AS (SELECT 1) DELETE FROM machines", "writing"},
-		{"SELECT 1; SELECT 2", "there is another: SELECT"},
+		{"SELECT 1; SELECT 2", "a second one starts at: SELECT"},
 		{"ATTACH 'x.db' AS x", "ATTACH is not allowed"},
 		{"PRAGMA wal_checkpoint(TRUNCATE)", "PRAGMA wal_checkpoint is not allowed"},
 		{"PRAGMA journal_mode", "PRAGMA journal_mode is not allowed"},
@@ -294,7 +294,7 @@ func TestForeignRowFailsTheWholeStatement(t *testing.T) {
 func TestRankedRowsAreOutrankedNotDeleted(t *testing.T) {
 	db := openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{})
 	mustExec(t, db, "INSERT INTO grants VALUES ('m', 5, 'w1')")
-	if _, _, err := execute(db, t, "DELETE FROM grants"); err == nil || !strings.Contains(err.Error(), "outranked, not deleted") {
+	if _, _, err := execute(db, t, "DELETE FROM grants"); err == nil || !strings.Contains(err.Error(), "a ranked row cannot be deleted") {
 		t.Errorf("delete: %v", err)
 	}
 	if _, _, err := execute(db, t, "UPDATE grants SET epoch = 4"); !errors.Is(err, store.ErrOvertaken) {

@@ -43,7 +43,7 @@ func Strip(ctx context.Context, path string, node record.Node, tables []schema.T
 		err = fmt.Errorf("%w: %w", what, err)
 	}
 	if err != nil {
-		return out, fmt.Errorf("strip %s: %w", path, err)
+		return out, fmt.Errorf("prepare restored database %s: %w", path, err)
 	}
 	return out, nil
 }
@@ -134,10 +134,10 @@ func owner(c *dbfile.Conn) (Owner, error) {
 		return Owner{}, fmt.Errorf("%w: %w", ErrForeign, err)
 	}
 	if id == nil {
-		return Owner{}, fmt.Errorf("%w: it does not say whose it is", ErrForeign)
+		return Owner{}, fmt.Errorf("%w: it does not record which node it belongs to", ErrForeign)
 	}
 	if id[0].Int != format {
-		return Owner{}, fmt.Errorf("%w: its layout is number %d, this program knows %d", ErrForeign, id[0].Int, format)
+		return Owner{}, fmt.Errorf("%w: it has data format %d, but this release uses format %d", ErrForeign, id[0].Int, format)
 	}
 	return Owner{id[1].Data, id[2].Data, id[3].Data, record.Node(id[4].Data)}, nil
 }
@@ -151,7 +151,7 @@ func forget(ctx context.Context, c *dbfile.Conn, owner Owner) error {
 	}
 	loaded, err := readTables(c, keptLoaded)
 	if err != nil {
-		return fmt.Errorf("the schema last loaded: %w", err)
+		return fmt.Errorf("read the last loaded schema: %w", err)
 	}
 	for name := range names {
 		ofFile := func(t schema.Table) bool { return t.Kind == 0 && t.Name == name } // a schema file made it, and makes it again at the next load
@@ -196,7 +196,7 @@ func Copy(ctx context.Context, path, to string) error {
 	// SQLite would create a file that everybody can read, but it accepts an empty one.
 	f, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("copy: %s is there already: name a new file, or move that one away", to)
+		return fmt.Errorf("copy: %s already exists: choose another file name, or move that file away", to)
 	} else if err != nil {
 		return fmt.Errorf("copy: %w", err)
 	}
@@ -252,7 +252,7 @@ func (db *DB) RestartLog(ctx context.Context) error {
 			err = backoff.Wait(ctx, 20*time.Millisecond) // somebody reads the log, and each write makes it longer
 		}
 		if err != nil {
-			return fmt.Errorf("start the log over: %w", err)
+			return fmt.Errorf("reset the write-ahead log: %w", err)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 func (db *DB) Sums(ctx context.Context) (store.Sums, error) {
 	s, err := db.snapshot(ctx)
 	if err != nil {
-		return store.Sums{}, fmt.Errorf("sum up the rows: %w", err)
+		return store.Sums{}, fmt.Errorf("compute row checksums: %w", err)
 	}
 	defer s.Close()
 	var out store.Sums
@@ -29,7 +29,7 @@ func (db *DB) Sums(ctx context.Context) (store.Sums, error) {
 		return db.sum(ctx, c, s, st, &out)
 	})
 	if err != nil {
-		return store.Sums{}, fmt.Errorf("sum up the rows: %w", err)
+		return store.Sums{}, fmt.Errorf("compute row checksums: %w", err)
 	}
 	return out, nil
 }

@@ -67,7 +67,7 @@ func (m *merger) loadSuspects(left []intent) error {
 		m.intents.clear()
 	}
 	if len(left) > 0 && err == nil {
-		m.db.cfg.Logger.Warn("the last process ended while it merged records: they are merged one at a time", "suspects", len(left))
+		m.db.cfg.Logger.Warn("the previous process crashed while applying records from peers; retrying them one at a time", "suspects", len(left))
 	}
 	return err
 }

@@ -133,7 +133,7 @@ func (t *tender) trim() {
 		return w.c.Exec(`DELETE FROM _fb_log WHERE n < ?`, int64(oldest))
 	})
 	if err != nil {
-		t.db.cfg.Logger.Warn("trim of the log", "err", err)
+		t.db.cfg.Logger.Warn("cannot trim the change log", "err", err)
 		return
 	}
 	if t.saved = now; oldest > 0 {
@@ -164,7 +164,7 @@ func (t *tender) oldestWorthKeeping() (oldest uint64) {
 		return err
 	})
 	if err != nil {
-		t.db.cfg.Logger.Warn("measure the log", "err", err)
+		t.db.cfg.Logger.Warn("cannot measure the size of the change log", "err", err)
 	}
 	return oldest
 }
@@ -188,7 +188,7 @@ func (t *tender) releaseMemory() {
 	t.db.feed.release(min(t.read, now))
 	t.read, t.readAt = now, time.Now()
 	if err := errors.Join(f.Users.Shrink(), f.Watches.Shrink(), f.Inside.Shrink()); err != nil {
-		t.db.cfg.Logger.Warn("close a spare connection", "err", err)
+		t.db.cfg.Logger.Warn("cannot close an idle database connection", "err", err)
 	}
 }
 
@@ -200,7 +200,7 @@ func (t *tender) retryCrashes() {
 	t.looked = t.db.cfg.Now()
 	for more, err := t.db.merger.retryCrashed(); more || err != nil; more, err = t.db.merger.retryCrashed() {
 		if err != nil {
-			t.db.cfg.Logger.Warn("retry of withheld records", "err", err)
+			t.db.cfg.Logger.Warn("cannot retry withheld records", "err", err)
 			return
 		}
 	}
@@ -210,7 +210,7 @@ func (t *tender) retryCrashes() {
 // checkpoint, the log starts over with the next write.
 func (t *tender) shortenLog() {
 	if err := t.db.writer.write(mode{}, func(w *work) error { return w.c.Exec(sqlPutValue, valueTried, t.db.cfg.Now().UnixNano()) }); err != nil {
-		t.db.cfg.Logger.Warn("write to a long log", "err", err)
+		t.db.cfg.Logger.Warn("cannot make the write that resets a large write-ahead log", "err", err)
 	}
 	t.db.file.Log.Idle()
 }

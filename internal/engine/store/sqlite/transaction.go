@@ -146,7 +146,7 @@ func (t *Transaction) Query(ctx context.Context, s Statement, row func(columns [
 		}
 		defer p.Close()
 		if !p.Readonly() {
-			return errors.New("statement writes, and this is a read")
+			return errors.New("statement writes, but this request is read-only")
 		}
 		args, err := dbfile.Bind(p, s)
 		if err != nil {

@@ -23,7 +23,7 @@ func (x *tx) table(name string, width, least, most int) (*layout.Table, error) {
 	t := x.db.tables().ByName[name]
 	switch {
 	case x.done:
-		return nil, fmt.Errorf("table %s: transaction is over", name)
+		return nil, fmt.Errorf("table %s: the transaction has already finished", name)
 	case t == nil:
 		return nil, fmt.Errorf("table %s is unknown", name)
 	}

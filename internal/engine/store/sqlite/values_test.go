@@ -314,7 +314,7 @@ func TestIndexesThatNoSchemaHasAreDropped(t *testing.T) {
 	names, _ = open("")
 	same(t, "indexes", []string{"theirs"}, names)
 	taken := parse(t, table+"CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY); CREATE INDEX theirs ON u (id)")
-	if _, err := sqlite.Open(t.Context(), config(t, path, sqlite.Config{Tables: taken})); err == nil || !strings.Contains(err.Error(), "index theirs: an index of table t has the name") {
+	if _, err := sqlite.Open(t.Context(), config(t, path, sqlite.Config{Tables: taken})); err == nil || !strings.Contains(err.Error(), "index theirs: table t already has an index with this name") {
 		t.Errorf("an index name that is taken: %v", err)
 	}
 }

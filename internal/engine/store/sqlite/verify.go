@@ -71,7 +71,7 @@ func (v *verifier) run(ctx context.Context, c *dbfile.Conn) (err error) {
 		h := readWithheld(r)
 		if got := hasher.Hash(h.Record, record.Position{Incarnation: v.starts[h.incarnation], Sequence: h.sequence}); got != h.hash {
 			cols, _ := h.Key.Columns()
-			v.found(v.s.tables.NameOf(h.Table), cols, "is withheld and hashes to %v, was received as %v", got, h.hash)
+			v.found(v.s.tables.NameOf(h.Table), cols, "is withheld and has hash %v, but was received with hash %v", got, h.hash)
 		}
 		return nil
 	})
@@ -93,13 +93,13 @@ func (v *verifier) row(t *layout.Table, s *stored, key []record.Value) {
 	if t.Kind != record.Owned {
 		switch _, known := v.starts[s.incarnation]; {
 		case !known:
-			v.found(t.Name, key, "the start that wrote it, number %d, is unknown", s.incarnation)
+			v.found(t.Name, key, "was written by unknown node incarnation %d", s.incarnation)
 			return
 		case s.deleted != 0 && there:
-			v.found(t.Name, key, "is there, but was deleted")
+			v.found(t.Name, key, "exists, but is recorded as deleted")
 			return
 		case s.deleted == 0 && !there:
-			v.found(t.Name, key, "is gone")
+			v.found(t.Name, key, "is missing")
 			return
 		}
 	}
@@ -120,7 +120,7 @@ func (v *verifier) orphans(ctx context.Context, c *dbfile.Conn, t *layout.Table)
 	}
 	sql := fmt.Sprintf("SELECT %s FROM %s t WHERE NOT EXISTS (SELECT 1 FROM %s r WHERE %s)", layout.List(layout.Prefix("t.", key)), schema.Quote(t.Name), t.Metadata, strings.Join(on, " AND "))
 	return c.Rows(ctx, sql, nil, func(r []record.Value) error {
-		v.found(t.Name, r, "is there, but was never received")
+		v.found(t.Name, r, "exists, but has no replication metadata")
 		return nil
 	})
 }

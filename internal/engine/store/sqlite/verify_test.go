@@ -41,12 +41,12 @@ func damaged(t *testing.T, sql string) (path string) {
 func TestVerifyNamesWhatIsDamaged(t *testing.T) {
 	for name, c := range map[string]struct{ sql, table, key, what string }{
 		"cells beside a row":    {"UPDATE _fb_rows_notes SET _fb_more = x'ff' WHERE id = 'n'", "notes", "n", "cell"},
-		"a row that went":       {"DELETE FROM notes WHERE id = 'n'", "notes", "n", "gone"},
-		"a row that came":       {"INSERT INTO notes (id) VALUES ('z')", "notes", "z", "never received"},
-		"metadata that went":    {"DELETE FROM _fb_rows_notes WHERE id = 'n'", "notes", "n", "never received"},
-		"a row that is deleted": {"INSERT INTO notes (id) VALUES ('gone')", "notes", "gone", "was deleted"},
-		"an unknown start":      {"UPDATE _fb_rows_notes SET _fb_w = 99 WHERE id = 'n'", "notes", "n", "number 99, is unknown"},
-		"what is withheld":      {"UPDATE _fb_withheld SET cells = x'00'", "machines", "held", "is withheld and hashes to"},
+		"a row that went":       {"DELETE FROM notes WHERE id = 'n'", "notes", "n", "is missing"},
+		"a row that came":       {"INSERT INTO notes (id) VALUES ('z')", "notes", "z", "no replication metadata"},
+		"metadata that went":    {"DELETE FROM _fb_rows_notes WHERE id = 'n'", "notes", "n", "no replication metadata"},
+		"a row that is deleted": {"INSERT INTO notes (id) VALUES ('gone')", "notes", "gone", "recorded as deleted"},
+		"an unknown start":      {"UPDATE _fb_rows_notes SET _fb_w = 99 WHERE id = 'n'", "notes", "n", "unknown node incarnation 99"},
+		"what is withheld":      {"UPDATE _fb_withheld SET cells = x'00'", "machines", "held", "is withheld and has hash"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := openAt(t, damaged(t, c.sql), sqlite.Config{})

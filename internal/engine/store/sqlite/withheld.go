@@ -95,7 +95,7 @@ func (w *work) withhold(r *rowWrite) error {
 // withholdStub saves a stub of a record that a node wrote in another node's name.
 func (w *work) withholdStub(r *rowWrite) error {
 	owner, _ := r.Key.Owner()
-	h := w.withheldOf(r, refusal{r.verdict.Reason, fmt.Sprintf("row of %q written by %q", owner, r.from.at.Incarnation.Node)})
+	h := w.withheldOf(r, refusal{r.verdict.Reason, fmt.Sprintf("the row belongs to node %q but was written by node %q", owner, r.from.at.Incarnation.Node)})
 	h.Cells, h.Stub = nil, &record.Stub{Hash: h.hash, Reason: string(h.reason)}
 	if err := w.putWithheld(h, h.incarnation); err != nil {
 		return err

@@ -134,7 +134,7 @@ func TestForeignRecordIsKeptAsAStub(t *testing.T) {
 	if len(got) != 1 || !got[0].Stub || got[0].Reason != store.ReasonOwner || got[0].Size > 1000 {
 		t.Fatalf("withheld %+v", got)
 	}
-	if err := db.Release(t.Context(), got[0].Hash); !errors.Is(err, store.ErrWithheld) || !strings.Contains(err.Error(), "never shown") {
+	if err := db.Release(t.Context(), got[0].Hash); !errors.Is(err, store.ErrWithheld) || !strings.Contains(err.Error(), "never be applied") {
 		t.Errorf("release: %v", err)
 	}
 	if _, _, err := db.Withheld(t.Context(), record.Hash{1}); !errors.Is(err, store.ErrNotWithheld) {

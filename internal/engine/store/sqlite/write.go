@@ -99,7 +99,7 @@ func (g *group) finish(err error) {
 var (
 	// errUndone says that a write was rolled back because another write of its transaction failed.
 	// It is run again.
-	errUndone = errors.New("transaction undone with another write")
+	errUndone = errors.New("transaction rolled back because another write in the same group commit failed")
 	// errPanicked is the error of a write whose function panicked.
 	errPanicked = errors.New("write panicked")
 )
@@ -246,7 +246,7 @@ func (k *writer) undoAll(why error) error {
 func (k *writer) reload() error {
 	st, err := loadState(k.c)
 	if k.stale = err != nil; k.stale {
-		return fmt.Errorf("read the state again: %w", err)
+		return fmt.Errorf("reload the replication state: %w", err)
 	}
 	st.self, st.clock = *k.db.published.incarnation.Load(), k.st.clock
 	st.selfID = st.ids[st.self]

@@ -73,7 +73,7 @@ func TestWriteOutlastsTheLockOfACheckpoint(t *testing.T) {
 }
 
 func TestProgramThatHoldsTheWriteLockIsNamed(t *testing.T) {
-	if err := whileHeld(t, false); err == nil || !strings.Contains(err.Error(), "(sqlite.test) writes to ") {
+	if err := whileHeld(t, false); err == nil || !strings.Contains(err.Error(), "(sqlite.test) holds the write lock of ") {
 		t.Errorf("a write while another program holds the lock: %v", err)
 	}
 }

@@ -50,7 +50,7 @@ type Stmt struct {
 	params int
 }
 
-var errDriver = errors.New("this version of the SQLite driver does not keep its statement where it is looked for")
+var errDriver = errors.New("unsupported version of the SQLite driver: cannot find its statement handle")
 
 // Of returns the native statement of a statement of the driver.
 func Of(s *sqlite3.SQLiteStmt) (Stmt, error) {

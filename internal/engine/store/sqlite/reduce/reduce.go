@@ -51,12 +51,12 @@ func Tables(ctx context.Context, tables []Table, functions map[string]Function, 
 	}
 	dc, err := (&sqlite3.SQLiteDriver{}).Open("file::memory:?mode=memory&cache=private")
 	if err != nil {
-		return nil, nil, fmt.Errorf("open memory database: %w", err)
+		return nil, nil, fmt.Errorf("open in-memory database: %w", err)
 	}
 	conn := dc.(*sqlite3.SQLiteConn)
 	defer conn.Close()
 	if _, err := conn.ExecContext(ctx, fmt.Sprintf("PRAGMA temp_store = MEMORY; PRAGMA max_page_count = %d", maxMemory/4096), nil); err != nil {
-		return nil, nil, fmt.Errorf("open memory database: %w", err)
+		return nil, nil, fmt.Errorf("open in-memory database: %w", err)
 	}
 	for _, t := range tables {
 		if err := fill(ctx, conn, t); err != nil {
@@ -89,7 +89,7 @@ func fill(ctx context.Context, conn *sqlite3.SQLiteConn, t Table) error {
 		return fmt.Errorf("%d rows are over the limit of %d", len(t.Rows), MaxRows)
 	}
 	if len(t.Columns) == 0 || len(t.Columns) > maxColumn {
-		return fmt.Errorf("%d columns are not in 1 to %d", len(t.Columns), maxColumn)
+		return fmt.Errorf("the table has %d columns, want 1 to %d", len(t.Columns), maxColumn)
 	}
 	names := unique(t.Columns)
 	for i, n := range names {
@@ -97,18 +97,18 @@ func fill(ctx context.Context, conn *sqlite3.SQLiteConn, t Table) error {
 	}
 	setup := fmt.Sprintf("CREATE TABLE %s (%s); BEGIN", schema.Quote(t.Name), strings.Join(names, ", "))
 	if _, err := conn.ExecContext(ctx, setup, nil); err != nil {
-		return fmt.Errorf("make table %s: %w", t.Name, err)
+		return fmt.Errorf("create table %s: %w", t.Name, err)
 	}
 	ps, err := conn.Prepare("INSERT INTO " + schema.Quote(t.Name) + " VALUES (?" + strings.Repeat(", ?", len(names)-1) + ")")
 	if err != nil {
-		return fmt.Errorf("make table %s: %w", t.Name, err)
+		return fmt.Errorf("create table %s: %w", t.Name, err)
 	}
 	s := ps.(*sqlite3.SQLiteStmt)
 	defer s.Close()
 	args := make([]driver.NamedValue, len(names))
 	for i, row := range t.Rows {
 		if len(row) != len(names) {
-			return fmt.Errorf("row %d has %d values under %d columns", i, len(row), len(names))
+			return fmt.Errorf("row %d has %d values, but the table has %d columns", i, len(row), len(names))
 		}
 		for j, v := range row {
 			args[j] = driver.NamedValue{Ordinal: j + 1, Value: v.Any()}
@@ -146,7 +146,7 @@ func query(ctx context.Context, conn *sqlite3.SQLiteConn, sql string, args []rec
 	case err != nil:
 		return nil, nil, fmt.Errorf("want one SELECT: %w", err)
 	case keyword != "SELECT" && keyword != "WITH" && keyword != "VALUES":
-		return nil, nil, fmt.Errorf("want one SELECT that does nothing but read the table rows: %s is not allowed", keyword)
+		return nil, nil, fmt.Errorf("want one SELECT that only reads the table named rows: %s is not allowed", keyword)
 	}
 	bound := make([]driver.NamedValue, len(args))
 	for i, v := range args {
@@ -155,7 +155,7 @@ func query(ctx context.Context, conn *sqlite3.SQLiteConn, sql string, args []rec
 	// Not Prepare: the driver crashes on what it makes of an empty statement.
 	dr, err := conn.QueryContext(ctx, stmt, bound)
 	if denied, ok := errors.AsType[sqlite3.Error](err); ok && denied.Code == sqlite3.ErrAuth {
-		return nil, nil, fmt.Errorf("want one SELECT that does nothing but read the table rows: %w", err)
+		return nil, nil, fmt.Errorf("want one SELECT that only reads the table named rows: %w", err)
 	} else if err != nil {
 		return nil, nil, err
 	}
@@ -185,7 +185,7 @@ func query(ctx context.Context, conn *sqlite3.SQLiteConn, sql string, args []rec
 			size += len(row[i].Data) + 16
 		}
 		if out = append(out, row); len(out) > MaxRows || size > maxBytes {
-			return nil, nil, fmt.Errorf("the answer is over the limit of %d rows or %d bytes", MaxRows, maxBytes)
+			return nil, nil, fmt.Errorf("the result is over the limit of %d rows or %d bytes", MaxRows, maxBytes)
 		}
 	}
 }

@@ -73,7 +73,7 @@ func TestOnlyReadingIsAllowed(t *testing.T) {
 	} {
 		if _, _, err := reduce.Rows(t.Context(), []string{"a"}, rows([]any{1}), sql); err == nil {
 			t.Errorf("%q was allowed", sql)
-		} else if strings.HasPrefix(sql, "DELETE") && !strings.Contains(err.Error(), "nothing but read") {
+		} else if strings.HasPrefix(sql, "DELETE") && !strings.Contains(err.Error(), "only reads") {
 			t.Errorf("%q: %v, want what is allowed", sql, err)
 		}
 	}
