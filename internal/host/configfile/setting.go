@@ -84,10 +84,10 @@ func wrongValue(e *toml.DecodeError, data []byte, at setting, into any) string {
 		return text
 	}
 	if strings.ContainsAny(line, "“”„‘’") {
-		return `a text needs straight quotes, as "iad": those here are typographic`
+		return `this line has typographic quotes: use straight quotes, as in "iad"`
 	}
 	if strings.ContainsAny(line, "\u00a0\u200b\u202f\u2003\u3000") {
-		return "a space there is no plain one, as in text copied from a web page: type it anew"
+		return "this line has a special space character, as often in text copied from a web page: retype it"
 	}
 	_, value, ok := strings.Cut(line, "=")
 	if !ok && row-1 > at.first {
@@ -104,11 +104,11 @@ func wrongValue(e *toml.DecodeError, data []byte, at setting, into any) string {
 		case "no", "off":
 			return fmt.Sprintf("%s: want false", word)
 		default:
-			return fmt.Sprintf("a text needs quotes: %q", word)
+			return fmt.Sprintf("a string needs quotes: %q", word)
 		}
 	}
 	if strings.Contains(text, "escape character") {
-		return text + `; a path with \ stands in single quotes, as 'C:\dir'`
+		return text + `; put a path with \ in single quotes, as in 'C:\dir'`
 	}
 	return text
 }

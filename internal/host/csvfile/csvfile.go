@@ -89,7 +89,7 @@ func (f *File) Rows(fn func(Row) error) error {
 // columnFields returns the fields that belong to a column.
 func (f *File) columnFields(fields []Field) ([]Field, error) {
 	if f.repeatsHeader(fields) {
-		return nil, errors.New("the line names the columns again")
+		return nil, errors.New("the line repeats the header")
 	}
 	width := f.indexes[len(f.indexes)-1] + 1
 	if len(fields) < width {

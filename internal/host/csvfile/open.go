@@ -37,12 +37,12 @@ func Open(text io.ReadSeeker, o Options) (*File, error) {
 	}
 	if len(head) == 0 {
 		if len(o.Columns) == 0 {
-			return nil, errors.New("the file is empty: its first line names the columns")
+			return nil, errors.New("the file is empty: its first line must name the columns")
 		}
 		head = []string{""}
 	}
 	if i := strings.IndexAny(head[0], "\r\""); i >= 0 && head[0][i] == '\r' {
-		return nil, errors.New(`lines end in \r alone, as on old Macs: write \n instead (tr '\r' '\n')`)
+		return nil, errors.New(`lines end in \r alone, as on old Macs: convert them to \n (tr '\r' '\n')`)
 	}
 	if len(o.Columns) > 0 {
 		err = f.useColumns(o.Columns, head)
@@ -170,15 +170,15 @@ func (f *File) useColumns(columns, head []string) error {
 				f.Separator = separators[0]
 				return nil // the file is empty
 			}
-			return fmt.Errorf("no separator gives the lines %d fields, one for each column: %.80q. Say --separator, or name other --columns", len(columns), head[0])
+			return fmt.Errorf("no separator splits the lines into %d fields, one for each column: %.80q; set --separator, or correct --columns", len(columns), head[0])
 		case 1:
 			f.Separator = fit[0]
 		default:
-			return fmt.Errorf("%q and %q may separate the fields of %.80q: say --separator", fit[0], fit[1], head[0])
+			return fmt.Errorf("either %q or %q could be the field separator in %.80q: set --separator", fit[0], fit[1], head[0])
 		}
 	}
 	if countKnown(splitLine(head[0], f.Separator), columns) == len(columns) {
-		return fmt.Errorf("line %d names the columns already: leave out --columns", f.skip+1)
+		return fmt.Errorf("line %d already names the columns: remove --columns", f.skip+1)
 	}
 	return nil
 }
@@ -242,7 +242,7 @@ func (f *File) detectQuotes(literal *bool) error {
 		f.Literal = true
 	case around.whole && (!plain.whole || around.needed):
 	default:
-		return fmt.Errorf("line %d: the quotes of %.40q may stand around a field or belong to it: say --literal-quotes if they belong to it, else --literal-quotes=false", around.line, around.first)
+		return fmt.Errorf("line %d: the quotes of %.40q could enclose a field or be part of its value: use --literal-quotes if they are part of it, otherwise --literal-quotes=false", around.line, around.first)
 	}
 	return nil
 }

@@ -86,7 +86,7 @@ func (p *parser) record() (fields []Field, begin int, err error) {
 		case !f.Quoted && !p.literal && strings.Contains(f.Text, `"`):
 			return nil, begin, &syntaxError{fmt.Sprintf(`bare " in field %d: write "a ""b"" c"`, len(fields)+1)}
 		case text != "" && text[0] != p.separator:
-			return nil, begin, &syntaxError{fmt.Sprintf("text follows the quote that ends field %d", len(fields)+1)}
+			return nil, begin, &syntaxError{fmt.Sprintf("unexpected text after the closing quote of field %d", len(fields)+1)}
 		}
 		if more = text != ""; more {
 			text = text[1:]
@@ -111,10 +111,10 @@ func (p *parser) quoted(text, end string) (field, rest, lineEnd string, err erro
 		if i < 0 {
 			b.WriteString(text + end)
 			if p.size > p.maxRow {
-				return "", "", end, &syntaxError{fmt.Sprintf("the \" that opens in line %d does not close: the row is over the limit of %d bytes", first, p.maxRow)}
+				return "", "", end, &syntaxError{fmt.Sprintf("the \" that opens in line %d is never closed: the row is over the limit of %d bytes", first, p.maxRow)}
 			}
 			if text, end, err = p.line(); errors.Is(err, io.EOF) {
-				err = &syntaxError{fmt.Sprintf("the \" that opens in line %d does not close: the rest of the file is not read", first)}
+				err = &syntaxError{fmt.Sprintf("the \" that opens in line %d is never closed: the rest of the file is not read", first)}
 			}
 			if err != nil {
 				return "", "", end, err

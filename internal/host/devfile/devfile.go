@@ -1,6 +1,6 @@
-// Package devfile is dev.json, by which a development federation tells the
+// Package devfile is dev.json, by which a dev fleet tells the
 // other commands, scripts and tests where its nodes are. Its keys are a
-// documented contract: docs/reference/cli.md.
+// contract: they are never renamed or removed.
 package devfile
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// Name is the file's name in the federation's directory.
+// Name is the file's name in the fleet's directory.
 const Name = "dev.json"
 
 // EnvDir is the variable that names the directory.
@@ -26,7 +26,7 @@ type Dev struct {
 	Operator *Identity `json:"operator,omitempty"` // a certificate that may do everything
 }
 
-// Node is one process of the federation, or its part of one.
+// Node is one process of the fleet, or its part of one.
 type Node struct {
 	Role   string `json:"role"`   // region, global or router
 	Region string `json:"region"` // empty for globals and routers
@@ -52,7 +52,7 @@ type Identity struct {
 	CA   string `json:"ca"`
 }
 
-// DefaultDir returns the directory of a federation for which no other is given:
+// DefaultDir returns the directory of a fleet for which no other is given:
 // $FIREBREAK_DEV, else firebreak/dev in $XDG_STATE_HOME, which is ~/.local/state if unset.
 func DefaultDir() (string, error) {
 	if dir := os.Getenv(EnvDir); dir != "" {
@@ -62,7 +62,7 @@ func DefaultDir() (string, error) {
 	if !filepath.IsAbs(state) { // as the XDG specification says of relative paths
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return "", fmt.Errorf("directory of the dev federation: %w; set $XDG_STATE_HOME or $%s", err, EnvDir)
+			return "", fmt.Errorf("find the directory of the dev fleet: %w; set $XDG_STATE_HOME or $%s", err, EnvDir)
 		}
 		state = filepath.Join(home, ".local", "state")
 	}

@@ -54,7 +54,7 @@ func TestEveryNodeHasTheDocumentedKeys(t *testing.T) {
 	}
 }
 
-func TestReadRefusesWhatIsNoFederation(t *testing.T) {
+func TestReadRefusesWhatIsNoFleet(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := devfile.Read(dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("no file: %v", err)

@@ -19,8 +19,8 @@ const (
 
 // Errors a caller branches on.
 var (
-	ErrForeign = errors.New("is not empty and no former dev made it")
-	ErrInUse   = errors.New("is in use by another dev")
+	ErrForeign = errors.New("is not empty and was not created by a dev fleet")
+	ErrInUse   = errors.New("is in use by another dev fleet")
 )
 
 // Dir is a held directory. Close releases it and leaves the files.
@@ -30,7 +30,7 @@ type Dir struct {
 }
 
 // Take locks the directory at path, and creates it if necessary. It refuses a directory with
-// files that no federation has made.
+// files that no dev fleet has made.
 func Take(path string) (*Dir, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -76,7 +76,7 @@ func check(path string) error {
 		}
 	}
 	if foreign != "" {
-		return fmt.Errorf("data directory %s %w (it holds %q): choose another, or empty it yourself", path, ErrForeign, foreign)
+		return fmt.Errorf("data directory %s %w (it contains %q): choose another, or empty it yourself", path, ErrForeign, foreign)
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func (d *Dir) Clear() error {
 			continue
 		}
 		if err := os.RemoveAll(filepath.Join(d.Path, e.Name())); err != nil {
-			return fmt.Errorf("data directory: empty it: %w", err)
+			return fmt.Errorf("empty the data directory: %w", err)
 		}
 	}
 	return nil
@@ -134,7 +134,7 @@ func (d *Dir) Mark(v any) error {
 
 func (d *Dir) write(b []byte) error {
 	if err := renameio.WriteFile(filepath.Join(d.Path, marker), b, 0o600); err != nil {
-		return fmt.Errorf("data directory: write its marker: %w", err)
+		return fmt.Errorf("write the marker file of the data directory: %w", err)
 	}
 	return nil
 }

@@ -11,15 +11,15 @@ import (
 func SameCluster(fleet, cluster string) func(ID) error {
 	return func(id ID) error {
 		if id.Fleet != fleet {
-			return fmt.Errorf("fleet %q, want %q", id.Fleet, fleet)
+			return fmt.Errorf("the certificate is for fleet %q, want %q", id.Fleet, fleet)
 		}
 		switch got := id.Cluster(); got {
 		case cluster:
 			return nil
 		case "":
-			return fmt.Errorf("role %v is a member of no cluster", id.Role)
+			return fmt.Errorf("the certificate has role %v, which cannot join a cluster", id.Role)
 		default:
-			return fmt.Errorf("cluster %q, want %q", got, cluster)
+			return fmt.Errorf("the certificate is for cluster %q, want %q", got, cluster)
 		}
 	}
 }
@@ -28,7 +28,7 @@ func SameCluster(fleet, cluster string) func(ID) error {
 func Named(name string, accept func(ID) error) func(ID) error {
 	return func(id ID) error {
 		if id.Name != name {
-			return fmt.Errorf("name %q, want %q", id.Name, name)
+			return fmt.Errorf("the certificate is for name %q, want %q", id.Name, name)
 		}
 		return accept(id)
 	}
@@ -38,14 +38,14 @@ func Named(name string, accept func(ID) error) func(ID) error {
 func HasRole(fleet string, roles ...Role) func(ID) error {
 	return func(id ID) error {
 		if id.Fleet != fleet {
-			return fmt.Errorf("fleet %q, want %q", id.Fleet, fleet)
+			return fmt.Errorf("the certificate is for fleet %q, want %q", id.Fleet, fleet)
 		}
 		if !slices.Contains(roles, id.Role) {
 			words := make([]string, len(roles))
 			for i, r := range roles {
 				words[i] = r.String()
 			}
-			return fmt.Errorf("role %v, want %s", id.Role, strings.Join(words, " or "))
+			return fmt.Errorf("the certificate has role %v, want %s", id.Role, strings.Join(words, " or "))
 		}
 		return nil
 	}
@@ -59,7 +59,7 @@ func InRegion(fleet, region string, roles ...Role) func(ID) error {
 			return err
 		}
 		if id.Region != region {
-			return fmt.Errorf("region %q, want %q", id.Region, region)
+			return fmt.Errorf("the certificate is for region %q, want %q", id.Region, region)
 		}
 		return nil
 	}

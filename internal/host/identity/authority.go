@@ -46,15 +46,15 @@ type Authority struct {
 // NewAuthority creates an authority that is valid for ten years from now.
 func NewAuthority(fleetName string, now time.Time) (*Authority, error) {
 	if err := fleet.CheckFleet(fleetName); err != nil {
-		return nil, fmt.Errorf("new authority: %w", err)
+		return nil, fmt.Errorf("create CA: %w", err)
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("new authority: %w", err)
+		return nil, fmt.Errorf("create CA: %w", err)
 	}
 	serial, err := newSerial()
 	if err != nil {
-		return nil, fmt.Errorf("new authority: %w", err)
+		return nil, fmt.Errorf("create CA: %w", err)
 	}
 	template := &x509.Certificate{
 		SerialNumber:          serial,
@@ -68,11 +68,11 @@ func NewAuthority(fleetName string, now time.Time) (*Authority, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	if err != nil {
-		return nil, fmt.Errorf("new authority: %w", err)
+		return nil, fmt.Errorf("create CA: %w", err)
 	}
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fmt.Errorf("new authority: %w", err)
+		return nil, fmt.Errorf("create CA: %w", err)
 	}
 	return &Authority{fleet: fleetName, cert: cert, key: key}, nil
 }
@@ -113,10 +113,10 @@ func (a *Authority) Issue(id ID, hosts []string, ttl time.Duration) (certPEM, ke
 // most until the authority expires.
 func (a *Authority) IssueBetween(id ID, hosts []string, from, to time.Time) (certPEM, keyPEM []byte, err error) {
 	if err := id.Check(); err != nil {
-		return nil, nil, fmt.Errorf("issue: %w", err)
+		return nil, nil, fmt.Errorf("issue certificate: %w", err)
 	}
 	if id.Fleet != a.fleet {
-		return nil, nil, fmt.Errorf("issue: identity of fleet %q, the authority is of %q", id.Fleet, a.fleet)
+		return nil, nil, fmt.Errorf("issue certificate: the identity belongs to fleet %q, but the CA to fleet %q", id.Fleet, a.fleet)
 	}
 	if to.After(a.cert.NotAfter) {
 		to = a.cert.NotAfter
@@ -132,7 +132,7 @@ func (a *Authority) IssueBetween(id ID, hosts []string, from, to time.Time) (cer
 func leafTemplate(id ID, hosts []string, from, to time.Time) (*x509.Certificate, error) {
 	uri, err := url.Parse(id.String())
 	if err != nil {
-		return nil, fmt.Errorf("issue %v: %w", id, err)
+		return nil, fmt.Errorf("issue certificate for %v: %w", id, err)
 	}
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: id.Name},
@@ -156,7 +156,7 @@ func leafTemplate(id ID, hosts []string, from, to time.Time) (*x509.Certificate,
 func (a *Authority) sign(template *x509.Certificate) (certPEM, keyPEM []byte, err error) {
 	key, err := NewKey()
 	if err != nil {
-		return nil, nil, fmt.Errorf("issue: %w", err)
+		return nil, nil, fmt.Errorf("issue certificate: %w", err)
 	}
 	cert, err := a.certify(template, &key.private.PublicKey)
 	if err != nil {
@@ -168,12 +168,12 @@ func (a *Authority) sign(template *x509.Certificate) (certPEM, keyPEM []byte, er
 // certify signs template, which the caller has checked, for a public key.
 func (a *Authority) certify(template *x509.Certificate, key *ecdsa.PublicKey) (_ *x509.Certificate, err error) {
 	if template.SerialNumber, err = newSerial(); err != nil {
-		return nil, fmt.Errorf("issue: %w", err)
+		return nil, fmt.Errorf("issue certificate: %w", err)
 	}
 	template.BasicConstraintsValid = true
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key, a.key)
 	if err != nil {
-		return nil, fmt.Errorf("issue: %w", err)
+		return nil, fmt.Errorf("issue certificate: %w", err)
 	}
 	return x509.ParseCertificate(der)
 }
@@ -182,22 +182,22 @@ func (a *Authority) certify(template *x509.Certificate, key *ecdsa.PublicKey) (_
 // owner can read the files. Save refuses to overwrite an authority.
 func (a *Authority) Save(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("save authority: %w", err)
+		return fmt.Errorf("save CA: %w", err)
 	}
 	for _, name := range []string{AuthorityCert, AuthorityKey} {
 		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("save authority: %s is there already", filepath.Join(dir, name))
+			return fmt.Errorf("save CA: %s already exists", filepath.Join(dir, name))
 		}
 	}
 	key, err := encodeKey(a.key)
 	if err != nil {
-		return fmt.Errorf("save authority: %w", err)
+		return fmt.Errorf("save CA: %w", err)
 	}
 	if err := renameio.WriteFile(filepath.Join(dir, AuthorityKey), key, 0o600); err != nil {
-		return fmt.Errorf("save authority: %w", err)
+		return fmt.Errorf("save CA: %w", err)
 	}
 	if err := renameio.WriteFile(filepath.Join(dir, AuthorityCert), a.CertPEM(), 0o600); err != nil {
-		return fmt.Errorf("save authority: %w", err)
+		return fmt.Errorf("save CA: %w", err)
 	}
 	return nil
 }
@@ -206,24 +206,24 @@ func (a *Authority) Save(dir string) error {
 func LoadAuthority(dir string) (*Authority, error) {
 	certs, err := ReadCerts(filepath.Join(dir, AuthorityCert))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("load authority: %w: 'firebreak tls init' makes one", err)
+		return nil, fmt.Errorf("load CA: %w: create one with 'firebreak tls init'", err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("load authority: %w", err)
+		return nil, fmt.Errorf("load CA: %w", err)
 	}
 	key, err := readKey(filepath.Join(dir, AuthorityKey))
 	if err != nil {
-		return nil, fmt.Errorf("load authority: %w", err)
+		return nil, fmt.Errorf("load CA: %w", err)
 	}
 	ec, ok := key.(*ecdsa.PrivateKey)
 	cert := certs[0]
 	switch {
 	case !ok || !ec.PublicKey.Equal(cert.PublicKey):
-		return nil, fmt.Errorf("load authority: the key in %s does not belong to the certificate", dir)
+		return nil, fmt.Errorf("load CA: the key in %s does not belong to the certificate", dir)
 	case !cert.IsCA:
-		return nil, fmt.Errorf("load authority: %s is no authority's certificate", filepath.Join(dir, AuthorityCert))
+		return nil, fmt.Errorf("load CA: %s is not a CA certificate", filepath.Join(dir, AuthorityCert))
 	case len(cert.Subject.Organization) != 1:
-		return nil, fmt.Errorf("load authority: %s does not name its fleet", filepath.Join(dir, AuthorityCert))
+		return nil, fmt.Errorf("load CA: %s does not name its fleet", filepath.Join(dir, AuthorityCert))
 	}
 	return &Authority{fleet: cert.Subject.Organization[0], cert: cert, key: ec}, nil
 }

@@ -19,7 +19,7 @@ func FromCertificate(c *x509.Certificate) (ID, error) {
 	case c == nil:
 		return ID{}, errors.New("no certificate")
 	case c.IsCA:
-		return ID{}, errors.New("the certificate is an authority's")
+		return ID{}, errors.New("the certificate is a CA certificate, which cannot identify a process or user")
 	case len(c.URIs) != 1:
 		return ID{}, fmt.Errorf("the certificate has %d URIs, want exactly one", len(c.URIs))
 	}
@@ -36,9 +36,9 @@ func FromCertificate(c *x509.Certificate) (ID, error) {
 	case err != nil || !isIssued(c):
 		return id, err
 	case id.Role == Operator:
-		return ID{}, errors.New("the certificate is an operator's, and from an issuing key: only an authority makes operators")
+		return ID{}, errors.New("the operator certificate was signed by an issuing key: only the CA itself may sign operator certificates")
 	case !isFingerprint(c.Subject.SerialNumber):
-		return ID{}, errors.New("the certificate is from an issuing key, and names no host key")
+		return ID{}, errors.New("the certificate was signed by an issuing key but names no host key")
 	}
 	return id, nil
 }

@@ -99,7 +99,7 @@ func (f Files) parse(t fileTexts) (*credentials, error) {
 	case isTime(err):
 		m.firstToExpire = slices.MinFunc(certs, byEnd)
 	default:
-		errs = append(errs, fmt.Errorf("the certificate in %s is not of an authority in %s: %w", f.Cert, f.CA, err))
+		errs = append(errs, fmt.Errorf("the certificate in %s is not signed by a CA in %s: %w", f.Cert, f.CA, err))
 	}
 	return m, errors.Join(errs...)
 }
@@ -153,24 +153,24 @@ func ReadCerts(path string) ([]*x509.Certificate, error) {
 func ParseCerts(path, text string) ([]*x509.Certificate, error) {
 	all, err := blocks(text)
 	if err != nil {
-		return nil, fmt.Errorf("read certificates of %s: %w", path, err)
+		return nil, fmt.Errorf("read certificates from %s: %w", path, err)
 	}
 	var out []*x509.Certificate
 	for _, block := range all {
 		if block.Type != "CERTIFICATE" && strings.HasSuffix(block.Type, "CERTIFICATE") {
-			return nil, fmt.Errorf("read certificates of %s: a %s is not read: openssl x509 -in %[1]s -out NEW makes an ordinary one", path, block.Type)
+			return nil, fmt.Errorf("read certificates from %s: a %s block is not supported: convert it with openssl x509 -in %[1]s -out NEW", path, block.Type)
 		}
 		if block.Type != "CERTIFICATE" {
 			continue
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("read certificates of %s: number %d: %w", path, len(out)+1, err)
+			return nil, fmt.Errorf("read certificates from %s: certificate %d: %w", path, len(out)+1, err)
 		}
 		out = append(out, c)
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("read certificates: %s holds none in PEM%s", path, foundInstead(text))
+		return nil, fmt.Errorf("read certificates: %s contains no PEM certificate%s", path, foundInstead(text))
 	}
 	return out, nil
 }
@@ -191,13 +191,13 @@ func readKey(path string) (crypto.Signer, error) {
 func parseKeys(path, text string) (keys []crypto.Signer, err error) {
 	all, err := blocks(text)
 	if err != nil {
-		return nil, fmt.Errorf("read key of %s: %w", path, err)
+		return nil, fmt.Errorf("read key from %s: %w", path, err)
 	}
 	for _, block := range all {
 		var key any
 		switch {
 		case block.Type == "ENCRYPTED PRIVATE KEY", block.Headers["DEK-Info"] != "":
-			err = errors.New("it is encrypted, and nobody types its password here: openssl pkey -in OLD -out NEW writes it plain")
+			err = errors.New("encrypted keys are not supported: decrypt it with openssl pkey -in OLD -out NEW")
 		case block.Type == "PRIVATE KEY":
 			key, err = x509.ParsePKCS8PrivateKey(block.Bytes)
 		case block.Type == "EC PRIVATE KEY":
@@ -208,7 +208,7 @@ func parseKeys(path, text string) (keys []crypto.Signer, err error) {
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read key of %s: %w", path, err)
+			return nil, fmt.Errorf("read key from %s: %w", path, err)
 		}
 		signer, ok := key.(crypto.Signer)
 		if !ok {
@@ -217,7 +217,7 @@ func parseKeys(path, text string) (keys []crypto.Signer, err error) {
 		keys = append(keys, signer)
 	}
 	if len(keys) == 0 {
-		return nil, fmt.Errorf("read key: %s holds no private key in PEM%s", path, foundInstead(text))
+		return nil, fmt.Errorf("read key: %s contains no PEM private key%s", path, foundInstead(text))
 	}
 	return keys, nil
 }
@@ -231,5 +231,5 @@ func foundInstead(text string) string {
 	if len(all) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(", but %s", cmp.Or(all[0].Type, "a block without a name"))
+	return fmt.Sprintf("; found %s instead", cmp.Or(all[0].Type, "a block without a name"))
 }

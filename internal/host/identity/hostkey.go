@@ -15,14 +15,14 @@ type HostKey struct{ ed25519.PrivateKey }
 func NewHostKey(path string) (HostKey, error) {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return HostKey{}, fmt.Errorf("new host key: %w", err)
+		return HostKey{}, fmt.Errorf("create host key: %w", err)
 	}
 	text, err := encodeKey(key)
 	if err == nil {
 		err = ReplaceFile(path, text, 0o600)
 	}
 	if err != nil {
-		return HostKey{}, fmt.Errorf("new host key: %w", err)
+		return HostKey{}, fmt.Errorf("create host key: %w", err)
 	}
 	return HostKey{key}, nil
 }
@@ -35,7 +35,7 @@ func ReadHostKey(path string) (HostKey, error) {
 	}
 	private, ok := key.(ed25519.PrivateKey)
 	if !ok {
-		return HostKey{}, fmt.Errorf("%s is no host key: want Ed25519", path)
+		return HostKey{}, fmt.Errorf("%s is not a valid host key: want an Ed25519 key", path)
 	}
 	return HostKey{private}, nil
 }

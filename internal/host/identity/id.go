@@ -97,7 +97,7 @@ func (id ID) Check() error {
 		errs = append(errs, fleet.Region(id.Region).Check())
 	case Global, Router, Operator, Client:
 		if id.Region != "" {
-			errs = append(errs, fmt.Errorf("role %v has no region, got %q", id.Role, id.Region))
+			errs = append(errs, fmt.Errorf("role %v must not have a region, got %q", id.Role, id.Region))
 		}
 	default:
 		errs = append(errs, fmt.Errorf("unknown role %d", uint8(id.Role)))
@@ -127,7 +127,7 @@ func Parse(uri string) (ID, error) {
 	case len(p) == 3 && p[1] == "client":
 		id = ID{Fleet: p[0], Role: Client, Name: p[2]}
 	default:
-		return ID{}, fmt.Errorf("identity %q: its path is of no known form", uri)
+		return ID{}, fmt.Errorf("identity %q: its path has an unknown format", uri)
 	}
 	if err := id.Check(); err != nil {
 		return ID{}, fmt.Errorf("identity %q: %w", uri, err)

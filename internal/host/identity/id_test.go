@@ -73,7 +73,7 @@ func TestAcceptFunctionsNameWhatIsWrong(t *testing.T) {
 		{"other region", SameCluster("acme", "region/ams"), node, `"region/iad", want "region/ams"`},
 		{"other level", SameCluster("acme", "global"), node, `"region/iad", want "global"`},
 		{"other level, down", SameCluster("acme", "region/iad"), global, `"global", want "region/iad"`},
-		{"no member", SameCluster("acme", "region/iad"), router, "role router is a member of no cluster"},
+		{"no member", SameCluster("acme", "region/iad"), router, "role router, which cannot join a cluster"},
 		{"other fleet", SameCluster("emca", "region/iad"), node, `fleet "acme", want "emca"`},
 		{"role", HasRole("acme", Router, Global), router, ""},
 		{"other role", HasRole("acme", Router, Global), node, "role node, want router or global"},

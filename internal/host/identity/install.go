@@ -76,7 +76,7 @@ func (a *Authority) Renew(path string, ttl time.Duration) (ID, Files, error) {
 	known, err := ReadCerts(files.CA)
 	if err == nil && !slices.ContainsFunc(known, a.cert.Equal) {
 		return ID{}, files, fmt.Errorf(
-			"%s lacks this authority: add its ca.pem to that of every node first, then renew", files.CA)
+			"%s does not contain this CA: first add the CA's ca.pem to the CA file of every node, then renew", files.CA)
 	}
 	old := certs[0]
 	id, err := FromCertificate(old)

@@ -23,7 +23,7 @@ const (
 // CheckTTL returns an error if a fleet's certificates may not be valid for that long.
 func CheckTTL(ttl time.Duration) error {
 	if ttl < minTTL || ttl > maxTTL {
-		return errors.New("want a time from 1m to 366d")
+		return errors.New("want a duration from 1m to 366d")
 	}
 	return nil
 }
@@ -40,11 +40,11 @@ type Issuer struct{ signer Authority }
 // NewIssuer creates an issuing key that is valid as long as a is.
 func (a *Authority) NewIssuer(now time.Time) (*Issuer, error) {
 	if a.cert.MaxPathLenZero {
-		return nil, errors.New("this authority cannot certify an issuing key: make a new one with 'firebreak tls init'")
+		return nil, errors.New("this CA cannot sign an issuing key: create a new CA with 'firebreak tls init'")
 	}
 	key, err := NewKey()
 	if err != nil {
-		return nil, fmt.Errorf("new issuing key: %w", err)
+		return nil, fmt.Errorf("create issuing key: %w", err)
 	}
 	cert, err := a.certify(&x509.Certificate{
 		Subject: pkix.Name{
@@ -83,7 +83,7 @@ func ParseIssuer(text []byte) (*Issuer, error) {
 	case !ok || !belongsTo(key, cert):
 		return nil, errors.New("the issuing key does not belong to its certificate")
 	case !cert.IsCA || !slices.Contains(cert.Subject.OrganizationalUnit, issuerUnit) || len(cert.Subject.Organization) != 1:
-		return nil, errors.New("the certificate is not that of an issuing key")
+		return nil, errors.New("the certificate is not an issuing key's certificate")
 	}
 	return &Issuer{Authority{fleet: cert.Subject.Organization[0], cert: cert, key: key}}, nil
 }
@@ -107,10 +107,10 @@ type Order struct {
 // The new certificate may expire after the issuer's. The alarm then names the issuer as the cause.
 func (i *Issuer) Issue(o Order, now time.Time) ([]*x509.Certificate, error) {
 	if err := o.ID.Check(); err != nil {
-		return nil, fmt.Errorf("issue: %w", err)
+		return nil, fmt.Errorf("issue certificate: %w", err)
 	}
 	if o.ID.Fleet != i.Fleet() {
-		return nil, fmt.Errorf("issue: identity of fleet %q, the issuing key is of %q", o.ID.Fleet, i.Fleet())
+		return nil, fmt.Errorf("issue certificate: the identity belongs to fleet %q, but the issuing key to fleet %q", o.ID.Fleet, i.Fleet())
 	}
 	template, err := leafTemplate(o.ID, o.Hosts, now.Add(-min(backdate, o.TTL/10)), now.Add(o.TTL))
 	if err != nil {

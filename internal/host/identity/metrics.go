@@ -24,15 +24,15 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	m := &metrics{
 		notAfter: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_certificate_not_after_seconds",
-			Help: "When the first certificate of this process's chain ends, in Unix seconds. Alert two weeks before: peers refuse the process then.",
+			Help: "When this process's certificate expires (the earliest expiry in its chain), in Unix seconds. Peers refuse the process after that, so alert two weeks before.",
 		}),
 		reloads: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_certificate_reloads_total",
-			Help: "Times that certificate files had changed, by result: ok, or failed (the last good ones stay).",
+			Help: "Reloads of changed certificate files, by result: ok, or failed (the last good files stay in use).",
 		}, []string{"result"}),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_handshakes_refused_total",
-			Help: "Handshakes refused by this process, by reason.",
+			Help: "TLS handshakes refused by this process, by reason.",
 		}, []string{"reason"}),
 		unlogged: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "firebreak_handshakes_refused_unlogged_total",

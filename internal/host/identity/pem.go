@@ -26,7 +26,7 @@ func readText(path string) (string, error) {
 		return "", err
 	}
 	if len(data) > 1 && data[0] == asn1Sequence && data[1] >= 0x80 {
-		return "", fmt.Errorf("%s is binary (DER or PKCS #12), want PEM: openssl x509 -inform DER, openssl pkey -inform DER or openssl pkcs12 -nodes converts it", path)
+		return "", fmt.Errorf("%s is binary (DER or PKCS #12), want PEM: convert it with openssl x509 -inform DER, openssl pkey -inform DER or openssl pkcs12 -nodes", path)
 	}
 	text, err := textfile.Text(data)
 	if err != nil {
@@ -57,13 +57,13 @@ func blocks(text string) ([]*pem.Block, error) {
 			line = strings.TrimFunc(line, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' })
 			switch {
 			case strings.HasPrefix(line, begin) && strings.Contains(line, end):
-				return nil, fmt.Errorf("line %d: BEGIN and END stand in one line: the line ends were lost, as a shell does without quotes: printf '%%s\\n' \"$TEXT\" keeps them", i+1)
+				return nil, fmt.Errorf("line %d: BEGIN and END are on the same line: the line breaks were lost, as happens with an unquoted shell variable; write the file with printf '%%s\\n' \"$TEXT\"", i+1)
 			case strings.HasPrefix(line, begin) && first == 0:
 				first = i + 1
 			case strings.Contains(line, begin) && first == 0:
 				return nil, fmt.Errorf("line %d: BEGIN must start its line", i+1)
 			case strings.Contains(line, begin):
-				return nil, fmt.Errorf("line %d: the block that begins there has no END", first)
+				return nil, fmt.Errorf("line %d: the PEM block that begins there has no END", first)
 			case first == 0:
 				continue // text between blocks
 			}
@@ -73,14 +73,14 @@ func blocks(text string) ([]*pem.Block, error) {
 			}
 			block, _ := pem.Decode([]byte(open.String()))
 			if block == nil {
-				return nil, fmt.Errorf("line %d: the block that begins there is damaged", first)
+				return nil, fmt.Errorf("line %d: the PEM block that begins there is damaged", first)
 			}
 			out, first = append(out, block), 0
 			open.Reset()
 		}
 	}
 	if first != 0 {
-		return nil, fmt.Errorf("line %d: the block that begins there has no END: the file is cut off", first)
+		return nil, fmt.Errorf("line %d: the PEM block that begins there has no END: the file is truncated", first)
 	}
 	return out, nil
 }

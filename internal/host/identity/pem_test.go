@@ -63,14 +63,14 @@ func TestDamagedPEMIsRefusedWithItsLine(t *testing.T) {
 	one := string(a.CertPEM())
 	lines := strings.Count(one, "\n")
 	for _, c := range []struct{ name, ca, want string }{
-		{"cut off", one + one[:len(one)/2], "cut off"},
-		{"a block within another", one[:len(one)/2] + "\n" + one, "line 1: the block that begins there has no END"},
+		{"cut off", one + one[:len(one)/2], "truncated"},
+		{"a block within another", one[:len(one)/2] + "\n" + one, "line 1: the PEM block that begins there has no END"},
 		{"BEGIN after a key of YAML", "ca: " + one, "line 1: BEGIN must start its line"},
-		{"one line", strings.ReplaceAll(one, "\n", " "), "the line ends were lost"},
-		{"of OpenSSL's own kind", one + strings.ReplaceAll(one, " CERTIFICATE", " TRUSTED CERTIFICATE"), "TRUSTED CERTIFICATE is not read"},
+		{"one line", strings.ReplaceAll(one, "\n", " "), "the line breaks were lost"},
+		{"of OpenSSL's own kind", one + strings.ReplaceAll(one, " CERTIFICATE", " TRUSTED CERTIFICATE"), "TRUSTED CERTIFICATE block is not supported"},
 		{"letters missing", one + strings.Replace(one, "MII", "M!I", 1), "damaged"},
 		{"empty", "", "it is empty"},
-		{"the key's file", string(key), "but PRIVATE KEY"},
+		{"the key's file", string(key), "found PRIVATE KEY"},
 		{"binary", "\x30\x82\x01\x02\x00", "want PEM"},
 	} {
 		f := write(t, a, cert, key)

@@ -126,7 +126,7 @@ func (s *Source) closeDistrusted() {
 
 func (s *Source) closeGuarded(g *guard, why error) {
 	if _, open := s.guards.LoadAndDelete(g); open {
-		s.log.Info("connection closed", "identity", uriOf(g.chain[0]), "err", why)
+		s.log.Info("closed the connection of a peer whose certificate is no longer trusted", "identity", uriOf(g.chain[0]), "err", why)
 		g.close()
 	}
 }

@@ -147,7 +147,7 @@ func (s *Source) reread() (changed bool, err error) {
 		m, err = s.files.parse(from)
 	}
 	if err == nil && m.id != old.id {
-		err = fmt.Errorf("the certificate in %s is %v, this process runs as %v", s.files.Cert, m.id, old.id)
+		err = fmt.Errorf("the certificate in %s is for %v, but this process runs as %v", s.files.Cert, m.id, old.id)
 	}
 	if err != nil {
 		return false, err
@@ -166,7 +166,7 @@ func (s *Source) reread() (changed bool, err error) {
 // caller.
 func (s *Source) logResult(changed bool, err error) {
 	if s.recordError(err) {
-		s.log.Error("certificate not reloaded, the last good one stays", "not_after", s.NotAfter(), "err", err)
+		s.log.Error("cannot reload the certificate; still using the last good one", "not_after", s.NotAfter(), "err", err)
 	}
 	if changed {
 		s.log.Info("certificate reloaded", "identity", s.ID().String(), "not_after", s.NotAfter())

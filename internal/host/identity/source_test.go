@@ -147,7 +147,7 @@ func TestBadFilesNeverReplaceGoodOnes(t *testing.T) {
 				if got := testutil.ToFloat64(s.metrics.reloads.WithLabelValues("failed")); got != 1 {
 					t.Errorf("%v failed reloads counted, want 1", got)
 				}
-				if n := strings.Count(log.String(), "not reloaded"); n != 1 {
+				if n := strings.Count(log.String(), "cannot reload the certificate"); n != 1 {
 					t.Errorf("logged %d times in a minute, want once", n)
 				}
 				cert, key = issue(t, a, nodeID, 3*time.Hour)

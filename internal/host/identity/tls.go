@@ -157,17 +157,17 @@ func (m *credentials) verifyPeerAt(now time.Time, certs []*x509.Certificate, usa
 		return ID{}, &RefusedError{URI: uriOf(leaf), Reason: reason, Err: err}
 	}
 	if _, err := m.verify(certs, usage, now); isTime(err) {
-		return refuse(refusedTime, fmt.Errorf("the certificate is not valid now (it is from %v to %v, this host's clock shows %v): %w",
+		return refuse(refusedTime, fmt.Errorf("the certificate is not valid now (it is valid from %v to %v, and this host's clock shows %v): %w",
 			leaf.NotBefore.UTC(), leaf.NotAfter.UTC(), now.UTC().Truncate(time.Second), err))
 	} else if err != nil {
-		return refuse(refusedChain, fmt.Errorf("not of our authority: %w", err))
+		return refuse(refusedChain, fmt.Errorf("the certificate is not signed by a trusted CA: %w", err))
 	}
 	id, err := FromCertificate(leaf)
 	if err != nil {
 		return refuse(refusedName, err)
 	}
 	if id.Fleet != m.id.Fleet {
-		return refuse(refusedFleet, fmt.Errorf("fleet %q, want %q", id.Fleet, m.id.Fleet))
+		return refuse(refusedFleet, fmt.Errorf("the certificate is for fleet %q, want %q", id.Fleet, m.id.Fleet))
 	}
 	if err := accept(id); err != nil {
 		return refuse(refusedAccept, err)
@@ -186,5 +186,5 @@ func (s *Source) recordRefusal(peer string, err error) {
 		s.metrics.unlogged.Inc()
 		return
 	}
-	s.log.Warn("connection refused in the handshake", "peer", peer, "identity", refused.URI, "reason", refused.Reason, "err", refused.Err)
+	s.log.Warn("connection refused in the TLS handshake", "peer", peer, "identity", refused.URI, "reason", refused.Reason, "err", refused.Err)
 }

@@ -146,7 +146,7 @@ func TestServerRefusesBeforeReadingAndLogsByName(t *testing.T) {
 		{"not yet valid", a, []string{nodeID.String()}, both, 1, 2, refusedTime, "not valid now"},
 		{"two uris", a, []string{nodeID.String(), "spiffe://acme/client/c"}, both, -1, 1, refusedName, "2 URIs"},
 		{"no uri", a, nil, both, -1, 1, refusedName, "0 URIs"},
-		{"odd path", a, []string{"spiffe://acme/region/iad/node/w1/x"}, both, -1, 1, refusedName, "no known form"},
+		{"odd path", a, []string{"spiffe://acme/region/iad/node/w1/x"}, both, -1, 1, refusedName, "unknown format"},
 		{"escaped path", a, []string{"spiffe://acme/region/%69ad/node/w1"}, both, -1, 1, refusedName, "%69ad"},
 		{"other fleet", a, []string{"spiffe://emca/region/iad/node/w1"}, both, -1, 1, refusedFleet, "emca"},
 		{"other region", a, []string{"spiffe://acme/region/ams/node/w1"}, both, -1, 1, refusedAccept, "region/ams"},

@@ -104,12 +104,12 @@ func (s *Source) logValidity() {
 	about := []any{"identity", s.ID().String(), "not_after", s.NotAfter(), "alarm", alarm.Text}
 	switch alarm.Cause {
 	case "":
-		s.log.Info("own certificate is valid", about[:4]...)
+		s.log.Info("this process's certificate is valid", about[:4]...)
 	case trouble.CertificateExpires:
-		s.log.Warn("own certificate ends soon", about...)
+		s.log.Warn("this process's certificate expires soon", about...)
 	case trouble.RenewalOverdue:
-		s.log.Warn("renewal of own certificate is overdue", about...)
+		s.log.Warn("renewal of this process's certificate is overdue", about...)
 	default:
-		s.log.Error("waiting for a certificate that is valid now; this host is served meanwhile", about...)
+		s.log.Error("waiting for a certificate that is valid now; still serving local clients meanwhile", about...)
 	}
 }

@@ -39,7 +39,7 @@ func TestTheEndOfACertificateIsToldTwoWeeksAhead(t *testing.T) {
 				t.Errorf("%q was logged %d times, want once:\n%s", line, n, log.String())
 			}
 		}
-		after(2*24*time.Hour, " expires on ", "own certificate ends soon")
+		after(2*24*time.Hour, " expires on ", "this process's certificate expires soon")
 		after(14*24*time.Hour, " expired on ", "waiting for a certificate that is valid now")
 
 		cert, key = issue(t, a, nodeID, 90*24*time.Hour)
@@ -84,7 +84,7 @@ func TestACertificateOfTomorrowIsWaitedFor(t *testing.T) {
 		}
 		time.Sleep(time.Hour + defaultPoll)
 		synctest.Wait()
-		if got := s.Alarms(); len(got) > 0 || !strings.Contains(log.String(), "own certificate is valid") {
+		if got := s.Alarms(); len(got) > 0 || !strings.Contains(log.String(), "this process's certificate is valid") {
 			t.Errorf("an hour later: alarms %q, log\n%s", got, log.String())
 		}
 	})

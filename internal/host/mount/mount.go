@@ -61,7 +61,7 @@ func find(table, path string) (out Mount, err error) {
 		}
 	}
 	if longest < 0 {
-		return out, fmt.Errorf("no mount has %s", path)
+		return out, fmt.Errorf("no mounted file system contains %s", path)
 	}
 	return out, nil
 }

@@ -49,7 +49,7 @@ func Read(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	if info.Size() > limit {
-		return nil, fmt.Errorf("%d bytes are over the limit of %d", info.Size(), limit)
+		return nil, fmt.Errorf("file of %d bytes is over the limit of %d", info.Size(), limit)
 	}
 	return os.ReadFile(path)
 }

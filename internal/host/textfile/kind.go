@@ -58,7 +58,7 @@ func kindOf(head []byte) error {
 	start := strings.ToLower(string(bytes.TrimLeft(bytes.TrimPrefix(head, []byte("\xef\xbb\xbf")), " \t\r\n")))
 	for _, tag := range []string{"<!doctype html", "<html"} {
 		if strings.HasPrefix(start, tag) {
-			return &KindError{"a web page", "the download gave a page instead of the file (often one to log in): fetch the file itself"}
+			return &KindError{"a web page", "the download returned a web page (often a login page) instead of the file: download the file itself"}
 		}
 	}
 	return nil

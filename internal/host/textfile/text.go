@@ -62,7 +62,7 @@ func Text(data []byte) (string, error) {
 			return "", fmt.Errorf("line %d is %w", i+1, ErrEncoding)
 		}
 		if strings.ContainsRune(line, 0) {
-			return "", fmt.Errorf("line %d holds a NUL byte: this is not a file of text", i+1)
+			return "", fmt.Errorf("line %d contains a NUL byte: this is not a text file", i+1)
 		}
 	}
 	return text, nil

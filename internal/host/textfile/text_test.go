@@ -59,11 +59,11 @@ func TestFilesThatAreNoTextAreNamedWithTheWayToText(t *testing.T) {
 		"SQLite format 3\x00\x10":                                 {"SQLite database", "firebreak import sqlite"},
 		"\xfd7zXZ\x00":                                            {"xz", "xz -d"},
 		"(\xb5/\xfd":                                              {"zstd", "zstd -d"},
-		"\ufeff\r\n<!DOCTYPE html><title>Log in</title>":          {"web page", "fetch"},
+		"\ufeff\r\n<!DOCTYPE html><title>Log in</title>":          {"web page", "download the file"},
 		"\xff\xfe\x00\x00a\x00\x00\x00":                           {"UTF-32", "iconv"},
 		"{\\rtf1\\ansi CREATE TABLE t (id TEXT)}":                 {"rich text", "plain text"},
 		"\xff\xfea\x00\n\x00\x9f\xdca\x00":                        {"damaged UTF-16 in line 2", "save the file again"},
-		"\xff\xfea\x00\n\x00b":                                    {"damaged UTF-16 in line 2", "cut off"},
+		"\xff\xfea\x00\n\x00b":                                    {"damaged UTF-16 in line 2", "truncated"},
 		"\xfe\xff\xd8\x3c":                                        {"damaged UTF-16 in line 1", "surrogate"},
 	} {
 		var compressed bytes.Buffer

@@ -26,7 +26,7 @@ func (d *fromUTF16) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err 
 	for nSrc < len(src) {
 		if len(src)-nSrc < 2 {
 			if atEOF {
-				return nDst, nSrc, d.damaged("half a character at the end: the file is cut off")
+				return nDst, nSrc, d.damaged("half a character at the end: the file is truncated")
 			}
 			return nDst, nSrc, transform.ErrShortSrc
 		}
