@@ -434,7 +434,7 @@ func TestAnOutageOfTheStorageCostsNoWrite(t *testing.T) {
 	}
 	write("the first copy", w.told())
 	for what, fault := range map[string]func(end <-chan struct{}) http.HandlerFunc{
-		"EOF":       func(<-chan struct{}) http.HandlerFunc { return s3test.Gone },
+		"EOF":             func(<-chan struct{}) http.HandlerFunc { return s3test.Gone },
 		"free some space": func(<-chan struct{}) http.HandlerFunc { return s3test.Refuse(http.StatusInsufficientStorage, "Full") },
 		"silence": func(end <-chan struct{}) http.HandlerFunc {
 			return func(w http.ResponseWriter, r *http.Request) { <-end; s3test.Gone(w, r) }

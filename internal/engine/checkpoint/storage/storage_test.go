@@ -145,22 +145,22 @@ func TestATroubleOfStorageNamesCauseAndRemedy(t *testing.T) {
 		address string
 		fault   http.HandlerFunc
 	}{
-		"the bucket does not exist":                                    {strings.Replace(server.Address, "copies", "nothing", 1), nil},
-		"the secret key is wrong":                                    {strings.Replace(server.Address, server.Keys, wrong, 1), nil},
-		"does not know this access key":                                        {strings.Replace(server.Address, server.Keys, stranger, 1), nil},
-		"allow the credentials to list the bucket":                                   {strings.Replace(server.Address, server.Keys, server.Guest, 1), nil},
+		"the bucket does not exist":                                       {strings.Replace(server.Address, "copies", "nothing", 1), nil},
+		"the secret key is wrong":                                         {strings.Replace(server.Address, server.Keys, wrong, 1), nil},
+		"does not know this access key":                                   {strings.Replace(server.Address, server.Keys, stranger, 1), nil},
+		"allow the credentials to list the bucket":                        {strings.Replace(server.Address, server.Keys, server.Guest, 1), nil},
 		"http://" + nobody + " does not answer: check that it is running": {strings.Replace(server.Address, server.URL, "http://"+nobody, 1), nil},
-		"AWS_CA_BUNDLE":                                              {strings.Replace(server.Address, server.URL, private.URL, 1), nil},
-		"want the lines [default]":                                   {strings.Replace(server.Address, server.Keys, os.DevNull, 1), nil},
-		"no such file":                                               {strings.Replace(server.Address, server.Keys, wrong+"x", 1), nil},
+		"AWS_CA_BUNDLE":                                                   {strings.Replace(server.Address, server.URL, private.URL, 1), nil},
+		"want the lines [default]":                                        {strings.Replace(server.Address, server.Keys, os.DevNull, 1), nil},
+		"no such file":                                                    {strings.Replace(server.Address, server.Keys, wrong+"x", 1), nil},
 		"access denied: allow":                                            {server.Address, s3test.Refuse(http.StatusForbidden, "AccessDenied")},
-		"set the clock":                                              {server.Address, s3test.Refuse(http.StatusForbidden, "RequestTimeTooSkewed")},
-		"in another region":                                          {server.Address, s3test.Refuse(http.StatusMovedPermanently, "PermanentRedirect")},
-		"free some space":                                                  {server.Address, s3test.Refuse(http.StatusInsufficientStorage, "Whatever")},
-		"see its log":                                           {server.Address, s3test.Refuse(http.StatusInternalServerError, "Whatever")},
-		"without a new continuation token":                                              {server.Address, page("")},
-		"is not an object listing":                                                 {server.Address, func(http.ResponseWriter, *http.Request) {}},
-		server.URL + " does not answer":                              {server.Address, s3test.Gone},
+		"set the clock":                                                   {server.Address, s3test.Refuse(http.StatusForbidden, "RequestTimeTooSkewed")},
+		"in another region":                                               {server.Address, s3test.Refuse(http.StatusMovedPermanently, "PermanentRedirect")},
+		"free some space":                                                 {server.Address, s3test.Refuse(http.StatusInsufficientStorage, "Whatever")},
+		"see its log":                                                     {server.Address, s3test.Refuse(http.StatusInternalServerError, "Whatever")},
+		"without a new continuation token":                                {server.Address, page("")},
+		"is not an object listing":                                        {server.Address, func(http.ResponseWriter, *http.Request) {}},
+		server.URL + " does not answer":                                   {server.Address, s3test.Gone},
 	} {
 		server.Fault(do.fault)
 		files, err := open(t, do.address).List(t.Context(), "")
