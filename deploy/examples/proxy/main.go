@@ -46,7 +46,7 @@ func main() {
 	log.Fatal(http.Serve(listener, &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetXForwarded()
-			r.Out.URL.Scheme = "http" // otherwise the client could choose the scheme
+			r.Out.URL.Scheme = "http" // or a client could choose
 		},
 		Transport: c.Transport(), // chooses the machine
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
