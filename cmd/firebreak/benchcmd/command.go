@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench/offer"
@@ -21,25 +22,25 @@ import (
 // Command returns `firebreak bench`.
 func Command() *cobra.Command {
 	c := &cobra.Command{
-		Use: "bench", Short: "Offer load to a running federation and measure it", Args: cobra.NoArgs,
+		Use: "bench", Short: "Put load on a running fleet, and measure its latency", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.AddCommand(
 		command(offer.Publish, "Write machines on every region node in turn",
 			"  firebreak bench publish --rate 50 --duration 10s",
 			`Write machines on every region node in turn, one per operation, each time with a
-new value; they are withdrawn at the end.`),
+new value. They are withdrawn at the end.`),
 		command(offer.Query, "Run a SELECT through the routers",
 			"  firebreak bench query --rate 100 --duration 10s",
-			`Run a SELECT through the routers. An answer that some region is missing from is
-a failure.`),
-		command(offer.Lookup, "Ask the routers where an app runs",
+			`Run a SELECT through the routers. An answer with a missing region counts as a
+failure.`),
+		command(offer.Lookup, "Look up at the routers where an app runs",
 			"  firebreak bench lookup --rate 1000 --duration 10s",
-			`Ask the routers where an app runs. An answer that is not complete is a failure.`),
+			`Look up at the routers where an app runs. A partial answer counts as a failure.`),
 		command(offer.Watch, "Write machines and wait until a watch through a router shows them",
 			"  firebreak bench watch --rate 10 --duration 10s",
-			`Write machines as publish does, and wait until a watch of their app through a
-router shows each: the whole way from worker to edge.`))
+			`Write machines as 'bench publish' does, and wait until each appears in a watch
+of their app at a router. This measures the whole path from worker to edge.`))
 	return c
 }
 
@@ -55,29 +56,30 @@ func command(kind offer.Kind, short, example, long string) *cobra.Command {
 		Use: string(kind), Short: short, Args: cobra.NoArgs,
 		Long: long + `
 
-Operations begin when they are due, whether or not the former ones have ended,
-and latency counts from then. Exit code 1: some failed, were not begun in time,
-or were not taken back.`,
-		Example: example,
-		RunE:    func(c *cobra.Command, _ []string) error { return f.run(c) },
+Operations start on schedule, whether or not earlier ones have finished, and
+latency is measured from the scheduled time. Exits with 1 if some operations
+failed, did not start in time, or could not be cleaned up.`,
+		Annotations: jsonhelp.Section(reportJSON),
+		Example:     example,
+		RunE:        func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
 	s, t := c.Flags(), &f.Target
-	s.StringSliceVar(&t.Routers, "router", nil, "host:port of routers (default all of the dev federation)")
+	s.StringSliceVar(&t.Routers, "router", nil, "host:port of routers (default: all in the dev fleet)")
 	s.StringSliceVar(&t.Nodes, "node", nil,
-		"host:port of region nodes to write on (default all of the dev federation)")
-	s.StringVar(&t.Identity.Cert, "cert", "", "certificate to call with")
-	s.StringVar(&t.Identity.Key, "key", "", "its key")
-	s.StringVar(&t.Identity.CA, "ca", "", "authorities of the fleet")
+		"host:port of region nodes to write on (default: all in the dev fleet)")
+	s.StringVar(&t.Identity.Cert, "cert", "", "client certificate file")
+	s.StringVar(&t.Identity.Key, "key", "", "key file of the client certificate")
+	s.StringVar(&t.Identity.CA, "ca", "", "CA certificate file of the fleet")
 	s.StringVar(&t.Dev, "dev", "",
-		"directory of a dev federation (default $FIREBREAK_DEV, else firebreak/dev in $XDG_STATE_HOME)")
+		"directory of a dev fleet (default $FIREBREAK_DEV, else firebreak/dev in $XDG_STATE_HOME)")
 	s.Float64Var(&f.Rate, "rate", 10, "operations per second")
-	s.DurationVar(&f.Duration, "duration", 10*time.Second, "how long to offer them")
-	s.IntVar(&f.Workers, "workers", 64, "operations at once; more wait, and are late")
-	s.DurationVar(&f.Timeout, "timeout", 5*time.Second, "of one operation")
-	s.StringVarP(&f.output, "output", "o", "table", "table or json")
-	s.StringVar(&f.App, "app", "bench", "app that is written, or asked for")
+	s.DurationVar(&f.Duration, "duration", 10*time.Second, "how long to run")
+	s.IntVar(&f.Workers, "workers", 64, "maximum number of concurrent operations; further ones wait, and start late")
+	s.DurationVar(&f.Timeout, "timeout", 5*time.Second, "time limit for one operation")
+	s.StringVarP(&f.output, "output", "o", "table", "output format: table or json")
+	s.StringVar(&f.App, "app", "bench", "app to write or look up")
 	if kind == offer.Query {
-		s.StringVar(&f.SQL, "sql", "SELECT count(*) FROM fleet_current", "the SELECT")
+		s.StringVar(&f.SQL, "sql", "SELECT count(*) FROM fleet_current", "the SELECT to run")
 	}
 	return c
 }
@@ -88,7 +90,7 @@ func (f *flags) check() error {
 		errs = append(errs, fmt.Errorf("--rate %v: want operations per second, above 0 and up to 1,000,000", f.Rate))
 	}
 	if f.Duration <= 0 || f.Timeout <= 0 {
-		errs = append(errs, errors.New("--duration and --timeout: want a time above zero"))
+		errs = append(errs, errors.New("--duration and --timeout: want a duration above zero"))
 	}
 	if f.Workers < 1 || f.Workers > 10_000 {
 		errs = append(errs, fmt.Errorf("--workers %d is not in 1..10000", f.Workers))
@@ -122,7 +124,7 @@ func (f *flags) run(c *cobra.Command) error {
 		return err
 	}
 	return exit.With(exit.Failed,
-		fmt.Errorf("%d of %d operations failed, %d were not begun in time", r.Failed, r.Sent, r.Unsent))
+		fmt.Errorf("%d of %d operations failed, %d did not start in time", r.Failed, r.Sent, r.Unsent))
 }
 
 func isTerminal(w io.Writer) bool {
@@ -143,9 +145,9 @@ func (f *flags) print(w io.Writer, r offer.Report) error {
 	var b strings.Builder
 	if r.Good() {
 		fmt.Fprintf(&b, "%s: %d in %.1f s, %.1f/s; ", r.Load, r.Sent, r.Seconds, *r.PerSecond)
-		fmt.Fprintf(&b, "from when each was due: p50 %.2f ms, p99 %.2f ms, longest %.2f ms\n", *r.P50, *r.P99, *r.Max)
+		fmt.Fprintf(&b, "latency from the scheduled start: p50 %.2f ms, p99 %.2f ms, longest %.2f ms\n", *r.P50, *r.P99, *r.Max)
 	} else {
-		fmt.Fprintf(&b, "%s: %d of %d failed, %d not begun; no rate, for it would be that of the part that works\n",
+		fmt.Fprintf(&b, "%s: %d of %d failed, %d not started; no rate is shown, because it would cover only the successful operations\n",
 			r.Load, r.Failed, r.Sent, r.Unsent)
 	}
 	for _, fault := range r.Errors {
@@ -154,3 +156,12 @@ func (f *flags) print(w io.Writer, r offer.Report) error {
 	_, err := io.WriteString(w, b.String())
 	return err
 }
+
+const reportJSON = `
+load, rate, seconds | the kind of load, its requested rate, and its duration
+sent, failed | numbers of operations
+unsent | number of operations that did not start in time
+errors | one object for each distinct error:
+  count, error |
+per_second, p50_ms, p99_ms, max_ms | present only if nothing failed
+`

@@ -27,7 +27,7 @@ func runs(t *testing.T, args []string) (out, errs string, err error) {
 		c.SetArgs(args)
 		err = c.ExecuteContext(t.Context())
 		out, errs = o.String(), e.String()
-		if err == nil || !strings.Contains(err.Error(), "not begun in time") || strings.Contains(err.Error(), ", 0 were not begun") {
+		if err == nil || !strings.Contains(err.Error(), "did not start in time") || strings.Contains(err.Error(), ", 0 did not start") {
 			break
 		}
 	}
@@ -52,14 +52,14 @@ func parse(t *testing.T, out string) (r report) {
 	return r
 }
 
-// bench runs the command on a dev federation.
+// bench runs the command on a dev fleet.
 func bench(t *testing.T, dir string, args ...string) (out string, err error) {
 	t.Helper()
 	out, _, err = runs(t, append(args, "--dev", dir, "-o", "json"))
 	return out, err
 }
 
-// A real federation, then the same with one of its two regions killed: every
+// A real fleet, then the same with one of its two regions killed: every
 // load that needs the dead region says so by name and gives no rate.
 func TestAFederationWithADeadRegionGivesErrorsAndNoRate(t *testing.T) {
 	f, err := real.Open(real.Config{Spec: lab.Spec{Regions: []fleet.Region{"ams", "iad"}, Workers: 2, Globals: 1, Routers: 1}})
@@ -115,7 +115,7 @@ func TestAFederationWithADeadRegionGivesErrorsAndNoRate(t *testing.T) {
 }
 
 func TestBadFlagsAreRefusedBeforeAnybodyIsCalled(t *testing.T) {
-	t.Setenv("FIREBREAK_DEV", t.TempDir()) // no dev federation of the machine's
+	t.Setenv("FIREBREAK_DEV", t.TempDir()) // no dev fleet of the machine's
 	for want, args := range map[string][]string{
 		"--rate 0":          {"publish", "--rate", "0"},
 		"--duration":        {"publish", "--duration", "0s"},

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/backup"
@@ -19,10 +20,11 @@ func listCommand() *cobra.Command {
 	var f flags
 	c := &cobra.Command{
 		Use: "list --dir DIR", Short: "List the points in time that can be restored", Args: cobra.NoArgs,
-		Long: `List the points in time that can be restored: the first and the last one for each
-start of a node. Truncated and missing files are named, and the exit code is then 1.
-Only 'firebreak checkpoint verify' finds changed bytes.`,
-		Example: `  firebreak checkpoint list --dir /var/lib/firebreak/checkpoints --node w1`,
+		Long: `List the points in time that can be restored: the first and the last one for
+each start of a node. Truncated and missing files are reported, and the exit
+code is then 1. Only 'firebreak checkpoint verify' finds corrupted content.`,
+		Annotations: jsonhelp.Section(listJSON),
+		Example:     `  firebreak checkpoint list --dir /var/lib/firebreak/checkpoints --node w1`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			all, err := backup.List(c.Context(), f.from)
 			if err != nil {
@@ -39,13 +41,14 @@ func restoreCommand() *cobra.Command {
 	var f flags
 	c := &cobra.Command{
 		Use: "restore --dir DIR --node NODE --to FILE", Short: "Restore a database as of a point in time",
-		Long: `Restore a database as of a point in time to a new file, and check it. The file does
-not contain the identity of its old node. Put it into the data directory of that
-node, or of the node that --as names, while that node is stopped. The node fetches
-later writes from its peers.
+		Long: `Restore a database as of a point in time to a new file, and check it. The file
+does not contain the identity of its old node. Stop that node, or the node that
+--as names, and install the file as node.db in its data directory. The node then
+fetches later writes from its peers, so this undoes nothing in a running region.
 
-If the copies do not include that time, nothing is written. The error names the
-damaged or missing file, and the last time before it that can be restored.`,
+If the checkpoints do not include that time, nothing is written. The error names
+the damaged or missing file, and the last earlier time that can be restored.`,
+		Annotations: jsonhelp.Section(restoredJSON),
 		Example: `  firebreak checkpoint restore --dir /var/lib/firebreak/checkpoints --node w1` +
 			` --at 2026-11-25T13:00:00Z --to node.db`,
 		Args: cobra.NoArgs,
@@ -62,9 +65,9 @@ damaged or missing file, and the last time before it that can be restored.`,
 		},
 	}
 	f.addMoment(c)
-	c.Flags().StringVar(&f.to, "to", "", "the new file")
+	c.Flags().StringVar(&f.to, "to", "", "path of the new database file")
 	c.Flags().StringVar(&f.as, "as", "",
-		"node of the same cluster that will use the database (default: the node that made the copy)")
+		"node of the same cluster that will use the database (default: the node that made the checkpoint)")
 	cmdflag.Require(c, "to")
 	return c
 }
@@ -72,10 +75,11 @@ damaged or missing file, and the last time before it that can be restored.`,
 func verifyCommand() *cobra.Command {
 	var f flags
 	c := &cobra.Command{
-		Use: "verify --dir DIR --node NODE", Short: "Check all copies of a node", Args: cobra.NoArgs,
-		Long: `Read all copies of a node, restore one to a temporary directory, check the whole
-database, and remove it.`,
-		Example: `  firebreak checkpoint verify --dir /var/lib/firebreak/checkpoints --node w1`,
+		Use: "verify --dir DIR --node NODE", Short: "Check all checkpoints of a node", Args: cobra.NoArgs,
+		Long: `Read all checkpoints of a node, restore one to a temporary directory, check the
+whole database, and delete the temporary directory.`,
+		Annotations: jsonhelp.Section(restoredJSON),
+		Example:     `  firebreak checkpoint verify --dir /var/lib/firebreak/checkpoints --node w1`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			cfg, err := f.config(c)
 			if err != nil {
@@ -95,11 +99,13 @@ database, and remove it.`,
 func drillCommand() *cobra.Command {
 	var f flags
 	c := &cobra.Command{
-		Use: "drill --dir DIR", Short: "Restore the newest copy of a random node, and check it", Args: cobra.NoArgs,
-		Long: `Restore the newest copy of a random start of a random node to a temporary directory,
-check the whole database, and remove it. Every node that makes checkpoints does this
-once a day, and reports the result in its status.`,
-		Example: `  firebreak checkpoint drill --dir /var/lib/firebreak/checkpoints`,
+		Use: "drill --dir DIR", Short: "Restore the newest checkpoint of a random node, and check it", Args: cobra.NoArgs,
+		Long: `Pick a random start of a random node, restore its newest checkpoint to a
+temporary directory, check the whole database, and delete the temporary
+directory. Every node that makes checkpoints does this once a day, and reports
+the result in its status.`,
+		Annotations: jsonhelp.Section(restoredJSON),
+		Example:     `  firebreak checkpoint drill --dir /var/lib/firebreak/checkpoints`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			restored, err := backup.Drill(c.Context(), f.from, f.scratch)
 			if err != nil {
@@ -109,7 +115,7 @@ once a day, and reports the result in its status.`,
 		},
 	}
 	f.addSource(c)
-	c.Flags().StringVar(&f.scratch, "scratch", "", "parent of the temporary directory (default: that of the host)")
+	c.Flags().StringVar(&f.scratch, "scratch", "", "parent of the temporary directory (default: the system's temporary directory)")
 	return c
 }
 
@@ -117,19 +123,19 @@ once a day, and reports the result in its status.`,
 func (f *flags) addSource(c *cobra.Command) {
 	f.addOutput(c)
 	c.Flags().StringVar(&f.from.Dir, "dir", "",
-		"address of the checkpoints, as in the node's configuration: a directory, or s3://BUCKET/PREFIX")
+		"location of the checkpoints: a directory, or s3://BUCKET/PREFIX (see 'firebreak checkpoint --help')")
 	c.Flags().StringVar(&f.from.Node, "node", "", "name of the node")
 	cmdflag.Require(c, "dir")
 }
 
-// addMoment adds the flags of the commands that read one copy of one node.
+// addMoment adds the flags of the commands that read one checkpoint of one node.
 func (f *flags) addMoment(c *cobra.Command) {
 	f.addSource(c)
 	cmdflag.Require(c, "node")
 	cmdflag.At(c, &f.at)
 }
 
-// config returns the copy that the flags select.
+// config returns the checkpoint that the flags select.
 func (f *flags) config(c *cobra.Command) (backup.Config, error) {
 	at, err := cmdflag.ParseAt(f.at)
 	if err != nil {
@@ -164,11 +170,27 @@ func (f *flags) printChains(out io.Writer, all []backup.Chain) error {
 
 func (f *flags) printRestored(out io.Writer, r backup.Restored) error {
 	return f.print(out, r, func(w io.Writer) {
-		fmt.Fprintf(w, "sound: fleet %s, %s, node %s, as of %s, %d rows, %d withheld\n",
+		fmt.Fprintf(w, "intact: fleet %s, %s, node %s, as of %s, %d rows, %d withheld\n",
 			r.Fleet, r.Cluster, r.Node, backup.TimeText(r.Moment), r.Rows, r.Withheld)
 		if len(r.Unread) > 0 {
 			tables := strings.Join(r.Unread, ", ")
-			fmt.Fprintf(w, "not read, because this program does not know them: tables %s\n", tables)
+			fmt.Fprintf(w, "tables not read, because this version does not know them: %s\n", tables)
 		}
 	})
 }
+
+const listJSON = `
+checkpoints | one object for each start of a node:
+  node, boot, bits | identify that start
+  first, last | the earliest and the latest time that can be restored
+  damage | truncated and missing files
+`
+
+const restoredJSON = `
+fleet, cluster, node | the origin of the database
+moment | time of the restored checkpoint
+last | time of the latest checkpoint
+rows, withheld | numbers of rows and of withheld records
+unread | tables that this version does not know
+unchecked | always 0
+`

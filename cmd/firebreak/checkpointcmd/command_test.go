@@ -35,8 +35,8 @@ func TestFlagsReachTheProcedures(t *testing.T) {
 	}{
 		"list --dir DIR --node w9":                  {exit.NotFound, dir + ` has no checkpoints of node "w9"`},
 		"verify --dir DIR --node w9":                {exit.NotFound, dir + ` has no checkpoints of node "w9"`},
-		"verify --dir DIR --node w9 --at noon":      {exit.Usage, `--at "noon": want a moment`},
-		"restore --dir DIR --node w9 --to DIR":      {exit.Failed, dir + " is there already"},
+		"verify --dir DIR --node w9 --at noon":      {exit.Usage, `--at "noon": want a time`},
+		"restore --dir DIR --node w9 --to DIR":      {exit.Failed, dir + " already exists"},
 		"drill --dir DIR":                           {exit.NotFound, dir + " has no checkpoints"},
 		"drill --dir DIR --scratch DIR/none":        {exit.Failed, dir + "/none"},
 		"create --database DIR/none.db --to DIR/to": {exit.Failed, dir + "/none.db"},
@@ -59,7 +59,7 @@ func TestPrintedTimesAreValuesOfAt(t *testing.T) {
 	)
 	const want = `node  boot  bits  first                     last
 w1    7     01    2026-11-25T12:00:00.000Z  2026-11-25T12:01:00.000Z
-sound: fleet acme, region/iad, node w1, as of 2026-11-25T12:00:00.000Z, 3 rows, 0 withheld
+intact: fleet acme, region/iad, node w1, as of 2026-11-25T12:00:00.000Z, 3 rows, 0 withheld
 `
 	if err != nil || out.String() != want {
 		t.Errorf("%v:\n%swant:\n%s", err, &out, want)
@@ -76,7 +76,7 @@ func TestDiscardRemovesTheCopyOfAnUpgradeAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if out, code := run(t, "discard", "--database", path); code != exit.Complete || !strings.Contains(out, "removed, 5 bytes") {
+	if out, code := run(t, "discard", "--database", path); code != exit.Complete || !strings.Contains(out, "pre-upgrade checkpoint, 5 bytes") {
 		t.Errorf("code %d: %s", code, out)
 	}
 	if _, err := os.Stat(path + ".format5"); !errors.Is(err, fs.ErrNotExist) {

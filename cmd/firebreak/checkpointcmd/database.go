@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/backup"
@@ -17,11 +18,12 @@ import (
 func createCommand() *cobra.Command {
 	var f flags
 	c := &cobra.Command{
-		Use: "create --database FILE --to FILE", Short: "Write a copy of a database to a new file",
-		Long: `Copy a node's database to a new file, as of one point in time. The node may be
-running. Litestream is not needed.`,
-		Example: `  firebreak checkpoint create --database /var/lib/firebreak/region/node.db --to copy.db`,
-		Args:    cobra.NoArgs,
+		Use: "create --database FILE --to FILE", Short: "Write a checkpoint of a database to a new file",
+		Long: `Write a consistent checkpoint of a node's database to a new file. The node may
+be running. Litestream is not needed.`,
+		Annotations: jsonhelp.Section(createJSON),
+		Example:     `  firebreak checkpoint create --database /var/lib/firebreak/region/node.db --to backup.db`,
+		Args:        cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			size, err := backup.Create(c.Context(), f.database, f.to)
 			if err != nil {
@@ -32,12 +34,12 @@ running. Litestream is not needed.`,
 				Database string `json:"database"`
 				Bytes    int64  `json:"bytes"`
 			}{f.to, f.database, size}, func(w io.Writer) {
-				fmt.Fprintf(w, "%s: a copy of %s, %d bytes\n", f.to, f.database, size)
+				fmt.Fprintf(w, "%s: a checkpoint of %s, %d bytes\n", f.to, f.database, size)
 			})
 		},
 	}
 	f.addDatabase(c)
-	c.Flags().StringVar(&f.to, "to", "", "the new file, or object: s3://BUCKET/NAME")
+	c.Flags().StringVar(&f.to, "to", "", "path of the new file, or s3://BUCKET/NAME")
 	cmdflag.Require(c, "to")
 	return c
 }
@@ -45,16 +47,18 @@ running. Litestream is not needed.`,
 func discardCommand() *cobra.Command {
 	var f flags
 	c := &cobra.Command{
-		Use: "discard --database FILE", Short: "Remove the copy that an upgrade has made",
-		Long: `Remove the copy that an upgrade has put next to a node's database, to free its disk
-space at once. The node may be running. It removes the copy itself after a day.
-Without the copy, you cannot return to the previous version.`,
-		Example: `  firebreak checkpoint discard --database /var/lib/firebreak/region/node.db`,
-		Args:    cobra.NoArgs,
+		Use: "discard --database FILE", Short: "Delete the checkpoint that an upgrade has made",
+		Long: `Delete the checkpoint that an upgrade has put next to a node's database, to free
+its disk space immediately. The node may be running. Otherwise the node deletes
+it after a day. Without this checkpoint, you cannot return to the previous
+version.`,
+		Annotations: jsonhelp.Section(discardJSON),
+		Example:     `  firebreak checkpoint discard --database /var/lib/firebreak/region/node.db`,
+		Args:        cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			size, err := sqlite.DiscardFormer(f.database)
 			if errors.Is(err, fs.ErrNotExist) {
-				return exit.With(exit.NotFound, fmt.Errorf("there is no copy of an upgrade beside %s", f.database))
+				return exit.With(exit.NotFound, fmt.Errorf("there is no pre-upgrade checkpoint next to %s", f.database))
 			}
 			if err != nil {
 				return err
@@ -63,7 +67,7 @@ Without the copy, you cannot return to the previous version.`,
 				Database string `json:"database"`
 				Bytes    int64  `json:"bytes"`
 			}{f.database, size}, func(w io.Writer) {
-				fmt.Fprintf(w, "%s: its copy from before the upgrade is removed, %d bytes\n", f.database, size)
+				fmt.Fprintf(w, "%s: deleted its pre-upgrade checkpoint, %d bytes\n", f.database, size)
 			})
 		},
 	}
@@ -77,3 +81,13 @@ func (f *flags) addDatabase(c *cobra.Command) {
 	c.Flags().StringVar(&f.database, "database", "", "the node's database file")
 	cmdflag.Require(c, "database")
 }
+
+const createJSON = `
+file, database | the new checkpoint, and its source
+bytes | size of the checkpoint
+`
+
+const discardJSON = `
+database |
+bytes | size of the deleted checkpoint
+`

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/ops/query"
@@ -25,14 +26,16 @@ type listedApp struct {
 }
 
 func appCommand(e *env) *cobra.Command {
-	c := &cobra.Command{Use: "app", Short: "The apps of the fleet"}
+	c := &cobra.Command{Use: "app", Short: "List the apps of the fleet"}
 	c.AddCommand(e.withTargetFlags(&cobra.Command{
-		Use: "list", Short: "List the apps that have machines, and where", Args: cobra.NoArgs,
-		Long: `List the apps that have machines, with their number and regions.
+		Use: "list", Short: "List the apps that have machines, and their regions", Args: cobra.NoArgs,
+		Long: `List the apps that have machines, with the number of machines and their regions.
 
-Exit code 4: some region is not covered, so apps may be missing.`,
-		Example: `  firebreak app list`,
-		RunE:    func(c *cobra.Command, _ []string) error { return listApps(c.Context(), e) },
+Exits with 4 if the answer is partial: a region is not covered, so apps may be
+missing.`,
+		Annotations: jsonhelp.Section(appListJSON, coverageJSON),
+		Example:     `  firebreak app list`,
+		RunE:        func(c *cobra.Command, _ []string) error { return listApps(c.Context(), e) },
 	}, aRouter))
 	return c
 }
@@ -88,3 +91,10 @@ func printApps(p *printer, r query.Answer) error {
 	table := func() error { return p.table([]string{"APP", "MACHINES", "REGIONS"}, rows) }
 	return p.printList(document, linesOf(list), table)
 }
+
+const appListJSON = `
+apps | one object for each app:
+  app |
+  machines | number of its machines
+  regions | the regions that run it
+`

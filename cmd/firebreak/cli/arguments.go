@@ -74,9 +74,9 @@ func nameArguments(c *cobra.Command) {
 		case len(args) < len(required):
 			return fmt.Errorf("%s is missing: %s", strings.TrimSuffix(required[len(args)], "..."), c.UseLine())
 		case len(args) > len(names) && len(names) == 0:
-			return fmt.Errorf("%q is too much: %s takes flags only", args[0], commandName(c))
+			return fmt.Errorf("unexpected argument %q: %s accepts only flags", args[0], commandName(c))
 		case len(args) > len(names):
-			return fmt.Errorf("%q is one argument too many: %s (quote an argument that has spaces)", args[len(names)], c.UseLine())
+			return fmt.Errorf("unexpected argument %q: the usage is %s (quote an argument that contains spaces)", args[len(names)], c.UseLine())
 		}
 		return err
 	}
@@ -98,13 +98,13 @@ func argumentNames(use string) []string {
 
 // checkEmptyFlags refuses a flag with an empty value. In scripts, that is
 // usually an unset variable; without the flag, the command would ask another
-// process or use the latest copy. Flags whose help contains "empty" may be
+// process or use the latest checkpoint. Flags whose help contains "empty" may be
 // empty.
 func checkEmptyFlags(f *pflag.FlagSet) (err error) {
 	nothing := map[string]string{"string": "", "stringSlice": "[]"}
 	f.Visit(func(flag *pflag.Flag) {
 		if text, ok := nothing[flag.Value.Type()]; ok && flag.Value.String() == text && !strings.Contains(flag.Usage, "empty") {
-			err = fmt.Errorf("--%s has nothing in it: give a value, or leave the flag out", flag.Name)
+			err = fmt.Errorf("--%s is empty: give a value, or omit the flag", flag.Name)
 		}
 	})
 	return err
@@ -115,7 +115,7 @@ func checkEmptyFlags(f *pflag.FlagSet) (err error) {
 func checkUnusedRouter(c *cobra.Command) error {
 	f := c.Flags()
 	if f.Changed("router") && f.Lookup("router").Hidden && !f.Changed("node") && !f.Changed("socket") {
-		return fmt.Errorf("%s does not ask by --router: give --node", commandName(c))
+		return fmt.Errorf("%s queries a node, not a router: use --node instead of --router", commandName(c))
 	}
 	return nil
 }
@@ -132,7 +132,7 @@ func explainUnknownFlag(c *cobra.Command, err error) error {
 	case c.HasSubCommands() && c.Flags().Arg(0) != "":
 		return c.Args(c, c.Flags().Args())
 	case c.Flags().Lookup("dev") != nil && (name == "node" || name == "socket"):
-		return fmt.Errorf("%s does not ask by --%s: give --router", commandName(c), name)
+		return fmt.Errorf("%s queries a router, not a node: use --router instead of --%s", commandName(c), name)
 	}
 	return flagError(c, unknown)
 }

@@ -52,8 +52,8 @@ func TestEveryGroupRefusesACommandItDoesNotHave(t *testing.T) {
 
 func TestArgumentErrorsNameTheArgument(t *testing.T) {
 	for line, want := range map[string]string{
-		"where": "APP is missing: firebreak where APP", "where a b": `"b" is one argument too many`, "worker evict": "WORKER is missing",
-		"wait": "POINT is missing", "schema plan": "DIR is missing", "status now": `"now" is too much`, "context use": "CONTEXT is missing",
+		"where": "APP is missing: firebreak where APP", "where a b": `unexpected argument "b"`, "worker evict": "WORKER is missing",
+		"wait": "POINT is missing", "schema plan": "DIR is missing", "status now": `unexpected argument "now"`, "context use": "CONTEXT is missing",
 		"machine get": "ID is missing", "tls issue --dir ca --role router --name r1 --host=": "--host",
 	} {
 		if got := run(t, "", words(line)...); got.code != 2 || !strings.Contains(got.err, want) {

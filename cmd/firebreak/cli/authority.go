@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -18,18 +19,27 @@ import (
 
 func authorityCommand(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "authority", Short: "Show or replace the authority of a running fleet",
-		Long: `Show or replace the authority of a running fleet. A replacement interrupts no traffic,
-and each step is safe to repeat. OLD and NEW are directories of authorities:
+		Use: "authority", Short: "Show or replace the certificate authority (CA) of a running fleet",
+		Long: `Show or replace the certificate authority (CA) of a running fleet. A replacement
+interrupts no traffic, and each step is safe to repeat. OLD and NEW are CA
+directories:
 
-  firebreak tls init --fleet FLEET --dir NEW
-  firebreak authority add NEW --dir OLD
-  firebreak authority use NEW
-  firebreak tls renew YOUR-CERTIFICATE --dir NEW
-  firebreak authority remove OLD --dir NEW
+    firebreak tls init --fleet FLEET --dir NEW
+    firebreak authority add NEW --dir OLD
+    firebreak authority use NEW
+    firebreak tls renew YOUR-CERTIFICATE --dir NEW
+    firebreak authority remove OLD --dir NEW
 
-If a global node was stolen, revoke it first. Until the last step its thief can make
-certificates that the fleet accepts, so keep the thief away from the fleet's ports.`,
+Processes that joined with a token follow automatically. For certificates from
+'tls issue' (operators, Prometheus, Go proxies), append the new ca.pem to their
+CA file and renew them yourself. A host that is off during these steps must join
+again.
+
+If a global node was stolen, revoke it first. Until the last step, the thief can
+issue certificates that the fleet accepts, so block the thief's access to the
+fleet's ports.
+
+docs/guides/replace-authority.md has the details.`,
 	}
 	c.AddCommand(authorityStatusCommand(e), authorityAddCommand(e), authorityUseCommand(e), authorityRemoveCommand(e))
 	return c
@@ -37,8 +47,9 @@ certificates that the fleet accepts, so keep the thief away from the fleet's por
 
 func authorityStatusCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
-		Use: "status", Short: "List the authorities, and which processes trust and use them", Args: cobra.NoArgs,
-		Example: "  firebreak authority status",
+		Use: "status", Short: "List the CAs, and which processes trust and use them", Args: cobra.NoArgs,
+		Annotations: jsonhelp.Section(authorityStatusJSON),
+		Example:     "  firebreak authority status",
 		RunE: func(c *cobra.Command, _ []string) error {
 			s, err := authority.Describe(c.Context(), e.client)
 			if err != nil {
@@ -69,9 +80,9 @@ func printAuthorities(p *printer, s authority.Status) error {
 	if err := p.table(heading, rows); err != nil {
 		return err
 	}
-	head := "The fleet has no issuing key, so this is your own CA file. 'firebreak authority use' makes one."
+	head := "The fleet has no issuing key, so this list is from your own CA file. 'firebreak authority use' creates an issuing key."
 	if s.IssuingKey != "" {
-		head = "The global nodes issue certificates for " + lifeText(time.Duration(s.TTLMS)*time.Millisecond) + "."
+		head = "The global nodes issue certificates that are valid for " + lifeText(time.Duration(s.TTLMS)*time.Millisecond) + "."
 	}
 	for _, line := range append([]string{"", head}, s.Remarks()...) {
 		if _, err := fmt.Fprintln(p.out, printable.Line(line)); err != nil {
@@ -91,7 +102,7 @@ func lifeText(d time.Duration) string {
 // withChangeFlags adds the flags of the commands that change the authority.
 func (e *env) withChangeFlags(c *cobra.Command, cfg *authority.Config) *cobra.Command {
 	cfg.Note, c.Args = e.note, cobra.ExactArgs(1)
-	cmdflag.Positive(c.Flags(), &cfg.Wait, "wait", 2*time.Minute, "how long to wait for the processes to follow")
+	cmdflag.Positive(c.Flags(), &cfg.Wait, "wait", 2*time.Minute, "how long to wait for the processes to apply the change")
 	return e.withTargetFlags(c, aRouter|aNode)
 }
 
@@ -102,7 +113,7 @@ func printAuthorityChange(p *printer, r authority.Result, done, behind, advice s
 	if len(r.Behind) > 0 {
 		p.note(behind, trouble.JoinNames(r.Behind))
 	}
-	whom := "callers whose certificates were made by hand, such as Prometheus and other operators"
+	whom := "clients with manually issued certificates, such as Prometheus and other operators"
 	if len(r.Unchecked) > 0 {
 		whom = trouble.JoinNames(r.Unchecked) + "; and " + whom
 	}
@@ -113,23 +124,25 @@ func printAuthorityChange(p *printer, r authority.Result, done, behind, advice s
 func authorityAddCommand(e *env) *cobra.Command {
 	var cfg authority.Config
 	c := e.withChangeFlags(&cobra.Command{
-		Use: "add NEW --dir OLD", Short: "Make the fleet trust another authority too",
-		Long: `Make the fleet trust another authority too. NEW is a directory from 'tls init', or its
-ca.pem. The authority in OLD signs the longer list. The command adds NEW to your own
-CA file, and waits until every process that has joined trusts it.
+		Use: "add NEW --dir OLD", Short: "Make the fleet trust an additional CA",
+		Long: `Make the fleet trust an additional certificate authority (CA). NEW is a
+directory from 'tls init', or its ca.pem. The CA in OLD signs the new list of
+trusted CAs. The command adds NEW to your own CA file, and waits until every
+process that has joined trusts it.
 
-Exit code 4: the list is stored, and some process has not followed yet.`,
-		Example: "  firebreak authority add new-authority --dir authority",
+Exits with 4 if the list is stored, but some process has not applied it yet.`,
+		Annotations: jsonhelp.Section(authorityChangeJSON),
+		Example:     "  firebreak authority add new-authority --dir authority",
 		RunE: func(c *cobra.Command, args []string) error {
 			r, err := authority.Add(c.Context(), e.client, args[0], cfg)
 			if err != nil {
 				return err
 			}
 			return printAuthorityChange(&e.printer, r, "authority %s is trusted by the %d processes that have joined",
-				"append its ca.pem by hand to that of %s", "Append the new ca.pem to theirs before 'authority use'.")
+				"append the new ca.pem manually to the CA file of %s", "Append the new ca.pem to their CA files before 'authority use'.")
 		},
 	}, &cfg)
-	c.Flags().StringVar(&cfg.Dir, "dir", "", "directory of an authority that the fleet trusts")
+	c.Flags().StringVar(&cfg.Dir, "dir", "", "directory of a CA that the fleet already trusts")
 	cmdflag.Require(c, "dir")
 	return c
 }
@@ -138,20 +151,23 @@ func authorityUseCommand(e *env) *cobra.Command {
 	var cfg authority.Config
 	var ttl time.Duration
 	c := e.withChangeFlags(&cobra.Command{
-		Use: "use DIR", Short: "Issue certificates from the authority in a directory",
-		Long: `Make a new issuing key below the authority in DIR, give it to the global nodes, and
-wait until every process that has joined has a certificate from it. It is refused
-while a process does not trust that authority, or does not answer. Revoked processes
-do not count.
+		Use: "use DIR", Short: "Issue certificates from the CA in a directory",
+		Long: `Create a new issuing key signed by the certificate authority (CA) in DIR, send
+it to the global nodes, and wait until every process that has joined has a
+certificate from it. The command refuses while a process does not trust that CA,
+or does not answer. Revoked processes do not count.
 
-This also turns issuing on in a fleet whose certificates were made by hand, or whose
-global nodes have lost their disks. The fleet's list of authorities is then your own
-CA file and DIR.
+This also enables issuing in a fleet whose certificates were issued manually, or
+whose global nodes have lost their disks. The fleet then trusts the CAs in your
+own CA file and in DIR.
 
-An earlier issuing key stays valid as long as its authority is trusted.
+An earlier issuing key stays valid as long as its CA is trusted. Existing join
+tokens stop working, so create new ones.
 
-Exit code 1: it is refused. 4: the key is stored, and some process has not renewed yet.`,
-		Example: "  firebreak authority use new-authority",
+Exits with 1 if it refuses, and with 4 if the key is stored, but some process
+has not renewed its certificate yet.`,
+		Annotations: jsonhelp.Section(authorityChangeJSON),
+		Example:     "  firebreak authority use new-authority",
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := identity.CheckTTL(ttl); ttl != 0 && err != nil {
 				return exit.Usagef("--ttl: %w", err)
@@ -162,36 +178,65 @@ Exit code 1: it is refused. 4: the key is stored, and some process has not renew
 				return err
 			}
 			return printAuthorityChange(&e.printer, r, "authority %s issues the certificates; %d processes have renewed",
-				"not renewed: %s", "They need this authority in their ca.pem.")
+				"not renewed: %s", "They need this CA in their ca.pem.")
 		},
 	}, &cfg)
-	cmdflag.Positive(c.Flags(), &ttl, "ttl", 0, "how long certificates are valid (default: as before; 90d at first)")
-	c.Flags().BoolVar(&cfg.Force, "force", false, "go on although processes do not answer, or do not trust the authority")
+	cmdflag.Positive(c.Flags(), &ttl, "ttl", 0, "how long certificates are valid (default: unchanged, initially 90d)")
+	c.Flags().BoolVar(&cfg.Force, "force", false, "continue even if processes do not answer, or do not trust the CA")
 	return c
 }
 
 func authorityRemoveCommand(e *env) *cobra.Command {
 	var cfg authority.Config
 	c := e.withChangeFlags(&cobra.Command{
-		Use: "remove OLD --dir NEW", Short: "End the fleet's trust in an authority",
-		Long: `End the fleet's trust in an authority. OLD is its directory, its ca.pem, or its
-fingerprint from 'authority status'. The authority in NEW signs the shorter list. It
-is refused while you or a process may still have a certificate from OLD. The command
-waits until no process that has joined trusts OLD, and removes it from your CA file.
+		Use: "remove OLD --dir NEW", Short: "Make the fleet stop trusting a CA",
+		Long: `Make the fleet stop trusting a certificate authority (CA). OLD is its directory,
+its ca.pem, or its fingerprint from 'authority status'. The CA in NEW signs the
+new list of trusted CAs. The command waits until no process that has joined
+trusts OLD, and removes OLD from your own CA file.
 
-Exit code 1: it is refused. 4: the list is stored, and some process has not followed yet.`,
-		Example: "  firebreak authority remove authority --dir new-authority",
+The command refuses while you or a process may still have a certificate from
+OLD. It cannot see the certificate of a Go proxy or of an older release: renew
+those, and then add --force.
+
+Exits with 1 if it refuses, and with 4 if the list is stored, but some process
+has not applied it yet.`,
+		Annotations: jsonhelp.Section(authorityChangeJSON),
+		Example:     "  firebreak authority remove authority --dir new-authority",
 		RunE: func(c *cobra.Command, args []string) error {
 			r, err := authority.Remove(c.Context(), e.client, args[0], cfg)
 			if err != nil {
 				return err
 			}
-			return printAuthorityChange(&e.printer, r, "authority %s is removed; %d processes that have joined refuse it",
-				"still trusted by %s: remove it from the ca.pem there", "They need a certificate from another authority.")
+			return printAuthorityChange(&e.printer, r, "authority %s is removed; %d processes that have joined reject it",
+				"still trusted by %s: remove it from their ca.pem", "They need a certificate from another CA.")
 		},
 	}, &cfg)
-	c.Flags().StringVar(&cfg.Dir, "dir", "", "directory of an authority that stays")
-	c.Flags().BoolVar(&cfg.Force, "force", false, "go on although processes may still have a certificate from it")
+	c.Flags().StringVar(&cfg.Dir, "dir", "", "directory of a CA that stays trusted")
+	c.Flags().BoolVar(&cfg.Force, "force", false, "continue even if processes may still have a certificate from OLD")
 	cmdflag.Require(c, "dir")
 	return c
 }
+
+const authorityStatusJSON = `
+authorities | one object for each CA:
+  fingerprint, created_unix_ms, expires_unix_ms |
+  issues | it has signed the issuing key
+  yours | your certificate is from this CA
+  trusted_by | number of processes that trust it
+  certificates | number of processes whose certificate is from it
+issuing_key | fingerprint of the issuing key; empty if the fleet has none
+ttl_ms | how long issued certificates are valid
+processes | one object for each process that is not revoked:
+  name, answers |
+  joined | it joined with a token
+  authority, issuing_key | where its certificate comes from
+  trusts | the CAs that it trusts
+`
+
+const authorityChangeJSON = `
+authority | fingerprint of the CA
+followed | number of joined processes that have applied the change
+behind | the processes that have not applied it
+unchecked | the processes that do not report their CAs
+`

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -19,26 +20,37 @@ import (
 
 func canaryCommand(e *env) *cobra.Command {
 	c := &cobra.Command{
-		Use: "canary", Short: "Proxies that get changes first, and apps whose changes wait",
-		Long: `A router sends an app's changes to one proxy first, the canary, and to the others
-when it has answered. If two proxies do not answer, that app waits in that region,
-and the router tries again by itself. The rows that the two got are its "holds".
+		Use: "canary", Short: "Show, release or deny changes that routers hold back from proxies",
+		Long: `A router sends an app's changes to one proxy first, the canary, and to the other
+proxies once the canary has passed its check. If two proxies do not answer, the
+router holds back that app's changes in that region, and retries automatically.
+The rows that those two proxies received are listed as "holds".
 
-Each router has its own holds. So these commands ask the routers that you give, and
-all routers that those know.`,
+Meanwhile, proxies keep the machines that they have: they miss new ones, and
+still try those that have stopped. To end the wait, fix or withdraw the bad
+machine and restart the proxies that crashed or hung. 'canary deny' and
+'canary release' end it sooner. A router forgets holds and denials when it
+restarts, so fix or withdraw a bad row before you restart one.
+
+Each router has its own holds, so these commands query the routers that you
+give, and all routers that those know. docs/reference/canary.md has the rules.`,
 	}
 	deny := &cobra.Command{
-		Use: "deny REGION/WORKER", Short: "Keep a held row from all proxies, and let the other rows go on",
-		Long: `Keep a held row from all proxies until it changes or is gone, at every router that
-holds it. The other rows of its app go on, and the alarm ends.`,
-		Example: `  firebreak canary deny iad/iad-1`,
+		Use: "deny REGION/WORKER", Short: "Block a held row, and send the other rows to the proxies",
+		Long: `Keep a held row from all proxies until it changes or is removed, at every router
+that holds it. The other rows of its app are sent to the proxies, and the alarm
+clears.`,
+		Annotations: jsonhelp.Section(canaryRoutersJSON, canaryDoneJSON, holdJSON),
+		Example:     `  firebreak canary deny iad/iad-1`,
 	}
 	release := &cobra.Command{
 		Use: "release REGION/WORKER", Short: "Send a held row to all proxies",
-		Long: `Send a held row to all proxies at once, at every router that holds it. If the row is
-bad, it hurts all of them. A wait after a wrong guess ends by itself.
+		Long: `Send a held row to all proxies immediately, at every router that holds it. If
+the row is bad, it can crash or hang all of them. If the proxies failed for
+another reason, you can also just wait: the hold clears automatically.
 
 A denied row is released only if --machine names it.`,
+		Annotations: jsonhelp.Section(canaryRoutersJSON, canaryDoneJSON, holdJSON),
 		Example: `  firebreak canary release iad/iad-1
   firebreak canary release iad/iad-1 --machine m-7`,
 	}
@@ -50,11 +62,12 @@ func canaryListCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
 		Use: "list", Short: "List the holds and the canaries of all routers", Args: cobra.NoArgs,
 		Long: `List the holds of all routers, and their proxies in the order in which they are
-chosen as canaries. A proxy is "ready", "late" (it did not answer in time) or "failed"
-(its own check fails). A proxy without a check is never a canary.
+chosen as canaries. A proxy is "ready", "late" (it did not answer in time) or
+"failed" (its own check fails). A proxy without a check is never a canary.
 
-Exit code 4: some routers did not answer.`,
-		Example: `  firebreak canary list`,
+Exits with 4 if some routers did not answer.`,
+		Annotations: jsonhelp.Section(canaryRoutersJSON, canaryProxiesJSON, holdJSON),
+		Example:     `  firebreak canary list`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			a, err := canary.List(c.Context(), e.client)
 			if err != nil {
@@ -124,10 +137,10 @@ func printCanaries(p *printer, a canary.Answer) error {
 func asDecision(e *env, c *cobra.Command, d canary.Decision) *cobra.Command {
 	c.Long += `
 
-Exit code 3: no router has such a hold. Exit code 4: some routers did not answer, and
-may still hold the row; run the command again.`
+Exits with 3 if no router has such a hold. Exits with 4 if some routers did not
+answer and may still hold the row: run the command again.`
 	id := c.Flags().String("machine", "",
-		"only the hold of this machine's row (default all of the worker that are not denied)")
+		"only the row of this machine (default: all held rows of the worker that are not denied)")
 	c.Args = cobra.ExactArgs(1)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		row, err := canary.ParseRow(args[0], *id)
@@ -177,3 +190,40 @@ func heldNames(name func(canary.Hold) string) lookUp {
 		return slices.Compact(out)
 	}
 }
+
+const canaryRoutersJSON = `
+complete | the list of routers is known, and all of them answered
+routers | one object for each router:
+  name, address |
+  error | why the request failed
+  older | it runs a release without canaries
+  off | canaries are disabled by no_canary
+  holds | a list of holds, described below
+`
+
+const canaryProxiesJSON = `
+Each router also has:
+canaries | one object for each proxy:
+  name | the name in its certificate
+  state | ready, late or failed; older routers also report barred
+  connections | number of its connections
+  answer_time_us | its usual response time
+  answer_within_ms | its time limit for a response
+  checks | it tests its proxy before it answers
+  failure | why its check fails
+`
+
+const canaryDoneJSON = `
+A router that had the hold also has:
+done | denied or released. Its holds are then only those that the command changed, as they were before
+`
+
+const holdJSON = `
+A hold:
+region, worker, machine, app | identify the row
+scope | what waits: app (in this region), or machine if the row is denied. Older routers also report worker, app-everywhere and region
+proxies | the proxies that received the row
+rows | number of rows that wait
+since_unix_ms | when the hold began
+denied | an operator has denied the row
+`

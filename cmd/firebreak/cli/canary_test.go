@@ -88,7 +88,7 @@ func TestCanaryCommandsExitWithTheirResult(t *testing.T) {
 		{"deny iad/w1 --json", exit.Partial, `"complete":false`},
 		{"deny w1", exit.Usage, "want REGION/WORKER"},
 		{"deny iad/", exit.Usage, "name is empty"},
-		{"deny iad/w1 --machine=", exit.Usage, "nothing in it"},
+		{"deny iad/w1 --machine=", exit.Usage, "--machine is empty"},
 		{"deny iad/w1 --machine=\x01", exit.Usage, "control character"},
 	} {
 		got := run(t, "", words("canary "+tt.line, flags...)...)
@@ -116,7 +116,7 @@ func TestCanaryListShowsHoldsAndWhoIsNotProtected(t *testing.T) {
 		!row(got.out, "r1", "edge", "ready", "3", "420µs", "250ms", "yes") || !row(got.out, "r1", "p1", "failed", `no; \\x1b\[2Jway`) || strings.Contains(got.out, "777µs") {
 		t.Error(got)
 	}
-	for _, want := range []string{"r1 has connections that share a certificate: edge (3 connections). ", "r2 has canaries switched off", "r3 is of an older release"} {
+	for _, want := range []string{"r1 has connections that share a certificate: edge (3 connections). ", "r2 has canaries switched off", "r3 runs an older release"} {
 		if !strings.Contains(got.err, want) {
 			t.Errorf("it does not say %q: %v", want, got)
 		}

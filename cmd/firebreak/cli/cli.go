@@ -1,11 +1,11 @@
 // Package cli implements the operator's commands. They query routers and nodes
-// over gRPC, and print tables, JSON or NDJSON. The JSON and the exit codes are
-// documented in docs/reference/cli.md, and scripts rely on them.
+// over gRPC, and print tables, JSON or NDJSON. Scripts rely on the JSON and the exit codes.
+// The help of each command documents its keys, and docs/reference/cli.md what all commands share.
 //
 // A command parses its flags, makes one call, and prints. The call goes to package client if it is
 // one request, and to a package below internal/ops otherwise. Each command has a file of its name.
 // All commands share these files:
-//   - cli, arguments, flags, completion: the command line
+//   - cli, arguments, flags, completion, help: the command line
 //   - format, output, coverage, trouble: what is printed
 //
 // The examples of commands have no addresses, because a context, a variable or a running
@@ -22,6 +22,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/configcmd"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/tlscmd"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
@@ -84,7 +85,7 @@ func Main(ctx context.Context, cfg Config) int {
 	return exit.Code(err)
 }
 
-// commands returns the commands of this package.
+// commands returns the commands of this package. Each also needs a place in commandGroups.
 func commands(e *env) []*cobra.Command {
 	return []*cobra.Command{
 		// These read the fleet.
@@ -107,13 +108,9 @@ func commands(e *env) []*cobra.Command {
 
 func (e *env) root(extra []*cobra.Command) *cobra.Command {
 	root := &cobra.Command{
-		Use:   "firebreak",
-		Short: "Which machines run where, across regions, in milliseconds",
-		Long: `Firebreak tells a whole fleet which machines run where, and keeps the problems of
-one region inside that region.
-
-Exit codes: 0 complete, 1 failed, 2 wrong usage or configuration, 3 not found, 4
-partial (some region is not covered), 5 no router or node answered, 6 denied.`,
+		Use:           "firebreak",
+		Short:         "Track which machines run where, across regions",
+		Long:          rootHelp,
 		Version:       e.version,
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -131,6 +128,8 @@ partial (some region is not covered), 5 no router or node answered, 6 denied.`,
 		help.Run, help.RunE = nil, runHelp // cobra's help command would exit with 0 for unknown commands
 	}
 	root.InitDefaultCompletionCmd()
+	groupCommands(root)
+	extendHelp(root)
 	e.prepare(root)
 	return root
 }
@@ -165,6 +164,7 @@ func (e *env) prepare(c *cobra.Command) {
 func versionCommand(e *env) *cobra.Command {
 	return e.withOutputFlag(&cobra.Command{
 		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
+		Annotations: jsonhelp.Section("version | the version of this program"),
 		RunE: func(*cobra.Command, []string) error {
 			return e.print(struct {
 				Version string `json:"version"`

@@ -86,7 +86,7 @@ func TestAsksTheRoleThatItNeeds(t *testing.T) {
 	f := newFleet(t)
 	node := f.ServeRegion(&fakeRegion{})
 	got := run(t, "", words("where web --router "+node, f.as(identity.Operator)...)...)
-	if got.code != 2 || !strings.Contains(got.err, "is a region, this command asks a router") {
+	if got.code != 2 || !strings.Contains(got.err, "is a region, but this command needs a router") {
 		t.Error(got)
 	}
 }
@@ -136,7 +136,7 @@ func TestAnotherGenerationThanARegionHasIsNotTaken(t *testing.T) {
 	f := newFleet(t)
 	addr := f.global(&fakeGlobal{has: &clusterpb.Generation{Number: 1, Bits: 0xabc}})
 	me := f.as(identity.Operator)
-	if got := run(t, "", words("region add iad --generation 2-0123456789abcdef --node "+addr, me...)...); got.code != 1 || !strings.Contains(got.err, "was not taken") {
+	if got := run(t, "", words("region add iad --generation 2-0123456789abcdef --node "+addr, me...)...); got.code != 1 || !strings.Contains(got.err, "was ignored") {
 		t.Error(got)
 	}
 	if got := run(t, "", words("region add iad --generation 1-0000000000000abc --node "+addr, me...)...); got.code != 0 {
@@ -198,7 +198,7 @@ func TestRegionAddPrintsTheConfigurationLine(t *testing.T) {
 	}
 }
 
-func TestStatusOfTheDevFederationCoversEveryNode(t *testing.T) {
+func TestStatusOfTheDevFleetCoversEveryNode(t *testing.T) {
 	f := newFleet(t)
 	op := f.Files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "dev"})
 	dev := devfile.Dev{Fleet: "acme", Operator: &devfile.Identity{Cert: op.Cert, Key: op.Key, CA: op.CA}, Nodes: []devfile.Node{
@@ -244,7 +244,7 @@ func TestStatusOfTheDevFederationCoversEveryNode(t *testing.T) {
 	if err := dev.Write(dir); err != nil {
 		t.Fatal(err)
 	}
-	if got := run(t, "", "schema", "status", "--dev", dir); got.code != 4 || !strings.Contains(got.out, "w1") || !strings.Contains(got.err, "not asked: iad/w2") {
+	if got := run(t, "", "schema", "status", "--dev", dir); got.code != 4 || !strings.Contains(got.out, "w1") || !strings.Contains(got.err, "not queried: iad/w2") {
 		t.Errorf("schema status without a node: %v", got)
 	}
 }
@@ -274,7 +274,7 @@ func TestConfigCheckSaysEverythingAtOnce(t *testing.T) {
 	if err := os.WriteFile(file, []byte(example), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := run(t, "", "config", "check", file); got.code != 0 || !strings.Contains(got.out, "is a good configuration of a region") {
+	if got := run(t, "", "config", "check", file); got.code != 0 || !strings.Contains(got.out, "is a valid configuration for a region") {
 		t.Errorf("the example: %v", got)
 	}
 	if err := os.WriteFile(file, []byte("regoin = \"iad\"\nfleet = 3\n"), 0o600); err != nil {
@@ -319,8 +319,8 @@ func TestPublishSaysWhatIsNotShown(t *testing.T) {
 	addr := f.ServeRegion(&fakeRegion{destroyed: []string{"m-7"}, hidden: []string{"m-8"}})
 	got := run(t, "", words("machine publish m-7 --app web --node "+addr, f.as(identity.Operator)...)...)
 	for _, want := range []string{
-		"not shown, as the id was destroyed: stop the machine, withdraw it, and start it with another id: m-7\n",
-		"not shown, as another worker took the machine over: stop it, or have this copy count with 'firebreak machine takeover ID': m-8\n",
+		"not shown, because the id was destroyed: stop the machine, withdraw it, and start it with another id: m-7\n",
+		"not shown, because another worker took the machine over: stop it, or make this copy the active one with 'firebreak machine takeover ID': m-8\n",
 	} {
 		if !strings.Contains(got.out, want) {
 			t.Errorf("%v, want %q", got, want)
@@ -332,7 +332,7 @@ func TestACallThatEndsWithItsTimeSaysHowToGiveItMore(t *testing.T) {
 	f := newFleet(t)
 	addr := f.ServeRegion(&fakeRegion{hangs: true})
 	got := run(t, "", words("machine list --timeout 2s --node "+addr, f.as(identity.Operator)...)...)
-	if got.code != 5 || !strings.Contains(got.err, "it did not answer in time: --timeout gives it longer") {
+	if got.code != 5 || !strings.Contains(got.err, "the request timed out: raise --timeout to wait longer") {
 		t.Error(got)
 	}
 }

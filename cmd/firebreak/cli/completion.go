@@ -119,7 +119,7 @@ func regionNames(ctx context.Context, c *client.Client) []string {
 	return out
 }
 
-// nodeNames lists the nodes of a dev federation by name. With another fleet, it
+// nodeNames lists the nodes of a dev fleet by name. With another fleet, it
 // lists the gateways that a router knows.
 func nodeNames(ctx context.Context, c *client.Client) []string {
 	var out []string

@@ -6,18 +6,20 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
 func contextCommand(e *env) *cobra.Command {
-	c := &cobra.Command{Use: "context", Short: "Named fleets with their addresses and certificates",
-		Long: `Store the addresses and certificates of fleets under names, and choose one. Other
+	c := &cobra.Command{Use: "context", Short: "Save the addresses and certificates of fleets under names",
+		Long: `Save the addresses and certificates of fleets under names, and choose one. Other
 commands then need no flags to find the fleet.
 
-Flags take precedence, then the variables FIREBREAK_ROUTER, _NODE, _SOCKET, _CERT,
-_KEY and _CA, then the context. The context "dev" is the federation of 'firebreak
-dev'.`}
+Flags take precedence, then the variables FIREBREAK_ROUTER, FIREBREAK_NODE,
+FIREBREAK_SOCKET, FIREBREAK_CERT, FIREBREAK_KEY and FIREBREAK_CA, then the
+context. The context "dev" is the fleet of 'firebreak dev'. Contexts are stored
+in $XDG_CONFIG_HOME/firebreak/contexts.toml.`}
 	c.AddCommand(contextListCommand(e), contextUseCommand(e), contextSetCommand(e), contextRemoveCommand(e))
 	return c
 }
@@ -32,6 +34,7 @@ type listedContext struct {
 func contextListCommand(e *env) *cobra.Command {
 	return e.withOutputFlag(&cobra.Command{
 		Use: "list", Short: "List the contexts", Args: cobra.NoArgs,
+		Annotations: jsonhelp.Section(contextListJSON),
 		RunE: func(*cobra.Command, []string) error {
 			all, err := client.ReadContexts()
 			if err != nil {
@@ -60,7 +63,7 @@ func contextListCommand(e *env) *cobra.Command {
 
 func contextUseCommand(e *env) *cobra.Command {
 	return &cobra.Command{
-		Use: "use CONTEXT", Short: "Choose the context that commands use without flags", Args: cobra.ExactArgs(1),
+		Use: "use CONTEXT", Short: "Choose the context that commands use by default", Args: cobra.ExactArgs(1),
 		Example: `  firebreak context use prod
   firebreak context use dev`,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -84,7 +87,7 @@ func contextUseCommand(e *env) *cobra.Command {
 func contextSetCommand(e *env) *cobra.Command {
 	var s client.Settings
 	c := &cobra.Command{
-		Use: "set CONTEXT", Short: "Make a context, or replace it", Args: cobra.ExactArgs(1),
+		Use: "set CONTEXT", Short: "Create or replace a context", Args: cobra.ExactArgs(1),
 		Example: `  firebreak context set prod --router router.example.net:7601 --cert me.pem --key me.key --ca ca.pem
   firebreak context use prod`,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -98,17 +101,17 @@ func contextSetCommand(e *env) *cobra.Command {
 			if err := all.Write(); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(e.out, "context %s is set; 'firebreak context use %s' chooses it\n", args[0], args[0])
+			_, err = fmt.Fprintf(e.out, "context %s is set; 'firebreak context use %s' makes it the default\n", args[0], args[0])
 			return err
 		},
 	}
 	f := c.Flags()
-	f.StringSliceVar(&s.Router, "router", nil, "host:port of a router; several are tried in turn")
+	f.StringSliceVar(&s.Router, "router", nil, "host:port of a router; if several are given, the first that answers is used")
 	f.StringVar(&s.Node, "node", "", "host:port of one region or global node")
 	f.StringVar(&s.Socket, "socket", "", "unix socket of the region node on this host")
-	f.StringVar(&s.Cert, "cert", "", "client certificate")
-	f.StringVar(&s.Key, "key", "", "key of the client certificate")
-	f.StringVar(&s.CA, "ca", "", "certificate authorities of the fleet")
+	f.StringVar(&s.Cert, "cert", "", "client certificate file")
+	f.StringVar(&s.Key, "key", "", "key file of the client certificate")
+	f.StringVar(&s.CA, "ca", "", "CA certificate file of the fleet")
 	return c
 }
 
@@ -136,3 +139,10 @@ func contextRemoveCommand(e *env) *cobra.Command {
 		},
 	}
 }
+
+const contextListJSON = `
+contexts | one object for each context:
+  name |
+  current | commands use it by default
+  router, node, socket, cert, key, ca | as given to 'context set'
+`

@@ -33,17 +33,17 @@ func (p *printer) warnUncovered(cs coverage.Entries) {
 	}
 }
 
-// warnSilent prints a note for each silent region. It returns an error with the
+// warnSilent prints a note for each region that does not answer. It returns an error with the
 // exit code for a partial answer, or nil if there are none.
 func (p *printer) warnSilent(all []coverage.Silent) error {
 	var names []string
 	for _, r := range all {
 		names = append(names, r.Region)
 		since := coverage.SinceText(time.Now(), r.AgeMS)
-		p.note("region %s is silent%s: what it has is not in this answer", r.Region, since)
+		p.note("region %s has not answered%s: its data is missing from this result", r.Region, since)
 	}
 	if len(names) == 0 {
 		return nil
 	}
-	return exit.With(exit.Partial, fmt.Errorf("the answer is partial: region %s is silent", strings.Join(names, ", ")))
+	return exit.With(exit.Partial, fmt.Errorf("the result is partial: region %s does not answer", strings.Join(names, ", ")))
 }

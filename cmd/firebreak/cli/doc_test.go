@@ -1,20 +1,23 @@
 package cli
 
 import (
-	"cmp"
 	"os"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/checkpointcmd"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/corrosion"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
-	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/ops/admission"
 	"github.com/firebreak-dev/firebreak/internal/ops/authority"
+	"github.com/firebreak-dev/firebreak/internal/ops/backup"
 	"github.com/firebreak-dev/firebreak/internal/ops/bootstrap"
 	"github.com/firebreak-dev/firebreak/internal/ops/bundle"
 	"github.com/firebreak-dev/firebreak/internal/ops/canary"
@@ -22,70 +25,148 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/load"
 	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 	"github.com/firebreak-dev/firebreak/internal/ops/query"
+	"github.com/firebreak-dev/firebreak/internal/ops/reseed"
 	"github.com/firebreak-dev/firebreak/internal/ops/rollout"
 	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	"github.com/firebreak-dev/firebreak/internal/ops/watch"
+	"github.com/firebreak-dev/firebreak/internal/ops/withheld"
+	"github.com/firebreak-dev/firebreak/internal/ops/worker"
 	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
-// documented returns the words between backquotes in the section on JSON, and in the
-// pages that it links to for values that several answers share.
-func documented(t *testing.T) map[string]bool {
-	t.Helper()
-	out := map[string]bool{}
-	for _, name := range []string{"cli", "coverage", "troubles"} {
-		data, err := os.ReadFile("../../../docs/reference/" + name + ".md")
+// results lists the types that each command prints as JSON.
+var results = map[string][]any{
+	"app list":           {listedApp{}},
+	"authority add":      {authority.Result{}},
+	"authority remove":   {authority.Result{}},
+	"authority status":   {authority.Status{}},
+	"authority use":      {authority.Result{}},
+	"canary deny":        {canary.Answer{}},
+	"canary list":        {canary.Answer{}},
+	"canary release":     {canary.Answer{}},
+	"checkpoint drill":   {backup.Restored{}},
+	"checkpoint list":    {backup.Chain{}},
+	"checkpoint restore": {backup.Restored{}},
+	"checkpoint verify":  {backup.Restored{}},
+	"context list":       {listedContext{}},
+	"debug":              {bundle.About{}},
+	"edge forget":        {forgotten{}},
+	"events":             {history.Change{}},
+	"exec":               {query.Executed{}},
+	"explain":            {explain.Answer{}},
+	"follow corrosion":   {corrosion.Event{}, corrosion.Comparison{}},
+	"import csv":         {load.Result{}},
+	"init":               {bootstrap.Result{}},
+	"join":               {joinAnswer{}},
+	"leave":              {hostLeft{}, admission.Left{}},
+	"machine destroy":    {machine.Destroyed{}},
+	"machine get":        {machine.Found{}},
+	"machine list":       {machine.Machine{}},
+	"machine move":       {machine.Written{}},
+	"machine publish":    {machine.Written{}},
+	"machine takeover":   {machine.Written{}},
+	"node verify":        {verifyAnswer{}},
+	"query":              {query.Answer{}},
+	"region add":         {addedRegion{}},
+	"region list":        {listedRegion{}},
+	"region reseed":      {reseed.Plan{}, reseed.Result{}},
+	"revoke":             {admission.Revoked{}},
+	"schema apply":       {rollout.Plan{}, rollout.Result{}},
+	"schema history":     {schemaChange{}},
+	"schema plan":        {rollout.Plan{}},
+	"schema status":      {rollout.Comparison{}},
+	"sql":                {shell.Result{}},
+	"status":             {survey.Process{}, trouble.Trouble{}, overview.Runway{}, release.Version{}, release.Wait{}},
+	"token create":       {admission.Created{}},
+	"token list":         {admission.Token{}},
+	"token revoke":       {revokedToken{}},
+	"wait":               {waitAnswer{}},
+	"watch":              {watch.Event{}, query.Event{}},
+	"where":              {whereAnswer{}},
+	"withheld list":      {withheld.Listing{}},
+	"withheld show":      {withheldCells{}},
+	"worker drain":       {worker.Remaining{}},
+	"worker evict":       {worker.Evicted{}},
+}
+
+// neverPrinted lists the keys of a shared type that a command leaves empty, so that JSON omits them.
+var neverPrinted = map[string][]string{
+	"canary deny":     {"canaries"},
+	"canary list":     {"done"},
+	"canary release":  {"canaries"},
+	"machine move":    {"taken"},
+	"machine publish": {"taken", "epoch", "next"},
+}
+
+func TestEveryKeyOfTheJSONIsInTheHelpOfItsCommand(t *testing.T) {
+	root := Tree(checkpointcmd.Command())
+	for path, values := range results {
+		c, rest, err := root.Find(strings.Fields(path))
+		if err != nil || len(rest) > 0 {
+			t.Fatalf("there is no command %q", path)
+		}
+		for _, v := range values {
+			for _, key := range jsonKeys(reflect.TypeOf(v), neverPrinted[path]) {
+				if !slices.Contains(jsonhelp.Keys(c), key) {
+					t.Errorf("the help of %s does not describe the key %s of %T", path, key, v)
+				}
+			}
+		}
+	}
+}
+
+func TestTheManualDescribesTheSharedKeys(t *testing.T) {
+	for page, keys := range map[string][]string{
+		"cli":      {"coverage", "complete", "points", "standing", "delayed_ms", "silent"},
+		"coverage": jsonKeys(reflect.TypeFor[coverage.Entry](), nil),
+	} {
+		data, err := os.ReadFile("../../../docs/reference/" + page + ".md")
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, section, _ := strings.Cut(string(data), "\n## JSON\n")
-		for _, span := range regexp.MustCompile("`[^`]+`").FindAllString(cmp.Or(section, string(data)), -1) {
-			for _, word := range regexp.MustCompile(`\w+`).FindAllString(span, -1) {
-				out[word] = true
-			}
-		}
-	}
-	return out
-}
-
-func TestEveryKeyOfTheJSONIsDocumented(t *testing.T) {
-	words := documented(t)
-	for _, v := range []any{
-		survey.Process{}, forgotten{}, trouble.Trouble{}, listedApp{}, listedContext{}, foundRegion{}, whereAnswer{}, explain.Answer{}, bundle.About{}, history.Change{}, query.Answer{}, coverage.Entry{}, machine.Machine{}, machine.Written{}, watch.Event{}, waitAnswer{}, withheldCells{}, verifyAnswer{}, canary.Answer{},
-		rollout.Plan{}, rollout.NodeStatus{}, rollout.Difference{}, rollout.Region{}, schemaChange{}, query.Executed{}, query.Event{}, shell.Result{}, load.Result{}, corrosion.Event{}, corrosion.Comparison{},
-		devfile.Dev{}, devfile.Node{}, bootstrap.Result{}, joinAnswer{}, hostLeft{},
-		admission.Created{}, admission.Left{}, authority.Status{}, authority.Result{}, overview.Runway{},
-	} {
-		for _, key := range jsonKeys(reflect.TypeOf(v)) {
-			if !words[key] {
-				t.Errorf("%T: key %s is not documented", v, key)
+		code := strings.Join(regexp.MustCompile("`[^`]+`").FindAllString(string(data), -1), " ")
+		for _, key := range keys {
+			if !slices.Contains(regexp.MustCompile(`\w+`).FindAllString(code, -1), key) {
+				t.Errorf("%s.md does not describe the key %s", page, key)
 			}
 		}
 	}
 }
 
-// jsonKeys lists the JSON keys of a struct and of the structs in it.
-func jsonKeys(typ reflect.Type) []string {
-	for typ.Kind() == reflect.Pointer || typ.Kind() == reflect.Slice {
-		typ = typ.Elem()
-	}
-	if typ.Kind() != reflect.Struct || typ == reflect.TypeFor[record.Value]() {
-		return nil
-	}
+// describedElsewhere lists the types whose keys a command's help does not repeat when they are nested.
+var describedElsewhere = []reflect.Type{
+	reflect.TypeFor[record.Value](),   // in cli.md
+	reflect.TypeFor[coverage.Entry](), // in coverage.md
+	reflect.TypeFor[history.Change](), // in the help of events
+}
+
+// jsonKeys lists the JSON keys of a struct and of the structs in it, without the keys in skip and
+// what is below them.
+func jsonKeys(typ reflect.Type, skip []string) []string {
 	var out []string
-	for i := range typ.NumField() {
-		f := typ.Field(i)
-		if !f.IsExported() && !f.Anonymous { // JSON leaves it out
+	for f := range typ.Fields() {
+		key := keyOf(f)
+		if key == "-" || slices.Contains(skip, key) || !f.IsExported() && !f.Anonymous {
 			continue
 		}
-		if key, _, _ := strings.Cut(f.Tag.Get("json"), ","); key != "" && key != "-" {
+		if key != "" {
 			out = append(out, key)
 		}
-		if f.Type != reflect.SliceOf(typ) { // a trouble has troubles
-			out = append(out, jsonKeys(f.Type)...)
+		inner := f.Type
+		for inner.Kind() == reflect.Pointer || inner.Kind() == reflect.Slice {
+			inner = inner.Elem()
+		}
+		// An alarm contains alarms, so the walk must not enter typ again.
+		if inner.Kind() == reflect.Struct && inner != typ && !slices.Contains(describedElsewhere, inner) {
+			out = append(out, jsonKeys(inner, skip)...)
 		}
 	}
 	return out
+}
+
+func keyOf(f reflect.StructField) string {
+	key, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+	return key
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/ops/timeline"
 	"github.com/firebreak-dev/firebreak/router/history"
@@ -13,15 +14,20 @@ func eventsCommand(e *env) *cobra.Command {
 	var q timeline.Query
 	c := e.withTargetFlags(&cobra.Command{
 		Use:   "events",
-		Short: "Show recent changes of the fleet, or follow new ones",
-		Long: `Show recent changes, the newest last: troubles and their ends, what operators did,
-apps that appeared in a region or left it, regions, and nodes. "!" marks problems.
+		Short: "Show recent events in the fleet, or follow new ones",
+		Long: `Show recent events, the newest last: alarms that were raised or cleared, actions
+of operators, apps that appeared in a region or left it, and state changes of
+regions and nodes. "!" marks problems.
 
-A router keeps a week of changes, also over its restarts. Without --since you get the
-last 1,000. If ten or more apps move at the same time, they count as one change.
+Each router keeps its own history for a week, also across restarts. Without
+--since, the last 1,000 events are shown. A note on standard error says if the
+history begins later than --since, or is missing events because it was full. The
+table omits a change of a node or region if an alarm says the same; --json
+prints both.
 
---follow continues with new changes until you interrupt it. If the router fails, it
+--follow prints new events until you interrupt it. If the router fails, it
 continues with another one.`,
+		Annotations: jsonhelp.Section(eventJSON),
 		Example: `  firebreak events --since 10m
   firebreak events --follow --region iad`,
 		Args: cobra.NoArgs,
@@ -32,11 +38,11 @@ continues with another one.`,
 		},
 	}, aRouter)
 	f := c.Flags()
-	f.StringVar(&q.App, "app", "", "only changes of this app")
-	f.StringVar(&q.Region, "region", "", "only changes of this region, and of its nodes")
+	f.StringVar(&q.App, "app", "", "only events of this app")
+	f.StringVar(&q.Region, "region", "", "only events of this region and its nodes")
 	cmdflag.Positive(f, &q.Since, "since", 0,
-		"only changes of the last 10m, 24h, 7d, … (default the last 1,000 changes)")
-	f.BoolVarP(&q.Follow, "follow", "f", false, "continue with new changes")
+		"only events within this time, such as 10m, 24h or 7d (default: the last 1,000 events)")
+	f.BoolVarP(&q.Follow, "follow", "f", false, "keep printing new events")
 	return c
 }
 
@@ -47,3 +53,41 @@ func printChange(p *printer, c history.Change) error {
 	}
 	return p.print(c, p.line("%s %s %s", timeline.Time(c.AtMS), mark, printable.Text(c.String())))
 }
+
+const eventJSON = `
+One event per line:
+number | increases, also across restarts, and may skip; each router has its own numbers
+at_unix_ms, region, name, text |
+good | false for a problem
+what | the type of event:
+ | alarm: an alarm is raised, changes its cause or severity, or spreads to another place; with good, it has cleared
+ | action: an operator has done something; name is the process that carried it out
+ | router: the router has started; without good, it could not read its history file
+ | region: a region is no longer covered, or is covered again
+ | node: the state of a node has changed
+ | app: an app has appeared in a region or left it
+ | apps: ten or more apps did so within a second
+apps | for app and apps: their names, up to 1 MiB
+since_unix_ms | for an alarm: when it began. For a router: when it was last known to run, which it records every 30 s
+
+An alarm adds:
+id, kind, severity, title | as in 'firebreak status'
+where | the first 64 places
+
+An action adds:
+who | the name in the caller's certificate; "local" on a node's unix socket, "http" on its JSON API
+verb | the action, here with the commands that cause it:
+ | evict: worker evict, leave
+ | drain, undrain: worker or region drain and undrain
+ | add, remove: region add, region remove
+ | release: region, canary or withheld release
+ | deny: canary deny
+ | discard: withheld discard
+ | reseed: region reseed
+ | schema: any change of a region's schema through the API
+ | destroy: machine destroy with an operator's certificate; on a socket or over HTTP it counts as a daemon's write
+ | forget: edge, router or global forget, leave
+ | token: token create; text has the token's id, never its secret
+ | revoke: revoke, leave, token revoke, token create --replace
+ | authority: authority add, use or remove
+`

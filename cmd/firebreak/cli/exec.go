@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/textfile"
 	"github.com/firebreak-dev/firebreak/internal/ops/query"
@@ -20,19 +21,22 @@ func execCommand(e *env) *cobra.Command {
 	var local bool
 	c := e.withNodeFlags(&cobra.Command{
 		Use:   "exec SQL [ARG...]",
-		Short: "Run statements that write, as one transaction",
-		Long: `Run statements that write, as one transaction: all of them take effect, or none.
-Separate them with semicolons. Each statement gets as many of the arguments as it
-has parameters, in order. An argument is null, {"blob":"hex"}, "quoted text", or
-plain text. It is a number only if it would be printed the same way: 3.20 is text,
-which the type of a column may convert to a number. In a calculation such as price *
-2 > ?, convert it: CAST(? AS REAL).
+		Short: "Run SQL statements that write, as one transaction",
+		Long: `Run SQL statements that write, as one transaction: all of them take effect, or
+none. Separate them with semicolons. Each statement consumes as many of the
+arguments as it has parameters, in order.
 
-A transaction may write 100,000 rows. Other nodes see one of up to 1,000 rows and
-1 MiB whole, and a larger one in parts.
+An argument is null, a number, {"blob":"hex"}, "quoted text", or plain text. It
+is a number only if it would be printed the same way: 3.20 is text, which the
+type of a column may convert to a number. In a calculation, convert it yourself
+with CAST(? AS REAL).
 
-The command prints the number of rows that each statement has changed, the rows of
-RETURNING, and the changesets that were written. 'firebreak wait' accepts these.`,
+A transaction may write 100,000 rows. Other nodes apply up to 1,000 rows and 1
+MiB atomically, and a larger transaction in parts.
+
+The command prints the number of rows that each statement changed, the rows of
+RETURNING, and the changesets that were written, which 'firebreak wait' accepts.`,
+		Annotations: jsonhelp.Section(execJSON, pointsJSON),
 		Example: `  firebreak exec --node iad/iad-1 "UPDATE parts SET stock = stock - 1 WHERE id = ?" a-12
   firebreak exec --node iad/iad-1 --file changes.sql`,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -57,7 +61,7 @@ RETURNING, and the changesets that were written. 'firebreak wait' accepts these.
 func readScript(in io.Reader, file string, args []string) (string, []string, error) {
 	if file == "" {
 		if len(args) == 0 {
-			return "", nil, errors.New("give the SQL, or --file")
+			return "", nil, errors.New("no SQL given: pass it as an argument, or with --file")
 		}
 		return args[0], args[1:], nil
 	}
@@ -71,7 +75,7 @@ func readScript(in io.Reader, file string, args []string) (string, []string, err
 	}
 	text, err := textfile.ReadAll(in)
 	if errors.Is(err, textfile.ErrTooLarge) {
-		err = fmt.Errorf("%w: one transaction is not a dump; 'firebreak import' writes the rows of a file in parts", err)
+		err = fmt.Errorf("%w: to load many rows, use 'firebreak import', which writes them in several transactions", err)
 	}
 	if err != nil {
 		return "", nil, fmt.Errorf("read %s: %w", file, err)
@@ -85,10 +89,10 @@ func flagError(c *cobra.Command, unknown *pflag.NotExistError) error {
 	switch {
 	case !strings.Contains(c.Use, "SQL") && !strings.Contains(c.Use, "SELECT"):
 	case unknown.GetSpecifiedShortnames() != "" && strings.Contains(c.Use, "ARG"):
-		return fmt.Errorf("%w: an argument that begins with - stands behind --: %s --node NODE SQL -- -5",
+		return fmt.Errorf("%w: put -- before arguments that start with -, as in: %s --node NODE SQL -- -5",
 			unknown, c.CommandPath())
 	case strings.ContainsAny(unknown.GetSpecifiedName(), " \t\n"):
-		return fmt.Errorf("SQL that begins with a comment stands behind --, after the flags: "+
+		return fmt.Errorf("put the flags and then -- before SQL that starts with a comment, as in: "+
 			"%s --node NODE -- '--comment …' (%w)", c.CommandPath(), unknown)
 	}
 	return unknown
@@ -110,3 +114,11 @@ func printExecuted(p *printer, done query.Executed) error {
 		return p.line("%s", done.Summary())()
 	})
 }
+
+const execJSON = `
+results | one object for each statement:
+  rows_affected |
+  columns, rows | the result of RETURNING
+changed | number of rows that are new or have different values
+delayed_ms | how long the write waited for its node's write budget
+`

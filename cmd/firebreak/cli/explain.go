@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
@@ -21,19 +22,20 @@ func explainCommand(e *env) *cobra.Command {
 	c := e.withTargetFlags(&cobra.Command{
 		Use:   "explain APP",
 		Short: "Explain which machines of an app get traffic, and why",
-		Long: `Explain which machines of an app get traffic, and why. The answer shows what each
-region answered, whether each machine is "routable" or why not, how old these facts
-are, and the next command for each problem. It also names the holds by which the
-router that answers keeps changes of the app from its proxies.
+		Long: `Explain which machines of an app get traffic, and why. The output shows what
+each region answered, whether each machine is routable or why not, how old this
+information is, and the next command for each problem. It also lists changes of
+the app that the queried router holds back from its proxies.
 
-Machines are listed in the order in which a proxy near that router tries them for
-the service http, or for the one that --service names. APP+TAG explains the traffic
-for the machines with a tag. Weights, tags, sources and the last result of each check
+Machines are listed in the order in which a proxy near that router tries them
+for the service http, or for --service. APP+TAG explains the traffic for the
+machines with a tag. Weights, tags, sources and the last result of each check
 are shown if machines have them.
 
-Exit codes are those of where.`,
-		Example: `  firebreak explain web`,
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+The exit codes are the same as for 'firebreak where'.`,
+		Annotations: jsonhelp.Section(explainJSON, coverageJSON, machineJSON, alarmJSON),
+		Example:     `  firebreak explain web`,
+		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			app, tag := endpoint.SplitTag(args[0])
 			if err := checkAppArgument(app); err != nil {
@@ -48,7 +50,7 @@ Exit codes are those of where.`,
 				return err
 			}
 			if len(a.Near) > 0 {
-				e.note("near that name: %s", strings.Join(a.Near, ", "))
+				e.note("apps with similar names: %s", strings.Join(a.Near, ", "))
 			}
 			return client.AnswerError(len(a.Machines) > 0, a.Complete)
 		},
@@ -80,12 +82,12 @@ func printExplanation(p *printer, a explain.Answer) error {
 		machines = append(machines, []string{m.ID, trouble.NodePath(m.Region, m.Worker), m.Because, since})
 		listed = append(listed, m.Machine)
 	}
-	directory := "no global node has answered it since its start"
+	directory := "no global node has answered since this router started"
 	if a.DirectoryAgeMS >= 0 {
 		age := coverage.AgeText(a.DirectoryAgeMS)
 		directory = "a global node confirmed its list of apps and regions " + age + " ago"
 	}
-	fmt.Fprintf(p.out, "%s, says router %s; %s.\n\n", a.Summary(time.Now()), a.Router, directory)
+	fmt.Fprintf(p.out, "%s, according to router %s; %s.\n\n", a.Summary(time.Now()), a.Router, directory)
 	if err := p.table([]string{"REGION", "MACHINES", "ROUTABLE", "BECAUSE", "AS OF"}, regions); err != nil {
 		return err
 	}
@@ -99,3 +101,20 @@ func printExplanation(p *printer, a explain.Answer) error {
 	}
 	return printAttention(p, a.Attention)
 }
+
+const explainJSON = `
+app, tag, service | what is explained
+router | the router that answered
+directory_age_ms | age of that router's directory
+regions | one object for each region:
+  region |
+  machines, routable | number of machines, and of routable ones
+  at_least | the minimum number of machines in the region's last report
+  because, age_ms | the explanation, and the age of the region's data
+machines | machines as described below, which also have:
+  traffic | proxies list it for the service
+  because, age_ms | the reason, and how long it has applied
+attention | alarms, as described below
+changes | for an app without machines: its recent events, as in 'firebreak events'
+near | for an app without machines: apps with similar names
+`

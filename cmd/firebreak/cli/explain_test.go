@@ -48,7 +48,7 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 	s.workers["ams"].says("publish slow --app web --address 10.0.0.2 --state starting", 0)
 	ask := words("explain web", s.flags...)
 	lines := [][]string{
-		{"1 of 4 machines of web get traffic, says router r1; a global node confirmed"},
+		{"1 of 4 machines of web get traffic, according to router r1; a global node confirmed"},
 		{"iad", "3", "1", "it answered", ".* ago"}, {"ams", "1", "0", "it answered"},
 		{"good", "iad/iad-1", "routable"}, {"bare", "iad/iad-1", "it has no address"}, {"slow", "ams/ams-1", "its state is starting"},
 		{"Started, and gets no traffic: iad/iad-1"}, {" *Machine bare, bare2: it has no address."}, {" *To see what comes next: firebreak machine get bare$"},
@@ -83,7 +83,7 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 	}
 
 	got = comesTo(t, func(o outcome) bool { return o.code == exit.NotFound }, words("explain wib", s.flags...)...)
-	if !strings.Contains(got.err, "near that name: web") {
+	if !strings.Contains(got.err, "apps with similar names: web") {
 		t.Errorf("an app that is not there: %v", got)
 	}
 
@@ -96,14 +96,14 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 
 	s.workers["ams"].stop()
 	comesTo(t, func(o outcome) bool {
-		return o.code == exit.Partial && row(o.out, "ams", "1 or more", "unknown", "it cannot be reached") && strings.Contains(o.out, "1 or more in ams, which is silent since ") &&
+		return o.code == exit.Partial && row(o.out, "ams", "1 or more", "unknown", "it cannot be reached") && strings.Contains(o.out, "1 or more in ams, which is unreachable since ") &&
 			row(o.out, " *Start its nodes: ams-1.") && row(o.out, " *If the region is closed for good: firebreak region remove ams$")
 	}, ask...)
 	watched, _ := begin(t, words("watch web", s.flags...)...) // the router keeps the machines of watched apps
 	reads(t, watched, "good")
 	s.workers["iad"].stop()
 	comesTo(t, func(o outcome) bool {
-		return o.code == exit.Partial && row(o.out, "iad", "3", "1", "what it said is old", ".* ago") && row(o.out, "good", "iad/iad-1", "routable, as its region was last heard")
+		return o.code == exit.Partial && row(o.out, "iad", "3", "1", "its last answer is out of date", ".* ago") && row(o.out, "good", "iad/iad-1", "routable, according to its region's last answer")
 	}, ask...)
 }
 

@@ -31,22 +31,22 @@ func (e *env) withTargetFlags(c *cobra.Command, kinds processKinds) *cobra.Comma
 func (e *env) addTargetFlags(c *cobra.Command, kinds processKinds) {
 	f, t := c.Flags(), &e.target
 	if kinds&aRouter != 0 {
-		f.StringSliceVar(&t.Router, "router", nil, "host:port of a router; several are tried in turn")
+		f.StringSliceVar(&t.Router, "router", nil, "host:port of a router; if several are given, the first that answers is used")
 	} else {
 		// Scripts pass the same flags to every command: see checkUnusedRouter.
 		f.StringSlice("router", nil, "")
 		f.Lookup("router").Hidden = true
 	}
 	if kinds&aNode != 0 {
-		f.StringVar(&t.Node, "node", "", "host:port of one region or global node, or region/name in a dev federation")
+		f.StringVar(&t.Node, "node", "", "host:port of one region or global node, or region/name in a dev fleet")
 		f.StringVar(&t.Socket, "socket", "", "unix socket of the region node on this host")
 	}
-	f.StringVar(&t.Cert, "cert", "", "client certificate")
-	f.StringVar(&t.Key, "key", "", "key of the client certificate")
-	f.StringVar(&t.CA, "ca", "", "certificate authorities of the fleet")
-	f.StringVar(&t.Context, "context", "", "named fleet to ask: see 'firebreak context'")
+	f.StringVar(&t.Cert, "cert", "", "client certificate file")
+	f.StringVar(&t.Key, "key", "", "key file of the client certificate")
+	f.StringVar(&t.CA, "ca", "", "CA certificate file of the fleet")
+	f.StringVar(&t.Context, "context", "", "name of a saved context to use: see 'firebreak context'")
 	f.StringVar(&t.Dev, "dev", "",
-		"directory of a dev federation (default $FIREBREAK_DEV, else firebreak/dev in $XDG_STATE_HOME)")
+		"directory of a dev fleet (default $FIREBREAK_DEV, else firebreak/dev in $XDG_STATE_HOME)")
 }
 
 // addTimeoutFlag adds the flag that limits the wait for an answer.
@@ -56,7 +56,7 @@ func (e *env) addTimeoutFlag(c *cobra.Command) {
 
 // withOutputFlag adds the flags that choose the output format.
 func (e *env) withOutputFlag(c *cobra.Command) *cobra.Command {
-	c.Flags().VarP(&e.format, "output", "o", "table, json or ndjson")
+	c.Flags().VarP(&e.format, "output", "o", "output format: table, json or ndjson")
 	cmdflag.Offer(c, "output", formats()...)
 	c.Flags().Var(jsonFlag{&e.format}, "json", "the same as -o json")
 	c.Flags().Lookup("json").NoOptDefVal = "true"

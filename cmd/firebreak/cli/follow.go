@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/corrosion"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -24,27 +25,49 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/textfile"
 )
 
-const followHelp = `Copy the rows of a Corrosion agent to a region (--from), or the region's rows to the
-agent (--to), and follow their changes until Ctrl-C. Both directions can run at once,
-at the same node. The command goes on after a restart of either side.
+const followHelp = `Copy the rows of a Corrosion agent to a region (--from), or the region's rows to
+the agent (--to), and follow their changes until Ctrl-C. Both directions can run
+at the same time. Run all followers of a region at one node, against one agent.
+The command needs both sides when it starts, and then survives a restart of
+either.
 
-The node remembers each row as both sides last agreed on it. The command replaces only
-that row. A row that someone else has written at the target is kept and named;
---once --overwrite lets the source win.
+The node remembers each row as both sides last agreed on it, and the command
+overwrites or deletes only that version. A row that someone else has written at
+the target is kept and reported as "held"; --once --overwrite lets the source
+win.
 
---from also adds the tables, columns and indexes that the region lacks, and drops
-none. For --to, Corrosion's schema files must have the tables.
+--from also creates the tables, columns and indexes that the region is missing,
+and never drops any. For --to, Corrosion's schema files must define the tables.
 
-Changes come from the source's stream. A sweep compares all rows after each connection
-and then periodically, and repairs what the stream has missed. It first saves each row
-that it deletes or overwrites to --undo-file; --restore writes such rows back. A sweep
-deletes nothing if the source's table is empty, or lacks more than ten rows and a tenth
-of the target's.
+Changes come from the source's stream. After each connection and then
+periodically, a sweep compares all rows and repairs what the stream has missed.
+A sweep deletes nothing if the source's table is empty, or is missing more than
+ten rows and a tenth of the target's rows; --once --allow-shrink overrides that.
 
---compare writes nothing. It lists the rows that still differ after --grace, and exits
-with 0 if there is none, else with 1. It also lists all that it has not compared.
+A sweep first saves each row that it deletes or overwrites to --undo-file, as a
+line of JSON. Changes from the stream are not saved. At 64 MiB the file is
+renamed to FILE.1, and 16 files are kept. If the file cannot be written, sweeps
+fail.
 
-docs/guides/from-corrosion.md has the steps of a move, and says how this was tested.`
+--restore writes such lines back to the target: with --to those with
+"side":"corrosion", with --from those with "side":"firebreak". Of several lines
+for a row, the last one from a sweep counts. A restore saves the rows that it
+changes with "by":"restore"; to undo it, restore only those lines.
+
+--compare writes nothing. It exits with 0 if everything that it compared is
+equal, with 5 if an agent does not answer, and with 1 if it finds:
+
+    - a row that differs for longer than --grace
+    - a table, column or row of Corrosion that Firebreak rejects or is missing
+    - rows for which the --where condition is NULL
+    - with --to: a row that was written at the node outside of --where, and
+      that Corrosion is missing
+
+A row that becomes equal within --grace counts as "in flight". Lines with "not
+compared" list rows that keep changing on both sides, data outside of --where
+and --tables, and data that only Firebreak has.
+
+docs/guides/from-corrosion.md has the steps of a migration.`
 
 // followFlags are the flags of follow corrosion that need parsing or choose its mode.
 type followFlags struct {
@@ -59,9 +82,10 @@ func followCommand(e *env) *cobra.Command {
 	var in followFlags
 	var cfg corrosion.Config
 	c := e.withNodeFlags(&cobra.Command{
-		Use:   "corrosion",
-		Short: "Copy the rows of a running Corrosion agent and their changes, or copy them back",
-		Long:  followHelp,
+		Use:         "corrosion",
+		Short:       "Continuously copy rows from or to a running Corrosion agent",
+		Annotations: jsonhelp.Section(followJSON),
+		Long:        followHelp,
 		Example: `  firebreak follow corrosion --from http://localhost:8080 --node iad/iad-1
   firebreak follow corrosion --from http://localhost:8080 --node iad/iad-1 --compare
   firebreak follow corrosion --to http://localhost:8080 --node iad/iad-1 --tables machines --where "machines: region = 'iad'"`,
@@ -80,22 +104,22 @@ func followCommand(e *env) *cobra.Command {
 	f.StringVar(&in.from, "from", "", "URL of the Corrosion agent to copy from")
 	f.StringVar(&in.to, "to", "", "URL of the Corrosion agent to copy to")
 	f.StringVar(&in.tokenFile, "token-file", "", "file with the bearer token of Corrosion's API")
-	f.StringVar(&in.caFile, "corrosion-ca", "", "certificate authorities for an https URL (default: those of this host)")
+	f.StringVar(&in.caFile, "corrosion-ca", "", "CA file for an https URL (default: the system's CAs)")
 	f.StringSliceVar(&in.tables, "tables", nil,
-		"tables, each NAME or NAME=NAME_IN_FIREBREAK (default: all that Corrosion replicates)")
+		"tables to copy, each NAME or NAME=NAME_IN_FIREBREAK (default: all that Corrosion replicates)")
 	f.StringArrayVar(&in.where, "where", nil, `only these rows of a table, on both sides: "TABLE: CONDITION" (repeatable)`)
 	cmdflag.Positive(f, &cfg.Every, "every", 30*time.Second, "pause between two sweeps, or two comparisons")
-	f.BoolVar(&in.once, "once", false, "sweep once and exit; with 1 if a difference is left")
+	f.BoolVar(&in.once, "once", false, "sweep once and exit; the exit code is 1 if a difference remains")
 	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false, "with --once: let the sweep delete any number of rows, and accept an agent that has lost data")
 	f.BoolVar(&cfg.Overwrite, "overwrite", false, "with --once: also replace rows that someone else has written at the target")
-	f.StringVar(&cfg.UndoFile, "undo-file", "", "file for the rows that sweeps replace (default: firebreak/follow-undo.ndjson in $XDG_STATE_HOME)")
-	f.StringVar(&in.restore, "restore", "", "write the rows in this file, which has lines of an undo file, back to the target and exit")
+	f.StringVar(&cfg.UndoFile, "undo-file", "", "file that saves the rows that sweeps overwrite or delete (default: firebreak/follow-undo.ndjson in $XDG_STATE_HOME)")
+	f.StringVar(&in.restore, "restore", "", "write the rows in this undo file back to the target, and exit")
 	f.BoolVar(&in.compare, "compare", false, "list the rows that differ, and write nothing")
 	f.StringSliceVar(&in.agents, "agents", nil, "with --compare: URLs of the cluster's other agents, to compare with each")
 	cmdflag.Positive(f, &cfg.Grace, "grace", 5*time.Second, "with --compare: how long a row may differ")
 	f.DurationVar(&in.period, "for", 0, "with --compare: repeat it for this long, and add up the time that rows differ")
 	f.UintVar(&in.limit, "limit", 100, "with --compare: how many rows of a table to list")
-	group := &cobra.Command{Use: "follow", Short: "Keep tables equal to those of another system"}
+	group := &cobra.Command{Use: "follow", Short: "Keep tables in sync with Corrosion"}
 	group.AddCommand(c)
 	return group
 }
@@ -104,15 +128,15 @@ func (f followFlags) checkMode(c *cobra.Command) error {
 	changed := c.Flags().Changed
 	switch {
 	case changed("restore") && (f.restore == "" || f.compare || f.once || changed("tables") || changed("where")):
-		return errors.New("--restore writes all rows of a file: choose its lines with grep, and leave out --once, --compare, --tables and --where")
+		return errors.New("--restore writes all rows of a file: select its lines with grep, and omit --once, --compare, --tables and --where")
 	case f.compare && (changed("once") || changed("allow-shrink") || changed("overwrite")):
-		return errors.New("--compare writes nothing: leave out --once, --allow-shrink and --overwrite")
+		return errors.New("--compare writes nothing: omit --once, --allow-shrink and --overwrite")
 	case !f.once && changed("overwrite"):
-		return errors.New("--overwrite would apply at every restart: add --once, or leave it out")
+		return errors.New("--overwrite would apply at every restart: add --once, or omit it")
 	case !f.once && changed("allow-shrink"):
-		return errors.New("--allow-shrink would apply at every restart: add --once, or leave it out")
+		return errors.New("--allow-shrink would apply at every restart: add --once, or omit it")
 	case !f.compare && (changed("grace") || changed("for") || changed("limit") || changed("agents")):
-		return errors.New("--agents, --grace, --for and --limit belong to --compare: add it, or leave them out")
+		return errors.New("--agents, --grace, --for and --limit require --compare: add it, or omit them")
 	}
 	return nil
 }
@@ -120,7 +144,7 @@ func (f followFlags) checkMode(c *cobra.Command) error {
 // fill sets the fields of cfg that need parsing or files.
 func (f followFlags) fill(cfg *corrosion.Config, timeout time.Duration) (err error) {
 	if (f.from == "") == (f.to == "") {
-		return errors.New("give one direction: --from URL copies from Corrosion, --to URL to it")
+		return errors.New("give one direction: --from URL copies from Corrosion, --to URL copies to Corrosion")
 	}
 	cfg.Back = f.to != ""
 	agent := corrosion.AgentConfig{URL: cmp.Or(f.from, f.to), Timeout: timeout}
@@ -131,7 +155,7 @@ func (f followFlags) fill(cfg *corrosion.Config, timeout time.Duration) (err err
 		}
 		agent.Token = strings.TrimSpace(text)
 		if agent.Token == "" || strings.ContainsFunc(agent.Token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-			return fmt.Errorf("--token-file: %s must hold the token and nothing else", f.tokenFile)
+			return fmt.Errorf("--token-file: %s must contain only the token", f.tokenFile)
 		}
 	}
 	if f.caFile != "" {
@@ -141,7 +165,7 @@ func (f followFlags) fill(cfg *corrosion.Config, timeout time.Duration) (err err
 		}
 		agent.Roots = x509.NewCertPool()
 		if !agent.Roots.AppendCertsFromPEM(pem) {
-			return fmt.Errorf("--corrosion-ca: %s holds no certificate in PEM format", f.caFile)
+			return fmt.Errorf("--corrosion-ca: %s contains no certificate in PEM format", f.caFile)
 		}
 	}
 	for _, url := range f.agents {
@@ -183,7 +207,7 @@ func follow(ctx context.Context, e *env, in followFlags, cfg corrosion.Config) e
 		return nil
 	})
 	if ctx.Err() != nil && errors.Is(result, context.Canceled) {
-		return errors.New("interrupted before the end")
+		return errors.New("interrupted before it finished")
 	}
 	return cmp.Or(err, result)
 }
@@ -200,7 +224,7 @@ func defaultUndoFile(p *printer) string {
 	if err != nil {
 		return ""
 	}
-	p.note("$XDG_STATE_HOME cannot be written, so sweeps save rows in %s: name a lasting file with --undo-file", filepath.Join(dir, name))
+	p.note("$XDG_STATE_HOME cannot be written, so sweeps save rows in %s: choose a permanent file with --undo-file", filepath.Join(dir, name))
 	return filepath.Join(dir, name)
 }
 
@@ -213,7 +237,7 @@ func restoreRows(ctx context.Context, cfg corrosion.Config, path string) error {
 	return corrosion.Restore(ctx, cfg, file)
 }
 
-// printFollowEvent prints one line of progress. A follower goes on if nobody reads it.
+// printFollowEvent prints one line of progress. A follower continues if nobody reads it.
 func printFollowEvent(p *printer, ev corrosion.Event) {
 	_ = p.print(ev, p.line("%s %s", time.Now().UTC().Format(time.TimeOnly), printable.Line(ev.String())))
 }
@@ -271,3 +295,31 @@ func printComparison(p *printer, c corrosion.Comparison) error {
 	}
 	return err
 }
+
+const followJSON = `
+One event per line:
+event | schema, progress, swept, changes, refused, held, problem, retry or note
+table, text |
+
+The events swept and changes add:
+rows | number of rows at the source
+written, deleted | number of rows since the last such line
+refused | number of rows that the target still rejects
+held | number of rows that are kept at the target
+
+With --compare (with --for, ndjson prints each comparison, and json the last):
+equal | no lasting difference and no problem was found; it says nothing about not_compared
+problems, not_compared | lists of:
+  table, text |
+  rows | present if the entry counts rows
+tables | one object for each table:
+  table, key_columns, corrosion_rows, firebreak_rows |
+  agent | present with --agents
+  in_flight | number of rows that differed only briefly
+  lasting | number of rows that still differ
+  differences | the oldest of the lasting ones:
+    key |
+    missing_in | corrosion or firebreak
+    columns | the columns that differ
+    for_ms | time since the command first saw the row differ
+`

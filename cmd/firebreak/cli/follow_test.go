@@ -118,7 +118,7 @@ func TestFollowUsesHTTPSAndAToken(t *testing.T) {
 	m.run(6, "--from", nil, "--corrosion-ca")
 	flags := words("--once --corrosion-ca", m.node.File("ca.pem", string(m.agent.Authority())))
 	m.run(6, "--from", flags, "--token-file")
-	m.run(2, "--from", append(flags, "--token-file", m.node.File("token", "two words")), "the token and nothing else")
+	m.run(2, "--from", append(flags, "--token-file", m.node.File("token", "two words")), "must contain only the token")
 	m.run(0, "--from", append(flags, "--token-file", m.node.File("token", "secret\n")), "create table hosts")
 }
 
@@ -130,11 +130,11 @@ func TestFollowExplainsWrongUsage(t *testing.T) {
 		"Corrosion has no such table": {"--tables", "nosuch"},
 		"name each table once":        {"--tables", "hosts,ports=hosts"},
 		"one SQL condition":           {"--where", "hosts: 0) OR (1"},
-		"join both with AND":          {"--where", "hosts: 1", "--where", "hosts: 2"},
+		"combine the two with AND":    {"--where", "hosts: 1", "--where", "hosts: 2"},
 		"--compare writes nothing":    {"--compare", "--once"},
-		"belong to --compare":         {"--grace", "1s"},
+		"require --compare":           {"--grace", "1s"},
 		"--overwrite would apply":     {"--overwrite"},
-		"choose its lines":            {"--restore", "f", "--once"},
+		"select its lines":            {"--restore", "f", "--once"},
 		"--restore: open":             {"--restore", "nosuch"},
 		`--agents "b"`:                {"--compare", "--agents", "b"},
 		"add --once":                  {"--allow-shrink"},

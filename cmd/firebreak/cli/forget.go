@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -20,18 +21,21 @@ func rosterCommand(e *env, role, example string) *cobra.Command {
 	noun, note := role, ""
 	if role == trouble.RoleGlobal {
 		noun = "global node"
-		note = "\n\nThis is for a global node that the others have never known. For any other, use\n'worker evict'."
+		note = "\n\nUse this only for a global node that the other global nodes have never seen.\nOtherwise, use 'firebreak worker evict'."
 	}
-	c := &cobra.Command{Use: role, Short: "Take " + noun + "s out of the roster"}
+	c := &cobra.Command{Use: role, Short: "Stop expecting " + noun + "s that are permanently gone"}
 	c.AddCommand(e.withTargetFlags(&cobra.Command{
-		Use: "forget NAME", Short: "Stop expecting one that will not come back",
-		Long: `Stop expecting one that will not come back, so that its silence is no trouble any more.
-NAME is the name in its certificate. One router is told, and tells the others. If the
-` + noun + ` comes back after all, it is expected again.` + note + `
+		Use: "forget NAME", Short: "Remove a dead " + noun + " from the roster",
+		Long: `Remove a process that will not come back from the roster, the list of processes
+that should run. Its absence then no longer raises an alarm.
 
-Exit code 1: it runs. 3: it is not expected.`,
-		Example: "  firebreak " + role + " forget " + example,
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+NAME is the name in its certificate. The command tells one router, which tells
+the others. If the process does come back, it is added to the roster again.` + note + `
+
+Exits with 1 if the process is running, and with 3 if it is not in the roster.`,
+		Annotations: jsonhelp.Section("role, name | the process that was removed from the roster"),
+		Example:     "  firebreak " + role + " forget " + example,
+		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error { return forget(c.Context(), e, role, args[0]) },
 	}, aRouter))
 	return c

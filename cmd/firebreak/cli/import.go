@@ -8,27 +8,28 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/load"
 )
 
 const importHelp = `
-The tables must be there: 'firebreak schema apply' makes them. Rows are written
-as INSERT … ON CONFLICT DO UPDATE, in transactions of at most 1,000 rows and
-1 MiB, which is what one changeset holds: the import is not one transaction. A
-row that is there as it is is no write, so an import that was interrupted is
-started again.
+The tables must exist: 'firebreak schema apply' creates them. Rows are written
+with INSERT … ON CONFLICT DO UPDATE, in transactions of at most 1,000 rows and 1
+MiB, so the import is not atomic. Rows that already have the same values are not
+written again, so you can simply repeat an interrupted import.
 
-The file is read twice. First every row that the table cannot take is told, with
-its line, the column and the reason; if there are more than --max-refused, nothing
-is written. Then the others are written, and the node may refuse more of them: for a
-CHECK, a STRICT table, or because another worker owns the row. So --max-refused 0
-ends at the first row that is refused, and what was written before it stays. Exit
-code 1: some were refused, or it ended before all was read.
-`
+The file is read twice. The first pass reports every row that the table cannot
+accept, with its line, column and reason. If there are more than --max-refused,
+nothing is written. The second pass writes the other rows. The node may reject
+more of them: because of a CHECK or a STRICT table, or because another worker
+owns the row. So --max-refused 0 stops at the first rejected row, and rows that
+were written before it stay.
+
+Exits with 1 if some rows were rejected, or if the import stopped early.`
 
 func importCommand(e *env) *cobra.Command {
-	c := &cobra.Command{Use: "import", Short: "Write rows of a file into tables of a region node", Args: cobra.NoArgs,
+	c := &cobra.Command{Use: "import", Short: "Import rows from a file into tables of a region node", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
 	c.AddCommand(importSQLite(e), importCorrosion(e), importCSV(e), importNDJSON(e))
 	return c
@@ -45,7 +46,7 @@ func withImporter(e *env, im *load.Importer, c *cobra.Command) *cobra.Command {
 	}
 	e.withNodeFlags(c)
 	c.Flags().BoolVar(&im.DryRun, "dry-run", false, "read and check everything, write nothing")
-	c.Flags().Int64Var(&im.MaxRefused, "max-refused", 1000, "stop after more refused rows than this")
+	c.Flags().Int64Var(&im.MaxRefused, "max-refused", 1000, "stop if more than this number of rows are rejected")
 	return c
 }
 
@@ -66,12 +67,14 @@ func importSQLite(e *env) *cobra.Command {
 	var only []string
 	c := withImporter(e, &im, &cobra.Command{
 		Use: "sqlite FILE", Short: "Import tables of an SQLite database",
-		Long: `Import tables of an SQLite database, in the order of their keys, values as they
-are stored. The file is read as of one moment and not changed. It may be a copy of a
-node's database: machines are left out, as their workers publish them.
+		Long: `Import tables of an SQLite database in the order of their keys, with the values
+as they are stored. The command reads a consistent snapshot and does not change
+the file. The file may be a checkpoint of a node's database: machines are
+skipped, because their workers publish them.
 ` + importHelp,
-		Args:    cobra.ExactArgs(1),
-		Example: `  firebreak import sqlite --node iad/iad-1 --table parts old.db`,
+		Annotations: jsonhelp.Section(importJSON),
+		Args:        cobra.ExactArgs(1),
+		Example:     `  firebreak import sqlite --node iad/iad-1 --table parts old.db`,
 		RunE: func(c *cobra.Command, args []string) error {
 			return im.SQLite(c.Context(), args[0], only)
 		},
@@ -85,16 +88,17 @@ func importCorrosion(e *env) *cobra.Command {
 	var only []string
 	c := withImporter(e, &im, &cobra.Command{
 		Use: "corrosion FILE", Short: "Import the replicated tables of a Corrosion database",
-		Long: `Import the replicated tables of a Corrosion database, which have a __crsql_clock
-table. Internal tables of Corrosion and cr-sqlite are omitted. The file lacks rows
-that its nodes were still exchanging. Tables that were local to one node are listed,
-and imported if --table names them. Stop the agent first; 'firebreak follow corrosion'
-copies from one that runs (see docs/guides/from-corrosion.md).
+		Long: `Import the replicated tables of a Corrosion database: those with a __crsql_clock
+table. Internal tables of Corrosion and cr-sqlite are skipped. Rows that the
+agent had not received yet are missing from the file. Tables that were local to
+one node are listed, and imported if --table names them.
 
-This was tried on a file that the real agent wrote, and took all its rows.
+Stop the agent first. To copy from a running agent, use
+'firebreak follow corrosion' (see docs/guides/from-corrosion.md).
 ` + importHelp,
-		Args:    cobra.ExactArgs(1),
-		Example: `  firebreak import corrosion --node iad/iad-1 --dry-run corrosion.db`,
+		Annotations: jsonhelp.Section(importJSON),
+		Args:        cobra.ExactArgs(1),
+		Example:     `  firebreak import corrosion --node iad/iad-1 --dry-run corrosion.db`,
 		RunE: func(c *cobra.Command, args []string) error {
 			return im.Corrosion(c.Context(), args[0], only)
 		},
@@ -111,21 +115,23 @@ func importCSV(e *env) *cobra.Command {
 	c := withImporter(e, &im, &cobra.Command{
 		Use: "csv FILE --table TABLE", Short: "Import comma-separated values",
 		Long: `Import comma-separated values (RFC 4180) in the order of the file; - is standard
-input. The file may be compressed with gzip, and may be in UTF-16. Its first line
-names the columns, unless --columns does. Commas, tabs, semicolons or bars may
-separate the fields; the names or the number of columns show which.
+input. The file may be compressed with gzip, and may be in UTF-16. Its first
+line names the columns, unless you give --columns. The separator (comma, tab,
+semicolon or bar) is detected from the names or the number of columns.
 
-The type of its column decides how each field is read. In numeric columns, true and
-false are 1 and 0, and thousands may be grouped. t and f, and Excel's words in other
-languages, are 1 and 0 if the column has only such words. \N is NULL. So is an empty
-field, except in a NOT NULL column, where it is the empty text. "" is always the
-empty text. x'00ff' is a blob. 'firebreak sql -o csv' uses the same format.
+The type of its column decides how each field is read. In numeric columns, true
+and false are 1 and 0, and numbers may have thousands separators. t and f, and
+Excel's words in other languages, are 1 and 0 if the column has only such words.
+\N is NULL. An empty field is also NULL, except in a NOT NULL column, where it
+is the empty text. "" is always the empty text. x'00ff' is a blob.
+'firebreak sql -o csv' uses the same format.
 
-If a file can be read in two ways (1.200 may be 1200), it is refused before anything
-is written. The error names the option that decides.
+An ambiguous file (1.200 may mean 1200) is rejected before anything is written.
+The error names the flag that resolves it.
 ` + importHelp,
-		Args:    cobra.ExactArgs(1),
-		Example: `  firebreak import csv --node iad/iad-1 --table parts parts.csv`,
+		Annotations: jsonhelp.Section(importJSON),
+		Args:        cobra.ExactArgs(1),
+		Example:     `  firebreak import csv --node iad/iad-1 --table parts parts.csv`,
 		RunE: func(c *cobra.Command, args []string) error {
 			var errs [2]error
 			format.Separator, errs[0] = parseCharacter("separator", strings.ReplaceAll(separator, `\t`, "\t"), "")
@@ -141,8 +147,8 @@ is written. The error names the option that decides.
 	})
 	c.Flags().StringVar(&table, "table", "", "table that receives the rows; required")
 	c.Flags().StringArrayVar(&format.Null, "null", nil,
-		"text that means NULL, unless it is quoted (repeatable; default a field without text)")
-	c.Flags().StringSliceVar(&format.Columns, "columns", nil, "the columns, if the first line does not name them")
+		"text that means NULL, unless it is quoted (repeatable; default: a field without text)")
+	c.Flags().StringSliceVar(&format.Columns, "columns", nil, "column names, if the first line does not have them")
 	c.Flags().StringVar(&separator, "separator", "", "character between the fields (default: detected)")
 	c.Flags().StringVar(&decimal, "decimal", "", "decimal mark of numbers, . or , (default: detected)")
 	c.Flags().BoolVar(&literal, "literal-quotes", false,
@@ -167,17 +173,20 @@ func importNDJSON(e *env) *cobra.Command {
 	var im load.Importer
 	var table string
 	c := withImporter(e, &im, &cobra.Command{
-		Use: "ndjson FILE --table TABLE", Short: "Import JSON objects, one a line",
-		Long: `Import one JSON object per line, in the order of the file; - is standard input. The
-file may be compressed with gzip, and may be in UTF-16. The output of 'firebreak sql
--o ndjson' and 'firebreak query -o ndjson' for a SELECT is accepted too. Keys are
-column names. A missing column keeps its value, or gets its default. Values are as
-in docs/reference/cli.md ({"blob":"hex"}). Other objects and lists are stored as
-their JSON text; true and false are 1 and 0. Text in a numeric column must be a
-number without a comma.
+		Use: "ndjson FILE --table TABLE", Short: "Import JSON objects, one per line",
+		Long: `Import one JSON object per line, in the order of the file; - is standard input.
+The file may be compressed with gzip, and may be in UTF-16. The output of
+'firebreak sql -o ndjson' and 'firebreak query -o ndjson' for a SELECT is
+accepted too.
+
+Keys are column names. A missing column keeps its value, or gets its default.
+Values are encoded as in docs/reference/cli.md, such as {"blob":"hex"}. Other
+objects and lists are stored as their JSON text; true and false are 1 and 0.
+Text in a numeric column must be a number without a comma.
 ` + importHelp,
-		Args:    cobra.ExactArgs(1),
-		Example: `  firebreak import ndjson --node iad/iad-1 --table parts parts.ndjson`,
+		Annotations: jsonhelp.Section(importJSON),
+		Args:        cobra.ExactArgs(1),
+		Example:     `  firebreak import ndjson --node iad/iad-1 --table parts parts.ndjson`,
 		RunE: func(c *cobra.Command, args []string) error {
 			return im.NDJSON(c.Context(), load.File{Path: args[0], Stdin: e.in, Table: table})
 		},
@@ -185,3 +194,13 @@ number without a comma.
 	c.Flags().StringVar(&table, "table", "", "table that receives the rows; required")
 	return c
 }
+
+const importJSON = `
+One line for each table:
+table, dry_run |
+rows | number of rows that were read
+written | number of rows that are now in the table
+changed | number of written rows that are new or different
+refused | number of rejected rows
+replaced | number of rows that were followed by another with the same key
+`

@@ -56,7 +56,7 @@ func TestAnswersOfQueryCanBeImported(t *testing.T) {
 		t.Errorf("%v\nholds %s\nwant %s", got, n.rows(all), want)
 	}
 	part := strings.Replace(whole, `"complete":true`, `"complete":false`, 1)
-	if got := n.run(part, "import", "ndjson", "-", "--table", "machines"); got.code != 1 || !strings.Contains(got.err, "not complete") {
+	if got := n.run(part, "import", "ndjson", "-", "--table", "machines"); got.code != 1 || !strings.Contains(got.err, "is partial") {
 		t.Errorf("a part of an answer: %v", got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/ops/authority"
 	"github.com/firebreak-dev/firebreak/internal/ops/bootstrap"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
@@ -19,17 +20,22 @@ func initCommand(e *env) *cobra.Command {
 	var timeout time.Duration
 	cfg := bootstrap.Config{Note: e.noteText}
 	c := e.withOutputFlag(&cobra.Command{
-		Use: "init --fleet FLEET", Short: "Make this host the first of a new fleet",
-		Long: `Make this host the first of a new fleet. init makes the authority in
-/etc/firebreak/authority, an operator's certificate for a year, and a context with the
-fleet's name. It starts a global node and a router, with --region also a region node,
-and waits until they are ready. Without systemd, or with --dir, it prints the commands
-that start them. With --region, the flags of sources work as for 'firebreak join'.
+		Use: "init --fleet FLEET", Short: "Create a new fleet, with this host as its first host",
+		Long: `Create a new fleet, with this host as its first host. init creates the
+certificate authority (CA) in /etc/firebreak/authority, an operator certificate
+that is valid for a year, and a context with the fleet's name. It starts a
+global node and a router, with --region also a region node, and waits until they
+are ready. Without systemd, or with --dir, it prints the commands that start
+them.
 
-Running it again finishes what is left, and otherwise changes nothing.
+With --region, the flags --files, --docker, --consul and --nomad work as for
+'firebreak join'.
 
-After the loss of all global hosts, run it with the fleet's --authority and without
---region. While a global node is left, add others with 'firebreak join' instead.`,
+Running init again finishes any remaining steps, and otherwise changes nothing.
+
+If all global hosts are lost, run it with the fleet's --authority and without
+--region. If a global node remains, add others with 'firebreak join' instead.`,
+		Annotations: jsonhelp.Section(initJSON, rolesJSON),
 		Example: `  firebreak init --fleet acme
   firebreak init --fleet acme --region iad --dir acme --address 127.0.0.1`,
 		Args: cobra.NoArgs,
@@ -53,8 +59,8 @@ After the loss of all global hosts, run it with the fleet's --authority and with
 	f := c.Flags()
 	f.StringVar(&cfg.Fleet, "fleet", "", "name of the fleet")
 	f.StringVar(&cfg.Region, "region", "", "also make this host a worker of this region")
-	f.StringVar(&cfg.Authority, "authority", "", "directory of an existing authority to use")
-	flags.Add(c, "keep all files below this directory, and use no unit")
+	f.StringVar(&cfg.Authority, "authority", "", "directory of an existing certificate authority to use")
+	flags.Add(c, "keep all files below this directory, and do not use systemd")
 	addSourceFlags(c, &cfg.Sources)
 	cmdflag.Positive(f, &cfg.TTL, "ttl", authority.DefaultTTL, "how long the certificates of processes are valid")
 	cmdflag.Positive(f, &timeout, "timeout", hostTimeout, "how long to wait until the processes are ready")
@@ -66,15 +72,15 @@ func printInit(p *printer, r bootstrap.Result) error {
 	if err := printRoles(p, r.Roles); err != nil {
 		return err
 	}
-	fmt.Fprintf(p.out, "\nThe context %s has your operator's certificate, %s.\n", r.Context, r.Operator)
-	fmt.Fprintf(p.out, "It is in %s, so run further commands as the same user; if you used sudo, with sudo.\n",
+	fmt.Fprintf(p.out, "\nThe context %s has your operator certificate, %s.\n", r.Context, r.Operator)
+	fmt.Fprintf(p.out, "It is stored in %s, so run further commands as the same user (with sudo, if you used it).\n",
 		r.ContextFile)
 	if r.Page != "" {
-		fmt.Fprintf(p.out, "The fleet's page is at %s on this host.\n", r.Page)
+		fmt.Fprintf(p.out, "The fleet's status page is at %s on this host.\n", r.Page)
 	}
 	if r.AuthorityKey != "" {
-		fmt.Fprintf(p.out, "Move the authority's key to a safe place off this host: %s\n"+
-			"The fleet runs without it. You need it for a new operator, and if all global hosts are lost.\n",
+		fmt.Fprintf(p.out, "Move the CA key to a safe place off this host: %s\n"+
+			"The fleet runs without it. You need it to add an operator, and if all global hosts are lost.\n",
 			r.AuthorityKey)
 	}
 	region := "REGION"
@@ -83,5 +89,13 @@ func printInit(p *printer, r bootstrap.Result) error {
 			region = role.Region
 		}
 	}
-	return p.line("\nNext, make a token for more hosts: firebreak token create --region %s", region)()
+	return p.line("\nNext, create a token for more hosts: firebreak token create --region %s", region)()
 }
+
+const initJSON = `
+fleet, context | their names
+context_file | path of the file with the context
+operator | path of the operator certificate
+authority_key | path of the CA key; absent once the key has been moved off the host
+page | URL of the router's status page
+`

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/ops/join"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -30,30 +31,61 @@ func joinCommand(e *env) *cobra.Command {
 	var timeout time.Duration
 	c := e.withOutputFlag(&cobra.Command{
 		Use: "join [TOKEN]", Short: "Join this host to a fleet",
-		Long: `Join this host to a fleet, in the role of a token from 'firebreak token create'. The
-token is the argument, or in --token-file, or in $FIREBREAK_TOKEN; - reads standard
-input. Other users of the host can see an argument.
+		Long: `Join this host to a fleet, in the role of a token from 'firebreak token create'.
+Pass the token as the argument, in --token-file, or in $FIREBREAK_TOKEN; - reads
+standard input. Other users of the host can see an argument.
 
-join gets a certificate, writes /etc/firebreak/ROLE.toml, starts the unit, and waits
-until the process is ready. It names a port that is blocked. Without systemd, or with
---dir, it prints the command that starts the process.
+join gets a certificate, writes /etc/firebreak/ROLE.toml, starts the systemd
+unit, and waits until the process is ready. Without systemd, or with --dir, it
+prints the command that starts the process.
 
-Running it again changes nothing, needs no token, and repeats the checks. If the
-certificate has expired or was revoked, the host joins again and keeps its file and
-its data. A ROLE.toml that you wrote stays as it is: only the certificate is replaced,
-and the old one comes back if the process does not become ready.
+join checks that the role's ports are free before it uses the token. It then
+checks that the process reaches the global nodes, its peers and the routers, and
+that they reach it. A blocked port is an error if the role cannot work without
+it, and otherwise a warning. After --timeout join fails, but the process keeps
+trying.
 
---files, --docker, --consul and --nomad also turn on the role worker, which publishes
-what runs on this host. They need a region's token, or none if the host has a region
-node. join sets their keys in /etc/firebreak/worker.toml, keeps its other lines, restarts
-the role, and says whether each source answers. Service files are on from the start.
-Addresses, tokens and certificates come from $DOCKER_HOST, $CONSUL_HTTP_ADDR,
-$CONSUL_HTTP_TOKEN, $NOMAD_TOKEN and the other usual variables. join copies tokens and
-certificates to /etc/firebreak/worker; run it again when they change.
+Running join again changes nothing, needs no token, and repeats the checks. If
+the certificate has expired or was revoked, the host joins again with a new
+token, and keeps its configuration and data. A ROLE.toml that you wrote stays
+unchanged: only the certificate is replaced, and the old one is restored if the
+process does not become ready.
 
-Exit code 1: a port is in use, or the process is not ready in time. 2: the token is
-damaged, or does not fit this host's file. 5: no global node answered. 6: the token or
-the name was refused.`,
+--files, --docker, --consul and --nomad also enable the worker daemon, which
+publishes what runs on this host. They need a token for a region, or none if the
+host already has a region node. Each of them also enables --files. Without a
+value, a flag uses the first of these:
+
+    --files   worker.toml, /etc/firebreak/services
+    --docker  $DOCKER_HOST, worker.toml, /var/run/docker.sock,
+              /run/podman/podman.sock
+    --consul  $CONSUL_HTTP_ADDR with $CONSUL_HTTP_SSL, worker.toml,
+              127.0.0.1:8500 (8501 with TLS)
+    --nomad   $NOMAD_ADDR, worker.toml, 127.0.0.1:4646
+
+An address in a variable must be a unix socket or belong to this host; a flag
+accepts any address. join copies these tokens and certificates to
+/etc/firebreak/worker, so run it again when they change:
+
+    --consul  $CONSUL_HTTP_TOKEN or $CONSUL_HTTP_TOKEN_FILE, $CONSUL_CACERT,
+              $CONSUL_CLIENT_CERT, $CONSUL_CLIENT_KEY
+    --nomad   $NOMAD_TOKEN, $NOMAD_CACERT, $NOMAD_CLIENT_CERT,
+              $NOMAD_CLIENT_KEY
+
+The TLS variables are ignored for http:// and unix:// addresses. sudo passes
+variables on only with -E.
+
+join sets the keys of the sources in /etc/firebreak/worker.toml, keeps its other
+lines, restarts the daemon, and reports whether each source answers. For
+--docker it also gives the daemon's unit access to the socket.
+
+Exit codes:
+
+    1  a port is in use, or the process is not ready in time
+    2  the token is malformed, or does not match this host's configuration
+    5  no global node answered
+    6  the token or the name was rejected`,
+		Annotations: jsonhelp.Section(rolesJSON),
 		Example: `  firebreak join --token-file /run/secrets/firebreak-token
   firebreak join - --name w7 --address 198.51.100.7
   firebreak join --docker --consul=https://127.0.0.1:8501`,
@@ -80,9 +112,9 @@ the name was refused.`,
 			return e.print(joinAnswer{roles}, func() error { return printRoles(&e.printer, roles) })
 		},
 	})
-	flags.Add(c, "keep all files below this directory, and use no unit")
+	flags.Add(c, "keep all files below this directory, and do not use systemd")
 	addSourceFlags(c, &sources)
-	c.Flags().StringVar(&file, "token-file", "", "file with the token")
+	c.Flags().StringVar(&file, "token-file", "", "file that contains the join token")
 	cmdflag.Positive(c.Flags(), &timeout, "timeout", hostTimeout, "how long to wait until the process is ready")
 	return c
 }
@@ -95,7 +127,7 @@ func processName(role config.Role, region, name string) string {
 	case config.RoleRegion:
 		return fmt.Sprintf("node %s of region %s", name, region)
 	case config.RoleWorker:
-		return "the role worker"
+		return "the worker daemon"
 	case config.RoleGlobal:
 		return "global node " + name
 	}
@@ -125,10 +157,21 @@ func printRoles(p *printer, roles []join.Result) error {
 		}
 	}
 	if len(commands) > 0 {
-		fmt.Fprintln(p.out, "\nNo unit was started. Run this under a supervisor, or in the background:")
+		fmt.Fprintln(p.out, "\nNo systemd unit was started. Run this under a supervisor, or in the background:")
 	}
 	for _, command := range commands {
 		fmt.Fprintln(p.out, "  "+command)
 	}
 	return nil
 }
+
+const rolesJSON = `
+roles | one object for each role on this host:
+  role, fleet, region, name, address, warnings |
+  config | path of its configuration file
+  changed | it got a new certificate or address; for the worker daemon, a new file
+  ready | it runs and has passed the checks. If false, no unit runs it
+  run | if it is not ready: the command that starts it
+  sources | only for the worker daemon:
+    name, answers |
+`

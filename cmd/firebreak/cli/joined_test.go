@@ -33,7 +33,7 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 		t.Errorf("token revoke repeats the token: %v", got)
 	}
 	late := f.enroll(f.newHost("region", "late"), first.out)
-	f.ends(0, commandAfter(t, fmt.Sprint(late), "revoked: make another with: "), "to region iad")
+	f.ends(0, commandAfter(t, fmt.Sprint(late), "revoked: create a new token with: "), "to region iad")
 	f.ends(0, "token list", "revoked", "1 of 1")
 
 	for _, name := range []string{"w1", "w2", "w3"} {
@@ -67,7 +67,7 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 	f.sees(says("m1"), "machine list --node "+w2)
 	f.ends(exit.Failed, "leave w1", "1 machines", "--allow-shrink")
 	f.ends(exit.Failed, "leave w1 --wait 1s", "is draining", "1 machines")
-	f.ends(0, "leave w1 --allow-shrink", "iad/w1 has left; 1 machines went with it", "token revoke", "still runs")
+	f.ends(0, "leave w1 --allow-shrink", "iad/w1 has left; 1 machines were removed with it", "token revoke", "still runs")
 	f.ends(0, "leave w1", "iad/w1 has left")
 	f.ends(exit.Failed, "leave iad/w2", "last gateway")
 
@@ -79,7 +79,7 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 	f.isCalmWith(3)
 
 	f.ends(exit.Failed, "revoke operator/me", "your own name")
-	f.ends(0, "revoke operator/alice", "for good", "CHECK THE SPELLING")
+	f.ends(0, "revoke operator/alice", "permanently", "CHECK THE SPELLING")
 	alice := *f
 	alice.operator = f.install(identity.ID{Role: identity.Operator, Name: "alice"}, t.TempDir())
 	alice.sees(func(o outcome) bool { return o.code == exit.Denied }, "region list")
@@ -101,11 +101,11 @@ func TestTheAuthorityIsReplacedAfterAGlobalNodeWasStolen(t *testing.T) {
 	edge := f.join("--role edge", "e1")
 	f.isCalmWith(5)
 	got := f.ends(0, "revoke g1", "global/g1 is revoked")
-	if says("only global/g1 itself")(got) || says("get no revocations")(got) || !says("has the fleet's issuing key")(got) {
+	if says("only global/g1 itself")(got) || says("receive no revocations")(got) || !says("has the fleet's issuing key")(got) {
 		t.Errorf("revoke: %v", got)
 	}
 
-	f.ends(0, "revoke g1 --hand-made", "made by hand for spiffe://acme/global/node/g1")
+	f.ends(0, "revoke g1 --hand-made", "manually issued certificate for spiffe://acme/global/node/g1")
 	f.ends(0, "revoke operator/gone", "is revoked")
 
 	old, next := f.authority, filepath.Join(f.Dir, "next")
@@ -122,7 +122,7 @@ func TestTheAuthorityIsReplacedAfterAGlobalNodeWasStolen(t *testing.T) {
 	refused := f.ends(exit.Failed, "authority remove "+old+" --dir "+next+" --force", "your own certificate")
 	f.does(commandAfter(t, refused.err, "first run: "))
 	for range 2 {
-		f.ends(0, "authority remove "+old+" --dir "+next, "4 processes that have joined refuse it")
+		f.ends(0, "authority remove "+old+" --dir "+next, "4 processes that have joined reject it")
 	}
 	f.ends(0, "authority status", "4 of 4", "issues, your certificate", "for 1m0s")
 	for _, path := range []string{f.operator.CA, w1.files().CA, edge.files().CA} {
@@ -172,12 +172,12 @@ func TestGlobalNodesOfAnEarlierReleaseSayWhatToDo(t *testing.T) {
 func TestTokenCommandsRefuseBadInputAndRepeatNoSecret(t *testing.T) {
 	flags := append(newFleet(t).as(identity.Operator), "--node", fleettest.Nowhere(t))
 	for line, want := range map[string]string{
-		"token create":                                    "give --region",
+		"token create":                                    "use --region",
 		"token create --role edge --region iad":           "not both",
 		"token create --region IAD!":                      "IAD!",
-		"token create --region iad --replace w1 --uses 2": "leave out --uses",
-		"token revoke fb1_secretsecret":                   "cut short",
-		"token revoke secretsecretsecret more":            "neither a token nor an id",
+		"token create --region iad --replace w1 --uses 2": "omit --uses",
+		"token revoke fb1_secretsecret":                   "truncated",
+		"token revoke secretsecretsecret more":            "neither a token nor a token id",
 		"revoke a/b/c/d":                                  "want NAME",
 	} {
 		if got := run(t, "", words(line, flags...)...); got.code != exit.Usage || !says(want)(got) || says("secretsecret")(got) {

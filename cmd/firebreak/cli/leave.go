@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/admission"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
@@ -20,25 +21,40 @@ func leaveCommand(e *env) *cobra.Command {
 	var cfg admission.LeaveConfig
 	var role, dir string
 	c := e.withTargetFlags(&cobra.Command{
-		Use: "leave [NAME]", Short: "Take this host or another out of the fleet",
-		Long: `Take a host out of the fleet, whether it is gone or still runs. NAME is as for 'revoke'.
-The command drains a worker that answers, revokes the certificate, and then evicts
-the worker or global node, or forgets the router or edge. It revokes nothing before
-all checks have passed. If it stops halfway, run it again.
+		Use: "leave [NAME]", Short: "Remove this host or another from the fleet",
+		Long: `Remove a host from the fleet, whether it is dead or still running. NAME is as
+for 'firebreak revoke'. The command drains a worker that answers, revokes the
+certificate, and then evicts the worker or global node, or forgets the router or
+edge. It revokes nothing until all checks have passed. If it stops halfway, run
+it again.
 
-A worker with machines is refused. --wait drains it and waits while you move them;
---allow-shrink lets them go with it.
+The command refuses to remove:
 
-Without NAME, this host leaves with each role that has joined, or with --role. That
-needs no operator's certificate. It also stops and disables the unit, and removes the
-keys, a global node's issuing key too, and the configuration file. The data stays; a
-later join renames its directory and begins anew. With --force it leaves even if the
-fleet does not answer, or refuses its certificate.
+    - a worker that has machines. --wait drains it and waits while you move
+      them; --allow-shrink removes them too, so that they get no traffic
+    - the last gateway of a region, the last router or the last global node,
+      unless you add --force
 
-The role worker stops and leaves with its node; its service files stay. --role worker
-turns off only that role, and withdraws the machines of its sources.
+Without NAME, this host leaves with every role that has joined, or only with
+--role. That needs no operator certificate. It also stops and disables the
+systemd unit, and deletes the configuration file and the keys, including a
+global node's issuing key. The data stays; a later join renames its directory to
+ROLE.left-TIME and starts empty. With --force, the host leaves even if the fleet
+does not answer or rejects its certificate.
 
-Exit code 1: it has machines, or --force is needed. 3: NAME is unknown.`,
+With global/NAME, the issuing key stays on that host: erase its disk, or replace
+the certificate authority.
+
+The worker daemon stops and leaves with its node; its service files stay. --role
+worker disables only the daemon, and with --allow-shrink withdraws the machines
+of its sources.
+
+For a process that did not join with a token, use 'worker evict',
+'router forget' or 'edge forget' instead.
+
+Exits with 1 if the worker has machines or --force is needed, and with 3 if NAME
+is unknown.`,
+		Annotations: jsonhelp.Section(leaveJSON, revokeJSON),
 		Example: `  firebreak leave iad/iad-3 --allow-shrink
   firebreak leave edge/edge-iad-1
   firebreak leave --role region --wait 10m`,
@@ -49,19 +65,19 @@ Exit code 1: it has machines, or --force is needed. 3: NAME is unknown.`,
 				return leaveThisHost(c, e, role, dir, cfg)
 			case role != "" || dir != "":
 				return exit.With(exit.Usage,
-					errors.New("--role and --dir are for this host: leave out NAME, or the flag"))
+					errors.New("--role and --dir apply only to this host: omit NAME, or omit these flags"))
 			}
 			return leaveByName(c.Context(), e, args[0], cfg)
 		},
 	}, aRouter|aNode)
 	f := c.Flags()
 	f.BoolVar(&cfg.Force, "force", false,
-		"also take out the last gateway of a region, the last router or the last global node")
+		"also remove the last gateway of a region, the last router or the last global node")
 	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false,
-		"take the worker out even if it has machines; they get no traffic any more")
+		"remove the worker even if it has machines; they no longer get traffic")
 	cmdflag.Positive(f, &cfg.Wait, "wait", 0, "drain the worker, and wait at most this long for its machines to move")
 	cmdflag.OptionalRole(c, &role)
-	f.StringVar(&dir, "dir", "", "without NAME: the directory with which this host has joined")
+	f.StringVar(&dir, "dir", "", "without NAME: the --dir that this host used to join")
 	return c
 }
 
@@ -72,13 +88,13 @@ func leaveByName(ctx context.Context, e *env, name string, cfg admission.LeaveCo
 		return err
 	}
 	if left.Machines > 0 {
-		err = e.print(left, e.line("%s has left; %d machines went with it", left.Name, left.Machines))
+		err = e.print(left, e.line("%s has left; %d machines were removed with it", left.Name, left.Machines))
 	} else {
 		err = e.print(left, e.line("%s has left", left.Name))
 	}
 	noteRemains(&e.printer, left.Revoked)
 	if left.Ran {
-		e.note("its process still runs, and is refused: stop it on its host")
+		e.note("its process still runs, but the fleet rejects it: stop it on its host")
 	}
 	return err
 }
@@ -92,7 +108,7 @@ func leaveThisHost(c *cobra.Command, e *env, role, dir string, flags admission.L
 	for _, flag := range []string{"router", "node", "socket", "cert", "context", "dev"} { // a script has lost its NAME
 		if c.Flags().Changed(flag) {
 			return exit.With(exit.Usage,
-				fmt.Errorf("NAME is missing: without it this host leaves, and --%s has no use", flag))
+				fmt.Errorf("NAME is missing: --%s applies only when you remove another host by its NAME", flag))
 		}
 	}
 	cfg := join.LeaveConfig{Force: flags.Force, AllowShrink: flags.AllowShrink, Wait: flags.Wait, Note: e.noteText}
@@ -119,7 +135,7 @@ func printHostLeft(p *printer, l host.Layout, all []join.Left) error {
 	for _, left := range all {
 		text := processName(left.Role, left.Region, left.Name) + " has left"
 		if left.Machines > 0 {
-			text += fmt.Sprintf("; %d machines went with it", left.Machines)
+			text += fmt.Sprintf("; %d machines were removed with it", left.Machines)
 		}
 		if len(left.Kept) > 0 {
 			text += "; still on this host: " + strings.Join(left.Kept, ", ")
@@ -133,3 +149,15 @@ func printHostLeft(p *printer, l host.Layout, all []join.Left) error {
 	}
 	return nil
 }
+
+const leaveJSON = `
+Without NAME:
+roles | one object for each role that has left:
+  role, region, name, warnings |
+  machines | number of machines that were removed with it
+  kept | the paths that stay on the host
+
+With NAME:
+machines | number of machines that were removed with it
+ran | its process answered, and must still be stopped
+`

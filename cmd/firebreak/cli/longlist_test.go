@@ -23,7 +23,7 @@ func TestAListOfMachinesThatWasPrintedIsReadBack(t *testing.T) {
 	foreign := strings.ReplaceAll(printed, `"worker":"iad-1"`, `"worker":"iad-2"`)
 	for _, command := range []string{"reconcile", "publish"} {
 		got := run(t, printed+foreign, "machine", command, "-f", "-", "--socket", w.socket)
-		if got.code != 0 || !strings.Contains(got.out, "0 changed, 2 unchanged") || !strings.Contains(got.err, "2 machines of other workers are left out") {
+		if got.code != 0 || !strings.Contains(got.out, "0 changed, 2 unchanged") || !strings.Contains(got.err, "skipping 2 machines of other workers") {
 			t.Errorf("%s: %v\n%s", command, got, printed)
 		}
 	}
@@ -56,7 +56,7 @@ func TestARegionThatIsSilentHidesNoOther(t *testing.T) {
 		}})
 		for line, want := range map[string]string{"schema status": "iad", "withheld list": "aabb"} {
 			got := run(t, "", append(words(line+" --router "+router), f.as(identity.Operator)...)...)
-			if got.code != 4 || !strings.Contains(got.out, want) || !strings.Contains(got.err, "region fra is silent since ") {
+			if got.code != 4 || !strings.Contains(got.out, want) || !strings.Contains(got.err, "region fra has not answered since ") {
 				t.Errorf("%s: %v", line, got)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
@@ -20,7 +21,7 @@ import (
 )
 
 func machineCommand(e *env) *cobra.Command {
-	c := &cobra.Command{Use: "machine", Short: "Publish, hand over, withdraw and list machines"}
+	c := &cobra.Command{Use: "machine", Short: "List, publish, move and withdraw machines"}
 	c.AddCommand(publishCommand(e), takeoverCommand(e), moveCommand(e), withdrawCommand(e), destroyCommand(e),
 		reconcileCommand(e), confirmCommand(e), machineListCommand(e), machineGetCommand(e))
 	return c
@@ -41,12 +42,12 @@ func (m *machineFlags) register(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVarP(&m.file, "file", "f", "", "NDJSON file with one machine per line")
 	f.StringVar(&m.one.App, "app", "", "app of the machine")
-	f.StringVar(&m.one.State, "state", "started", "starting, started or stopping")
+	f.StringVar(&m.one.State, "state", "started", "state of the machine: starting, started or stopping")
 	f.StringSliceVar(&m.one.Addresses, "address", nil, "IP address of the machine")
-	f.StringSliceVar(&m.ports, "port", nil, "port on which it serves, such as 80, 53/udp or http=80/tcp")
+	f.StringSliceVar(&m.ports, "port", nil, "port on which the machine serves, such as 80, 53/udp or http=80/tcp")
 	f.StringVar(&m.one.Image, "image", "", "image that the machine runs")
-	f.IntVar(&m.weight, "weight", trait.DefaultWeight, "its share of the traffic, up to 65535; 0 means no new traffic")
-	f.StringArrayVar(&m.one.Tags, "tag", nil, "tag by which proxies can select it; repeat the flag for several")
+	f.IntVar(&m.weight, "weight", trait.DefaultWeight, "the machine's share of the traffic, up to 65535; 0 means no new traffic")
+	f.StringArrayVar(&m.one.Tags, "tag", nil, "tag by which proxies can select the machine (repeatable)")
 	cmdflag.Offer(c, "state", "starting", "started", "stopping")
 }
 
@@ -64,12 +65,12 @@ func (m *machineFlags) onlyState(c *cobra.Command) bool {
 // list returns the machines of the file, or the one that the flags describe.
 func (m *machineFlags) list(c *cobra.Command, args []string) (machine.List, error) {
 	if (m.file == "") == (len(args) == 0) {
-		return machine.List{}, exit.With(exit.Usage, errors.New("give a machine's id, or -f FILE"))
+		return machine.List{}, exit.With(exit.Usage, errors.New("give either a machine ID or -f FILE"))
 	}
 	if m.file != "" {
 		if i := slices.IndexFunc(oneFlags, c.Flags().Changed); i >= 0 {
 			return machine.List{}, exit.With(exit.Usage,
-				fmt.Errorf("--%s is for one machine by its ID: with --file the lines say it", oneFlags[i]))
+				fmt.Errorf("--%s cannot be combined with --file: set the value in the lines of the file", oneFlags[i]))
 		}
 		return machine.ReadFile(m.file, c.InOrStdin())
 	}
@@ -97,20 +98,24 @@ func publishCommand(e *env) *cobra.Command {
 	c := e.withNodeFlags(&cobra.Command{
 		Use:   "publish -f FILE | publish ID --app APP",
 		Short: "Add or update machines of a worker",
-		Long: `Add machines of the node's worker, or replace them completely. FILE has one JSON
-object per line ("-" is standard input). If a line is invalid, the error names it
-and nothing is sent.
+		Long: `Add machines to the node's worker, or replace existing ones completely. FILE has
+one JSON object per line ("-" is standard input), with the keys worker, id, app,
+state, why, services, addresses, image, resources, metadata, health, weight and
+tags: see 'firebreak machine list --help'. state defaults to "started"; weight
+and tags replace the values in metadata. If a line is invalid, the error names
+it and nothing is sent.
 
-Up to 1,000 machines and 1 MiB are one transaction: readers see all of them or none.
-A longer list, of at most 100,000 machines, is checked first and then written in
-several transactions; --timeout applies to each thousand machines. If writing stops
-early, with exit code 4, publish the list again: machines that are already written
-stay as they are.
+Up to 1,000 machines and 1 MiB are one transaction: readers see all of them or
+none. A longer list, of at most 100,000 machines, is checked first and then
+written in several transactions; --timeout applies to each thousand machines. If
+writing stops early, with exit code 4, publish the list again: machines that are
+already written stay unchanged.
 
-The output of 'machine list -o ndjson' is accepted too. Machines of other workers in
-it are ignored.`,
-		Example: `  firebreak machine publish m-7 --app web --address 10.0.0.7 --port http=8080 --node iad/iad-1`,
-		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+The output of 'machine list -o ndjson' is accepted too. Machines of other
+workers in it are ignored.`,
+		Annotations: jsonhelp.Section(writtenJSON, pointsJSON),
+		Example:     `  firebreak machine publish m-7 --app web --address 10.0.0.7 --port http=8080 --node iad/iad-1`,
+		Args:        cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			list, err := flags.list(c, args)
 			if err != nil {
@@ -139,7 +144,8 @@ func withdrawCommand(e *env) *cobra.Command {
 	var missing bool
 	c := e.withNodeFlags(&cobra.Command{
 		Use: "withdraw ID... | --missing", Short: "Remove machines from a worker",
-		Example: `  firebreak machine withdraw m-7 --node iad/iad-1`,
+		Annotations: jsonhelp.Section(writtenJSON, pointsJSON),
+		Example:     `  firebreak machine withdraw m-7 --node iad/iad-1`,
 		Args: func(c *cobra.Command, ids []string) error {
 			if missing {
 				return nil
@@ -150,7 +156,7 @@ func withdrawCommand(e *env) *cobra.Command {
 		RunE: func(c *cobra.Command, ids []string) error {
 			reason, ok := withdrawReasons[why]
 			if !ok {
-				return exit.With(exit.Usage, fmt.Errorf("why %q: want withdrawn, destroyed or failed", why))
+				return exit.With(exit.Usage, fmt.Errorf("--why %q: want withdrawn, destroyed or failed", why))
 			}
 			for _, id := range ids {
 				if err := fleet.MachineID(id).Check(); err != nil {
@@ -167,13 +173,13 @@ func withdrawCommand(e *env) *cobra.Command {
 				if err := printWritten(&e.printer, w); err != nil || missing || len(w.Unknown) != len(ids) {
 					return err
 				}
-				return exit.With(exit.NotFound, errors.New("this worker runs none of them"))
+				return exit.With(exit.NotFound, errors.New("this worker runs none of these machines"))
 			})
 		},
 	})
-	c.Flags().StringVar(&why, "why", "withdrawn", "withdrawn, destroyed (the id does not start again for 24 hours, "+
-		"and longer while a worker claims it) or failed (never started)")
-	c.Flags().BoolVar(&missing, "missing", false, "the machines that stay although their source no longer lists them")
+	c.Flags().StringVar(&why, "why", "withdrawn", "reason: withdrawn, destroyed (the id cannot be reused for 24 hours, "+
+		"or longer while a worker claims it) or failed (it never started)")
+	c.Flags().BoolVar(&missing, "missing", false, "withdraw the machines that are kept although their source no longer lists them")
 	cmdflag.Offer(c, "why", "withdrawn", "destroyed", "failed")
 	return c
 }
@@ -183,7 +189,8 @@ func reconcileCommand(e *env) *cobra.Command {
 	var shrink bool
 	c := e.withNodeFlags(&cobra.Command{
 		Use: "reconcile -f FILE", Short: "Replace the list of a worker's machines", Args: cobra.NoArgs,
-		Example: `  firebreak machine reconcile -f machines.ndjson --node iad/iad-1`,
+		Annotations: jsonhelp.Section(writtenJSON, pointsJSON),
+		Example:     `  firebreak machine reconcile -f machines.ndjson --node iad/iad-1`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if file == "" {
 				return exit.With(exit.Usage, errors.New("give the full list with -f FILE"))
@@ -201,21 +208,22 @@ func reconcileCommand(e *env) *cobra.Command {
 	})
 	c.Flags().StringVarP(&file, "file", "f", "", "NDJSON file with one machine per line: all machines of this worker")
 	c.Flags().BoolVar(&shrink, "allow-shrink", false,
-		"allow an empty list, one that ends more than half, or one that takes addresses of running machines")
+		"allow an empty list, one that removes more than half of the machines, or one that reuses addresses of running machines")
 	return c
 }
 
 func confirmCommand(e *env) *cobra.Command {
 	return e.withNodeFlags(&cobra.Command{
 		Use: "confirm", Short: "Confirm that a worker's listed machines are running", Args: cobra.NoArgs,
-		Long: `Confirm that all machines that the node lists for its worker are running, and no
-others. Nothing is written: the node stops asking for a full list, and hand-overs
-that waited for one continue. This command is for people; a worker's daemon sends
-its own list.
+		Long: `Confirm that the machines that the node lists for its worker are running, and no
+others. Nothing is written: the node stops requesting a full list, and handovers
+that waited for one continue. Use this on a worker without a daemon; a daemon
+sends its own list.
 
-The command prints the machines. If one of them is not running: firebreak machine
-withdraw ID.`,
-		Example: `  firebreak machine confirm --node iad/iad-1`,
+The command prints the machines. If one of them is not running, remove it with
+'firebreak machine withdraw ID'.`,
+		Annotations: jsonhelp.Section(confirmJSON, machineJSON),
+		Example:     `  firebreak machine confirm --node iad/iad-1`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			worker, confirmed, err := machine.Confirm(c.Context(), e.client)
 			if err != nil {
@@ -240,13 +248,40 @@ func printWritten(p *printer, w machine.Written) error {
 			}
 		}
 		list("written as", w.Points)
-		list("ended", w.Ended)
-		list("will end once the node is caught up", w.Pending)
+		list("removed", w.Ended)
+		list("will be removed once the node has caught up", w.Pending)
 		list("not run by this worker", w.Unknown)
-		list("not shown, as the id was destroyed: stop the machine, withdraw it, and start it with another id",
+		list("not shown, because the id was destroyed: stop the machine, withdraw it, and start it with another id",
 			w.Destroyed)
-		list("not shown, as another worker took the machine over: "+
-			"stop it, or have this copy count with 'firebreak machine takeover ID'", w.Hidden)
+		list("not shown, because another worker took the machine over: "+
+			"stop it, or make this copy the active one with 'firebreak machine takeover ID'", w.Hidden)
 		return nil
 	})
 }
+
+const confirmJSON = `
+machines | the worker's machines, as described below
+confirmed | their number
+`
+
+const writtenJSON = `
+changed, unchanged | numbers of machines
+unknown | ids that this worker does not run
+ended | ids that were removed
+pending | ids that will be removed once the node has caught up
+destroyed | ids that were destroyed: stop these machines
+hidden | ids that another worker took over: stop these machines
+`
+
+const machineJSON = `
+A machine (docs/reference/tables.md describes the values):
+worker, id, app, state, why, addresses, image, resources, metadata, health |
+services | a list of:
+  name, port, protocol |
+weight, tags | repeat the values in metadata
+region, epoch, grant, moved_to, health_since_unix_ms |
+current, routable, suspect, draining, contested, unconfirmed |
+why_not | the reasons why it gets no traffic
+source | the source that lists it
+result, output | the last result of its check, and what the check printed
+`

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
@@ -24,16 +25,23 @@ func takeoverCommand(e *env) *cobra.Command {
 		Use:   "takeover ID | takeover ID --app APP | takeover -f FILE",
 		Short: "Make this worker's copy of a machine the active one",
 		Long: `Make this worker's copy of a machine the active one as soon as it is started,
-whichever worker ran the machine before. The old worker is not asked, so it may be
-dead. The old copy serves until the new one is started, and then stops.
+whichever worker ran the machine before. The old worker is not contacted, so it
+may be dead. The old copy serves until the new one is started; then the old
+worker's daemon is told to stop it. If the old worker is dead, take over first
+and evict it afterwards.
 
-Flags and FILE are those of publish, and describe the new copy. Without them, or
-with only --state, the existing copy on this worker is used. That resolves a
-contested machine, and reverses a takeover or a move that is not finished. For a
-machine from another region, --above is necessary: 'machine move' on the old worker
+The flags and FILE describe the new copy, as for 'machine publish'. Without
+them, or with only --state, the existing copy on this worker is used. That
+resolves a contested machine, and reverses an unfinished takeover or move. A
+machine from another region needs --above: 'machine move' on the old worker
 prints the complete command. The same command brings a moved machine back.
 
-The answer says what happens next, and which command to run next.`,
+The command refuses if the machine was destroyed, if this worker's copy is being
+stopped, or if the node has restarted and the worker has not listed its machines
+yet (see 'machine confirm').
+
+The output says what happens next, and which command to run.`,
+		Annotations: jsonhelp.Section(takenJSON, writtenJSON, pointsJSON),
 		Example: `  firebreak machine takeover m-7 --app web --address 10.0.0.9 --port http=8080 --node iad/iad-2
   firebreak machine takeover m-7 --node iad/iad-1`,
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
@@ -94,14 +102,20 @@ func moveCommand(e *env) *cobra.Command {
 		Use:   "move ID --to REGION/WORKER",
 		Short: "Hand a machine over to a worker in another region",
 		Long: `Hand a machine of this node over to a worker in another region. The machine
-continues to serve here until the new copy is started there. Within a region,
-'machine takeover' on the new worker is enough.
+continues to serve here until the new copy is started there; then stop the old
+copy yourself. Within a region, use 'machine takeover' on the new worker
+instead.
 
-The answer contains the next command. Until the new copy is started, 'machine
-takeover ID' on this node reverses the move. Afterwards, move the machine back from
-there.`,
-		Example: `  firebreak machine move m-7 --to ams/ams-2 --node iad/iad-1`,
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+The output contains the next command. Until the new copy is started,
+'machine takeover ID' on this node reverses the move. After that, move the
+machine back from the new worker.
+
+The command refuses if the machine is not started or was destroyed, or if the
+node has restarted and the worker has not listed its machines yet (see
+'machine confirm').`,
+		Annotations: jsonhelp.Section(movedJSON, writtenJSON, pointsJSON),
+		Example:     `  firebreak machine move m-7 --to ams/ams-2 --node iad/iad-1`,
+		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			place, err := claim.ParseLocation(to)
 			err = cmp.Or(err, fleet.MachineID(args[0]).Check(), machine.CheckLocation(e.client, place))
@@ -129,15 +143,20 @@ func destroyCommand(e *env) *cobra.Command {
 	c := e.withTargetFlags(&cobra.Command{
 		Use:   "destroy ID",
 		Short: "Stop a machine on every worker, permanently",
-		Long: `Stop a machine permanently on every worker of every region that a router knows, or
-of one region (--node or --socket of any node there). A copy on a worker without a
-connection stops when the connection is back. The id cannot be used again for 24
-hours, or longer while a worker still claims it.
+		Long: `Stop a machine permanently on every worker of every region that a router knows,
+or of one region (--node or --socket of any node there). Every copy is hidden,
+and its worker's daemon is told to stop it. A copy on a disconnected worker
+stops when that worker reconnects. The id cannot be reused for 24 hours, or
+longer while a worker still claims it.
 
-Exit code 1: the machine is contested, and --all is missing. 3: no region knows the
-machine. 4: some region did not answer; repeat the command later.`,
-		Example: `  firebreak machine destroy m-7`,
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+Exit codes:
+
+    1  the machine is contested, and --all is missing
+    3  no region knows the machine
+    4  some region did not answer: repeat the command later`,
+		Annotations: jsonhelp.Section(destroyJSON),
+		Example:     `  firebreak machine destroy m-7`,
+		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := fleet.MachineID(args[0]).Check(); err != nil {
 				return exit.With(exit.Usage, err)
@@ -147,7 +166,7 @@ machine. 4: some region did not answer; repeat the command later.`,
 				return err
 			}
 			if e.client.HasNode() {
-				e.note("this ends it in one region: without --node and --socket, in all that a router knows")
+				e.note("the machine is destroyed in this region only: to destroy it in all regions, omit --node and --socket")
 			}
 			line := d.ID + " is destroyed"
 			if len(d.Stops) > 0 {
@@ -160,3 +179,21 @@ machine. 4: some region did not answer; repeat the command later.`,
 		"stop the machine even if it is contested; its copies may be two machines with one id")
 	return c
 }
+
+const takenJSON = `
+taken | one object for each machine that was taken over:
+  id, epoch |
+  others | REGION/WORKER of other copies that are still shown
+  next | what happens next, and the next command
+`
+
+const movedJSON = `
+epoch | the value for --above of the takeover
+next | the next command
+`
+
+const destroyJSON = `
+id |
+stops | REGION/WORKER of each copy that stops
+unanswered | the regions that did not answer, in which the machine may still run
+`

@@ -77,16 +77,16 @@ func TestAMachineMovesByWhatTheCommandsSay(t *testing.T) {
 	w1.says("move m-7 --to ams/w9", 0, "boot a copy on ams/w9, then run there, with its --address and --port: firebreak machine takeover m-7 --app web --above 1")
 	everywhere("get m-7", 0, "iad/w1 serves it, epoch 1, until ams/w9 does")
 	w9.says("takeover m-7", 1, "firebreak machine takeover m-7 --app APP")
-	w9.says("takeover m-7 --app web --above 1 --state starting --address 10.1.0.7", 0, "epoch 2; this copy serves once it is started: firebreak machine takeover m-7 --state started")
-	everywhere("get m-7", 0, "ams/w9 starts a copy, epoch 2", "iad/w1 serves it")
+	w9.says("takeover m-7 --app web --above 1 --state starting --address 10.1.0.7", 0, "epoch 2; this copy serves traffic once it is started: firebreak machine takeover m-7 --state started")
+	everywhere("get m-7", 0, "ams/w9 is starting a copy, epoch 2", "iad/w1 serves it")
 	w9.says("takeover m-7 --state started", 0, "epoch 3; this copy serves")
-	everywhere("get m-7", 0, "ams/w9 serves it, epoch 3", "iad/w1 has an old copy: stop it, and run there: firebreak machine withdraw m-7", "ams/w9 took it over at epoch 3")
+	everywhere("get m-7", 0, "ams/w9 serves it, epoch 3", "iad/w1 has an old copy: stop it, and run on that worker: firebreak machine withdraw m-7", "ams/w9 took it over at epoch 3")
 	w1.says("withdraw m-7", 0)
 	comesTo(t, func(o outcome) bool { return !strings.Contains(o.out, "iad/w1 has") }, words("machine get m-7", at...)...)
 
 	w1.says("publish m-7 --app web --address 10.0.0.7", 0) // someone starts it as a new machine
-	everywhere("get m-7 -o json", 0, `"contested":true`, "to keep another one, stop this, and run there: firebreak machine withdraw m-7")
-	everywhere("destroy m-7", 1, "--all ends them all")
+	everywhere("get m-7 -o json", 0, `"contested":true`, "to keep another copy instead, stop this one, and run on that worker: firebreak machine withdraw m-7")
+	everywhere("destroy m-7", 1, "--all destroys them all")
 	everywhere("destroy m-7 --all", 0, "m-7 is destroyed; its copy stops on", "iad/w1", "ams/w9")
 	everywhere("destroy m-7", 0, "m-7 is destroyed")
 	everywhere("destroy m-8", 3)
@@ -101,7 +101,7 @@ func TestAMoveAbroadIsUndoneByWhatTheCommandsSay(t *testing.T) {
 	w1, w9 := f.worker("iad", "w1"), f.worker("ams", "w9")
 	w1.says("publish m-7 --app web --address 10.0.0.7", 0)
 	w1.says("move m-7 --to ams/w9", 0)
-	w1.says("takeover m-7", 0, "this copy serves; it does not move to ams/w9 any more: if a copy runs there, stop that, and run there: firebreak machine withdraw m-7")
+	w1.says("takeover m-7", 0, "this copy serves traffic; the move to ams/w9 is cancelled: if a copy runs there, stop it, and run on that worker: firebreak machine withdraw m-7")
 
 	w1.says("move m-7 --to ams/w9", 0, "firebreak machine takeover m-7 --app web --above 2")
 	w9.says("takeover m-7 --app web --above 2 --address 10.1.0.7", 0, "epoch 3; this copy serves")
@@ -118,7 +118,7 @@ func TestADestroyNamesTheRegionsThatDoNotAnswer(t *testing.T) {
 	f := newFleet(t)
 	router := f.ServeRouter(&fakeRouter{known: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{fleettest.Nowhere(t), fleettest.Nowhere(t)}}}})
 	at := append([]string{"--router", router}, f.as(identity.Operator)...)
-	if got := run(t, "", words("machine destroy m-7", at...)...); got.code != 4 || !strings.Contains(got.err, "region iad did not answer, and may run it on: repeat this once it does") {
+	if got := run(t, "", words("machine destroy m-7", at...)...); got.code != 4 || !strings.Contains(got.err, "region iad did not answer, and may still run the machine: run this command again once it answers") {
 		t.Error(got)
 	}
 	if got := run(t, "", words("machine get m-7", at...)...); got.code != 4 || strings.Contains(got.err, `\n`) {
@@ -140,7 +140,7 @@ func TestWorkerDrain(t *testing.T) {
 		{"machine list", 0, "draining"},
 		{"status", 0, ", draining"},
 		{"worker drain --wait 10ms -o json", 1, `"machines":2`},
-		{"worker undrain", 0, "worker w1 gets traffic as others do; 2 machines are on it: api 1, web 1"},
+		{"worker undrain", 0, "worker w1 gets traffic normally; 2 machines are on it: api 1, web 1"},
 	} {
 		if got := run(t, "", words(c.line+" --socket "+w.socket)...); got.code != c.code || !strings.Contains(got.out, c.want) {
 			t.Errorf("%s: %v, want %q", c.line, got, c.want)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
@@ -20,7 +21,8 @@ func machineListCommand(e *env) *cobra.Command {
 	req := &regionpb.ListMachinesRequest{}
 	c := e.withNodeFlags(&cobra.Command{
 		Use: "list", Short: "List the machines that one region node knows", Args: cobra.NoArgs,
-		Example: `  firebreak machine list --node iad/iad-1 --app web`,
+		Annotations: jsonhelp.Section("machines | the machines, as described below", machineJSON),
+		Example:     `  firebreak machine list --node iad/iad-1 --app web`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := checkFilter(req); err != nil {
 				return exit.With(exit.Usage, err)
@@ -37,7 +39,7 @@ func machineListCommand(e *env) *cobra.Command {
 	})
 	c.Flags().StringVar(&req.App, "app", "", "only machines of this app")
 	c.Flags().StringVar(&req.Worker, "worker", "", "only machines of this worker")
-	c.Flags().BoolVar(&req.Ended, "ended", false, "also machines that have ended, until every node knows it")
+	c.Flags().BoolVar(&req.Ended, "ended", false, "also list removed machines, which are kept until every node knows of the removal")
 	return c
 }
 
@@ -55,14 +57,16 @@ func checkFilter(req *regionpb.ListMachinesRequest) error {
 func machineGetCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
 		Use: "get ID", Short: "Show where a machine runs, and why it gets no traffic",
-		Long: `Show every worker's claim to a machine, the highest one first, why the machine gets
-no traffic, and what happens next. The command asks one node (--node, --socket), or
-a gateway of every region that a router knows.
+		Long: `Show every worker's claim to a machine (the highest epoch first), why the
+machine gets no traffic, and what happens next. The command queries one node
+(--node, --socket), or a gateway of every region that a router knows.
 
-Exit code 3: the machine does not exist, and every node that was asked is fit. 4: it
-was not found, but some region did not answer, or a node may lack some machines.`,
-		Example: `  firebreak machine get m-7`,
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+Exits with 3 if the machine does not exist, and every queried node has caught
+up. Exits with 4 if it was not found, but some region did not answer, or a node
+may be missing machines.`,
+		Annotations: jsonhelp.Section(machineGetJSON, machineJSON),
+		Example:     `  firebreak machine get m-7`,
+		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := fleet.MachineID(args[0]).Check(); err != nil {
 				return exit.With(exit.Usage, err)
@@ -105,3 +109,8 @@ func printMachineTable(p *printer, machines []machine.Machine) error {
 	heading := []string{"WORKER", "ID", "APP", "STATE", "HEALTH", "SERVES", "MARKS"}
 	return p.table(withTraitColumns(heading, rows, machines))
 }
+
+const machineGetJSON = `
+machines | every worker's claim, as a machine that is described below
+story | sentences that say what happens to the machine
+`

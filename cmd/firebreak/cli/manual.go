@@ -2,9 +2,13 @@ package cli
 
 import (
 	"os"
+	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 )
 
 // manualCommand writes manual pages for distribution packages.
@@ -16,8 +20,38 @@ func manualCommand() *cobra.Command {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err
 			}
-			c.Root().DisableAutoGenTag = true // so that builds are reproducible
-			return doc.GenManTree(c.Root(), &doc.GenManHeader{Title: "FIREBREAK", Section: "1", Source: "Firebreak", Manual: "Firebreak"}, args[0])
+			root := c.Root()
+			root.DisableAutoGenTag = true // so that builds are reproducible
+			root.Long += "\n\n" + exitCodeHelp
+			return writeManual(root, args[0])
 		},
 	}
+}
+
+// writeManual writes the pages of c and its subcommands. Cobra has no place for a section of ours,
+// so the JSON keys are inserted into the finished page.
+func writeManual(c *cobra.Command, dir string) error {
+	var b strings.Builder
+	header := doc.GenManHeader{Title: "FIREBREAK", Section: "1", Source: "Firebreak", Manual: "Firebreak"}
+	if err := doc.GenMan(c, &header, &b); err != nil {
+		return err
+	}
+	page := b.String()
+	if text := jsonhelp.Text(c); text != "" {
+		const last = ".SH SEE ALSO"
+		page = strings.Replace(page, last, ".SH JSON OUTPUT\n.EX\n"+strings.ReplaceAll(text, `\`, `\e`)+".EE\n\n"+last, 1)
+	}
+	name := strings.ReplaceAll(c.CommandPath(), " ", "-") + ".1"
+	if err := os.WriteFile(filepath.Join(dir, name), []byte(page), 0o644); err != nil {
+		return err
+	}
+	for _, sub := range c.Commands() {
+		if !sub.IsAvailableCommand() {
+			continue
+		}
+		if err := writeManual(sub, dir); err != nil {
+			return err
+		}
+	}
+	return nil
 }

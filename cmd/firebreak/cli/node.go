@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
@@ -34,14 +35,15 @@ func nodeCommand(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "node", Short: "Check one node's data"}
 	c.AddCommand(e.withNodeFlags(&cobra.Command{
 		Use: "verify", Short: "Check every row of a node for damage",
-		Long: `Read every row of a node, and list those that no write can have produced: rows
-without metadata, metadata without a row, and values that their column does not
-accept. Writes continue meanwhile. The nodes compare their rows with those of their
-peers by themselves.
+		Long: `Read every row of a node, and list the damaged ones: rows without metadata,
+metadata without a row, and values that their column does not accept. Writes
+continue meanwhile. The command does not compare the node with its peers; nodes
+do that automatically.
 
-Exit code 0: there is no damage. 1: damaged rows are listed.`,
-		Example: "  firebreak node verify --node iad/iad-1",
-		Args:    cobra.NoArgs,
+Exits with 0 if there is no damage, and with 1 if damaged rows are listed.`,
+		Annotations: jsonhelp.Section(verifyJSON),
+		Example:     "  firebreak node verify --node iad/iad-1",
+		Args:        cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return e.client.AskNode(c.Context(), client.AnyRole, func(ctx context.Context, conn *client.Conn) error {
 				v, err := verifyNode(ctx, conn)
@@ -52,7 +54,7 @@ Exit code 0: there is no damage. 1: damaged rows are listed.`,
 					return err
 				}
 				damaged := uint64(len(v.Damage)) + v.More
-				return exit.With(exit.Failed, fmt.Errorf("%d rows are not what was received", damaged))
+				return exit.With(exit.Failed, fmt.Errorf("%d rows are damaged", damaged))
 			})
 		},
 	}))
@@ -87,7 +89,7 @@ func verifyNode(ctx context.Context, conn *client.Conn) (verifyAnswer, error) {
 
 func printVerified(p *printer, v verifyAnswer) error {
 	if v.Sound {
-		const sound = "%d rows of %d writers are as they were received, %d of them withheld"
+		const sound = "%d rows from %d writers are intact, %d of them withheld"
 		return p.line(sound, v.Rows, v.Writers, v.Withheld)()
 	}
 	var rows [][]string
@@ -99,3 +101,12 @@ func printVerified(p *printer, v verifyAnswer) error {
 	}
 	return p.table([]string{"LANE", "TABLE", "KEY", "WHAT"}, rows)
 }
+
+const verifyJSON = `
+sound | no damage was found
+rows, withheld, writers | how many of each were checked
+damage | one object for each damaged row:
+  lane | on a global node: the region that the row belongs to
+  table, key, what |
+more | number of damaged rows that are not listed
+`

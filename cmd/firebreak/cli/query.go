@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/ops/query"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
@@ -17,13 +18,15 @@ func queryCommand(e *env) *cobra.Command {
 	var cfg query.Config
 	c := e.withTargetFlags(&cobra.Command{
 		Use:   "query SQL",
-		Short: "Run a read-only SELECT in every region, some, or on one node",
-		Long: `Run one read-only SELECT. A router asks every region; --region asks one region, and
---app the regions that run an app. With --node or --socket, one region node answers
-alone.
+		Short: "Run a read-only SELECT in all or some regions, or on one node",
+		Long: `Run one read-only SELECT. By default, a router queries every region. --region
+queries one region, and --app the regions that run an app. With --node or
+--socket, only that region node answers.
 
-Rows that arrive are always printed. Exit code 4: some region is not covered, so
-rows may be missing; with --policy any or quorum, too few regions are covered.`,
+Rows that arrive are always printed. Exits with 4 if some region is not covered,
+so that rows may be missing; with --policy any or quorum, only if too few
+regions are covered.`,
+		Annotations: jsonhelp.Section(queryJSON, coverageJSON, queryLinesJSON),
 		Example: `  firebreak query "SELECT app, count(*) AS n FROM fleet_current GROUP BY app" \
     --reduce "SELECT app, sum(n) AS machines FROM rows GROUP BY app ORDER BY machines DESC"
   firebreak query "SELECT worker, state FROM fleet_machines WHERE id = ?" --arg m-7 --region iad`,
@@ -39,19 +42,19 @@ rows may be missing; with --policy any or quorum, too few regions are covered.`,
 				return err
 			}
 			if cfg.Reduce == "" && len(answer.Coverage) > 1 && query.Aggregates(cfg.SQL) && e.forPeople() {
-				e.note(`each region counted for itself: --reduce 'SELECT …' adds up the rows of all, which are the table "rows"`)
+				e.note(`each region aggregated its own rows: to combine the results, add --reduce 'SELECT … FROM rows'`)
 			}
 			return nil
 		},
 	}, aRouter|aNode)
 	f := c.Flags()
-	f.StringVar(&cfg.Region, "region", "", "ask only this region")
-	f.StringVar(&cfg.App, "app", "", "ask the regions where this app may run")
+	f.StringVar(&cfg.Region, "region", "", "query only this region")
+	f.StringVar(&cfg.App, "app", "", "query the regions where this app may run")
 	f.StringArrayVar(&cfg.Args, "arg", nil, `value of the next "?": a number, null, {"blob":"hex"}, "quoted text" or text`)
-	f.StringVar(&cfg.Policy, "policy", "all", "when the answer is good enough: all, any or quorum")
-	f.Uint32Var(&cfg.Quorum, "quorum", 0, "regions that must answer under --policy quorum")
+	f.StringVar(&cfg.Policy, "policy", "all", "which regions must answer: all, any or quorum")
+	f.Uint32Var(&cfg.Quorum, "quorum", 0, "number of regions that must answer with --policy quorum")
 	f.Uint64Var(&cfg.MaxRows, "max-rows", 0, "maximum number of rows per region; 0 means the region's own limit")
-	f.StringVar(&cfg.Reduce, "reduce", "", `SELECT over the union of all regions, which is the table "rows"`)
+	f.StringVar(&cfg.Reduce, "reduce", "", `SELECT that combines the results of all regions, which it reads from the table "rows"`)
 	c.MarkFlagsMutuallyExclusive("region", "app")
 	cmdflag.Offer(c, "policy", "all", "any", "quorum")
 	return c
@@ -109,3 +112,15 @@ func rowTexts(rows []sqlvalue.Row) [][]string {
 	}
 	return out
 }
+
+const queryJSON = `
+columns, rows |
+satisfied | with --policy any or quorum: enough regions are covered
+`
+
+const queryLinesJSON = `
+With ndjson, the lines are:
+columns | the first line
+region, row | one line for each row
+end | the last line, with coverage, complete and satisfied
+`

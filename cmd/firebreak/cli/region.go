@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
@@ -29,14 +30,15 @@ func regionAddCommand(e *env) *cobra.Command {
 	c := e.withTargetFlags(&cobra.Command{
 		Use:   "add REGION",
 		Short: "Add a region, and print its generation",
-		Long: `Add a region to the list at the global nodes, and print the line for the
-configuration files of its nodes. An existing region keeps its generation, which is
-printed.
+		Long: `Add a region to the list on the global nodes, and print its generation as a line
+for the configuration files of its nodes. An existing region keeps its
+generation, which is printed.
 
 Add a region just before you start its nodes: until they report, every answer is
 partial. 'firebreak region remove' removes the region again.`,
-		Example: "  firebreak region add fra",
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		Annotations: jsonhelp.Section(regionAddJSON),
+		Example:     "  firebreak region add fra",
+		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			req := &globalpb.AddRegionRequest{Region: args[0]}
 			if err := fleet.Region(args[0]).Check(); err != nil {
@@ -75,7 +77,7 @@ type addedRegion struct {
 func printAddedRegion(p *printer, r addedRegion, wanted string) error {
 	err := p.print(r, func() error {
 		if r.Existed {
-			p.note("region %s was known already", r.Region)
+			p.note("region %s already exists", r.Region)
 		}
 		return p.line("generation = %q", r.Generation)()
 	})
@@ -83,7 +85,7 @@ func printAddedRegion(p *printer, r addedRegion, wanted string) error {
 		return err
 	}
 	return exit.With(exit.Failed,
-		fmt.Errorf("region %s has generation %s and keeps it: %s was not taken", r.Region, r.Generation, wanted))
+		fmt.Errorf("region %s already has generation %s and keeps it: %s was ignored", r.Region, r.Generation, wanted))
 }
 
 // regionChange changes one region at a global node. It returns a sentence for people, and fields
@@ -113,16 +115,18 @@ func withRegionChange(e *env, c *cobra.Command, change regionChange) *cobra.Comm
 func regionRemoveCommand(e *env) *cobra.Command {
 	force := false
 	c := withRegionChange(e, &cobra.Command{
-		Use: "remove REGION", Short: "Remove a closed region",
-		Long: `Remove a region from the list. Answers then neither mention it nor wait for it. Stop
-the region's nodes first: the command is refused while its gateways are connected. A
-region that was connected within the last day may only be down, so its removal
-requires --force.
+		Use: "remove REGION", Short: "Remove a region that was shut down",
+		Long: `Remove a region from the list. Answers then neither mention it nor wait for it.
+Stop the region's nodes first: the command refuses while its gateways are
+connected. A region that was connected within the last day may be down only
+temporarily, so removing it requires --force.
 
 'firebreak region add' adds the region again, with its previous generation.
 
-Exit code 1: the region runs, or may only be down. 3: it is not in the list.`,
-		Example: "  firebreak region remove fra --force",
+Exits with 1 if the region is running or may be down only temporarily, and with
+3 if it is not in the list.`,
+		Annotations: jsonhelp.Section(regionRemoveJSON),
+		Example:     "  firebreak region remove fra --force",
 	}, func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
 		r, err := conn.Operator().RemoveRegion(ctx, &globalpb.RemoveRegionRequest{Region: region, Force: force})
 		return fmt.Sprintf("region %s is removed; the directory had %d apps there", region, r.GetApps()),
@@ -136,36 +140,41 @@ func regionReleaseCommand(e *env) *cobra.Command {
 	var last time.Duration
 	c := withRegionChange(e, &cobra.Command{
 		Use: "release REGION", Short: "Apply the withdrawals that the brake holds back",
-		Long: `Apply the withdrawals that the brake holds back, because the region's apps are
-really gone. The region sends them again within 15 seconds. New withdrawals are also
-applied at once, for an hour or for the time that --for sets.`,
-		Example: "  firebreak region release fra\n  firebreak region release fra --for 10m",
+		Long: `If a region withdraws most of its long-lived apps at once, the brake on the
+global nodes holds the withdrawals back. This command confirms that the apps are
+really gone. The region sends the withdrawals again within 15 seconds, and they
+are applied. New withdrawals are also applied immediately, for the duration of
+--for.`,
+		Annotations: jsonhelp.Section(regionReleaseJSON),
+		Example:     "  firebreak region release fra\n  firebreak region release fra --for 10m",
 	}, func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
 		request := &globalpb.ReleaseRegionRequest{Region: region, ForMs: last.Milliseconds()}
 		r, err := conn.Operator().ReleaseRegion(ctx, request)
-		said := fmt.Sprintf("region %s is released %s; %d held withdrawals go through within 15 seconds",
+		said := fmt.Sprintf("region %s is released %s; %d held withdrawals will be applied within 15 seconds",
 			region, untilText(r.GetUntilUnixMs()), r.GetHeld())
 		return said, map[string]any{"held": r.GetHeld(), "released_until_unix_ms": r.GetUntilUnixMs()}, err
 	})
-	cmdflag.Positive(c.Flags(), &last, "for", time.Hour, "how long the brake holds nothing back")
+	cmdflag.Positive(c.Flags(), &last, "for", time.Hour, "how long the brake stays off for this region")
 	return c
 }
 
 func regionDrainCommand(e *env, undo bool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "drain REGION", Short: "Mark a region as draining, so that lookups list it last",
-		Long: `Mark a region as draining until 'firebreak region undrain'. The brake does not hold
-back its withdrawals, and lookups list it last. Within 30 s, proxies prefer the
-machines of other regions. Its machines continue to run.`,
-		Example: "  firebreak region drain fra",
+		Long: `Mark a region as draining until 'firebreak region undrain'. Lookups list it
+last, and the brake does not hold back its withdrawals. Within 30 s, proxies
+prefer the machines of other regions. The region's machines continue to run.`,
+		Annotations: jsonhelp.Section(regionDrainJSON),
+		Example:     "  firebreak region drain fra",
 	}
-	said := "region %s is being drained; %d apps are there"
+	said := "region %s is being drained; it has %d apps"
 	if undo {
 		c = &cobra.Command{
 			Use: "undrain REGION", Short: "Undo 'region drain'",
-			Example: "  firebreak region undrain fra",
+			Annotations: jsonhelp.Section(regionDrainJSON),
+			Example:     "  firebreak region undrain fra",
 		}
-		said = "region %s is not being drained any more; %d apps are there"
+		said = "region %s is no longer being drained; it has %d apps"
 	}
 	drain := func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
 		r, err := conn.Operator().DrainRegion(ctx, &globalpb.DrainRegionRequest{Region: region, Undo: undo})
@@ -173,3 +182,24 @@ machines of other regions. Its machines continue to run.`,
 	}
 	return withRegionChange(e, c, drain)
 }
+
+const regionAddJSON = `
+region, generation |
+existed | the region already existed
+`
+
+const regionRemoveJSON = `
+region |
+apps | number of apps that the directory had in the region
+`
+
+const regionReleaseJSON = `
+region |
+held | number of withdrawals that the brake held back
+released_until_unix_ms | when the brake applies again
+`
+
+const regionDrainJSON = `
+region, draining |
+apps | number of apps in the region
+`

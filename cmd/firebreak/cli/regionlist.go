@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
@@ -30,10 +31,11 @@ type listedRegion struct {
 func regionListCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
 		Use: "list", Short: "List the regions, as a global node knows them", Args: cobra.NoArgs,
-		Long: `List the regions as a global node knows them: the number of apps, when the region
-last confirmed them, how many withdrawals the brake holds back, and whether the
-region is draining or released.`,
-		Example: "  firebreak region list",
+		Long: `List the regions as a global node knows them: the number of apps, when the
+region last confirmed them, how many withdrawals the brake holds back, and
+whether the region is draining or released.`,
+		Annotations: jsonhelp.Section(regionListJSON),
+		Example:     "  firebreak region list",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return e.client.AskGlobal(c.Context(), func(ctx context.Context, conn *client.Conn) error {
 				r, err := conn.Directory().ListRegions(ctx, &globalpb.ListRegionsRequest{})
@@ -94,3 +96,13 @@ func untilText(unixMS int64) string {
 	}
 	return "until " + time.UnixMilli(unixMS).UTC().Format(time.RFC3339)
 }
+
+const regionListJSON = `
+A list with one object for each region:
+region, generation, locality |
+apps | number of its apps
+gateways | addresses of its gateways
+confirmed_age_ms | time since its last report or confirmation
+held | the apps whose withdrawal the brake holds back
+drained_until_unix_ms, released_until_unix_ms |
+`

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -20,7 +21,7 @@ import (
 type reseedFlags struct {
 	from, of, at string
 	next         string // generation to start
-	undo         string // generation to return to, or lastGeneration; empty to use a copy
+	undo         string // generation to return to, or lastGeneration; empty to use a checkpoint
 	join         string // host:port of a node that missed the last reseed
 	budget       uint64
 }
@@ -33,28 +34,31 @@ func regionReseedCommand(e *env) *cobra.Command {
 	var flags reseedFlags
 	c := e.withTargetFlags(&cobra.Command{
 		Use:   "reseed REGION --from ADDRESS --of NODE",
-		Short: "Restore a region from a copy of one of its nodes",
-		Long: `Restore a region from a copy of one of its nodes. --from is the address of the
-copies as the region's nodes reach it: the value of their 'checkpoint.dir'.
+		Short: "Restore a region from a checkpoint of one of its nodes",
+		Long: `Restore a region from a checkpoint of one of its nodes. --from is the location
+of the checkpoints as the region's nodes reach it: the value of their
+checkpoint.dir.
 
-Without --generation nothing changes: a node restores the copy next to its database,
-and the command prints what would be lost, and the command that continues.
+Without --generation, this is a dry run: one node restores the checkpoint next
+to its database, and the command prints what would be lost, and the command that
+performs the reseed.
 
-With --generation, every node restores the copy, some at a time. Then all nodes
-start again in that new generation of the region. If the copies are in a directory
-on each host, nodes without this copy start empty and fetch the data from the
-others. Machines come back from their workers. Other regions keep what they know
-about the region until its workers have listed their machines. A node that was away
-is refused, and says so: --join lets it start empty and fetch the data from its
-peers.
+With --generation, every node restores the checkpoint, a few at a time. Then all
+nodes restart in that new generation of the region. If the checkpoints are in a
+directory on each host, nodes without this checkpoint start empty and fetch the
+data from the others. Workers publish their machines again. Until they have,
+other regions keep what they know about the region. A node that missed the
+reseed is rejected, and reports that: --join lets it start empty and fetch the
+data from its peers.
 
---undo returns to the data from before the last reseed, and --undo=GENERATION to the
-data of that generation. Nodes that do not have it start empty and fetch it from
-their peers.
+--undo returns to the data from before the last reseed, and --undo=GENERATION to
+the data of that generation. Nodes that do not have it start empty and fetch it
+from their peers.
 
-Exit code 4: some nodes were not reached.`,
-		Example: `  firebreak region reseed fra --from s3://copies/fra --of fra-1 --at 2026-11-25T13:00:00Z`,
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+Exits with 4 if some nodes were not reached.`,
+		Annotations: jsonhelp.Section(reseedJSON),
+		Example:     `  firebreak region reseed fra --from s3://checkpoints/fra --of fra-1 --at 2026-11-25T13:00:00Z`,
+		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			cfg, next, err := flags.parse(args[0])
 			if err != nil {
@@ -67,7 +71,7 @@ Exit code 4: some nodes were not reached.`,
 				if err != nil {
 					return err
 				}
-				return e.print(result, e.line("region %s: the node at %s begins anew, in generation %s",
+				return e.print(result, e.line("region %s: the node at %s restarts in generation %s",
 					result.Region, flags.join, result.Generation))
 			case flags.next == "":
 				plan, err := reseed.Preview(c.Context(), e.client, cfg)
@@ -81,22 +85,22 @@ Exit code 4: some nodes were not reached.`,
 				return err
 			}
 			return cmp.Or(e.print(result, e.line(
-				"region %s: %d nodes begin anew; write this into the files of its nodes:\ngeneration = %q",
+				"region %s: %d nodes restart; write this into the configuration files of its nodes:\ngeneration = %q",
 				result.Region, len(result.Begun), result.Generation)), result.Err())
 		},
 	}, aRouter|aNode)
 	f := c.Flags()
-	f.StringVar(&flags.from, "from", "", "address of the copies: a directory, or s3://BUCKET/PREFIX")
-	f.StringVar(&flags.of, "of", "", "node whose copy is restored")
+	f.StringVar(&flags.from, "from", "", "location of the checkpoints: a directory, or s3://BUCKET/PREFIX")
+	f.StringVar(&flags.of, "of", "", "node whose checkpoint is restored")
 	cmdflag.At(c, &flags.at)
-	f.StringVar(&flags.next, "generation", "", "start the reseed with this generation, which the first run has printed")
+	f.StringVar(&flags.next, "generation", "", "start the reseed with this generation, which the dry run has printed")
 	f.StringVar(&flags.undo, "undo", "",
 		"return to the data from before the last reseed, or to the data of the given generation")
 	f.Lookup("undo").NoOptDefVal = lastGeneration
 	f.StringVar(&flags.join, "join", "",
-		"address of a node that missed the last reseed, and starts again with the region's data")
+		"address of a node that missed the last reseed; it restarts with the region's data")
 	f.Uint64Var(&flags.budget, "budget", 10_000,
-		"megabytes that nodes may restore at the same time; at least one node always does")
+		"megabytes that nodes may restore at the same time; at least one node always proceeds")
 	return c
 }
 
@@ -127,13 +131,13 @@ func (f reseedFlags) checkCombination() error {
 	undo := f.undo != ""
 	switch {
 	case f.join != "" && f.from+f.of+f.at+f.undo+f.next != "":
-		return errors.New("want nothing else with --join")
+		return errors.New("--join cannot be combined with --from, --of, --at, --undo or --generation")
 	case f.join != "":
 		return nil
 	case undo != (f.from == "" && f.of == "") || undo && f.at != "":
-		return errors.New("want --from and --of, or --undo")
+		return errors.New("give either --from and --of (with an optional --at), or --undo")
 	case !undo && (f.from == "" || f.of == ""):
-		return errors.New("want both --from and --of")
+		return errors.New("give both --from and --of")
 	}
 	return nil
 }
@@ -141,16 +145,16 @@ func (f reseedFlags) checkCombination() error {
 // printReseedPlan prints what a reseed would do, and the command that does it.
 func printReseedPlan(p *printer, cfg reseed.Config, plan reseed.Plan) error {
 	flags := fmt.Sprintf("--from '%s' --of %s --at %s", cfg.From, cfg.Of, plan.Moment)
-	data := fmt.Sprintf("the copy of %s of %s (nodes that cannot read it fill from the others): %d rows, %d MB each",
+	data := fmt.Sprintf("the checkpoint of %s as of %s (nodes that cannot read it fetch the data from the others): %d rows, %d MB each",
 		cfg.Of, plan.Moment, plan.Rows, plan.Bytes>>20)
 	if cfg.Undo {
 		flags = fmt.Sprintf("--undo=%v", plan.Back)
-		data = fmt.Sprintf("what they had in generation %v; rows that were written since then are put aside", plan.Back)
+		data = fmt.Sprintf("their data of generation %v; rows that were written since then are set aside", plan.Back)
 	}
-	fmt.Fprintf(p.out, "region %s: %d nodes would go on from %s.\n", plan.Region, len(plan.Nodes), data)
-	fmt.Fprint(p.out, "Machines come back from their workers.")
+	fmt.Fprintf(p.out, "region %s: %d nodes would continue from %s.\n", plan.Region, len(plan.Nodes), data)
+	fmt.Fprint(p.out, "Workers publish their machines again.")
 	if !cfg.Undo && len(plan.Changes) == 0 {
-		fmt.Fprint(p.out, " Users' tables stay as they are.")
+		fmt.Fprint(p.out, " User tables stay unchanged.")
 	}
 	fmt.Fprintln(p.out)
 	var rows [][]string
@@ -158,7 +162,7 @@ func printReseedPlan(p *printer, cfg reseed.Config, plan reseed.Plan) error {
 		rows = append(rows, []string{c.Table, fmt.Sprint(c.Lost), fmt.Sprint(c.Back), strings.Join(c.Keys, "; ")})
 	}
 	if len(rows) > 0 {
-		if err := p.table([]string{"TABLE", "ROWS LOST", "ROWS BACK", "KEYS OF SOME LOST ROWS"}, rows); err != nil {
+		if err := p.table([]string{"TABLE", "ROWS LOST", "ROWS RESTORED", "KEYS OF SOME LOST ROWS"}, rows); err != nil {
 			return err
 		}
 	}
@@ -166,7 +170,24 @@ func printReseedPlan(p *printer, cfg reseed.Config, plan reseed.Plan) error {
 		fmt.Fprintf(p.out, "Nodes that do not answer, and would need an empty disk: %s\n",
 			strings.Join(plan.Away, ", "))
 	}
-	fmt.Fprintf(p.out, "Nothing has changed. To do it:\n  firebreak region reseed %s %s --generation %s\n",
+	fmt.Fprintf(p.out, "Nothing has changed. To perform the reseed:\n  firebreak region reseed %s %s --generation %s\n",
 		plan.Region, flags, plan.Generation)
 	return nil
 }
+
+const reseedJSON = `
+region, generation |
+
+Without --generation:
+nodes | the nodes that would restore the checkpoint
+away | the nodes that do not answer
+moment, rows, bytes | time and size of the checkpoint
+changes | one object for each table that would change:
+  table |
+  lost, back | number of rows that would be lost, and restored
+  keys | keys of some lost rows
+
+With --generation:
+begun | the nodes that restart in the new generation
+missed | the nodes that were not reached
+`

@@ -63,16 +63,16 @@ func TestReseedChecksItsFlagsAndPrintsTheNextStep(t *testing.T) {
 		code  int
 		says  string
 	}{
-		{ofA, 0, "fill from the others): 3 rows, 1 MB each"},
+		{ofA, 0, "fetch the data from the others): 3 rows, 1 MB each"},
 		{ofA + "--at 2026-11-25T13:00:00Z", 0, "--from '/copies' --of a --at 2026-11-25T13:00:00.000Z --generation 3-"},
 		{ofA + "--generation " + next, 0, `generation = "` + next + `"`},
 		{"--undo", 0, "firebreak region reseed iad --undo=1-0000000000000005 --generation 3-"},
-		{"--join " + n.address, 0, "begins anew, in generation 2-0000000000000007"},
+		{"--join " + n.address, 0, "restarts in generation 2-0000000000000007"},
 		{"--from /copies --of z", 3, "no checkpoints"},
-		{"--undo=1-0000000000000006", 3, "--undo alone finds the last one"},
-		{"", 2, "want --from and --of, or --undo"},
-		{"--of a", 2, "want both --from and --of"},
-		{"--undo --join " + n.address, 2, "want nothing else with --join"},
+		{"--undo=1-0000000000000006", 3, "--undo without a value finds the previous generation"},
+		{"", 2, "give either --from and --of (with an optional --at), or --undo"},
+		{"--of a", 2, "give both --from and --of"},
+		{"--undo --join " + n.address, 2, "--join cannot be combined"},
 		{"--undo=1", 2, `--undo: "1"`},
 		{ofA + "--at noon", 2, `--at "noon"`},
 		{ofA + "--generation 3", 2, `--generation: "3"`},

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/ops/admission"
 )
@@ -12,19 +13,25 @@ import (
 func revokeCommand(e *env) *cobra.Command {
 	var cfg admission.RevokeConfig
 	c := e.withTargetFlags(&cobra.Command{
-		Use: "revoke NAME", Short: "Make the fleet refuse a certificate",
-		Long: `Make the fleet refuse a certificate. Within seconds, every process that has joined and
-hears a global node closes its connections to it, and remembers that over a restart.
+		Use: "revoke NAME", Short: "Revoke a certificate, so that the fleet rejects it",
+		Long: `Revoke a certificate. Within seconds, every process that has joined and can
+reach a global node closes its connections to the certificate's owner, and
+rejects it from then on, also after a restart. Processes that did not join with
+a token, such as Go proxies, receive no revocations.
 
-NAME is the name of a host that has joined. If several have it, write REGION/NAME,
-global/NAME, router/NAME or edge/NAME; for a region that is called like a role,
-region/REGION/NAME. The host can join again with a token.
+NAME is the name of a host that has joined. If several hosts have that name,
+write REGION/NAME, global/NAME, router/NAME or edge/NAME; if a region is named
+like a role, write region/REGION/NAME. The host can join again with a token, so
+also revoke its token if that is still active. Its machines stay listed until
+you run 'firebreak leave NAME' or replace the host.
 
-A certificate that was made by hand needs that long form, or operator/NAME, or
-client/NAME for a caller such as Prometheus. It is revoked by its name, for good:
-every certificate that is ever made by hand for that name is refused.
+A manually issued certificate needs that long form, or operator/NAME, or
+client/NAME for a client such as Prometheus. It is revoked by name, permanently:
+every certificate that is ever issued manually for that name is rejected.
 
-Exit code 1: --force is needed. 2: NAME has several meanings. 3: it is unknown.`,
+Exits with 1 if --force is needed, with 2 if NAME is ambiguous, and with 3 if
+NAME is unknown.`,
+		Annotations: jsonhelp.Section(revokeJSON),
 		Example: `  firebreak revoke iad/iad-3
   firebreak revoke operator/alice`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
@@ -35,42 +42,53 @@ Exit code 1: --force is needed. 2: NAME has several meanings. 3: it is unknown.`
 			}
 			state := "is revoked"
 			if r.Already {
-				state = "was revoked already"
+				state = "was already revoked"
 			}
 			defer noteRemains(&e.printer, r)
 			return e.print(r, e.line("%s %s", r.Name, state))
 		},
 	}, aRouter|aNode)
 	c.Flags().BoolVar(&cfg.HandMade, "hand-made", false,
-		"for a host that has joined: also revoke the certificate that it had before, for good")
+		"for a host that has joined: also permanently revoke the manually issued certificate that it had before")
 	c.Flags().BoolVar(&cfg.Force, "force", false,
-		"also revoke the last gateway of a region, the last router or global node, yourself, or a process that nobody knows")
+		"also revoke the last gateway of a region, the last router or global node, yourself, or an unknown process")
 	return c
 }
 
 // noteRemains says what is left to do after a revocation.
 func noteRemains(p *printer, r admission.Revoked) {
 	if r.HandMade {
-		p.note("every certificate that is made by hand for %s is refused, for good", r.Identity)
+		p.note("every manually issued certificate for %s is now rejected permanently", r.Identity)
 	}
 	if !r.Known {
-		p.note("CHECK THE SPELLING: the fleet has no list of certificates that were made by hand, so it accepts any name")
+		p.note("CHECK THE SPELLING: the fleet has no list of manually issued certificates, so it cannot verify this name")
 	}
 	if r.OnlySelf {
-		p.note("only %s itself has stored this: run the command again when another global node answers", r.Name)
+		p.note("only %s itself has stored the revocation: run the command again when another global node answers", r.Name)
 	}
 	for _, id := range r.Tokens {
-		p.note("the token that it joined with still admits hosts; to end that: firebreak token revoke %s", id)
+		p.note("the token that it joined with is still valid; to revoke it: firebreak token revoke %s", id)
 	}
 	if len(r.Unaware) > 0 {
-		p.note("these processes have hand-made certificates, so they get no revocations and still accept it: %s",
+		p.note("these processes have manually issued certificates, so they receive no revocations and still accept it: %s",
 			trouble.JoinNames(r.Unaware))
 	}
 	if strings.HasPrefix(r.Name, "global/") {
 		p.note("its host still has the fleet's issuing key. If the host was stolen, or its disk is not erased, " +
-			"replace the authority: see 'firebreak authority --help'")
+			"replace the certificate authority: see 'firebreak authority --help'")
 	}
 	if r.Expected {
-		p.note("the fleet still expects it; to take it out: firebreak leave %s", r.Name)
+		p.note("the fleet still expects it to run; to remove it: firebreak leave %s", r.Name)
 	}
 }
+
+const revokeJSON = `
+name, identity | what was revoked
+already | it was already revoked
+hand_made | it is revoked by its name, permanently
+known | false if the fleet could not verify the spelling
+expected | it is still in the roster
+active_tokens | ids of the tokens that it joined with and that are still active
+unaware | processes that have not joined, and so still accept it
+only_itself | only the revoked global node has stored the revocation
+`

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -17,7 +18,13 @@ import (
 )
 
 func schemaCommand(e *env) *cobra.Command {
-	c := &cobra.Command{Use: "schema", Short: "Load schema files, and compare the schema of nodes", Args: cobra.NoArgs,
+	c := &cobra.Command{Use: "schema", Short: "Check and apply schema files, and compare the schema of nodes", Args: cobra.NoArgs,
+		Long: `Check and apply schema files, and compare the schema of nodes. A schema is a
+directory of *.sql files that define your own tables. Apply it on one node of a
+region; the other nodes follow. A node also loads the files that its
+configuration key "schema" names, when it starts and when they change.
+
+docs/guides/schema.md describes renaming, dropping and rollouts.`,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
 	c.AddCommand(schemaPlanCommand(e), schemaApplyCommand(e), schemaStatusCommand(e), schemaHistoryCommand(e),
 		schemaLintCommand(e))
@@ -27,10 +34,11 @@ func schemaCommand(e *env) *cobra.Command {
 func schemaPlanCommand(e *env) *cobra.Command {
 	return e.withNodeFlags(&cobra.Command{
 		Use: "plan DIR", Short: "Show what schema files would change, and what it costs", Args: cobra.ExactArgs(1),
-		Long: `Show what loading the directory's *.sql files would change, compared with what the
-asked node has loaded last. Nothing is changed. Pass the printed hash to 'firebreak
-schema apply --plan'.`,
-		Example: "  firebreak schema plan schema --node iad/iad-1",
+		Long: `Show what the directory's *.sql files would change, compared with the files that
+the queried node loaded last, and how long each step would block writes. Nothing
+is changed. Pass the printed hash to 'firebreak schema apply --plan'.`,
+		Annotations: jsonhelp.Section(schemaPlanJSON),
+		Example:     "  firebreak schema plan schema --node iad/iad-1",
 		RunE: func(c *cobra.Command, args []string) error {
 			plan, err := rollout.Preview(c.Context(), e.client, args[0])
 			if err != nil {
@@ -49,22 +57,29 @@ func schemaApplyCommand(e *env) *cobra.Command {
 		Long: `Load schema files on one node of a region (--node, --socket); the other nodes
 follow.
 
-With --regions, load them in one region after the other, through a router. Nothing
-is changed unless the same would change in every region. Before the next region
-begins, every node must have the schema in effect, and the region must stay healthy
-for the time that --soak sets. Any problem stops the rollout. The same command
-continues it.
+DIR is the whole schema: a table that the node loaded before and that DIR does
+not define is dropped. A renamed table or column is a new, empty one. To undo a
+drop, put the same definition back into the files: the values return.
 
-Exit code 2: the files are refused, and nothing was changed. 4: the rollout stopped;
-one line per region says what is in effect, and which command continues or reverts
-it.`,
+With --regions, the files are loaded in one region after another, through a
+router. Nothing is changed unless the plan is the same in every region. Before
+the next region begins, the schema must be in effect on every node, and the
+region must have no restarts, alarms or withheld rows for the duration of
+--soak. Any problem stops the rollout; the same command resumes it. If the
+nodes' configuration names schema files, replace those first, because each
+restart loads them.
+
+Exits with 2 if the files are rejected, and nothing was changed. Exits with 4 if
+the rollout stopped: one line per region says what is in effect, and which
+command resumes or reverts it.`,
+		Annotations: jsonhelp.Section(schemaPlanJSON, rolloutJSON),
 		Example: `  firebreak schema apply schema --node iad/iad-1
   firebreak schema apply schema --regions iad,ams --soak 10m`,
 		RunE: func(c *cobra.Command, args []string) error {
 			cfg.Dir = args[0]
 			switch {
 			case len(cfg.Regions) > 0 && hash != "":
-				return exit.With(exit.Usage, errors.New("--plan is of one node: --regions makes its own plans"))
+				return exit.With(exit.Usage, errors.New("--plan cannot be combined with --regions, which makes its own plan for each region"))
 			case len(cfg.Regions) > 0:
 				result, err := rollout.Run(c.Context(), e.client, cfg)
 				if err != nil {
@@ -72,7 +87,7 @@ it.`,
 				}
 				return cmp.Or(printRollout(&e.printer, result), result.Err())
 			case c.Flags().Changed("soak"):
-				return exit.With(exit.Usage, errors.New("--soak is the time between regions: name them with --regions"))
+				return exit.With(exit.Usage, errors.New("--soak is the time between regions, so it requires --regions"))
 			}
 			plan, err := rollout.Apply(c.Context(), e.client, cfg.Dir, hash, cfg.Who)
 			if err != nil {
@@ -87,7 +102,7 @@ it.`,
 	}
 	c.Flags().StringVar(&hash, "plan", "",
 		"hash of the plan: refuse if the schema or the files have changed since; empty applies any difference")
-	c.Flags().StringVar(&cfg.Who, "who", me, "name for the history")
+	c.Flags().StringVar(&cfg.Who, "who", me, "author name to record in the schema history")
 	c.Flags().StringSliceVar(&cfg.Regions, "regions", nil,
 		"regions in which to load the files, one after the other")
 	cmdflag.Positive(c.Flags(), &cfg.Soak, "soak", 10*time.Minute,
@@ -98,11 +113,14 @@ it.`,
 func schemaLintCommand(e *env) *cobra.Command {
 	return e.withOutputFlag(&cobra.Command{
 		Use: "lint DIR", Short: "Check schema files without a node", Args: cobra.ExactArgs(1),
-		Long: `Check whether the directory's *.sql files load into an empty region, without a node.
+		Long: `Check whether the directory's *.sql files load into an empty region. No node is
+needed.
+
 Files for Corrosion load as shared tables, in which the later write replaces the
-whole row. If Firebreak does not support something that Corrosion accepts, the error
-says what to write instead.`,
-		Example: "  firebreak schema lint schema",
+whole row. If Firebreak does not support something that Corrosion accepts, the
+error says what to write instead.`,
+		Annotations: jsonhelp.Section(lintJSON),
+		Example:     "  firebreak schema lint schema",
 		RunE: func(_ *cobra.Command, args []string) error {
 			var warnings []string
 			files, err := sqlfile.ReadDir(args[0])
@@ -131,8 +149,8 @@ func printSchemaPlan(p *printer, plan rollout.Plan) error {
 		for _, s := range plan.Steps {
 			rows = append(rows, []string{s.Act, s.Table, s.Name, fmt.Sprint(s.Rows), s.PauseText(), s.SQL})
 			if s.Act == "drop table" && s.Rows > 0 {
-				p.note("table %s is in none of these files, which are the whole schema: "+
-					"its %d rows come back once it is in them again", s.Table, s.Rows)
+				p.note("table %s is dropped because none of these files defines it: "+
+					"its %d rows return if you add it to the files again", s.Table, s.Rows)
 			}
 		}
 		for _, n := range plan.Notes {
@@ -152,3 +170,28 @@ func printRollout(p *printer, result rollout.Result) error {
 	}
 	return p.print(result, func() error { return p.table([]string{"REGION", "STATE", "STEPS", "NODES", "WHAT"}, rows) })
 }
+
+const schemaPlanJSON = `
+hash | identifies the plan
+steps | one object for each step:
+  act, table, name, sql, rows |
+  pause_us | how long the step blocks writes
+  due_unix_ms, why | only for the pending steps of 'schema status'
+notes |
+`
+
+const rolloutJSON = `
+With --regions:
+complete | the rollout has finished
+regions | one object for each region:
+  region, steps, why |
+  state | "waits", "unchanged", "in effect" or "stopped"
+  nodes | the nodes on which the schema is in effect
+  silent | the nodes that are alive, but that this host cannot reach
+  next | the commands that resume or revert the rollout
+`
+
+const lintJSON = `
+files | number of files
+warnings |
+`

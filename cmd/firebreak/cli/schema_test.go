@@ -26,7 +26,7 @@ func TestSchemaLintNeedsNoNode(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	write("CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v ANY);")
-	if got := run(t, "", "schema", "lint", dir); got.code != 0 || !strings.Contains(got.err, "table t: column v: ANY is no type of SQLite") || got.out != "files that load into an empty region: 1\n" {
+	if got := run(t, "", "schema", "lint", dir); got.code != 0 || !strings.Contains(got.err, "table t: column v: ANY is not an SQLite type") || got.out != "files that load into an empty region: 1\n" {
 		t.Errorf("a type that is none: %+v", got)
 	}
 	write("CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);\n\nCREATE TABLE u (id TEXT PRIMARY KEY);")
@@ -49,7 +49,7 @@ func TestADroppedTableIsToldWithTheWayBack(t *testing.T) {
 	const old, other = "CREATE TABLE old (id TEXT NOT NULL PRIMARY KEY);", "CREATE TABLE other (id TEXT NOT NULL PRIMARY KEY);"
 	n.ok("", "schema", "apply", n.File("old.sql", old))
 	n.ok("", "exec", "INSERT INTO old VALUES ('a')")
-	if got := n.run("", "schema", "apply", n.File("other.sql", other)); got.code != 0 || !strings.Contains(got.err, "table old is in none of these files, which are the whole schema: its 1 rows come back") {
+	if got := n.run("", "schema", "apply", n.File("other.sql", other)); got.code != 0 || !strings.Contains(got.err, "table old is dropped because none of these files defines it: its 1 rows return") {
 		t.Error(got)
 	}
 	n.ok("", "schema", "apply", n.File("both.sql", old+other))
@@ -84,7 +84,7 @@ func TestRolloutPrintsEachRegionAndHowToContinue(t *testing.T) {
 	comesTo(t, ok, words("status --node "+node, as...)...)
 
 	got := run(t, "", words(apply+" --regions iad --soak 1m", through(false)...)...)
-	again := "to go on: firebreak " + apply + " --regions iad --soak 1m\n"
+	again := "to continue: firebreak " + apply + " --regions iad --soak 1m\n"
 	if got.code != 4 || !strings.Contains(got.out, "iad     stopped") || !strings.HasSuffix(got.out, again) ||
 		!strings.HasPrefix(got.err, "firebreak: region iad: ") {
 		t.Errorf("a region in trouble: %v", got)
@@ -100,7 +100,7 @@ func TestRolloutPrintsEachRegionAndHowToContinue(t *testing.T) {
 	for flags, want := range map[string]string{
 		" --regions iad,iad":      "region iad is named twice",
 		" --soak 1m":              "--soak is the time between",
-		" --regions iad --plan x": "--regions makes its own plans",
+		" --regions iad --plan x": "--regions, which makes its own plan",
 		"":                        "asks one region node: give --node",
 	} {
 		if got := run(t, "", words(apply+flags, healthy...)...); got.code != 2 || !strings.Contains(got.err, want) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/ops/rollout"
@@ -17,13 +18,15 @@ import (
 func schemaStatusCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
 		Use: "status", Short: "Compare the schema of nodes", Args: cobra.NoArgs,
-		Long: `Compare the schema of all nodes that a router (--router) or the dev federation
-knows, or show that of one node (--node, --socket). One line per table lists the
+		Long: `Compare the schema of all nodes that a router (--router) or the dev fleet knows,
+or show the schema of one node (--node, --socket). One line per table lists the
 nodes on which it differs, and how to resolve that.
 
-Exit code 4: some node does not answer, or does not have the whole schema in effect.`,
+Exits with 4 if some node does not answer, or does not have the whole schema in
+effect.`,
+		Annotations: jsonhelp.Section(schemaStatusJSON, silentJSON),
 		RunE: func(c *cobra.Command, _ []string) error {
-			all, err := rollout.Compare(c.Context(), e.client, func(err error) { e.note("not asked: %v", err) })
+			all, err := rollout.Compare(c.Context(), e.client, func(err error) { e.note("not queried: %v", err) })
 			if err != nil {
 				return err
 			}
@@ -59,6 +62,7 @@ func printSchemaStatus(p *printer, all rollout.Comparison) error {
 func schemaHistoryCommand(e *env) *cobra.Command {
 	return e.withNodeFlags(&cobra.Command{
 		Use: "history", Short: "List the last change of each part of the schema", Args: cobra.NoArgs,
+		Annotations: jsonhelp.Section(schemaHistoryJSON),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return e.client.AskNode(c.Context(), client.Region, func(ctx context.Context, conn *client.Conn) error {
 				h, err := conn.Region().SchemaHistory(ctx, &regionpb.SchemaHistoryRequest{})
@@ -91,7 +95,7 @@ func printSchemaHistory(p *printer, changes []*regionpb.SchemaChange) error {
 			What: m.GetWhat(), Table: m.GetTable(), Name: m.GetName(), Number: m.GetNumber(),
 			There: m.GetNumber()%2 == 0, SQL: m.GetSql(), Who: m.GetWho(), Node: m.GetNode(), At: m.GetUnixMs(),
 		}
-		state := "there"
+		state := "present"
 		if !c.There {
 			state = "dropped"
 		}
@@ -105,3 +109,27 @@ func printSchemaHistory(p *printer, changes []*regionpb.SchemaChange) error {
 		return p.table([]string{"AT", "WHO", "NODE", "WHAT", "TABLE", "NAME", "NUMBER", "STATE"}, rows)
 	})
 }
+
+const schemaStatusJSON = `
+nodes | one object for each node:
+  region, node, tables |
+  received | a hash that is equal on nodes with the same definitions
+  effect | a hash that is equal on nodes with the same tables
+  skewed | it has pending steps, or differs from the first node of its region
+  pending | steps that are not applied yet:
+    act, table, name, sql, rows, pause_us, due_unix_ms, why |
+  idle | parts that are defined, but not in effect:
+    what, table, name, why |
+  hidden | the names under which the rows of dropped tables are kept
+  withheld | number of withheld records
+  refused | why its schema files are not loaded
+differences | one object for each table that differs:
+  region, table, nodes |
+  what | what differs, and how to resolve it
+`
+
+const schemaHistoryJSON = `
+changes | the last change of each part of the schema:
+  what, table, name, number, sql, who, node, at_unix_ms |
+  there | false if the part was dropped
+`

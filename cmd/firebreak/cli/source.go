@@ -11,14 +11,14 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/join"
 )
 
-// addSourceFlags adds the flags that turn on the role worker.
+// addSourceFlags adds the flags that enable the worker daemon.
 func addSourceFlags(c *cobra.Command, s *join.Sources) {
 	s.Getenv = os.Getenv
 	add := func(into *string, name, usage string) {
 		c.Flags().StringVar(into, name, "", usage)
 		c.Flags().Lookup(name).NoOptDefVal = join.Auto
 	}
-	add(&s.Files, "files", "publish the service files in this `DIR`; auto is /etc/firebreak/services")
+	add(&s.Files, "files", "publish the service files in this `DIR`; auto means /etc/firebreak/services")
 	add(&s.Docker, "docker", "publish the containers of Docker or Podman at this `SOCKET`")
 	add(&s.Consul, "consul", "publish the services of the local Consul agent at this `URL`")
 	add(&s.Nomad, "nomad", "publish the services of the local Nomad client at this `URL`")

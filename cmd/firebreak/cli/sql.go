@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/screen"
@@ -24,17 +25,19 @@ func sqlCommand(e *env) *cobra.Command {
 	cfg := shell.Config{Out: e.out, Err: e.err, Mode: shell.Table, Script: true}
 	c := &cobra.Command{
 		Use:   "sql [SQL]",
-		Short: "An SQL shell on one region node",
-		Long: `An SQL shell on one region node. In a terminal it has line editing, completion of
-tables and dot-commands, and a history. Otherwise it runs a script from standard
-input, or the SQL argument. A statement ends with a semicolon and may span lines.
-Each write is a transaction of its own; 'firebreak exec' runs several statements as
-one. .help lists the dot-commands; -o sets the initial output mode.
+		Short: "Open an SQL shell on one region node",
+		Long: `Open an SQL shell on one region node. In a terminal it has line editing, a
+history, and completion of tables and dot-commands. Otherwise it runs the SQL
+argument, or a script from standard input. A statement ends with a semicolon and
+may span lines. Each write is its own transaction; 'firebreak exec' runs several
+statements as one. .help lists the dot-commands; -o sets the initial output
+mode.
 
-In a terminal, the shell continues after an error. A script ends at its first error
-with exit code 1, or with --keep-going at its end.`,
-		Example: `  firebreak sql --node iad/iad-1 "SELECT * FROM fleet_machines LIMIT 5"`,
-		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+In a terminal, the shell continues after an error. A script stops at its first
+error, or with --keep-going runs to its end, and then exits with 1.`,
+		Annotations: jsonhelp.Section(sqlJSON, pointsJSON),
+		Example:     `  firebreak sql --node iad/iad-1 "SELECT * FROM fleet_machines LIMIT 5"`,
+		Args:        cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			return e.client.Session(c.Context(), func(ctx context.Context, conn *client.Conn) error {
 				cfg.DB = query.Node{Conn: conn, Timeout: e.client.Timeout(), Local: local}
@@ -53,7 +56,7 @@ with exit code 1, or with --keep-going at its end.`,
 	}
 	e.addTargetFlags(c, aNode)
 	e.addTimeoutFlag(c)
-	c.Flags().VarP(&cfg.Mode, "output", "o", strings.Join(shell.Modes(), ", "))
+	c.Flags().VarP(&cfg.Mode, "output", "o", "output mode: "+strings.Join(shell.Modes(), ", "))
 	cmdflag.Offer(c, "output", shell.Modes()...)
 	c.Flags().BoolVar(&cfg.KeepGoing, "keep-going", false, "continue a script after an error")
 	c.Flags().BoolVar(&local, "local", false, "allow CREATE and DROP of local tables, which are not replicated")
@@ -71,7 +74,7 @@ func shellError(err error) error {
 	case errors.Is(err, context.Canceled):
 		return exit.With(exit.Failed, errors.New("interrupted"))
 	}
-	return exit.With(exit.Failed, fmt.Errorf("the shell ended: %w", err))
+	return exit.With(exit.Failed, fmt.Errorf("the shell stopped: %w", err))
 }
 
 // terminal reports whether r is the terminal on standard input.
@@ -93,3 +96,8 @@ func historyPath() string {
 	}
 	return filepath.Join(dir, "firebreak", "sql_history")
 }
+
+const sqlJSON = `
+columns, rows | the result of a query
+rows_affected | for a write, together with points and standing
+`

@@ -29,13 +29,13 @@ func TestExecIsOneTransaction(t *testing.T) {
 	}
 	n.ok("", "wait", a.Points[0])
 	again := n.ok("", "exec", "UPDATE machines SET app = 'a;b' WHERE id = ?", "m1")
-	_, standing, _ := strings.Cut(again, "1 rows affected, nothing changed: as in ")
+	_, standing, _ := strings.Cut(again, "1 rows affected, nothing changed: already written as ")
 	if writer, _, _ := strings.Cut(a.Points[0], "@"); !strings.HasPrefix(standing, writer+"@") {
 		t.Errorf("the same again: %s", again)
 	} else {
 		n.ok("", "wait", strings.TrimSpace(standing))
 	}
-	if minus := n.run("", "exec", "UPDATE machines SET port = ?", "-5"); minus.code != 2 || !strings.Contains(minus.err, "stands behind --") {
+	if minus := n.run("", "exec", "UPDATE machines SET port = ?", "-5"); minus.code != 2 || !strings.Contains(minus.err, "put -- before") {
 		t.Errorf("a negative argument: %+v", minus)
 	}
 	bad := n.run("", "exec", "INSERT INTO machines (id) VALUES ('m3'); INSERT INTO nosuch VALUES (1)")
@@ -94,7 +94,7 @@ func TestWatchOfASelectPrintsRowsChangesAndLosses(t *testing.T) {
 	n.Exec("INSERT INTO machines (id, app) VALUES ('m3', 'web')")
 	watch.says(`{"event":"insert","row_id":2,"cells":["m3",null],"change":1}`)
 	n.Stop()
-	watch.says("lost the node, trying again")
+	watch.says("lost the connection to the node, trying again")
 	if code := watch.stop(); code != 0 {
 		t.Errorf("exit %d\n%s", code, watch.text())
 	}

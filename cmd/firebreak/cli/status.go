@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -23,20 +24,23 @@ func statusCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
 		Use:   "status",
 		Short: "Show what needs attention, and the state of every process",
-		Long: `Show what needs attention, and the state of every process of the fleet as a router
-knows it (--router, or the dev federation), or what one node knows (--node,
---socket). During an upgrade it also shows which processes run which version, and
-what waits for the older ones.
+		Long: `Show the alarms, and the state of every process of the fleet as a router knows
+it (--router, or the dev fleet), or what one node knows (--node, --socket). Each
+alarm says what is wrong and how to fix it. During an upgrade, the output also
+shows which processes run which version, and which features wait for the older
+ones.
 
-Every process that was ever part of the fleet is expected until you take it out:
-see 'leave', 'worker evict', 'edge forget' and 'router forget'.
+Every process that was ever part of the fleet is expected to run until you
+remove it: see 'leave', 'worker evict', 'edge forget' and 'router forget'.
 
-If processes renew their certificates themselves, one line says for how long the
-fleet would run on with all global nodes down.
+If processes renew their certificates automatically, one line says how long the
+fleet would keep running with all global nodes down.
 
-Exit code 0: nothing needs attention. 4: something does. 5: no process answered.`,
-		Example: "  firebreak status",
-		Args:    cobra.NoArgs,
+Exits with 0 if nothing needs attention, with 4 if something does, and with 5 if
+no process answered.`,
+		Annotations: jsonhelp.Section(statusJSON, processJSON, alarmJSON),
+		Example:     "  firebreak status",
+		Args:        cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			s, err := survey.Take(c.Context(), e.client)
 			if err != nil {
@@ -75,7 +79,7 @@ func printStatus(p *printer, s survey.Survey) error {
 			}
 			fmt.Fprintln(p.out)
 		}
-		err := errors.Join(printProcesses(p, s.Processes), printCopies(p, s.Processes), printVersions(p, versions, waits))
+		err := errors.Join(printProcesses(p, s.Processes), printCheckpoints(p, s.Processes), printVersions(p, versions, waits))
 		if s.Runway != nil && !urgent {
 			fmt.Fprintf(p.out, "\n%s\n", printable.Line(s.Runway.Text(time.Now())))
 		}
@@ -117,8 +121,8 @@ func markDraining(rows [][]string, all []survey.Process) [][]string {
 	return rows
 }
 
-// printCopies prints the state of the checkpoints, if any node makes some.
-func printCopies(p *printer, all []survey.Process) error {
+// printCheckpoints prints the state of the checkpoints, if any node makes some.
+func printCheckpoints(p *printer, all []survey.Process) error {
 	ago := func(ms int64, before string) string {
 		if ms == 0 {
 			return before
@@ -138,7 +142,7 @@ func printCopies(p *printer, all []survey.Process) error {
 		return nil
 	}
 	fmt.Fprintln(p.out)
-	return p.table([]string{"COPIES OF", "TO", "SURVIVE LOSS OF", "UP TO", "LAST RESTORED"}, rows)
+	return p.table([]string{"CHECKPOINTS OF", "TO", "SURVIVE LOSS OF", "UP TO", "LAST RESTORED"}, rows)
 }
 
 func processRow(s survey.Process) []string {
@@ -150,7 +154,7 @@ func processRow(s survey.Process) []string {
 		state = "not ready"
 	}
 	if ends := time.UnixMilli(s.CertificateEnds); s.CertificateEnds > 0 && !s.Joined && time.Until(ends) < identity.ExpiryNotice {
-		state += ", certificate ends " + ends.UTC().Format(time.DateOnly)
+		state += ", certificate expires " + ends.UTC().Format(time.DateOnly)
 	}
 	n := func(v uint64) string { return strconv.FormatUint(v, 10) }
 	if !s.Answers || s.Role == "edge" {
@@ -191,3 +195,54 @@ func printVersions(p *printer, versions []release.Version, waits []release.Wait)
 	fmt.Fprintln(p.out)
 	return p.table([]string{"UPGRADE", "TO GET"}, rows)
 }
+
+const statusJSON = `
+nodes | processes, as described below
+attention | alarms, as described below
+versions | one object for each version that runs:
+  version, processes |
+waiting | features that wait for an upgrade:
+  what | the feature
+  for | the processes to upgrade
+runway | the first certificate expiry among the processes that answer and renew automatically; absent if there are none:
+  ends_unix_ms, process |
+  global_down | no global node answers
+`
+
+const processJSON = `
+A process:
+role, region, name, address, state, version, protocol, alarms |
+answers, error | whether it answers, and why not
+ready, because | whether it is ready, and why not
+certificate_ends_unix_ms | when its certificate expires
+joined | it joined with a token
+switches | the settings of its control file:
+  freeze_egress, deny_node, source, error |
+
+Region nodes and global nodes add:
+boot, bits | identify this start of the node
+members | the nodes of its cluster:
+  node, state, connected, address, behind, gateway, state_age_ms, version, protocol |
+rows, withheld |
+gaps | number of changesets that it is missing
+checkpoints | present if it makes checkpoints:
+  to, complete_unix_ms, restored_unix_ms |
+  survives | the loss that they survive: nothing, disk or host
+
+Region nodes add:
+generation, draining, machines, own_machines, gateway, reporter, propagation_p50_ms, propagation_p99_ms |
+root | a hash that is equal on nodes that have received the same data
+
+Global nodes add:
+lanes | its data of each region:
+  region, root, rows, gaps, withheld |
+regions | as for a router
+
+Routers add:
+global_node, directory_age_ms, from_last_good, edges, watches |
+regions | one object for each region:
+  region, locality, apps, gateways, coverage |
+
+Edges add:
+map_age_ms | how long its proxy has routed by outdated data
+`

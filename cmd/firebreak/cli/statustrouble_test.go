@@ -132,7 +132,7 @@ func TestStatusShowsACertificateThatEndsSoon(t *testing.T) {
 	ends := time.Now().Add(3 * 24 * time.Hour)
 	addr := f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, CertificateEndsUnixMs: ends.UnixMilli()}})
 	got := run(t, "", words("status --router "+addr, f.as(identity.Operator)...)...)
-	if !strings.Contains(got.out, "ready, certificate ends "+ends.UTC().Format(time.DateOnly)) {
+	if !strings.Contains(got.out, "ready, certificate expires "+ends.UTC().Format(time.DateOnly)) {
 		t.Error(got)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// devOf writes the file of a dev federation with a global node and a router,
+// devOf writes the file of a dev fleet with a global node and a router,
 // and returns its directory.
 func (f *fleet) devOf(global, router string) string {
 	f.t.Helper()
@@ -44,7 +44,7 @@ func TestOnceAnAddressIsGivenNothingComesFromDev(t *testing.T) {
 	router := f.ServeRouter(foundIn("iad"))
 	dir := f.devOf(f.global(&fakeGlobal{}), router)
 	if got := run(t, "", "region", "add", "fra"); got.code != 0 {
-		t.Fatalf("the dev federation by itself: %v", got)
+		t.Fatalf("the dev fleet by itself: %v", got)
 	}
 	for _, line := range []string{
 		"region add fra --router " + router, // no certificate is given
@@ -92,10 +92,10 @@ func TestACommandForOneNodeIgnoresARouterOnlyBesideThatNode(t *testing.T) {
 		t.Errorf("with --node: %v", got)
 	}
 	t.Setenv("FIREBREAK_NODE", node)
-	if got := run(t, "", list...); got.code != 2 || !strings.Contains(got.err, "does not ask by --router: give --node") {
+	if got := run(t, "", list...); got.code != 2 || !strings.Contains(got.err, "use --node instead of --router") {
 		t.Errorf("without --node: %v", got)
 	}
-	if got := run(t, "", "where", "web", "--node", node); got.code != 2 || !strings.Contains(got.err, "give --router") {
+	if got := run(t, "", "where", "web", "--node", node); got.code != 2 || !strings.Contains(got.err, "use --router instead") {
 		t.Errorf("a command for routers: %v", got)
 	}
 }
@@ -114,9 +114,9 @@ func TestContextsNameFleets(t *testing.T) {
 		{"context set prod --router " + f.ServeRouter(foundIn("iad")) + with, 0, "context use prod"},
 		{"context set test --router " + f.ServeRouter(foundIn("ams")) + with, 0, ""},
 		{"context set bad --router nonsense" + with, 2, "nonsense"},
-		{"context set bad --router 127.0.0.1:1", 2, "belong together"},
+		{"context set bad --router 127.0.0.1:1", 2, "must be given together"},
 		{"context set bad" + with, 2, "give --router"},
-		{"context set dev --router 127.0.0.1:1" + with, 2, "another name"},
+		{"context set dev --router 127.0.0.1:1" + with, 2, "not a valid context name"},
 		{"context use prdo", 2, "prod, test"},
 		{"context use prod", 0, ""},
 		{"where web", 0, "iad"},
@@ -124,7 +124,7 @@ func TestContextsNameFleets(t *testing.T) {
 		{"context list", 0, "*        prod"},
 		{"context remove prod", 0, ""},
 		{"context remove prod", 3, ""},
-		{"where web", 2, "nobody to ask"},
+		{"where web", 2, "no fleet to connect to"},
 	} {
 		if got := run(t, "", words(step.line)...); got.code != step.code || !strings.Contains(got.out+got.err, step.says) {
 			t.Errorf("%s: %v", step.line, got)
@@ -148,7 +148,7 @@ func TestAHomeWithoutContextsIsNoTrouble(t *testing.T) {
 func TestAFederationThatStartsIsNotMissing(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv(devfile.EnvDir, dir)
-	if got := run(t, "", "status"); got.code != 2 || !strings.Contains(got.err, "nobody to ask") {
+	if got := run(t, "", "status"); got.code != 2 || !strings.Contains(got.err, "no fleet to connect to") {
 		t.Errorf("none: %v", got)
 	}
 	lock, err := os.Create(filepath.Join(dir, ".firebreak-dev.lock")) // firebreak dev holds this lock while it runs
@@ -204,7 +204,7 @@ func TestAddressesAreRefusedWithTheFormThatIsWanted(t *testing.T) {
 }
 
 // A flag with an unset shell variable is empty. The command would otherwise ask
-// the dev federation, or all regions.
+// the dev fleet, or all regions.
 func TestFlagsWithNothingInThemAreRefused(t *testing.T) {
 	f := newFleet(t)
 	f.devOf("127.0.0.1:1", "127.0.0.1:1")
@@ -212,7 +212,7 @@ func TestFlagsWithNothingInThemAreRefused(t *testing.T) {
 		{"region", "drain", "ams", "--node", ""}, {"where", "web", "--router", ""}, {"query", "SELECT 1", "--region", ""},
 		{"region", "reseed", "ams", "--from", "copies", "--of", "w1", "--at", ""},
 	} {
-		if got := run(t, "", args...); got.code != 2 || !strings.Contains(got.err, args[len(args)-2]+" has nothing in it") {
+		if got := run(t, "", args...); got.code != 2 || !strings.Contains(got.err, args[len(args)-2]+" is empty") {
 			t.Errorf("%q: %v", args, got)
 		}
 	}

@@ -22,13 +22,15 @@ func templateCommand(e *env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "template FROM:TO[:RELOAD]...",
 		Short: "Keep a proxy's configuration file up to date",
-		Long: `Render the template FROM into the file TO whenever machines or rows change, and run
-the shell command RELOAD after each change of the file, until you interrupt it. A TO
-of - prints the text. After any failure the old file stays. Files with the same RELOAD,
-or with a --check without {}, change together. The role edge does the same from a
-configuration file, and also keeps its answers over a restart.
+		Long: `Render the template FROM into the file TO whenever machines or rows change, and
+run the shell command RELOAD after each change of the file, until you interrupt
+it. If TO is -, the text is printed. After any failure, the old file stays.
+Files with the same RELOAD, or with a --check without {}, change together. An
+edge does the same from a configuration file, and also keeps its data across a
+restart.
 
-With --once the exit code is 4 if a region is not covered, and 5 if nobody answers.`,
+With --once, the command exits with 4 if a region is not covered, and with 5 if
+no process answers.`,
 		Example: `  firebreak template --example nginx > nginx.conf.tmpl
   firebreak template nginx.conf.tmpl:- --once
   firebreak template "nginx.conf.tmpl:/etc/nginx/conf.d/firebreak.conf:nginx -s reload" --check "nginx -t"`,
@@ -42,20 +44,20 @@ With --once the exit code is 4 if a region is not covered, and 5 if nobody answe
 	}
 	e.addTargetFlags(c, aRouter|aNode)
 	flags := c.Flags()
-	flags.StringSliceVar(&job.Apps, "apps", []string{catalog.AllApps}, "apps that the function apps lists")
+	flags.StringSliceVar(&job.Apps, "apps", []string{catalog.AllApps}, "apps that the template function 'apps' returns")
 	flags.StringVar(&job.Check, "check", "",
-		"shell command that fails for a bad file; {} stands for the new file, and without {} that is already in its place")
+		"shell command that validates the new file; {} stands for its path, and without {} the new file is already in place")
 	flags.StringVar(&job.Locality, "locality", "", "machines in regions of this locality come first")
-	flags.BoolVar(&job.Once, "once", false, "render one time, and exit")
+	flags.BoolVar(&job.Once, "once", false, "render once and exit")
 	flags.BoolVar(&job.Partial, "partial", false,
-		"render although a region is silent; the file may lack its machines")
+		"render even if a region does not answer; its machines may be missing from the file")
 	flags.StringVar(&exampleName, "example", "",
-		"print a template or configuration to begin with: "+strings.Join(example.Names(), ", "))
+		"print an example template or configuration: "+strings.Join(example.Names(), ", "))
 	cmdflag.Offer(c, "example", example.Names()...)
 	cmdflag.Positive(flags, &job.Wait, "timeout", client.DefaultTimeout, "with --once: how long to wait for answers")
 	cmdflag.Positive(flags, &job.CommandTimeout, "command-timeout", template.DefaultTimeout,
 		"time after which the check or the reload is killed")
-	cmdflag.Positive(flags, &job.MinInterval, "min-interval", 0, "least time between two reloads (default none)")
+	cmdflag.Positive(flags, &job.MinInterval, "min-interval", 0, "minimum time between two reloads (default none)")
 	return c
 }
 
@@ -63,7 +65,7 @@ func printExample(out io.Writer, name string, args []string) error {
 	text, ok := example.Text(name)
 	if !ok || len(args) > 0 {
 		names := strings.Join(example.Names(), ", ")
-		return exit.With(exit.Usage, fmt.Errorf("--example wants one of %s, and no other argument", names))
+		return exit.With(exit.Usage, fmt.Errorf("--example must be one of %s, and accepts no other arguments", names))
 	}
 	_, err := fmt.Fprint(out, text)
 	return err

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/admission"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -17,7 +18,7 @@ import (
 )
 
 func tokenCommand(e *env) *cobra.Command {
-	c := &cobra.Command{Use: "token", Short: "Make, list and revoke the tokens with which hosts join"}
+	c := &cobra.Command{Use: "token", Short: "Create, list and revoke the tokens that hosts use to join"}
 	c.AddCommand(tokenCreateCommand(e), tokenListCommand(e), tokenRevokeCommand(e))
 	return c
 }
@@ -27,20 +28,22 @@ func tokenCreateCommand(e *env) *cobra.Command {
 	var role string
 	var uses uint32
 	c := e.withTargetFlags(&cobra.Command{
-		Use: "create", Short: "Print the line with which a host joins", Args: cobra.NoArgs,
-		Long: `Print the line with which a host joins, as a node of a region or in another role. It
-is the only line on standard output. The token is a secret, and is shown only once.
-A region that the fleet does not have yet is added.
+		Use: "create", Short: "Create a join token, and print the command that uses it", Args: cobra.NoArgs,
+		Long: `Create a join token, and print the command with which a host joins, as a node of
+a region or in another role. That command is the only line on standard output.
+The token is a secret, and is shown only once. If the fleet does not have the
+region yet, it is added.
 
-A token for a region or for edges admits any number of hosts for 24 hours. One for a
-router admits one host. One for a global node admits one host for an hour, because
-that host gets the key that issues certificates.
+By default, a token for a region or for edges admits any number of hosts for 24
+hours. A token for a router admits one host. A token for a global node admits
+one host for an hour, because that host gets the key that issues certificates.
 
---replace is for a host that takes the place of another: it revokes the hosts that
-have joined with that name, and makes a token for that name alone.
+Use --replace for a host that replaces another: it revokes the hosts that have
+joined with that name, and creates a token for that name only.
 
-Exit code 1: the fleet has no issuing key, or --replace needs --force. 3: no host has
-joined with the name to replace.`,
+Exits with 1 if the fleet has no issuing key or --replace needs --force, and
+with 3 if no host has joined with the name to replace.`,
+		Annotations: jsonhelp.Section(tokenCreateJSON, tokenJSON),
 		Example: `  firebreak token create --region iad
   firebreak token create --role edge --ttl 30d
   firebreak token create --region iad --replace iad-3`,
@@ -79,13 +82,13 @@ func roleOfToken(flag string, o admission.Order) (config.Role, error) {
 	case err != nil:
 		return "", fmt.Errorf("--role: %w", err)
 	case role == config.RoleRegion && o.Region == "":
-		return "", errors.New("say what joins: give --region REGION, or --role edge, router or global")
+		return "", errors.New("no role given: use --region REGION, or --role edge, router or global")
 	case role != config.RoleRegion && o.Region != "":
 		return "", fmt.Errorf("the role %s belongs to no region: give --region or --role, not both", role)
 	case o.Replace != "" && o.Uses != nil && *o.Uses != 1:
-		return "", errors.New("a token with --replace admits one host: leave out --uses")
+		return "", errors.New("a token with --replace admits one host: omit --uses")
 	case o.Force && o.Replace == "":
-		return "", errors.New("--force is for --replace: leave it out")
+		return "", errors.New("--force applies only to --replace: omit it")
 	}
 	return role, nil
 }
@@ -124,8 +127,9 @@ func utc(unixMS int64) string { return time.UnixMilli(unixMS).UTC().Format(time.
 func tokenListCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
 		Use: "list", Short: "List the tokens, without their secrets", Args: cobra.NoArgs,
-		Long:    "List all active tokens and the newest 100 others, without their secrets.",
-		Example: "  firebreak token list",
+		Long:        "List all active tokens and the newest 100 others, without their secrets.",
+		Annotations: jsonhelp.Section("A list with one object for each token:"+tokenJSON),
+		Example:     "  firebreak token list",
 		RunE: func(c *cobra.Command, _ []string) error {
 			all, err := admission.ListTokens(c.Context(), e.client)
 			if err != nil {
@@ -154,12 +158,13 @@ type revokedToken struct {
 
 func tokenRevokeCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
-		Use: "revoke ID", Short: "Make a token unusable",
-		Long: `Make a token unusable. ID is from 'token list', or is the token itself. The hosts that
-have joined with it stay: 'firebreak leave NAME' takes one out.
+		Use: "revoke ID", Short: "Revoke a join token",
+		Long: `Revoke a join token. ID is from 'token list', or is the token itself. The hosts
+that have joined with it stay in the fleet: 'firebreak leave NAME' removes one.
 
-Exit code 3: there is no such token.`,
-		Example: "  firebreak token revoke 3f9a1c0b77de",
+Exits with 3 if there is no such token.`,
+		Annotations: jsonhelp.Section("id | the token that was revoked"),
+		Example:     "  firebreak token revoke 3f9a1c0b77de",
 		// Further arguments are accepted, because the error about them would repeat a pasted token.
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -175,3 +180,17 @@ Exit code 3: there is no such token.`,
 		},
 	}, aRouter|aNode)
 }
+
+const tokenCreateJSON = `
+token | the token, with its secret
+command | the command to run on the new host
+new_region | the region was added
+replaced | number of hosts that were revoked
+`
+
+const tokenJSON = `
+id, role, region, uses, created_unix_ms, expires_unix_ms, created_by |
+name | the only name that may join; empty for any
+state | active, expired, used or revoked
+max_uses | 0 for no limit
+`

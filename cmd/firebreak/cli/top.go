@@ -3,6 +3,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/ops/top"
 )
 
@@ -10,13 +11,14 @@ func topCommand(e *env) *cobra.Command {
 	once := false
 	c := e.withTargetFlags(&cobra.Command{
 		Use:   "top",
-		Short: "Show the whole fleet, live",
-		Long: `Show the whole fleet, live: what needs attention with the command that fixes it,
-figures for each region, and recent changes. Press q or Ctrl-C to quit.
+		Short: "Show a live overview of the whole fleet",
+		Long: `Show a live overview of the whole fleet: alarms with the commands that fix them,
+figures for each region, and recent events. Press q or Ctrl-C to quit.
 
-The state is printed once with --once, if the output is not a terminal, or if TERM
-is unset or "dumb". NO_COLOR disables colours.`,
-		Args: cobra.NoArgs,
+The overview is printed once with --once, if the output is not a terminal, or if
+TERM is unset or "dumb". NO_COLOR disables colors.`,
+		Annotations: jsonhelp.Section(topJSON, coverageJSON),
+		Args:        cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			view := top.New(e.client)
 			fleet, err := view.Read(c.Context())
@@ -34,3 +36,11 @@ is unset or "dumb". NO_COLOR disables colours.`,
 	c.Flags().BoolVar(&once, "once", false, "print the state once and exit")
 	return c
 }
+
+const topJSON = `
+The same document as a router's GET /api/v1/fleet, which docs/reference/http.md describes:
+fleet, at_unix_ms |
+router | the router that answered
+regions, nodes, edges | their state and figures
+alarms, runway | as attention and runway of 'firebreak status'
+`

@@ -56,7 +56,7 @@ func troubleText(t trouble.Trouble, indent string) []string {
 		notes += ", for " + coverage.AgeText(t.AgeMS)
 	}
 	if t.Stale {
-		notes += ", as it last said"
+		notes += ", as last reported"
 	}
 	head := cmp.Or(t.Title, trouble.Abbreviate(t.Where))
 	if notes != "" {
@@ -71,3 +71,25 @@ func troubleText(t trouble.Trouble, indent string) []string {
 	}
 	return out
 }
+
+const alarmJSON = `
+An alarm:
+id | stays the same while the alarm lasts, even if it gets worse
+kind, cause | see docs/reference/alarms.md. Kinds are stable; cause is empty for an alarm from another release
+severity | critical: traffic or data is affected. warning: the next failure will do more damage. notice: it can wait
+where | the places: "region NAME", REGION/NODE, or the name of another process
+role, region | of the first place
+since_unix_ms, age_ms | when it began, or was first seen
+stale | its process does not answer, and had this alarm when it last did
+title, text, args | the heading, what is wrong, and the values in both
+steps | how to fix it:
+  text |
+  command | a list of words; run it with FIREBREAK_ROUTER set, or on host. It never has a flag that skips a safety check
+  host | the process on whose host to run the command
+  destroys | the step cannot be undone
+effects | the alarms that this one causes, at most 50
+follows | in an effect: the id of the alarm that causes it
+what | text and steps as one paragraph
+commands | the commands that destroy nothing, as shell lines
+danger | the last part of what, with the destructive commands
+`

@@ -38,7 +38,7 @@ func TestSQLMayBeginWithAComment(t *testing.T) {
 	n := startNode(t)
 	sql := "--remove old ones\nDELETE FROM machines WHERE port = 0"
 	for _, command := range []string{"exec", "query", "sql"} {
-		if got := n.run("", command, sql); got.code != 2 || !strings.Contains(got.err, "stands behind --") || !strings.Contains(got.err, "firebreak "+command) {
+		if got := n.run("", command, sql); got.code != 2 || !strings.Contains(got.err, "-- before SQL") || !strings.Contains(got.err, "firebreak "+command) {
 			t.Errorf("%s: %v", command, got)
 		}
 	}
@@ -91,15 +91,15 @@ func TestListsOfMachinesAreReadOrRefusedWithTheWay(t *testing.T) {
 	r := &fakeRegion{}
 	addr := f.ServeRegion(r)
 	for text, want := range map[string]string{
-		`{"id":"db-1","app":"db","image":"db:\udc9f"}`:                       "line 1: half of a surrogate pair",
-		`{"id":"db-\ud83c","app":"db"}`:                                      "line 1: half of a surrogate pair",
-		"{\n  \"id\": \"db-1\",\n  \"app\": \"db\"\n}\n":                     "line 1: bad JSON: the object does not end in its line (jq -c .",
-		`[{"id":"db-1","app":"db"},` + "\n" + `{"id":"db-2","app":"db"}]`:    "line 1: is a list, and no JSON object: write an object a line (jq -c '.[]')",
+		`{"id":"db-1","app":"db","image":"db:\udc9f"}`:                       "line 1: unpaired UTF-16 surrogate",
+		`{"id":"db-\ud83c","app":"db"}`:                                      "line 1: unpaired UTF-16 surrogate",
+		"{\n  \"id\": \"db-1\",\n  \"app\": \"db\"\n}\n":                     "line 1: bad JSON: the object does not end on its line (jq -c .",
+		`[{"id":"db-1","app":"db"},` + "\n" + `{"id":"db-2","app":"db"}]`:    "line 1: is a list, not a JSON object: write one object per line (jq -c '.[]')",
 		`{"id":"db-1","app":"db","services":[{"name":"sql","port":"5432"}]}`: "port: want a number, not a string",
-		`{"id":"db-1","app":"db","state":"Running"}`:                         `state "Running" is not known: want one of starting, started, stopping`,
+		`{"id":"db-1","app":"db","state":"Running"}`:                         `unknown state "Running": want one of starting, started, stopping`,
 		`{"id":"db-1","app":"db","addresses":"10.0.0.1"}`:                    "addresses: want a list",
-		`{"id":"db-1","app":"db","services":[{"port":5432.5}]}`:              "port: want a number that is whole and fits, not 5432.5",
-		`{"id":7,"app":"db"}`:                                                "id: want a text",
+		`{"id":"db-1","app":"db","services":[{"port":5432.5}]}`:              "port: want an integer within range, not 5432.5",
+		`{"id":7,"app":"db"}`:                                                "id: want a string",
 		"{\"id\":\"db-1\",\"app\":\"db\",\"image\":\"caf\xe9\"}":             "iconv -f WINDOWS-1252",
 		"PK\x03\x04 xl/workbook.xml":                                         "Excel workbook",
 	} {

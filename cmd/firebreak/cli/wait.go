@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -35,14 +36,16 @@ func waitCommand(e *env) *cobra.Command {
 	var scope string
 	c := e.withNodeFlags(&cobra.Command{
 		Use:   "wait POINT...",
-		Short: "Wait until writes have arrived",
-		Long: `Wait until writes have arrived. POINT is node/boot/bits@version, as commands that
-write print it, or ACTOR_ID:VERSION, as transactions under /v1 return it.
+		Short: "Wait until writes have reached a node or a region",
+		Long: `Wait until writes have reached a node, or all live nodes of its region. POINT is
+node/boot/bits@version, as commands that write print it, or ACTOR_ID:VERSION, as
+transactions under /v1 return it.
 
-Exit code 0: they have arrived. 1: not within --timeout; the missing writes are
-printed with the nodes that lack them.`,
-		Example: `  firebreak wait w1/1/00c0ffee00c0ffee@42 --scope region --node iad/iad-1`,
-		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+Exits with 0 if the writes have arrived. Exits with 1 if they have not arrived
+within --timeout, and prints which nodes are missing which writes.`,
+		Annotations: jsonhelp.Section(waitJSON),
+		Example:     `  firebreak wait w1/1/00c0ffee00c0ffee@42 --scope region --node iad/iad-1`,
+		Args:        cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			req := &regionpb.WaitRequest{TimeoutMs: e.client.Timeout().Milliseconds()}
 			switch scope {
@@ -51,7 +54,7 @@ printed with the nodes that lack them.`,
 			case "region":
 				req.Scope = regionpb.WaitScope_WAIT_SCOPE_REGION
 			default:
-				return exit.With(exit.Usage, fmt.Errorf("scope %q: want node or region", scope))
+				return exit.With(exit.Usage, fmt.Errorf("--scope %q: want node or region", scope))
 			}
 			for _, a := range args {
 				if _, err := actor.ParseWrite(a); err == nil {
@@ -73,11 +76,11 @@ printed with the nodes that lack them.`,
 				if err := printWait(&e.printer, r); err != nil || r.GetReached() {
 					return err
 				}
-				return exit.With(exit.Failed, errors.New("not reached in time"))
+				return exit.With(exit.Failed, errors.New("the writes did not arrive within --timeout"))
 			})
 		},
 	})
-	c.Flags().StringVar(&scope, "scope", "node", "node (the one asked) or region (all its live nodes)")
+	c.Flags().StringVar(&scope, "scope", "node", "where the writes must arrive: node (the queried one) or region (all its live nodes)")
 	cmdflag.Offer(c, "scope", "node", "region")
 	return c
 }
@@ -100,7 +103,7 @@ func printWait(p *printer, r *regionpb.WaitResponse) error {
 		if len(rows) == 0 {
 			return nil
 		}
-		return p.table([]string{"NODE", "LACKS", "BECAUSE"}, rows)
+		return p.table([]string{"NODE", "MISSING", "BECAUSE"}, rows)
 	})
 }
 
@@ -116,7 +119,13 @@ func parsePoint(s string) (*clusterpb.Point, error) {
 	}
 	v, err := strconv.ParseUint(version, 10, 64)
 	if err != nil || v == 0 {
-		return nil, fmt.Errorf("point %q: version %q is no number from 1", s, version)
+		return nil, fmt.Errorf("point %q: version %q is not a positive integer", s, version)
 	}
 	return &clusterpb.Point{Node: string(w.Node), Boot: w.Boot, Bits: w.Bits, Version: v}, nil
 }
+
+const waitJSON = `
+reached | all writes have arrived
+lacks | the missing writes:
+  node, point, reason |
+`

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -24,16 +25,17 @@ func watchCommand(e *env) *cobra.Command {
 	c := e.withOutputFlag(&cobra.Command{
 		Use:   "watch APP | watch SELECT",
 		Short: "Follow an app's machines, or a SELECT on one node",
-		Long: `Follow the machines of an app across regions, until you interrupt it. If the router
-fails, the watch continues with another router at the same position.
+		Long: `Follow the machines of an app across regions, until you interrupt it. If the
+router fails, the watch continues at the same position with another router.
 
-An argument with white space is a SELECT: one region node (--node or --socket) sends
-the current rows, and then their changes. If the connection is lost, the watch
-continues after the last change. If the node does not have these changes any more,
-the watch prints "resync" and sends all rows again.
+An argument that contains white space is a SELECT: one region node (--node or
+--socket) sends the current rows, and then their changes. If the connection is
+lost, the watch resumes after the last change. If the node no longer has those
+changes, the watch prints "resync" and all rows again.
 
---once ends after the current state was printed; for an app, the exit codes are
-those of where.`,
+--once exits after printing the current state. For an app, the exit codes are
+then the same as for 'firebreak where'.`,
+		Annotations: jsonhelp.Section(watchAppJSON, watchSelectJSON, machineJSON),
 		Example: `  firebreak watch web
   firebreak watch "SELECT id, state FROM fleet_machines WHERE app = ?" --arg web --node iad/iad-1`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
@@ -51,7 +53,7 @@ those of where.`,
 				return exit.With(exit.Usage, err)
 			}
 			if len(values) > 0 {
-				return exit.With(exit.Usage, errors.New("--arg is for a SELECT"))
+				return exit.With(exit.Usage, errors.New("--arg applies only to a SELECT, not to an app"))
 			}
 			return watchApp(ctx, e, args[0], once)
 		},
@@ -68,7 +70,7 @@ func watchApp(ctx context.Context, e *env, app string, once bool) error {
 	uncovered := map[string]bool{} // regions that were printed as not covered
 	return watch.App(ctx, e.client, watch.Config{
 		App: app, Once: once,
-		Lost: func(err error) { e.note("lost the router, trying again: %v", err) },
+		Lost: func(err error) { e.note("lost the connection to the router, trying again: %v", err) },
 		Handle: func(ev watch.Event) error {
 			err := e.print(ev, func() error { return printAppEvent(&e.printer, ev, uncovered) })
 			if err != nil || !once || ev.Event != "app_synced" {
@@ -106,7 +108,7 @@ func printAppEvent(p *printer, ev watch.Event, uncovered map[string]bool) error 
 		uncovered[ev.Region] = !c.Covered()
 		text = strings.TrimRight(fmt.Sprintf("= %s is %s %s", ev.Region, c.State, c.Detail), " ")
 	case "list":
-		text = "= the list of regions is old"
+		text = "= the list of regions is outdated"
 		if *ev.Complete {
 			text = "= the list of regions is current"
 		}
@@ -118,3 +120,19 @@ func printAppEvent(p *printer, ev watch.Event, uncovered map[string]bool) error 
 	}
 	return p.line("%s", printable.Text(text))()
 }
+
+const watchAppJSON = `
+One event per line. For an app:
+event | the type of event, here with its other keys:
+ | machine (region, machine): a machine exists, or has changed
+ | gone (region, worker, id, ended): a machine no longer belongs to the app
+ | reset (region): all machines of the region follow again, up to synced
+ | synced (region): all machines of the region were sent
+ | status (region, coverage): how the region is covered from now on
+ | list (complete): whether the list of regions is current
+ | app_synced (complete, coverage): every region is covered, or marked as not covered
+app, region, worker, id, complete |
+machine | a machine, as described below
+ended | its owner has removed the machine
+coverage | see docs/reference/coverage.md
+`

@@ -33,7 +33,20 @@ func queryEventText(ev query.Event) string {
 	case "delete":
 		return "- " + row
 	case "resync":
-		return "= what was shown is over: " + ev.Reason
+		return "= resync, all rows follow again: " + ev.Reason
 	}
 	return "= " + ev.Event
 }
+
+const watchSelectJSON = `
+For a SELECT:
+event | the type of event, here with its other keys:
+ | opened (id, columns): the watch begins
+ | row (row_id, cells): a current row
+ | synced (change): all current rows were sent
+ | insert, update, delete (change, row_id, cells)
+ | resync (reason): all rows follow again
+id, columns, cells, reason |
+row_id | stays the same for a row
+change | increases, and may skip
+`

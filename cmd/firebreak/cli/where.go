@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
@@ -37,20 +38,25 @@ type whereAnswer struct {
 func whereCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
 		Use:   "where APP",
-		Short: "Show in which regions an app has machines",
-		Long: `Show in which regions an app has machines.
+		Short: "Show the regions in which an app has machines",
+		Long: `Show the regions in which an app has machines. A region is "covered" if it
+answered, or is known not to run the app.
 
-Exit code 0: found, and every region is covered. 3: no region has it, and every
-region is covered. 4: some region is not covered, whatever was found.`,
-		Example: `  firebreak where web`,
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+Exit codes:
+
+    0  the app was found, and every region is covered
+    3  no region has the app, and every region is covered
+    4  some region is not covered, whether or not the app was found`,
+		Annotations: jsonhelp.Section(whereJSON, coverageJSON),
+		Example:     `  firebreak where web`,
+		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			app, tag := endpoint.SplitTag(args[0])
 			if err := checkAppArgument(app); err != nil {
 				return err
 			}
 			if tag != "" {
-				return exit.Usagef("where takes no tag: leave it out, or run: %s", fleet.Command("explain", args[0]))
+				return exit.Usagef("'where' does not accept a tag: omit it, or run: %s", fleet.Command("explain", args[0]))
 			}
 			return e.client.AskRouter(c.Context(), func(ctx context.Context, conn *client.Conn) error {
 				return where(ctx, &e.printer, conn, app)
@@ -100,9 +106,18 @@ func printWhere(p *printer, a whereAnswer) error {
 		c := a.Coverage[f.Region]
 		state := c.State
 		if !c.Covered() && c.AgeMS > 0 {
-			state += ": silent" + coverage.SinceText(time.Now(), c.AgeMS)
+			state += ": no answer" + coverage.SinceText(time.Now(), c.AgeMS)
 		}
 		rows = append(rows, []string{f.Region, f.Locality, strconv.Itoa(f.AtLeast), state})
 	}
 	return p.table([]string{"REGION", "LOCALITY", "MACHINES AT LEAST", "COVERAGE"}, rows)
 }
+
+const whereJSON = `
+app |
+regions | the regions that run it, the nearest first:
+  region, locality |
+  class | the size class of its number of machines
+  at_least | the region has at least this many machines
+directory_age_ms | age of the router's directory
+`

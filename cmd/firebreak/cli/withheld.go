@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/withheld"
@@ -18,20 +19,23 @@ import (
 )
 
 func withheldCommand(e *env) *cobra.Command {
-	c := &cobra.Command{Use: "withheld", Short: "Records that a node has received but does not show"}
+	c := &cobra.Command{Use: "withheld", Short: "Inspect records that a node has received but cannot apply"}
 	c.AddCommand(
 		withheldListCommand(e),
 		withRecordAction(e, &cobra.Command{
 			Use: "show HASH", Short: "Show a withheld record",
-			Example: "  firebreak withheld show 9f86d081884c7d65 --node iad/iad-1",
+			Annotations: jsonhelp.Section(withheldShowJSON, withheldRecordJSON),
+			Example:     "  firebreak withheld show 9f86d081884c7d65 --node iad/iad-1",
 		}, showWithheld),
 		withRecordAction(e, &cobra.Command{
-			Use: "release HASH", Short: "Check a withheld record again, and show it if it passes",
-			Example: "  firebreak withheld release 9f86d081884c7d65 --node iad/iad-1",
+			Use: "release HASH", Short: "Check a withheld record again, and apply it if it passes",
+			Annotations: jsonhelp.Section(withheldDoneJSON),
+			Example:     "  firebreak withheld release 9f86d081884c7d65 --node iad/iad-1",
 		}, releaseWithheld),
 		withRecordAction(e, &cobra.Command{
 			Use: "discard HASH", Short: "Delete the content of a withheld record",
-			Example: "  firebreak withheld discard 9f86d081884c7d65 --node iad/iad-1",
+			Annotations: jsonhelp.Section(withheldDoneJSON),
+			Example:     "  firebreak withheld discard 9f86d081884c7d65 --node iad/iad-1",
 		}, discardWithheld),
 	)
 	return c
@@ -39,11 +43,14 @@ func withheldCommand(e *env) *cobra.Command {
 
 func withheldListCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
-		Use: "list", Short: "List withheld records, with why and since when", Args: cobra.NoArgs,
-		Long: `List withheld records with their reason and age: those of one node (--node,
---socket), of the gateways that a router knows, or of the dev federation.
+		Use: "list", Short: "List withheld records, with their reason and age", Args: cobra.NoArgs,
+		Long: `List withheld records with their reason and age. A record is withheld if a node
+has received it but cannot apply it, for example because its table is unknown
+there. The command queries one node (--node, --socket), the gateways that a
+router knows, or the dev fleet.
 
-Exit code 4: some nodes did not answer.`,
+Exits with 4 if some nodes did not answer.`,
+		Annotations: jsonhelp.Section("withheld | records, as described below", silentJSON, withheldRecordJSON),
 		RunE: func(c *cobra.Command, _ []string) error {
 			list, err := withheld.List(c.Context(), e.client)
 			if err != nil {
@@ -142,3 +149,23 @@ func showWithheld(ctx context.Context, p *printer, conn *client.Conn, hash strin
 	}
 	return p.print(out, func() error { return p.values([]string{"WHAT", "VALUE"}, rows) })
 }
+
+const withheldRecordJSON = `
+A record:
+node, table, key, hash, detail, since_unix_ms, bytes |
+lane | on a global node: the region that the record belongs to
+point | the changeset that contained it
+reason | schema, constraint, clock, panic, crash or owner: see docs/reference/replication.md
+stub | its content was discarded
+`
+
+const withheldShowJSON = `
+A record as described below, which also has:
+deleted | the record deletes its row
+cells | its values by column
+`
+
+const withheldDoneJSON = `
+hash |
+done | released or discarded
+`

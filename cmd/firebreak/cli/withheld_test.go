@@ -113,7 +113,7 @@ func TestVerifyNamesDamageAndFails(t *testing.T) {
 	if got.code != 1 || !strings.Contains(got.out, `"table":"jobs"`) || !strings.Contains(got.out, "id-web") {
 		t.Errorf("a damaged node: %v", got)
 	}
-	if got := run(t, "", words("node verify", flags...)...); got.code != 1 || !strings.Contains(got.out, "hashes to") {
+	if got := run(t, "", words("node verify", flags...)...); got.code != 1 || !strings.Contains(got.out, "has hash") {
 		t.Errorf("as a table: %v", got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/ops/worker"
 )
@@ -23,30 +24,40 @@ func evictCommand(e *env) *cobra.Command {
 	var shrink bool
 	c := e.withTargetFlags(&cobra.Command{
 		Use: "evict WORKER", Short: "Remove a worker that will not come back",
-		Long: `Remove a worker that will not come back. Send the command to any other node of its
-region (--node), or through a router to the one region that misses the worker. If
-several regions have a worker of that name, write REGION/WORKER. Every node then
-deletes the rows that the worker owned, and the region's answers are complete again.
-Rows that it wrote to shared tables stay.
+		Long: `Remove a worker that will not come back. Send the command to any other node of
+its region (--node), or to a router, which finds the region in which the worker
+is down. If several regions have a worker of that name, write REGION/WORKER.
+Every node then deletes the rows that the worker owned, and the region's answers
+are complete again. Rows that it wrote to shared tables stay. To evict a global
+node, send the command to another global node.
 
-A worker whose node runs is refused, also if it hears no peer and answers only at its
-gRPC address. If an evicted worker comes back later, its rows come back unconfirmed,
-and its daemon is asked which machines run.
+The command does not revoke the worker's certificate. For a host that joined
+with a token, 'firebreak leave' does both. Take over the worker's machines
+before you evict it.
 
-Exit code 1: the worker's node runs, or it has machines and --allow-shrink is
-missing. 3: the worker is unknown.`,
-		Example: `  firebreak worker evict iad-3 --allow-shrink --node iad/iad-1`,
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+The command refuses while the worker's node runs, even if that node reaches no
+peer and answers only at its gRPC address: stop it, or open its UDP port. If
+your nodes use different gRPC ports, evict through a router, which knows every
+address. If the error says to try again, repeat the command after a few seconds.
+
+If an evicted worker comes back later, its rows return as unconfirmed, and its
+daemon is asked which machines run.
+
+Exits with 1 if the worker's node runs, or if it has machines and --allow-shrink
+is missing. Exits with 3 if the worker is unknown.`,
+		Annotations: jsonhelp.Section(evictJSON),
+		Example:     `  firebreak worker evict iad-3 --allow-shrink --node iad/iad-1`,
+		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			w, err := worker.Evict(c.Context(), e.client, args[0], shrink)
 			if err != nil {
 				return err
 			}
-			return e.print(w, e.line("%s is evicted; %d machines went with it", w.Worker, w.Machines))
+			return e.print(w, e.line("%s is evicted; %d machines were removed with it", w.Worker, w.Machines))
 		},
 	}, aRouter|aNode)
 	c.Flags().BoolVar(&shrink, "allow-shrink", false,
-		"remove the worker even if it has machines; they get no traffic any more")
+		"remove the worker even if it has machines; they no longer get traffic")
 	return c
 }
 
@@ -55,15 +66,18 @@ func workerDrainCommand(e *env) *cobra.Command {
 	c := e.withNodeFlags(&cobra.Command{
 		Use: "drain", Short: "Send new traffic to other workers first", Args: cobra.NoArgs,
 		Long: `List the machines of the node's worker last in every answer, so that new traffic
-goes to other workers. A machine that is the last one of its app continues to serve.
+goes to other workers. A machine that is the last one of its app continues to
+serve.
 
-Then hand each machine over: run 'firebreak machine takeover' on another worker, or
-publish a new machine there and withdraw this one. --wait prints how many machines
-are left until there are none. 'firebreak worker undrain' reverses the command.
+Then hand each machine over: run 'firebreak machine takeover' on another worker,
+or publish a new machine there and withdraw this one. --wait prints how many
+machines are left until there are none. 'firebreak worker undrain' reverses the
+command.
 
-Exit code 1: after --wait, machines are left.`,
-		Example: `  firebreak worker drain --node iad/iad-3`,
-		RunE:    func(c *cobra.Command, _ []string) error { return worker.Drain(c.Context(), e.client, cfg) },
+Exits with 1 if machines are left after --wait.`,
+		Annotations: jsonhelp.Section(drainJSON),
+		Example:     `  firebreak worker drain --node iad/iad-3`,
+		RunE:        func(c *cobra.Command, _ []string) error { return worker.Drain(c.Context(), e.client, cfg) },
 	})
 	cmdflag.Positive(c.Flags(), &cfg.Wait, "wait", 0,
 		"print the number of remaining machines until there are none, at most for this long")
@@ -74,13 +88,14 @@ func workerUndrainCommand(e *env) *cobra.Command {
 	cfg := worker.DrainConfig{Undo: true, Report: remainingPrinter(&e.printer)}
 	return e.withNodeFlags(&cobra.Command{
 		Use: "undrain", Short: "Undo 'worker drain'", Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error { return worker.Drain(c.Context(), e.client, cfg) },
+		Annotations: jsonhelp.Section(drainJSON),
+		RunE:        func(c *cobra.Command, _ []string) error { return worker.Drain(c.Context(), e.client, cfg) },
 	})
 }
 
 func remainingPrinter(p *printer) func(worker.Remaining) error {
 	return func(r worker.Remaining) error {
-		state := "gets traffic as others do"
+		state := "gets traffic normally"
 		if r.Draining {
 			state = "is draining"
 		}
@@ -96,3 +111,14 @@ func remainingPrinter(p *printer) func(worker.Remaining) error {
 		return p.print(r, p.line("%s", line))
 	}
 }
+
+const evictJSON = `
+worker, boot | the evicted worker, and the number of its last start
+machines | number of machines that were removed with it
+`
+
+const drainJSON = `
+worker, draining |
+machines | number of machines that are still on it
+apps | that number for each app
+`

@@ -40,7 +40,7 @@ func TestWorkerEvict(t *testing.T) {
 	}{
 		{"worker evict w9", 3, "no such worker"},
 		{"worker evict w2", 1, "it has 3 machines"},
-		{"worker evict w2 --allow-shrink", 0, "w2 is evicted; 3 machines went with it"},
+		{"worker evict w2 --allow-shrink", 0, "w2 is evicted; 3 machines were removed with it"},
 		{"worker evict w2 --allow-shrink -o json", 0, `"boot"`},
 	} {
 		out := run(t, "", words(c.command, flags...)...)

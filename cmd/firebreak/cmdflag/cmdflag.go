@@ -34,7 +34,7 @@ func (p positive) Set(s string) error {
 		d = time.Duration(n) * 24 * time.Hour
 	}
 	if err != nil || d <= 0 {
-		return errors.New("want a time above 0, as 10s, 1m30s or 90d")
+		return errors.New("want a duration above 0, such as 10s, 1m30s or 90d")
 	}
 	*p.d = d
 	return nil
@@ -76,7 +76,7 @@ func Role(c *cobra.Command, into *string) {
 
 // OptionalRole adds the flag --role to a command that works without it.
 func OptionalRole(c *cobra.Command, into *string) {
-	c.Flags().StringVar(into, "role", "", "region, global, router, edge or worker")
+	c.Flags().StringVar(into, "role", "", "role of the process: region, global, router, edge or worker")
 	words := make([]string, 0, len(config.AllRoles()))
 	for _, r := range config.AllRoles() {
 		words = append(words, string(r))

@@ -11,9 +11,9 @@ type Host struct{ Name, Address, Locality, Dir string }
 // Add adds the flags to a command. dirUsage is the help of --dir.
 func (h *Host) Add(c *cobra.Command, dirUsage string) {
 	f := c.Flags()
-	f.StringVar(&h.Name, "name", "", "name of this host in the fleet (default its host name)")
+	f.StringVar(&h.Name, "name", "", "name of this host in the fleet (default: its hostname)")
 	f.StringVar(&h.Address, "address", "",
-		"IP address or DNS name at which other hosts reach this one (default by its routes)")
-	f.StringVar(&h.Locality, "locality", "", "label that groups regions for nearness")
+		"IP address or DNS name at which other hosts reach this one (default: detected from its routes)")
+	f.StringVar(&h.Locality, "locality", "", "label shared by regions that are near each other")
 	f.StringVar(&h.Dir, "dir", "", dirUsage)
 }

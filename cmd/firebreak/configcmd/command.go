@@ -26,13 +26,14 @@ func checkCommand() *cobra.Command {
 	var role string
 	c := &cobra.Command{
 		Use: "check FILE", Short: "Check a configuration file",
-		Long: `Check a configuration file, and report all errors at once. On the node's own host,
-the command also reads the certificate, key, authorities, token and control file,
-and compares the names in them. It also parses the templates of an edge, and the
-service files of the role worker.
+		Long: `Check a configuration file, and report all its errors. On the node's own host,
+the command also reads the certificate, key, CA, token and control files, and
+compares the names in them. It also parses the templates of an edge, and the
+service files of the worker daemon.
 
-Without --role, a file named ROLE.toml has that role, and any other has the role
-that its keys fit. For worker.toml, the keys come before the name.`,
+Without --role, a file named ROLE.toml has that role, and the role of any other
+file is detected from its keys. For worker.toml, the keys take precedence over
+the name.`,
 		Example: "  firebreak config check region.toml",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -44,7 +45,7 @@ that its keys fit. For worker.toml, the keys come before the name.`,
 				fmt.Fprintln(c.ErrOrStderr(), printable.Line(n))
 			}
 			of := configcheck.WithArticle(found)
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s is a good configuration of %s\n", args[0], of)
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s is a valid configuration for %s\n", args[0], of)
 			return err
 		},
 	}
@@ -55,7 +56,7 @@ that its keys fit. For worker.toml, the keys come before the name.`,
 func exampleCommand() *cobra.Command {
 	var role string
 	c := &cobra.Command{
-		Use: "example", Short: "Print a configuration file with every key",
+		Use: "example", Short: "Print an example configuration file with every key",
 		Example: "  firebreak config example --role region > region.toml",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

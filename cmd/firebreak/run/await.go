@@ -34,7 +34,7 @@ func awaitFiles(ctx context.Context, s process, hangups <-chan os.Signal, try fu
 		missing.Store(&err)
 		if what := strings.ReplaceAll(err.Error(), "\n", "; "); what != said {
 			said = what
-			s.log.Warn("waiting for files that this node needs; it starts once they are good", "missing", what)
+			s.log.Warn("waiting for required files; the process starts once they are valid", "missing", what)
 			notify(s.log, "STATUS=waiting: "+what)
 		}
 		notify(s.log, startExtra)
@@ -45,7 +45,7 @@ func awaitFiles(ctx context.Context, s process, hangups <-chan os.Signal, try fu
 		case <-tick.C:
 		}
 	}
-	s.log.Info("the files that this node needs are good")
+	s.log.Info("all required files are valid")
 	notify(s.log, "STATUS=starting")
 	return nil
 }
@@ -59,7 +59,7 @@ func serveReadiness(ctx context.Context, s process, ready func() error) (stop fu
 	}
 	srv, err := admin.New(admin.Config{Listen: s.Admin, Ready: ready, Registry: s.registry, Logger: s.log})
 	if err != nil {
-		s.log.Warn("no admin port while this node waits", "err", err)
+		s.log.Warn("cannot serve the admin port while waiting for required files", "err", err)
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -67,7 +67,7 @@ func serveReadiness(ctx context.Context, s process, ready func() error) (stop fu
 	go func() {
 		defer close(ended)
 		if err := srv.Run(ctx); err != nil && !errors.Is(err, context.Canceled) {
-			s.log.Warn("no admin port while this node waits", "err", err)
+			s.log.Warn("cannot serve the admin port while waiting for required files", "err", err)
 		}
 	}()
 	return func() { cancel(); <-ended }
@@ -76,6 +76,6 @@ func serveReadiness(ctx context.Context, s process, ready func() error) (stop fu
 // notify sends a state to systemd. Without systemd it does nothing.
 func notify(log *slog.Logger, state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
-		log.Warn("systemd was not told", "state", state, "err", err)
+		log.Warn("cannot notify systemd", "state", state, "err", err)
 	}
 }

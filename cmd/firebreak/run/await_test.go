@@ -37,7 +37,7 @@ func TestANodeWaitsForGoodCertificates(t *testing.T) {
 	}{
 		"missing certificate": {func(_ *host, f string) error { return os.Remove(f) }, "r.pem", "no such file"},
 		"missing key":         {func(_ *host, f string) error { return os.Remove(f) }, "r.key", "no such file"},
-		"cut off authority":   {func(_ *host, f string) error { return os.Truncate(f, 200) }, "ca.pem", "cut off"},
+		"cut off authority":   {func(_ *host, f string) error { return os.Truncate(f, 200) }, "ca.pem", "truncated"},
 		"unreadable key": {func(_ *host, f string) error {
 			if err := os.Remove(f); err != nil {
 				return err

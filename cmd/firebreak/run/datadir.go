@@ -83,7 +83,7 @@ func checkOwner(dir string, id identity.ID) error {
 		return explainDirError(dir, err)
 	}
 	if had := strings.TrimSpace(string(b)); had != host.OwnerText(id) {
-		return exit.With(exit.Config, fmt.Errorf("data directory %s is of %s; this is %s: give each process a directory of its own", dir, had, host.OwnerText(id)))
+		return exit.With(exit.Config, fmt.Errorf("data directory %s belongs to %s, but this process is %s: give each process its own directory", dir, had, host.OwnerText(id)))
 	}
 	return nil
 }
@@ -104,7 +104,7 @@ func explainDirError(dir string, err error) error {
 	case errors.Is(err, unix.ENOSPC):
 		return fmt.Errorf("data directory %s: the file system is full: %w", dir, err)
 	case errors.Is(err, os.ErrPermission):
-		return fmt.Errorf("data directory %s: user %d may not write there: %w", dir, os.Getuid(), err)
+		return fmt.Errorf("data directory %s: user %d has no write permission: %w", dir, os.Getuid(), err)
 	}
 	return fmt.Errorf("data directory %s: %w", dir, err)
 }

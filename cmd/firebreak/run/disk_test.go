@@ -208,7 +208,7 @@ func TestRegionNodeIsRestoredFromItsCheckpoints(t *testing.T) {
 	}
 	n.publish("m2")
 	n.stop()
-	if out, code := command("verify", "--dir", copies, "--node", "w1"); code != 0 || !strings.Contains(out, "sound: fleet acme, region/iad, node w1") || strings.Contains(out, "not read") {
+	if out, code := command("verify", "--dir", copies, "--node", "w1"); code != 0 || !strings.Contains(out, "intact: fleet acme, region/iad, node w1") || strings.Contains(out, "not read") {
 		t.Errorf("verify: exit %d: %s", code, out)
 	}
 	if out, code := command("restore", "--dir", copies, "--node", "w9", "--to", filepath.Join(h.dir, "x")); code != 3 {
@@ -228,7 +228,7 @@ func TestRegionNodeIsRestoredFromItsCheckpoints(t *testing.T) {
 	}
 	foreign := startNode(t, file2, socket2)
 	<-foreign.ended
-	if code := foreign.cmd.ProcessState.ExitCode(); code != 78 || !strings.Contains(foreign.errs.String(), `node "w1", wanted "w2"`) {
+	if code := foreign.cmd.ProcessState.ExitCode(); code != 78 || !strings.Contains(foreign.errs.String(), `node "w1", not "w2"`) {
 		t.Errorf("a file of w1, run by w2: exit %d:\n%s", code, foreign.errs)
 	}
 	if err := os.Remove(restored); err != nil {

@@ -36,7 +36,7 @@ func (s process) checkConfig(n role, running config.File, reload func() (config.
 		err = config.Match(s.identity.ID(), f)
 	}
 	if err != nil {
-		s.log.Error("SIGHUP: the next start would refuse the configuration file; this process goes on with the old one", "err", err)
+		s.log.Error("SIGHUP: the configuration file is invalid and the next start would fail; this process continues with the old configuration", "err", err)
 		return
 	}
 	keys := config.Changed(running, f)
@@ -44,10 +44,10 @@ func (s process) checkConfig(n role, running config.File, reload func() (config.
 		keys = slices.DeleteFunc(keys, func(key string) bool { return key == "generation" })
 	}
 	if len(keys) > 0 {
-		s.log.Warn("SIGHUP: changes of the configuration file wait for a restart", "keys", keys)
+		s.log.Warn("SIGHUP: changes to the configuration file need a restart", "keys", keys)
 		return
 	}
-	s.log.Info("SIGHUP: configuration file looked at", "changed", false)
+	s.log.Info("SIGHUP: configuration file checked", "changed", false)
 }
 
 // hasGeneration tells a region node the generation in its configuration file, and reports
@@ -77,9 +77,9 @@ func handleHangups(ctx context.Context, hangups <-chan os.Signal, n role, s proc
 			return nil
 		}
 		if err != nil {
-			s.log.Error("SIGHUP: certificate not reloaded, the last good one stays", "not_after", s.identity.NotAfter(), "err", err)
+			s.log.Error("SIGHUP: certificate not reloaded, the last valid one stays in use", "not_after", s.identity.NotAfter(), "err", err)
 		} else {
-			s.log.Info("SIGHUP: certificate looked at", "changed", changed, "not_after", s.identity.NotAfter())
+			s.log.Info("SIGHUP: certificate checked", "changed", changed, "not_after", s.identity.NotAfter())
 		}
 		if l, ok := n.(schemaLoader); ok {
 			loaded, err := l.LookAtSchema(ctx)
@@ -87,9 +87,9 @@ func handleHangups(ctx context.Context, hangups <-chan os.Signal, n role, s proc
 				return nil
 			}
 			if err != nil {
-				s.log.Error("SIGHUP: schema files are not loaded: the schema stays as it is", "err", err)
+				s.log.Error("SIGHUP: schema files are not loaded: the schema stays unchanged", "err", err)
 			} else {
-				s.log.Info("SIGHUP: schema files looked at", "changed", loaded)
+				s.log.Info("SIGHUP: schema files checked", "changed", loaded)
 			}
 		}
 	}

@@ -46,20 +46,20 @@ func TestHangupIsAnsweredInTheLog(t *testing.T) {
 			n.eventually("the log says "+want, func() bool { return strings.Contains(n.errs.String()[before:], want) })
 		}
 	}
-	hangup(`"SIGHUP: configuration file looked at" changed=false`, `"SIGHUP: certificate looked at" changed=false`, `"SIGHUP: schema files looked at" changed=false`)
+	hangup(`"SIGHUP: configuration file checked" changed=false`, `"SIGHUP: certificate checked" changed=false`, `"SIGHUP: schema files checked" changed=false`)
 
 	good, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	h.write(filepath.Base(file), "locality = \"us-east\"\n"+string(good))
-	hangup(`wait for a restart" keys=[locality]`)
+	hangup(`need a restart" keys=[locality]`)
 	h.write(filepath.Base(file), string(good)+"\n[postgres]\nlisten = \"127.0.0.1:0\"\n")
-	hangup(`wait for a restart" keys=[postgres.listen]`)
+	hangup(`need a restart" keys=[postgres.listen]`)
 	h.write(filepath.Base(file), "localty = \"us-east\"\n"+string(good))
-	hangup("the next start would refuse the configuration file", "did you mean")
+	hangup("the configuration file is invalid and the next start would fail", "did you mean")
 	h.write(filepath.Base(file), strings.Replace(string(good), `node = "w1"`, `node = "w2"`, 1))
-	hangup("the next start would refuse the configuration file", `says \"w2\"`)
+	hangup("the configuration file is invalid and the next start would fail", `says \"w2\"`)
 	h.write(filepath.Base(file), string(good))
 
 	cert, key, err := h.ca.Issue(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: "w1"}, nil, 2*time.Hour)
@@ -69,6 +69,6 @@ func TestHangupIsAnsweredInTheLog(t *testing.T) {
 	h.write("w1.key", string(key))
 	h.write("w1.pem", string(cert))
 	h.write("schema/a.sql", "CREATE TABLE a (id TEXT PRIMARY KEY);")
-	hangup(`SIGHUP: certificate`, `"SIGHUP: schema files are not loaded: the schema stays as it is"`, "nullable-key")
+	hangup(`SIGHUP: certificate`, `"SIGHUP: schema files are not loaded: the schema stays unchanged"`, "nullable-key")
 	n.stop()
 }

@@ -39,9 +39,9 @@ type joinFlags struct {
 
 func (j *joinFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&j.token, "join", "",
-		"join a fleet with this token, unless that is done; - reads standard input")
+		"join a fleet with this token, unless already joined; - reads standard input")
 	c.Flags().Lookup("join").NoOptDefVal = fromVariable
-	c.Flags().StringVar(&j.file, "join-file", "", "the same with the token in this file")
+	c.Flags().StringVar(&j.file, "join-file", "", "like --join, with the token in this file")
 	j.Add(c, "with --join: the directory for all files (default "+host.StateDir+")")
 	for _, name := range sourceFlags {
 		c.Flags().String(name, "", "")
@@ -57,8 +57,8 @@ var sourceFlags = []string{"files", "docker", "consul", "nomad"}
 func (j *joinFlags) refuseSources(c *cobra.Command) error {
 	for _, name := range sourceFlags {
 		if dir := cmp.Or(j.Dir, host.StateDir); c.Flags().Changed(name) {
-			return fmt.Errorf("the role worker is a process of its own, so that the node gets no access to a source. "+
-				"Leave out --%s. Once the node has joined, run '%s', and then '%s' with the same directory", name,
+			return fmt.Errorf("the worker daemon runs as a separate process, so that the node gets no access to a source. "+
+				"Omit --%s. Once the node has joined, run '%s', and then '%s' with the same directory", name,
 				fleet.Command("join", "--"+name, "--dir", dir),
 				fleet.Command("run", "--role", "worker", "-c", filepath.Join(dir, "worker.toml")))
 		}
@@ -76,11 +76,11 @@ func (j *joinFlags) checkArgs(c *cobra.Command, args []string) error {
 	f := c.Flags()
 	switch {
 	case j.isSet() && f.Changed("config"):
-		return errors.New("--join writes its own configuration file below --dir: leave out --config")
+		return errors.New("--join writes its own configuration file below --dir: omit --config")
 	case j.isSet():
 		return nil
 	case j.Host != cmdflag.Host{}:
-		return errors.New("--name, --address, --locality and --dir are for --join")
+		return errors.New("--name, --address, --locality and --dir require --join")
 	case len(args) == 0:
 		cmdflag.Require(c, "role", "config")
 	}
@@ -117,7 +117,7 @@ func (j *joinFlags) enroll(
 		return cfg, err
 	}
 	if unread != nil {
-		log.Warn("the token is not used", "err", unread)
+		log.Warn("ignoring the join token, which cannot be read", "err", unread)
 	}
 	err = cfg.enroll(c.Context(), log)
 	return cfg, err
@@ -142,7 +142,7 @@ func (j *joined) enroll(ctx context.Context, log *slog.Logger) error {
 		return err
 	}
 	j.pending = late || exit.Code(err) == exit.Unanswered
-	log.Error("not joined again: the process starts with the certificate that it has", "err", err)
+	log.Error("cannot join again; starting with the existing certificate", "err", err)
 	return nil
 }
 
@@ -194,10 +194,10 @@ func forSupervisor(err error) error {
 // chooseRole returns the role of the token, or without one the role that has joined before.
 func chooseRole(cfg join.Config, given config.Role, unread error) (config.Role, error) {
 	if given == config.RoleWorker {
-		return "", exit.Usagef("the role worker needs no token: leave out --join, and give its file with -c")
+		return "", exit.Usagef("the worker daemon needs no token: omit --join, and give its configuration file with -c")
 	}
 	if role := cfg.Token.Role; role != "" && given != "" && role != given {
-		return "", exit.With(exit.Usage, fmt.Errorf("the token is for the role %s: leave out --role", role))
+		return "", exit.With(exit.Usage, fmt.Errorf("the token is for the role %s: omit --role", role))
 	} else if role != "" {
 		return role, nil
 	}

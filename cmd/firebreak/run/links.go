@@ -31,7 +31,7 @@ func joinLinks(ctx context.Context, fd int, s *process) (follow func(context.Con
 	unix.CloseOnExec(fd)
 	file := os.NewFile(uintptr(fd), "links")
 	if file == nil {
-		return nil, fmt.Errorf("--%s %d: no file descriptor", linksFlag, fd)
+		return nil, fmt.Errorf("--%s %d: not a valid file descriptor", linksFlag, fd)
 	}
 	defer file.Close() // conn has its own copy of the descriptor
 	conn, err := net.FileConn(file)

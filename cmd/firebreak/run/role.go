@@ -36,7 +36,7 @@ func open(ctx context.Context, f config.File, s process) (role, error) {
 	case *config.Edge:
 		return openEdge(f, s)
 	}
-	return nil, fmt.Errorf("no role has a file of %T", f)
+	return nil, fmt.Errorf("unknown configuration type %T", f)
 }
 
 func openRegion(ctx context.Context, f *config.Region, s process) (role, error) {
@@ -130,7 +130,7 @@ func executable() (string, error) {
 	}
 	path, err := os.Executable()
 	if err != nil {
-		return "", fmt.Errorf("find this program: %w", err)
+		return "", fmt.Errorf("find the path of this program: %w", err)
 	}
 	return path, nil
 }

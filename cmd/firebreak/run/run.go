@@ -46,30 +46,44 @@ func CommandWithClock(version string, now func() time.Time) *cobra.Command {
 	var joining joinFlags
 	c := &cobra.Command{
 		Use:   "run --role ROLE -c FILE | --join [TOKEN]",
-		Short: "Run a region node, a global node, a router, an edge or the role worker",
-		Long: `Run a region node, a global node, a router or an edge until SIGTERM or SIGINT; then
-finish running requests and exit with 0. After SIGHUP, the process rereads its
-certificate and schema files at once, which it otherwise does regularly, and checks
-its configuration file. Its log has the results, and lists the keys whose changes
-need a restart.
+		Short: "Run a region node, global node, router, edge or worker daemon",
+		Long: `Run a region node, a global node, a router, an edge or the worker daemon. On
+SIGTERM or SIGINT, the process finishes running requests and exits with 0. On
+SIGHUP, it immediately rereads its certificate and schema files, which it
+otherwise does periodically, and checks its configuration file. It logs the
+results, and the changed keys that need a restart.
 
-While the certificate, key, authorities, token or control file are missing or
-invalid, the process waits. Its log, systemd and /readyz say for what.
+While the certificate, key, CA, token or control file is missing or invalid, the
+process waits. Its log, systemd and /readyz say which file it waits for.
 
-The role worker publishes what runs on this host to the region node beside it. It has
-no certificate, and waits while the node is down. Stopping it changes no machine.
+The worker daemon (--role worker) publishes what runs on this host to the local
+region node. It has no certificate, and waits while the node is down. Stopping
+it changes no machine.
 
-With --join, the process first joins a fleet as 'firebreak join' does, and keeps all
-files below --dir. This is how a container starts. Its log says when it is ready, or
-which port is blocked. A restart with the same directory needs neither a token nor a
-global node, and follows a new IP address. After a reseed it starts again by itself.
+With --join, the process first joins a fleet as 'firebreak join' does, and keeps
+all files below --dir. Use this in a container. The token is the argument, or in
+$FIREBREAK_TOKEN, or in --join-file; other users of the host can see an
+argument. The log says "joined and ready", or which port is blocked. After a
+reseed, the process restarts automatically. At a later start with the same
+directory:
 
-Exit codes: 78 the configuration is invalid, the token is missing or refused, the
-certificate or the data directory belongs to another node, or the worker has another
-daemon; a person must fix that first. After all other codes the supervisor should
-restart the process: 70 a loop made no progress, 74 the disk did not confirm a write or
-returned other bytes, 75 the region was reseeded, 2 the program crashed, 1 anything
-else.`,
+    - it needs neither a token nor a global node
+    - if its certificate has expired or was revoked, it joins again with the
+      token, if that is still valid, and keeps its data
+    - it keeps its first name, even if the hostname has changed
+    - if it has lost its detected IP address, or --address differs, it saves
+      the new address and renews its certificate
+
+Exit code 78 means that a person must fix something first: the configuration is
+invalid, the token is missing or rejected, the certificate or the data directory
+belongs to another node, or the worker already has another daemon. After any
+other code, the supervisor should restart the process:
+
+    70  an internal loop made no progress
+    74  the disk did not confirm a write, or returned wrong data
+    75  the region was reseeded
+    2   the program crashed
+    1   any other error`,
 		Example: `  firebreak run --role region -c /etc/firebreak/region.toml
   firebreak run --join-file /run/secrets/firebreak-token`,
 		Args: joining.checkArgs,
@@ -90,7 +104,7 @@ else.`,
 				r, file, o.joined = cfg.Token.Role, cfg.Layout.ConfigFile(cfg.Token.Role), &cfg
 			}
 			if shortLived && r != config.RoleEdge {
-				return exit.With(exit.Usage, errors.New("--short-lived is for --role edge"))
+				return exit.With(exit.Usage, errors.New("--short-lived applies only to --role edge"))
 			}
 			o.reload = func() (config.File, error) {
 				f, err := config.Load(r, file)
@@ -292,7 +306,7 @@ func newRegistry(version string) *prometheus.Registry {
 	r.MustRegister(collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(liveHeap)))
 	r.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "firebreak_build_info", Help: "Always 1; the version is in the label.", ConstLabels: prometheus.Labels{"version": version},
+		Name: "firebreak_build_info", Help: "Always 1. The label version is the version of the running program.", ConstLabels: prometheus.Labels{"version": version},
 	})
 	info.Set(1)
 	r.MustRegister(info)

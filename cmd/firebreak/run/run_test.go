@@ -191,14 +191,14 @@ func TestADirectoryOfAnotherNodeRoleOrFleetIsRefused(t *testing.T) {
 	}
 	h.write(filepath.Base(file), strings.Replace(string(text), `node = "r1"`, `node = "r2"`, 1))
 	code, l := play(t.Context(), "--role", "router", "-c", file)
-	if code != 78 || !strings.Contains(l.String(), "is of fleet acme, router, node r1; this is fleet acme, router, node r2") {
+	if code != 78 || !strings.Contains(l.String(), "belongs to fleet acme, router, node r1, but this process is fleet acme, router, node r2") {
 		t.Errorf("exit %d:\n%v", code, l)
 	}
 	if err := os.WriteFile(filepath.Join(data, "owner"), []byte("fleet acme, region iad, node r1\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	code, l = play(t.Context(), "--role", "router", "-c", h.router(routerID, data, "127.0.0.1:0"))
-	if code != 78 || !strings.Contains(l.String(), "is of fleet acme, region iad, node r1") {
+	if code != 78 || !strings.Contains(l.String(), "belongs to fleet acme, region iad, node r1") {
 		t.Errorf("exit %d:\n%v", code, l)
 	}
 }

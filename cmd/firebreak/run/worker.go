@@ -17,7 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
 
-// runWorker runs the role worker until ctx ends.
+// runWorker runs the worker daemon until ctx ends.
 func runWorker(ctx context.Context, f *config.Worker, o options) error {
 	s := process{Common: *f.Shared(), registry: newRegistry(o.version), log: logger(f.Log, o.logs)}
 	hangups, stop := hangups()
@@ -49,7 +49,7 @@ func runWorker(ctx context.Context, f *config.Worker, o options) error {
 	return err
 }
 
-// serveWorkerAdmin serves the admin port. The role goes on without it: if a second process of this
+// serveWorkerAdmin serves the admin port. The daemon continues without it: if a second process of this
 // role holds the port, the node's refusal explains more than "address in use".
 func (s process) serveWorkerAdmin(ctx context.Context, daemon *worker.Daemon) error {
 	if s.Admin == "" {
@@ -71,7 +71,7 @@ func (s process) serveWorkerAdmin(ctx context.Context, daemon *worker.Daemon) er
 		},
 	})
 	if err != nil {
-		s.log.Error("the role runs without its admin port", "err", err)
+		s.log.Error("cannot open the admin port; the worker daemon runs without it", "err", err)
 		return nil
 	}
 	return srv.Run(ctx)

@@ -17,7 +17,7 @@ import (
 
 // Command returns `firebreak tls`.
 func Command() *cobra.Command {
-	c := &cobra.Command{Use: "tls", Short: "A small certificate authority: enough to run a fleet", Args: cobra.NoArgs,
+	c := &cobra.Command{Use: "tls", Short: "Create a certificate authority (CA), and issue certificates manually", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
 	c.AddCommand(initCommand(), issueCommand(), renewCommand())
 	return c
@@ -32,7 +32,7 @@ func initCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			if _, err := identity.LoadAuthority(dir); err == nil {
 				return exit.With(exit.Usage,
-					fmt.Errorf("%s holds an authority already: every certificate would have to be issued again", dir))
+					fmt.Errorf("%s already contains a certificate authority, and replacing it would invalidate its certificates: use another --dir", dir))
 			}
 			a, err := identity.NewAuthority(fleet, time.Now())
 			if err != nil {
@@ -42,12 +42,12 @@ func initCommand() *cobra.Command {
 				return err
 			}
 			_, err = fmt.Fprintf(c.OutOrStdout(),
-				"the authority of fleet %s is in %s; keep its key to yourself\n", fleet, dir)
+				"the certificate authority of fleet %s is in %s; keep its key secret\n", fleet, dir)
 			return err
 		},
 	}
 	c.Flags().StringVar(&fleet, "fleet", "", "name of the fleet")
-	c.Flags().StringVar(&dir, "dir", "", "directory of the authority")
+	c.Flags().StringVar(&dir, "dir", "", "directory of the certificate authority")
 	cmdflag.Require(c, "fleet", "dir")
 	return c
 }
@@ -67,21 +67,21 @@ func issueCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "issue", Short: "Issue a certificate",
 		Long: `Issue a certificate. The files are OUT/NAME.pem, OUT/NAME.key and OUT/ca.pem.
-Existing files are replaced, and a running node notices that; ca.pem keeps the other
-authorities that it contains. With --file region, the names are OUT/region.pem and
+Existing files are replaced, and a running node reloads them; ca.pem keeps any
+other CAs that it contains. With --file region, the names are OUT/region.pem and
 OUT/region.key, as in the example configuration.`,
 		Example: "  firebreak tls issue --dir ca --role operator --name me",
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return issue(c, f) },
 	}
 	fl := c.Flags()
-	fl.StringVar(&f.dir, "dir", "", "directory of the authority")
-	fl.StringVar(&f.role, "role", "", "node, gateway, global, router, operator or client")
+	fl.StringVar(&f.dir, "dir", "", "directory of the certificate authority")
+	fl.StringVar(&f.role, "role", "", "role in the certificate: node, gateway, global, router, operator or client")
 	fl.StringVar(&f.region, "region", "", "region of a node or gateway; empty for others")
 	fl.StringVar(&f.name, "name", "", "name of the node, person or client")
 	fl.StringSliceVar(&f.hosts, "host", nil,
 		"DNS name or IP address at which ordinary TLS clients connect (repeatable)")
-	cmdflag.Positive(fl, &f.ttl, "ttl", 90*24*time.Hour, "how long it is valid")
+	cmdflag.Positive(fl, &f.ttl, "ttl", 90*24*time.Hour, "how long the certificate is valid")
 	fl.StringVar(&f.out, "out", ".", "directory for the files")
 	fl.StringVar(&f.file, "file", "", "name of the files without .pem and .key; empty means --name")
 	cmdflag.Require(c, "dir", "role", "name")
@@ -112,7 +112,7 @@ func issue(c *cobra.Command, f issueFlags) error {
 	}
 	if len(f.hosts) == 0 && id.Role != identity.Operator && id.Role != identity.Client {
 		fmt.Fprintln(c.ErrOrStderr(), "without --host the certificate names no address: "+
-			"Prometheus, curl, Python and Node.js refuse it; firebreak's own processes do not")
+			"Prometheus, curl, Python and Node.js reject it, but Firebreak's own processes accept it")
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n%s %s %s\n", id, files.Cert, files.Key, files.CA)
 	return err
@@ -127,18 +127,18 @@ func (f issueFlags) check(fleet string) (id identity.ID, name string, err error)
 		}
 	}
 	if id.Role == 0 {
-		return id, "", fmt.Errorf("role %q: want node, gateway, global, router, operator or client", f.role)
+		return id, "", fmt.Errorf("--role %q: want node, gateway, global, router, operator or client", f.role)
 	}
 	if err := id.Check(); err != nil {
 		return id, "", err
 	}
 	if f.file != filepath.Base(f.file) && f.file != "" {
-		return id, "", fmt.Errorf("--file %q: want a name; --out is the directory", f.file)
+		return id, "", fmt.Errorf("--file %q: want a file name without a directory; use --out for the directory", f.file)
 	}
 	name = strings.TrimSuffix(cmp.Or(f.file, f.name), ".pem")
 	if strings.EqualFold(name, "ca") || strings.EqualFold(name, "ca-key") {
 		return id, "", fmt.Errorf(
-			"%s.pem is a file of the authority: give the certificate's files another name with --file", name)
+			"%s.pem is reserved for the certificate authority: give the certificate's files another name with --file", name)
 	}
 	for _, h := range f.hosts {
 		if err := identity.CheckHost(h); err != nil {
@@ -152,9 +152,9 @@ func renewCommand() *cobra.Command {
 	var dir string
 	var ttl time.Duration
 	c := &cobra.Command{
-		Use: "renew CERTIFICATE...", Short: "Issue certificates again, for the same identity and hosts",
-		Long: `Issue certificates again for the same identity and hosts, with new keys. Each file
-is replaced, and so is its key: FILE.key for FILE.pem. A running node uses them
+		Use: "renew CERTIFICATE...", Short: "Renew certificates, for the same identity and hosts",
+		Long: `Renew certificates for the same identity and hosts, with new keys. Each file is
+replaced, and so is its key: FILE.key for FILE.pem. A running node uses them
 within seconds.`,
 		Example: "  firebreak tls renew tls/w1.pem --dir ca",
 		Args:    cobra.MinimumNArgs(1),
@@ -175,8 +175,8 @@ within seconds.`,
 			return nil
 		},
 	}
-	c.Flags().StringVar(&dir, "dir", "", "directory of the authority")
-	cmdflag.Positive(c.Flags(), &ttl, "ttl", 90*24*time.Hour, "how long they are valid")
+	c.Flags().StringVar(&dir, "dir", "", "directory of the certificate authority")
+	cmdflag.Positive(c.Flags(), &ttl, "ttl", 90*24*time.Hour, "how long the certificates are valid")
 	cmdflag.Require(c, "dir")
 	return c
 }

@@ -41,7 +41,7 @@ func must(t *testing.T, line string) {
 
 func TestTLSIssuesWhatAFleetRunsOn(t *testing.T) {
 	dir, out := filepath.Join(t.TempDir(), "ca"), t.TempDir()
-	if got := run(t, strings.Fields("issue --role client --name c1 --dir "+dir)...); got.code != 2 || !strings.Contains(got.err, "'firebreak tls init' makes one") {
+	if got := run(t, strings.Fields("issue --role client --name c1 --dir "+dir)...); got.code != 2 || !strings.Contains(got.err, "create one with 'firebreak tls init'") {
 		t.Errorf("before there is an authority: %v", got)
 	}
 	must(t, "init --fleet acme --dir "+dir)
@@ -119,7 +119,7 @@ func TestTLSRenewAsksForNothingTheCertificateSays(t *testing.T) {
 	}
 	next := filepath.Join(t.TempDir(), "next")
 	must(t, "init --fleet acme --dir "+next)
-	if got := run(t, "renew", f.Cert, "--dir", next); got.code != 2 || !strings.Contains(got.err, "lacks this authority") {
+	if got := run(t, "renew", f.Cert, "--dir", next); got.code != 2 || !strings.Contains(got.err, "does not contain this CA") {
 		t.Errorf("of an authority that the node does not know: %v", got)
 	}
 	if err := os.Rename(f.Key, f.Key+".elsewhere"); err != nil {
