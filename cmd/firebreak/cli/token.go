@@ -128,7 +128,7 @@ func tokenListCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
 		Use: "list", Short: "List the tokens, without their secrets", Args: cobra.NoArgs,
 		Long:        "List all active tokens and the newest 100 others, without their secrets.",
-		Annotations: jsonhelp.Section("A list with one object for each token:"+tokenJSON),
+		Annotations: jsonhelp.Section("A list with one object for each token:" + tokenJSON),
 		Example:     "  firebreak token list",
 		RunE: func(c *cobra.Command, _ []string) error {
 			all, err := admission.ListTokens(c.Context(), e.client)
