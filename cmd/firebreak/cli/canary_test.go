@@ -68,7 +68,7 @@ func TestADecisionPrintsWhatEachRouterDid(t *testing.T) {
 		got := run(t, "", words("canary "+verb+" iad/w1", flags...)...)
 		if got.code != 0 || !row(got.out, "r1", "nothing: it has no such hold") ||
 			!row(got.out, "r2", done+` machine "m1" of app web on iad/w1`) ||
-			!row(got.out, "r3", "nothing: it is of an older release") {
+			!row(got.out, "r3", "nothing: it runs an older release") {
 			t.Errorf("%s: %v", verb, got)
 		}
 	}

@@ -75,7 +75,7 @@ func TestAMachineMovesByWhatTheCommandsSay(t *testing.T) {
 	w1.says("move m-8 --to ams/w9", 3, "does not run")
 	w1.says("move m-7 --to ams", 2, "want REGION/WORKER")
 	w1.says("move m-7 --to ams/w9", 0, "boot a copy on ams/w9, then run there, with its --address and --port: firebreak machine takeover m-7 --app web --above 1")
-	everywhere("get m-7", 0, "iad/w1 serves it, epoch 1, until ams/w9 does")
+	everywhere("get m-7", 0, "iad/w1 serves it, epoch 1, until ams/w9 takes over")
 	w9.says("takeover m-7", 1, "firebreak machine takeover m-7 --app APP")
 	w9.says("takeover m-7 --app web --above 1 --state starting --address 10.1.0.7", 0, "epoch 2; this copy serves traffic once it is started: firebreak machine takeover m-7 --state started")
 	everywhere("get m-7", 0, "ams/w9 is starting a copy, epoch 2", "iad/w1 serves it")

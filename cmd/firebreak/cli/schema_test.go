@@ -101,7 +101,7 @@ func TestRolloutPrintsEachRegionAndHowToContinue(t *testing.T) {
 		" --regions iad,iad":      "region iad is named twice",
 		" --soak 1m":              "--soak is the time between",
 		" --regions iad --plan x": "--regions, which makes its own plan",
-		"":                        "asks one region node: give --node",
+		"":                        "needs one region node: give --node",
 	} {
 		if got := run(t, "", words(apply+flags, healthy...)...); got.code != 2 || !strings.Contains(got.err, want) {
 			t.Errorf("%s: %v", flags, got)

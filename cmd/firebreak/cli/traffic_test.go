@@ -57,7 +57,7 @@ var trafficCases = []trafficCase{{
 	want: "10.0.0.1:8001 10.0.0.1:8002", offered: "a b", hosts: "10.0.0.1",
 }, {
 	app: "shared-port", machines: []string{"iad a 10.0.0.1 http=8001,metrics=9100", "iad b 10.0.0.1 http=8002,metrics=9100"}, service: "metrics",
-	want: "10.0.0.1:9100", offered: "a b", hosts: "10.0.0.1", explains: "machine a has 10.0.0.1:9100 too",
+	want: "10.0.0.1:9100", offered: "a b", hosts: "10.0.0.1", explains: "machine a also uses 10.0.0.1:9100",
 }, {
 	app: "tcp-of-both", machines: []string{"iad a 10.0.0.1 dns=53/udp", "iad b 10.0.0.1 dns=53/tcp"}, service: "dns",
 	want: "10.0.0.1:53", offered: "a b", hosts: "10.0.0.1", explains: "it has no service dns, only dns/udp",
