@@ -226,9 +226,8 @@ sim-long: lab ## Run long simulations with new seeds and up to 256 nodes (SIM_LO
 	$(SIMULATE) -contain all -seeds 200
 
 .PHONY: bench
-bench: lab ## Run the benchmarks (up to 10 minutes), save the results, and update the table in docs/performance.md
+bench: lab ## Measure against the targets, within 10 minutes, and print a verdict for each figure
 	bin/lab bench
-	bin/lab bench -docs
 
 .PHONY: clean
 clean: ## Remove bin/, dist/ and .tools/

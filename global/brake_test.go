@@ -90,7 +90,7 @@ func TestAnObservingBrakeLetsThroughAndTells(t *testing.T) {
 		t.Errorf("%d of 100 withdrawals were admitted, want all", got)
 	}
 	status, err := globalv1.NewDirectoryServiceClient(w.operator(g1)).Status(t.Context(), &globalv1.StatusRequest{})
-	if err != nil || !strings.Contains(strings.Join(status.GetAlarms(), "\n"), "let 50 withdrawals of region iad through") {
+	if err != nil || !strings.Contains(strings.Join(status.GetAlarms(), "\n"), "allowed 50 app withdrawals from region iad") {
 		t.Errorf("the alarms do not tell what would be held: %v, %v", status.GetAlarms(), err)
 	}
 }

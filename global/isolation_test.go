@@ -53,7 +53,7 @@ func TestABrokenLaneCostsItsRegionAlone(t *testing.T) {
 		t.Errorf("a router learns of the regions %v, want both: it must not take one for missing", known)
 	}
 	out, err := globalv1.NewDirectoryServiceClient(w.operator(again)).Status(t.Context(), &globalv1.StatusRequest{})
-	if err != nil || !strings.Contains(strings.Join(out.GetAlarms(), "\n"), "does not serve region iad") {
+	if err != nil || !strings.Contains(strings.Join(out.GetAlarms(), "\n"), "cannot serve region iad") {
 		t.Errorf("the alarms do not name the region: %v, %v", out.GetAlarms(), err)
 	}
 	if err := w.report(again, "iad", "iad-1", nil).ended(); status.Code(err) != codes.Unavailable {

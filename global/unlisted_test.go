@@ -40,7 +40,7 @@ func TestNodesOfARemovedRegionThatRunAreAnAlarm(t *testing.T) {
 		t.Errorf("an alarm before its nodes run: %s", got)
 	}
 	_ = w.report(g1, "fra", "fra-1", nil).ended()
-	if got := kinds(); !strings.Contains(got, "Region fra was removed, and its nodes still run") || !strings.Contains(got, "firebreak region add fra") {
+	if got := kinds(); !strings.Contains(got, "Region fra was removed, but its nodes are still running") || !strings.Contains(got, "firebreak region add fra") {
 		t.Errorf("the alarm is %q", got)
 	}
 	w.addRegion(g1, "fra")

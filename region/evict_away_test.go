@@ -166,7 +166,7 @@ func TestWorkerThatAnswersOnlyOverTCPIsNotEvicted(t *testing.T) {
 		if err == nil {
 			t.Fatal("w2 was evicted while it answers")
 		}
-		return strings.Contains(err.Error(), "hears no peer; check its UDP port "+w2.addr.Gossip)
+		return strings.Contains(err.Error(), "cannot reach any peer; check its UDP port "+w2.addr.Gossip)
 	})
 	w2.stop()
 	if err := evict(); err != nil {

@@ -44,13 +44,13 @@ func TestARefusedListIsAnAlarmUntilOneIsTaken(t *testing.T) {
 		if _, err := n.reconcile(false, list...); status.Code(err) != codes.FailedPrecondition && status.Code(err) != codes.InvalidArgument {
 			t.Errorf("a list that is %s: %v", name, err)
 		}
-		if !n.warns("refused the last full list of worker w1") {
+		if !n.warns("rejected the last full machine list from worker w1") {
 			t.Errorf("no alarm after a list that is %s", name)
 		}
 		if _, err := n.reconcile(false, mach("m1", "web"), mach("m2", "web")); err != nil {
 			t.Fatal(err)
 		}
-		if n.warns("refused the last full list") {
+		if n.warns("rejected the last full machine list") {
 			t.Error("the alarm stays after a list was taken")
 		}
 	}

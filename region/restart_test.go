@@ -73,7 +73,7 @@ func TestEmptyDiskWaitsForAPeerBeforeItWrites(t *testing.T) {
 		_, err := n.daemon.Publish(minute(t), &regionv1.PublishRequest{Machines: []*regionv1.Machine{mach("m2", "web")}}, grpc.WaitForReady(true))
 		done <- err
 	}()
-	eventually(t, "it has an alarm", func() bool { return n.warns("has an empty disk", "without 'seeds'") })
+	eventually(t, "it has an alarm", func() bool { return n.warns("started with an empty disk", "without 'seeds'") })
 	select {
 	case err := <-done:
 		t.Fatalf("it has written: %v", err)
@@ -86,7 +86,7 @@ func TestEmptyDiskWaitsForAPeerBeforeItWrites(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := n.daemon.Publish(ctx, &regionv1.PublishRequest{Machines: []*regionv1.Machine{mach("m3", "web")}})
-		return err != nil && strings.Contains(err.Error(), "before a peer has given it its own rows")
+		return err != nil && strings.Contains(err.Error(), "until it has recovered its own rows from a peer")
 	})
 	exec := &regionv1.ExecRequest{Statements: []*regionv1.Statement{{Sql: "CREATE TABLE late (v)"}}, LocalTables: true, TimeoutMs: 50}
 	if _, err := n.daemon.Exec(minute(t), exec); status.Code(err) != codes.Unavailable {
@@ -102,7 +102,7 @@ func TestEmptyDiskWaitsForAPeerBeforeItWrites(t *testing.T) {
 	for _, o := range c.nodes {
 		eventually(t, o.name+" has what was there and what was written", func() bool { return has(o, "m1") && has(o, "m2") })
 	}
-	if n.warns("has an empty disk") {
+	if n.warns("started with an empty disk") {
 		t.Errorf("alarms %q", n.status().GetAlarms())
 	}
 }
@@ -125,7 +125,7 @@ func TestEmptyDiskWithoutSeedsWritesAtOnce(t *testing.T) {
 	cfg.Seeds = nil
 	n := c.startWith("w2", cfg)
 	n.publish(mach("m2", "web"))
-	if !has(n, "m2") || n.warns("has an empty disk") {
+	if !has(n, "m2") || n.warns("started with an empty disk") {
 		t.Errorf("alarms %q", n.status().GetAlarms())
 	}
 }

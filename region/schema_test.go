@@ -94,10 +94,10 @@ func TestSchemaFilesAreFollowed(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "an emptied directory drops nothing, and is told of", look(func(s *regionv1.SchemaStatusResponse) bool {
-		return len(s.GetTables()) == 2 && strings.Contains(s.GetRefused(), "no file ends in .sql")
+		return len(s.GetTables()) == 2 && strings.Contains(s.GetRefused(), "no schema file name ends in .sql")
 	}))
 	write("-- what was here is lost\n")
-	if _, err := n.n.LookAtSchema(minute(t)); err == nil || !strings.Contains(err.Error(), "a.sql holds no statement") {
+	if _, err := n.n.LookAtSchema(minute(t)); err == nil || !strings.Contains(err.Error(), "a.sql contains no statement") {
 		t.Errorf("a file that lost its text: %v", err)
 	}
 	_, err = n.daemon.ApplySchema(minute(t), &regionv1.ApplySchemaRequest{Files: schemaFile("")})
@@ -186,7 +186,7 @@ func TestNodeServesWithTheSchemaThatItHasWhenFilesAreRefusedAtTheStart(t *testin
 		t.Errorf("rows %v, %v", rows, err)
 	}
 	alarms := func() string { return strings.Join(n.status().GetAlarms(), "\n") }
-	if a := alarms(); !strings.Contains(a, c.schema+" are not loaded, so the schema stays as it is: a.sql: schema: line 2: ") {
+	if a := alarms(); !strings.Contains(a, c.schema+", so the schema is unchanged: a.sql: schema: line 2: ") {
 		t.Errorf("alarms %q", a)
 	}
 	for _, name := range []string{"a.sql", "b.sql", "c.SQL"} {
@@ -199,6 +199,6 @@ func TestNodeServesWithTheSchemaThatItHasWhenFilesAreRefusedAtTheStart(t *testin
 	write("c.SQL", "DROP TABLE IF EXISTS old;")
 	eventually(t, "what is fixed is loaded", func() bool {
 		_, _, err := n.query("SELECT id FROM b")
-		return err == nil && !strings.Contains(alarms(), "not loaded")
+		return err == nil && !strings.Contains(alarms(), "cannot load the schema files")
 	})
 }

@@ -25,7 +25,7 @@ var experiments = map[string]func(context.Context, proof.Config) (proof.Table, e
 // runProve runs the experiment that its first argument names, and fails if the claim does not hold.
 func runProve(flags *flag.FlagSet, args []string, stdout io.Writer) (err error) {
 	cfg := proof.Config{Say: func(line string) { fmt.Fprintln(flags.Output(), line) }}
-	flags.StringVar(&cfg.Binary, "program", "", "firebreak binary for every experiment except speed (default: built from source)")
+	flags.StringVar(&cfg.Binary, "program", "", "Firebreak binary for every experiment except speed (default: built from source)")
 	flags.StringVar(&cfg.Incumbent, "incumbent", "", "Corrosion binary; speed then also requires Firebreak to beat it")
 	flags.IntVar(&cfg.Rounds, "rounds", 5, "repetitions of each fault in lost and deleted; speed times 20 writes per round")
 	flags.DurationVar(&cfg.Hold, "hold", 20*time.Second, "how long each fault of complete, canaries and starved lasts")

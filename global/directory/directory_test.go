@@ -356,7 +356,7 @@ func TestAlarmsNameTheRegionAndTheCommand(t *testing.T) {
 	fill(c, 100)
 	store(c, c.Judge(at(0), "iad-1", withdrawals(100, wall, wall)))
 	all := strings.Join(c.Alarms(at(0)).Texts(), "\n")
-	for _, want := range []string{"firebreak region release iad", "holds the withdrawal of 50"} {
+	for _, want := range []string{"firebreak region release iad", "holding back the withdrawal of 50"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("alarms %q do not say %q", all, want)
 		}

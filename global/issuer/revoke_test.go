@@ -158,13 +158,13 @@ func TestTheAuthorityChangesOnlyInWaysThatKeepTheFleetWorking(t *testing.T) {
 	keyOf := func(a *identity.Authority) []byte { return must(must(a.NewIssuer(time.Now())).Encode()) }
 	hour := time.Hour.Milliseconds()
 	for want, request := range map[string]*issuerv1.SetAuthorityRequest{
-		"not signed by":        {Trust: f.Trust(2, other, own, other)},
-		"changed concurrently": {Trust: f.Trust(1, own, own, other)},
-		"must include the CA":  {Trust: f.Trust(2, own, other)},
-		"cannot verify":        {Trust: f.Trust(2, own, own, other), Issuer: keyOf(other), TtlMs: hour},
-		"belongs to fleet":     {Issuer: keyOf(certtest.New(t, "other").Authority), TtlMs: hour},
-		"from 1m to":           {Issuer: keyOf(own), TtlMs: 1},
-		"holds no private key": {Issuer: own.CertPEM(), TtlMs: hour},
+		"not signed by":               {Trust: f.Trust(2, other, own, other)},
+		"changed concurrently":        {Trust: f.Trust(1, own, own, other)},
+		"must include the CA":         {Trust: f.Trust(2, own, other)},
+		"cannot verify":               {Trust: f.Trust(2, own, own, other), Issuer: keyOf(other), TtlMs: hour},
+		"belongs to fleet":            {Issuer: keyOf(certtest.New(t, "other").Authority), TtlMs: hour},
+		"from 1m to":                  {Issuer: keyOf(own), TtlMs: 1},
+		"contains no PEM private key": {Issuer: own.CertPEM(), TtlMs: hour},
 	} {
 		if _, err := f.As(f.Operator).SetAuthority(t.Context(), request); err == nil ||
 			!strings.Contains(err.Error(), want) {

@@ -35,7 +35,7 @@ func TestTransactions(t *testing.T) {
 		{`[]`, 400, `{"results":[{"error":"at least 1 statement is required"}],"time":T,"version":null`},
 		{`nonsense`, 400, `Failed to parse the request body as JSON`},
 		{`null`, 422, `expected a sequence`},
-		{"[[\"INSERT INTO machines (id) VALUES (?)\", [\"m7\\ud800\"]]]", 400, `Failed to parse the request body as JSON: half of a surrogate pair`},
+		{"[[\"INSERT INTO machines (id) VALUES (?)\", [\"m7\\ud800\"]]]", 400, `Failed to parse the request body as JSON: unpaired UTF-16 surrogate`},
 		{"[[\"INSERT INTO machines (id) VALUES (?)\", [\"m7\xff\"]]]", 400, `Failed to parse the request body as JSON: invalid unicode`},
 		{`{"a": 1}`, 422, `expected a sequence`},
 		{`[1]`, 422, `[0]: data is not a valid statement`},

@@ -326,7 +326,7 @@ func TestLimitsOfConnectionsAndRequests(t *testing.T) {
 	for range 5 {
 		held = append(held, s.stream(h2, "POST", "/v1/subscriptions", `["SELECT id FROM machines"]`))
 	}
-	if status, text := s.ask("POST", "/v1/queries", `"SELECT 1"`); status != http.StatusServiceUnavailable || !strings.Contains(text, "as many requests") {
+	if status, text := s.ask("POST", "/v1/queries", `"SELECT 1"`); status != http.StatusServiceUnavailable || !strings.Contains(text, "request limit reached") {
 		t.Errorf("one request more: %d %s", status, text)
 	}
 	held[0].res.Body.Close()

@@ -74,7 +74,7 @@ func TestATransactionDoesNotOutlastItsClient(t *testing.T) {
 	s.dir, s.waits = t.TempDir(), true
 	s.start()
 	const insert = `["INSERT INTO machines (id) VALUES ('late')"]`
-	s.answers("/v1/transactions?timeout=0.05", insert, 503, "before a peer has given it its own rows")
+	s.answers("/v1/transactions?timeout=0.05", insert, 503, "until it has recovered its own rows from a peer")
 
 	ctx, leave := context.WithCancel(t.Context())
 	body, send := io.Pipe()

@@ -198,7 +198,7 @@ func TestBadMachineIsLeftOutAndNamed(t *testing.T) {
 	for cause, change := range map[string]func(*worker.Machine){
 		"label x is unknown":                func(m *worker.Machine) { m.Err = errors.New("label x\nis unknown") },
 		"port 70000":                        func(m *worker.Machine) { m.Services = []worker.Service{{Port: 70000}} },
-		"no IP literal":                     func(m *worker.Machine) { m.Addresses = []string{"db.example"} },
+		"not an IP address":                 func(m *worker.Machine) { m.Addresses = []string{"db.example"} },
 		"let it listen on 192.0.2.1":        func(m *worker.Machine) { m.Addresses = []string{"127.0.0.1"} },
 		"must contain a letter from a to z": func(m *worker.Machine) { m.App = "日本" },
 		"not valid UTF-8":                   func(m *worker.Machine) { m.Image = "\xff" },

@@ -118,11 +118,11 @@ func TestCheckedMachineStartsFailsAndSurvivesRestarts(t *testing.T) {
 	n.has("a.w1.iad started failing HTTP 500")
 
 	stop()
-	n.shows("The daemon of worker w1 does not run", true)
+	n.shows("The daemon of worker w1 is not running", true)
 	counted := &countingNode{RegionServiceClient: n}
 	d, _ := run(t, worker.Config{Node: counted, Sources: []worker.Source{s}})
 	synced(t, d)
-	n.shows("does not run", false)
+	n.shows("is not running", false)
 	if w := counted.machines.Load(); w != 0 {
 		t.Errorf("the restart wrote %d machines", w)
 	}
@@ -199,7 +199,7 @@ func TestMachinesThatTheNodeRefusesCostOnlyThemselves(t *testing.T) {
 	d, _ := n.run(s.set(append(list, web("doomed", 80), huge)...).Source())
 	synced(t, d)
 	n.has(strings.Join(want, ", "))
-	n.shows(`cannot publish machine "doomed" as its source test lists it`, true)
+	n.shows(`cannot publish machine "doomed" as listed by its source test`, true)
 	n.shows(`machine "m0500-huge"`, true)
 	s.set(list...)
 	n.shows("cannot publish", false)
@@ -283,7 +283,7 @@ func TestOperatorEndsMissingMachines(t *testing.T) {
 	n.run(s.Source())
 	n.has("closed started, open started")
 	s.fail(errors.New("it restarts"))
-	n.shows("Worker w1 cannot ask its source test: ", true)
+	n.shows("Worker w1 cannot read machines from its source test: ", true)
 	s.set()
 	n.shows(`no longer lists machines "closed" and "open"`, true)
 	n.has("closed started failing only its port is checked: connection refused, open started")

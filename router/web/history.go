@@ -24,6 +24,17 @@ const (
 	maxHours       = 168
 )
 
+// historyParameters describes the query parameters of the history in the OpenAPI document.
+var historyParameters = map[string]string{
+	"hours":  "how far to go back: 1 (the default) to 168",
+	"since":  "only changes with a higher number; a stream that resumes with since has no limit",
+	"before": "only changes with a lower number; if an answer is cut, pass its first number to get the previous page",
+	"from":   "only changes at or after this time, in Unix milliseconds",
+	"what":   "only changes with these values of what, separated by commas, as in alarm,action",
+	"app":    "only changes of this app",
+	"limit":  "return only the newest N changes: 1,000 by default, at most 10,000",
+}
+
 func (h *handler) curve(w http.ResponseWriter, r *http.Request) {
 	text := cmp.Or(r.URL.Query().Get("hours"), "1")
 	hours, err := strconv.Atoi(text)

@@ -43,11 +43,11 @@ func TestEventsKeepTroublesAndActionsOverARestartOfTheRouter(t *testing.T) {
 
 	w2.says("publish m1 --app web --address 10.0.0.1", 0)
 	w2.says("reconcile -f -", exit.Failed) // an empty list is refused, which is a trouble
-	want = append(want, `! List of machines refused`)
+	want = append(want, `! Machine list rejected`)
 	comesTo(t, has(want...), words("events", flags...)...)
 	w2.stop()
 	comesTo(t, ok, words("worker evict w2 --allow-shrink --node "+w1.grpc, as...)...)
-	want = append(want, `  me evicted worker iad/w2 \(through iad/w1\)`, `  over: List of machines refused`)
+	want = append(want, `  me evicted worker iad/w2 \(through iad/w1\)`, `  cleared: Machine list rejected`)
 	comesTo(t, has(want...), words("events", flags...)...)
 
 	stop()

@@ -51,8 +51,8 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 		{"1 of 4 machines of web get traffic, according to router r1; a global node confirmed"},
 		{"iad", "3", "1", "it answered", ".* ago"}, {"ams", "1", "0", "it answered"},
 		{"good", "iad/iad-1", "routable"}, {"bare", "iad/iad-1", "it has no address"}, {"slow", "ams/ams-1", "its state is starting"},
-		{"Started, and gets no traffic: iad/iad-1"}, {" *Machine bare, bare2: it has no address."}, {" *To see what comes next: firebreak machine get bare$"},
-		{" *No machine has a port, so only A and AAAA records lead to them"},
+		{"Machine gets no traffic: iad/iad-1"}, {" *Machine bare, bare2: it has no address."}, {" *To see the machine's state and the next step: firebreak machine get bare$"},
+		{" *No machine of the app has a port, so clients can find the machines only through DNS A and AAAA records"},
 	}
 	got := comesTo(t, func(o outcome) bool {
 		return ok(o) && !slices.ContainsFunc(lines, func(cells []string) bool { return !row(o.out, cells...) })
@@ -97,7 +97,7 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 	s.workers["ams"].stop()
 	comesTo(t, func(o outcome) bool {
 		return o.code == exit.Partial && row(o.out, "ams", "1 or more", "unknown", "it cannot be reached") && strings.Contains(o.out, "1 or more in ams, which is unreachable since ") &&
-			row(o.out, " *Start its nodes: ams-1.") && row(o.out, " *If the region is closed for good: firebreak region remove ams$")
+			row(o.out, " *Start the region's nodes: ams-1.") && row(o.out, " *If the region is permanently closed: firebreak region remove ams$")
 	}, ask...)
 	watched, _ := begin(t, words("watch web", s.flags...)...) // the router keeps the machines of watched apps
 	reads(t, watched, "good")

@@ -43,7 +43,7 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 	f.join("--role edge", "w2")
 	r2 := f.join("--role router", "r2")
 	f.isCalmWith(7)
-	f.ends(0, "status", "With all global nodes down, the fleet would run on for")
+	f.ends(0, "status", "With all global nodes down, the fleet would keep running for")
 	f.ends(exit.Usage, "revoke w2", "edge/w2, iad/w2")
 	f.ends(exit.NotFound, "revoke w9")
 	f.ends(exit.NotFound, "revoke ida/w2")
@@ -59,8 +59,8 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 	remedy := commandAfter(t, err.Error(), "a token from: ")
 	f.ends(0, remedy, "w3 is revoked")
 	f.check(f.enroll(successor, f.ends(0, remedy, "one host named w3").out))
-	got := f.sees(says("Revoked, and still runs: iad/w3", "gone for good: "), "status")
-	f.ends(0, commandAfter(t, got.out, "gone for good: "), "iad/w3 has left")
+	got := f.sees(says("Revoked process still running: iad/w3", "permanently gone: "), "status")
+	f.ends(0, commandAfter(t, got.out, "permanently gone: "), "iad/w3 has left")
 
 	// A worker that runs leaves only once its machines may go with it.
 	f.does("machine publish m1 --app web --address 10.0.0.1 --socket " + filepath.Join(f.hosts["w1"].dir, "s"))
@@ -140,7 +140,7 @@ func TestTheAuthorityIsReplacedAfterAGlobalNodeWasStolen(t *testing.T) {
 	})
 
 	f.hosts["g2"].stop()
-	if got := f.sees(says("NO GLOBAL NODE ANSWERS. The fleet runs on for"), "status"); !strings.HasPrefix(got.out, "NO GLOBAL") {
+	if got := f.sees(says("NO GLOBAL NODE ANSWERS. The fleet can keep running for"), "status"); !strings.HasPrefix(got.out, "NO GLOBAL") {
 		t.Errorf("the runway is not the first line: %v", got)
 	}
 }
@@ -155,7 +155,7 @@ func TestAnOperatorRenewsAsStatusSays(t *testing.T) {
 	f.check(err)
 	g, _ := f.Global("g1")
 	f.whom = []string{"--node", g.GRPC}
-	f.does(commandAfter(t, f.sees(says("Certificate expires: this command"), "status").out, "Renew it: "))
+	f.does(commandAfter(t, f.sees(says("Certificate expires: this command"), "status").out, "Renew the certificate: "))
 	f.sees(ok, "status")
 }
 

@@ -28,7 +28,7 @@ func TestStatusShowsARegionThatIsDown(t *testing.T) {
 	f := newFleet(t)
 	addr := f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{unreachable("ams", 25*time.Second)}}})
 	got := run(t, "", words("status --router "+addr, f.as(identity.Operator)...)...)
-	if got.code != 4 || !strings.Contains(got.out, "Does not answer: region ams (critical") {
+	if got.code != 4 || !strings.Contains(got.out, "Region not answering: region ams (critical") {
 		t.Error(got)
 	}
 }
@@ -72,7 +72,7 @@ func TestStatusOfARouterAsksTheNodesToo(t *testing.T) {
 	addr := f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{first, third}, Coverage: live}}}})
 	me := f.as(identity.Operator)
 	got := run(t, "", words("status --router "+addr, me...)...)
-	if got.code != 4 || !strings.Contains(got.out, "w2") || strings.Count(got.out, "Does not run: iad/w3 (warning, for 40s)") != 1 || strings.Count(got.out, "Does not answer: iad/w4") != 1 || !strings.Contains(got.out, "firebreak worker evict w3 --node "+first) {
+	if got.code != 4 || !strings.Contains(got.out, "w2") || strings.Count(got.out, "Process not running: iad/w3 (warning, for 40s)") != 1 || strings.Count(got.out, "Process not answering: iad/w4") != 1 || !strings.Contains(got.out, "firebreak worker evict w3 --node "+first) {
 		t.Error(got)
 	}
 	got = run(t, "", words("status -o json --router "+addr, me...)...)
@@ -168,7 +168,7 @@ func TestMachineGetFindsTheRegion(t *testing.T) {
 func TestWhoMayNotAskIsNotToldToStartIt(t *testing.T) {
 	addr := newFleet(t).ServeRegion(&fakeRegion{})
 	got := run(t, "", words("status --node "+addr, newFleet(t).as(identity.Operator)...)...)
-	if got.code != 6 || !strings.Contains(got.out, "this command may not ask it: ") || strings.Contains(got.out, "Start it") {
+	if got.code != 6 || !strings.Contains(got.out, "requests from this command are denied: ") || strings.Contains(got.out, "Start the process") {
 		t.Error(got)
 	}
 }

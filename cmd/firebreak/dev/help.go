@@ -137,7 +137,7 @@ JSON output:
   tries_of_stopped_machines      attempts on a machine that had stopped over
                                  2 s earlier`
 
-const upgradeHelp = `Start a dev fleet with an older firebreak binary. Upgrade its processes to this
+const upgradeHelp = `Start a dev fleet with an older Firebreak binary. Upgrade its processes to this
 binary one at a time, then roll them back the same way. Meanwhile machines
 change, edges serve requests, and every region node and router receives writes
 or queries, except while it restarts.

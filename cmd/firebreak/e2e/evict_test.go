@@ -42,7 +42,7 @@ func (w *world) untilEvictionIsRefused(by, n lab.Node) {
 		if err == nil {
 			w.t.Fatalf("%v was evicted while it answers", n)
 		}
-		if strings.Contains(err.Error(), "hears no peer") && strings.Contains(err.Error(), n.Gossip) {
+		if strings.Contains(err.Error(), "cannot reach any peer") && strings.Contains(err.Error(), n.Gossip) {
 			return nil
 		}
 		return err

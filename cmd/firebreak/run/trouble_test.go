@@ -71,7 +71,7 @@ func TestNodeOutlivesAFullDisk(t *testing.T) {
 	}
 	n.eventually("status says so", func() bool {
 		out, _ := n.call("status")
-		return strings.Contains(out, "cannot write: ")
+		return strings.Contains(out, "cannot write to its disk: ")
 	})
 	if err := n.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)

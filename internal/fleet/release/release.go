@@ -73,10 +73,10 @@ var features = []struct {
 	since      Protocol
 	role, what string // an empty role means all
 }{
-	{3, "region", "the 'follow' and 'machine confirm' commands, paginated machine lists, and the gossip.probe_interval setting"},
+	{3, "region", "the 'follow' and 'machine confirm' commands, paginated machine lists, and gossip.probe_interval"},
 	{3, "region", "protection against a machine list that reuses the addresses of running machines"},
 	{3, "global", "the gossip.probe_interval setting, and protection against removing a region that reported in the last 24 hours"},
-	{3, "router", "canary rollouts to all proxies, edges that watch all apps, and the 'routers' and 'no_canary' settings"},
+	{3, "router", "canary rollouts to all proxies, edges that watch all apps, and the keys routers and no_canary"},
 	{3, "", "lookup results that are marked stale while half of a region's nodes are unreachable"},
 	{4, "", "the 'join', 'leave', 'revoke' and 'authority' commands"},
 }

@@ -118,7 +118,7 @@ func TestWrongFlagsWriteNothing(t *testing.T) {
 		"--ttl":                  func(c *bootstrap.Config) { c.TTL = time.Second },
 		"--address":              func(c *bootstrap.Config) { c.Address = "0.0.0.0" },
 		"belongs to fleet other": func(c *bootstrap.Config) { c.Authority = dir },
-		"load authority":         func(c *bootstrap.Config) { c.Authority = dir + "/typo" },
+		"load CA":                func(c *bootstrap.Config) { c.Authority = dir + "/typo" },
 	} {
 		cfg := newConfig(t)
 		change(&cfg)

@@ -47,7 +47,7 @@ func TestHandMadeNodeKeepsItsFileAndRoleOrGetsItsCertificateBack(t *testing.T) {
 	wrong := made
 	wrong.Secret = token.NewSecret()
 	_, err = join.Join(h.enter(), h.config(wrong))
-	wantError(t, err, "the token is unknown")
+	wantError(t, err, "does not know the token")
 	after := h.state()
 	delete(after, "tls/own.joining.host.key")
 	if diff := cmp.Diff(before, after); diff != "" {

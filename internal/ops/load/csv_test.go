@@ -69,10 +69,10 @@ func TestFilesThatCanBeReadInTwoWaysAreRefusedBeforeAnythingIsWritten(t *testing
 		"1.200, with commas":  {"id,r,i\na,1.250,4\nb,1.250,1.200\n", detected, "1.200 (line 3, column i) may be 1200 or 1.200: use --decimal , for the first, --decimal . for the second", "--decimal ,"},
 		"both marks":          {"id;r\na;1,5\nb;2.5\n", detected, "2.5 (line 3, column r) has a decimal point, but 1,5 (line 2, column r) has a decimal comma", "--decimal"},
 		"quotes around a tab": {"id\tt\na\t\"A\"\n", detected, `line 2: the quotes of "\"A\""`, "--literal-quotes"},
-		"two separators":      {"a;b,c\nd;e,f\n", withColumns("id,t"), "may separate", "--separator ;"},
+		"two separators":      {"a;b,c\nd;e,f\n", withColumns("id,t"), "could be the field separator", "--separator ;"},
 		"a title":             {"Stock;;\n19.12.2026;;\nid;i;t\na;4;ok\n", detected, "line 1 does not name the columns, line 3 does", ""},
 		"no names":            {"a,4,ok\n", detected, "line 1 does not name the columns", "--columns id,i,t"},
-		"names twice":         {"id,i\na,4\n", withColumns("id,i"), "leave out --columns", ""},
+		"names twice":         {"id,i\na,4\n", withColumns("id,i"), "remove --columns", ""},
 		"a spreadsheet":       {"PK\x03\x04 mimetypeapplication/vnd.oasis.opendocument.spreadsheet", detected, "OpenDocument spreadsheet", ""},
 		"cut off":             {"\xff\xfei\x00d\x00,\x00t\x00\n\x00a\x00,\x00b", detected, "damaged UTF-16 in line 2", ""},
 	} {

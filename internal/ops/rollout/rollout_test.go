@@ -147,8 +147,8 @@ func TestRolloutGoesRegionByRegionAndOnWhereItStopped(t *testing.T) {
 		}
 	}
 	got, err = f.run(dir, time.Minute, all...)
-	const why = "region fra: Region fra answers, but the global nodes have no current report of it. " +
-		"Their reason: its gateways left"
+	const why = "region fra: Region fra answers, but the global nodes have no current report from it. " +
+		"Reason: its gateways left"
 	if !fails(err, exit.Partial, why) || got.Complete || states(got) != "in effect 1, stopped 1, waits 0" {
 		t.Fatalf("a region in trouble: %s, %v", states(got), err)
 	}

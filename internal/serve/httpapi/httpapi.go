@@ -55,12 +55,13 @@ type API struct {
 type Route struct {
 	Method, Path string
 	Summary      string
-	Query        []string      // names of query parameters
-	Request      proto.Message // type of the body; nil for none or for SQL
-	SQL          bool          // the body is a Statement
-	Response     any           // a message, or a value of the struct that is written; nil for streams and other formats
-	Stream       string        // describes the events of a stream; empty if the response is no stream
-	Event        any           // a value of a struct with one field per kind of event; nil if only Stream describes them
+	Query        []string          // names of query parameters
+	QueryDoc     map[string]string // describes query parameters, by name; may be nil
+	Request      proto.Message     // type of the body; nil for none or for SQL
+	SQL          bool              // the body is a Statement
+	Response     any               // a message, or a value of the struct that is written; nil for streams and other formats
+	Stream       string            // describes the events of a stream; empty if the response is no stream
+	Event        any               // a value of a struct with one field per kind of event; nil if only Stream describes them
 	Serve        http.HandlerFunc
 }
 

@@ -59,7 +59,11 @@ func (d *schemas) operation(r Route) object {
 		parameters = append(parameters, object{"name": m[1], "in": "path", "required": true, "schema": object{"type": "string"}})
 	}
 	for _, name := range r.Query {
-		parameters = append(parameters, object{"name": name, "in": "query", "schema": object{"type": "string"}})
+		p := object{"name": name, "in": "query", "schema": object{"type": "string"}}
+		if doc := r.QueryDoc[name]; doc != "" {
+			p["description"] = doc
+		}
+		parameters = append(parameters, p)
 	}
 	ok := object{"description": "done", "content": object{"application/json": object{"schema": object{"type": "object"}}}}
 	switch {
@@ -134,12 +138,21 @@ func (d *schemas) goStruct(t reflect.Type) object {
 		properties := object{}
 		for _, f := range reflect.VisibleFields(t) {
 			if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" {
-				properties[name] = d.goType(f.Type)
+				properties[name] = d.goField(f)
 			}
 		}
 		d.done[t.Name()] = object{"type": "object", "properties": properties}
 	}
 	return object{"$ref": "#/components/schemas/" + t.Name()}
+}
+
+// goField describes a field of a struct. Its doc tag becomes the description.
+func (d *schemas) goField(f reflect.StructField) object {
+	schema := d.goType(f.Type)
+	if doc := f.Tag.Get("doc"); doc != "" {
+		schema["description"] = doc
+	}
+	return schema
 }
 
 func (d *schemas) message(m protoreflect.MessageDescriptor) object {

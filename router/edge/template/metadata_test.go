@@ -83,7 +83,7 @@ func TestAMistakeInTheTemplateLeavesNoMachineOut(t *testing.T) {
 	write(t, w.path("from"), strings.Replace(weights, "=", "=w", 1))
 	w.set("web", weighted(3, "3"))
 	w.set("api", weighted(4, "4"))
-	w.want("m02=2;m01=1;", "does not update")
+	w.want("m02=2;m01=1;", "cannot update")
 }
 
 func TestManyRefusedMachinesCostFewChecksAndDelayNoGoodOne(t *testing.T) {

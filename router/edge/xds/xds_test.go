@@ -369,7 +369,7 @@ func TestARefusalIsToldOnceByNameAndKeepsNoOtherAppBack(t *testing.T) {
 	c.take(endpoints, "good: 0/iad 10.0.1.1:80")
 	c.nothingWaits()
 	alarms := func() string { return strings.Join(f.server.Alarms().Texts(), "\n") }
-	routertest.Eventually(t, `xDS client "proxy-7" refuses the endpoints of bad, and keeps its old ones. Its reason: no thanks. Correct the machines or the proxy's configuration; the edge sends the next change by itself.`, alarms)
+	routertest.Eventually(t, `xDS client "proxy-7" rejects the endpoints of bad, and keeps its previous ones. Reason: no thanks. Correct the machines or the proxy's configuration; the edge sends the next change automatically.`, alarms)
 	f.mu.Lock()
 	if log := f.log.String(); strings.Count(log, "\n") != 1 || !strings.Contains(log, "proxy-7") || !strings.Contains(log, "bad") {
 		t.Errorf("log:\n%s", log)

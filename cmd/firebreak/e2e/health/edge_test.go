@@ -26,7 +26,7 @@ func TestEdgesAreExpected(t *testing.T) {
 }
 
 func refuseToForget(f *fleet, edge *process) {
-	if r := f.run("edge", "forget", edge.String()); r.Code != 1 || !strings.Contains(r.Err, "runs") {
+	if r := f.run("edge", "forget", edge.String()); r.Code != 1 || !strings.Contains(r.Err, "is still running") {
 		f.t.Errorf("forget an edge that runs: %v", r)
 	}
 }

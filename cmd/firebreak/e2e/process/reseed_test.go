@@ -153,7 +153,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 		t.Errorf("a copy that is not there: %v", r)
 	}
 
-	if r := f.run(append([]string{"region", "reseed", "iad", "--from", ofGlobal, "--of", "g1"}, global...)...); r.Code == 0 || !strings.Contains(r.Err, "the copy is of fleet acme, global") {
+	if r := f.run(append([]string{"region", "reseed", "iad", "--from", ofGlobal, "--of", "g1"}, global...)...); r.Code == 0 || !strings.Contains(r.Err, "the checkpoint belongs to fleet acme, global") {
 		t.Errorf("a copy of somebody else: %v", r)
 	}
 
@@ -218,7 +218,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	f.signal("iad-", syscall.SIGHUP)()
 	f.step("the reseed is over", healed, f.onlyTrouble("", ""))
 
-	if r := f.run(append([]string{"region", "reseed", "iad", "--undo=9-00000000000000aa"}, global...)...); r.Code != 3 || !strings.Contains(r.Err, "anything of generation 9") {
+	if r := f.run(append([]string{"region", "reseed", "iad", "--undo=9-00000000000000aa"}, global...)...); r.Code != 3 || !strings.Contains(r.Err, "data of generation 9") {
 		t.Errorf("back to a generation that nobody knows: %v", r)
 	}
 	undo := []string{"region", "reseed", "iad", "--undo"}

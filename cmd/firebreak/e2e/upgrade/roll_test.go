@@ -30,7 +30,7 @@ func TestAFleetIsUpgradedAndGoesBackUnderTraffic(t *testing.T) {
 	if !got.OK || got.Up.From == got.Up.To || got.Back.To != got.Up.From || got.Up.Restarts != 8 || got.Back.Restarts != 8 {
 		t.Errorf("want 8 processes that change their version and change it back:\n%s", out)
 	}
-	for _, step := range []string{"on an empty disk", "on a checkpoint"} {
+	for _, step := range []string{"on an empty disk", "from a checkpoint"} {
 		if n := bytes.Count(progress.Bytes(), []byte(step)); n != 2 {
 			t.Errorf("%d nodes started %s, want one in each direction", n, step)
 		}

@@ -137,7 +137,7 @@ func (s *Server) serve(ctx context.Context, conn *net.UnixConn) {
 var ErrNone = errors.New("no dev fleet is running there")
 
 // errCut means that dev went away before it was done.
-var errCut = errors.New("firebreak dev exited before the command finished")
+var errCut = errors.New("'firebreak dev' exited before the command finished")
 
 // Call sends a command to the dev that uses a directory, and calls say with each message.
 func Call(ctx context.Context, dir string, words []string, say func(string)) error {
