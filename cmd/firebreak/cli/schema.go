@@ -59,7 +59,8 @@ follow.
 
 DIR is the whole schema: a table that the node loaded before and that DIR does
 not define is dropped. A renamed table or column is a new, empty one. To undo a
-drop, put the same definition back into the files: the values return.
+drop, put the same definition back into the files: the values return, except
+those of a local table.
 
 With --regions, the files are loaded in one region after another, through a
 router. Nothing is changed unless the plan is the same in every region. Before
