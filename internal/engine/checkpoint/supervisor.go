@@ -333,7 +333,12 @@ func (s *Supervisor) monitorChild(ctx context.Context, lines <-chan ChildStatus)
 // start it again.
 const firstCopyFactor = 4
 
-func (s *Supervisor) setTrouble(trouble string) { s.trouble.Store(&trouble) }
+// setTrouble logs only the start of a problem, because its text changes every second.
+func (s *Supervisor) setTrouble(trouble string) {
+	if s.trouble.Swap(&trouble) == nil {
+		s.cfg.Logger.Warn("checkpoints need attention", "reason", trouble)
+	}
+}
 
 // restartLog restarts a long WAL while no child has the database open.
 func (s *Supervisor) restartLog(ctx context.Context) {

@@ -2,10 +2,12 @@ package checkpoint_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -54,7 +56,7 @@ func newWorld(t *testing.T, cfg checkpoint.Config) *world {
 	}
 	w.to = storage.Open(cfg.To)
 	cfg.Database, cfg.State, cfg.Store = w.path, checkpoint.StateDir(w.path), w.db
-	cfg.Every, cfg.Metrics, cfg.Logger = 100*time.Millisecond, w.reg, quiet()
+	cfg.Every, cfg.Metrics, cfg.Logger = 100*time.Millisecond, w.reg, cmp.Or(cfg.Logger, quiet())
 	if cfg.Silence == 0 {
 		cfg.Silence = time.Minute // on a busy machine the child may pause for long
 	}
@@ -354,8 +356,17 @@ func TestOldCopiesThatCannotBeRemovedAreTold(t *testing.T) {
 		}
 		server.Pass(w, r)
 	})
-	w := newWorld(t, checkpoint.Config{To: parse(t, server.Address)})
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = log.Close() })
+	w := newWorld(t, checkpoint.Config{To: parse(t, server.Address), Logger: slog.New(slog.NewTextHandler(log, nil))})
 	w.put("1", "web")
+	eventually(t, "it is logged", func() bool {
+		text, _ := os.ReadFile(log.Name())
+		return strings.Contains(string(text), "checkpoints need attention")
+	})
 	eventually(t, "it is told", func() bool { return strings.Contains(w.sup.Trouble(), "old checkpoints cannot be removed") })
 	if s := w.sup.Status(); !strings.Contains(s.Trouble, "delete its objects") || s.Survives != "host" || s.Complete.IsZero() {
 		t.Errorf("status %+v", s)
