@@ -54,7 +54,8 @@ func (c *Client) Routers() ([]Endpoint, error) {
 		return nil, err
 	}
 	if !c.HasRouter() && c.HasNode() {
-		return nil, exit.With(exit.Usage, errors.New("this command needs a router: give --router"))
+		return nil, exit.With(exit.Usage, errors.New("this command needs a router and an operator's certificate: "+
+			"run it on the host where you ran 'firebreak init', or give --router, --cert, --key and --ca"))
 	}
 	if !c.HasRouter() {
 		return c.devNodes(Router)
@@ -166,7 +167,7 @@ func (c *Client) devNodes(roles ...string) ([]Endpoint, error) {
 	if _, err := c.identity(); err != nil {
 		return nil, err
 	}
-	dev, err := c.federation()
+	dev, err := c.devFleet()
 	if dev == nil {
 		return nil, cmp.Or(err, exit.With(exit.Usage, errNobody))
 	}

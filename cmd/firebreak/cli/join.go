@@ -162,6 +162,9 @@ func printRoles(p *printer, roles []join.Result) error {
 	for _, command := range commands {
 		fmt.Fprintln(p.out, "  "+command)
 	}
+	if len(commands) > 0 {
+		fmt.Fprintln(p.out, "Then 'firebreak join' without a token, and with the same --dir, waits until all is ready.")
+	}
 	return nil
 }
 
