@@ -108,7 +108,7 @@ func (cfg Config) hostSocket() string {
 		return ""
 	}
 	if len(cfg.Router) == 0 {
-		if dev, err := Federation(""); dev != nil || err != nil || os.Getenv(devfile.EnvDir) != "" {
+		if dev, err := DevFleet(""); dev != nil || err != nil || os.Getenv(devfile.EnvDir) != "" {
 			return ""
 		}
 	}

@@ -13,9 +13,9 @@ import (
 // ErrTogether says that only some of the three files are given.
 var ErrTogether = errors.New("--cert, --key and --ca must be given together")
 
-// Federation returns the running dev fleet in a directory, or nil if there is none.
+// DevFleet returns the running dev fleet in a directory, or nil if there is none.
 // An empty dir means the default.
-func Federation(dir string) (*devfile.Dev, error) {
+func DevFleet(dir string) (*devfile.Dev, error) {
 	if dir == "" {
 		var err error
 		if dir, err = devfile.DefaultDir(); err != nil {
@@ -61,7 +61,7 @@ func (c *Client) Identity() (*identity.Source, error) {
 }
 
 func (c *Client) identity() (*identity.Source, error) {
-	dev, err := c.federation()
+	dev, err := c.devFleet()
 	if err != nil {
 		return nil, err
 	}
@@ -74,18 +74,18 @@ func (c *Client) Dev() *devfile.Dev {
 	if c.cfg.hasAddress() {
 		return nil
 	}
-	dev, _ := Federation(c.cfg.Dev) // a call that needs the fleet reports the error
+	dev, _ := DevFleet(c.cfg.Dev) // a call that needs the fleet reports the error
 	return dev
 }
 
-// federation returns nil if the client has an address and no directory of a fleet.
-func (c *Client) federation() (*devfile.Dev, error) {
+// devFleet returns nil if the client has an address and no directory of a fleet.
+func (c *Client) devFleet() (*devfile.Dev, error) {
 	if c.cfg.Dev == "" && c.cfg.hasAddress() {
 		return nil, nil
 	}
-	dev, err := Federation(c.cfg.Dev)
+	dev, err := DevFleet(c.cfg.Dev)
 	if err == nil && dev == nil {
-		return nil, noFederationError(c.cfg.Dev)
+		return nil, noDevFleetError(c.cfg.Dev)
 	}
 	return dev, err
 }
@@ -93,8 +93,8 @@ func (c *Client) federation() (*devfile.Dev, error) {
 var errNobody = errors.New("no fleet to connect to: set an address with a flag, a FIREBREAK_ variable " +
 	"or 'firebreak context use', or start 'firebreak dev'")
 
-// noFederationError explains why no dev fleet runs in a directory; empty means the default.
-func noFederationError(given string) error {
+// noDevFleetError explains why no dev fleet runs in a directory; empty means the default.
+func noDevFleetError(given string) error {
 	dir := given
 	if dir == "" {
 		dir, _ = devfile.DefaultDir() // empty without a home directory

@@ -63,7 +63,7 @@ func TestSpecNamesEveryProblem(t *testing.T) {
 	}
 }
 
-func TestAFlatFederationHasTheSameWorkersInOneRegion(t *testing.T) {
+func TestAFlatFleetHasTheSameWorkersInOneRegion(t *testing.T) {
 	s := wide()
 	p, flat := plan(t, s), plan(t, s.Flat())
 	var want, got []fleet.Worker

@@ -18,7 +18,7 @@ func TestAFaultOfGlobalOrRoutersMayTouchNoRegion(t *testing.T) {
 	}
 }
 
-func TestAFlatFederationIsShownAndNotJudged(t *testing.T) {
+func TestAFlatFleetIsShownAndNotJudged(t *testing.T) {
 	w := start(t, spec().Flat())
 	w.must(t, "storm region iad")
 	w.sample = Sample{Nodes: map[string]Count{"ams/ams-1": {Errors: 4}}}

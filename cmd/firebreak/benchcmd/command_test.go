@@ -61,7 +61,7 @@ func bench(t *testing.T, dir string, args ...string) (out string, err error) {
 
 // A real fleet, then the same with one of its two regions killed: every
 // load that needs the dead region says so by name and gives no rate.
-func TestAFederationWithADeadRegionGivesErrorsAndNoRate(t *testing.T) {
+func TestAFleetWithADeadRegionGivesErrorsAndNoRate(t *testing.T) {
 	f, err := real.Open(real.Config{Spec: lab.Spec{Regions: []fleet.Region{"ams", "iad"}, Workers: 2, Globals: 1, Routers: 1}})
 	if err != nil {
 		t.Fatal(err)

@@ -282,3 +282,21 @@ func shellWords(line string) []string {
 	end()
 	return out
 }
+
+// Each idea has one word wherever a user reads.
+func TestTextsUseTheWordsOfTheGlossary(t *testing.T) {
+	instead := map[*regexp.Regexp]string{
+		regexp.MustCompile(`(?i)\bfederations?\b`):           "fleet",
+		regexp.MustCompile(`(?i) troubles?\b`):               "alarm",
+		regexp.MustCompile(`(?i) mend(s|ed)?\b`):             "fix",
+		regexp.MustCompile(`(?i) for good\b`):                "permanently",
+		regexp.MustCompile(`(?i)certificate (ends|ended)\b`): "expires",
+	}
+	for _, x := range texts(t, "../../..") {
+		for word, better := range instead {
+			if found := word.FindString(x.text); found != "" {
+				t.Errorf("%s: write %q instead of %q", x.where, better, strings.TrimSpace(found))
+			}
+		}
+	}
+}

@@ -145,7 +145,7 @@ func TestAHomeWithoutContextsIsNoTrouble(t *testing.T) {
 	}
 }
 
-func TestAFederationThatStartsIsNotMissing(t *testing.T) {
+func TestAFleetThatStartsIsNotMissing(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv(devfile.EnvDir, dir)
 	if got := run(t, "", "status"); got.code != 2 || !strings.Contains(got.err, "no fleet to connect to") {

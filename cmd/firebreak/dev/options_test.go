@@ -31,7 +31,7 @@ func parse(t *testing.T, args ...string) (session.Config, error) {
 	return f.parse(givenIn(set))
 }
 
-func TestDefaultsAreASmallFederation(t *testing.T) {
+func TestDefaultsAreASmallFleet(t *testing.T) {
 	o, err := parse(t)
 	if err != nil {
 		t.Fatal(err)

@@ -16,11 +16,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 )
 
-// TestReadmeCommandsWork runs the README's commands against a federation
+// TestReadmeCommandsWork runs the README's commands against a fleet
 // started as `make demo` starts it.
 func TestReadmeCommandsWork(t *testing.T) {
 	if testing.Short() {
-		t.Skip("builds the binary and runs a federation for ten seconds")
+		t.Skip("builds the binary and runs a fleet for ten seconds")
 	}
 	dir, err := os.MkdirTemp("", "readme")
 	if err != nil {

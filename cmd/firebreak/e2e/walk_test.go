@@ -146,7 +146,7 @@ func TestWorkerDaemonOfTheGuide(t *testing.T) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), program, "--socket", socket, "--db", db)
 		cmd.Stdin = strings.NewReader(strings.Join(lines, "\n"))
-		if out, err := cmd.CombinedOutput(); err != nil || strings.Count(string(out), "the node has it") != len(lines) {
+		if out, err := cmd.CombinedOutput(); err != nil || strings.Count(string(out), "the node is up to date") != len(lines) {
 			t.Fatalf("workerd: %v\n%s", err, out)
 		}
 	}

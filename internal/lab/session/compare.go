@@ -65,17 +65,17 @@ func Compare(ctx context.Context, cfg Config, fault lab.Command) (Comparison, er
 		cfg.Edges = cmp.Or(cfg.Edges, poisonedEdges)
 	}
 	say := newProgress(cfg.Progress)
-	for _, federation := range []struct {
+	for _, layout := range []struct {
 		name string
 		spec lab.Spec
 		into *Side
 	}{{"two-levels", cfg.Spec, &c.TwoLevels}, {"flat", cfg.Spec.Flat(), &c.Flat}} {
 		say.sayf("running the %s fleet for %v; with startup and self-check this takes a minute or two",
-			federation.name, cfg.ExitAfter)
-		cfg.Spec, cfg.Data, cfg.Out = federation.spec, filepath.Join(dir, federation.name), io.Discard
-		cfg.NoCanary = c.OfEdges && federation.into == &c.Flat
-		if *federation.into, err = measure(ctx, cfg, fault, say); err != nil {
-			return c, fmt.Errorf("%s: %w", federation.name, err)
+			layout.name, cfg.ExitAfter)
+		cfg.Spec, cfg.Data, cfg.Out = layout.spec, filepath.Join(dir, layout.name), io.Discard
+		cfg.NoCanary = c.OfEdges && layout.into == &c.Flat
+		if *layout.into, err = measure(ctx, cfg, fault, say); err != nil {
+			return c, fmt.Errorf("%s: %w", layout.name, err)
 		}
 	}
 	if cfg.Requests > 0 && min(c.TwoLevels.Requests, c.Flat.Requests) == 0 {
@@ -99,7 +99,7 @@ func measure(ctx context.Context, cfg Config, fault lab.Command, say *progress) 
 	}
 	v, e := s.result.Faults[0], s.result.Edges
 	out := Side{
-		Nodes: len(s.federation.Plan().Of(lab.Region)), Touched: v.Nodes, Rows: v.Written, Withheld: v.Withholding,
+		Nodes: len(s.fleet.Plan().Of(lab.Region)), Touched: v.Nodes, Rows: v.Written, Withheld: v.Withholding,
 		Requests: e.Requests, Failed: e.Errors, AtLost: e.LostEdge, Stopped: e.StoppedMachine,
 		Edges: len(s.edges), Lost: v.Edges, Canaries: !cfg.NoCanary,
 	}

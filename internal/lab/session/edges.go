@@ -29,7 +29,7 @@ func (s *session) openEdges(ctx context.Context, plan lab.Plan, routers []string
 	for i := range cmp.Or(s.Edges, min(len(regions), defaultEdges)) {
 		region := regions[i%len(regions)]
 		name := fmt.Sprintf("edge-%s-%d", region, 1+i/len(regions))
-		tls, err := s.federation.ProxyTLS(name)
+		tls, err := s.fleet.ProxyTLS(name)
 		if err != nil {
 			return err
 		}

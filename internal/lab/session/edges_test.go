@@ -18,8 +18,8 @@ func TestEveryRequestIsAnsweredByARightMachineWhileNodesAreUpgraded(t *testing.T
 	s := small(t, filepath.Join(t.TempDir(), "dev"))
 	s.Version, s.Rate, s.Requests, s.Upgrades = "test", 40, 100, 2*time.Second
 	ends := func() (n int) {
-		for _, node := range s.federation.Plan().Nodes {
-			n += s.federation.Ends(node)
+		for _, node := range s.fleet.Plan().Nodes {
+			n += s.fleet.Ends(node)
 		}
 		return n
 	}

@@ -107,8 +107,8 @@ func TestTheCheckFailsIfAFaultTouchesAnotherRegion(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	done := launch(ctx, t, s)
-	await(t, done, func() bool { return len(s.federation.Down()) == 1 })
-	if err := s.federation.Kill(t.Context(), s.federation.Plan().In("ams")[1]); err != nil {
+	await(t, done, func() bool { return len(s.fleet.Down()) == 1 })
+	if err := s.fleet.Kill(t.Context(), s.fleet.Plan().In("ams")[1]); err != nil {
 		t.Fatal(err)
 	}
 	stop() // it heals, and checks

@@ -93,7 +93,7 @@ const upgradeWithin = time.Minute
 // upgradeNodes restarts one region node after the other, in an order of the
 // seed.
 func (s *session) upgradeNodes(ctx context.Context) error {
-	nodes := s.federation.Plan().Of(lab.Region)
+	nodes := s.fleet.Plan().Of(lab.Region)
 	rnd := rand.New(rand.NewPCG(s.Seed, 0x75706772616465))
 	rnd.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	t := time.NewTicker(s.Upgrades)
@@ -124,11 +124,11 @@ func (s *session) upgrade(ctx context.Context, n lab.Node) error {
 		return err
 	}
 	defer d.Release()
-	if err := s.federation.Stop(ctx, n); err != nil {
+	if err := s.fleet.Stop(ctx, n); err != nil {
 		return err
 	}
-	if err := s.federation.Start(ctx, n); err != nil {
+	if err := s.fleet.Start(ctx, n); err != nil {
 		return err
 	}
-	return s.federation.WaitReady(ctx, n)
+	return s.fleet.WaitReady(ctx, n)
 }

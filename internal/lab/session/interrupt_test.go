@@ -33,7 +33,7 @@ func TestCtrlCAtAnyMomentLeavesNothingBehind(t *testing.T) {
 		{"the first nodes start", has("global/global-1/log"), true},
 		{"the last one starts", has("router/router-1/config.toml"), false},
 		{"all is ready", (*session).ready, false},
-		{"nodes are down", func(s *session) bool { return s.ready() && len(s.federation.Down()) == 1 }, false},
+		{"nodes are down", func(s *session) bool { return s.ready() && len(s.fleet.Down()) == 1 }, false},
 	} {
 		s := small(t, data)
 		s.Processes, s.binary, s.Rate, s.Requests = true, nodeBinary(t), 50, 20

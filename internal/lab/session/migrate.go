@@ -94,7 +94,7 @@ func (s *session) loseHost(ctx context.Context, name string, say func(string)) e
 	if err != nil {
 		return err
 	}
-	nodes, err := kill.Target.Resolve(s.federation.Plan())
+	nodes, err := kill.Target.Resolve(s.fleet.Plan())
 	if err != nil || len(nodes) != 1 || s.world.Daemons[nodes[0].Place()] == nil {
 		return fmt.Errorf("%s is not a worker: 'firebreak status' lists the workers", name)
 	}

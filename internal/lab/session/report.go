@@ -59,7 +59,7 @@ func (s *session) judge(ctx context.Context) error {
 	if err := s.arrive(ctx); err != nil {
 		return err
 	}
-	s.federation.StopProbes()
+	s.fleet.StopProbes()
 	s.say.say("traffic has stopped; running the self-check")
 	result := lab.CheckAll(ctx, lab.CheckConfig{
 		World: s.world, Apps: s.apps(), More: s.checkEdges, Within: s.checkWithin, Progress: s.say.say,
@@ -105,7 +105,7 @@ func (s *session) makeReport(ctx context.Context, result lab.Result, verdicts []
 		r.Apps[app] = AppReport{n}
 	}
 	s.ask(ctx, &r)
-	for _, pid := range slices.Compact(slices.Sorted(slices.Values(append(s.federation.PIDs(), os.Getpid())))) {
+	for _, pid := range slices.Compact(slices.Sorted(slices.Values(append(s.fleet.PIDs(), os.Getpid())))) {
 		cpu, rss := real.Usage(pid)
 		r.CPU += cpu.Seconds()
 		r.RSS += rss
@@ -134,10 +134,10 @@ const askWithin = 10 * time.Second
 // to the sums.
 func (s *session) ask(ctx context.Context, r *Report) {
 	r.Versions, r.Bytes, r.Goroutines = map[string]int{}, map[string]int64{}, int64(runtime.NumGoroutine())
-	for _, n := range s.federation.Plan().Nodes {
+	for _, n := range s.fleet.Plan().Nodes {
 		ctx, cancel := context.WithTimeout(ctx, askWithin)
-		r.Versions[cmp.Or(s.federation.Version(ctx, n), silent)]++
-		metrics, err := s.federation.Metrics(ctx, n)
+		r.Versions[cmp.Or(s.fleet.Version(ctx, n), silent)]++
+		metrics, err := s.fleet.Metrics(ctx, n)
 		cancel()
 		if err != nil {
 			continue // a part of the metrics would mislead

@@ -75,7 +75,7 @@ func TestTheCheckSeesAWithdrawalThatTheTruthLacksAndOneThatTheNodesLack(t *testi
 	s.Replay = replayOf(t, "stays,web,,\nends,web,,2\n")
 	s.checkWithin = 10 * time.Second // for what is well to be seen to be so, on a busy machine
 	s.beforeCheck = func(m *lab.Truth) {
-		places := s.federation.Plan().Places()
+		places := s.fleet.Plan().Places()
 		m.Put(lab.Machine{Place: places[trace.Place("ends", 2)], ID: "ends", App: "web"})
 		m.End(places[trace.Place("stays", 2)], "stays")
 	}
@@ -181,7 +181,7 @@ func replayOf(t *testing.T, rows string) *Replay {
 	}
 }
 
-func TestResumeRefusesAnotherFederationThanTheFormer(t *testing.T) {
+func TestResumeRefusesAnotherFleetThanTheFormer(t *testing.T) {
 	former, err := lab.NewPlan(lab.Spec{Regions: []fleet.Region{"a"}, Workers: 2, Globals: 1, Routers: 1})
 	if err != nil {
 		t.Fatal(err)

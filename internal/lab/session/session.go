@@ -48,10 +48,10 @@ type session struct {
 	edgeCatalog func(edge.Catalog) edge.Catalog // changes what an edge sees of its catalog; nil for no change
 
 	// Made by run, before any node starts.
-	events     []trace.Event // of the trace
-	steps      lab.Script
-	federation *real.Fleet
-	ctl        *ctl.Server
+	events []trace.Event // of the trace
+	steps  lab.Script
+	fleet  *real.Fleet
+	ctl    *ctl.Server
 
 	// Made by prepare, once all nodes are ready and before the first command of dev ctl runs.
 	world   *real.World
@@ -94,7 +94,7 @@ func (s *session) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() {
-		err = errors.Join(err, s.federation.Close())
+		err = errors.Join(err, s.fleet.Close())
 		if !s.throwAway {
 			s.say.say("stopped; data and logs remain in " + dir.Path)
 		}
@@ -104,8 +104,8 @@ func (s *session) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer s.ctl.Close()
-	s.say.sayf("starting %d nodes in %s", len(s.federation.Plan().All()), dir.Path)
-	err = s.federation.StartAll(ctx)
+	s.say.sayf("starting %d nodes in %s", len(s.fleet.Plan().All()), dir.Path)
+	err = s.fleet.StartAll(ctx)
 	if err == nil {
 		err = s.work(ctx)
 	}
@@ -134,7 +134,7 @@ func (s *session) open(dir *devfile.Dir) error {
 	if s.drive != nil {
 		progress = nil // each daemon would report each restart of its node
 	}
-	s.federation, err = real.Open(real.Config{
+	s.fleet, err = real.Open(real.Config{
 		Dir: dir, Spec: s.Spec, Former: former, Guest: s.Guest, Links: links,
 		Processes: s.Processes, Binary: s.binary, Portable: s.drive != nil, Version: s.Version,
 		Enforce: s.Enforce, BrakeAge: s.ageOfBrake(), NoCanary: s.NoCanary, Schema: s.Schema,

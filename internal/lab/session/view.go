@@ -53,9 +53,9 @@ type picture struct {
 }
 
 func (s *session) picture() picture {
-	plan := s.federation.Plan()
+	plan := s.fleet.Plan()
 	p := picture{
-		regions: plan.Spec.Regions, nodes: map[fleet.Region]int{}, down: s.federation.Down(),
+		regions: plan.Spec.Regions, nodes: map[fleet.Region]int{}, down: s.fleet.Down(),
 		machines: s.world.Truth().Snapshot(), requests: s.tally.Report(), propagation: s.tracker.Look(),
 		faults: s.faults.Active(), lost: s.edges.Lost(),
 	}

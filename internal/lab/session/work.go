@@ -26,24 +26,24 @@ const syncWithin = 2 * time.Minute
 
 // prepare makes everything that connects to the fleet, which is ready. It starts nothing.
 func (s *session) prepare(ctx context.Context) (err error) {
-	plan := s.federation.Plan()
+	plan := s.fleet.Plan()
 	routers := plan.Addresses(lab.Router)
 	s.catalog, err = catalog.New(catalog.Config{
-		Routers: routers, TLS: s.federation.EdgeTLS(), Client: "dev", NoCanary: true,
+		Routers: routers, TLS: s.fleet.EdgeTLS(), Client: "dev", NoCanary: true,
 	})
 	if err != nil {
 		return fmt.Errorf("catalog: %w", err)
 	}
 	s.meter = &lab.Meter{
-		Plan: plan, Ends: s.federation.Ends, Metrics: s.federation.Metrics,
+		Plan: plan, Ends: s.fleet.Ends, Metrics: s.fleet.Metrics,
 		Told:   func(p lab.Place) int64 { return s.world.Daemons[p].Told() },
 		Errors: func(r fleet.Region) int64 { return int64(s.tally.Report().Regions[r].Errors) },
 	}
 	s.watches, s.tracker = propagation.Watch(propagation.WatchConfig{
-		Nodes: s.federation, Catalog: s.catalog, Apps: s.apps(), Row: s.meter.Row,
+		Nodes: s.fleet, Catalog: s.catalog, Apps: s.apps(), Row: s.meter.Row,
 	})
 	s.world, err = real.NewWorld(ctx, real.WorldConfig{
-		Fleet: s.federation, Tracker: s.tracker, Shown: s.shown, Seed: s.Seed,
+		Fleet: s.fleet, Tracker: s.tracker, Shown: s.shown, Seed: s.Seed,
 	})
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	s.faults = lab.NewFaults(lab.FaultsConfig{
-		World: s.world, Edges: s.edges, Routers: s.federation, Rate: s.Rate, Sample: s.meter.Sample,
+		World: s.world, Edges: s.edges, Routers: s.fleet, Rate: s.Rate, Sample: s.meter.Sample,
 	})
 	return nil
 }
@@ -171,7 +171,7 @@ func (s *session) exampleApp() fleet.App {
 
 // sayReady prints commands to try.
 func (s *session) sayReady() {
-	plan, bin, hint := s.federation.Plan(), os.Args[0], ""
+	plan, bin, hint := s.fleet.Plan(), os.Args[0], ""
 	if s.Given["data"] {
 		hint = " (with FIREBREAK_DEV=" + s.Data + ")"
 	}
@@ -187,7 +187,7 @@ func (s *session) sayReady() {
 		bin + " watch " + string(app),
 		bin + ` query "SELECT app, count(*) FROM fleet_current GROUP BY app"`,
 		"curl -H 'Host: " + string(app) + "' " + "http://" + s.edges[0].Addr() + "/",
-		"sqlite3 -readonly " + s.federation.DB(plan.In(plan.Spec.Regions[0])[0]) + ` "SELECT * FROM fleet_machines LIMIT 3"`,
+		"sqlite3 -readonly " + s.fleet.DB(plan.In(plan.Spec.Regions[0])[0]) + ` "SELECT * FROM fleet_machines LIMIT 3"`,
 	}
 	if address := plan.Of(lab.Router)[0].Postgres; address != "" {
 		lines = append(lines, "psql postgres://"+address+`/fleet -c "SELECT app, count(*) FROM fleet_current GROUP BY app"`)

@@ -32,7 +32,7 @@ func ParseScript(text string) (kernel.Script, error) {
 }
 
 // obey carries out a command of package lab. A heal does not wait until the nodes are ready.
-func (f *federation) obey(c lab.Command) error {
+func (f *simulation) obey(c lab.Command) error {
 	nodes, do := f.plan.Nodes, server.start
 	if c.Kind != lab.Heal {
 		var err error
@@ -65,7 +65,7 @@ type server interface {
 	crash()
 }
 
-func (f *federation) server(n lab.Node) server {
+func (f *simulation) server(n lab.Node) server {
 	if p := f.named[string(n.Name)]; p != nil {
 		return p
 	}
@@ -73,7 +73,7 @@ func (f *federation) server(n lab.Node) server {
 }
 
 // addRule makes the network worse. The rule names nodes as lab does, with their region.
-func (f *federation) addRule(r link.Rule) {
+func (f *simulation) addRule(r link.Rule) {
 	for _, nodes := range []*[]link.Node{&r.Nodes, &r.To} {
 		*nodes = slices.Clone(*nodes)
 		for i, n := range *nodes {

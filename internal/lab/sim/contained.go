@@ -41,7 +41,7 @@ var laneActions = strings.Fields("write push-again ask part compare forget evict
 // tracesOf runs a script and returns the trace of each replica. It leaves out the healing: how
 // long that takes depends on all regions.
 func tracesOf(o Options, script kernel.Script) (map[string]kernel.Trace, error) {
-	f, err := newFederation(o)
+	f, err := newSimulation(o)
 	if err != nil {
 		return nil, err
 	}

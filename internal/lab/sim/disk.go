@@ -32,7 +32,7 @@ type disk interface {
 }
 
 // newDisk returns an empty disk of the kind that the options ask for.
-func (f *federation) newDisk() disk {
+func (f *simulation) newDisk() disk {
 	if f.files == "" {
 		return memoryDisk{&memory.Disk{}}
 	}
@@ -77,7 +77,7 @@ const logKeep = 12
 
 // folder is a disk with a real database.
 type folder struct {
-	fed *federation
+	fed *simulation
 	dir string
 }
 

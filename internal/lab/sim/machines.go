@@ -60,7 +60,7 @@ type machineCopy struct {
 }
 
 // startHosts starts the machines of each region, spread over its nodes.
-func (f *federation) startHosts() {
+func (f *simulation) startHosts() {
 	for i, p := range f.all[:len(f.all)-len(f.globals)] {
 		if !f.opts.hosts {
 			return
@@ -267,7 +267,7 @@ func (h *host) command(kind string, chance *rand.Rand) {
 
 // serving counts the copies of a machine that run and were not told to stop. The copy of one
 // worker is left out.
-func (f *federation) serving(region string, id fleet.MachineID, but *host) (n int) {
+func (f *simulation) serving(region string, id fleet.MachineID, but *host) (n int) {
 	for _, p := range f.all {
 		h := p.host
 		if h == nil || h == but || p.Cluster != region {
@@ -301,7 +301,7 @@ func everyMachineRuns(v *view) error {
 
 // machinesRunOnce checks, when nothing happens any more, that each machine runs once or is marked as
 // contested.
-func machinesRunOnce(f *federation) error {
+func machinesRunOnce(f *simulation) error {
 	for _, p := range f.all {
 		if p.host == nil {
 			continue
@@ -321,7 +321,7 @@ func machinesRunOnce(f *federation) error {
 }
 
 // checkMachine compares the rows of a machine with the copies that run.
-func (f *federation) checkMachine(region string, id fleet.MachineID, rows []claim.Row) error {
+func (f *simulation) checkMachine(region string, id fleet.MachineID, rows []claim.Row) error {
 	shown, run := 0, 0
 	for _, v := range claim.Resolve(rows) {
 		h := f.named[string(v.Row.Location.Worker)].host

@@ -15,7 +15,7 @@ import (
 type Property struct {
 	ID, Says string
 	Event    func(*view) error       // checked after everything that happens to a replica; may be nil
-	Rest     func(*federation) error // checked when all faults are over and all nodes are equal; may be nil
+	Rest     func(*simulation) error // checked when all faults are over and all nodes are equal; may be nil
 }
 
 // Properties lists them all.
@@ -44,7 +44,7 @@ func (v *Violation) Error() string { return fmt.Sprintf("%s (%s): %v", v.ID, v.S
 func (v *Violation) Unwrap() error { return v.Err }
 
 // check returns the first violation after an event at a replica. At rest, v is nil.
-func (f *federation) check(v *view) error {
+func (f *simulation) check(v *view) error {
 	if v == nil { // a real database also works between events
 		for _, p := range f.all {
 			for _, r := range p.lanes {
@@ -132,7 +132,7 @@ func latestVersionShows(v *view) error {
 }
 
 // allShows compares the rows that readers see with those that peers receive.
-func allShows(f *federation) error {
+func allShows(f *simulation) error {
 	return f.each(func(r *replica, v *view) error {
 		want, got := rows{}, rows{}
 		for _, of := range v.owned {
@@ -167,7 +167,7 @@ func allShows(f *federation) error {
 	})
 }
 
-func allEqual(f *federation) error {
+func allEqual(f *simulation) error {
 	first := map[*history]*view{}
 	return f.each(func(r *replica, v *view) error {
 		o := first[r.history]
@@ -198,7 +198,7 @@ func allEqual(f *federation) error {
 
 func (a written) live() bool { return a.rank != "" && !a.rec.Deleted }
 
-func ownRowsStand(f *federation) error {
+func ownRowsStand(f *simulation) error {
 	return f.each(func(r *replica, v *view) error {
 		n := r.proc.Name
 		a := r.history.author(n)

@@ -40,7 +40,7 @@ type generation struct {
 
 // beginGeneration makes the nodes of a region begin a generation. Some do not get the command.
 // Nothing happens if no global node can register it.
-func (f *federation) beginGeneration(region string, l generation, chance *rand.Rand) {
+func (f *simulation) beginGeneration(region string, l generation, chance *rand.Rand) {
 	l.number = f.generations[region].number + 1
 	if len(f.globals) > 0 {
 		i := slices.IndexFunc(f.globals, func(g *process) bool { return g.Up() })
@@ -65,12 +65,12 @@ func (p *process) register(region string, number int) {
 }
 
 // of returns the nodes of a region.
-func (f *federation) of(region string) []*process {
+func (f *simulation) of(region string) []*process {
 	return slices.DeleteFunc(slices.Clone(f.all), func(p *process) bool { return p.Cluster != region })
 }
 
 // reseed restores the region of p from a copy of p, which may be an old one.
-func (f *federation) reseed(p *process, chance *rand.Rand) {
+func (f *simulation) reseed(p *process, chance *rand.Rand) {
 	r := p.lanes[0]
 	from := r.image
 	if from.disk == nil || chance.IntN(2) == 0 {
@@ -80,7 +80,7 @@ func (f *federation) reseed(p *process, chance *rand.Rand) {
 }
 
 // goBack undoes the last reseed of a region.
-func (f *federation) goBack(region string, chance *rand.Rand) {
+func (f *simulation) goBack(region string, chance *rand.Rand) {
 	var to database
 	for _, p := range f.of(region) {
 		if aside := p.lanes[0].aside; aside.disk != nil && (to.disk == nil || aside.generation > to.generation) {
@@ -123,7 +123,7 @@ func (p *process) begin(l generation, late bool) {
 
 // join brings nodes that missed the last reseed of a region into the new generation. If every
 // node missed it, it is ordered again.
-func (f *federation) join(region string) {
+func (f *simulation) join(region string) {
 	l, all := f.generations[region], f.of(region)
 	if len(f.globals) > 0 && f.globals[0].Up() {
 		f.globals[0].register(region, l.number)

@@ -17,7 +17,7 @@ import (
 // router drives the copies that one router has of the directories. It follows each region at
 // the first global node that it can reach.
 type router struct {
-	fed     *federation
+	fed     *simulation
 	life    *kernel.Life // nil while it is down
 	regions []*followed
 	ticks   int
@@ -32,7 +32,7 @@ type followed struct {
 
 const routerName = "router-1"
 
-func newRouter(f *federation) *router {
+func newRouter(f *simulation) *router {
 	t := &router{fed: f}
 	for _, name := range f.plan.Spec.Regions {
 		t.regions = append(t.regions, &followed{name: name, copy: directory.NewRegion(fleetName, name, t.now())})
@@ -125,7 +125,7 @@ func (t *router) note(c *followed, what, text string) {
 }
 
 // checkRouter compares the router's answers about every app with the machines that the regions have.
-func (f *federation) checkRouter() error {
+func (f *simulation) checkRouter() error {
 	for i := range 3 {
 		if f.router == nil {
 			return nil

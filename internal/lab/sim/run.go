@@ -68,7 +68,7 @@ func MustHit() []string {
 // equal.
 func Run(o Options) Result {
 	o = o.withDefaults()
-	f, err := newFederation(o)
+	f, err := newSimulation(o)
 	if err != nil {
 		return Result{Options: o, Err: err}
 	}
@@ -84,7 +84,7 @@ func Run(o Options) Result {
 // begin is when the script starts. All nodes are connected by then.
 const begin = 2 * time.Second
 
-func (f *federation) run() error {
+func (f *simulation) run() error {
 	routes := func() error { // slow: reporters take turns, refused ones wait, and a class changes only after a hold
 		return f.settle("L3", "the router knows where every app is, and has proof where it is not", 90*time.Second, f.checkRouter)
 	}
@@ -97,7 +97,7 @@ func (f *federation) run() error {
 }
 
 // start starts the nodes, the router and the machines, on a calm network.
-func (f *federation) start() {
+func (f *simulation) start() {
 	f.world.Net.SetWeather(calm)
 	for _, p := range f.all {
 		p.Lanes[0].Alone = p == f.all[0] || f.all[0].Cluster != p.Cluster
@@ -116,7 +116,7 @@ func (f *federation) start() {
 }
 
 // play starts all nodes and performs the script.
-func (f *federation) play() error {
+func (f *simulation) play() error {
 	f.start()
 	f.world.At(begin, nil, func() { f.world.Net.SetWeather(storms[f.world.Stream("conditions").IntN(len(storms))]) })
 	for _, a := range f.script {
@@ -129,7 +129,7 @@ func (f *federation) play() error {
 }
 
 // heal ends all faults, and fails unless all nodes become equal.
-func (f *federation) heal() error {
+func (f *simulation) heal() error {
 	f.healed = true
 	f.world.Net.Heal()
 	if f.router != nil {
@@ -159,7 +159,7 @@ func (p *process) heal() {
 // recover fails unless all nodes soon have received the same, and then become equal. The
 // second takes longer: only a repair spreads rows that an interrupted sync brought from a
 // node that then lost its disk.
-func (f *federation) recover(id, says string) error {
+func (f *simulation) recover(id, says string) error {
 	if err := f.settle(id, says, 30*time.Second, f.received); err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (f *federation) recover(id, says string) error {
 }
 
 // equal returns the first difference between replicas, or nil.
-func (f *federation) equal() error {
+func (f *simulation) equal() error {
 	if err := f.ready(); err != nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func (f *federation) equal() error {
 }
 
 // ready returns nil if all nodes run, are connected, and may write.
-func (f *federation) ready() error {
+func (f *simulation) ready() error {
 	for _, p := range f.all {
 		if !p.ConnectedToAll() {
 			return fmt.Errorf("%s is not connected with all its peers", p.Name)
@@ -202,7 +202,7 @@ func (f *federation) ready() error {
 }
 
 // received returns nil if all nodes are ready, and have received the same.
-func (f *federation) received() error {
+func (f *simulation) received() error {
 	if err := f.ready(); err != nil {
 		return err
 	}
@@ -227,7 +227,7 @@ func (u unequal) Error() string {
 }
 
 // settle lets time pass until ok returns nil, and fails if that takes too long.
-func (f *federation) settle(id, says string, within time.Duration, ok func() error) error {
+func (f *simulation) settle(id, says string, within time.Duration, ok func() error) error {
 	for began := f.world.Now(); ; {
 		err := ok()
 		if err == nil {
@@ -245,7 +245,7 @@ func (f *federation) settle(id, says string, within time.Duration, ok func() err
 // calmDay makes every node write once more on a network without faults, also rows that some
 // nodes refuse. All nodes must
 // soon be equal. Usually pushes alone suffice.
-func (f *federation) calmDay() error {
+func (f *simulation) calmDay() error {
 	before := f.counts().Syncs
 	for i, p := range f.all {
 		for _, r := range p.lanes {
@@ -272,7 +272,7 @@ func (f *federation) calmDay() error {
 }
 
 // counts sums what all replicas have counted.
-func (f *federation) counts() (sum kernel.Counts) {
+func (f *simulation) counts() (sum kernel.Counts) {
 	for _, p := range f.all {
 		for _, r := range p.lanes {
 			sum.Early, sum.Failed, sum.Repairs, sum.Syncs = sum.Early+r.Counts.Early, sum.Failed+r.Counts.Failed, sum.Repairs+r.Counts.Repairs, sum.Syncs+r.Counts.Syncs
@@ -282,7 +282,7 @@ func (f *federation) counts() (sum kernel.Counts) {
 }
 
 // replace gives one node an empty disk while all others run. It must get all its rows back.
-func (f *federation) replace() error {
+func (f *simulation) replace() error {
 	n := f.counts()
 	f.hits[HitEarly], f.hits[HitFailed], f.hits[HitRepaired] = n.Early, n.Failed, n.Repairs
 	p := f.all[f.opts.Seed%uint64(len(f.all))]

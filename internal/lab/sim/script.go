@@ -40,7 +40,7 @@ var calm = storms[0]
 // newScript writes the script of a seed. An action that cannot be done when its time comes
 // does nothing. Each script leaves out up to three kinds of actions, because all kinds
 // together hide each other's effects. N of an action seeds its random choices.
-func newScript(f *federation) (s kernel.Script) {
+func newScript(f *simulation) (s kernel.Script) {
 	r := f.world.Stream("script")
 	out := []string{actions[r.IntN(len(actions))], actions[r.IntN(len(actions))], actions[r.IntN(len(actions))]}
 	add := func(at time.Duration, kind string, who, with record.Node) {
@@ -78,7 +78,7 @@ func newScript(f *federation) (s kernel.Script) {
 }
 
 // perform does one action of a script, or nothing if it cannot be done now.
-func (f *federation) perform(a kernel.Action) {
+func (f *simulation) perform(a kernel.Action) {
 	if a.Who == "" && !f.healed {
 		if c, err := lab.Parse(strings.Fields(a.Kind)); err == nil {
 			f.world.Note(a.Kind, "script", nil)

@@ -25,7 +25,7 @@ func (o Options) redefines() bool    { return o.Seed%6 == 5 && o.Nodes > 1 && !o
 const splitSteps = 8
 
 // newSplit returns the actions that cut a region in two, and what happens meanwhile.
-func newSplit(f *federation, all []*process) (s kernel.Script) {
+func newSplit(f *simulation, all []*process) (s kernel.Script) {
 	o, r := f.opts, f.world.Stream("split")
 	if !o.hasNewcomers() && !o.hasLoops() && !o.redefines() {
 		return nil
@@ -79,7 +79,7 @@ func newSplit(f *federation, all []*process) (s kernel.Script) {
 }
 
 // scatter returns actions at random times, each at a random node of a region.
-func scatter(f *federation, r *rand.Rand, n int, kinds []string) (s kernel.Script) {
+func scatter(f *simulation, r *rand.Rand, n int, kinds []string) (s kernel.Script) {
 	for range n {
 		name, at := string(f.all[r.IntN(len(f.all)-len(f.globals))].Name), time.Duration(r.Int64N(int64(f.opts.Spread)))
 		s = append(s, kernel.Action{At: at.Round(time.Millisecond), Kind: kinds[r.IntN(len(kinds))], Who: name, With: name, N: r.IntN(1 << 30)})

@@ -23,7 +23,7 @@ import (
 type Stage struct {
 	*kernel.World
 
-	fed    *federation
+	fed    *simulation
 	nodes  map[fleet.Region][]*Node
 	report func(Report)
 	full   float64 // share of pushes that are dropped during the background script
@@ -43,7 +43,7 @@ type Report struct {
 // NewStage starts the fleet of a seed. A background script lasts for spread. The function
 // arrives gets every report, and must have it judged.
 func NewStage(seed uint64, spread time.Duration, arrives func(Report)) (*Stage, error) {
-	f, err := newFederation(Options{Seed: seed, Regions: 2, Nodes: 3 + int(seed/60%2), Machines: 4, Spread: spread}.withDefaults())
+	f, err := newSimulation(Options{Seed: seed, Regions: 2, Nodes: 3 + int(seed/60%2), Machines: 4, Spread: spread}.withDefaults())
 	if err != nil {
 		return nil, err
 	}

@@ -90,7 +90,7 @@ func (m *history) author(n record.Node) *author {
 }
 
 // wrote adds a changeset to the history, before its write is acknowledged.
-func (m *history) wrote(f *federation, c record.Changeset) error {
+func (m *history) wrote(f *simulation, c record.Changeset) error {
 	at, a := c.Position(), m.author(c.Incarnation.Node)
 	if _, twice := m.was[at]; twice {
 		return fmt.Errorf("%v was written before", at)
@@ -130,7 +130,7 @@ func (m *history) wrote(f *federation, c record.Changeset) error {
 
 // opened is called for the first changeset of each start. If the node's disk was replaced, it
 // has lost the rows that no peer had.
-func (m *history) opened(f *federation, a *author, at record.Position, before rows) {
+func (m *history) opened(f *simulation, a *author, at record.Position, before rows) {
 	if a.replaced || a.forked {
 		if maps.Equal(before, a.wrote) {
 			f.hit(HitBack)

@@ -26,7 +26,7 @@ import (
 // the properties of this package are checked meanwhile. One goroutine may change a World;
 // several may look at it.
 type World struct {
-	fed   *federation
+	fed   *simulation
 	truth *lab.Truth
 
 	looks sync.Mutex // one at a time
@@ -40,7 +40,7 @@ func NewWorld(seed uint64, spec lab.Spec) (*World, error) {
 	o := Options{Seed: 60 * seed, Regions: len(spec.Regions), Nodes: spec.Workers, Globals: spec.Globals, Machines: -1, Reseeds: -1, Actions: 1, Spread: time.Second}
 	o = o.withDefaults()
 	o.hosts, o.names = true, spec.Regions
-	f, err := newFederation(o)
+	f, err := newSimulation(o)
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ type machine struct{ region, app, id string }
 type coverage map[string]struct{ State, Detail string }
 
 // apps lists the apps of the truth.
-func (f *federation) apps() []string {
+func (f *fleet) apps() []string {
 	var out []string
 	for _, m := range f.truth {
 		if !slices.Contains(out, m.app) {
@@ -29,7 +29,7 @@ func (f *federation) apps() []string {
 
 // ids lists the machines of an app, of all apps if it is empty, that keep
 // accepts, in order.
-func (f *federation) ids(app string, keep func(machine) bool) []string {
+func (f *fleet) ids(app string, keep func(machine) bool) []string {
 	var out []string
 	for _, m := range f.truth {
 		if (app == "" || m.app == app) && (keep == nil || keep(m)) {
@@ -41,7 +41,7 @@ func (f *federation) ids(app string, keep func(machine) bool) []string {
 }
 
 // regions lists the regions of an app, in order.
-func (f *federation) regions(app string) []string {
+func (f *fleet) regions(app string) []string {
 	var out []string
 	for _, m := range f.truth {
 		if m.app == app {
@@ -53,13 +53,13 @@ func (f *federation) regions(app string) []string {
 }
 
 // ask asks one router as the edge.
-func (f *federation) ask(router string, args ...string) exectest.Result {
+func (f *fleet) ask(router string, args ...string) exectest.Result {
 	return f.run(append(append(args, "-o", "json", "--router", router), f.as("edge")...)...)
 }
 
 // where checks one router's lookup: the regions are those of the truth, the
 // exit code is one of codes.
-func (f *federation) where(router, app string, codes ...int) (coverage, error) {
+func (f *fleet) where(router, app string, codes ...int) (coverage, error) {
 	r := f.ask(router, "where", app)
 	var a struct {
 		Regions  []struct{ Region string }
@@ -83,7 +83,7 @@ const selectMachines = "SELECT id FROM fleet_machines WHERE state <> 'ended'"
 
 // query checks one router's query of all regions: the rows are want, the exit
 // code is one of codes.
-func (f *federation) query(router string, want []string, codes ...int) (coverage, error) {
+func (f *fleet) query(router string, want []string, codes ...int) (coverage, error) {
 	r := f.ask(router, "query", selectMachines)
 	var a struct {
 		Rows     [][]string
@@ -105,7 +105,7 @@ func (f *federation) query(router string, want []string, codes ...int) (coverage
 }
 
 // watch checks that a watch of an app shows its machines and is complete.
-func (f *federation) watch(router, app string) error {
+func (f *fleet) watch(router, app string) error {
 	r := f.ask(router, "watch", app, "--once")
 	var got []string
 	for line := range strings.Lines(r.Out) {
@@ -128,7 +128,7 @@ func (f *federation) watch(router, app string) error {
 }
 
 // edgeServes checks that the catalog has every machine.
-func (f *federation) edgeServes() error {
+func (f *fleet) edgeServes() error {
 	for _, app := range f.apps() {
 		view, _ := f.edge.Lookup(app)
 		var got []string
@@ -144,7 +144,7 @@ func (f *federation) edgeServes() error {
 }
 
 // complete checks that every answer is the whole truth, and says so.
-func (f *federation) complete() error {
+func (f *fleet) complete() error {
 	for _, r := range f.routers {
 		for _, app := range f.apps() {
 			if _, err := f.where(r, app, 0); err != nil {
@@ -163,7 +163,7 @@ func (f *federation) complete() error {
 
 // found checks that every answer is the whole truth, whether it can know that
 // or not.
-func (f *federation) found() error {
+func (f *fleet) found() error {
 	for _, r := range f.routers {
 		for _, app := range f.apps() {
 			if _, err := f.where(r, app, 0, 4); err != nil {
@@ -180,7 +180,7 @@ func (f *federation) found() error {
 // without checks that answers are partial for lack of one region, which they
 // name; that it still counts as running what it ran; that the catalog keeps
 // all.
-func (f *federation) without(dead string) error {
+func (f *fleet) without(dead string) error {
 	if err := f.edgeServes(); err != nil {
 		f.t.Fatalf("step failed: an edge keeps the endpoints of a dead region: %v", err)
 	}
@@ -209,7 +209,7 @@ func (f *federation) without(dead string) error {
 
 // cold checks routers that started with no global node: they say that they
 // answer from their last good map, and that the answer is partial.
-func (f *federation) cold() error {
+func (f *fleet) cold() error {
 	for _, r := range f.routers {
 		for _, app := range f.apps() {
 			if _, err := f.where(r, app, 4); err != nil {
@@ -243,7 +243,7 @@ type status struct {
 	GlobalNode   string `json:"global_node"`
 }
 
-func (f *federation) status(where ...string) []status {
+func (f *fleet) status(where ...string) []status {
 	r := f.run(append(append([]string{"status", "-o", "json"}, where...), f.as("ops")...)...)
 	var a struct{ Nodes []status }
 	_ = json.Unmarshal([]byte(r.Out), &a) // what does not parse has no nodes
@@ -251,7 +251,7 @@ func (f *federation) status(where ...string) []status {
 }
 
 // member checks the state in which a region node sees another.
-func (f *federation) member(at, node, state string) error {
+func (f *fleet) member(at, node, state string) error {
 	s := f.status("--node", f.workers[at])
 	for _, n := range s {
 		for _, m := range n.Members {
@@ -264,7 +264,7 @@ func (f *federation) member(at, node, state string) error {
 }
 
 // notFollowed checks that every router follows some other global node.
-func (f *federation) notFollowed(name string) error {
+func (f *fleet) notFollowed(name string) error {
 	for _, r := range f.routers {
 		s := f.status("--router", r) // the router first, then the nodes that it knows
 		if len(s) == 0 || s[0].GlobalNode == name || s[0].GlobalNode == "" {
@@ -276,7 +276,7 @@ func (f *federation) notFollowed(name string) error {
 
 // equal checks that all nodes of each region, and all global nodes, hold the
 // same, with nothing missing or withheld.
-func (f *federation) equal() error {
+func (f *fleet) equal() error {
 	roots := map[string]string{} // of a region, and of a lane
 	same := func(what, node, root string, gaps, withheld uint64) error {
 		if first, ok := roots[what]; root == "" || ok && first != root || gaps+withheld > 0 {

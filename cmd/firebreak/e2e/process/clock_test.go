@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 }
 
 // setClock puts the clock of a process off by d, also while it runs.
-func (f *federation) setClock(process string, d time.Duration) {
+func (f *fleet) setClock(process string, d time.Duration) {
 	f.t.Helper()
 	if err := os.WriteFile(f.path(process+".clock"), []byte(d.String()), 0o600); err != nil {
 		f.t.Fatal(err)
@@ -51,7 +51,7 @@ func TestNodeThatBootsWithAWrongClock(t *testing.T) {
 		t.Skip("starts five processes, which compare their clocks every five seconds")
 	}
 	t.Parallel()
-	f := newFederation(t, os.Args[0])
+	f := newFleet(t, os.Args[0])
 	f.startGlobals(1)
 	f.setClock("iad-w1", -time.Duration(time.Now().Unix()-30)*time.Second)
 	f.startRegion("iad", 4)

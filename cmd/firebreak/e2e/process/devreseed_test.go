@@ -58,7 +58,7 @@ func TestAPoisonedRegionIsReseededWhileItServes(t *testing.T) {
 			return fmt.Errorf("%v", r)
 		}
 	}
-	f.step("the federation is ready", healed, func() error { _, err := devfile.Read(dir); return err })
+	f.step("the fleet is ready", healed, func() error { _, err := devfile.Read(dir); return err })
 	f.step("a copy is there", healed, copied(time.Now()))
 	good := time.Now()
 	f.step("it reaches up to now", healed, copied(good))

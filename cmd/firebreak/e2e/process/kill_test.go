@@ -78,7 +78,7 @@ func (w *writer) written() int {
 }
 
 // after waits until a writer got some more acknowledgements.
-func (f *federation) after(w *writer, more int) {
+func (f *fleet) after(w *writer, more int) {
 	f.t.Helper()
 	from := w.written()
 	f.step(fmt.Sprintf("%s writes %d more rows", w.name, more), healed, func() error {
@@ -93,7 +93,7 @@ func (f *federation) after(w *writer, more int) {
 
 // has checks that a node has what was acknowledged to the writers, or what they
 // tried to write after that.
-func (f *federation) has(node string, writers []*writer) error {
+func (f *fleet) has(node string, writers []*writer) error {
 	const all = "SELECT id, v FROM notes UNION ALL SELECT worker || '/' || id, v FROM jobs"
 	r := f.run(append([]string{"query", all, "-o", "json", "--node", f.workers[node]}, f.as("ops")...)...)
 	var a struct{ Rows [][2]any }

@@ -23,10 +23,10 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-// process is one role of the federation, started from its file.
+// process is one role of the fleet, started from its file.
 type process struct {
 	exectest.Process
-	f    *federation
+	f    *fleet
 	role string
 	name string // unique
 	file string
@@ -55,8 +55,8 @@ func (p *process) stop() {
 	p.f.t.Logf("%5.1f s  %s stops", time.Since(begun).Seconds(), p.name)
 }
 
-// federation is a fleet of processes on this host.
-type federation struct {
+// fleet is a fleet of processes on this host.
+type fleet struct {
 	t         *testing.T
 	dir       string
 	host      string // of all processes
@@ -73,20 +73,20 @@ type federation struct {
 
 var program = sync.OnceValues(func() (string, error) { return real.Build(context.Background(), "cmd/firebreak") })
 
-// build returns an empty federation of the real binary.
-func build(t *testing.T) *federation {
+// build returns an empty fleet of the real binary.
+func build(t *testing.T) *fleet {
 	t.Helper()
 	binary, err := program()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return newFederation(t, binary)
+	return newFleet(t, binary)
 }
 
-// newFederation returns an empty federation, whose processes end with the test.
-func newFederation(t *testing.T, binary string) *federation {
+// newFleet returns an empty fleet, whose processes end with the test.
+func newFleet(t *testing.T, binary string) *fleet {
 	t.Helper()
-	f := &federation{t: t, dir: t.TempDir(), host: loopback.Host(), binary: binary, port: 7000, workers: map[string]string{}}
+	f := &fleet{t: t, dir: t.TempDir(), host: loopback.Host(), binary: binary, port: 7000, workers: map[string]string{}}
 	t.Cleanup(func() {
 		for _, p := range f.processes {
 			if t.Failed() {
@@ -101,18 +101,18 @@ func newFederation(t *testing.T, binary string) *federation {
 	return f
 }
 
-func (f *federation) address() string {
+func (f *fleet) address() string {
 	f.port++
 	return fmt.Sprintf("%s:%d", f.host, f.port)
 }
 
-func (f *federation) path(parts ...string) string {
+func (f *fleet) path(parts ...string) string {
 	return filepath.Join(append([]string{f.dir}, parts...)...)
 }
 
 // run runs a command in this process. The tests repeat commands while they wait, and a start of the
 // binary costs several times as much as a command.
-func (f *federation) run(args ...string) exectest.Result {
+func (f *fleet) run(args ...string) exectest.Result {
 	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
 	defer cancel()
 	var out, errs strings.Builder
@@ -124,7 +124,7 @@ func (f *federation) run(args ...string) exectest.Result {
 }
 
 // must runs a command that has to succeed.
-func (f *federation) must(args ...string) string {
+func (f *fleet) must(args ...string) string {
 	f.t.Helper()
 	r := f.run(args...)
 	if r.Code != 0 {
@@ -133,21 +133,21 @@ func (f *federation) must(args ...string) string {
 	return r.Out
 }
 
-func (f *federation) issue(role, region, name string) {
+func (f *fleet) issue(role, region, name string) {
 	f.t.Helper()
 	f.must("tls", "issue", "--dir", f.path("ca"), "--role", role, "--region", region, "--name", name, "--host", f.host, "--out", f.tlsDir(region, name))
 }
 
-func (f *federation) tlsDir(region, name string) string { return f.path("tls", region+"-"+name) }
+func (f *fleet) tlsDir(region, name string) string { return f.path("tls", region+"-"+name) }
 
 // as gives the flags that call as the operator or the edge.
-func (f *federation) as(name string) []string {
+func (f *fleet) as(name string) []string {
 	dir := f.tlsDir("", name)
 	return []string{"--cert", filepath.Join(dir, name+".pem"), "--key", filepath.Join(dir, name+".key"), "--ca", filepath.Join(dir, "ca.pem")}
 }
 
 // add writes a role's file and returns its process, not started.
-func (f *federation) add(role, region, name, text string) *process {
+func (f *fleet) add(role, region, name, text string) *process {
 	f.t.Helper()
 	unique := strings.TrimPrefix(region+"-"+name, "-")
 	dir := f.tlsDir(region, name)
@@ -164,12 +164,12 @@ func (f *federation) add(role, region, name, text string) *process {
 }
 
 // step waits until check has nothing to say, within bound.
-func (f *federation) step(name string, bound time.Duration, check func() error) {
+func (f *fleet) step(name string, bound time.Duration, check func() error) {
 	f.t.Helper()
 	exectest.Poll{Within: bound, Every: 200 * time.Millisecond}.Until(f.t, name, check)
 }
 
-func (f *federation) signal(name string, s syscall.Signal) func() {
+func (f *fleet) signal(name string, s syscall.Signal) func() {
 	return func() {
 		f.each(name, func(p *process) {
 			if err := p.Signal(s); err != nil {

@@ -19,7 +19,7 @@ import (
 
 // again waits until nodes have ended to begin anew, and starts them as a supervisor
 // does.
-func (f *federation) again(prefix string) {
+func (f *fleet) again(prefix string) {
 	f.t.Helper()
 	f.each(prefix, func(p *process) {
 		if code := p.Wait(10 * time.Minute); code != 75 {
@@ -30,14 +30,14 @@ func (f *federation) again(prefix string) {
 }
 
 // notes reads a table of users at a node.
-func (f *federation) notes(worker string) string {
+func (f *fleet) notes(worker string) string {
 	r := f.run(append([]string{"sql", "SELECT group_concat(id || '=' || v, ' ') FROM (SELECT * FROM notes ORDER BY id)", "--node", f.workers[worker], "-o", "json"}, f.as("ops")...)...)
 	return r.Out + r.Err
 }
 
 // onlyTrouble returns a check that status has one line, of a cause and with a text. With an empty
 // cause it must have none.
-func (f *federation) onlyTrouble(cause, text string) func() error {
+func (f *fleet) onlyTrouble(cause, text string) func() error {
 	return func() error {
 		var status struct {
 			Attention []struct{ Cause, Title, What string }

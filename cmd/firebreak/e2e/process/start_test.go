@@ -23,7 +23,7 @@ func quoted(list []string) string {
 // others returns list without its i-th.
 func others(list []string, i int) []string { return slices.Delete(slices.Clone(list), i, i+1) }
 
-func (f *federation) startGlobals(n int) {
+func (f *fleet) startGlobals(n int) {
 	f.t.Helper()
 	var gossip []string
 	for range n {
@@ -40,7 +40,7 @@ func (f *federation) startGlobals(n int) {
 
 // startRegion makes a region known and starts its nodes with the generation
 // that the command printed. The first two are gateways.
-func (f *federation) startRegion(region string, n int) {
+func (f *fleet) startRegion(region string, n int) {
 	f.t.Helper()
 	var generation string
 	f.step("region "+region+" is added", healed, func() error {
@@ -67,7 +67,7 @@ func (f *federation) startRegion(region string, n int) {
 	}
 }
 
-func (f *federation) startRouters(n int) {
+func (f *fleet) startRouters(n int) {
 	f.t.Helper()
 	for range n {
 		f.routers = append(f.routers, f.address())
@@ -80,7 +80,7 @@ func (f *federation) startRouters(n int) {
 }
 
 // publish writes a machine at its worker and waits until its region has it.
-func (f *federation) publish(worker, app, id string) {
+func (f *fleet) publish(worker, app, id string) {
 	f.t.Helper()
 	flags := append([]string{"--node", f.workers[worker], "-o", "json"}, f.as("ops")...)
 	var points []string
@@ -104,7 +104,7 @@ func (f *federation) publish(worker, app, id string) {
 }
 
 // startCatalog runs an edge in this process.
-func (f *federation) startCatalog(apps ...string) {
+func (f *fleet) startCatalog(apps ...string) {
 	f.t.Helper()
 	files := f.as("edge")
 	id, err := identity.Load(identity.Files{Cert: files[1], Key: files[3], CA: files[5]})

@@ -15,7 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-// world is the federation of `firebreak dev --processes`, and a host at its edge.
+// world is the fleet of `firebreak dev --processes`, and a host at its edge.
 type world struct {
 	*real.World
 	t       *testing.T

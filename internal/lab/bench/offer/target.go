@@ -54,7 +54,7 @@ func (t Target) dial(role string) (places, error) {
 	var dev *devfile.Dev // if addresses are given, a fleet that happens to run is ignored
 	if t.Dev != "" || len(t.Routers)+len(t.Nodes) == 0 {
 		var err error
-		if dev, err = client.Federation(t.Dev); err != nil {
+		if dev, err = client.DevFleet(t.Dev); err != nil {
 			return nil, err
 		}
 		if dev == nil {

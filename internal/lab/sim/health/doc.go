@@ -3,6 +3,15 @@
 // statuses and facts that its processes would give, with the delays of gossip, reports and
 // reconnects. It replicates no rows.
 //
+// Each seed also restarts the router and heals the fleet. It checks that:
+//
+//   - There is no alarm before the faults, and none after healing.
+//   - Each fault is named at its place, unless another fault keeps that place from answering.
+//   - Every root alarm belongs to a fault, and is right about whether the process runs.
+//   - No alarm clears while its fault lasts.
+//
+// Package cmd/firebreak/e2e/health checks the same with real processes in network namespaces.
+//
 //	go test ./internal/lab/sim/health -seeds 100000
 //	go test ./internal/lab/sim/health -seed 17 -seeds 1 -v
 package health

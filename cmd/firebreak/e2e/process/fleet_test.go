@@ -13,9 +13,9 @@ const (
 	healed = 90 * time.Second // a restarted part is back; a dead one is noticed
 )
 
-// TestFederationOfProcesses takes one federation through the deaths of its
+// TestFleetOfProcesses takes one fleet through the deaths of its
 // parts, each in turn; a failure names the step.
-func TestFederationOfProcesses(t *testing.T) {
+func TestFleetOfProcesses(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts eleven processes and waits for deaths to be noticed: about a minute")
 	}
@@ -69,7 +69,7 @@ func TestFederationOfProcesses(t *testing.T) {
 }
 
 // each does something to the processes whose names begin with prefix.
-func (f *federation) each(prefix string, do func(*process)) {
+func (f *fleet) each(prefix string, do func(*process)) {
 	f.t.Helper()
 	n := 0
 	for _, p := range f.processes {
@@ -85,7 +85,7 @@ func (f *federation) each(prefix string, do func(*process)) {
 
 // unknown asks for an app that nobody runs: that is "not found" only if every
 // region is covered.
-func (f *federation) unknown() error {
+func (f *fleet) unknown() error {
 	for _, r := range f.routers {
 		if got := f.ask(r, "where", "nobody"); got.Code != 3 {
 			return fmt.Errorf("router %s: %v", r, got)

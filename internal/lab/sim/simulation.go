@@ -74,8 +74,8 @@ func Mutants() []memory.Mutant {
 // fleetName is the name of every simulated fleet.
 const fleetName = "sim"
 
-// federation is the state of one run.
-type federation struct {
+// simulation is the state of one run.
+type simulation struct {
 	opts        Options
 	plan        lab.Plan
 	world       *kernel.World
@@ -103,7 +103,7 @@ type federation struct {
 // each region.
 type process struct {
 	*kernel.Process
-	fed      *federation
+	fed      *simulation
 	lanes    []*replica
 	full     bool      // its disk refuses every write
 	refused  int       // writes that the full disk has refused
@@ -116,7 +116,7 @@ type process struct {
 type replica struct {
 	*kernel.Lane
 	proc *process
-	fed  *federation
+	fed  *simulation
 	definition
 	database
 	image     database         // a copy, which may be put back; its disk is nil if there is none
@@ -133,8 +133,8 @@ type replica struct {
 // invalidate must be called whenever the store may have changed.
 func (r *replica) invalidate() { r.content, r.claims, r.fed.compared = nil, nil, nil }
 
-func newFederation(o Options) (*federation, error) {
-	f := &federation{
+func newSimulation(o Options) (*simulation, error) {
+	f := &simulation{
 		opts: o, world: kernel.NewWorld(o.Seed), named: map[string]*process{}, destroyed: map[fleet.MachineID]bool{}, generations: map[string]generation{}, hits: Counts{}, faults: Counts{},
 		properties: Properties(),
 	}
@@ -181,7 +181,7 @@ func newFederation(o Options) (*federation, error) {
 }
 
 // close ends all processes that have files, and removes these.
-func (f *federation) close() {
+func (f *simulation) close() {
 	for _, p := range f.all {
 		if f.files != "" {
 			p.stop()
@@ -190,7 +190,7 @@ func (f *federation) close() {
 	_ = os.RemoveAll(f.files)
 }
 
-func (f *federation) add(cluster string, n lab.Node, lanes ...*history) {
+func (f *simulation) add(cluster string, n lab.Node, lanes ...*history) {
 	p := &process{fed: f}
 	var all []*kernel.Lane
 	for _, h := range lanes {
@@ -209,10 +209,10 @@ func (f *federation) add(cluster string, n lab.Node, lanes ...*history) {
 	f.all, f.named[string(n.Name)] = append(f.all, p), p
 }
 
-func (f *federation) hit(state string) { f.hits[state]++ }
+func (f *simulation) hit(state string) { f.hits[state]++ }
 
 // each calls fn with every replica and its present content.
-func (f *federation) each(fn func(*replica, *view) error) error {
+func (f *simulation) each(fn func(*replica, *view) error) error {
 	for _, p := range f.all {
 		for _, r := range p.lanes {
 			if err := fn(r, r.look()); err != nil {
