@@ -38,6 +38,7 @@ const (
 	handshakeTimeout = 10 * time.Second       // limit for the TLS handshake
 	drainTimeout     = 3 * time.Second        // for running calls when a server stops
 	streamDrain      = 250 * time.Millisecond // for the handlers of cancelled streams when a server stops
+	replyDrain       = time.Second            // for sending the reply of a call that has returned
 	pingAfter        = 10 * time.Second       // of silence, on either side
 	pingTimeout      = 5 * time.Second
 	pingFloor        = 5 * time.Second // minimum interval between a client's pings; faster clients are disconnected
@@ -133,8 +134,8 @@ func Serve(ctx context.Context, srv *Server, lis net.Listener) error {
 }
 
 // drain stops the server. A stream handler that waits for its client does not
-// notice the cancellation. So once only streams are left, and streamDrain has
-// passed, drain closes their connections.
+// notice the cancellation. So once only streams are left, and the last reply has
+// had time to leave, drain closes their connections.
 func (s *Server) drain() {
 	s.gate.stop()
 	drained := make(chan struct{})
@@ -155,7 +156,7 @@ func (s *Server) drain() {
 			s.Server.Stop()
 			return
 		case <-look.C:
-			if s.gate.calls.Load() == 0 {
+			if s.gate.idle() {
 				s.Server.Stop()
 				return
 			}
@@ -171,7 +172,17 @@ type gate struct {
 	metrics   *metrics
 	succeeded func(caller identity.ID, request, response any) // nil for none
 
-	calls    atomic.Int64    // running calls, without streams
-	stopping context.Context // done when the server stops
+	calls    atomic.Int64              // running calls, without streams
+	returned atomic.Pointer[time.Time] // when the last call returned; nil before the first
+	stopping context.Context           // done when the server stops
 	stop     context.CancelFunc
+}
+
+// idle reports whether no call runs, and the last reply has had time to leave.
+func (g *gate) idle() bool {
+	if g.calls.Load() > 0 {
+		return false
+	}
+	last := g.returned.Load()
+	return last == nil || time.Since(*last) >= replyDrain
 }

@@ -3,6 +3,8 @@ package rpc_test
 import (
 	"context"
 	"errors"
+	"net"
+	"sync"
 	"testing"
 	"time"
 
@@ -120,4 +122,62 @@ func stopWithACall(t *testing.T) time.Duration {
 		t.Errorf("Serve: %v", err)
 	}
 	return took
+}
+
+// A reseed stops the node as soon as its call returns, and a busy host sends the reply late.
+func TestReplyThatIsStillBeingSentSurvivesAStop(t *testing.T) {
+	quickly(t, func() time.Duration { return stopWithAReply(t) })
+}
+
+// stopWithAReply ignores the result if this machine was too slow for the time that replies get.
+func stopWithAReply(t *testing.T) time.Duration {
+	t.Helper()
+	p, h, lis := newPKI(t), newHandler(), &stalling{Listener: tcp(t)}
+	h.caller = make(chan identity.ID)
+	_, stop := serve(t, rpc.ServerConfig{Identity: p.source(nodeID)}, h, lis)
+	c := dial(t, lis.Addr().String(), p.source(operatorID))
+	answered, stopped := make(chan error, 1), make(chan error, 1)
+	go func() {
+		_, err := c.Publish(deadline(t), &regionpb.PublishRequest{})
+		answered <- err
+	}()
+	h.started.Wait()
+	lis.stall.Lock()
+	start := time.Now()
+	<-h.caller
+	go func() { stopped <- stop() }()
+	time.AfterFunc(400*time.Millisecond, lis.stall.Unlock) // longer than the time for streams
+	answer := <-answered
+	late := time.Since(start) >= time.Second
+	if err := <-stopped; err != nil {
+		t.Errorf("Serve: %v", err)
+	}
+	if answer != nil && late {
+		return time.Hour
+	} else if answer != nil {
+		t.Errorf("the call has returned, and its client sees %v", answer)
+	}
+	return 0
+}
+
+// stalling is a listener whose connections write nothing while stall is locked.
+type stalling struct {
+	net.Listener
+	stall sync.RWMutex
+}
+
+func (l *stalling) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	return stallingConn{c, &l.stall}, err
+}
+
+type stallingConn struct {
+	net.Conn
+	stall *sync.RWMutex
+}
+
+func (c stallingConn) Write(b []byte) (int, error) {
+	c.stall.RLock()
+	defer c.stall.RUnlock()
+	return c.Conn.Write(b)
 }
