@@ -136,10 +136,10 @@ func TestAMassEndInSeveralCallsLosesNoMachine(t *testing.T) {
 		}
 		eventually(t, told, func() bool { return n.warns(told) })
 	}
-	ends(all[:15], "ended 25 of the 40 machines")
+	ends(all[:15], "removed 25 of the 40 machines")
 	n.publish(all[39])
 	eventually(t, "one is back", func() bool { return n.status().GetOwnMachines() == 16 })
-	ends([]*regionv1.Machine{all[0], all[39]}, "ended 38 of the 40 machines")
+	ends([]*regionv1.Machine{all[0], all[39]}, "removed 38 of the 40 machines")
 	rows, err := os.ReadFile(filepath.Join(c.dir, "w1", "ended.ndjson"))
 	if err != nil || bytes.Count(rows, []byte("\n")) != 38 || bytes.Contains(rows, []byte(`"m00"`)) || bytes.Contains(rows, []byte(`"m39"`)) {
 		t.Errorf("the machines that ended: %s, %v", rows, err)

@@ -105,7 +105,7 @@ func TestQueries(t *testing.T) {
 		{"", `["SELECT ?, ?", [1]]`, 500, `got 1, needed 2`},
 		{"?timeout=3", `"WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT count(*) FROM n"`, 200, "{\"columns\":[\"count(*)\"]}\n{\"error\":\"interrupted"},
 		{"", `"SELECT abs(id) FROM (SELECT 1 AS id UNION ALL SELECT -9223372036854775808)"`, 200, "{\"columns\":[\"abs(id)\"]}\n{\"row\":[1,[1]]}\n{\"error\":\"integer overflow\"}\n"},
-		{"", `{"query": 1}`, 422, `no statement`},
+		{"", `{"query": 1}`, 422, `not a valid statement`},
 		{"?timeout=x", `"SELECT 1"`, 400, `timeout \"x\"`},
 		{"?timeout=NaN", `"SELECT 1"`, 400, `timeout \"NaN\"`},
 		{"", `"SELECT * FROM crsql_changes"`, 400, `?after=ACTOR_ID:VERSION`},

@@ -335,7 +335,7 @@ func TestABadRegionFillsNothingAndSpeaksForNoOther(t *testing.T) {
 			inIad = append(inIad, l.Title)
 		}
 	}
-	if fmt.Sprint(inIad) != "[Stopped: iad/w2]" {
+	if fmt.Sprint(inIad) != "[Process stopped: iad/w2]" {
 		t.Errorf("in the other region: %q", inIad)
 	}
 }

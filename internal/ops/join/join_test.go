@@ -249,7 +249,7 @@ func TestFleetOutlivesAllItsGlobalNodes(t *testing.T) {
 	generation := mustLoad(first).(*config.Region).Generation
 	first.systemctl("stop", config.RoleGlobal)
 	_, err := next.init(bootstrap.Config{})
-	wantError(t, err, "another authority")
+	wantError(t, err, "another CA")
 	_, err = next.init(bootstrap.Config{Authority: first.layout.AuthorityDir()})
 	must(t, err)
 	if !first.join(newToken(t, "--role", "router")).Changed {

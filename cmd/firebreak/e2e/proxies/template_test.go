@@ -73,7 +73,7 @@ func TestTheCommandRendersAppsAndRowsAndOutlivesTheirNodes(t *testing.T) {
 	w.contains(once("apps:-", "--apps", "web,absent"), "absent=0 web=2 (exit 0)")
 	w.contains(once("rows:-", "--node", "iad/iad-1"), "b_X3B a (exit 0)")
 	w.write("typo", `{{endpoints "web" "htpp"}}`)
-	w.contains(once("typo:-"), "htpp", "it has [http]", "(exit 0)")
+	w.contains(once("typo:-"), "htpp", "its services are [http]", "(exit 0)")
 	w.write("wrong", `{{sql "SELECT colour FROM fleet_current"}}`)
 	w.contains(once("wrong:-", "--socket", socket), "no such column: colour", "(exit 1)")
 	w.write("broken", `{{range apps}}`)
