@@ -15,7 +15,7 @@ import (
 
 // ErrNoGlobal says that there is no global node to ask.
 var ErrNoGlobal = exit.With(exit.Unanswered,
-	errors.New("the router knows no global node: try again, or give one with --node"))
+	errors.New("the router knows no global node: try again, or give a global node's address with --node"))
 
 var errNoIssuer = errors.New("it runs an earlier release, which cannot issue certificates")
 

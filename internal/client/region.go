@@ -20,7 +20,7 @@ func AnswerError(found, complete bool) error {
 	switch {
 	case !complete:
 		return exit.With(exit.Partial,
-			errors.New("the answer is partial: a region is not covered, or the list of regions may be out of date"))
+			errors.New("the answer is partial: a region's data is missing or stale, or the list of regions may be out of date"))
 	case !found:
 		return exit.With(exit.NotFound, errors.New("not found in any region"))
 	}

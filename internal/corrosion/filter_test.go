@@ -88,7 +88,7 @@ func TestARowThatMovesBetweenTwoRegionsArrives(t *testing.T) {
 	ord.once(atORD).ends(0)
 	iad.node.Exec("UPDATE hosts SET region = 'ord'")
 	iad.once(back, atIAD).ends(0)
-	ord.once(back, atORD).ends(1, "Corrosion keeps the row id=h1: it was inserted there. --from copies that to Firebreak")
+	ord.once(back, atORD).ends(1, "Corrosion keeps the row id=h1: it was inserted there. Run with --from to copy that change to Firebreak")
 	ord.compare(back, atORD).ends(1, `"missing_in":"firebreak"`)
 	ord.once(atORD).ends(0)
 	ord.nodeHas(hostList, "h1:ord o1:ord")
@@ -121,6 +121,6 @@ func TestATableThatIsMadeAnewDeletesNothingInCorrosion(t *testing.T) {
 	m.once(name).ends(0)
 	m.node.Exec("DROP TABLE copy; " + create)
 	m.once(back, name).ends(1, "Firebreak is missing 2 of the 2 rows")
-	m.once(name).ends(1, "it was deleted there", "--once --overwrite undoes it")
+	m.once(name).ends(1, "it was deleted there", "--once --overwrite to undo it")
 	m.once(name, overwrite).ends(0, "wrote 2")
 }

@@ -141,7 +141,7 @@ func (l *layout) match(cfg Config, n Name, agent, node *definition, refused stri
 	case agent == nil:
 		l.problem(n, "Corrosion has no such table")
 	case strings.HasPrefix(n.Node, "fleet_"):
-		l.problem(n, "Firebreak reserves names that begin with fleet_: choose another with --tables %s=my_%[1]s", n.Agent)
+		l.problem(n, "Firebreak reserves names that begin with fleet_: choose another table name with --tables %s=my_%[1]s", n.Agent)
 	case slices.ContainsFunc(agent.key, func(k string) bool { return agent.column(k).affinity == schema.AffinityReal }):
 		l.problem(n, "Firebreak does not support primary keys of type REAL: in Corrosion, move the rows to a table with an INTEGER or TEXT key, "+
 			"and leave this table out with --tables")

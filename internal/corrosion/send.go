@@ -98,7 +98,7 @@ func (s *sender) sendBatch(ctx context.Context, t *table, batch []write, results
 func (s *sender) refuse(k key, reason string) {
 	if !s.refused[k] {
 		s.refused[k] = true
-		s.nameRow("refused", "refuses", k, reason+" (each sweep retries refused rows)")
+		s.nameRow("refused", "refuses", k, reason+" (each periodic comparison retries refused rows)")
 	}
 }
 
@@ -108,7 +108,7 @@ func (s *sender) nameRow(kind, verb string, k key, reason string) {
 	if s.named <= maxNamed {
 		s.reportf(kind, "%v %s the row %s: %s", s.to.db, verb, KeyText(s.to.columns, k.values()), reason)
 	} else if s.named == maxNamed+1 {
-		s.reportf("note", "more rows were refused or kept than are shown here: --compare lists them")
+		s.reportf("note", "more rows were refused or kept (not overwritten) than are shown here: --compare lists them")
 	}
 }
 

@@ -53,7 +53,7 @@ func (r rowPair) judge(back, overwrite bool) verdict {
 func (r rowPair) foreign() bool { return r.target.cells != nil && !r.target.inFilter }
 
 // onlyThisRow ends advice to use --overwrite, which would also undo writes that are still on their way.
-const onlyThisRow = ". With --overwrite, select only this row with --tables and --where"
+const onlyThisRow = ". If you use --overwrite, limit it to this row with --tables and --where"
 
 // whyKept explains a keepRow, and names the remedy.
 func (p pair) whyKept(r rowPair) string {
@@ -72,8 +72,8 @@ func (p pair) whyKept(r rowPair) string {
 	case p.back && r.foreign():
 		return fmt.Sprintf("it does not match --where there, so it belongs to another writer. Delete it in %v, or let that writer move it", source)
 	case r.source.digest == r.agreed.row && !r.agreed.sending:
-		return fmt.Sprintf("it was %s there. %s copies that to %v, and --once --overwrite undoes it%s", what, opposite, source, onlyThisRow)
+		return fmt.Sprintf("it was %s there. Run with %s to copy that change to %v, or with --once --overwrite to undo it%s", what, opposite, source, onlyThisRow)
 	}
-	return fmt.Sprintf("it may be newer than the row in %v. Make the two equal, or let %[1]v win with --once --overwrite (%s lets %v win)%s",
+	return fmt.Sprintf("it may be newer than the row in %v. Make the two rows equal, or let %[1]v win with --once --overwrite (%s lets %v win)%s",
 		source, opposite, target, onlyThisRow)
 }

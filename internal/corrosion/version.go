@@ -45,8 +45,8 @@ func (p pair) knownVersions(ctx context.Context) (versions, error) {
 }
 
 var errBehind = errors.New("the agent is missing transactions that Corrosion had before, so nothing is copied until it has " +
-	"caught up: it may have a new disk, or be another agent. If they are permanently lost, " +
-	"run this command with --once --allow-shrink. If a --to follower has run, then also run it with --once --overwrite")
+	"caught up: it may have a new disk, or be another agent. If the transactions are permanently lost, " +
+	"run this command with --once --allow-shrink. If a --to follower has run, then also run this command with --once --overwrite")
 
 // agentVersions returns the agent's versions, or errBehind if it lacks known ones. It returns nil
 // for an agent of a release that has no crsql_db_versions, unless versions are known.
@@ -54,7 +54,7 @@ func (p pair) agentVersions(ctx context.Context, known versions) (versions, erro
 	now, err := readVersions(ctx, p.agent().db, sqlOf(selectAgentVersions))
 	switch _, refused := errors.AsType[*refusal](err); {
 	case refused && len(known) > 0: // an agent also refuses queries while its database is locked
-		return nil, fmt.Errorf("%w (its versions cannot be read: %v)", errBehind, err)
+		return nil, fmt.Errorf("%w (the agent's transaction versions cannot be read: %v)", errBehind, err)
 	case refused:
 		return nil, nil
 	case err != nil:

@@ -15,7 +15,7 @@ func TestAnAgentThatCannotShowAllTransactionsIsBehind(t *testing.T) {
 		m.once().ends(0)
 	}
 	m.agent.Exec("DROP TABLE crsql_db_versions")
-	m.once().ends(1, "its versions cannot be read: no such table", "--once --allow-shrink")
+	m.once().ends(1, "the agent's transaction versions cannot be read: no such table", "--once --allow-shrink")
 	m.once(allowShrink).ends(0, "cannot detect if the agent falls behind")
 	m.once().ends(0)
 }

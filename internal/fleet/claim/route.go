@@ -49,5 +49,5 @@ func (v Verdict) hidden() string {
 	case by.Location != Location{}:
 		return fmt.Sprintf("%v took it over at epoch %d", by.Location, by.Epoch)
 	}
-	return "another copy in its region replaces it"
+	return "another copy of the machine in its region replaces it"
 }

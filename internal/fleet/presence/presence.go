@@ -91,7 +91,7 @@ func (r Rank) check() error {
 	case r.Generation.Number == 0 || r.Generation.Number > math.MaxInt64:
 		return fmt.Errorf("generation number %d is out of range", r.Generation.Number)
 	case r.Stamp == 0 || r.Stamp > math.MaxInt64:
-		return fmt.Errorf("stamp %d is out of range", r.Stamp)
+		return fmt.Errorf("timestamp %d is out of range", r.Stamp)
 	}
 	return r.Reporter.Check()
 }
@@ -138,7 +138,7 @@ func (r Record) Check() error {
 	case r.Class > MaxClass:
 		return fmt.Errorf("machine count class %d is over the limit of %d", r.Class, MaxClass)
 	case r.Class > 0 && r.WithdrawnSince != 0:
-		return fmt.Errorf("machine count class %d must not have a withdrawal time", r.Class)
+		return fmt.Errorf("an entry that has machines (count class %d) must not have a withdrawal time", r.Class)
 	case r.Class == 0 && (r.WithdrawnSince <= 0 || uint64(r.WithdrawnSince) > r.Rank.Stamp):
 		return fmt.Errorf("withdrawal time %d is not between 1 and the entry's timestamp %d", r.WithdrawnSince, r.Rank.Stamp)
 	}

@@ -133,7 +133,7 @@ func Set(metadata string, t Traits) (string, error) {
 	}
 	var others map[string]json.RawMessage
 	if had := fields[Key]; had != nil && json.Unmarshal(had, &others) != nil {
-		return "", fmt.Errorf("the metadata key %q is reserved for weight, tags and source: rename yours", Key)
+		return "", fmt.Errorf("the metadata key %q is reserved for weight, tags and source: rename your key", Key)
 	}
 	maps.DeleteFunc(others, func(key string, _ json.RawMessage) bool {
 		return slices.ContainsFunc(keys, func(known string) bool { return strings.EqualFold(key, known) })

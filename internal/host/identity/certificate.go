@@ -38,7 +38,7 @@ func FromCertificate(c *x509.Certificate) (ID, error) {
 	case id.Role == Operator:
 		return ID{}, errors.New("the operator certificate was signed by an issuing key: only the CA itself may sign operator certificates")
 	case !isFingerprint(c.Subject.SerialNumber):
-		return ID{}, errors.New("the certificate was signed by an issuing key but names no host key")
+		return ID{}, errors.New("the certificate was signed by an issuing key but does not name the key of the host that joined")
 	}
 	return id, nil
 }

@@ -197,7 +197,7 @@ func parseKeys(path, text string) (keys []crypto.Signer, err error) {
 		var key any
 		switch {
 		case block.Type == "ENCRYPTED PRIVATE KEY", block.Headers["DEK-Info"] != "":
-			err = errors.New("encrypted keys are not supported: decrypt it with openssl pkey -in OLD -out NEW")
+			err = errors.New("encrypted keys are not supported: decrypt the key with openssl pkey -in OLD -out NEW")
 		case block.Type == "PRIVATE KEY":
 			key, err = x509.ParsePKCS8PrivateKey(block.Bytes)
 		case block.Type == "EC PRIVATE KEY":
@@ -231,5 +231,5 @@ func foundInstead(text string) string {
 	if len(all) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; found %s instead", cmp.Or(all[0].Type, "a block without a name"))
+	return fmt.Sprintf("; found %s instead", cmp.Or(all[0].Type, "a PEM block without a type"))
 }

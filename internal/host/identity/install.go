@@ -66,7 +66,7 @@ func (a *Authority) Renew(path string, ttl time.Duration) (ID, Files, error) {
 	}
 	if _, err := os.Stat(files.Key); errors.Is(err, fs.ErrNotExist) {
 		return ID{}, files, fmt.Errorf(
-			"%s: its key is not in %s, where 'tls issue' puts it: issue it again there", path, files.Key)
+			"%s: its key is not in %s, where 'firebreak tls issue' puts it: issue the certificate again in that directory", path, files.Key)
 	}
 	certs, err := ReadCerts(path)
 	if err != nil {

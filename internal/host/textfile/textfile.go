@@ -16,7 +16,7 @@ import (
 )
 
 // ErrEncoding says that a text is in an unknown encoding.
-var ErrEncoding = errors.New("not UTF-8: save the file as UTF-8, or convert it: iconv -f WINDOWS-1252 -t UTF-8 FILE > NEW (WINDOWS-1252 is usual in Western Europe and America; put your file's encoding there)")
+var ErrEncoding = errors.New("not UTF-8: save the file as UTF-8, or convert it: iconv -f WINDOWS-1252 -t UTF-8 FILE > NEW (WINDOWS-1252 is usual in Western Europe and America; replace it with your file's encoding)")
 
 // Reader returns the text of r as UTF-8 without a byte order mark. It does not
 // read from r before its own first Read.

@@ -91,7 +91,7 @@ func (l leaver) drain(ctx context.Context) error {
 	case !l.process.Answers:
 		return refusal("take them over on other workers")
 	case l.cfg.Wait == 0:
-		return refusal("add --wait to drain it while you move them")
+		return refusal("add --wait to drain the worker while you move them")
 	}
 	if !l.process.Answers || !l.startDrain(ctx) {
 		l.cfg.Wait = 0
@@ -109,7 +109,7 @@ func (l leaver) drain(ctx context.Context) error {
 		}
 	}
 	if machines > 0 && !l.cfg.AllowShrink {
-		return refusal("move them and run this command again")
+		return refusal("move the machines and run this command again")
 	}
 	return nil
 }

@@ -113,7 +113,7 @@ func (l leaver) insist(
 		case code != codes.FailedPrecondition:
 			return true, err
 		case attempt == maxRetries || time.Since(begun) > patience:
-			return true, fmt.Errorf("%w\na peer that did not join with a token, or reaches no global node, still accepts %s: stop it on "+
+			return true, fmt.Errorf("%w\na peer has not received the revocation (it did not join with a token, or reaches no global node), and still accepts %s: stop it on "+
 				"its host", err, l.path)
 		case attempt == 0:
 			l.cfg.Note("%s is revoked; waiting until its peers see it as down", l.path)

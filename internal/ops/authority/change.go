@@ -81,7 +81,7 @@ func (c change) checkSignerIsListed() error {
 	switch {
 	case c.issuer.trust.Number == 0:
 		return errors.New("the fleet has no issuing key, so it does not distribute a list of trusted CAs: " +
-			"change the ca.pem of each host by hand. 'firebreak authority use' turns issuing on")
+			"change the ca.pem of each host by hand. 'firebreak authority use' creates an issuing key")
 	case !c.issuer.lists(c.signer.Certificate()):
 		return fmt.Errorf("the fleet does not trust the CA in %s: set --dir to a CA that 'firebreak authority status' "+
 			"lists", c.Dir)

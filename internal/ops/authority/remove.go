@@ -86,7 +86,7 @@ func (c change) checkUnused(ctx context.Context, old *x509.Certificate) error {
 	o.add(all, "a manually issued certificate from this CA is in use at %s: run 'firebreak join' there, or "+
 		"'firebreak tls renew' with the new CA",
 		func(p Process) bool { return p.Answers && !p.Joined && p.Authority == fingerprint })
-	o.add(all, "the CA of %s is unknown (an earlier release, or a proxy's catalog): check it by hand",
+	o.add(all, "the CA of %s is unknown (an earlier release, or a Go proxy): check its certificate by hand",
 		func(p Process) bool { return p.Answers && !p.isKnown() })
 	if len(o) > 0 {
 		return fmt.Errorf("removing the CA could disconnect processes (--force removes it anyway):\n%v", o)

@@ -85,9 +85,9 @@ func (c change) checkTrusted(ctx context.Context, fingerprint string) error {
 	lacks := func(p Process) bool { return p.Answers && p.isKnown() && !p.trusts(fingerprint) }
 	var o objections
 	o.add(all, silentText, func(p Process) bool { return !p.Answers })
-	o.add(all, "this CA is not trusted yet by %s: 'firebreak authority add' waits until it is",
+	o.add(all, "this CA is not trusted yet by %s: 'firebreak authority add' waits until it is trusted everywhere",
 		func(p Process) bool { return lacks(p) && follows(p) })
-	o.add(all, "this CA is not trusted by %s: append its ca.pem to the ca.pem there, which needs no restart",
+	o.add(all, "this CA is not trusted by %s: append the CA's ca.pem to the ca.pem there; no restart is needed",
 		func(p Process) bool { return lacks(p) && !follows(p) })
 	if len(o) > 0 {
 		return fmt.Errorf("certificates from a new issuing key could disconnect processes (--force creates the key anyway):\n%v", o)

@@ -51,7 +51,7 @@ func (cfg Config) validate() error {
 	if cfg.Region != "" {
 		errs = append(errs, fleet.Region(cfg.Region).Check())
 	} else if cfg.Sources.Any() {
-		errs = append(errs, errors.New("sources need a region node on this host: add --region"))
+		errs = append(errs, errors.New("sources (--files, --docker, --consul, --nomad) need a region node on this host: add --region"))
 	}
 	if cfg.Fleet == client.DevContext {
 		errs = append(errs, errors.New("the context name dev is reserved for 'firebreak dev': choose another --fleet"))

@@ -62,8 +62,8 @@ func (h *first) globalFile(ctx context.Context) (f config.File, text []byte, err
 		return f, text, err
 	}
 	if source, err := identity.Load(f.Shared().TLS.Files()); err == nil && !member.HasJoined(source) {
-		return nil, nil, exit.Usagef("%s belongs to a fleet that was set up by hand, but init creates a new fleet: "+
-			"'firebreak authority use' lets that fleet issue certificates", path)
+		return nil, nil, exit.Usagef("%s belongs to a fleet that was set up by hand, but 'firebreak init' creates a new fleet: "+
+			"'firebreak authority use' lets the existing fleet issue certificates", path)
 	}
 	c := f.Shared()
 	for _, v := range [][3]string{
@@ -71,7 +71,7 @@ func (h *first) globalFile(ctx context.Context) (f config.File, text []byte, err
 		{"locality", h.Locality, c.Locality},
 	} {
 		if v[1] != "" && v[1] != v[2] {
-			return nil, nil, exit.Usagef("--%s is %s, but %s says %q: repeat init with that value, or change the file",
+			return nil, nil, exit.Usagef("--%s is %s, but %s says %q: repeat 'firebreak init' with the file's value, or change the file",
 				v[0], v[1], path, v[2])
 		}
 	}

@@ -123,8 +123,8 @@ func (h *first) askIssuer(ctx context.Context, call func(context.Context, issuer
 		}
 		err = fmt.Errorf("the global node is not ready; %s says why: %w", h.Layout.LogOf(config.RoleGlobal), err)
 		if cert := h.global.File.Shared().TLS.Cert; hasExpired(cert) {
-			err = fmt.Errorf("%w\nWithout its data it cannot replace its expired certificate: "+
-				"remove %s, and run init again", err, cert)
+			err = fmt.Errorf("%w\nWithout its data the global node cannot replace its expired certificate: "+
+				"remove %s, and run 'firebreak init' again", err, cert)
 		}
 		return err
 	}
@@ -168,7 +168,7 @@ func (h *first) newToken(ctx context.Context, like token.Token) (t token.Token, 
 	if like.Region != "" && time.Since(h.authorityMade()) > newFor {
 		h.Note("waiting for any existing regions to report to this global node")
 		if err := backoff.Wait(ctx, reportWithin); err != nil {
-			return t, errors.New("timed out before the region node joined: run init again")
+			return t, errors.New("timed out before the region node joined: run 'firebreak init' again")
 		}
 	}
 	err = h.askIssuer(ctx, func(ctx context.Context, issuer issuerv1.IssuerServiceClient) error {

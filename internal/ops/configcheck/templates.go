@@ -46,10 +46,10 @@ func checkTemplates(f *config.Edge) (notes []string, err error) {
 			errs = append(errs, err)
 		case needs.Apps && len(f.Apps) == 0:
 			errs = append(errs,
-				fmt.Errorf(`%s calls apps, but the key apps is empty: list some apps, or "*" for all`, t.From))
+				fmt.Errorf(`%s calls the function 'apps', but the configuration key 'apps' is empty: list some apps, or "*" for all`, t.From))
 		case needs.Node && f.Socket == "":
 			errs = append(errs, fmt.Errorf(
-				"%s calls sql, but the key socket is empty: set it to the socket of this host's region node", t.From))
+				"%s calls the function 'sql', but the configuration key 'socket' is empty: set it to the socket of this host's region node", t.From))
 		}
 	}
 	return notes, errors.Join(errs...)

@@ -57,7 +57,7 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 		if p.Gateway {
 			t.line("gateway = true")
 		} else {
-			t.line("# Without the key gateway, this node becomes a gateway when its region has fewer than three.")
+			t.line("# Without the key 'gateway', this node becomes a gateway when its region has fewer than three gateways.")
 		}
 		t.listener("gossip", p.Address, port)
 		t.list("seeds", p.Seeds)
@@ -77,7 +77,7 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 		t.line(`apps = ["*"]`)
 		t.table("dns", "listen", hostPort(local, port+53))
 		t.table("xds", "listen", hostPort(local, port+1))
-		t.line("\n# For a Prometheus on another host. Older releases do not start with this table.")
+		t.line("\n# For a Prometheus on another host. Older releases refuse to start if [metrics] is set.")
 		t.line("# [metrics]\n# listen = %q", hostPort(p.Address.bind(), port+3))
 		t.line("# advertise = %q", hostPort(p.Address.Host, port+3))
 	}

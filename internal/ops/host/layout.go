@@ -120,7 +120,7 @@ func (l Layout) Lock(ctx context.Context) (unlock func(), err error) {
 	for errors.Is(unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK) {
 		if backoff.Wait(ctx, 100*time.Millisecond) != nil {
 			dir.Close()
-			return nil, fmt.Errorf("another init, join or leave is running in %s: wait for it to finish", l.Config)
+			return nil, fmt.Errorf("another 'firebreak init', 'join' or 'leave' is running in %s: wait for it to finish", l.Config)
 		}
 	}
 	return func() { dir.Close() }, nil

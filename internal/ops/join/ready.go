@@ -45,7 +45,7 @@ func (w WaitConfig) regionCaughtUp(ctx context.Context) ([]string, error) {
 	}
 	warnings, err := checkPeers(ctx, w, s.GetMembers(), s.GetFit(), s.GetUnfitBecause())
 	if slices.Contains(s.GetDraining(), s.GetNode()) { // also after a leave that was called off
-		warnings = append(warnings, "the worker is draining: run 'firebreak worker undrain' on this node to undo that")
+		warnings = append(warnings, "the worker is draining: run 'firebreak worker undrain' on this node to stop draining")
 	}
 	return warnings, err
 }

@@ -45,7 +45,7 @@ func seedsByHand(ctx context.Context, f config.File, answer *issuerv1.JoinRespon
 		return network.Without(found, own.GetGossip()), nil
 	}
 	return nil, fmt.Errorf("no gateway of region %s answers, and this node would start a second cluster:\n%s\n"+
-		"Fix that, and join again. If these hosts are permanently gone, an operator must first run "+
+		"Make a gateway reachable, and join again. If these hosts are permanently gone, an operator must first run "+
 		"'firebreak revoke %[1]s/NAME --force' for each",
 		regionOf(f), strings.Join(unreached("gateway", gateways, errs), "\n"))
 }
@@ -80,7 +80,7 @@ func (cfg Config) noteStandby(f config.File) {
 	r, ok := f.(*config.Region)
 	source, err := identity.Load(f.Shared().TLS.Files())
 	if ok && err == nil && r.Gateway == nil && !r.IsGateway(source.ID()) {
-		cfg.Note("this node will become a gateway when its region has fewer than three: " +
+		cfg.Note("this node will become a gateway when its region has fewer than three gateways: " +
 			"gateway = false in " + cfg.Layout.ConfigFile(config.RoleRegion) + " prevents that")
 	}
 }

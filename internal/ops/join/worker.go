@@ -62,7 +62,7 @@ func (cfg Config) draftWorker(ctx context.Context, node *config.Region) (d worke
 		return d, err
 	}
 	if old == nil && node.Socket == "" {
-		return d, exit.Usagef("the worker daemon needs the node's socket: set socket in %s, and restart the node",
+		return d, exit.Usagef("the worker daemon needs the node's socket: set the key 'socket' in %s, and restart the node",
 			l.ConfigFile(config.RoleRegion))
 	}
 	c, err := cfg.Sources.changesTo(ctx, l, *cmp.Or(old, &config.Worker{}))
@@ -129,7 +129,7 @@ func (cfg Config) disableEndedWorker(ctx context.Context, cause error) error {
 	if err := host.Systemctl(ctx, config.RoleWorker, "disable"); err != nil {
 		return errors.Join(cause, err)
 	}
-	return fmt.Errorf("%w\nIts systemd unit is disabled until the next join. To remove the worker daemon, run: %s",
+	return fmt.Errorf("%w\nIts systemd unit is disabled until you run 'firebreak join' again. To remove the worker daemon, run: %s",
 		cause, fleet.Command(append(cfg.Layout.Words("leave"), "--role", "worker")...))
 }
 

@@ -117,7 +117,7 @@ func (m Machine) Proto() (*regionpb.Machine, error) {
 		Resources: string(m.Resources), Metadata: metadata,
 	}
 	if m.Why != "" {
-		return nil, errors.New("the field why cannot be published: it is set when a machine is withdrawn")
+		return nil, errors.New("the field 'why' cannot be published: it is set when a machine is withdrawn")
 	}
 	state, err := ParseState(cmp.Or(m.State, "started"))
 	health, herr := parseEnum("health", m.Health, healthPrefix, regionpb.HealthStatus_value)

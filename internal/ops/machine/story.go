@@ -56,7 +56,7 @@ func sentence(v claim.Verdict, all []claim.Verdict, idle string) string {
 	case !r.IsClaim():
 		return say(": its copy has ended (%v)", r.EndReason)
 	case v.Contested && contestedAbroad:
-		return say(" runs a copy, epoch %d; to keep another copy instead, stop this one, and run on that worker: %s", r.Epoch, withdraw)
+		return say(" runs a copy, epoch %d; to keep another copy instead, stop this one, and run on its worker: %s", r.Epoch, withdraw)
 	case v.Contested:
 		return say(" runs a copy, epoch %d; to keep it and stop the others, run on that worker: %s", r.Epoch, takeover)
 	case !v.Current && v.HiddenBy.Location.Region != r.Location.Region && v.HiddenBy.Location.Region != "":

@@ -205,7 +205,7 @@ func Confirm(ctx context.Context, c *client.Client) (worker string, out Confirme
 		worker = s.GetNode()
 		if release.Of(s.GetProtocol()) < confirmSince {
 			return fmt.Errorf("node %s runs version %s, which cannot confirm machines: "+
-				"upgrade it, or send its list with firebreak machine reconcile", worker, s.GetVersion())
+				"upgrade it, or send its full list of machines with 'firebreak machine reconcile'", worker, s.GetVersion())
 		}
 		out.Machines, err = Fetch(ctx, conn.Region(), &regionpb.ListMachinesRequest{Worker: worker})
 		if err != nil {

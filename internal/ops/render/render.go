@@ -177,7 +177,7 @@ func (j Job) catalog(c *client.Client, cfg template.Config, alive func(context.C
 func dialNode(c *client.Client) (*grpc.ClientConn, error) {
 	node, err := c.Node(client.Region)
 	if err != nil {
-		return nil, fmt.Errorf("a template calls sql, which needs a region node: %w", err)
+		return nil, fmt.Errorf("a template calls the function 'sql', which needs a region node: %w", err)
 	}
 	if node.Socket {
 		return rpc.DialSocket(node.Address)

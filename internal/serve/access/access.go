@@ -89,7 +89,7 @@ func makeRules() []Rule {
 		{issuer, "Follow", processes, "addresses, trusted CAs, and the revocations that concern the caller"},
 		{issuer, "Revoke", append([]identity.Role{identity.Operator}, processes...), "a process may revoke only itself"},
 		{issuer, "", []identity.Role{identity.Operator}, "manages tokens, members and the issuing key"},
-		{router, "ReleaseHold", []identity.Role{identity.Operator}, "sends a held row to all proxies, although two crashed or hung after receiving it"},
+		{router, "ReleaseHold", []identity.Role{identity.Operator}, "sends a held row to all proxies, although two proxies crashed or hung after receiving it"},
 		{router, "DenyHold", []identity.Role{identity.Operator}, "blocks a row from all proxies"},
 		{router, "Forget", forgetters, "clears the alarm for a process that is gone; only an operator may name another process"},
 		{router, "Fleet", append(slices.Clone(edges), identity.Global), "reads the state of all processes"},

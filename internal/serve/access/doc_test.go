@@ -42,7 +42,7 @@ func markdown() string {
 A caller's certificate states its fleet and role. The role ` + "`local`" + ` is any process that can open a region node's unix socket.
 Calls not listed here fail with PERMISSION_DENIED.
 
-A certificate from your own CA needs both extended key usages, client and server, and exactly one URI:
+A certificate from your own CA needs the extended key usages clientAuth and serverAuth, and exactly one URI as a subject alternative name:
 
 | role | URI |
 |---|---|
@@ -87,7 +87,7 @@ A certificate from your own CA needs both extended key usages, client and server
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", shortName(r.Service), strings.Join(methods, ", "), names(r.Roles))
 	}
-	b.WriteString("\nExcept for operators and `local`, a caller may revoke, forget or evict only itself. A gateway reports only for its own region.\n")
+	b.WriteString("\nExcept for operators and `local`, a caller may call Revoke, Forget or EvictWorker only for itself. A gateway reports only for its own region.\n")
 	return b.String()
 }
 

@@ -71,7 +71,7 @@ func sharedPorts(file File) (out findings) {
 			host = ""
 		}
 		if i := slices.IndexFunc(byPort[port], func(l listener) bool { return l.host == host || l.host == "" || host == "" }); i >= 0 {
-			out.add(x.Key, fmt.Errorf("%s also uses port %d: give each its own port", byPort[port][i].key, port))
+			out.add(x.Key, fmt.Errorf("%s also uses port %d: give each listener its own port", byPort[port][i].key, port))
 		}
 		byPort[port] = append(byPort[port], listener{x.Key, host})
 	}

@@ -50,7 +50,7 @@ func ParseRole(s string) (Role, error) {
 // Common holds the keys that every role with a certificate has.
 type Common struct {
 	Fleet    string `toml:"fleet" doc:"fleet name, as in every certificate"`
-	Node     string `toml:"node" doc:"node name, as in its certificate; region nodes use their worker's name"`
+	Node     string `toml:"node" doc:"this process's name, as in its certificate; region nodes use their worker's name"`
 	Locality string `toml:"locality" doc:"label that groups nearby regions"`
 	Data     string `toml:"data" doc:"data directory on a local disk, one per process"`
 	Admin    string `toml:"admin" doc:"loopback host:port for /metrics, /livez, /readyz and /debug/pprof; empty disables it"`
@@ -76,9 +76,9 @@ type Log struct {
 // cluster.
 type Gossip struct {
 	Listen    string   `toml:"listen" doc:"UDP host:port to bind"`
-	Advertise string   `toml:"advertise" doc:"host:port that other nodes connect to; defaults to listen"`
+	Advertise string   `toml:"advertise" doc:"host:port that other nodes connect to; defaults to 'listen'"`
 	Seeds     []string `toml:"seeds" doc:"host:port of several peers; empty for the first node"`
-	Probe     string   `toml:"probe_interval" doc:"time between liveness probes (default by role); use 2s or more if a slow network makes live nodes look dead"`
+	Probe     string   `toml:"probe_interval" doc:"time between liveness probes (the default depends on the role); use 2s or more if a slow network makes live nodes look dead"`
 }
 
 // ProbeInterval parses probe_interval. It returns zero if the key is empty.
@@ -96,15 +96,15 @@ func (g Gossip) ProbeInterval() (time.Duration, error) {
 // GRPC configures the TCP port of the role's API.
 type GRPC struct {
 	Listen    string `toml:"listen" doc:"TCP host:port to bind"`
-	Advertise string `toml:"advertise" doc:"host:port that clients connect to; defaults to listen"`
+	Advertise string `toml:"advertise" doc:"host:port that clients connect to; defaults to 'listen'"`
 }
 
 // Region is the configuration of a region node.
 type Region struct {
 	Common
 	Region     string     `toml:"region" doc:"region name, as in the certificate"`
-	Generation string     `toml:"generation" doc:"the region's generation, printed by 'firebreak region add'"`
-	Durability string     `toml:"durability" doc:"fsync: acknowledged writes survive power loss; os: only a process crash"`
+	Generation string     `toml:"generation" doc:"the region's generation id, printed by 'firebreak region add'; a reseed changes it"`
+	Durability string     `toml:"durability" doc:"fsync: acknowledged writes survive power loss; os: they survive only a process crash"`
 	Socket     string     `toml:"socket" doc:"unix socket for the worker daemon; empty disables it"`
 	Globals    []string   `toml:"globals" doc:"gRPC host:port of the global nodes"`
 	Gateway    *bool      `toml:"gateway" doc:"answer routers and report to global nodes; set on two to four nodes per region. If unset, the certificate's role decides"`
@@ -120,23 +120,23 @@ type Region struct {
 
 // Checkpoint configures where checkpoints of the database go.
 type Checkpoint struct {
-	Dir string `toml:"dir" doc:"directory (ideally on another disk) or s3://BUCKET/PREFIX for checkpoints; nodes may share it; empty disables them"`
+	Dir string `toml:"dir" doc:"directory (ideally on another disk) or s3://BUCKET/PREFIX for checkpoints; nodes may share it; empty disables checkpoints"`
 }
 
 // HTTP configures the listener of a region node's HTTP APIs: /v1, which is
 // compatible with Corrosion, and /api/v1.
 type HTTP struct {
-	Listen    string `toml:"listen" doc:"host:port of the HTTP API, loopback unless tls is set; empty disables it"`
-	TLS       bool   `toml:"tls" doc:"serve HTTPS; a non-loopback address also needs token_file"`
-	TokenFile string `toml:"token_file" doc:"file with the required bearer token; if empty, any local process may call"`
+	Listen    string `toml:"listen" doc:"host:port of the HTTP API; must be loopback unless 'tls' is true; empty disables it"`
+	TLS       bool   `toml:"tls" doc:"serve HTTPS; a non-loopback address also needs 'token_file'"`
+	TokenFile string `toml:"token_file" doc:"file with the required bearer token; if empty, any local process may call the API"`
 	Endpoint  string `toml:"endpoint_name" doc:"if set, reject /v1 requests with a different x-corrosion-requested-endpoint-name header"`
 }
 
 // Global is the configuration of a global node.
 type Global struct {
 	Common
-	Durability string     `toml:"durability" doc:"fsync: acknowledged writes survive power loss; os: only a process crash"`
-	Brake      string     `toml:"brake" doc:"enforce: hold a region's mass withdrawals; observe: only report them"`
+	Durability string     `toml:"durability" doc:"fsync: acknowledged writes survive power loss; os: they survive only a process crash"`
+	Brake      string     `toml:"brake" doc:"enforce: if a region withdraws many apps at once, keep them listed; observe: only report it"`
 	Gossip     Gossip     `toml:"gossip"`
 	GRPC       GRPC       `toml:"grpc"`
 	Checkpoint Checkpoint `toml:"checkpoint"`
@@ -146,8 +146,8 @@ type Global struct {
 type Router struct {
 	Common
 	Globals  []string `toml:"globals" doc:"gRPC host:port of the global nodes"`
-	Routers  []string `toml:"routers" doc:"gRPC host:port of routers to expect before they are discovered"`
-	NoCanary bool     `toml:"no_canary" doc:"send each change to all proxies immediately, without a canary"`
+	Routers  []string `toml:"routers" doc:"gRPC host:port of other routers to expect from the start; the rest are discovered"`
+	NoCanary bool     `toml:"no_canary" doc:"send each change to all proxies immediately, without trying it on one proxy (the canary) first"`
 	GRPC     GRPC     `toml:"grpc"`
 	HTTP     Page     `toml:"http"`
 	Postgres Postgres `toml:"postgres"`
@@ -155,9 +155,9 @@ type Router struct {
 
 // Page configures the listener of a router's web page and HTTP API.
 type Page struct {
-	Listen    string `toml:"listen" doc:"host:port of the HTTP API, loopback unless tls is set; empty disables it"`
-	TLS       bool   `toml:"tls" doc:"serve HTTPS; a non-loopback address also needs token_file"`
-	TokenFile string `toml:"token_file" doc:"file with the required bearer token; if empty, any local process may call"`
+	Listen    string `toml:"listen" doc:"host:port of the HTTP API; must be loopback unless 'tls' is true; empty disables it"`
+	TLS       bool   `toml:"tls" doc:"serve HTTPS; a non-loopback address also needs 'token_file'"`
+	TokenFile string `toml:"token_file" doc:"file with the required bearer token; if empty, any local process may call the API"`
 }
 
 // File is the configuration of one role.

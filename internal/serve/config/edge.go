@@ -16,9 +16,9 @@ import (
 type Edge struct {
 	Common
 	Routers    []string   `toml:"routers" doc:"gRPC host:port of the routers"`
-	Apps       []string   `toml:"apps" doc:"apps that templates and Envoy list, or \"*\" for all; others are watched once requested"`
-	Partial    bool       `toml:"partial" doc:"write the first files and clusters even if a region is unreachable"`
-	ShortLived bool       `toml:"short_lived" doc:"for containers and autoscaled hosts: the fleet forgets this edge when it stops, or after ten minutes unreachable"`
+	Apps       []string   `toml:"apps" doc:"apps to list in templates and for Envoy, or \"*\" for all; other apps are watched from their first lookup"`
+	Partial    bool       `toml:"partial" doc:"at startup, write output files and serve Envoy clusters even if a region is unreachable"`
+	ShortLived bool       `toml:"short_lived" doc:"for containers and autoscaled hosts: the fleet forgets this edge when it stops, or is unreachable for ten minutes"`
 	Socket     string     `toml:"socket" doc:"unix socket of the local region node, for SQL in templates"`
 	DNS        DNS        `toml:"dns"`
 	XDS        XDS        `toml:"xds"`
@@ -44,16 +44,16 @@ type XDS struct {
 // Metrics configures the listener at which a Prometheus on another host reads an edge.
 type Metrics struct {
 	Listen    string `toml:"listen" doc:"host:port for /metrics, /livez and /readyz over mutual TLS; empty disables it"`
-	Advertise string `toml:"advertise" doc:"host:port for Prometheus; the certificate must name it; defaults to listen (for 0.0.0.0, the address facing the router)"`
+	Advertise string `toml:"advertise" doc:"host:port for Prometheus; the edge's certificate must name this host; defaults to 'listen', with 0.0.0.0 replaced by the address that reaches the router"`
 }
 
 // Template configures one file of an edge.
 type Template struct {
 	From    string `toml:"from" aka:"source,src" doc:"template file; reloaded when it changes"`
 	To      string `toml:"to" aka:"destination,dest" doc:"output file"`
-	Check   string `toml:"check" aka:"check_cmd" doc:"shell command that validates the new file, given as {}; without {}, the file is installed first"`
+	Check   string `toml:"check" aka:"check_cmd" doc:"shell command that validates the new output file; {} stands for its path; without {}, the file is installed before the check"`
 	Reload  string `toml:"reload" aka:"command,exec,reload_cmd" doc:"shell command that reloads the proxy"`
-	Timeout string `toml:"timeout" aka:"command_timeout" doc:"time limit per command; defaults to 30s"`
+	Timeout string `toml:"timeout" aka:"command_timeout" doc:"time limit for each 'check' or 'reload' command; defaults to 30s"`
 
 	MinInterval string `toml:"min_interval" aka:"wait" doc:"minimum time between reloads"`
 }

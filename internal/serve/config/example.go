@@ -94,7 +94,7 @@ func heading(role Role) string {
 #
 # It publishes what runs on this host to the local region node, and needs no
 # certificate. 'firebreak join --files', --docker, --consul or --nomad writes this
-# file, and gives the daemon's systemd unit access to the source.
+# file, and gives the daemon's systemd unit access to what it reads.
 `
 	}
 	host, _, _ := strings.Cut(mutualTLSOf(sample(role)).Advertise, ":")

@@ -35,7 +35,7 @@ func Match(id identity.ID, f File) error {
 		want = []identity.Role{identity.Node, identity.Gateway}
 		same("region", f.Region, id.Region)
 		if f.IsGateway(id) && len(f.Globals) == 0 {
-			errs = append(errs, errors.New("the certificate is for a gateway, which reports to the global nodes, but globals is empty"))
+			errs = append(errs, errors.New("the certificate is for a gateway, which reports to the global nodes, but the key 'globals' is empty"))
 		}
 	case *Global:
 		want = []identity.Role{identity.Global}
@@ -89,7 +89,7 @@ func CheckOnHost(f File) (notes []string, err error) {
 		errs = append(errs, Match(s.ID(), f))
 		notes = append(s.Alarms(), nameNotes(s, mutualTLSOf(f))...)
 		if r != nil && len(r.Globals) > 0 && !r.IsGateway(s.ID()) && s.Holder().Host == "" { // one that has joined uses them
-			notes = append(notes, "this node is not a gateway, so it does not use globals; routers find a region through its gateways: set gateway = true on two to four of its nodes")
+			notes = append(notes, "this node is not a gateway, so it does not use the key 'globals'; routers find a region through its gateways: set gateway = true on two to four of its nodes")
 		}
 	}
 	notes = append(notes, diskNotes(f)...)

@@ -39,7 +39,7 @@ func InferRole(file string, data []byte) (Role, error) {
 	for i, role := range roles {
 		names[i] = string(role)
 	}
-	return "", fmt.Errorf("the keys in %s match several roles (%s)", file, strings.Join(names, ", "))
+	return "", fmt.Errorf("the configuration keys in %s match several roles (%s)", file, strings.Join(names, ", "))
 }
 
 // bestFitting returns the roles for which data has the fewest unknown or unreadable keys.

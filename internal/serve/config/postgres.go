@@ -4,9 +4,9 @@ import "fmt"
 
 // Postgres configures the PostgreSQL port of a region node or a router.
 type Postgres struct {
-	Listen    string `toml:"listen" doc:"host:port of the PostgreSQL port (read-only on routers), loopback unless tls is set; empty disables it"`
-	TLS       bool   `toml:"tls" doc:"require TLS; clients present a fleet certificate or the password"`
-	TokenFile string `toml:"token_file" doc:"file with the password; if empty, any local process may connect, or with tls only certificate holders"`
+	Listen    string `toml:"listen" doc:"host:port for PostgreSQL clients (read-only on routers); must be loopback unless 'tls' is true; empty disables it"`
+	TLS       bool   `toml:"tls" doc:"require TLS; clients present a fleet certificate or the password in 'token_file'"`
+	TokenFile string `toml:"token_file" doc:"file with the password; if empty, any local process may connect, but with 'tls' only clients with a fleet certificate"`
 }
 
 // ReadOnlyPostgres configures a region node's second PostgreSQL port. It differs from

@@ -28,8 +28,8 @@ type Files struct {
 // Docker configures the source of containers.
 type Docker struct {
 	Host    string `toml:"host" doc:"Docker or Podman socket, such as unix:///var/run/docker.sock; empty disables this source"`
-	Network string `toml:"network" doc:"publish containers' addresses in this network, instead of their host ports"`
-	Compose bool   `toml:"compose" doc:"also publish Compose services without a firebreak.app label"`
+	Network string `toml:"network" doc:"publish containers' addresses in this Docker network, instead of their host ports"`
+	Compose bool   `toml:"compose" doc:"also publish Compose services that have no firebreak.app label"`
 }
 
 // Agent says how to reach the local agent of Consul or Nomad.

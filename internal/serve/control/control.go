@@ -32,10 +32,10 @@ const period = time.Second
 // see Open.
 type Switches struct {
 	FreezeEgress  bool     `toml:"freeze_egress" doc:"send no replicated data to peers; they catch up afterwards"`
-	ServeLastGood bool     `toml:"serve_last_good" doc:"freeze the directory, ignoring the global nodes"`
+	ServeLastGood bool     `toml:"serve_last_good" doc:"keep the current directory (which apps run in which regions), and ignore updates from the global nodes"`
 	DenyNode      []string `toml:"deny_node" doc:"nodes to stop communicating with"`
-	DenyApp       []string `toml:"deny_app" doc:"apps to stop answering for; watchers keep their data"`
-	NoCanary      bool     `toml:"no_canary" doc:"send each change to all proxies immediately, even held and denied ones"`
+	DenyApp       []string `toml:"deny_app" doc:"apps whose lookups are refused; watchers keep the data that they have"`
+	NoCanary      bool     `toml:"no_canary" doc:"send each change to all proxies immediately, even changes that a canary hold blocks or an operator denied"`
 }
 
 // The keys of Switches that nodes and routers support.

@@ -17,9 +17,9 @@ var (
 	writableDesc = prometheus.NewDesc("firebreak_disk_writable",
 		"0 if the last test write or the last database write failed, otherwise 1. The test writes 4 KiB with fsync to the data directory every 10 s, or every 2 s while the disk has a problem.", nil, nil)
 	fsyncDesc = prometheus.NewDesc("firebreak_disk_fsync_seconds",
-		"Duration of the last test write or of a database's last fsync, whichever is longer. One that is still running counts with its time so far.", nil, nil)
+		"Duration of the last test write or of a database's last fsync, whichever is longer. A write or fsync that is still running counts with its time so far.", nil, nil)
 	crashesDesc = prometheus.NewDesc("firebreak_recent_crashes",
-		"Starts in the last ten minutes that did not follow a clean stop. The files .running and .crashes in the data directory record them.", nil, nil)
+		"Starts of this process in the last ten minutes that followed a crash or kill, not a clean stop. The files .running and .crashes in the data directory record them.", nil, nil)
 )
 
 // Describe implements [prometheus.Collector].

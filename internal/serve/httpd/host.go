@@ -20,7 +20,7 @@ func localHostOnly(next http.Handler) http.Handler {
 		}
 		if host != "" && CheckLoopback(net.JoinHostPort(trimBrackets(host), "0")) != nil {
 			http.Error(w, fmt.Sprintf("this listener requires no token, so it accepts only 127.0.0.1, [::1] and localhost as Host, not %q: "+
-				"have the proxy send one of these (http.listen accepts any Host if http.token_file is set)", r.Host), http.StatusMisdirectedRequest)
+				"have the proxy send one of those three (http.listen accepts any Host if http.token_file is set)", r.Host), http.StatusMisdirectedRequest)
 			return
 		}
 		next.ServeHTTP(w, r)

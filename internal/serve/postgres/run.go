@@ -164,7 +164,7 @@ func (s *session) reduce(ctx context.Context, sql string, out *Result) error {
 	out.warnings = all.warnings
 	st, err := translateReduce(sql, all.columns)
 	if err == nil && all.rows > reduce.MaxRows {
-		err = sqlstate.OverLimit.Errorf("%d rows are over the limit of %d", all.rows, reduce.MaxRows).WithHint("Filter or group the rows in the regions.")
+		err = sqlstate.OverLimit.Errorf("%d rows are over the limit of %d", all.rows, reduce.MaxRows).WithHint("Filter or group the rows in the query that the regions run.")
 	}
 	if err == nil {
 		err = all.finish()
@@ -190,7 +190,7 @@ func translateReduce(sql string, columns []pgvalue.Column) (*dialect.Statement, 
 		return nil, err
 	}
 	if len(statements) != 1 {
-		return nil, sqlstate.SyntaxError.Errorf("want a single SELECT from the table named rows")
+		return nil, sqlstate.SyntaxError.Errorf("want a single SELECT from the table named 'rows'")
 	}
 	columns = slices.Clone(columns)
 	for i := range columns {

@@ -59,7 +59,7 @@ func split(text string) ([][]dialect.Token, error) {
 			WithHint("Send the rows in several statements.")
 	}
 	if !utf8.ValidString(text) {
-		return nil, sqlstate.BadEncoding.Errorf("the SQL is not UTF-8").WithHint("Save the file as UTF-8, or set the terminal to it. No other client_encoding is supported.")
+		return nil, sqlstate.BadEncoding.Errorf("the SQL is not UTF-8").WithHint("Save the file as UTF-8, or set the terminal to UTF-8. No other client_encoding is supported.")
 	}
 	tokens, err := dialect.Lex(text)
 	return dialect.Split(tokens), err
