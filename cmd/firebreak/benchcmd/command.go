@@ -26,7 +26,7 @@ func Command() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.AddCommand(
-		command(offer.Publish, "Write machines on every region node in turn",
+		command(offer.Publish, "Publish test machines on every region node in turn",
 			"  firebreak bench publish --rate 50 --duration 10s",
 			`Write machines on every region node in turn, one per operation, each time with a
 new value. They are withdrawn at the end.`),
@@ -34,9 +34,9 @@ new value. They are withdrawn at the end.`),
 			"  firebreak bench query --rate 100 --duration 10s",
 			`Run a SELECT through the routers. An answer with a missing region counts as a
 failure.`),
-		command(offer.Lookup, "Look up at the routers where an app runs",
+		command(offer.Lookup, "Ask the routers where an app runs",
 			"  firebreak bench lookup --rate 1000 --duration 10s",
-			`Look up at the routers where an app runs. A partial answer counts as a failure.`),
+			`Ask the routers where an app runs. A partial answer counts as a failure.`),
 		command(offer.Watch, "Write machines and wait until a watch through a router shows them",
 			"  firebreak bench watch --rate 10 --duration 10s",
 			`Write machines as 'bench publish' does, and wait until each appears in a watch
@@ -159,9 +159,9 @@ func (f *flags) print(w io.Writer, r offer.Report) error {
 
 const reportJSON = `
 load, rate, seconds | the kind of load, its requested rate, and its duration
-sent, failed | numbers of operations
+sent, failed | how many operations were sent, and how many failed
 unsent | number of operations that did not start in time
 errors | one object for each distinct error:
   count, error |
-per_second, p50_ms, p99_ms, max_ms | present only if nothing failed
+per_second, p50_ms, p99_ms, max_ms | the achieved rate and the latencies; present only if no operation failed
 `

@@ -181,16 +181,16 @@ func (f *flags) printRestored(out io.Writer, r backup.Restored) error {
 
 const listJSON = `
 checkpoints | one object for each start of a node:
-  node, boot, bits | identify that start
+  node, boot, bits | the node's name, and two values that identify this start of the node
   first, last | the earliest and the latest time that can be restored
   damage | truncated and missing files
 `
 
 const restoredJSON = `
-fleet, cluster, node | the origin of the database
+fleet, cluster, node | the fleet, cluster and node that the database came from
 moment | time of the restored checkpoint
 last | time of the latest checkpoint
-rows, withheld | numbers of rows and of withheld records
-unread | tables that this version does not know
+rows, withheld | number of rows, and of records that were received but not applied
+unread | tables that were not read, because this Firebreak version does not know them
 unchecked | always 0
 `

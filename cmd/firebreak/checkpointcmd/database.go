@@ -83,7 +83,7 @@ func (f *flags) addDatabase(c *cobra.Command) {
 }
 
 const createJSON = `
-file, database | the new checkpoint, and its source
+file, database | paths of the new checkpoint, and of the database that it was made from
 bytes | size of the checkpoint
 `
 

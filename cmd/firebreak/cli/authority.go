@@ -139,7 +139,7 @@ Exits with 4 if the list is stored, but some process has not applied it yet.`,
 				return err
 			}
 			return printAuthorityChange(&e.printer, r, "authority %s is trusted by the %d processes that have joined",
-				"append the new ca.pem manually to the CA file of %s", "Append the new ca.pem to their CA files before 'authority use'.")
+				"append the new ca.pem manually to the CA file of %s", "Append the new ca.pem to the CA files of these clients before 'authority use'.")
 		},
 	}, &cfg)
 	c.Flags().StringVar(&cfg.Dir, "dir", "", "directory of a CA that the fleet already trusts")
@@ -178,7 +178,7 @@ has not renewed its certificate yet.`,
 				return err
 			}
 			return printAuthorityChange(&e.printer, r, "authority %s issues the certificates; %d processes have renewed",
-				"not renewed: %s", "They need this CA in their ca.pem.")
+				"not renewed: %s", "These clients need the new CA in their ca.pem.")
 		},
 	}, &cfg)
 	cmdflag.Positive(c.Flags(), &ttl, "ttl", 0, "how long certificates are valid (default: unchanged, initially 90d)")
@@ -209,7 +209,7 @@ has not applied it yet.`,
 				return err
 			}
 			return printAuthorityChange(&e.printer, r, "authority %s is removed; %d processes that have joined reject it",
-				"still trusted by %s: remove it from their ca.pem", "They need a certificate from another CA.")
+				"still trusted by %s: remove it from their ca.pem", "These clients need a certificate from a CA that is still trusted.")
 		},
 	}, &cfg)
 	c.Flags().StringVar(&cfg.Dir, "dir", "", "directory of a CA that stays trusted")
@@ -221,22 +221,22 @@ has not applied it yet.`,
 const authorityStatusJSON = `
 authorities | one object for each CA:
   fingerprint, created_unix_ms, expires_unix_ms |
-  issues | it has signed the issuing key
-  yours | your certificate is from this CA
+  issues | true if this CA signed the issuing key, with which global nodes issue certificates
+  yours | true if your certificate is from this CA
   trusted_by | number of processes that trust it
-  certificates | number of processes whose certificate is from it
+  certificates | number of processes whose certificate is from this CA
 issuing_key | fingerprint of the issuing key; empty if the fleet has none
 ttl_ms | how long issued certificates are valid
 processes | one object for each process that is not revoked:
   name, answers |
-  joined | it joined with a token
-  authority, issuing_key | where its certificate comes from
+  joined | true if the process joined with a token
+  authority, issuing_key | the CA and the issuing key that its certificate comes from
   trusts | the CAs that it trusts
 `
 
 const authorityChangeJSON = `
 authority | fingerprint of the CA
 followed | number of joined processes that have applied the change
-behind | the processes that have not applied it
-unchecked | the processes that do not report their CAs
+behind | the processes that have not applied the change
+unchecked | the processes that do not report which CAs they trust
 `

@@ -36,7 +36,7 @@ Each router has its own holds, so these commands query the routers that you
 give, and all routers that those know. docs/reference/canary.md has the rules.`,
 	}
 	deny := &cobra.Command{
-		Use: "deny REGION/WORKER", Short: "Block a held row, and send the other rows to the proxies",
+		Use: "deny REGION/WORKER", Short: "Block a held machine change, and send the other changes to the proxies",
 		Long: `Keep a held row from all proxies until it changes or is removed, at every router
 that holds it. The other rows of its app are sent to the proxies, and the alarm
 clears.`,
@@ -44,7 +44,7 @@ clears.`,
 		Example:     `  firebreak canary deny iad/iad-1`,
 	}
 	release := &cobra.Command{
-		Use: "release REGION/WORKER", Short: "Send a held row to all proxies",
+		Use: "release REGION/WORKER", Short: "Send a held machine change to all proxies",
 		Long: `Send a held row to all proxies immediately, at every router that holds it. If
 the row is bad, it can crash or hang all of them. If the proxies failed for
 another reason, you can also just wait: the hold clears automatically.
@@ -192,12 +192,12 @@ func heldNames(name func(canary.Hold) string) lookUp {
 }
 
 const canaryRoutersJSON = `
-complete | the list of routers is known, and all of them answered
+complete | true if the list of routers is known, and all of them answered
 routers | one object for each router:
   name, address |
   error | why the request failed
-  older | it runs a release without canaries
-  off | canaries are disabled by no_canary
+  older | true if the router runs an older release that has no canaries
+  off | true if the router's configuration key 'no_canary' disables canaries
   holds | a list of holds, described below
 `
 
@@ -209,21 +209,21 @@ canaries | one object for each proxy:
   connections | number of its connections
   answer_time_us | its usual response time
   answer_within_ms | its time limit for a response
-  checks | it tests its proxy before it answers
-  failure | why its check fails
+  checks | true if the proxy runs a check on each change before it answers the router
+  failure | why that check fails
 `
 
 const canaryDoneJSON = `
 A router that had the hold also has:
-done | denied or released. Its holds are then only those that the command changed, as they were before
+done | "denied" or "released". The key 'holds' then lists only the holds that the command changed, in their earlier state
 `
 
 const holdJSON = `
 A hold:
-region, worker, machine, app | identify the row
-scope | what waits: app (in this region), or machine if the row is denied. Older routers also report worker, app-everywhere and region
+region, worker, machine, app | identify the machine whose row is held back
+scope | what is held back: "app" (the app's changes in this region), or "machine" if the row is denied. Older routers also report "worker", "app-everywhere" and "region"
 proxies | the proxies that received the row
-rows | number of rows that wait
+rows | number of rows that are held back
 since_unix_ms | when the hold began
-denied | an operator has denied the row
+denied | true if an operator has blocked the row with 'canary deny'
 `

@@ -143,6 +143,6 @@ func contextRemoveCommand(e *env) *cobra.Command {
 const contextListJSON = `
 contexts | one object for each context:
   name |
-  current | commands use it by default
+  current | true if commands use this context by default
   router, node, socket, cert, key, ca | as given to 'context set'
 `

@@ -56,27 +56,27 @@ func printChange(p *printer, c history.Change) error {
 
 const eventJSON = `
 One event per line:
-number | increases, also across restarts, and may skip; each router has its own numbers
+number | the event's sequence number at this router; it increases, also across restarts, and may have gaps
 at_unix_ms, region, name, text |
 good | false for a problem
 what | the type of event:
- | alarm: an alarm is raised, changes its cause or severity, or spreads to another place; with good, it has cleared
- | action: an operator has done something; name is the process that carried it out
- | router: the router has started; without good, it could not read its history file
- | region: a region is no longer covered, or is covered again
+ | alarm: an alarm is raised, changes its cause or severity, or spreads to another place; if 'good' is true, it has cleared
+ | action: an operator has done something; 'name' is the process that carried it out
+ | router: the router has started; if 'good' is false, it could not read its history file
+ | region: a region's data has dropped out of the router's answers, or is included again
  | node: the state of a node has changed
  | app: an app has appeared in a region or left it
- | apps: ten or more apps did so within a second
-apps | for app and apps: their names, up to 1 MiB
+ | apps: ten or more apps appeared or left within a second
+apps | for the types "app" and "apps": the names of the apps, up to 1 MiB
 since_unix_ms | for an alarm: when it began. For a router: when it was last known to run, which it records every 30 s
 
 An alarm adds:
 id, kind, severity, title | as in 'firebreak status'
-where | the first 64 places
+where | the regions or processes that have the alarm, at most 64
 
 An action adds:
 who | the name in the caller's certificate; "local" on a node's unix socket, "http" on its JSON API
-verb | the action, here with the commands that cause it:
+verb | the action. Each value is listed with the commands that cause it:
  | evict: worker evict, leave
  | drain, undrain: worker or region drain and undrain
  | add, remove: region add, region remove
@@ -87,7 +87,7 @@ verb | the action, here with the commands that cause it:
  | schema: any change of a region's schema through the API
  | destroy: machine destroy with an operator's certificate; on a socket or over HTTP it counts as a daemon's write
  | forget: edge, router or global forget, leave
- | token: token create; text has the token's id, never its secret
+ | token: token create; the key 'text' has the token's id, never its secret
  | revoke: revoke, leave, token revoke, token create --replace
  | authority: authority add, use or remove
 `

@@ -120,5 +120,5 @@ results | one object for each statement:
   rows_affected |
   columns, rows | the result of RETURNING
 changed | number of rows that are new or have different values
-delayed_ms | how long the write waited for its node's write budget
+delayed_ms | how long the node delayed the write to limit its write rate
 `

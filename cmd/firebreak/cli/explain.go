@@ -103,17 +103,17 @@ func printExplanation(p *printer, a explain.Answer) error {
 }
 
 const explainJSON = `
-app, tag, service | what is explained
+app, tag, service | the app, tag and service whose traffic is explained
 router | the router that answered
-directory_age_ms | age of that router's directory
+directory_age_ms | time since a global node confirmed that router's list of apps and regions
 regions | one object for each region:
   region |
   machines, routable | number of machines, and of routable ones
-  at_least | the minimum number of machines in the region's last report
+  at_least | the region had at least this many machines when it last reported
   because, age_ms | the explanation, and the age of the region's data
 machines | machines as described below, which also have:
-  traffic | proxies list it for the service
-  because, age_ms | the reason, and how long it has applied
+  traffic | true if proxies list the machine for this service
+  because, age_ms | why the machine does or does not get traffic, and for how long
 attention | alarms, as described below
 changes | for an app without machines: its recent events, as in 'firebreak events'
 near | for an app without machines: apps with similar names

@@ -108,7 +108,7 @@ func followCommand(e *env) *cobra.Command {
 	f.StringSliceVar(&in.tables, "tables", nil,
 		"tables to copy, each NAME or NAME=NAME_IN_FIREBREAK (default: all that Corrosion replicates)")
 	f.StringArrayVar(&in.where, "where", nil, `only these rows of a table, on both sides: "TABLE: CONDITION" (repeatable)`)
-	cmdflag.Positive(f, &cfg.Every, "every", 30*time.Second, "pause between two sweeps, or two comparisons")
+	cmdflag.Positive(f, &cfg.Every, "every", 30*time.Second, "pause between two sweeps (full passes over all rows), or between two runs of --compare")
 	f.BoolVar(&in.once, "once", false, "sweep once and exit; the exit code is 1 if a difference remains")
 	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false, "with --once: let the sweep delete any number of rows, and accept an agent that has lost data")
 	f.BoolVar(&cfg.Overwrite, "overwrite", false, "with --once: also replace rows that someone else has written at the target")
@@ -116,8 +116,8 @@ func followCommand(e *env) *cobra.Command {
 	f.StringVar(&in.restore, "restore", "", "write the rows in this undo file back to the target, and exit")
 	f.BoolVar(&in.compare, "compare", false, "list the rows that differ, and write nothing")
 	f.StringSliceVar(&in.agents, "agents", nil, "with --compare: URLs of the cluster's other agents, to compare with each")
-	cmdflag.Positive(f, &cfg.Grace, "grace", 5*time.Second, "with --compare: how long a row may differ")
-	f.DurationVar(&in.period, "for", 0, "with --compare: repeat it for this long, and add up the time that rows differ")
+	cmdflag.Positive(f, &cfg.Grace, "grace", 5*time.Second, "with --compare: how long a row may differ before it is reported")
+	f.DurationVar(&in.period, "for", 0, "with --compare: keep comparing for this long, and add up the time that rows differ")
 	f.UintVar(&in.limit, "limit", 100, "with --compare: how many rows of a table to list")
 	group := &cobra.Command{Use: "follow", Short: "Keep tables in sync with Corrosion"}
 	group.AddCommand(c)
@@ -298,17 +298,17 @@ func printComparison(p *printer, c corrosion.Comparison) error {
 
 const followJSON = `
 One event per line:
-event | schema, progress, swept, changes, refused, held, problem, retry or note
+event | the type of event: schema, progress, swept, changes, refused, held, problem, retry or note
 table, text |
 
-The events swept and changes add:
+The events "swept" and "changes" add:
 rows | number of rows at the source
-written, deleted | number of rows since the last such line
+written, deleted | number of rows written and deleted since the last such event
 refused | number of rows that the target still rejects
-held | number of rows that are kept at the target
+held | number of rows that were not overwritten, because someone else wrote them at the target
 
 With --compare (with --for, ndjson prints each comparison, and json the last):
-equal | no lasting difference and no problem was found; it says nothing about not_compared
+equal | true if no lasting difference and no problem was found; data listed in 'not_compared' may still differ
 problems, not_compared | lists of:
   table, text |
   rows | present if the entry counts rows
@@ -317,9 +317,9 @@ tables | one object for each table:
   agent | present with --agents
   in_flight | number of rows that differed only briefly
   lasting | number of rows that still differ
-  differences | the oldest of the lasting ones:
+  differences | the rows that have differed for the longest time:
     key |
-    missing_in | corrosion or firebreak
+    missing_in | the side that does not have the row: "corrosion" or "firebreak"
     columns | the columns that differ
     for_ms | time since the command first saw the row differ
 `

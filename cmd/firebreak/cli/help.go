@@ -62,11 +62,11 @@ func extendHelp(root *cobra.Command) {
 const (
 	coverageJSON = `
 coverage | for each region, whether and how it answered: see docs/reference/coverage.md
-complete | nothing is missing: every region is covered, and the list of regions is current
+complete | true if nothing is missing: every region answered or has nothing to add, and the list of regions is current
 `
 	pointsJSON = `
-points | the changesets that were written, as node/boot/bits@version; 'firebreak wait' accepts them
-standing | for rows that did not change: changesets that already contained them
+points | ids of the changesets (replicated transactions) that were written, as node/boot/bits@version; pass them to 'firebreak wait'
+standing | for rows that already had these values: ids of the earlier changesets that wrote them
 `
 	silentJSON = `
 silent | the regions that did not answer:

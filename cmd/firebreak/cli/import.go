@@ -202,5 +202,5 @@ rows | number of rows that were read
 written | number of rows that are now in the table
 changed | number of written rows that are new or different
 refused | number of rejected rows
-replaced | number of rows that were followed by another with the same key
+replaced | number of rows that a later row in the file replaced, because it has the same primary key
 `

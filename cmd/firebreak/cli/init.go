@@ -93,8 +93,8 @@ func printInit(p *printer, r bootstrap.Result) error {
 }
 
 const initJSON = `
-fleet, context | their names
-context_file | path of the file with the context
+fleet, context | names of the fleet, and of the saved context for it
+context_file | path of the file that stores the context
 operator | path of the operator certificate
 authority_key | path of the CA key; absent once the key has been moved off the host
 page | URL of the router's status page

@@ -163,7 +163,7 @@ func printRoles(p *printer, roles []join.Result) error {
 		fmt.Fprintln(p.out, "  "+command)
 	}
 	if len(commands) > 0 {
-		fmt.Fprintln(p.out, "Then 'firebreak join' without a token, and with the same --dir, waits until all is ready.")
+		fmt.Fprintln(p.out, "Then run 'firebreak join' without a token, and with the same --dir, to wait until all is ready.")
 	}
 	return nil
 }
@@ -172,9 +172,9 @@ const rolesJSON = `
 roles | one object for each role on this host:
   role, fleet, region, name, address, warnings |
   config | path of its configuration file
-  changed | it got a new certificate or address; for the worker daemon, a new file
-  ready | it runs and has passed the checks. If false, no unit runs it
-  run | if it is not ready: the command that starts it
+  changed | true if the role got a new certificate or address, or the worker daemon a new configuration file
+  ready | true if the process runs and has passed the checks; false if no systemd unit runs it
+  run | if 'ready' is false: the command that starts the process
   sources | only for the worker daemon:
     name, answers |
 `

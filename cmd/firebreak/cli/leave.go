@@ -72,7 +72,7 @@ is unknown.`,
 	}, aRouter|aNode)
 	f := c.Flags()
 	f.BoolVar(&cfg.Force, "force", false,
-		"also remove the last gateway of a region, the last router or the last global node")
+		"allow removing the last gateway of a region, the last router or the last global node")
 	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false,
 		"remove the worker even if it has machines; they no longer get traffic")
 	cmdflag.Positive(f, &cfg.Wait, "wait", 0, "drain the worker, and wait at most this long for its machines to move")
@@ -154,10 +154,10 @@ const leaveJSON = `
 Without NAME:
 roles | one object for each role that has left:
   role, region, name, warnings |
-  machines | number of machines that were removed with it
+  machines | number of machines that were removed with this role
   kept | the paths that stay on the host
 
 With NAME:
-machines | number of machines that were removed with it
-ran | its process answered, and must still be stopped
+machines | number of machines that were removed with the host
+ran | true if the host's process was still running: stop it yourself
 `

@@ -179,7 +179,7 @@ func withdrawCommand(e *env) *cobra.Command {
 	})
 	c.Flags().StringVar(&why, "why", "withdrawn", "reason: withdrawn, destroyed (the id cannot be reused for 24 hours, "+
 		"or longer while a worker claims it) or failed (it never started)")
-	c.Flags().BoolVar(&missing, "missing", false, "withdraw the machines that are kept although their source no longer lists them")
+	c.Flags().BoolVar(&missing, "missing", false, "withdraw the machines that are still published although their source (such as Docker) no longer lists them")
 	cmdflag.Offer(c, "why", "withdrawn", "destroyed", "failed")
 	return c
 }
@@ -261,16 +261,16 @@ func printWritten(p *printer, w machine.Written) error {
 
 const confirmJSON = `
 machines | the worker's machines, as described below
-confirmed | their number
+confirmed | number of machines that were confirmed
 `
 
 const writtenJSON = `
-changed, unchanged | numbers of machines
-unknown | ids that this worker does not run
-ended | ids that were removed
-pending | ids that will be removed once the node has caught up
-destroyed | ids that were destroyed: stop these machines
-hidden | ids that another worker took over: stop these machines
+changed, unchanged | how many machines were changed, and how many already had these values
+unknown | ids of machines that this worker does not run
+ended | ids of machines that were removed
+pending | ids of machines that will be removed once the node has caught up with its peers
+destroyed | ids of machines that were destroyed: stop them
+hidden | ids of machines that another worker took over: stop them on this worker
 `
 
 const machineJSON = `
@@ -278,10 +278,10 @@ A machine (docs/reference/tables.md describes the values):
 worker, id, app, state, why, addresses, image, resources, metadata, health |
 services | a list of:
   name, port, protocol |
-weight, tags | repeat the values in metadata
+weight, tags | the same values as in 'metadata'
 region, epoch, grant, moved_to, health_since_unix_ms |
 current, routable, suspect, draining, contested, unconfirmed |
 why_not | the reasons why it gets no traffic
-source | the source that lists it
-result, output | the last result of its check, and what the check printed
+source | where the worker daemon found the machine, such as Docker or Consul
+result, output | the last result of its health check, and what the check printed
 `

@@ -60,7 +60,7 @@ The output says what happens next, and which command to run.`,
 		},
 	})
 	flags.register(c)
-	c.Flags().Uint64Var(&req.Above, "above", 0, "epoch of the machine's copy in another region")
+	c.Flags().Uint64Var(&req.Above, "above", 0, "for a machine from another region: its epoch (takeover count) there, as 'machine move' prints it")
 	return c
 }
 
@@ -176,24 +176,24 @@ Exit codes:
 		},
 	}, aRouter|aNode)
 	c.Flags().BoolVar(&all, "all", false,
-		"stop the machine even if it is contested; its copies may be two machines with one id")
+		"stop the machine even if several workers claim it; they may be running different machines with the same id")
 	return c
 }
 
 const takenJSON = `
 taken | one object for each machine that was taken over:
   id, epoch |
-  others | REGION/WORKER of other copies that are still shown
+  others | the workers (REGION/WORKER) on which another copy of the machine is still listed
   next | what happens next, and the next command
 `
 
 const movedJSON = `
-epoch | the value for --above of the takeover
-next | the next command
+epoch | the value to pass as --above to 'firebreak machine takeover' on the new worker
+next | the command to run next
 `
 
 const destroyJSON = `
 id |
-stops | REGION/WORKER of each copy that stops
+stops | the workers (REGION/WORKER) that are told to stop the machine
 unanswered | the regions that did not answer, in which the machine may still run
 `

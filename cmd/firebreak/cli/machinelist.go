@@ -111,6 +111,6 @@ func printMachineTable(p *printer, machines []machine.Machine) error {
 }
 
 const machineGetJSON = `
-machines | every worker's claim, as a machine that is described below
+machines | the machine as each worker that claims it has published it; the keys are described below
 story | sentences that say what happens to the machine
 `

@@ -103,8 +103,8 @@ func printVerified(p *printer, v verifyAnswer) error {
 }
 
 const verifyJSON = `
-sound | no damage was found
-rows, withheld, writers | how many of each were checked
+sound | true if no damage was found
+rows, withheld, writers | how many rows, withheld records and writers were checked
 damage | one object for each damaged row:
   lane | on a global node: the region that the row belongs to
   table, key, what |

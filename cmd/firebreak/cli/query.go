@@ -115,12 +115,12 @@ func rowTexts(rows []sqlvalue.Row) [][]string {
 
 const queryJSON = `
 columns, rows |
-satisfied | with --policy any or quorum: enough regions are covered
+satisfied | with --policy any or quorum: true if enough regions are included in the answer
 `
 
 const queryLinesJSON = `
 With ndjson, the lines are:
-columns | the first line
+columns | the first line: the column names
 region, row | one line for each row
-end | the last line, with coverage, complete and satisfied
+end | the last line, with the keys 'coverage', 'complete' and 'satisfied'
 `

@@ -139,7 +139,7 @@ Exits with 1 if the region is running or may be down only temporarily, and with
 func regionReleaseCommand(e *env) *cobra.Command {
 	var last time.Duration
 	c := withRegionChange(e, &cobra.Command{
-		Use: "release REGION", Short: "Apply the withdrawals that the brake holds back",
+		Use: "release REGION", Short: "Confirm a mass withdrawal of apps that the global nodes' brake holds back",
 		Long: `If a region withdraws most of its long-lived apps at once, the brake on the
 global nodes holds the withdrawals back. This command confirms that the apps are
 really gone. The region sends the withdrawals again within 15 seconds, and they
@@ -154,7 +154,7 @@ are applied. New withdrawals are also applied immediately, for the duration of
 			region, untilText(r.GetUntilUnixMs()), r.GetHeld())
 		return said, map[string]any{"held": r.GetHeld(), "released_until_unix_ms": r.GetUntilUnixMs()}, err
 	})
-	cmdflag.Positive(c.Flags(), &last, "for", time.Hour, "how long the brake stays off for this region")
+	cmdflag.Positive(c.Flags(), &last, "for", time.Hour, "how long the brake on mass withdrawals stays off for this region")
 	return c
 }
 
@@ -185,7 +185,7 @@ prefer the machines of other regions. The region's machines continue to run.`,
 
 const regionAddJSON = `
 region, generation |
-existed | the region already existed
+existed | true if the region already existed
 `
 
 const regionRemoveJSON = `
@@ -196,7 +196,7 @@ apps | number of apps that the directory had in the region
 const regionReleaseJSON = `
 region |
 held | number of withdrawals that the brake held back
-released_until_unix_ms | when the brake applies again
+released_until_unix_ms | when the brake starts to hold back this region's mass withdrawals again
 `
 
 const regionDrainJSON = `

@@ -181,11 +181,11 @@ region, generation |
 Without --generation:
 nodes | the nodes that would restore the checkpoint
 away | the nodes that do not answer
-moment, rows, bytes | time and size of the checkpoint
+moment, rows, bytes | the checkpoint's time, number of rows and size
 changes | one object for each table that would change:
   table |
-  lost, back | number of rows that would be lost, and restored
-  keys | keys of some lost rows
+  lost, back | how many rows would be lost, and how many would be restored
+  keys | primary keys of some of the rows that would be lost
 
 With --generation:
 begun | the nodes that restart in the new generation

@@ -25,8 +25,8 @@ like a role, write region/REGION/NAME. The host can join again with a token, so
 also revoke its token if that is still active. Its machines stay listed until
 you run 'firebreak leave NAME' or replace the host.
 
-A manually issued certificate needs that long form, or operator/NAME, or
-client/NAME for a client such as Prometheus. It is revoked by name, permanently:
+For a manually issued certificate, give the region or role too: operator/NAME,
+client/NAME (such as Prometheus), or a form above. The revocation is permanent:
 every certificate that is ever issued manually for that name is rejected.
 
 Exits with 1 if --force is needed, with 2 if NAME is ambiguous, and with 3 if
@@ -51,7 +51,7 @@ NAME is unknown.`,
 	c.Flags().BoolVar(&cfg.HandMade, "hand-made", false,
 		"for a host that has joined: also permanently revoke the manually issued certificate that it had before")
 	c.Flags().BoolVar(&cfg.Force, "force", false,
-		"also revoke the last gateway of a region, the last router or global node, yourself, or an unknown process")
+		"allow revoking a region's last gateway, the last router or global node, yourself, or an unknown process")
 	return c
 }
 
@@ -67,28 +67,28 @@ func noteRemains(p *printer, r admission.Revoked) {
 		p.note("only %s itself has stored the revocation: run the command again when another global node answers", r.Name)
 	}
 	for _, id := range r.Tokens {
-		p.note("the token that it joined with is still valid; to revoke it: firebreak token revoke %s", id)
+		p.note("the token that the host joined with is still valid; to revoke it: firebreak token revoke %s", id)
 	}
 	if len(r.Unaware) > 0 {
-		p.note("these processes have manually issued certificates, so they receive no revocations and still accept it: %s",
+		p.note("these processes have manually issued certificates, so they receive no revocations and still accept the revoked one: %s",
 			trouble.JoinNames(r.Unaware))
 	}
 	if strings.HasPrefix(r.Name, "global/") {
-		p.note("its host still has the fleet's issuing key. If the host was stolen, or its disk is not erased, " +
+		p.note("the revoked node's host still has the fleet's issuing key, which signs certificates. If the host was stolen, or its disk is not erased, " +
 			"replace the certificate authority: see 'firebreak authority --help'")
 	}
 	if r.Expected {
-		p.note("the fleet still expects it to run; to remove it: firebreak leave %s", r.Name)
+		p.note("the fleet still expects the revoked process to run; to remove it: firebreak leave %s", r.Name)
 	}
 }
 
 const revokeJSON = `
-name, identity | what was revoked
-already | it was already revoked
-hand_made | it is revoked by its name, permanently
-known | false if the fleet could not verify the spelling
-expected | it is still in the roster
-active_tokens | ids of the tokens that it joined with and that are still active
-unaware | processes that have not joined, and so still accept it
-only_itself | only the revoked global node has stored the revocation
+name, identity | the owner of the revoked certificate: its name with region or role, and its identity
+already | true if the certificate had been revoked before
+hand_made | true if every manually issued certificate for this name is now rejected, permanently
+known | false if the fleet has no record of NAME, so NAME may be misspelled
+expected | true if the process is still in the roster, the list of processes that should run
+active_tokens | ids of the tokens that the host joined with and could use to join again
+unaware | processes that still accept the certificate: they did not join with a token, so they receive no revocations
+only_itself | true if only the revoked global node has stored the revocation: repeat the command when another global node answers
 `

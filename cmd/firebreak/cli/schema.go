@@ -183,7 +183,7 @@ notes |
 
 const rolloutJSON = `
 With --regions:
-complete | the rollout has finished
+complete | true if the rollout has finished
 regions | one object for each region:
   region, steps, why |
   state | "waits", "unchanged", "in effect" or "stopped"

@@ -113,16 +113,16 @@ func printSchemaHistory(p *printer, changes []*regionpb.SchemaChange) error {
 const schemaStatusJSON = `
 nodes | one object for each node:
   region, node, tables |
-  received | a hash that is equal on nodes with the same definitions
-  effect | a hash that is equal on nodes with the same tables
-  skewed | it has pending steps, or differs from the first node of its region
+  received | a hash of the schema definitions that the node has received
+  effect | a hash of the tables that are in effect on the node
+  skewed | true if the node has pending steps, or its schema differs from the first node of its region
   pending | steps that are not applied yet:
     act, table, name, sql, rows, pause_us, due_unix_ms, why |
-  idle | parts that are defined, but not in effect:
+  idle | parts of the schema that are defined, but not in effect:
     what, table, name, why |
   hidden | the names under which the rows of dropped tables are kept
   withheld | number of withheld records
-  refused | why its schema files are not loaded
+  refused | why the node has rejected its schema files
 differences | one object for each table that differs:
   region, table, nodes |
   what | what differs, and how to resolve it

@@ -99,5 +99,5 @@ func historyPath() string {
 
 const sqlJSON = `
 columns, rows | the result of a query
-rows_affected | for a write, together with points and standing
+rows_affected | number of rows that a write affected; a write also prints 'points' and 'standing'
 `

@@ -134,7 +134,7 @@ func printCheckpoints(p *printer, all []survey.Process) error {
 		if c := s.Checkpoints; c != nil {
 			rows = append(rows, []string{
 				trouble.NodePath(s.Region, s.Name), c.To, cmp.Or(c.Survives, "?"),
-				ago(c.Complete, "none yet"), ago(c.Restored, "first drill within a day"),
+				ago(c.Complete, "none yet"), ago(c.Restored, "first test restore within a day"),
 			})
 		}
 	}
@@ -206,17 +206,17 @@ waiting | features that wait for an upgrade:
   for | the processes to upgrade
 runway | the first certificate expiry among the processes that answer and renew automatically; absent if there are none:
   ends_unix_ms, process |
-  global_down | no global node answers
+  global_down | true if no global node answers
 `
 
 const processJSON = `
 A process:
 role, region, name, address, state, version, protocol, alarms |
-answers, error | whether it answers, and why not
-ready, because | whether it is ready, and why not
+answers, error | whether the process answers; if not, the error
+ready, because | whether the process is ready; if not, the reason
 certificate_ends_unix_ms | when its certificate expires
-joined | it joined with a token
-switches | the settings of its control file:
+joined | true if the process joined with a token
+switches | the kill switches that its control file sets:
   freeze_egress, deny_node, source, error |
 
 Region nodes and global nodes add:
@@ -227,16 +227,16 @@ rows, withheld |
 gaps | number of changesets that it is missing
 checkpoints | present if it makes checkpoints:
   to, complete_unix_ms, restored_unix_ms |
-  survives | the loss that they survive: nothing, disk or host
+  survives | the largest loss that the checkpoints survive: "nothing", "disk" or "host"
 
 Region nodes add:
 generation, draining, machines, own_machines, gateway, reporter, propagation_p50_ms, propagation_p99_ms |
 root | a hash that is equal on nodes that have received the same data
 
 Global nodes add:
-lanes | its data of each region:
+lanes | the node's directory data, one object for each region:
   region, root, rows, gaps, withheld |
-regions | as for a router
+regions | the same list as routers have (below)
 
 Routers add:
 global_node, directory_age_ms, from_last_good, edges, watches |
@@ -244,5 +244,5 @@ regions | one object for each region:
   region, locality, apps, gateways, coverage |
 
 Edges add:
-map_age_ms | how long its proxy has routed by outdated data
+map_age_ms | how long the edge's proxy has been using outdated routes
 `

@@ -184,13 +184,13 @@ Exits with 3 if there is no such token.`,
 const tokenCreateJSON = `
 token | the token, with its secret
 command | the command to run on the new host
-new_region | the region was added
-replaced | number of hosts that were revoked
+new_region | true if the region was new, and was added to the fleet
+replaced | number of hosts that --replace revoked
 `
 
 const tokenJSON = `
 id, role, region, uses, created_unix_ms, expires_unix_ms, created_by |
-name | the only name that may join; empty for any
+name | the only host name that may join with the token; empty for any
 state | active, expired, used or revoked
-max_uses | 0 for no limit
+max_uses | how many hosts may join with the token; 0 for no limit
 `

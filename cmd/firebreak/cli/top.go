@@ -42,5 +42,5 @@ The same document as a router's GET /api/v1/fleet, which docs/reference/http.md 
 fleet, at_unix_ms |
 router | the router that answered
 regions, nodes, edges | their state and figures
-alarms, runway | as attention and runway of 'firebreak status'
+alarms, runway | the same as the keys 'attention' and 'runway' of 'firebreak status'
 `

@@ -75,21 +75,21 @@ func troubleText(t trouble.Trouble, indent string) []string {
 const alarmJSON = `
 An alarm:
 id | stays the same while the alarm lasts, even if it gets worse
-kind, cause | see docs/reference/alarms.md. Kinds are stable; cause is empty for an alarm from another release
+kind, cause | see docs/reference/alarms.md. The values of 'kind' are stable; 'cause' is empty for an alarm from another release
 severity | critical: traffic or data is affected. warning: the next failure will do more damage. notice: it can wait
-where | the places: "region NAME", REGION/NODE, or the name of another process
-role, region | of the first place
-since_unix_ms, age_ms | when it began, or was first seen
-stale | its process does not answer, and had this alarm when it last did
-title, text, args | the heading, what is wrong, and the values in both
+where | the places that have the alarm: "region NAME", REGION/NODE, or the name of another process
+role, region | role and region of the first entry in 'where'
+since_unix_ms, age_ms | when the alarm began or was first seen, and how long ago
+stale | true if the process no longer answers, and the alarm is from its last answer
+title, text, args | the heading, the description of the problem, and the values that were filled into them
 steps | how to fix it:
   text |
-  command | a list of words; run it with FIREBREAK_ROUTER set, or on host. It never has a flag that skips a safety check
+  command | the command as a list of arguments. Run it where 'host' says, or else with $FIREBREAK_ROUTER set. It never has a flag that skips a safety check
   host | the process on whose host to run the command
-  destroys | the step cannot be undone
+  destroys | true if the step cannot be undone
 effects | the alarms that this one causes, at most 50
-follows | in an effect: the id of the alarm that causes it
-what | text and steps as one paragraph
+follows | in an entry of 'effects': the id of the alarm that causes it
+what | 'text' and 'steps' as one paragraph
 commands | the commands that destroy nothing, as shell lines
-danger | the last part of what, with the destructive commands
+danger | the end of the paragraph in 'what': the steps that cannot be undone
 `

@@ -125,7 +125,7 @@ func parsePoint(s string) (*clusterpb.Point, error) {
 }
 
 const waitJSON = `
-reached | all writes have arrived
+reached | true if all writes have arrived
 lacks | the missing writes:
   node, point, reason |
 `

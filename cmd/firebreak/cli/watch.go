@@ -26,7 +26,7 @@ func watchCommand(e *env) *cobra.Command {
 		Use:   "watch APP | watch SELECT",
 		Short: "Follow an app's machines, or a SELECT on one node",
 		Long: `Follow the machines of an app across regions, until you interrupt it. If the
-router fails, the watch continues at the same position with another router.
+router fails, the watch continues where it left off, with another router.
 
 An argument that contains white space is a SELECT: one region node (--node or
 --socket) sends the current rows, and then their changes. If the connection is
@@ -123,16 +123,16 @@ func printAppEvent(p *printer, ev watch.Event, uncovered map[string]bool) error 
 
 const watchAppJSON = `
 One event per line. For an app:
-event | the type of event, here with its other keys:
+event | the type of event. Each type is listed with the keys that it has:
  | machine (region, machine): a machine exists, or has changed
  | gone (region, worker, id, ended): a machine no longer belongs to the app
- | reset (region): all machines of the region follow again, up to synced
+ | reset (region): all machines of the region are sent again, followed by "synced"
  | synced (region): all machines of the region were sent
- | status (region, coverage): how the region is covered from now on
+ | status (region, coverage): the region's coverage (whether and how it answers) has changed
  | list (complete): whether the list of regions is current
- | app_synced (complete, coverage): every region is covered, or marked as not covered
+ | app_synced (complete, coverage): every region's machines were sent, or the region is marked as not covered
 app, region, worker, id, complete |
 machine | a machine, as described below
-ended | its owner has removed the machine
+ended | true if the machine's worker has removed it
 coverage | see docs/reference/coverage.md
 `

@@ -40,13 +40,13 @@ func queryEventText(ev query.Event) string {
 
 const watchSelectJSON = `
 For a SELECT:
-event | the type of event, here with its other keys:
+event | the type of event. Each type is listed with the keys that it has:
  | opened (id, columns): the watch begins
  | row (row_id, cells): a current row
  | synced (change): all current rows were sent
  | insert, update, delete (change, row_id, cells)
- | resync (reason): all rows follow again
+ | resync (reason): all rows are sent again
 id, columns, cells, reason |
-row_id | stays the same for a row
-change | increases, and may skip
+row_id | identifies a row across events
+change | sequence number of the change; it increases, and may have gaps
 `

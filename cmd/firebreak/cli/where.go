@@ -117,7 +117,7 @@ const whereJSON = `
 app |
 regions | the regions that run it, the nearest first:
   region, locality |
-  class | the size class of its number of machines
+  class | a rough measure of the app's number of machines in the region; see 'at_least'
   at_least | the region has at least this many machines
-directory_age_ms | age of the router's directory
+directory_age_ms | time since a global node confirmed the router's list of apps and regions
 `

@@ -154,14 +154,14 @@ const withheldRecordJSON = `
 A record:
 node, table, key, hash, detail, since_unix_ms, bytes |
 lane | on a global node: the region that the record belongs to
-point | the changeset that contained it
+point | id of the changeset that contained the record
 reason | schema, constraint, clock, panic, crash or owner: see docs/reference/replication.md
-stub | its content was discarded
+stub | true if the record's content was discarded
 `
 
 const withheldShowJSON = `
 A record as described below, which also has:
-deleted | the record deletes its row
+deleted | true if the record deletes its row
 cells | its values by column
 `
 

@@ -113,12 +113,12 @@ func remainingPrinter(p *printer) func(worker.Remaining) error {
 }
 
 const evictJSON = `
-worker, boot | the evicted worker, and the number of its last start
-machines | number of machines that were removed with it
+worker, boot | the evicted worker, and the start counter of its node
+machines | number of machines that were removed with the worker
 `
 
 const drainJSON = `
 worker, draining |
-machines | number of machines that are still on it
-apps | that number for each app
+machines | number of machines that are still on the worker
+apps | number of remaining machines for each app
 `

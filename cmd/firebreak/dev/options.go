@@ -57,7 +57,7 @@ func (f *flags) register(set *pflag.FlagSet) {
 	set.BoolVar(&f.resume, "resume", false, "continue with the data of the last run instead of deleting it")
 	set.BoolVar(&f.processes, "processes", false, "run each node as a separate process")
 	set.StringVar(&f.brakes, "brakes", "observe",
-		"mode of the brake on mass withdrawals: observe or enforce; it counts apps that ran for a minute (a day with --processes)")
+		"mode of the brake on mass withdrawals: observe or enforce; the brake counts only apps that have run for a minute (a day with --processes)")
 	set.StringVar(&f.traffic, "traffic", "20/s", "rate of simulated machine changes, as N/s, or off")
 	set.StringVar(&f.requestRate, "requests", defaultRequests,
 		"rate of HTTP requests through the edges, as N/s, or off; --trace changes the default to off")

@@ -57,7 +57,7 @@ var sourceFlags = []string{"files", "docker", "consul", "nomad"}
 func (j *joinFlags) refuseSources(c *cobra.Command) error {
 	for _, name := range sourceFlags {
 		if dir := cmp.Or(j.Dir, host.StateDir); c.Flags().Changed(name) {
-			return fmt.Errorf("the worker daemon runs as a separate process, so that the node gets no access to a source. "+
+			return fmt.Errorf("the worker daemon runs as a separate process, so that the node gets no access to sources such as Docker. "+
 				"Omit --%s. Once the node has joined, run '%s', and then '%s' with the same directory", name,
 				fleet.Command("join", "--"+name, "--dir", dir),
 				fleet.Command("run", "--role", "worker", "-c", filepath.Join(dir, "worker.toml")))

@@ -119,9 +119,9 @@ other code, the supervisor should restart the process:
 	cmdflag.OptionalRole(c, &role)
 	joining.add(c)
 	c.Flags().StringVarP(&file, "config", "c", "", "the role's configuration file")
-	c.Flags().BoolVar(&shortLived, "short-lived", false, "for an edge: the same as short_lived = true in its file")
+	c.Flags().BoolVar(&shortLived, "short-lived", false, "for an edge: the same as 'short_lived = true' in its configuration file")
 	c.Flags().IntVar(&links, linksFlag, noLinks, "file descriptor of the socket on which dev sends simulated network faults")
-	c.Flags().StringVar(&bug, bugFlag, "", "file: while it exists, a region node crashes at rows that dev has poisoned")
+	c.Flags().StringVar(&bug, bugFlag, "", "for 'firebreak dev': while this file exists, a region node crashes on the bad rows that dev injects")
 	for _, flag := range []string{linksFlag, bugFlag} {
 		if err := c.Flags().MarkHidden(flag); err != nil {
 			panic(err) // only for a flag that was not registered above

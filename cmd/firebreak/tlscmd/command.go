@@ -83,7 +83,7 @@ OUT/region.key, as in the example configuration.`,
 		"DNS name or IP address at which ordinary TLS clients connect (repeatable)")
 	cmdflag.Positive(fl, &f.ttl, "ttl", 90*24*time.Hour, "how long the certificate is valid")
 	fl.StringVar(&f.out, "out", ".", "directory for the files")
-	fl.StringVar(&f.file, "file", "", "name of the files without .pem and .key; empty means --name")
+	fl.StringVar(&f.file, "file", "", "base name of the .pem and .key files (default: the value of --name)")
 	cmdflag.Require(c, "dir", "role", "name")
 	roles := make([]string, 0, 6)
 	for r := identity.Node; r <= identity.Client; r++ {

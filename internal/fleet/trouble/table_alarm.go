@@ -85,7 +85,7 @@ var nodeRows = []Row{
 	},
 	{
 		Cause: CheckpointUnread, Kind: Copies, Severity: Warning, Title: "Checkpoints not verified",
-		Text:  []string{"The node verifies its checkpoints with regular test restores, but has been unable to read one since {detail}."},
+		Text:  []string{"The node verifies its checkpoints with regular test restores, but has been unable to read a checkpoint since {detail}."},
 		Steps: []Step{{Text: "Check that the node can read the checkpoint storage {storage}, and has disk space for a second database."}},
 	},
 	{
@@ -103,7 +103,7 @@ var nodeRows = []Row{
 		Text: []string{"Node {region}/{worker} has not answered since this node started, so this node may be missing some of its rows.", "Routers treat this node's answers as stale."},
 		Steps: []Step{
 			{Text: "Start {region}/{worker}."},
-			{Text: "If its host is permanently gone", Command: firebreak("worker", "evict", "{region}/{worker}"), Destroys: true},
+			{Text: "If the missing node's host is permanently gone", Command: firebreak("worker", "evict", "{region}/{worker}"), Destroys: true},
 		},
 		Subject:     []string{"region", "worker"},
 		FollowsNear: []Kind{Reseed, NodeSilent, Alone, NodeUnreachable},
@@ -111,18 +111,18 @@ var nodeRows = []Row{
 	{
 		Cause: RecordsWithheld, Kind: Withheld, Severity: Warning, Alert: "FirebreakRecordsWithheld", Title: "Records withheld",
 		Text:  []string{"The node is withholding {records}: received from peers, but not visible to queries."},
-		Steps: []Step{{Text: "To see which, and why", Command: firebreak("withheld", "list"), Host: "{place}"}},
+		Steps: []Step{{Text: "To see which records are withheld, and why", Command: firebreak("withheld", "list"), Host: "{place}"}},
 	},
 	{
 		Cause: WithheldFull, Kind: Withheld, Severity: Critical, Alert: "FirebreakRecordsWithheld", Title: "Too many records withheld",
 		Text:    []string{"The node has reached its limit of withheld records from {region}/{worker}, and accepts no more changes from that node."},
-		Steps:   []Step{{Text: "Release or discard some of them. To list them", Command: firebreak("withheld", "list"), Host: "{place}"}},
+		Steps:   []Step{{Text: "Release or discard some of the withheld records. To list them", Command: firebreak("withheld", "list"), Host: "{place}"}},
 		Subject: []string{"region", "worker"},
 	},
 	{
 		Cause: SwitchesOn, Kind: Switches, Severity: Warning, Title: "Kill switch on",
 		Text:  []string{"These kill switches are on in {file}: {switches}."},
-		Steps: []Step{{Text: "Remove them from the file when they are no longer needed."}},
+		Steps: []Step{{Text: "Remove the kill switches from the file when they are no longer needed."}},
 	},
 	{
 		Cause: ControlInvalid, Kind: Switches, Severity: Warning, Title: "Invalid control file",
@@ -139,7 +139,7 @@ var nodeRows = []Row{
 	{
 		Cause: GlobalMetNoPeer, Kind: Alone, Severity: Warning, Alert: "FirebreakNodeAlone", Title: "Global node isolated",
 		Text:        []string{"The global node has not reached any other global node since it started.", "It answers from its own disk, which may be out of date."},
-		Steps:       []Step{{Text: "Start the other global nodes. If they are running, check 'seeds' in the configuration file, and that UDP traffic passes between their hosts."}},
+		Steps:       []Step{{Text: "Start the other global nodes. If they are running, check the key 'seeds' in the configuration file, and that UDP traffic passes between their hosts."}},
 		FollowsNear: []Kind{NodeSilent},
 	},
 }
@@ -152,7 +152,7 @@ const (
 	ReseedMissed    Cause = "reseed-missed"
 )
 
-const keepsOldView = "Until then, other regions use their last known state of this region."
+const keepsOldView = "Until the reseed has finished, other regions use their last known state of this region."
 
 var writeGeneration = Step{Text: `Write generation = "{generation}" into the configuration file of each node of {region}, and reload the node (systemctl reload firebreak-region).`}
 
@@ -161,7 +161,7 @@ var writeGeneration = Step{Text: `Write generation = "{generation}" into the con
 var reseedRows = []Row{
 	{
 		Cause: ReseedSettling, Kind: Reseed, Severity: Warning, Title: "Reseed waiting for workers",
-		Text: []string{"Region {region} was reseeded, and is waiting for these workers to list their machines.", keepsOldView},
+		Text: []string{"Region {region} was reseeded, and is waiting for the workers named in this alarm to list their machines.", keepsOldView},
 		Steps: []Step{
 			{Text: "A worker daemon sends its list automatically. On a worker without a daemon, check that the restored machines are still running, and confirm them", Command: firebreak("machine", "confirm"), Host: "{place}"},
 			writeGeneration,
@@ -186,7 +186,7 @@ var reseedRows = []Row{
 		Cause: ReseedMissed, Kind: Reseed, Severity: Critical, Title: "Missed a reseed",
 		Text: []string{"Region {region} was reseeded without this node.", "Its database belongs to the old generation {generation}, so its peers reject it."},
 		Steps: []Step{
-			{Text: "To restart it with an empty database and fetch the data from its peers", Command: firebreak("region", "reseed", "{region}", "--join", "{address}"), Destroys: true},
+			{Text: "To restart the node with an empty database and fetch the data from its peers", Command: firebreak("region", "reseed", "{region}", "--join", "{address}"), Destroys: true},
 		},
 		Subject: []string{"region", "generation"},
 	},

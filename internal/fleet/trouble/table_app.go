@@ -12,7 +12,7 @@ const (
 	AppLacksService   Cause = "app-lacks-service"
 )
 
-var listHolds = []Step{{Text: "To see the holds", Command: firebreak("canary", "list")}}
+var listHolds = []Step{{Text: "To see the changes that are held back", Command: firebreak("canary", "list")}}
 
 var appRows = []Row{
 	{
@@ -28,7 +28,7 @@ var appRows = []Row{
 	{
 		Cause: AppRowsWithheld, Kind: Withheld, Severity: Warning, Alert: "FirebreakRecordsWithheld", Title: "Records withheld",
 		Text:  []string{"The region is withholding records ({count}): it received them, but queries do not show them."},
-		Steps: []Step{{Text: "To see which, and why", Command: firebreak("withheld", "list")}},
+		Steps: []Step{{Text: "To see which records are withheld, and why", Command: firebreak("withheld", "list")}},
 	},
 	{
 		Cause: AppChangesWait, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
@@ -55,7 +55,7 @@ var appRows = []Row{
 		Text: []string{"No ready machine has the service {service}, so proxies that need it respond with 503."},
 		Steps: []Step{
 			{Text: "Publish the machines with that service."},
-			{Text: "Or check the service {other}, which the machines do have", Command: firebreak("explain", "{app}", "--service", "{other}")},
+			{Text: "Or, if you meant the service {other}, which the machines do have", Command: firebreak("explain", "{app}", "--service", "{other}")},
 		},
 	},
 }

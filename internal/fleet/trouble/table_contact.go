@@ -44,7 +44,7 @@ const (
 // downText says what the loss of a process hurts. Of the arguments worker, global, router and edge,
 // one has the name of the process.
 var downText = []string{
-	"The machines of worker {worker} get traffic only if no other machine can take it.",
+	"The machines of worker {worker} get traffic only if no other machine is available.",
 	"Global node {global} is not receiving reports from regions or serving routers.",
 	"Edges that used router {router} switch to another router, if they know one.",
 }
@@ -54,7 +54,7 @@ var leaveStep = Step{Text: "If the process is permanently gone", Command: firebr
 var takeOutSteps = []Step{
 	leaveStep,
 	{Text: "If its host is permanently gone", Command: firebreak("worker", "evict", "{evict}", "--node", "{node?}", "--socket", "{socket?}"), Destroys: true},
-	{Text: "If it never joined the other global nodes", Command: firebreak("global", "forget", "{unlisted}"), Destroys: true},
+	{Text: "If this global node never joined the other global nodes", Command: firebreak("global", "forget", "{unlisted}"), Destroys: true},
 	{Text: "If the process is permanently gone, remove {configured} from the configuration of {observer}."},
 	{Text: "If the process is permanently gone", Command: firebreak("router", "forget", "{forget}"), Destroys: true},
 }
@@ -85,7 +85,7 @@ var contactRows = []Row{
 	{
 		Cause: NodesDown, Kind: NodeSilent, Severity: Warning, Alert: "FirebreakNodeDown", Title: "Several nodes down",
 		Text: []string{
-			"{down} of {all} nodes are {state}.", "Their machines in {region} get traffic only if no other machine can take it.",
+			"{down} of {all} nodes are {state}.", "Their machines in {region} get traffic only if no other machine is available.",
 			"No gateway of {stale} is caught up, so answers about the region are marked as stale.",
 		},
 		Steps:       []Step{{Text: "Start the nodes. If they are running, check the network between their hosts."}},
@@ -97,12 +97,12 @@ var contactRows = []Row{
 			"No global node answers {observer}.", "Routers and edges continue with their last known data.",
 			"An app that is new in a region cannot be found from other regions, and all answers are marked as incomplete.",
 		},
-		Steps: []Step{{Text: "Start a global node. If they are running, check the network from {observer} to them."}},
+		Steps: []Step{{Text: "Start a global node. If the global nodes are running, check the network from {observer} to them."}},
 	},
 	{
 		Cause: NodeNotReached, Kind: NodeUnreachable, Severity: Warning, Alert: "FirebreakNodeUnreachable", Title: "Running but unreachable",
 		Text:        []string{"The process is running, but {observer} cannot reach it at {address}.", "Last error: {error}."},
-		Steps:       []Step{{Text: "Open that TCP port in the firewall. If the host has a new address, correct the grpc addresses in the configuration."}},
+		Steps:       []Step{{Text: "Open the process's TCP port in the firewall. If the host has a new address, correct its gRPC address in the configuration."}},
 		FollowsHere: []Kind{Certificate, Flapping},
 	},
 	{
@@ -137,8 +137,8 @@ var contactRows = []Row{
 	},
 	{
 		Cause: NoGlobal, Kind: GlobalSilent, Severity: Critical, Alert: "FirebreakDirectoryOld", Title: "Router has no global node",
-		Text:        []string{"No global node confirms the router's list of regions.", "Until one does, all answers are marked as incomplete, and apps that are new in a region are not found."},
-		Steps:       []Step{{Text: "Check 'globals' in the router's configuration file, and the network to those nodes."}},
+		Text:        []string{"No global node confirms the router's list of regions.", "Until a global node confirms the list, all answers are marked as incomplete, and apps that are new in a region are not found."},
+		Steps:       []Step{{Text: "Check the key 'globals' in the router's configuration file, and the network to those nodes."}},
 		FollowsHere: []Kind{Certificate, Switches},
 	},
 	{
@@ -154,7 +154,7 @@ var contactRows = []Row{
 	{
 		Cause: ProxyGone, Kind: EdgeSilent, Severity: Warning, Title: "Proxy disconnected unexpectedly",
 		Text:        []string{"The proxy has crashed, is hung, or is cut off from the network.", "It is registered as short-lived, so this alarm clears ten minutes after it was last seen."},
-		Steps:       []Step{leaveStep, {Text: "To remove it from the roster now", Command: firebreak("edge", "forget", "{edge}"), Destroys: true}},
+		Steps:       []Step{leaveStep, {Text: "To stop expecting this proxy, and clear the alarm now", Command: firebreak("edge", "forget", "{edge}"), Destroys: true}},
 		FollowsHere: []Kind{Certificate, Restarts},
 	},
 	{

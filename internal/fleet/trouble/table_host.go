@@ -26,11 +26,11 @@ const (
 // renewSteps have the arguments of expiryArgs and addRejoinArgs. A command that finds the authority
 // of its own certificate has "own" and "dir".
 var renewSteps = []Step{
-	{Text: "Renew {file} on the host that has the CA key, and copy the new certificate and key back; the process needs no restart. To see how", Command: firebreak("tls", "renew", "--help")},
+	{Text: "Renew {file} on the host that has the CA key, and copy the new certificate and its private key back; the process needs no restart. To see how", Command: firebreak("tls", "renew", "--help")},
 	{Text: "Renew the certificate", Command: firebreak("tls", "renew", "{own}", "--dir", "{dir}")},
 	{Text: "This is the certificate of the CA {issuer}. Put the CA's new certificate into {issuer_file} on every host. If the CA has a new key, also reissue all certificates."},
 	{Text: "This is the CA certificate {authority}. Replace the fleet's certificate authority. To see how", Command: firebreak("authority", "--help")},
-	{Text: "Start {global}: a global node replaces its expired certificate itself. If its log says that it cannot, it must join again."},
+	{Text: "Start {global}: a global node replaces its expired certificate itself. If its log says that the replacement failed, the node must join again."},
 	{Text: "Create a join token for {group}", Command: firebreak("token", "create", "--region", "{token_region?}", "--role", "{token_role?}")},
 	{Text: "On the process's host, run the join command of a new token. This replaces {issued}; the process keeps its name and data."},
 }
@@ -72,7 +72,7 @@ var hostRows = []Row{
 	},
 	{
 		Cause: CertificateEarly, Kind: Certificate, Severity: Critical, Title: "Certificate not valid yet",
-		Text:        []string{"The certificate in {file} is valid from {date}, but the host's clock shows an earlier time.", "Until then, other processes may reject it."},
+		Text:        []string{"The certificate in {file} is valid from {date}, but the host's clock shows an earlier time.", "Until that date, other processes may reject the certificate."},
 		Steps:       []Step{{Text: "Correct the host's clock, or reissue the certificate."}},
 		FollowsHere: []Kind{Clock},
 	},
@@ -89,6 +89,6 @@ var hostRows = []Row{
 	{
 		Cause: Crashes, Kind: Restarts, Severity: Warning, Alert: "FirebreakNodeRestarts", Title: "Process keeps crashing",
 		Text:  []string{"The process crashed or was killed {count} times in ten minutes."},
-		Steps: []Step{{Text: "Check its log: the cause is in the lines before each start."}},
+		Steps: []Step{{Text: "Check the process's log: the cause is in the lines before each start."}},
 	},
 }

@@ -36,11 +36,11 @@ var (
 		{Text: "Have the worker daemon send its full list of machines."},
 		{Text: "Or, if all machines that the node lists for the worker are still running, confirm them", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
 	}
-	withdrawCopy = Step{Text: "Stop the copy on {worker}, and withdraw it", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{region}/{worker}", Destroys: true}
+	withdrawCopy = Step{Text: "Stop the machine on worker {worker}, and withdraw it there", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{region}/{worker}", Destroys: true}
 	evictSilent  = Step{Text: "Worker {silent} does not answer. If its host is permanently gone", Command: firebreak("worker", "evict", "{region}/{silent}"), Destroys: true}
 )
 
-const listIsOld = "Until the node accepts a list, the region's view of this worker may be out of date."
+const listIsOld = "Until the node accepts a full machine list, the region's view of this worker may be out of date."
 
 var machineRows = []Row{
 	{
@@ -72,8 +72,8 @@ var machineRows = []Row{
 		Cause: MachineContested, Kind: Contested, Severity: Warning, Alert: "FirebreakMachinesContested", Title: "Machine runs twice",
 		Text: []string{`Machine "{machine}" is running on several workers at once: {workers}.`},
 		Steps: []Step{
-			{Text: "To keep the copy on {worker}, and have the others stopped", Command: firebreak("machine", "takeover", "{machine}"), Host: "{region}/{worker}", Destroys: true},
-			{Text: "To keep the copy on {other} instead", Command: firebreak("machine", "takeover", "{machine}"), Host: "{region}/{other}", Destroys: true},
+			{Text: "To keep the machine on {worker}, and have its other copies stopped", Command: firebreak("machine", "takeover", "{machine}"), Host: "{region}/{worker}", Destroys: true},
+			{Text: "To keep the machine on {other} instead", Command: firebreak("machine", "takeover", "{machine}"), Host: "{region}/{other}", Destroys: true},
 			evictSilent,
 		},
 		Subject: []string{"region", "machine"},
@@ -82,8 +82,8 @@ var machineRows = []Row{
 		Cause: MachineInRegions, Kind: Contested, Severity: Warning, Alert: "FirebreakMachinesInSeveralRegions", Title: "Machine runs in several regions",
 		Text: []string{`Machine "{machine}" is running in several regions at once, on {workers}.`},
 		Steps: []Step{
-			{Text: "Keep one copy. To remove the copy on {worker}, stop it and withdraw it", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{worker}", Destroys: true},
-			{Text: "To remove the copy on {other} instead, stop it and withdraw it", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{other}", Destroys: true},
+			{Text: "Keep the machine in one region only. To remove it from {worker}, stop it there and withdraw it", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{worker}", Destroys: true},
+			{Text: "To remove the machine from {other} instead, stop it there and withdraw it", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{other}", Destroys: true},
 		},
 		Subject: []string{"machine"},
 	},
@@ -91,8 +91,8 @@ var machineRows = []Row{
 		Cause: MoveUnfinished, Kind: Contested, Severity: Warning, Title: "Move not finished",
 		Text: []string{`Machine "{machine}" began to move from worker {worker} to {to} over 10 minutes ago, but its old copy is still running.`},
 		Steps: []Step{
-			{Text: "Check whether the new copy is running", Command: firebreak("machine", "get", "{machine}")},
-			{Text: "If it is, stop the old copy and withdraw it", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{region}/{worker}", Destroys: true},
+			{Text: "Check whether the machine is running on its new worker", Command: firebreak("machine", "get", "{machine}")},
+			{Text: "If the machine is running on {to}, stop its old copy on {worker} and withdraw that copy", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{region}/{worker}", Destroys: true},
 			{Text: "To cancel the move instead", Command: firebreak("machine", "takeover", "{machine}"), Host: "{region}/{worker}", Destroys: true},
 		},
 		Subject: []string{"region", "machine", "worker"},
@@ -111,13 +111,13 @@ var machineRows = []Row{
 	},
 	{
 		Cause: MoreCopies, Kind: Contested, Severity: Warning, Alert: "FirebreakMachinesContested", Title: "More machines run twice",
-		Text:    []string{"More machines in region {region} run twice than are listed here ({count} more)."},
-		Steps:   []Step{{Text: "To see all of them, each marked as contested or taken over", Command: firebreak("machine", "list"), Host: "{place}"}},
+		Text:    []string{"Further machines in region {region} ({count}) are each running on several workers, and are not listed here."},
+		Steps:   []Step{{Text: "To see all such machines, each marked as contested or taken over", Command: firebreak("machine", "list"), Host: "{place}"}},
 		Subject: []string{"region"},
 	},
 	{
 		Cause: MoreInRegions, Kind: Contested, Severity: Warning, Alert: "FirebreakMachinesInSeveralRegions", Title: "More machines run in several regions",
-		Text:  []string{"More machines run in several regions than are listed here ({count} more)."},
+		Text:  []string{"Further machines ({count}) are each running in several regions, and are not listed here."},
 		Steps: []Step{{Text: "Fix the listed alarms first; the remaining ones then appear."}},
 	},
 	{
@@ -139,14 +139,14 @@ var machineRows = []Row{
 		Text: []string{"The node rejected the last full machine list from worker {worker}, because it would remove {count} of the worker's {total} machines.", listIsOld},
 		Steps: []Step{
 			{Text: "If the machines are really gone, send the list again. The error returned to the sender says how to allow the removal."},
-			{Text: "If they are still running, fix the program that sent the list, and confirm them", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
+			{Text: "If the machines are still running, fix the program that sent the list, and confirm them", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
 		},
 	},
 	{
 		Cause: ListLacksAddresses, Kind: List, Severity: Warning, Title: "Machine list rejected",
 		Text: []string{"The node rejected the last full machine list from worker {worker}, because the list has no address for {machines}, which would then get no traffic.", listIsOld},
 		Steps: []Step{
-			{Text: "Send the list again with the addresses."},
+			{Text: "Send the machine list again with the addresses."},
 			confirmSteps[1],
 		},
 	},
@@ -157,10 +157,10 @@ var machineRows = []Row{
 	},
 	{
 		Cause: MachinesEnded, Kind: Ended, Severity: Critical, Alert: "FirebreakMachinesEnded", Title: "Many machines removed at once",
-		Text: []string{"On {date}, {call} removed {count} of the {total} machines of worker {worker}.", "They get no traffic."},
+		Text: []string{"On {date}, {call} removed {count} of the {total} machines of worker {worker}.", "The removed machines get no traffic."},
 		Steps: []Step{
-			{Text: "If they are still running, have the worker daemon list them again."},
-			{Text: "Or publish them again from the saved list in {file}", Command: firebreak("machine", "publish", "-f", "{file}"), Host: "{region}/{worker}"},
+			{Text: "If the machines are still running, have the worker daemon list them again."},
+			{Text: "Or publish the machines again from the saved list in {file}", Command: firebreak("machine", "publish", "-f", "{file}"), Host: "{region}/{worker}"},
 			{Text: "If the removal was intended, confirm it", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
 		},
 	},

@@ -32,7 +32,7 @@ const (
 
 var (
 	restartProxies = Step{Text: "Restart proxies that crashed or hung, and fix or withdraw any bad machine. The router retries automatically."}
-	nameApps       = []Step{{Text: "In the configuration files of these edges, list the apps by name."}}
+	nameApps       = []Step{{Text: "In the configuration files of the affected edges, list the apps by name in the key 'apps'."}}
 )
 
 var proxyRows = []Row{
@@ -72,7 +72,7 @@ var proxyRows = []Row{
 	{
 		Cause: TemplateWaits, Kind: Template, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Template waiting for a region",
 		Text:    []string{"Template {template} cannot update {file}: {detail}.", "The proxy keeps its last known machines."},
-		Steps:   []Step{{Text: "Bring the region back. To continue with partial data instead, set partial = true."}},
+		Steps:   []Step{{Text: "Bring the region back. To continue with partial data instead, set 'partial = true' in the edge's configuration file."}},
 		Subject: []string{"file"},
 	},
 	{
@@ -96,12 +96,12 @@ var proxyRows = []Row{
 	{
 		Cause: XDSWaits, Kind: XDS, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Proxy waiting for a region",
 		Text:    []string{"xDS client {client} receives no list of clusters, and keeps its previous list: {detail}."},
-		Steps:   []Step{{Text: "Bring the region back. To continue without it instead, set partial = true."}},
+		Steps:   []Step{{Text: "Bring the region back. To continue without it instead, set 'partial = true' in the edge's configuration file."}},
 		Subject: []string{"client"},
 	},
 	{
 		Cause: EdgeHasNoRouter, Kind: NodeSilent, Severity: Critical, Title: "No router answers",
 		Text:  []string{"No router answers the edge, so the proxy keeps its last known machines: {detail}."},
-		Steps: []Step{{Text: "Start a router. If routers are running, check 'routers' in the edge's configuration file, the edge's certificate, and the network."}},
+		Steps: []Step{{Text: "Start a router. If routers are running, check the key 'routers' in the edge's configuration file, the edge's certificate, and the network."}},
 	},
 }

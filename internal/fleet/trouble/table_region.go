@@ -26,7 +26,7 @@ const (
 func outageRow(cause Cause, kind Kind, title, first string, steps ...Step) Row {
 	return Row{
 		Cause: cause, Kind: kind, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: title, Steps: steps,
-		Text: []string{first, "Apps that run only there: {apps}.", "Edges continue with the region's last known machines ({machines}).", "Not affected: {others}."},
+		Text: []string{first, "Apps that run only in this region: {apps}.", "Edges continue with the region's last known machines ({machines}).", "Not affected: {others}."},
 	}
 }
 
@@ -39,7 +39,7 @@ var regionRows = []Row{
 	outageRow(RegionDown, RegionSilent, "Region down", "No node of region {region} is running: all its hosts refuse connections.",
 		Step{Text: "Start the region's nodes: {nodes}."}, removeStep),
 	outageRow(RegionQuiet, RegionSilent, "Region not answering", "No node of region {region} answers {observer}.",
-		Step{Text: "Start the region's nodes: {nodes}."}, Step{Text: "If its nodes are running, check the network to them."}, removeStep),
+		Step{Text: "Start the region's nodes: {nodes}."}, Step{Text: "If the region's nodes are running, check the network to them."}, removeStep),
 	outageRow(RegionCutOff, RegionSilent, "Region running but unreachable", "Region {region} reports to the global nodes, but {observer} cannot reach it.",
 		Step{Text: "Check the network from {observer} to the TCP ports of the region's gateways."}),
 	outageRow(RegionNeverSeen, RegionUnknown, "Region not seen yet", "No node of region {region} has ever answered {observer}.",
@@ -47,13 +47,13 @@ var regionRows = []Row{
 	{
 		Cause: RegionNoGateway, Kind: RegionSilent, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "No gateway answers",
 		Text:        []string{"Nodes of region {region} are running, but no gateway answers queries from {observer}.", "Edges continue with the region's last known machines."},
-		Steps:       []Step{{Text: "Start a gateway, or set gateway = true for another node."}},
+		Steps:       []Step{{Text: "Start a gateway, or set 'gateway = true' in the configuration file of another node."}},
 		FollowsNear: slices.Concat([]Kind{RegionUnreported}, nodeKinds),
 	},
 	{
 		Cause: RegionNotHeard, Kind: RegionSilent, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "No report from region",
 		Text:        []string{"The global node has no current report from region {region}.", "This command did not contact the region's nodes."},
-		Steps:       []Step{{Text: "To see whether they are running, query a router", Command: firebreak("status")}},
+		Steps:       []Step{{Text: "To see whether the region's nodes are running, query a router", Command: firebreak("status")}},
 		FollowsNear: []Kind{GlobalUnlisted},
 	},
 	{
@@ -67,7 +67,7 @@ var regionRows = []Row{
 			"Region {region} answers, but the global nodes have no current report from it.", "Reason: {reason}.",
 			"An app that is new in this region cannot be found from other regions.",
 		},
-		Steps:       []Step{{Text: "Check 'globals' in the configuration files of the region's gateways, and the network from them to the global nodes."}},
+		Steps:       []Step{{Text: "Check the key 'globals' in the configuration files of the region's gateways, and the network from them to the global nodes."}},
 		FollowsNear: []Kind{Reseed, GlobalSilent, RegionUnreported, Reports, Switches},
 	},
 }

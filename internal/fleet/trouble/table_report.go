@@ -31,7 +31,7 @@ var reportRows = []Row{
 	{
 		Cause: NoGateway, Kind: RegionUnreported, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "No gateway",
 		Text:    []string{"No node of region {region} is a gateway, so routers find none of its machines."},
-		Steps:   []Step{{Text: "Set gateway = true in the configuration files of two or three nodes, and restart them."}},
+		Steps:   []Step{{Text: "Set 'gateway = true' in the configuration files of two or three nodes, and restart them."}},
 		Subject: []string{"region"},
 	},
 	{
@@ -60,8 +60,8 @@ var reportRows = []Row{
 		Cause: WithdrawalsHeld, Kind: Reports, Severity: Warning, Alert: "FirebreakWithdrawalsHeld", Title: "Withdrawals held",
 		Text: []string{"Region {region} withdrew most of its apps at once, which may be a mistake.", "The brake on the global nodes is holding back the withdrawal of {count} apps."},
 		Steps: []Step{
-			{Text: "If the apps should run there, have their workers list their machines again."},
-			{Text: "If they are really gone", Command: firebreak("region", "release", "{region}"), Destroys: true},
+			{Text: "If the apps should run in this region, have their workers list their machines again."},
+			{Text: "If the apps are really gone", Command: firebreak("region", "release", "{region}"), Destroys: true},
 		},
 		Subject:     []string{"region"},
 		FollowsNear: []Kind{Reseed, GlobalSilent},
@@ -76,7 +76,7 @@ var reportRows = []Row{
 		Cause: AppsLost, Kind: Reports, Severity: Warning, Title: "Many apps withdrawn",
 		Text: []string{"Within 10 minutes, region {region} withdrew {count} of the {total} apps that had been there for at least {age}."},
 		Steps: []Step{
-			{Text: "If that was not intended, check the region's worker daemons."},
+			{Text: "If the withdrawals were not intended, check the region's worker daemons."},
 			{Text: "If you are emptying the region on purpose", Command: firebreak("region", "drain", "{region}")},
 		},
 		Subject:     []string{"region"},
@@ -86,7 +86,7 @@ var reportRows = []Row{
 		Cause: AppsGrew, Kind: Reports, Severity: Notice, Title: "Many new apps",
 		Text: []string{"The number of apps in region {region} grew from {before} to {count} within 10 minutes."},
 		Steps: []Step{
-			{Text: "To see which workers run them", Command: firebreak("query", "--region", "{region}", "SELECT worker, count(DISTINCT app) FROM fleet_current GROUP BY worker")},
+			{Text: "To see which workers run the new apps", Command: firebreak("query", "--region", "{region}", "SELECT worker, count(DISTINCT app) FROM fleet_current GROUP BY worker")},
 		},
 		Subject:     []string{"region"},
 		FollowsNear: []Kind{Reseed},
@@ -109,7 +109,7 @@ var reportRows = []Row{
 	{
 		Cause: GlobalNotListed, Kind: GlobalUnlisted, Severity: Warning, Title: "Global node gets no reports",
 		Text:  []string{"No region has reported to this global node since it started.", "If the regions are running, none of their nodes knows this global node's address."},
-		Steps: []Step{{Text: "Add {address} to 'globals' in the configuration files of region nodes and routers, and restart them one by one."}},
+		Steps: []Step{{Text: "Add {address} to the key 'globals' in the configuration files of region nodes and routers, and restart them one by one."}},
 	},
 	{
 		Cause: LaneFailed, Kind: RegionUnreported, Severity: Warning, Title: "Global node cannot serve region",
@@ -126,7 +126,7 @@ var reportRows = []Row{
 	},
 	{
 		Cause: GlobalLacksApps, Kind: RegionUnreported, Severity: Notice, Title: "Apps missing from global node",
-		Text:  []string{"The router knows {count} apps that its global node does not know.", "It keeps them until their region confirms that they are gone."},
+		Text:  []string{"The router knows {count} apps that its global node does not know.", "The router keeps these apps until their region confirms that they are gone."},
 		Steps: []Step{{Text: "If this persists, check that the gateways of each region can reach the global nodes."}},
 	},
 }

@@ -47,9 +47,9 @@ var sourceRows = []Row{
 			"The machines stay published in case they are still running. Each is withdrawn once its port has been closed for 5 minutes.",
 		},
 		Steps: []Step{
-			{Text: "If they should be running, start or register them again."},
+			{Text: "If the machines should be running, start or register them again."},
 			{
-				Text: "If they were removed on purpose", Command: firebreak("machine", "withdraw", "--missing"),
+				Text: "If the machines were removed on purpose", Command: firebreak("machine", "withdraw", "--missing"),
 				Host: "{region}/{worker}", Destroys: true,
 			},
 		},
@@ -72,7 +72,7 @@ var sourceRows = []Row{
 		Steps: []Step{
 			{Text: "Start the worker daemon on that host (systemctl start firebreak-worker)."},
 			{
-				Text:    "If the worker no longer needs a daemon, withdraw those machines. To see them",
+				Text:    "If the worker no longer needs a daemon, withdraw the machines that the daemon published. To see them",
 				Command: firebreak("machine", "list"), Host: "{region}/{worker}",
 			},
 		},

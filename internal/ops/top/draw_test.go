@@ -59,7 +59,7 @@ func TestTopShowsTroubleFirstAndWholeCommands(t *testing.T) {
 	got := shownText(crowded(60).picture(80, 28))
 	for _, want := range []string{
 		"acme: 2 things need attention", "60000 machines, 299 of 300 nodes up",
-		"\nWithdrawals held: region region-01, for 2m5s\n  Region region-01 withdrew", "\n  - If they are really gone:\n      firebreak region release region-01\n",
+		"\nWithdrawals held: region region-01, for 2m5s\n  Region region-01 withdrew", "\n  - If the apps are really gone:\n      firebreak region release region-01\n",
 		"\n    also: Replication paused: region-01/w1\nregion-02/w5\n  machine", `\x1b]0;evil\a\u202e runs twice`, "region-01  does not answer", "w5 dead 1m1s", "… ", "more regions", "app app-39 came to region-00",
 	} {
 		if !strings.Contains(got, want) {
